@@ -105,6 +105,22 @@ Deno.test("a copy without the files' times isn't served before it is repaired", 
   assertEquals([await get(client, "a"), await get(client, "b/c")], [["one", "a"], ["two", "b/c"]]);
 });
 
+Deno.test("a file that was saved by hand as it was keeps no server from starting", async () => {
+  await using temp = await TempDir.make();
+  {
+    const [program, client] = await start(temp.path);
+    await using _program = program;
+    using _client = client;
+    await put(client, "a", "one");
+    assertEquals((await program.stop()).code, 0);
+  }
+  await Deno.writeTextFile(`${temp.path}/${Bucket}/a`, "one");
+  const [program, client] = await start(temp.path);
+  await using _program = program;
+  using _client = client;
+  assertEquals((await get(client, "a"))[0], "one");
+});
+
 /** As `cp -r`: all files are new. */
 async function copyTree(from: string, to: string): Promise<void> {
   await Deno.mkdir(to);
