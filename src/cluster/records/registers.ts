@@ -32,7 +32,7 @@ import type { MemberKey } from "../stages.ts";
 import { BucketClosing, unknownOutcome } from "../unavailable.ts";
 
 export interface RegistersOptions {
-  readonly quorum: Quorum;
+  readonly quorum: Pick<Quorum, "prepare" | "accept">;
   readonly clock: VersionClock;
   readonly membership: Pick<Membership, "epoch">;
   readonly timers: Timers;
@@ -73,6 +73,8 @@ export interface Change<Answer> {
 interface Attempt<Answer> extends Omit<Decision<Answer>, "record"> {
   readonly id: string;
   readonly ballot: Timestamp;
+  /** The record that it was decided by. */
+  readonly before: Record | undefined;
 }
 
 export class Registers {
@@ -119,9 +121,7 @@ export class Registers {
           if (membership.epoch === epoch) return { answer: done.answer, holders };
           continue;
         }
-        if (sent[0] !== undefined && !isKnownSince(current, sent[0].ballot)) {
-          throw unknownOutcome();
-        }
+        if (!sent.every((each) => wouldRemember(current, each))) throw unknownOutcome();
         const confirm = async () => {
           if (current === undefined || isChosen) return;
           await quorum.accept({ ...current, version: ballot });
@@ -140,7 +140,7 @@ export class Registers {
         }
         const { record, ...terms } = decision;
         const id = random.bytes(6).toHex();
-        sent.push({ ...terms, id, ballot });
+        sent.push({ ...terms, id, ballot, before: current });
         const holders = await quorum.accept(noteChange(record, current, id, ballot), terms);
         if (membership.epoch === epoch) return { answer: terms.answer, holders };
       } catch (error) {
@@ -240,9 +240,15 @@ function hasChange(record: Record | undefined, id: string): boolean {
   return changesOf(record).latest.some((change) => change.startsWith(id));
 }
 
-/** Whether the record remembers all of its changes since then. */
-function isKnownSince(record: Record | undefined, ballot: Timestamp): boolean {
-  return changesOf(record).forgotten < ballot.slice(0, TIME_LENGTH);
+/**
+ * Whether the record would still name the attempt, had it been one of its changes. It forgets the oldest first, so it would if it has forgotten only
+ * earlier times, or still names a change that preceded the attempt. Times alone aren't enough: for up to a minute after a node's restart all ballots
+ * have the same one (hybrid_clock.ts).
+ */
+function wouldRemember(record: Record | undefined, { ballot, before }: Attempt<unknown>): boolean {
+  const { forgotten, latest } = changesOf(record);
+  return forgotten < ballot.slice(0, TIME_LENGTH) ||
+    changesOf(before).latest.some((change) => latest.includes(change));
 }
 
 function changesOf(record: Record | undefined): KnownChanges {

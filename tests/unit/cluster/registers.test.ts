@@ -1,0 +1,77 @@
+/** What a change does when it was overtaken while nodes accepted it. The simulator tests the rest of registers.ts. */
+
+import { assertEquals } from "@std/assert";
+import { systemRandom } from "../../../src/async/clock.ts";
+import { systemTimers } from "../../../src/async/timers.ts";
+import { Overtaken } from "../../../src/cluster/records/contention.ts";
+import { HybridClock } from "../../../src/cluster/records/hybrid_clock.ts";
+import { Registers } from "../../../src/cluster/records/registers.ts";
+import { LIMITS } from "../../../src/limits.ts";
+import { tombstone } from "../../../src/storage/index/peers/object_record.ts";
+import type { Record, RecordName } from "../../../src/storage/records/record.ts";
+
+const NAME: RecordName = { kind: "object", bucket: "b", key: "k", sub: "" };
+const MANY = LIMITS.changesRememberedMax;
+
+/** A counter in one record. Its clock is ahead, as after a restart, so all ballots have the same millisecond. */
+class Counter {
+  current: Record | undefined;
+  readonly #clock = new HybridClock(systemTimers, "0".repeat(40), {
+    getValue: () => Date.now() + LIMITS.clockAheadMsMax,
+    setValue: () => Promise.resolve(),
+  });
+
+  get value(): number {
+    return Number(this.current?.data["count"] ?? 0);
+  }
+
+  /** `firstAccept` takes the place of the nodes in the first attempt. */
+  async increment(firstAccept?: (record: Record) => Promise<never>): Promise<void> {
+    let accepts = 0;
+    const registers = new Registers({
+      quorum: {
+        prepare: () => Promise.resolve({ current: this.current, isChosen: true, others: [] }),
+        accept: async (record) => {
+          if (accepts++ === 0) await firstAccept?.(record);
+          this.current = record;
+          return [];
+        },
+      },
+      clock: this.#clock,
+      membership: { epoch: 0 },
+      timers: systemTimers,
+      random: systemRandom,
+    });
+    await registers.change(NAME, [], (_, ballot) => ({
+      record: { ...tombstone(NAME, ballot), data: { count: this.value + 1 } },
+      answer: undefined,
+    }));
+  }
+
+  async incrementTimes(times: number): Promise<void> {
+    for (let n = 0; n < times; n++) await this.increment();
+  }
+}
+
+const CASES = [
+  { isAccepted: false, others: 1, outcome: "done", added: 1 },
+  { isAccepted: false, others: MANY - 1, outcome: "done", added: 1 },
+  { isAccepted: false, others: MANY, outcome: "ServiceUnavailable", added: 0 },
+  { isAccepted: true, others: 1, outcome: "done", added: 1 },
+  { isAccepted: true, others: MANY - 1, outcome: "done", added: 1 },
+  { isAccepted: true, others: MANY, outcome: "ServiceUnavailable", added: 1 },
+] as const;
+
+for (const { isAccepted, others, outcome, added } of CASES) {
+  const fate = isAccepted ? "accepted" : "lost";
+  Deno.test(`a change that was ${fate} before ${others} others of its millisecond: ${outcome}`, async () => {
+    const counter = new Counter();
+    await counter.incrementTimes(2 * MANY);
+    const found = await counter.increment(async (record) => {
+      if (isAccepted) counter.current = record;
+      await counter.incrementTimes(others);
+      throw new Overtaken(undefined);
+    }).then(() => "done", (error) => error.code);
+    assertEquals([found, counter.value], [outcome, 2 * MANY + others + added]);
+  });
+}
