@@ -18,7 +18,9 @@ export async function prepareDataDir(dataDir: string): Promise<string> {
     return await Deno.realPath(dataDir);
   } catch (error) {
     if (error instanceof Deno.errors.AlreadyExists || error instanceof Deno.errors.NotADirectory) {
-      throw new StartError(`the data dir ${dataDir} is a file, or in one`, { cause: error });
+      throw new StartError(`the data dir ${dataDir} can't be a folder: a file is in its path`, {
+        cause: error,
+      });
     }
     // In a container the user is hard to find out, and a folder of the host is often another's.
     const isOthers = error instanceof Deno.errors.PermissionDenied && Deno.uid() !== null;

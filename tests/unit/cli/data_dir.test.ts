@@ -86,7 +86,7 @@ Deno.test("a data dir that is a file is called one", async () => {
   const file = `${temp.path}/file`;
   await Deno.writeTextFile(file, "");
   for (const path of [file, `${file}/data`]) {
-    await assertRejects(() => prepareDataDir(path), StartError, "is a file, or in one");
+    await assertRejects(() => prepareDataDir(path), StartError, "a file is in its path");
   }
 });
 
