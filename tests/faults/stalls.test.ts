@@ -5,9 +5,8 @@ import {
   GetObjectCommand,
   ListObjectsV2Command,
   PutObjectCommand,
-  type S3ClientConfig,
 } from "@aws-sdk/client-s3";
-import { assert, assertEquals, assertMatch } from "@std/assert";
+import { assert, assertEquals, AssertionError, assertMatch } from "@std/assert";
 import { AwsClient } from "../support/aws_client.ts";
 import { patternBytes, sha256 } from "../support/bytes.ts";
 import { Connections } from "../support/connections.ts";
@@ -62,8 +61,7 @@ Deno.test({
       );
       const faults = () => program.stderr.match(/Too many open files/g)?.length ?? 0;
       await until(() => faults() >= round, `fault ${round} in the log`);
-      await until(() => isHealthy(program), "an answer to a health check");
-      await assertServes(program, [], PATIENT);
+      await untilServes(program);
     }
     assertEquals((await program.stop()).code, 0);
   },
@@ -79,7 +77,7 @@ Deno.test({
     await until(() => isHealthy(program), "an answer to a health check");
     const inUse = Array.from(Deno.readDirSync(`/proc/${program.pid}/fd`)).length;
     await limitFiles(program, inUse + 1);
-    await assertServes(program, [], PATIENT);
+    await untilServes(program);
     assertMatch(program.stderr, /Too many open files/);
     assertEquals((await program.stop()).code, 0);
   },
@@ -101,8 +99,18 @@ Deno.test("readers that stop reading cost the others nothing, and can go on", as
   assertEquals(await readLast(first, 64), bytes.slice(-64));
 });
 
-/** Clients repeat what failed: a shortage of file descriptors is noticed when something fails. */
-const PATIENT: S3ClientConfig = { maxAttempts: 10 };
+/**
+ * A shortage of file descriptors is noticed when a request fails, and then all connections are closed, also in the middle of a reply. The SDK
+ * doesn't repeat such a request, so this does. A wrong answer fails at once.
+ */
+async function untilServes(program: Program): Promise<void> {
+  const serves = () =>
+    assertServes(program, []).then(() => true, (error) => {
+      if (error instanceof AssertionError) throw error;
+      return false;
+    });
+  await until(serves, "answers to every kind of request");
+}
 
 async function limitFiles(program: Program, count: number): Promise<void> {
   if (prlimit === undefined) throw new Error("the test should be ignored");
@@ -133,9 +141,8 @@ function halfPut(key: string, half: number): Uint8Array<ArrayBuffer> {
 async function assertServes(
   program: Program,
   others: readonly string[],
-  config: S3ClientConfig = {},
 ): Promise<void> {
-  using client = new AwsClient(program, config);
+  using client = new AwsClient(program);
   const bodies = { "normal/small": patternBytes(1000), "normal/large": patternBytes(300 * KiB) };
   for (const [Key, Body] of Object.entries(bodies)) {
     await client.send(new PutObjectCommand({ Bucket, Key, Body }));
