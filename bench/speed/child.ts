@@ -1,5 +1,6 @@
 /** A server as a child process that costs its parent nothing: what it says goes into files. */
 
+import { ENVIRONMENT_KEPT } from "../../tests/support/child.ts";
 import { delay } from "./delay.ts";
 
 export interface ChildOrder {
@@ -13,7 +14,6 @@ const START_MS_MAX = 60_000;
 const POLL_MS = 2;
 /** Of what a program said, in the message of an error. */
 const CHARS_SHOWN = 2000;
-const ENVIRONMENT_KEPT = ["PATH", "HOME", "DENO_DIR", "TMPDIR", "NO_COLOR"];
 
 export class Child implements AsyncDisposable {
   readonly #process: Deno.ChildProcess;

@@ -117,7 +117,7 @@ async function runDoctor(words: readonly string[], rights: readonly string[]) {
     ZS3_SECRET_KEY: SECRET,
     ZS3_ACCESS_KEY: "root",
   });
-  const args = ["run", ...rights, ...(options.args ?? []).slice(2)];
+  const args = ["run", ...rights, ...(options.args ?? []).slice(1).filter((word) => word !== "-A")];
   const { code, stdout, stderr } = await new Deno.Command(Deno.execPath(), { ...options, args })
     .output();
   const decoder = new TextDecoder();

@@ -2,7 +2,11 @@
 
 /** Far more than a start takes on a busy machine, also under emulation: only a program that hangs meets it. */
 const START_MS_MAX = 300_000;
-const ENVIRONMENT_KEPT = ["PATH", "HOME", "DENO_DIR", "TMPDIR", "NO_COLOR"];
+/** What Deno needs to run a script, and to download the packages that aren't in its cache yet. */
+export const ENVIRONMENT_KEPT = [
+  ...["PATH", "HOME", "DENO_DIR", "TMPDIR", "NO_COLOR"],
+  ...["DENO_CERT", "DENO_TLS_CA_STORE", "NODE_EXTRA_CA_CERTS", "NPM_CONFIG_REGISTRY"],
+];
 
 /**
  * To run a script of Deno's. The environment is only what is given and what Deno needs: a developer's ZS3_REGION must not change a
@@ -18,7 +22,8 @@ export function scriptOptions(
     return value === undefined ? [] : [[name, value]];
   });
   return {
-    args: ["run", "-A", script, ...words],
+    // Deno names what it downloads on stderr, which tests compare.
+    args: ["run", "--quiet", "-A", script, ...words],
     env: { ...Object.fromEntries(kept), ...environment },
     clearEnv: true,
     stdin: "null",
