@@ -1,44 +1,34 @@
 /** The arithmetic of AWS signatures: hashes and keyed hashes of texts whose code units are bytes. Knows no requests. */
 
-import { createHmac, hash } from "node:crypto";
+import { createHash, createHmac } from "node:crypto";
 import { S3Error } from "../errors.ts";
-import { HMAC_BLOCK_BYTES, type HmacPads, hmacPads } from "../hashes/hmac_pads.ts";
+import {
+  type HmacKey,
+  prepareHmacKey,
+  shortHmacHex,
+  shortSha256Hex,
+} from "../hashes/short_sha256.ts";
 
 /** SHA-256 of nothing. */
 export const EMPTY_SHA256 = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855";
 
-const ASCII = /^[\0-\x7f]*$/;
+/** For longer texts `node:crypto` is faster. */
+const SHORT_BYTES_MAX = 1024;
 
-/** 64 hex digits. Nearly all texts are ASCII: the runtime takes those as they are, in two thirds of the time. */
+/** 64 hex digits. */
 export function sha256Hex(text: string): string {
-  return hash("sha256", ASCII.test(text) ? text : bytesAfter(new Uint8Array(0), text));
+  if (text.length <= SHORT_BYTES_MAX) return shortSha256Hex(text);
+  return createHash("sha256").update(text, "latin1").digest("hex");
 }
 
 /** Kept from a key's first use on. */
-const padsOfKeys = new WeakMap<Uint8Array, HmacPads>();
+const preparedKeys = new WeakMap<Uint8Array, HmacKey>();
 
-/**
- * HMAC-SHA256 (RFC 2104) as 64 hex digits, for keys no longer than a block. 2 µs for what a signature is over, where `createHmac` takes 5: a
- * tenth of a small GET.
- */
+/** HMAC-SHA256 as 64 hex digits, for keys of at most 64 bytes. */
 export function hmacHex(key: Uint8Array, text: string): string {
-  let pads = padsOfKeys.get(key);
-  if (pads === undefined) padsOfKeys.set(key, pads = hmacPads(key));
-  const { inner, outer } = pads;
-  outer.subarray(HMAC_BLOCK_BYTES).setFromHex(hash("sha256", bytesAfter(inner, text)));
-  return hash("sha256", outer);
-}
-
-/** Longer texts get memory of their own. */
-const shared = new Uint8Array(16_384);
-
-/** Valid until the next call. */
-function bytesAfter(head: Uint8Array, text: string): Uint8Array {
-  const length = head.length + text.length;
-  const bytes = length <= shared.length ? shared : new Uint8Array(length);
-  bytes.set(head);
-  for (let at = 0; at < text.length; at++) bytes[head.length + at] = text.charCodeAt(at);
-  return bytes.subarray(0, length);
+  let prepared = preparedKeys.get(key);
+  if (prepared === undefined) preparedKeys.set(key, prepared = prepareHmacKey(key));
+  return shortHmacHex(prepared, text);
 }
 
 /** What Version 2 makes of a text. */

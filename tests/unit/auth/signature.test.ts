@@ -14,7 +14,7 @@ function textOf(length: number): string {
 }
 
 Deno.test("SHA-256: every length around a block's end, and long ones", () => {
-  const lengths = [...Array(200).keys(), 1000, 16_383, 16_384, 16_385, 100_000];
+  const lengths = [...Array(200).keys(), 1023, 1024, 1025, 100_000];
   for (const length of lengths) {
     const text = textOf(length);
     assertEquals(sha256Hex(text), expectedHash(text), `length ${length}`);
