@@ -6,16 +6,27 @@ import type { ByteRange, ObjectInfo, OpenObject } from "../../object_store.ts";
 
 /** An object whose bytes are at hand. */
 export function openBytes(info: ObjectInfo, bytes: Uint8Array<ArrayBuffer>): OpenObject {
-  return {
-    info,
-    body: (range) => range === undefined ? bytes : bytes.subarray(range.start, range.end + 1),
-    [Symbol.dispose]: () => {},
-  };
+  return new BytesObject(info, bytes);
 }
 
 /** Takes over the file. */
 export function openFileObject(info: ObjectInfo, file: OpenFile): OpenObject {
   return new FileObject(info, file);
+}
+
+/** A class, because V8 is slow to make a literal with `[Symbol.dispose]`: that took 2 to 4 % of a small GET. */
+class BytesObject implements OpenObject {
+  readonly #bytes: Uint8Array<ArrayBuffer>;
+
+  constructor(readonly info: ObjectInfo, bytes: Uint8Array<ArrayBuffer>) {
+    this.#bytes = bytes;
+  }
+
+  body(range?: ByteRange): Uint8Array<ArrayBuffer> {
+    return range === undefined ? this.#bytes : this.#bytes.subarray(range.start, range.end + 1);
+  }
+
+  [Symbol.dispose](): void {}
 }
 
 class FileObject implements OpenObject {
