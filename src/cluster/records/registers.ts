@@ -5,7 +5,8 @@
  * 1. has enough nodes promise to accept nothing older than its ballot, and hears from them what there is,
  * 2. decides, and has enough nodes accept that under the ballot.
  *
- * A ballot is a version (hybrid_clock.ts), and becomes that of the record. It holds under four conditions:
+ * A ballot is a version (hybrid_clock.ts), and becomes that of the record. It holds under five conditions:
+ * - a ballot is above the version that it replaces (quorum.ts);
  * - promises survive a restart (promises.ts);
  * - catching up and read repair carry the version, and a node refuses what it has promised not to accept (replica.ts);
  * - a change that was begun before this node's view of the members changed begins anew, before others hear of the new view;

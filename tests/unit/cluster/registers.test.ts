@@ -1,14 +1,15 @@
-/** What a change does when it was overtaken while nodes accepted it. The simulator tests the rest of registers.ts. */
+/** Changes of a record while clocks are ahead. The simulator tests the rest of registers.ts. */
 
 import { assertEquals } from "@std/assert";
 import { systemRandom } from "../../../src/async/clock.ts";
 import { systemTimers } from "../../../src/async/timers.ts";
 import { Overtaken } from "../../../src/cluster/records/contention.ts";
-import { HybridClock } from "../../../src/cluster/records/hybrid_clock.ts";
+import { HybridClock, versionAt } from "../../../src/cluster/records/hybrid_clock.ts";
 import { Registers } from "../../../src/cluster/records/registers.ts";
 import { LIMITS } from "../../../src/limits.ts";
 import { tombstone } from "../../../src/storage/index/peers/object_record.ts";
 import type { Record, RecordName } from "../../../src/storage/records/record.ts";
+import { Bench } from "./bench.ts";
 
 const NAME: RecordName = { kind: "object", bucket: "b", key: "k", sub: "" };
 const MANY = LIMITS.changesRememberedMax;
@@ -75,3 +76,22 @@ for (const { isAccepted, others, outcome, added } of CASES) {
     assertEquals([found, counter.value], [outcome, 2 * MANY + others + added]);
   });
 }
+
+Deno.test("a change by a node that missed one from a clock that is ahead isn't lost", async () => {
+  const bench = new Bench(3);
+  const { timers } = bench;
+  const write = (index: number, text: string) => {
+    const { quorum, clock, membership } = bench.node(index);
+    const registers = new Registers({ quorum, clock, membership, timers, random: systemRandom });
+    return bench.drive(registers.change(NAME, [], (_, ballot) => ({
+      record: tombstone(NAME, ballot, { text }),
+      answer: undefined,
+    })));
+  };
+  bench.node(1).clock.observe(versionAt(timers.now() + LIMITS.clockCeilingStepMs));
+  bench.kill(0); // it can still call the others
+  await write(1, "first");
+  await bench.drive(bench.loop.sleep(LIMITS.promiseMs));
+  await write(0, "second");
+  assertEquals((await bench.drive(bench.node(2).quorum.find(NAME)))?.data["text"], "second");
+});
