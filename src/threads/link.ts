@@ -1,5 +1,6 @@
 /** Calls between two threads of the program. What a thread sends within one turn goes in one `postMessage`, which costs more than what is in it. */
 
+import { nextTurn } from "../async/concurrency.ts";
 import { S3Error, type S3ErrorCode } from "../errors.ts";
 
 /** What one thread does for another. All that is given and returned is copied, except the buffers of a `Transfer`. */
@@ -67,7 +68,8 @@ export class Link<Theirs extends Methods<keyof Theirs>> {
   }
 
   #post(message: Message, buffers: readonly ArrayBufferLike[] = []): void {
-    if (this.#messages.length === 0) queueMicrotask(() => this.#send());
+    // Not a microtask: those run after each request, so that none would share its message.
+    if (this.#messages.length === 0) void nextTurn().then(() => this.#send());
     this.#messages.push(message);
     for (const buffer of buffers) if (buffer instanceof ArrayBuffer) this.#buffers.push(buffer);
   }
