@@ -23,7 +23,7 @@ import type { ClusterRules } from "../rules.ts";
 import { type MemberKey, nodeOf } from "../stages.ts";
 import { ignoreSilence, unavailable } from "../unavailable.ts";
 import { Overtaken } from "./contention.ts";
-import { isVersion } from "./hybrid_clock.ts";
+import { isVersion, type VersionClock } from "./hybrid_clock.ts";
 import type { Promises } from "./promises.ts";
 import { ReadCalls } from "./read_calls.ts";
 import { decodeRecord, encodeName, isObject, malformed } from "./record_codec.ts";
@@ -35,6 +35,7 @@ export interface QuorumReadsOptions {
   readonly records: Pick<RecordStore, "find">;
   readonly promises: Pick<Promises, "give">;
   readonly rules: Pick<ClusterRules, "merge">;
+  readonly clock: Pick<VersionClock, "isFromTheFuture">;
   readonly timers: Timers;
   readonly random: Random;
 }
@@ -220,9 +221,11 @@ export class QuorumReads {
     answer: Json | undefined,
     known: Record | undefined,
   ): void {
-    const { rules } = this.#options;
+    const { rules, clock } = this.#options;
     const refusal = findRefusal(answer);
     if (refusal !== undefined) {
+      // The member counts as silent: to outbid its wrong clock would make this node's as wrong.
+      if (clock.isFromTheFuture(refusal)) return;
       const { overtakenBy = refusal } = reading;
       reading.overtakenBy = refusal > overtakenBy ? refusal : overtakenBy;
       return;

@@ -14,6 +14,7 @@ import {
   lastVersion,
   type Record,
   stampOf,
+  type Timestamp,
   uploadName,
 } from "../../storage/records/record.ts";
 import type { ClusterRules } from "../rules.ts";
@@ -105,6 +106,7 @@ export class Replica {
     const name = decodeName(encoded);
     if (ballot !== undefined) {
       if (!isVersion(ballot)) throw malformed("a ballot");
+      this.#refuseFuture(ballot);
       const later = await promises.give(name, ballot);
       if (later !== undefined) return { overtakenBy: later };
     }
@@ -117,11 +119,14 @@ export class Replica {
     const { clock } = this.#options;
     for (const record of records) {
       const version = lastVersion(record);
-      if (clock.isFromTheFuture(version)) {
-        throw new PeerFault("clockAhead", "a version is too far ahead of this node's clock");
-      }
+      this.#refuseFuture(version);
       clock.observe(version);
     }
+  }
+
+  #refuseFuture(version: Timestamp): void {
+    if (!this.#options.clock.isFromTheFuture(version)) return;
+    throw new PeerFault("clockAhead", "a version is too far ahead of this node's clock");
   }
 
   async #apply(records: readonly Record[]): Promise<void> {

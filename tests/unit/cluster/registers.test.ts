@@ -1,6 +1,6 @@
 /** Changes of a record while clocks are ahead. The simulator tests the rest of registers.ts. */
 
-import { assertEquals } from "@std/assert";
+import { assertEquals, assertRejects } from "@std/assert";
 import { systemRandom } from "../../../src/async/clock.ts";
 import { systemTimers } from "../../../src/async/timers.ts";
 import { Overtaken } from "../../../src/cluster/records/contention.ts";
@@ -79,19 +79,53 @@ for (const { isAccepted, others, outcome, added } of CASES) {
 
 Deno.test("a change by a node that missed one from a clock that is ahead isn't lost", async () => {
   const bench = new Bench(3);
-  const { timers } = bench;
-  const write = (index: number, text: string) => {
-    const { quorum, clock, membership } = bench.node(index);
-    const registers = new Registers({ quorum, clock, membership, timers, random: systemRandom });
-    return bench.drive(registers.change(NAME, [], (_, ballot) => ({
-      record: tombstone(NAME, ballot, { text }),
-      answer: undefined,
-    })));
-  };
-  bench.node(1).clock.observe(versionAt(timers.now() + LIMITS.clockCeilingStepMs));
+  bench.node(1).clock.observe(versionAt(bench.timers.now() + LIMITS.clockCeilingStepMs));
   bench.kill(0); // it can still call the others
-  await write(1, "first");
+  await write(bench, 1, "first");
   await bench.drive(bench.loop.sleep(LIMITS.promiseMs));
-  await write(0, "second");
-  assertEquals((await bench.drive(bench.node(2).quorum.find(NAME)))?.data["text"], "second");
+  await write(bench, 0, "second");
+  assertEquals(await read(bench, 2), "second");
 });
+
+Deno.test("a change replaces a version from the future that the nodes have copied, not promised", async () => {
+  const bench = new Bench(3);
+  const { clock } = bench.node(1);
+  const version = await bench.drive(
+    clock.next(versionAt(bench.timers.now() + LIMITS.clockCeilingStepMs)),
+  );
+  for (const index of [1, 2]) {
+    await bench.drive(bench.node(index).replica.copy([tombstone(NAME, version)]));
+  }
+  await write(bench, 0, "later");
+  assertEquals(await read(bench, 2), "later");
+});
+
+Deno.test("a node whose clock is a day ahead can't write, and the others go on", async () => {
+  const bench = new Bench(3);
+  bench.node(1).clock.observe(versionAt(bench.timers.now() + 86_400_000));
+  await assertRejects(() => write(bench, 1, "early"), Error, "Please try again");
+  // The others hear of its promise before they hear each other.
+  bench.meddle(({ to, message }) =>
+    to === 1 || message.kind !== "record.read"
+      ? undefined
+      : bench.loop.sleep(2 * LIMITS.readHedgeMs).then(() => undefined)
+  );
+  for (const index of [0, 2]) {
+    await write(bench, index, `by ${index}`);
+    assertEquals(await read(bench, 2 - index), `by ${index}`);
+  }
+});
+
+async function write(bench: Bench, index: number, text: string): Promise<void> {
+  const { quorum, clock, membership } = bench.node(index);
+  const { timers } = bench;
+  const registers = new Registers({ quorum, clock, membership, timers, random: systemRandom });
+  await bench.drive(registers.change(NAME, [], (_, ballot) => ({
+    record: tombstone(NAME, ballot, { text }),
+    answer: undefined,
+  })));
+}
+
+async function read(bench: Bench, index: number): Promise<unknown> {
+  return (await bench.drive(bench.node(index).quorum.find(NAME)))?.data["text"];
+}
