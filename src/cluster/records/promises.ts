@@ -3,7 +3,8 @@
  * objects are changed so.
  *
  * Promises are kept in memory. So that a restart breaks none, no promise goes beyond a ceiling that is on disk, and a node that has just started takes
- * everything up to there for promised. After LIMITS.promiseMs a promise has no use: whoever got it has given up after LIMITS.proposalMsMax.
+ * everything up to there for promised. After LIMITS.promiseMs a promise keeps no record out any more: whoever got it has given up after
+ * LIMITS.proposalMsMax. But a lower ballot is never promised. Some node may have accepted the higher one, and its record would win when it comes back.
  */
 
 import { LIMITS } from "../../limits.ts";
@@ -38,6 +39,8 @@ export class Promises {
   /** Of an earlier run of this node. */
   readonly #floor: Timestamp;
   readonly #startedMs: number;
+  /** Stands for all promises that aren't in `#given` any more: none of them was higher. */
+  #forgotten: Timestamp;
   #ceiling: Timestamp;
   #raising: Promise<void> | undefined;
 
@@ -45,6 +48,7 @@ export class Promises {
     this.#options = options;
     const ceiling = options.records.getValue(CEILING);
     this.#floor = typeof ceiling === "string" ? ceiling : "";
+    this.#forgotten = this.#floor;
     this.#ceiling = this.#floor;
     this.#startedMs = options.timers.elapsed();
   }
@@ -52,9 +56,9 @@ export class Promises {
   /** Promises it for the ballot, a version that isn't there yet. Gives the later one that stands against that, if there is. */
   async give(name: RecordName, ballot: Timestamp): Promise<Timestamp | undefined> {
     while (ballot > this.#ceiling) await (this.#raising ??= this.#raise(ballot));
-    const promised = this.#find(name);
-    if (promised !== undefined && promised > ballot) return promised;
     const key = nameKey(name);
+    const promised = this.#given.get(key)?.ballot ?? this.#forgotten;
+    if (promised > ballot) return promised;
     this.#given.delete(key);
     this.#given.set(key, { ballot, atMs: this.#options.timers.elapsed() });
     this.#forgetOld();
@@ -87,8 +91,9 @@ export class Promises {
 
   #forgetOld(): void {
     const now = this.#options.timers.elapsed();
-    for (const [key, { atMs }] of this.#given) {
+    for (const [key, { ballot, atMs }] of this.#given) {
       if (now - atMs < LIMITS.promiseMs) return;
+      if (ballot > this.#forgotten) this.#forgotten = ballot;
       this.#given.delete(key);
     }
   }

@@ -115,7 +115,7 @@ export class Quorum {
     const [answer, ...beside] = await this.#reads.ask([{ name, ballot }, ...questions]);
     const { newest: current } = answer;
     if (current !== undefined) this.#options.clock.observe(lastVersion(current));
-    // Promises expire, and versions of a clock that is ahead outlast them. Nodes would acknowledge this ballot, and keep that version.
+    // Nodes that only copied a version have made no promise for it. They would acknowledge a lower ballot, and keep that version.
     if (current !== undefined && current.version > ballot) throw new Overtaken(current.version);
     const { confirmed, needed } = this.#confirm(answer);
     return {
