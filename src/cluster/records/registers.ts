@@ -146,7 +146,11 @@ export class Registers {
         if (membership.epoch === epoch) return { answer: terms.answer, holders };
       } catch (error) {
         if (error instanceof Refusal) throw error.cause;
-        if (sent.length > 0 && isBucketGone(error)) await this.#takeBack(name, sent);
+        if (sent.length > 0 && isBucketGone(error)) {
+          // A bucket that is only closing may hold an acknowledged object. An attempt that has replaced one must stay, and keeps the bucket.
+          const removable = error instanceof BucketClosing ? sent.filter(isCreation) : sent;
+          await this.#takeBack(name, removable);
+        }
         if (!(error instanceof Overtaken)) throw error;
         // A machine that stood still may have spent the time on the first attempts.
         const isLate = timers.elapsed() - startMs > LIMITS.proposalMsMax / 2;
@@ -166,9 +170,9 @@ export class Registers {
         const ballot = await clock.next();
         const { current } = await quorum.prepare(name, ballot);
         // Nodes that weren't asked may have it, too.
-        const isOthers = current !== undefined && !current.isDeleted &&
-          !sent.some(({ id }) => hasChange(current, id));
-        if (!isOthers) await quorum.accept(tombstone(name, ballot));
+        const mustStay = current !== undefined && !current.isDeleted &&
+          !sent.some(({ id }) => isLastChange(current, id));
+        if (!mustStay) await quorum.accept(tombstone(name, ballot));
         return;
       } catch (error) {
         if (!(error instanceof Overtaken) || attempt >= TAKE_BACKS_MAX) throw error;
@@ -186,6 +190,10 @@ const TAKE_BACKS_MAX = 20;
 function isBucketGone(error: unknown): boolean {
   return error instanceof BucketClosing ||
     (error instanceof S3Error && error.code === "NoSuchBucket");
+}
+
+function isCreation({ before }: Attempt<unknown>): boolean {
+  return before === undefined || before.isDeleted;
 }
 
 /** Carries what `decide` threw past the handling of the nodes' own errors. */
@@ -235,6 +243,10 @@ function noteChange(
   const last = [forgotten, ...times].sort().at(-1) ?? "";
   const changes = [last, ...kept, id + ballot.slice(0, TIME_LENGTH)].join(" ").trimStart();
   return { ...record, version: ballot, data: { ...record.data, changes } };
+}
+
+function isLastChange(record: Record, id: string): boolean {
+  return changesOf(record).latest.at(-1)?.startsWith(id) === true;
 }
 
 function hasChange(record: Record | undefined, id: string): boolean {
