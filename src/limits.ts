@@ -175,6 +175,7 @@ export const LIMITS = {
   // Cluster: records.
   clockAheadMsMax: 15 * 60_000,
   clockCeilingStepMs: 60_000,
+  clockCeilingStepMsMin: 1_000,
   recordInlineBytesMax: 4 * KiB,
   recordBatchMax: 200,
   recordBatchBytes: 4 * MiB,

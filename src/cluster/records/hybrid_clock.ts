@@ -77,7 +77,11 @@ export class HybridClock implements VersionClock {
 
   async #raiseCeiling(): Promise<void> {
     try {
-      const ceiling = this.#ms + LIMITS.clockCeilingStepMs;
+      // Counted from the real time, or each restart would set the clock a whole step further ahead.
+      const ceiling = Math.max(
+        this.#timers.now() + LIMITS.clockCeilingStepMs,
+        this.#ms + LIMITS.clockCeilingStepMsMin,
+      );
       await this.#values.setValue(CEILING, ceiling);
       this.#ceiling = ceiling;
     } finally {
