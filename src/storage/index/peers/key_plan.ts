@@ -228,12 +228,20 @@ export class KeyPlan<Answer> {
     const done = this.#options.records.current?.data["done"] as JsonObject | undefined;
     if (done === undefined || this.record === undefined) return;
     const { target: { bucket, key }, ballot } = this.#options;
-    const open = Object.entries(done).filter(([, entry]) =>
-      ballot.slice(0, TIME_DIGITS) < String((entry as JsonObject)["until"])
-    );
-    for (const [id, entry] of open) {
-      const object = (entry as JsonObject)["object"] as JsonObject;
-      this.after.push(completedUpload(uploadName(bucket, key, id), object, ballot));
+    const open: [string, JsonObject][] = [];
+    for (const [id, entry] of Object.entries(done) as [string, JsonObject][]) {
+      const ended = completedUpload(
+        uploadName(bucket, key, id),
+        entry["object"] as JsonObject,
+        ballot,
+      );
+      if (ballot.slice(0, TIME_DIGITS) < String(entry["until"])) {
+        open.push([id, entry]);
+        this.after.push(ended);
+      } else {
+        // The key's record forgets the upload now. Were it still open, it could be completed a second time.
+        this.before.push(ended);
+      }
     }
     const data = {
       ...this.record.data,
