@@ -29,9 +29,9 @@ export class SharedStreams {
 
   readonly methods: StreamMethods = {
     readStream: async (id) => {
-      const reader = this.#readerOf(id);
-      if (reader === undefined) throw new Error("the request has ended before its body was read");
-      const { value } = await reader.read();
+      const value = (await this.#readerOf(id)?.read())?.value;
+      // Checked after the read: cancelling a stream ends a read that waits as if all had come.
+      if (!this.#streams.has(id)) throw new Error("the request has ended before its body was read");
       if (value === undefined) this.#streams.delete(id);
       const isWhole = value !== undefined && value.byteLength === value.buffer.byteLength;
       return new Transfer(value, isWhole ? [value.buffer] : []);

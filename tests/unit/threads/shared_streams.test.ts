@@ -32,3 +32,11 @@ Deno.test("a stream that nobody reads to its end is cancelled, so that its file 
   await left.cancelled;
   left.streams.forget(left.id);
 });
+
+Deno.test("a read that waits while its request ends fails too", async () => {
+  const streams = new SharedStreams();
+  const id = streams.share(new ReadableStream());
+  const read = streams.methods.readStream(id);
+  streams.forget(id);
+  await assertRejects(() => read, Error, "the request has ended");
+});
