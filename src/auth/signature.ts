@@ -26,6 +26,9 @@ const preparedKeys = new WeakMap<Uint8Array, HmacKey>();
 
 /** HMAC-SHA256 as 64 hex digits, for keys of at most 64 bytes. */
 export function hmacHex(key: Uint8Array, text: string): string {
+  if (text.length > SHORT_BYTES_MAX) {
+    return createHmac("sha256", key).update(text, "latin1").digest("hex");
+  }
   let prepared = preparedKeys.get(key);
   if (prepared === undefined) preparedKeys.set(key, prepared = prepareHmacKey(key));
   return shortHmacHex(prepared, text);
