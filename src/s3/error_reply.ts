@@ -77,7 +77,7 @@ function actionErrorDocument(error: S3Error, { id }: FailedRequest): Xml {
 }
 
 // Status and default message, after https://docs.aws.amazon.com/AmazonS3/latest/API/ErrorResponses.html. Where S3 has no such
-// code (StorageFull) or no fitting status (RequestHeaderSectionTooLarge) the one of RFC 4918 or RFC 6585 is used.
+// code (StorageFull) or only the general status 400 (RequestHeaderSectionTooLarge) the one of RFC 4918 or RFC 6585 is used.
 const ERRORS = {
   AccessControlListNotSupported: [400, "The bucket does not allow ACLs"],
   AccessDenied: [403, "Access Denied."],
