@@ -12,10 +12,10 @@ import { describesFile, filePartSizes } from "../index/sqlite/object_row.ts";
 
 /** The first file with the right time ends the search: a data dir that is well costs one look. */
 const FILES_MAX = 16;
-/** Somebody may have saved one by hand as it was. */
-const UNCHANGED_MIN = 2;
+/** Somebody may have saved a single file by hand as it was. */
+const FILES_MIN = 2;
 
-/** Whether of some files none has its recorded time, and several have the recorded bytes all the same. */
+/** Whether of several files none has its recorded time, and one has the recorded bytes all the same. */
 export async function hasLostTimes(
   { catalog: { read }, tree, files }: Pick<FileStoreContext, "catalog" | "tree" | "files">,
 ): Promise<boolean> {
@@ -32,14 +32,13 @@ export async function hasLostTimes(
     }
     if (others.length === FILES_MAX) break;
   }
-  let unchanged = 0;
+  if (others.length < FILES_MIN) return false;
   for (const { row, path } of others) {
     const parts = read.findObjectParts(row.bucket, row.key);
     const isRead = row.size <= LIMITS.adoptedHashBytesMax;
     if (row.etag === null || !isRead || !isHashOfBytes(row.etag, parts)) continue;
     const sizes = parts === undefined ? undefined : filePartSizes(parts, row.meta);
-    if (await etagOf(files, path, row.size, sizes) === row.etag) unchanged++;
-    if (unchanged === UNCHANGED_MIN) return true;
+    if (await etagOf(files, path, row.size, sizes) === row.etag) return true;
   }
   return false;
 }
