@@ -7,39 +7,64 @@ import { printLine } from "../src/cli/print.ts";
 import { UsageError } from "../src/config/usage_error.ts";
 import { Bench } from "./speed/bench.ts";
 import { checkWrk, loads } from "./speed/load.ts";
-import { type Options, parseOptions } from "./speed/options.ts";
+import { type Options, parseOptions, ROOT } from "./speed/options.ts";
 import { describeMachine } from "./speed/machine.ts";
 import { findPeers, type Peer } from "./speed/peers.ts";
-import { tableLines, toJson } from "./speed/report.ts";
+import { type RunRecord, tableLines, toJson } from "./speed/report.ts";
 import { type Result, runScenario } from "./speed/run.ts";
 import { SCENARIOS } from "./speed/scenarios.ts";
+import { replaceTable, SUMMARY_TABLES } from "./speed/summary.ts";
 
 async function run(options: Options, peers: readonly Peer[]): Promise<number> {
-  await using bench = await Bench.open(options, peers);
-  using _signals = endOnSignals(bench);
+  await using benches = new AsyncDisposableStack();
+  const bench = benches.use(await Bench.open(options, peers, "all"));
+  const oneCore = options.isSummary
+    ? benches.use(await Bench.open(options, peers, "one"))
+    : undefined;
+  using _signals = endOnSignals(benches);
   const machine = await describeMachine(bench.dir);
   const results: Result[] = [];
   for (const scenario of SCENARIOS) {
     const isAsked = options.only.test(scenario.name) && (options.isLarge || !scenario.isLarge);
-    if (isAsked) results.push(await runScenario(bench, scenario));
+    if (isAsked) results.push(await runScenario(scenario, bench, oneCore));
+  }
+  if (loads.signal.aborted) return await new Promise(() => {}); // `endOnSignals` exits when all servers have ended
+  if (results.length === 0) {
+    throw new UsageError(`--only matches none of: ${SCENARIOS.map(({ name }) => name).join(", ")}`);
   }
   for (const line of tableLines(bench, machine, results)) printLine(Deno.stdout, line);
-  if (options.out !== undefined) {
-    await Deno.writeTextFile(options.out, toJson(bench, machine, results));
+  const hasFailed = results.some(({ scenario, basisName, failures }) =>
+    options.isSummary
+      ? failures.size > 0
+      : failures.has(scenario.judged) || failures.has(basisName ?? "")
+  );
+  if (options.isSummary && hasFailed) {
+    printLine(
+      Deno.stderr,
+      "a measurement failed, so the recorded run and its tables stay as they are",
+    );
+    return 1;
   }
-  return results.some(({ scenario, basisName, failures }) =>
-      failures.has(scenario.judged) || failures.has(basisName ?? "")
-    )
-    ? 1
-    : 0;
+  const json = toJson(bench, machine, results);
+  if (options.out !== undefined) await Deno.writeTextFile(options.out, json);
+  if (options.isSummary) await writeTables(JSON.parse(json));
+  return hasFailed ? 1 : 0;
+}
+
+async function writeTables(run: RunRecord): Promise<void> {
+  for (const [path, tableOf] of Object.entries(SUMMARY_TABLES)) {
+    const page = await Deno.readTextFile(ROOT + path);
+    await Deno.writeTextFile(ROOT + path, replaceTable(page, tableOf(run), run));
+    printLine(Deno.stderr, `wrote the table in ${path}`);
+  }
 }
 
 /** Servers that are paused don't end by themselves. */
-function endOnSignals(bench: Bench): Disposable {
+function endOnSignals(benches: AsyncDisposable): Disposable {
   const signals = ["SIGINT", "SIGTERM"] as const;
   const listener = async () => {
     loads.abort();
-    await bench[Symbol.asyncDispose]();
+    await benches[Symbol.asyncDispose]();
     Deno.exit(130);
   };
   for (const signal of signals) Deno.addSignalListener(signal, listener);

@@ -1,5 +1,6 @@
 /** What all scenarios share in one run: the servers that are running, what has been prepared in them, and a folder. */
 
+import type { Cores } from "./cores.ts";
 import type { Options } from "./options.ts";
 import type { Peer } from "./peers.ts";
 import {
@@ -7,6 +8,7 @@ import {
   startCluster,
   startPeer,
   startScale,
+  startTls,
   startZs3,
   type Subject,
 } from "./subject.ts";
@@ -30,13 +32,15 @@ export class Bench implements AsyncDisposable {
   readonly #prepared = new Set<string>();
   #dirsMade = 0;
 
-  static async open(options: Options, peers: readonly Peer[]): Promise<Bench> {
-    return new Bench(options, peers, await Deno.makeTempDir({ prefix: "zs3-bench-" }));
+  static async open(options: Options, peers: readonly Peer[], cores: Cores): Promise<Bench> {
+    return new Bench(options, peers, cores, await Deno.makeTempDir({ prefix: "zs3-bench-" }));
   }
 
   private constructor(
     readonly options: Options,
     readonly peers: readonly Peer[],
+    /** On which its servers and their clients are to run. */
+    readonly cores: Cores,
     readonly dir: string,
   ) {}
 
@@ -96,6 +100,7 @@ export class Bench implements AsyncDisposable {
     const { zs3, before } = this.options;
     if (name === "zs3") return await startZs3(name, zs3, dir);
     if (name === "zs3-before" && before !== undefined) return await startZs3(name, before, dir);
+    if (name === "tls") return await startTls(zs3, dir);
     if (name === "ceiling") return await startCeiling(dir);
     if (name === "cluster") return await startCluster(zs3, dir);
     if (name === "scale") return await startScale(name, 1, zs3, dir);

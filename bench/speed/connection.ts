@@ -6,16 +6,20 @@ import { NO_PAYLOAD, signHead } from "./requests.ts";
 const READ_BYTES = 64 * 1024;
 
 export class Connection implements Disposable {
-  readonly #conn: Deno.TcpConn;
+  readonly #conn: Deno.Conn;
   readonly #addressee: Addressee;
   readonly #buffer = new Uint8Array(READ_BYTES);
 
   static async open(addressee: Addressee): Promise<Connection> {
-    const conn = await Deno.connect({ hostname: "127.0.0.1", port: addressee.port });
+    const { port, caCertificate } = addressee;
+    const address = { hostname: "127.0.0.1", port };
+    const conn = caCertificate === undefined
+      ? await Deno.connect(address)
+      : await Deno.connectTls({ ...address, caCerts: [caCertificate] });
     return new Connection(conn, addressee);
   }
 
-  private constructor(conn: Deno.TcpConn, addressee: Addressee) {
+  private constructor(conn: Deno.Conn, addressee: Addressee) {
     this.#conn = conn;
     this.#addressee = addressee;
   }

@@ -5,6 +5,8 @@ import { writeRequests } from "./request_file.ts";
 
 export interface Load {
   readonly port: number;
+  /** Only for timed loads of wrk. */
+  readonly isTls?: boolean;
   readonly connections: number;
   readonly requests: readonly Uint8Array[];
   /** Each request once, or round robin for some whole seconds. HEAD is never sent once. */
@@ -60,14 +62,15 @@ export async function runLoad(load: Load): Promise<LoadResult> {
   }
 }
 
-function commandFor({ port, connections, pace, program }: Load, file: string) {
+function commandFor({ port, isTls, connections, pace, program }: Load, file: string) {
   const seconds = pace.kind === "once" ? ONCE_SECONDS_MAX : pace.seconds;
   if (program === "loader") {
     const words = ["run", "-A", LOADER, String(port), String(connections), String(seconds), file];
     return { program: Deno.execPath(), words };
   }
   const flags = ["-t1", `-c${connections}`, `-d${seconds}s`, `--timeout=${TIMEOUT_SECONDS}s`];
-  const words = [...flags, `-s${LUA}`, `http://127.0.0.1:${port}/`, "--", file, pace.kind];
+  const url = `${isTls ? "https" : "http"}://127.0.0.1:${port}/`;
+  const words = [...flags, `-s${LUA}`, url, "--", file, pace.kind];
   return { program: "wrk", words };
 }
 

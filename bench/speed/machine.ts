@@ -1,5 +1,7 @@
 /** What the figures are good for: the machine, the programs, the day. */
 
+import { ROOT } from "./options.ts";
+
 export interface Machine {
   readonly cpu: string;
   readonly cores: number;
@@ -11,8 +13,6 @@ export interface Machine {
   readonly commit: string;
   readonly date: string;
 }
-
-const ROOT = new URL("../../", import.meta.url).pathname;
 
 export async function describeMachine(dir: string): Promise<Machine> {
   const cpuInfo = await Deno.readTextFile("/proc/cpuinfo");

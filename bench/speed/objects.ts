@@ -43,7 +43,9 @@ export function makeBody(sizeBytes: number): Uint8Array<ArrayBuffer> {
 
 export async function putObjects(set: ObjectSet, addressee: Addressee): Promise<void> {
   const drafts = draftsOf("PUT", set);
-  if (set.sizeBytes <= PREPARED_BYTES_MAX) return await sendOnce(drafts, addressee);
+  // Over TLS wrk counts an error for each connection that has nothing left to send.
+  const isForWrk = set.sizeBytes <= PREPARED_BYTES_MAX && addressee.caCertificate === undefined;
+  if (isForWrk) return await sendOnce(drafts, addressee);
   using connection = await Connection.open(addressee);
   for (const draft of drafts) await connection.ask(draft);
 }

@@ -2,6 +2,7 @@
 
 import { parseArgs } from "@std/cli/parse-args";
 import { UsageError } from "../../src/config/usage_error.ts";
+import { SUMMARY_PEERS, SUMMARY_SCENARIOS } from "./summary.ts";
 
 export interface Options {
   /** Of how the scenarios' names begin. */
@@ -19,33 +20,43 @@ export interface Options {
   /** Whether the scenarios with large buckets are run, and how many keys those have. */
   readonly isLarge: boolean;
   readonly keys: number;
+  /** Whether the tables of the READMEs are made: see summary.ts. */
+  readonly isSummary: boolean;
 }
 
-const ROOT = new URL("../../", import.meta.url).pathname;
+export const ROOT = new URL("../../", import.meta.url).pathname;
 const TEXTS = ["only", "rounds", "seconds", "peers", "out", "zs3", "before", "keys"] as const;
 
 /** Throws UsageError for what it doesn't understand. */
 export function parseOptions(words: readonly string[]): Options {
   const given = parseArgs([...words], {
     string: TEXTS,
-    boolean: ["large"],
+    boolean: ["large", "summary"],
     negatable: ["large"],
     default: { large: undefined },
     unknown: (word: string) => {
       throw new UsageError(`unknown argument ${word}: bench/README.md lists all`);
     },
   });
-  const isFull = given.only === undefined;
+  const isSummary = given.summary;
+  if (isSummary && [given.only, given.peers, given.out].some((text) => text !== undefined)) {
+    throw new UsageError(
+      "--summary has its own scenarios, peers and file: leave out --only, --peers and --out",
+    );
+  }
+  const isFull = given.only === undefined && !isSummary;
+  const out = `${ROOT}bench/results/${isSummary ? "summary" : "speed"}.json`;
   return {
-    only: parseOnly(given.only ?? ""),
+    only: parseOnly(isSummary ? SUMMARY_SCENARIOS : given.only ?? ""),
     rounds: parseCount("rounds", given.rounds ?? "3"),
     seconds: parseCount("seconds", given.seconds ?? "3"),
-    peers: parsePeers(given.peers ?? "auto"),
-    out: given.out ?? (isFull ? `${ROOT}bench/results/speed.json` : undefined),
+    peers: isSummary ? SUMMARY_PEERS : parsePeers(given.peers ?? "auto"),
+    out: given.out ?? (isFull || isSummary ? out : undefined),
     zs3: toWords(given.zs3 ?? `${Deno.execPath()} run -A ${ROOT}main.ts`),
     before: given.before === undefined ? undefined : toWords(given.before),
     isLarge: given.large ?? isFull,
     keys: parseCount("keys", given.keys ?? "1000000"),
+    isSummary,
   };
 }
 

@@ -2,24 +2,14 @@
 
 import type { Bench } from "./bench.ts";
 import type { Machine } from "./machine.ts";
-import type { Result } from "./run.ts";
-import { ratioOf, type Target, type Unit } from "./scenario.ts";
+import type { JudgedTarget, Result } from "./run.ts";
+import { ratioOf, SHORT_UNITS, type Unit } from "./scenario.ts";
 
 interface Column {
   readonly title: string;
   readonly width: number;
   readonly cell: (result: Result) => string;
 }
-
-/** What follows the numbers in the table. */
-const SHORT_UNITS = {
-  "req/s": "/s",
-  "pages/s": "/s",
-  "MB/s": " MB/s",
-  "ms": " ms",
-  "MB": " MB",
-  "queries": " queries",
-} satisfies Record<Unit, string>;
 
 export function tableLines(
   { options, peers }: Bench,
@@ -39,12 +29,20 @@ export function tableLines(
     `medians of ${options.rounds} × ${options.seconds} s${keys}`,
     line(({ title }) => title),
     ...results.map((result) => line(({ cell }) => cell(result))),
+    ...results.flatMap(missedLines),
   ];
 }
 
+export type RunRecord = ReturnType<typeof toRecord>;
+export type ScenarioRecord = RunRecord["results"][number];
+
 export function toJson(bench: Bench, machine: Machine, results: readonly Result[]): string {
+  return JSON.stringify(toRecord(bench, machine, results), rounded, 2) + "\n";
+}
+
+function toRecord(bench: Bench, machine: Machine, results: readonly Result[]) {
   const { rounds, seconds, isLarge, keys, only } = bench.options;
-  const whole = {
+  return {
     bench: "speed",
     machine,
     // How servers were started, and where this is written, are paths of one machine.
@@ -70,10 +68,9 @@ export function toJson(bench: Bench, machine: Machine, results: readonly Result[
       failures: Object.fromEntries(failures),
     })),
   };
-  return JSON.stringify(whole, rounded, 2) + "\n";
 }
 
-/** Behind the targets, what each other server is to the judged one: above 1 that is so many times as fast, or small. */
+/** At the right, what each other server is to the judged one: above 1 that is so many times as fast, or small. */
 function columnsOf(others: readonly string[]): Column[] {
   return [
     { title: "operation", width: 31, cell: ({ scenario }) => scenario.title },
@@ -82,7 +79,6 @@ function columnsOf(others: readonly string[]): Column[] {
     { title: "p99 ms", width: 6, cell: p99Of },
     { title: "basis", width: 18, cell: basisOf },
     { title: "ratio", width: 5, cell: ({ ratio }) => ratio?.toFixed(2) ?? "" },
-    { title: "target", width: 12, cell: ({ targets }) => targets.map(targetText).join(" ") },
     { title: "met", width: 3, cell: metOf },
     ...others.map((name) => ({
       title: name === "zs3-before" ? "before" : name.slice(0, 8),
@@ -120,9 +116,25 @@ function comparedWith({ scenario, medians, failures }: Result, name: string): st
   return `×${ratioOf(scenario.unit, judged, other).toFixed(2)}`;
 }
 
-function targetText({ of, atLeast, atMost }: Target): string {
-  const text = atLeast === undefined ? `≤${atMost}` : `≥${Number(atLeast.toFixed(2))}`;
-  return of === "p99Ms" ? `p99${text}` : text;
+function missedLines({ scenario, targets, basisName }: Result): string[] {
+  return targets.filter(({ isMet }) => !isMet).map((target) => {
+    const { figure, bound, measured } = describeTarget(target, basisName, scenario.unit);
+    return `missed: ${scenario.name}, ${figure}: ${measured}, not ${bound}`;
+  });
+}
+
+export function describeTarget(target: JudgedTarget, basisName: string | undefined, unit: Unit) {
+  const { of, name, atLeast, atMost, measured } = target;
+  const figures = {
+    ratio: `ratio to ${name ?? basisName}`,
+    value: name === undefined ? unit : `${unit} of ${name}`,
+    p99Ms: "99th percentile in ms",
+  };
+  return {
+    figure: figures[of],
+    bound: atLeast === undefined ? `≤ ${atMost}` : `≥ ${Number(atLeast.toFixed(2))}`,
+    measured: measured.toFixed(measured < 10 ? 2 : 0),
+  };
 }
 
 /** No more digits than mean anything. */

@@ -22,20 +22,22 @@ const DELETES_PER_SECOND = 3000;
 
 /** Over objects that are there, in turn, round and round. */
 export function loadOf({ method, objects, connections, counts }: RequestLoad): Measure {
+  // For each scenario anew: the one before may have replaced the objects.
+  const warmed = new WeakSet<Addressee>();
   return async (bench, name) => {
     const subject = await bench.use(name);
     await bench.once(`objects ${objects.folder} in ${name}`, () => putObjects(objects, subject));
     const drafts = draftsOf(method, objects);
-    const what = `${method} ${objects.folder} of ${name}`;
-    await bench.once(what, () => warm(bench, drafts, connections, subject));
+    if (!warmed.has(subject)) await warm(bench, drafts, connections, subject);
+    warmed.add(subject);
     if (method === "PUT") await syncDisks();
     const before = counts === "queries" ? await countQueries(subject) : 0;
-    const { credentials, port, otherPorts } = subject;
+    const { credentials, caCertificate, port, otherPorts } = subject;
     const ports = [port, ...otherPorts];
     const share = connections / ports.length;
     const result = joinResults(
       await Promise.all(
-        ports.map((port) => runTimed(bench, drafts, share, { port, credentials })),
+        ports.map((port) => runTimed(bench, drafts, share, { port, credentials, caCertificate })),
       ),
     );
     if (counts === "queries") {
@@ -92,6 +94,7 @@ export async function runTimed(
 ): Promise<LoadResult> {
   return await runLoad({
     port: addressee.port,
+    isTls: addressee.caCertificate !== undefined,
     connections,
     requests: drafts.map((draft) => signWhole(draft, addressee)),
     pace: { kind: "timed", seconds: bench.options.seconds },

@@ -28,6 +28,8 @@ export interface Draft {
 export interface Addressee {
   readonly port: number;
   readonly credentials: Credentials;
+  /** The certificate to trust, in PEM; undefined without TLS. */
+  readonly caCertificate?: string | undefined;
 }
 
 export const NO_PAYLOAD = toPayload(new Uint8Array(0));

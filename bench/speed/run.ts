@@ -2,8 +2,10 @@
 
 import { printLine } from "../../src/cli/print.ts";
 import type { Bench, Figure } from "./bench.ts";
+import { runOn } from "./cores.ts";
+import { loads } from "./load.ts";
 import { median } from "./median.ts";
-import { ratioOf, type Scenario, type Target } from "./scenario.ts";
+import { onOneCore, ratioOf, type Scenario, type Target } from "./scenario.ts";
 
 export interface Result {
   readonly scenario: Scenario;
@@ -15,23 +17,38 @@ export interface Result {
   readonly failures: ReadonlyMap<string, string>;
   /** The judged one's to the basis, of the medians. */
   readonly ratio: number | undefined;
-  readonly targets: readonly (Target & { readonly isMet: boolean })[];
+  readonly targets: readonly JudgedTarget[];
 }
 
+export type JudgedTarget = Target & { readonly measured: number; readonly isMet: boolean };
+
 interface Contestant {
+  readonly bench: Bench;
   readonly name: string;
   readonly measure: () => Promise<Figure>;
 }
 
-/** A contestant that fails is left out of the rounds that follow. */
-export async function runScenario(bench: Bench, scenario: Scenario): Promise<Result> {
+/** A contestant that fails is left out of the rounds that follow. Those of `oneCore` take part where zs3 is compared with peers. */
+export async function runScenario(
+  scenario: Scenario,
+  bench: Bench,
+  oneCore?: Bench,
+): Promise<Result> {
   const contestants = contestantsOf(bench, scenario);
+  if (oneCore !== undefined && scenario.isForPeers) {
+    contestants.push(
+      ...contestantsOf(oneCore, scenario).map((one) => ({ ...one, name: onOneCore(one.name) })),
+    );
+  }
   const rounds = new Map<string, Figure[]>();
   const failures = new Map<string, string>();
   for (let round = 1; round <= bench.options.rounds; round++) {
-    for (const { name, measure } of contestants) {
-      if (failures.has(name)) continue;
+    for (const { name, measure, bench: { cores } } of contestants) {
+      if (failures.has(name) || loads.signal.aborted) continue;
       try {
+        bench.pauseAll();
+        oneCore?.pauseAll();
+        if (oneCore !== undefined) await runOn(cores);
         const figure = await measure();
         rounds.set(name, [...rounds.get(name) ?? [], figure]);
         say(`${scenario.name} round ${round}: ${name} ${figure.value.toFixed(1)} ${scenario.unit}`);
@@ -46,14 +63,14 @@ export async function runScenario(bench: Bench, scenario: Scenario): Promise<Res
 
 function contestantsOf(bench: Bench, scenario: Scenario): Contestant[] {
   const { basis, judged, isForPeers, measure } = scenario;
-  const byName = (name: string) => ({ name, measure: () => measure(bench, name) });
+  const byName = (name: string) => ({ bench, name, measure: () => measure(bench, name) });
   const others = judged === "zs3" && bench.options.before !== undefined ? ["zs3-before"] : [];
   const peers = isForPeers ? bench.peers.map(({ name }) => name) : [];
   const named = [judged, ...others, ...peers].map(byName);
   if (basis === undefined) return named;
   const first = typeof basis === "string"
     ? byName(basis)
-    : { name: basis.name, measure: () => basis.measure(bench) };
+    : { bench, name: basis.name, measure: () => basis.measure(bench) };
   return [first, ...named];
 }
 
@@ -66,14 +83,15 @@ function judge(
   const basisName = scenario.basis === undefined ? undefined : firstName;
   const whole = [...rounds].filter(([name]) => !failures.has(name));
   const medians = new Map(whole.map(([name, figures]) => [name, medianFigure(figures)]));
-  const judged = medians.get(scenario.judged);
-  const basis = basisName === undefined ? undefined : medians.get(basisName);
-  const ratio = judged === undefined || basis === undefined
-    ? undefined
-    : ratioOf(scenario.unit, judged.value, basis.value);
-  const targets = scenario.targets.map((target) => {
-    const value = target.of === "ratio" ? ratio : judged?.[target.of];
-    return { ...target, isMet: isMet(target, value) };
+  const ratioTo = (name = basisName ?? "") => {
+    const [judged, other] = [medians.get(scenario.judged), medians.get(name)];
+    return judged && other && ratioOf(scenario.unit, judged.value, other.value);
+  };
+  const ratio = ratioTo();
+  const targets = scenario.targets.flatMap((target) => {
+    const { of, name } = target;
+    const measured = of === "ratio" ? ratioTo(name) : medians.get(name ?? scenario.judged)?.[of];
+    return measured === undefined ? [] : { ...target, measured, isMet: isMet(target, measured) };
   });
   return { scenario, basisName, rounds, medians, failures, ratio, targets };
 }
@@ -86,8 +104,8 @@ function medianFigure(figures: readonly Figure[]): Figure {
     : { value, p50Ms: of("p50Ms"), p99Ms: of("p99Ms") };
 }
 
-function isMet({ atLeast = -Infinity, atMost = Infinity }: Target, value: number | undefined) {
-  return value !== undefined && value >= atLeast && value <= atMost;
+function isMet({ atLeast = -Infinity, atMost = Infinity }: Target, value: number): boolean {
+  return value >= atLeast && value <= atMost;
 }
 
 /** To stderr: stdout is for the table. */

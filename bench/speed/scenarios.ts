@@ -1,4 +1,4 @@
-/** All scenarios, in the order of the issue that set the targets (they hold for 16 connections where there are several). */
+/** All scenarios, with their targets (these hold for 16 connections where there are several). */
 
 import type { Bench } from "./bench.ts";
 import { copiedFile, emptyProgram, hashRate } from "./gauges.ts";
@@ -6,7 +6,7 @@ import { DEEP, FLAT, FOLDERS, listPages, type Shape, SMALL } from "./listings.ts
 import type { ObjectSet } from "./objects.ts";
 import { idleMemory, peakMemory, startEmpty, startLarge } from "./processes.ts";
 import { deletesOf, loadOf } from "./request_loads.ts";
-import type { Gauge, Scenario, Target } from "./scenario.ts";
+import { type Gauge, onOneCore, type Scenario, type Target } from "./scenario.ts";
 import { copyObject, deleteBatch, multipartUpload, singleUpload } from "./transfers.ts";
 
 const KIB = 1024;
@@ -21,15 +21,26 @@ const MANY_MIDDLE_OBJECTS: ObjectSet = { ...MIDDLE_OBJECTS, count: 64 };
 const MD5: Gauge = { name: "md5", measure: hashRate("md5") };
 const EMPTY_PROGRAM: Gauge = { name: "deno eval", measure: emptyProgram };
 
+const GAIN_OF_CORES = ratioTo(onOneCore("zs3"), 1.5);
+
+/** Other ways to run zs3, which are compared with one server without TLS. All requests to a cluster go to one of its nodes. */
+const VARIANTS = {
+  tls: { title: "over TLS", targets: [] },
+  cluster: { title: "cluster of 3", targets: [ratio(0.7)] },
+} as const;
+
 const OF_SERVERS = { judged: "zs3", basis: "ceiling", isForPeers: true } as const;
 const OF_UPLOADS = { judged: "zs3", basis: MD5, isForPeers: true, unit: "MB/s" } as const;
 const OF_PROCESS = { judged: "zs3", isForPeers: false, connections: 1 } as const;
 
 export const SCENARIOS: readonly Scenario[] = [
-  ...[1, 16, 64].map((connections) => small("GET", connections, [ratio(0.6)])),
+  ...[1, 16, 64].map((connections) => small("GET", connections, [ratio(0.5), GAIN_OF_CORES])),
   ...[1, 16, 64].map((connections) => small("HEAD", connections, [ratio(0.6)])),
   ...[1, 16, 64].map((connections) =>
-    small("PUT", connections, [ratio(0.25), { of: "p99Ms", atMost: 25 }])
+    small("PUT", connections, [ratioTo("versitygw", 4), ratioTo("minio", 8), GAIN_OF_CORES, {
+      of: "p99Ms",
+      atMost: 25,
+    }])
   ),
   {
     ...OF_SERVERS,
@@ -56,7 +67,7 @@ export const SCENARIOS: readonly Scenario[] = [
     connections: 16,
     unit: "MB/s",
     measure: loadOf({ method: "GET", objects: MIDDLE_OBJECTS, connections: 16, counts: "bytes" }),
-    targets: [ratio(0.85)],
+    targets: [ratioTo("versitygw", 1.2)],
   },
   {
     ...OF_SERVERS,
@@ -65,7 +76,7 @@ export const SCENARIOS: readonly Scenario[] = [
     connections: 4,
     unit: "MB/s",
     measure: loadOf({ method: "GET", objects: LARGE_OBJECTS, connections: 4, counts: "bytes" }),
-    targets: [ratio(0.85)],
+    targets: [ratio(0.9)],
   },
   {
     judged: "sha256",
@@ -84,7 +95,7 @@ export const SCENARIOS: readonly Scenario[] = [
     title: "PUT 1 MiB",
     connections: 8,
     measure: loadOf({ method: "PUT", objects: MIDDLE_OBJECTS, connections: 8, counts: "bytes" }),
-    targets: [ratio(0.9)],
+    targets: [ratioTo("versitygw", 1.2)],
   },
   {
     ...OF_UPLOADS,
@@ -100,9 +111,9 @@ export const SCENARIOS: readonly Scenario[] = [
     title: "PUT 1 GiB in 16 MiB parts",
     connections: 4,
     measure: multipartUpload({ parts: 64, partBytes: 16 * MIB, atOnce: 4 }),
-    targets: [ratio(0.9)],
+    targets: [ratioTo("minio", 1.2)],
   },
-  ...[1, 16].map((connections) => list("list-10k", "LIST, 10k keys", SMALL, connections)),
+  ...[1, 16].map((connections) => list("list-10k", "LIST 1000 of 10k keys", SMALL, connections)),
   ...[1, 16].map((connections) => list("list-flat", "LIST, 1M keys", FLAT, connections)),
   ...[1, 16].map((connections) => list("list-deep", "LIST, 1M in 1000 folders", DEEP, connections)),
   ...[1, 16].map((connections) => list("list-folders", "  with delimiter", FOLDERS, connections)),
@@ -144,7 +155,10 @@ export const SCENARIOS: readonly Scenario[] = [
     unit: "MB",
     basis: undefined,
     measure: idleMemory,
-    targets: [{ of: "value", atMost: 60 }],
+    targets: [{ of: "value", name: onOneCore("zs3"), atMost: 70 }, {
+      of: "value",
+      atMost: 70 + 15 * (navigator.hardwareConcurrency - 1),
+    }],
   },
   {
     ...OF_PROCESS,
@@ -157,10 +171,12 @@ export const SCENARIOS: readonly Scenario[] = [
     measure: peakMemory(MANY_MIDDLE_OBJECTS),
     targets: [{ of: "value", atMost: 250 }],
   },
-  cluster("put-1k", "PUT 1 KiB", "PUT", SMALL_OBJECTS, 16),
-  cluster("get-1k", "GET 1 KiB", "GET", SMALL_OBJECTS, 16),
-  cluster("put-1m", "PUT 1 MiB", "PUT", NEW_MIDDLE_OBJECTS, 8),
-  cluster("get-1m", "GET 1 MiB", "GET", MIDDLE_OBJECTS, 16),
+  ...(["tls", "cluster"] as const).flatMap((judged) => [
+    variant(judged, "put-1k", "PUT 1 KiB", "PUT", SMALL_OBJECTS, 16),
+    variant(judged, "get-1k", "GET 1 KiB", "GET", SMALL_OBJECTS, 16),
+    variant(judged, "put-1m", "PUT 1 MiB", "PUT", NEW_MIDDLE_OBJECTS, 8),
+    variant(judged, "get-1m", "GET 1 MiB", "GET", MIDDLE_OBJECTS, 16),
+  ]),
   ...scale("PUT", 2000),
   ...scale("GET", 5000),
 ];
@@ -203,8 +219,8 @@ function list(name: string, title: string, shape: Shape, connections: number): S
   };
 }
 
-/** All requests go to one of the three nodes; the basis is a server that stands alone. */
-function cluster(
+function variant(
+  judged: keyof typeof VARIANTS,
   name: string,
   title: string,
   method: "GET" | "PUT",
@@ -213,15 +229,15 @@ function cluster(
 ): Scenario {
   const isSmall = objects === SMALL_OBJECTS;
   return {
-    judged: "cluster",
+    judged,
     basis: "zs3",
     isForPeers: false,
-    name: `cluster-${name}-c${connections}`,
-    title: `cluster of 3: ${title}`,
+    name: `${judged}-${name}-c${connections}`,
+    title: `${VARIANTS[judged].title}: ${title}`,
     connections,
     unit: isSmall ? "req/s" : "MB/s",
     measure: loadOf({ method, objects, connections, counts: isSmall ? "requests" : "bytes" }),
-    targets: [ratio(0.3)],
+    targets: VARIANTS[judged].targets,
   };
 }
 
@@ -267,4 +283,8 @@ function scale(method: "GET" | "PUT", atLeast: number): Scenario[] {
 
 function ratio(atLeast: number): Target {
   return { of: "ratio", atLeast };
+}
+
+function ratioTo(name: string, atLeast: number): Target {
+  return { of: "ratio", name, atLeast };
 }

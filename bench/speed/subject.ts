@@ -1,6 +1,7 @@
 /** A server that is measured, as one process or as a cluster of them. Only one at a time gets the processor. */
 
 import type { Credentials } from "../../tests/suites/http_store/signer.ts";
+import { makeCertificate, writeCertificate } from "../../tests/support/certificate.ts";
 import { CREDENTIALS } from "../../tests/support/raw_request.ts";
 import { findFreePort } from "../../scripts/free_port.ts";
 import { LocalPostgres } from "../../scripts/local_postgres.ts";
@@ -19,6 +20,7 @@ const REST_MS = 700;
 const REST_MS_MAX = 60_000;
 
 export class Subject implements Addressee, AsyncDisposable {
+  caCertificate: string | undefined;
   readonly #children: readonly Child[];
   readonly #database: AsyncDisposable | undefined;
 
@@ -103,6 +105,16 @@ export async function startZs3(
   dir: string,
 ): Promise<Subject> {
   return await ready(name, zs3Child(words, dir, []));
+}
+
+export async function startTls(words: readonly string[], dir: string): Promise<Subject> {
+  const certificate = makeCertificate();
+  const subject = await ready(
+    "tls",
+    zs3Child(words, dir, await writeCertificate(dir, certificate)),
+  );
+  subject.caCertificate = certificate.authority;
+  return subject;
 }
 
 /** All nodes have joined. Requests go to the first. */

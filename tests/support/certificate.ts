@@ -153,3 +153,14 @@ function pem(bytes: Uint8Array): string {
   const lines = btoa(String.fromCharCode(...bytes)).match(/.{1,64}/g) ?? [];
   return ["-----BEGIN CERTIFICATE-----", ...lines, "-----END CERTIFICATE-----", ""].join("\n");
 }
+
+/** Gives the flags that make a server use it. */
+export async function writeCertificate(
+  dir: string,
+  certificate: TestCertificate,
+): Promise<string[]> {
+  await Deno.writeTextFile(`${dir}/authority.pem`, certificate.authority);
+  await Deno.writeTextFile(`${dir}/cert.pem`, certificate.certificate);
+  await Deno.writeTextFile(`${dir}/key.pem`, certificate.privateKey);
+  return [`--tls-cert=${dir}/cert.pem`, `--tls-key=${dir}/key.pem`];
+}

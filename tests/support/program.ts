@@ -1,7 +1,7 @@
 /** The real program as a child process: started on a free port of 127.0.0.1, awaited by its ready line, stopped by signal. */
 
 import { PERMISSIONS } from "../../scripts/build/compile.ts";
-import { makeCertificate, type TestCertificate } from "./certificate.ts";
+import { makeCertificate, writeCertificate } from "./certificate.ts";
 import { ChildOutput, killChild, scriptOptions } from "./child.ts";
 import { indexFlags } from "./program_index.ts";
 import { TempDir } from "./temp_dir.ts";
@@ -149,11 +149,4 @@ function command(
   }
   const args = ["run", ...PERMISSIONS, OTHER_PROGRAM, ...words];
   return new Deno.Command(Deno.execPath(), { ...options, args });
-}
-
-async function writeCertificate(dir: string, certificate: TestCertificate): Promise<string[]> {
-  await Deno.writeTextFile(`${dir}/authority.pem`, certificate.authority);
-  await Deno.writeTextFile(`${dir}/cert.pem`, certificate.certificate);
-  await Deno.writeTextFile(`${dir}/key.pem`, certificate.privateKey);
-  return [`--tls-cert=${dir}/cert.pem`, `--tls-key=${dir}/key.pem`];
 }
