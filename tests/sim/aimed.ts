@@ -76,6 +76,23 @@ export function referAgainElsewhere(seed: number, broken: ClusterNodesOptions = 
   });
 }
 
+/** Each node can replace what the others wrote, although their clocks are minutes apart. */
+export function writeWithSkewedClocks(
+  seed: number,
+  broken: ClusterNodesOptions = {},
+): Promise<void> {
+  return play(seed, broken, [10], async ({ cluster, contents, ask }) => {
+    cluster.stepClock("n1", 5 * MINUTE_MS);
+    cluster.stepClock("n3", -5 * MINUTE_MS);
+    for (const node of NODES) {
+      const written = contents.make();
+      await ask(node, (store) => putContent(store, TARGET, written));
+      const { id } = await ask("n1", (store) => readContent(store, TARGET, contents));
+      if (id !== written.id) throw new BrokenPromise(`the write through ${node} is lost`);
+    }
+  });
+}
+
 interface Stage {
   readonly cluster: SimCluster;
   readonly contents: Contents;

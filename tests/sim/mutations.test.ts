@@ -11,7 +11,7 @@ import { S3Error } from "../../src/errors.ts";
 import type { VersionClock } from "../../src/cluster/records/hybrid_clock.ts";
 import type { NodeId } from "../../src/peer/transport.ts";
 import type { Timers } from "../../src/async/timers.ts";
-import { readThenLose, referAgainElsewhere, uploadSlowly } from "./aimed.ts";
+import { readThenLose, referAgainElsewhere, uploadSlowly, writeWithSkewedClocks } from "./aimed.ts";
 import type { ClusterNodesOptions } from "./cluster_nodes.ts";
 import { BrokenPromise } from "./history.ts";
 import { runScenario, type ScenarioName } from "./scenarios.ts";
@@ -57,8 +57,8 @@ const MUTATIONS: readonly Mutation[] = [
   },
   {
     name: "versions go by the node's own clock alone",
-    run: scenario("skewed clocks"),
-    seeds: 3,
+    run: writeWithSkewedClocks,
+    seeds: 1,
     broken: { makeVersions: wallClock },
   },
   {
@@ -92,8 +92,9 @@ for (const { name, run, seeds, broken } of MUTATIONS) {
 async function isCaught(run: (seed: number) => Promise<unknown>, seeds: number): Promise<boolean> {
   for (let seed = 1; seed <= seeds; seed++) {
     const error = await run(seed).then(() => undefined, (error: unknown) => error);
-    const cause = error instanceof Error ? error.cause ?? error : error;
-    if (cause instanceof BrokenPromise || cause instanceof S3Error) {
+    const cause = [error, error instanceof Error && error.cause]
+      .find((each) => each instanceof BrokenPromise || each instanceof S3Error);
+    if (cause !== undefined) {
       printLine(Deno.stdout, `seed ${seed} of ${seeds}: ${cause.message.split("\n", 1)[0]}`);
       return true;
     }
