@@ -16,6 +16,8 @@ export interface SimulationOptions {
   readonly seed: number;
   readonly openNode: OpenNode;
   readonly nodes: number;
+  /** How far a node's clock may be ahead or behind at the start; five minutes by default. */
+  readonly clockOffsetMsMax?: number;
   readonly faults?: readonly FaultKind[];
   /** What happens to the machines while the clients work, in place of faults drawn from the seed. */
   readonly ordeal?: Ordeal;
@@ -107,9 +109,10 @@ class Simulation {
   }
 
   async #begin(): Promise<void> {
-    const random = randomFor(this.#options.seed, "clocks");
-    for (let number = 1; number <= this.#options.nodes; number++) {
-      const offsetMs = (random.below(11) - 5) * MINUTE_MS;
+    const { seed, nodes, clockOffsetMsMax = 5 * MINUTE_MS } = this.#options;
+    const random = randomFor(seed, "clocks");
+    for (let number = 1; number <= nodes; number++) {
+      const offsetMs = (random.below(11) - 5) * clockOffsetMsMax / 5;
       const rate = 1 + (random.below(21) - 10) / 10_000;
       this.#cluster.add(`n${number}`, { offsetMs, rate });
       this.#cluster.start(`n${number}`);

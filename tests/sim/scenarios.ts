@@ -90,6 +90,8 @@ export const SCENARIOS = {
   },
   "expelled and back": {
     nodes: 4,
+    // A node that returns relies on tombstones being kept much longer than clocks differ. Here they are kept for two minutes.
+    clockOffsetMsMax: 10_000,
     workload: MANY_DELETIONS,
     ordeal: (cluster, random) => beAway(cluster, random, 4 * MINUTE_MS),
   },
