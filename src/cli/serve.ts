@@ -80,7 +80,7 @@ export async function serveUntil(
   const { serve, loaded, reload, load, keyring, log, metrics, console, shortage } = options;
   const { print, writeLog } = options;
   const { config } = loaded;
-  using _blockingThread = keepBlockingThread();
+  await using _blockingThread = keepBlockingThread();
   const measureOthers = async () => {
     const measured = await threads.measure();
     for (const line of measured.flatMap(({ recent }) => recent)) metrics.recent.add(line);

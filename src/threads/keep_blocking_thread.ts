@@ -8,9 +8,14 @@
 const INTERVAL_MS = 3_000;
 
 /** Sees that this thread always has one for file operations, until it is disposed. */
-export function keepBlockingThread(): Disposable {
-  const work = () => void Deno.stat("/").catch(() => {}); // whatever comes of it
-  work();
-  const timer = setInterval(work, INTERVAL_MS);
-  return { [Symbol.dispose]: () => clearInterval(timer) };
+export function keepBlockingThread(): AsyncDisposable {
+  const work = () => Deno.stat("/").catch(() => {}); // whatever comes of it
+  let working = work();
+  const timer = setInterval(() => working = work(), INTERVAL_MS);
+  return {
+    async [Symbol.asyncDispose]() {
+      clearInterval(timer);
+      await working;
+    },
+  };
 }
