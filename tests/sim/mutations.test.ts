@@ -92,6 +92,7 @@ for (const { name, run, seeds, broken } of MUTATIONS) {
 async function isCaught(run: (seed: number) => Promise<unknown>, seeds: number): Promise<boolean> {
   for (let seed = 1; seed <= seeds; seed++) {
     const error = await run(seed).then(() => undefined, (error: unknown) => error);
+    // Aimed simulations throw the failure itself; scenarios wrap it in an error that names the seed.
     const cause = [error, error instanceof Error && error.cause]
       .find((each) => each instanceof BrokenPromise || each instanceof S3Error);
     if (cause !== undefined) {
