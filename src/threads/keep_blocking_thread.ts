@@ -5,17 +5,17 @@
  * and the next request to an idle one was the end.
  */
 
+import { Background } from "../async/background.ts";
+import { systemTimers } from "../async/timers.ts";
+
 const INTERVAL_MS = 3_000;
 
 /** Sees that this thread always has one for file operations, until it is disposed. */
 export function keepBlockingThread(): AsyncDisposable {
-  const work = () => Deno.stat("/").catch(() => {}); // whatever comes of it
-  let working = work();
-  const timer = setInterval(() => working = work(), INTERVAL_MS);
-  return {
-    async [Symbol.asyncDispose]() {
-      clearInterval(timer);
-      await working;
-    },
-  };
+  // A stat that fails has used a thread too, so its errors don't matter.
+  const background = new Background(systemTimers, () => {});
+  background.every("keeping a thread for file operations", INTERVAL_MS, async () => {
+    await Deno.stat("/");
+  });
+  return background;
 }
