@@ -28,6 +28,10 @@ jobs:
         with:
           go-version: stable
           cache-dependency-path: tests/clients/go/go.sum
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          micromamba-binary-path: /usr/local/bin/micromamba
+          init-shell: none
       - name: Prepare the container
         run: |
           git config --system --add safe.directory "$GITHUB_WORKSPACE"

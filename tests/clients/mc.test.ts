@@ -5,22 +5,22 @@
 
 import { assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { patternBytes, sha256 } from "../support/bytes.ts";
+import { findMc, Mc } from "../support/mc.ts";
 import type { Program } from "../support/program.ts";
 import { type Running, testOverBothSchemes } from "../support/schemes.ts";
 import { TempDir } from "../support/temp_dir.ts";
-import { findOptionalTool, runTool, type Tool } from "../support/tools.ts";
 import { assertSameTree, assertSameTreeSoon, makeTree, SMALL_TREE } from "../support/tree.ts";
 import { openFetch } from "../support/trusting_fetch.ts";
 
 const MiB = 1024 * 1024;
-const found = findOptionalTool("mc", ["--version"], /RELEASE|DEVELOPMENT/);
+const found = findMc();
 
 testOverBothSchemes("mc", async ({ program, step }) => {
   if (found === undefined) return;
   await using temp = await TempDir.make();
   await makeTree(`${temp.path}/tree`, SMALL_TREE);
   await trust(program, temp.path);
-  const mc = new Mc(found, program, temp.path);
+  const mc = new Mc(found, temp.path, { z: { url: program.url } });
   await mirrorUpAndDown(mc, program, step);
   await workOnObjects(mc, program, step);
 }, {
@@ -28,80 +28,26 @@ testOverBothSchemes("mc", async ({ program, step }) => {
   flags: ["--buckets=assets:public", "--webhooks=hook=http://127.0.0.1:1/"],
 });
 
-/** Runs mc in a temporary directory that contains `tree`. The server's alias is `z`. */
-class Mc {
-  readonly #tool: Tool;
-  readonly #environment: Readonly<Record<string, string>>;
-
-  constructor(tool: Tool, program: Program, readonly dir: string) {
-    this.#tool = tool;
-    this.#environment = { MC_HOST_z: program.url.replace("://", "://minioadmin:minioadmin@") };
-  }
-
-  /** Runs a command and returns its stdout. */
-  async run(...words: readonly string[]): Promise<string> {
-    return (await runTool(this.#tool, this.#words(words), this.#options())).stdout;
-  }
-
-  async pipe(stdin: Uint8Array<ArrayBuffer>, ...words: readonly string[]): Promise<void> {
-    await runTool(this.#tool, this.#words(words), { ...this.#options(), stdin });
-  }
-
-  /** Starts a command that runs until it is disposed. */
-  start(...words: readonly string[]): AsyncDisposable {
-    const process = new Deno.Command(this.#tool.path, {
-      args: this.#words(words),
-      env: { ...this.#environment },
-      cwd: this.dir,
-      stdin: "null",
-      stdout: "null",
-      stderr: "null",
-    }).spawn();
-    return {
-      [Symbol.asyncDispose]: async () => {
-        process.kill();
-        await process.status;
-      },
-    };
-  }
-
-  /**
-   * Returns the first output of `mc watch`. The object is written repeatedly, because mc does not
-   * signal when it has subscribed.
-   */
-  async watch(target: string, object: string): Promise<string> {
-    const options = { env: { ...this.#environment }, cwd: this.dir };
-    const words = this.#words(["watch", target]);
-    await using watch = new Deno.Command(this.#tool.path, {
-      ...options,
-      args: words,
-      stdin: "null",
-      stdout: "piped",
-      stderr: "null",
-    }).spawn();
-    const lines = watch.stdout.values();
-    const first = lines.next();
-    let isHeard = false;
-    first.finally(() => isHeard = true);
-    while (!isHeard) await this.pipe(new Uint8Array(1), "pipe", object);
-    const { value } = await first;
-    await lines.return?.();
-    return new TextDecoder().decode(value);
-  }
-
-  #options() {
-    return { environment: this.#environment, cwd: this.dir };
-  }
-
-  #words(words: readonly string[]): string[] {
-    return [`--config-dir=${this.dir}/mc`, ...words];
-  }
+/**
+ * Returns the first output of `mc watch`. The object is written repeatedly, because mc does not
+ * signal when it has subscribed.
+ */
+async function firstEvent(mc: Mc, target: string, object: string): Promise<string> {
+  await using watch = mc.spawn("watch", target);
+  const lines = watch.stdout.values();
+  const first = lines.next();
+  let hasEvent = false;
+  first.finally(() => hasEvent = true);
+  while (!hasEvent) await mc.pipe(new Uint8Array(1), "pipe", object);
+  const { value } = await first;
+  await lines.return?.();
+  return new TextDecoder().decode(value);
 }
 
 async function trust({ authorityFile }: Program, dir: string): Promise<void> {
   if (authorityFile === undefined) return;
-  await Deno.mkdir(`${dir}/mc/certs/CAs`, { recursive: true });
-  await Deno.copyFile(authorityFile, `${dir}/mc/certs/CAs/authority.pem`);
+  await Deno.mkdir(`${dir}/config/certs/CAs`, { recursive: true });
+  await Deno.copyFile(authorityFile, `${dir}/config/certs/CAs/authority.pem`);
 }
 
 async function mirrorUpAndDown(mc: Mc, program: Program, step: Running["step"]): Promise<void> {
@@ -138,7 +84,8 @@ async function mirrorUpAndDown(mc: Mc, program: Program, step: Running["step"]):
     await Deno.writeTextFile(`${expected}/first`, "1");
     await mc.run("cp", "--quiet", "expected/first", "z/live/first");
     {
-      await using _mirror = mc.start("mirror", "--watch", "--remove", "z/live", "z/copy");
+      await using mirror = mc.spawn("mirror", "--watch", "--remove", "z/live", "z/copy");
+      mirror.stdout.pipeTo(new WritableStream());
       await isCopied();
       await Deno.writeTextFile(`${expected}/later`, "2");
       await mc.run("cp", "--quiet", "expected/later", "z/live/later");
@@ -198,7 +145,10 @@ async function workOnObjects(mc: Mc, program: Program, step: Running["step"]): P
     assertMatch(await mc.run("event", "list", "z/tree"), /hook:webhook +s3:ObjectCreated:\*/);
     await mc.run("event", "remove", ...event);
     assertEquals(await mc.run("event", "list", "z/tree"), "");
-    assertMatch(await mc.watch("z/tree", "z/tree/watched/x"), /ObjectCreated:Put.*watched\/x/);
+    assertMatch(
+      await firstEvent(mc, "z/tree", "z/tree/watched/x"),
+      /ObjectCreated:Put.*watched\/x/,
+    );
   });
   await step("a version under retention cannot be deleted", async () => {
     await mc.run("mb", "--with-lock", "z/locked");

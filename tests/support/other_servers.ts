@@ -1,0 +1,116 @@
+/** Starts a real MinIO or Garage on a free port of 127.0.0.1. */
+
+import { ChildOutput, killChild } from "./child.ts";
+import { findFreePorts } from "./free_ports.ts";
+import { TempDir } from "./temp_dir.ts";
+import { ENVIRONMENT, findTool, runTool, type Tool } from "./tools.ts";
+import { until } from "./until.ts";
+
+export const findMinio = (): Tool | undefined => findTool("minio", ["--version"], /^minio version/);
+export const findGarage = (): Tool | undefined => findTool("garage", ["--version"], /^garage /);
+
+/** A running server. Disposing stops it and removes its temporary directory. */
+export interface OtherServer extends AsyncDisposable {
+  readonly url: string;
+  readonly region: string;
+  readonly accessKey: string;
+  readonly secretKey: string;
+}
+
+export interface MinioOptions {
+  /** Directories that outlive the server. The default is one temporary directory. */
+  readonly drives?: readonly string[];
+  readonly environment?: Readonly<Record<string, string>>;
+  readonly port?: number;
+}
+
+export async function startMinio(tool: Tool, options: MinioOptions = {}): Promise<OtherServer> {
+  await using stack = new AsyncDisposableStack();
+  const { path } = stack.use(await TempDir.make());
+  const { drives = [`${path}/data`], port = findFreePorts(1) } = options;
+  const environment = {
+    HOME: path,
+    MINIO_ROOT_USER: "minioadmin",
+    MINIO_ROOT_PASSWORD: "minioadmin",
+    MINIO_UPDATE: "off",
+    MINIO_CALLHOME_ENABLE: "off",
+    MINIO_BROWSER: "off",
+    // Lets an erasure set use directories on the root file system.
+    MINIO_CI_CD: "on",
+    ...options.environment,
+  };
+  const words = ["server", `--address=127.0.0.1:${port}`, ...drives];
+  await spawn(stack, tool, words, environment, /API:/);
+  const url = `http://127.0.0.1:${port}`;
+  await until(() => isOk(`${url}/minio/health/cluster`), "MinIO to become ready");
+  const { MINIO_ROOT_USER: accessKey, MINIO_ROOT_PASSWORD: secretKey } = environment;
+  return serverOf(stack, { url, region: "us-east-1", accessKey, secretKey });
+}
+
+/** Starts a single node, with credentials that may create buckets. */
+export async function startGarage(tool: Tool, region = "garage"): Promise<OtherServer> {
+  await using stack = new AsyncDisposableStack();
+  const { path } = stack.use(await TempDir.make());
+  const port = findFreePorts(2);
+  const environment = { GARAGE_CONFIG_FILE: `${path}/garage.toml` };
+  await Deno.writeTextFile(
+    environment.GARAGE_CONFIG_FILE,
+    [
+      `metadata_dir = "${path}/meta"`,
+      `data_dir = "${path}/data"`,
+      `replication_factor = 1`,
+      `rpc_bind_addr = "127.0.0.1:${port + 1}"`,
+      `rpc_public_addr = "127.0.0.1:${port + 1}"`,
+      `rpc_secret = "${"5".repeat(64)}"`,
+      `[s3_api]`,
+      `s3_region = "${region}"`,
+      `api_bind_addr = "127.0.0.1:${port}"`,
+    ].join("\n"),
+  );
+  await spawn(stack, tool, ["server"], environment, /S3 API server listening/);
+  const garage = async (...words: string[]) => (await runTool(tool, words, { environment })).stdout;
+  const [node = ""] = (await garage("node", "id", "--quiet")).split("@");
+  await garage("layout", "assign", "--zone=local", "--capacity=100G", node);
+  await garage("layout", "apply", "--version=1");
+  const [accessKey, secretKey] = [`GK${"1".repeat(24)}`, "2".repeat(64)];
+  await garage("key", "import", "--yes", accessKey, secretKey);
+  await garage("key", "allow", "--create-bucket", accessKey);
+  return serverOf(stack, { url: `http://127.0.0.1:${port}`, region, accessKey, secretKey });
+}
+
+async function spawn(
+  stack: AsyncDisposableStack,
+  tool: Tool,
+  args: string[],
+  environment: Readonly<Record<string, string>>,
+  readyLine: RegExp,
+): Promise<void> {
+  const process = new Deno.Command(tool.path, {
+    args,
+    env: { ...ENVIRONMENT, ...environment },
+    clearEnv: true,
+    stdin: "null",
+    stdout: "piped",
+    stderr: "piped",
+  }).spawn();
+  const output = new ChildOutput(process, readyLine);
+  stack.defer(async () => {
+    killChild(process);
+    await Promise.all([process.status, output.ended]);
+  });
+  await output.ready;
+}
+
+function serverOf(
+  stack: AsyncDisposableStack,
+  fields: Omit<OtherServer, typeof Symbol.asyncDispose>,
+): OtherServer {
+  const owned = stack.move();
+  return { ...fields, [Symbol.asyncDispose]: () => owned.disposeAsync() };
+}
+
+async function isOk(url: string): Promise<boolean> {
+  const response = await fetch(url);
+  await response.body?.cancel();
+  return response.ok;
+}
