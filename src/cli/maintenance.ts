@@ -19,7 +19,7 @@ import { BackupDirectory } from "./commands/backup_directory.ts";
 import { checkStore } from "./commands/check_command.ts";
 import { printIndex } from "./commands/index_command.ts";
 import { ProgressBar } from "./commands/progress_bar.ts";
-import { ReadRateLimiter } from "./commands/read_rate_limiter.ts";
+import { ReadRateLimiter } from "../base/async/read_rate_limiter.ts";
 import { exportStore } from "./import/transfer.ts";
 import { openStopSignal } from "./stop_signal.ts";
 

@@ -6,7 +6,7 @@ import {
   checkStore,
 } from "../../src/cli/commands/check_command.ts";
 import { CheckStateFile } from "../../src/store/maintenance/check_state.ts";
-import { ReadRateLimiter } from "../../src/cli/commands/read_rate_limiter.ts";
+import { ReadRateLimiter } from "../../src/base/async/read_rate_limiter.ts";
 import { systemClock } from "../../src/base/async/clock.ts";
 import { LIMITS } from "../../src/base/limits.ts";
 import type { CheckPoint, CheckSummary, CheckWatch } from "../../src/store/maintenance/check.ts";

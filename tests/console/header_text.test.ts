@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { encodeWord } from "../../src/api/s3/objects/encoded_words.ts";
+import { encodeWord } from "../../src/base/http/encoded_words.ts";
 import { decodeHeader, encodeHeader } from "../../src/console/app/api/header_text.ts";
 
 Deno.test("the console shows non-ASCII metadata as it was typed", () => {

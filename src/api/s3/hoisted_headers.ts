@@ -8,7 +8,7 @@ import { signatureOfQuery } from "../auth/presigned_query.ts";
 import { findAlgorithmOfHeader } from "../../base/hashes/checksum.ts";
 import { S3Error } from "../../base/errors.ts";
 import type { IncomingRequest } from "../../base/http/incoming_request.ts";
-import { toHeaderText } from "./header_text.ts";
+import { toHeaderText } from "../../base/http/header_text.ts";
 
 const CONDITION = /^if-(?:match|none-match|modified-since|unmodified-since)$/i;
 

@@ -20,7 +20,7 @@ import {
 import { count } from "../../base/quantities.ts";
 import { oneLine } from "../../server/one_line.ts";
 import type { ProgressBar } from "./progress_bar.ts";
-import type { ReadRateLimiter } from "./read_rate_limiter.ts";
+import type { ReadRateLimiter } from "../../base/async/read_rate_limiter.ts";
 
 export interface CheckOptions {
   readonly bar: ProgressBar;

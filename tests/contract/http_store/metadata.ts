@@ -11,7 +11,7 @@ import type {
 } from "../../../src/store/object_store.ts";
 import type { S3Reply } from "./connection.ts";
 import { childrenOf, escape, parseRoot, textOf } from "./xml.ts";
-import { decodeWord } from "../../../src/api/s3/objects/encoded_words.ts";
+import { decodeWord } from "../../../src/base/http/encoded_words.ts";
 
 type Headers = Record<string, string>;
 

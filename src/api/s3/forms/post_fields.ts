@@ -10,7 +10,7 @@ import { missingField } from "../../auth/post_policy.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import { checkKey } from "../../../store/names.ts";
 import type { ObjectMeta } from "../../../store/object_store.ts";
-import { toHeaderText } from "../header_text.ts";
+import { toHeaderText } from "../../../base/http/header_text.ts";
 import type { Form } from "./multipart_form.ts";
 import { readObjectMeta } from "../objects/object_meta.ts";
 import { parseTaggingXml } from "../objects/tags.ts";

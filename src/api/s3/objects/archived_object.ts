@@ -7,7 +7,7 @@ import { checkKey } from "../../../store/names.ts";
 import type { ObjectMeta } from "../../../store/object_store.ts";
 import { findWriteCondition } from "./conditions.ts";
 import { errorMessage } from "../error_reply.ts";
-import { fromHeaderText, toHeaderText } from "../header_text.ts";
+import { fromHeaderText, toHeaderText } from "../../../base/http/header_text.ts";
 import { readObjectMeta } from "./object_meta.ts";
 
 type Headers = ReadonlyMap<string, string>;

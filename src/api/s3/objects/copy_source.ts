@@ -4,7 +4,7 @@ import { S3Error } from "../../../base/errors.ts";
 import type { IncomingRequest } from "../../../base/http/incoming_request.ts";
 import { checkKey, isOperatorBucketName } from "../../../store/names.ts";
 import type { VersionTarget } from "../../../store/object_store.ts";
-import { fromHeaderText } from "../header_text.ts";
+import { fromHeaderText } from "../../../base/http/header_text.ts";
 import { checkVersionId } from "./version_id.ts";
 
 const HEADER = "x-amz-copy-source";

@@ -15,7 +15,7 @@ import { mayReadTags } from "../authorize.ts";
 import type { Call } from "../call.ts";
 import { findFailedCondition, preconditionFailed } from "./conditions.ts";
 import { readReaderKey } from "./encryption_headers.ts";
-import { checkHeaderText, toHeaderText } from "../header_text.ts";
+import { checkHeaderText, toHeaderText } from "../../../base/http/header_text.ts";
 import {
   checksumHeaders,
   expirationHeader,

@@ -5,13 +5,13 @@ import { checksumHeaderName } from "../../../base/hashes/checksum.ts";
 import type { Checksum, ObjectInfo, ObjectMeta } from "../../../store/object_store.ts";
 import { NULL_VERSION } from "../../../store/version_id.ts";
 import type { Services } from "../call.ts";
-import { isHeaderName, isHeaderValue } from "../header_text.ts";
+import { isHeaderName, isHeaderValue } from "../../../base/http/header_text.ts";
 import { formatHttpDate } from "../http_date.ts";
 import { encryptionHeaders } from "./encryption_headers.ts";
 import { USER_METADATA_PREFIX } from "./object_meta.ts";
 import type { ReplyHeaders } from "../reply.ts";
 import { lockHeaders } from "../lock/lock_headers.ts";
-import { encodeWord } from "./encoded_words.ts";
+import { encodeWord } from "../../../base/http/encoded_words.ts";
 
 /** The tag count header, which is sent only to callers who may read the tags. */
 export const TAG_COUNT_HEADER = "x-amz-tagging-count";

@@ -6,10 +6,10 @@ import { LIMITS } from "../../../base/limits.ts";
 import type { ObjectMeta, Tags } from "../../../store/object_store.ts";
 import { findAcl } from "../acl/acl_headers.ts";
 import { accessKeyIdOf } from "../listing/owner.ts";
-import { checkHeaderText, isHeaderName } from "../header_text.ts";
+import { checkHeaderText, isHeaderName } from "../../../base/http/header_text.ts";
 import { readLock } from "../lock/lock_headers.ts";
 import { parseTaggingHeader } from "./tags.ts";
-import { decodeWord } from "./encoded_words.ts";
+import { decodeWord } from "../../../base/http/encoded_words.ts";
 import { readStorageClass, STORAGE_CLASS_HEADER } from "./storage_class.ts";
 
 type Headers = ReadonlyMap<string, string>;

@@ -11,7 +11,7 @@ import { percentDecode, splitUrl } from "../../../base/http/incoming_request.ts"
 import { isOperatorBucketName } from "../../../store/names.ts";
 import type { Services } from "../call.ts";
 import { errorMessage, headersOf, statusOf, toS3Error } from "../error_reply.ts";
-import { toHeaderText } from "../header_text.ts";
+import { toHeaderText } from "../../../base/http/header_text.ts";
 import { REDIRECT_HEADER } from "../objects/object_meta.ts";
 import { Reply, type ReplyHeaders } from "../reply.ts";
 import type { Progress } from "../request_log.ts";

@@ -8,7 +8,7 @@ import { systemReason } from "../../../base/start_error.ts";
 import type { ImportSource } from "../../commands/import_command.ts";
 import { S3Error } from "../../../base/errors.ts";
 import { readObjectMeta } from "../../../api/s3/objects/object_meta.ts";
-import { isHeaderValue, toHeaderText } from "../../../api/s3/header_text.ts";
+import { isHeaderValue, toHeaderText } from "../../../base/http/header_text.ts";
 import { compareUtf8, isOperatorBucketName } from "../../../store/names.ts";
 import type {
   BucketInfo,

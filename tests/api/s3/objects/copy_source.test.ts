@@ -1,7 +1,7 @@
 import { assertEquals, assertThrows } from "@std/assert";
 import { S3Error } from "../../../../src/base/errors.ts";
 import { parseCopySource } from "../../../../src/api/s3/objects/copy_source.ts";
-import { toHeaderText } from "../../../../src/api/s3/header_text.ts";
+import { toHeaderText } from "../../../../src/base/http/header_text.ts";
 
 Deno.test("every copy source format that clients send is parsed", () => {
   const table: readonly (readonly [string, string])[] = [

@@ -1,7 +1,7 @@
 import { assertEquals, assertThrows } from "@std/assert";
 import * as fc from "fast-check";
 import { S3Error } from "../../../../src/base/errors.ts";
-import { fromHeaderText, toHeaderText } from "../../../../src/api/s3/header_text.ts";
+import { fromHeaderText, toHeaderText } from "../../../../src/base/http/header_text.ts";
 import { readObjectMeta } from "../../../../src/api/s3/objects/object_meta.ts";
 
 type Pairs = Readonly<Record<string, string>>;

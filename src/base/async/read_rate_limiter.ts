@@ -1,7 +1,7 @@
 /** Limits the read rate, to leave disk bandwidth for other processes. */
 
-import type { Clock } from "../../base/async/clock.ts";
-import { sleep, systemTimers } from "../../base/async/timers.ts";
+import type { Clock } from "./clock.ts";
+import { sleep, systemTimers } from "./timers.ts";
 
 /** Resolves after `ms` milliseconds, or as soon as `stop` is aborted. */
 export type Sleep = (ms: number, stop: AbortSignal) => Promise<void>;

@@ -4,7 +4,7 @@
  * exactly the bytes they sent, in whatever encoding.
  */
 
-import { S3Error } from "../../base/errors.ts";
+import { S3Error } from "../errors.ts";
 
 const ASCII = /^[\x20-\x7e]*$/;
 // RFC 9110 §5.1 and §5.5.

@@ -5,7 +5,7 @@
  * Stored values are header text: one code unit per byte (see header_text.ts).
  */
 
-import { fromHeaderText, isHeaderValue, toHeaderText } from "../header_text.ts";
+import { fromHeaderText, isHeaderValue, toHeaderText } from "./header_text.ts";
 
 const NON_ASCII = /[\x80-\xff]/;
 const ENCODED_WORD = /^=\?UTF-8\?([BQ])\?([^?\s]*)\?=$/i;
