@@ -4,10 +4,10 @@ import type { Caller } from "./auth/keyring.ts";
 import { openPayload } from "./auth/body/payload.ts";
 import { authenticate, type Authentication, withKeyringRefresh } from "./auth/authenticate.ts";
 import { type IncomingRequest, openIncomingRequest } from "../base/http/incoming_request.ts";
+import { S3Error } from "../base/errors.ts";
 import { LIMITS } from "../base/limits.ts";
 import { needMainThread } from "../base/main_thread_needed.ts";
 import { authorize } from "./s3/authorize.ts";
-import { findQuotaRequest } from "./s3/buckets/minio_admin.ts";
 import { findTagsRequest } from "./s3/buckets/resource_tags.ts";
 import { findCorsDecision } from "./s3/cors.ts";
 import { applyHoistedHeaders } from "./s3/hoisted_headers.ts";
@@ -101,13 +101,16 @@ export async function answerS3(
  */
 const STREAMED: readonly string[] = ["PutObject", "UploadPart"];
 
-/** Matches the paths of MinIO's admin API and Prometheus metrics. */
-const MINIO_API_PATH = /^\/minio\/(?:admin|v2\/metrics|metrics|prometheus)\//;
+const MINIO_METRICS_PATH = /^\/minio\/(?:v2\/metrics|metrics|prometheus)\//;
 
-/** Translates a request for S3 Control or MinIO's admin API into the equivalent bucket request. */
+/** Translates a request for S3 Control into the equivalent bucket request. */
 function findBucketRequest(sent: IncomingRequest): IncomingRequest | undefined {
   if (sent.rawPath.startsWith("/v20180820/")) return findTagsRequest(sent);
-  return MINIO_API_PATH.test(sent.rawPath) ? findQuotaRequest(sent) : undefined;
+  if (!MINIO_METRICS_PATH.test(sent.rawPath)) return undefined;
+  throw new S3Error("NotImplemented", {
+    message: "zs3 serves its metrics at /_zs3/metrics, under different names than MinIO.",
+    details: { Operation: "MinioAdmin" },
+  });
 }
 
 /**

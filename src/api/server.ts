@@ -22,6 +22,7 @@ import { LIMITS } from "../base/limits.ts";
 import { MainThreadNeeded, needMainThread } from "../base/main_thread_needed.ts";
 import { UnsignedForms } from "./admission/unsigned_forms.ts";
 import { UserRequests } from "./admission/user_shares.ts";
+import { ADMIN_PREFIX } from "./minio/admin_path.ts";
 import { createRequestIds } from "./request_ids.ts";
 import { addCorsHeaders, findConsoleDecision } from "./s3/cors.ts";
 import { errorReply, toS3Error } from "./s3/error_reply.ts";
@@ -124,6 +125,11 @@ async function answerSharedPath(state: ServerState, exchange: Exchange): Promise
   if (!isObject && isHealthCheck({ method: raw.method, ...splitUrl(raw.url) })) {
     return await answerHealth(state, exchange);
   }
+  if (!isObject && splitUrl(raw.url).rawPath.startsWith(ADMIN_PREFIX)) {
+    // The module is imported on first use, because most servers never get such a request.
+    const { answerAdmin } = await import("./minio/answer_admin.ts");
+    return await answerAdmin(state, exchange);
+  }
   return await answerS3(state, exchange, !isObject);
 }
 
@@ -225,7 +231,8 @@ function answerError(
   const resource = splitUrl(raw.url).rawPath;
   const isAction = progress.address?.kind === "service" &&
     (raw.method === "POST" || /[?&]Action=/.test(raw.url));
-  return errorReply(error, { id: requestId, method: raw.method, resource, isAction });
+  const { isMinioAdmin: isJson = false } = progress;
+  return errorReply(error, { id: requestId, method: raw.method, resource, isAction, isJson });
 }
 
 /**

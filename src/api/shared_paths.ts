@@ -8,7 +8,7 @@ import { S3Error } from "../base/errors.ts";
 import type { ObjectStore } from "../store/object_store.ts";
 import { isHealthCheck } from "./admin/health.ts";
 import { signatureOfQuery } from "./auth/presigned_query.ts";
-import { isQuotaRequest } from "./s3/buckets/minio_admin.ts";
+import { isMarkedAsAdminCall } from "./minio/admin_path.ts";
 import { bucketOfHost } from "./s3/recognize.ts";
 
 /**
@@ -38,6 +38,6 @@ export async function isObjectRequest(
 function isForOtherApi(request: IncomingRequest): boolean {
   const { headers, query } = request;
   const isSigned = headers.has("authorization") || signatureOfQuery(query) !== "none";
-  return (isHealthCheck(request) && !isSigned) || isQuotaRequest(request) ||
+  return (isHealthCheck(request) && !isSigned) || isMarkedAsAdminCall(request) ||
     headers.has("x-amz-account-id");
 }

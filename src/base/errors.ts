@@ -98,7 +98,24 @@ export type S3ErrorCode =
   | "TooManyBuckets"
   | "ValidationError"
   | "XAmzContentSHA256Mismatch"
-  | "XMinioAdminBucketQuotaExceeded";
+  | "XMinioAdminBucketQuotaExceeded"
+  | "XMinioAdminConfigBadJSON"
+  | "XMinioAdminGroupNotEmpty"
+  | "XMinioAdminInvalidAccessKey"
+  | "XMinioAdminInvalidArgument"
+  | "XMinioAdminInvalidSecretKey"
+  | "XMinioAdminNoSuchAccessKey"
+  | "XMinioAdminNoSuchGroup"
+  | "XMinioAdminNoSuchPolicy"
+  | "XMinioAdminNoSuchUser"
+  | "XMinioAdminPolicyChangeAlreadyApplied"
+  | "XMinioAdminServiceAccountNotFound"
+  | "XMinioAdminVersionMismatch"
+  | "XMinioIAMActionNotAllowed"
+  | "XMinioIAMPolicyInUse"
+  | "XMinioIAMServiceAccountNotAllowed"
+  | "XMinioInvalidIAMCredentials"
+  | "XMinioMalformedIAMPolicy";
 
 export interface S3ErrorOptions {
   /** A message that replaces the code's default. It must never contain a secret. */

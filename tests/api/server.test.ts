@@ -129,11 +129,11 @@ Deno.test("the log records a rejected CORS preflight request", async () => {
   assertEquals(server.records[0]?.reason, "no CORS rule allows the request");
 });
 
-Deno.test("MinIO's admin API is reported as unsupported", async () => {
+Deno.test("unsupported parts of MinIO's APIs name an alternative", async () => {
   const server = await openTestServer();
-  const reply = await server.as("anonymous")("GET", "/minio/admin/v3/info");
+  const reply = await server.as("anonymous")("GET", "/minio/admin/v3/heal/");
   assertEquals([reply.status, reply.code], [501, "NotImplemented"]);
-  assertMatch(reply.text, /no MinIO admin API/);
+  assertMatch(reply.text, /Use `zs3 check`/);
   assertEquals(server.records[0]?.operation, "MinioAdmin");
   const metrics = await server.as("anonymous")("GET", "/minio/v2/metrics/cluster");
   assertEquals(metrics.status, 501);

@@ -225,7 +225,9 @@ function pairOf(who: Who): KeyPair | undefined {
 async function readReply(response: Response): Promise<Reply> {
   const bytes = new Uint8Array(await response.arrayBuffer());
   const text = new TextDecoder().decode(bytes);
-  const code = text.includes("<Error>") ? texts(text, "Code")[0] : undefined;
+  const code = text.includes("<Error>")
+    ? texts(text, "Code")[0]
+    : /^\{"Code":"(\w+)"/.exec(text)?.[1];
   return { status: response.status, headers: response.headers, bytes, text, code };
 }
 

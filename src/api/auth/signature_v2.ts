@@ -64,7 +64,6 @@ export const SIGNED_PARAMETERS: ReadonlySet<string> = new Set([
   "metadataConfiguration",
   "metadataTable",
   "metrics",
-  "minio-quota",
   "notification",
   "object-lock",
   "ownershipControls",

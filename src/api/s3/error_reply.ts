@@ -17,6 +17,8 @@ export interface FailedRequest {
   readonly resource: string;
   /** Whether the request is for IAM or STS, which use a different error format. */
   readonly isAction?: boolean;
+  /** Whether the request is for MinIO's admin API, whose errors are JSON. */
+  readonly isJson?: boolean;
 }
 
 /**
@@ -34,6 +36,13 @@ export function errorReply(error: S3Error, request: FailedRequest): Reply {
   const status = statusOf(error);
   const headers = headersOf(error);
   if (error.code === "NotModified") return new Reply(null, { status, headers });
+  if (request.isJson && request.method !== "HEAD") {
+    const fields = { Code: error.code, Message: errorMessage(error), RequestId: request.id };
+    return new Reply(JSON.stringify({ ...fields, Resource: request.resource }), {
+      status,
+      headers: { ...headers, "content-type": "application/json" },
+    });
+  }
   const body = request.method === "HEAD" ? null : errorDocument(error, request);
   return new Reply(body, { status, headers: { ...headers, "content-type": "application/xml" } });
 }
@@ -249,6 +258,23 @@ const ERRORS = {
   TooManyBuckets: [400, "You have attempted to create more buckets than allowed."],
   ValidationError: [400, "A parameter is not valid."],
   XMinioAdminBucketQuotaExceeded: [400, "Bucket quota exceeded"],
+  XMinioAdminConfigBadJSON: [400, "The JSON document is malformed."],
+  XMinioAdminGroupNotEmpty: [400, "The group still has members. Remove them first."],
+  XMinioAdminInvalidAccessKey: [400, "The access key is not valid."],
+  XMinioAdminInvalidArgument: [400, "An argument is not valid."],
+  XMinioAdminInvalidSecretKey: [400, "The secret key is not valid."],
+  XMinioAdminNoSuchAccessKey: [404, "The access key does not exist."],
+  XMinioAdminNoSuchGroup: [404, "The group does not exist."],
+  XMinioAdminNoSuchPolicy: [404, "The policy does not exist."],
+  XMinioAdminNoSuchUser: [404, "The user does not exist."],
+  XMinioAdminPolicyChangeAlreadyApplied: [400, "The policy change is already in effect."],
+  XMinioAdminServiceAccountNotFound: [404, "The service account does not exist."],
+  XMinioAdminVersionMismatch: [426, "zs3 supports only version 3 of MinIO's admin API."],
+  XMinioIAMActionNotAllowed: [403, "This change to users or policies is not allowed."],
+  XMinioIAMPolicyInUse: [400, "The policy is in use. Detach it first."],
+  XMinioIAMServiceAccountNotAllowed: [400, "The access key is already in use."],
+  XMinioInvalidIAMCredentials: [404, "The service account does not exist."],
+  XMinioMalformedIAMPolicy: [400, "The policy is malformed."],
   XAmzContentSHA256Mismatch: [
     400,
     "The provided x-amz-content-sha256 does not match what was computed.",

@@ -56,7 +56,6 @@ import {
   putBucketRequestPayment,
 } from "./buckets/idle_settings.ts";
 import { listTagsForResource, tagResource, untagResource } from "./buckets/resource_tags.ts";
-import { getMinioQuota, putMinioQuota } from "./buckets/minio_admin.ts";
 import type { Call, Handler } from "./call.ts";
 import { completeMultipartUpload } from "./uploads/complete_upload.ts";
 import { copyObject } from "./objects/copy_object.ts";
@@ -245,10 +244,6 @@ export const BUCKET_OPERATIONS: readonly Entry<BucketOperation>[] = [
   // Extensions that AWS S3 does not have.
   row("GET", "quota", "GetBucketQuota", "inspect", getBucketQuota),
   row("PUT", "quota", "PutBucketQuota", "own", putBucketQuota),
-
-  // MinIO's admin API. buckets/minio_admin.ts rewrites its requests to this form.
-  row("GET", "minio-quota", "GetBucketQuota", "inspect", getMinioQuota),
-  row("PUT", "minio-quota", "PutBucketQuota", "own", putMinioQuota),
 
   // AWS's S3 Control API. buckets/resource_tags.ts rewrites its requests to this form.
   row("GET", "resource-tags", "ListTagsForResource", "inspect", listTagsForResource),

@@ -23,6 +23,8 @@ export interface Progress {
   cors?: CorsDecision | undefined;
   /** The `x-amz-copy-source` header. Set only if some bucket has access logging enabled. */
   copySource?: string | undefined;
+  /** Whether the request is for MinIO's admin API, whose errors are JSON. */
+  isMinioAdmin?: boolean;
   error?: S3Error;
 }
 

@@ -1,0 +1,89 @@
+/**
+ * Answers MinIO's admin API, which `mc admin` and madmin-go use:
+ * https://pkg.go.dev/github.com/minio/madmin-go/v3
+ */
+
+import { STATUS_CODE } from "@std/http/status";
+import { S3Error } from "../../base/errors.ts";
+import { type IncomingRequest, openIncomingRequest } from "../../base/http/incoming_request.ts";
+import { LIMITS } from "../../base/limits.ts";
+import {
+  authenticate,
+  findToken,
+  requireCredentials,
+  withKeyringRefresh,
+} from "../auth/authenticate.ts";
+import { openPayload, readSmallBody } from "../auth/body/payload.ts";
+import { Reply } from "../s3/reply.ts";
+import { refuseForeignPage } from "../s3/web_pages.ts";
+import type { Exchange, ServerState } from "../server_state.ts";
+import { ADMIN_PREFIX } from "./admin_path.ts";
+import { requireAction } from "./authorize_admin.ts";
+import type { AdminContext, AdminRoute } from "./call.ts";
+import { ADMIN_CALLS, unsupportedCall } from "./calls.ts";
+import { decryptBody, encryptBody } from "./encrypted_body.ts";
+
+/** Authenticates, authorizes and runs a call. Decrypts the body only for an authorized caller. */
+export async function answerAdmin(state: ServerState, exchange: Exchange): Promise<Reply> {
+  const { services, admin, memory, users, bodyIdleMsMax: idleMsMax } = state;
+  const { raw, info, requestId, progress } = exchange;
+  progress.isMinioAdmin = true;
+  progress.operation = "MinioAdmin";
+  const request = openIncomingRequest(raw, requestId, progress.sender);
+  const route = findRoute(request);
+  progress.operation = route.name;
+  admin?.cluster?.requireReady();
+  if (services.usesDefaultKeys) {
+    refuseForeignPage(request, state.domains, undefined, state.websiteDomains);
+  }
+  const { keyring, clock } = services;
+  const authentication = await withKeyringRefresh(
+    keyring,
+    () => authenticate(request, { keyring, clock, region: undefined }),
+  );
+  const { caller } = authentication;
+  progress.caller = caller;
+  if (caller.kind === "anonymous") throw new S3Error("AccessDenied");
+  const identify = () => requireCredentials(keyring, caller.accessKeyId, findToken(request));
+  const { secretKey } = identify();
+  const context = { request, caller, services };
+  await authorize(route, context);
+  users.admit(caller, info.completed);
+
+  const payload = openPayload(request, authentication, { idleMsMax });
+  using _memory = payload.present
+    ? await memory.take(payload.length, caller, LIMITS.actionBytesMax)
+    : undefined;
+  const sent = await readSmallBody(payload, LIMITS.actionBytesMax);
+  const { encrypted, status = STATUS_CODE.OK } = route;
+  const isEncrypted = (side: string) => encrypted === side || encrypted === "both";
+  const body = isEncrypted("request") ? await decryptBody(sent, secretKey) : sent;
+  const confirm = () => {
+    const { identity } = identify();
+    return authorize(route, { ...context, caller: { ...caller, ...identity && { identity } } });
+  };
+  const result = await route.handle({ ...context, body, operator: admin?.operator, confirm });
+  if (result === undefined) return new Reply(null, { status });
+  const json = JSON.stringify(result);
+  return new Reply(
+    isEncrypted("reply") ? await encryptBody(new TextEncoder().encode(json), secretKey) : json,
+    { status, headers: { "content-type": "application/json", "cache-control": "no-store" } },
+  );
+}
+
+function findRoute({ method, rawPath }: IncomingRequest): AdminRoute {
+  const [version = "", ...rest] = rawPath.slice(ADMIN_PREFIX.length).split("/");
+  const path = rest.join("/");
+  // Newer clients try version 4 first, and fall back to version 3 only on this error's status.
+  // The quota calls are the same in every version.
+  if (/^v\d+$/.test(version) && version !== "v3" && !path.endsWith("-bucket-quota")) {
+    throw new S3Error("XMinioAdminVersionMismatch");
+  }
+  const route = ADMIN_CALLS[`${method} ${path}`];
+  if (route === undefined) throw unsupportedCall(path);
+  return route;
+}
+
+function authorize({ access }: AdminRoute, context: AdminContext): Promise<void> {
+  return typeof access === "string" ? requireAction(context, access) : access(context);
+}
