@@ -38,6 +38,21 @@ export async function checkAccessibility(t: Deno.TestContext): Promise<void> {
     await visit.sees(Bucket);
   });
 
+  await step("a dialog focuses its field, and returns the focus when it closes", async () => {
+    await visit.press("Create bucket");
+    await page.waitForSelector("dialog input:focus");
+    await page.keyboard.type("My Photos");
+    assertEquals(await visit.valueOf("Name"), "My Photos");
+    await page.keyboard.press("Escape");
+    await page.waitForSelector("button:focus::-p-text(Create bucket)");
+  });
+
+  await step("opening a bucket moves the focus to the title of the screen", async () => {
+    await page.focus("tbody a");
+    await page.keyboard.press("Enter");
+    await page.waitForSelector(`h1:focus::-p-text(${Bucket})`);
+  });
+
   for (const [form, viewport] of Object.entries({ DESKTOP, PHONE })) {
     for (const scheme of ["light", "dark"]) {
       await step(`every screen is accessible: ${form.toLowerCase()}, ${scheme}`, async () => {

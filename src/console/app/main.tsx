@@ -2,5 +2,7 @@
 
 import { render } from "preact";
 import { App } from "./pages/app.tsx";
+import { keepFocus } from "./parts/focus.ts";
 
+keepFocus();
 render(<App />, document.body);

@@ -1,8 +1,12 @@
-/** A modal dialog. The browser traps the focus inside it and closes it on Escape. */
+/**
+ * A modal dialog. The browser traps the focus inside it and closes it on Escape. The focus starts
+ * on the first field, and returns to the control that opened the dialog.
+ */
 
 import type { ComponentChildren } from "preact";
-import { useEffect, useId, useRef, useState } from "preact/hooks";
+import { useId, useLayoutEffect, useRef, useState } from "preact/hooks";
 import { messageOf } from "../api/server_error.ts";
+import { focusDialog } from "./focus.ts";
 import { Icon } from "./icon.tsx";
 
 export interface DialogProps {
@@ -13,25 +17,42 @@ export interface DialogProps {
   readonly isDanger?: boolean;
   /**
    * The submit handler. The dialog closes on success, and shows the error if the handler throws.
+   * The signal aborts when the dialog closes.
    */
-  readonly onSubmit?: () => unknown;
+  readonly onSubmit?: (signal: AbortSignal) => unknown;
+  /** The buttons of a dialog that offers several actions instead of `action`. */
+  readonly footer?: ComponentChildren;
   readonly isWide?: boolean;
   readonly children?: ComponentChildren;
 }
 
 export function Dialog(props: DialogProps) {
-  const { title, onClose, action, isDanger, onSubmit, isWide, children } = props;
+  const { title, onClose, action, isDanger, onSubmit, isWide, footer, children } = props;
   const element = useRef<HTMLDialogElement>(null);
   const [state, setState] = useState<{ isBusy: boolean; fault?: string }>({ isBusy: false });
   const titleId = useId();
-  useEffect(() => element.current?.showModal(), []);
+  const [closed] = useState(() => new AbortController());
+  // The opener is read during the first render, before a field of the dialog can take the focus.
+  const [opener] = useState(document.activeElement);
+  useLayoutEffect(() => {
+    const dialog = element.current;
+    if (dialog === null) return;
+    dialog.showModal();
+    focusDialog(dialog);
+    return () => {
+      closed.abort();
+      // The page is inert until the dialog has been removed.
+      queueMicrotask(() => opener instanceof HTMLElement && opener.focus());
+    };
+  }, []);
   const submit = async (event: Event) => {
     event.preventDefault();
-    if (onSubmit === undefined) return;
+    event.stopPropagation(); // A dialog can be nested in the form of another dialog.
+    if (onSubmit === undefined || state.isBusy) return;
     setState({ isBusy: true });
     try {
-      await onSubmit();
-      onClose();
+      await onSubmit(closed.signal);
+      if (!closed.signal.aborted) onClose();
     } catch (error) {
       setState({ isBusy: false, fault: messageOf(error) });
     }
@@ -42,7 +63,7 @@ export function Dialog(props: DialogProps) {
       class={isWide ? "wide" : ""}
       aria-labelledby={titleId}
       onClose={onClose}
-      onClick={(event) => event.target === element.current && onClose()}
+      onClick={(event) => event.target === element.current && !state.isBusy && onClose()}
     >
       <form onSubmit={submit}>
         <header>
@@ -53,6 +74,7 @@ export function Dialog(props: DialogProps) {
         </header>
         <div class="dialog-body">{children}</div>
         {state.fault && <p class="fault" role="alert">{state.fault}</p>}
+        {footer && <footer>{footer}</footer>}
         {action && (
           <footer>
             <button type="button" class="button plain" onClick={onClose}>Cancel</button>
