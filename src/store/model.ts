@@ -45,6 +45,11 @@ export type UploadState =
 export interface KeyState {
   readonly bucket: BucketInfo;
   readonly newest: Version | undefined;
+  /**
+   * Whether the key has noncurrent versions or delete markers. It is valid only if the key has no
+   * version or its current version is the null version.
+   */
+  readonly hasHistory: boolean;
   /** The version that the request names. */
   readonly named: Version | undefined;
   /** The upload that the request names, or undefined if it does not exist or was aborted. */

@@ -73,6 +73,7 @@ export type BucketSetting =
   | "quota"
   | "requestPayment"
   | "transitionMinimum"
+  | "versioningExclusions"
   | "website";
 
 /** The initial properties of a new bucket. */
@@ -218,6 +219,8 @@ export interface WriteCondition {
   readonly ifNoncurrent?: boolean;
   /** Whether the named version must be a delete marker. A violation throws PreconditionFailed. */
   readonly ifMarker?: boolean;
+  /** The version that must still be current. A violation throws PreconditionFailed. */
+  readonly ifCurrent?: Pick<ObjectInfo, "versionId" | "modifiedMs">;
   /** Whether a deletion may bypass GOVERNANCE retention. */
   readonly mayBypassGovernance?: boolean;
 }

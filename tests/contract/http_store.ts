@@ -18,6 +18,7 @@ export const HTTP_STORE_LACKS = {
   opaqueSettings: "S3 understands CORS rules, policies and regions, and says them in its own words",
   uploadMeta: "S3 doesn't show the metadata of an unfinished upload",
   encryption: "it stands in headers, which have tests of their own",
+  internals: "the S3 API does not expose them",
   pinnedRange: "a range is a request of its own",
   partDetails:
     "S3 renumbers an object's parts, and shows their checksums only for a composite checksum",

@@ -54,6 +54,7 @@ const SETTINGS: ReadonlySet<string> = new Set<BucketSetting>([
   "publicAccess",
   "requestPayment",
   "transitionMinimum",
+  "versioningExclusions",
   "website",
 ]);
 

@@ -164,6 +164,10 @@ class Attempt implements KeyState, Stamp, VersionChain<VersionRow> {
     return this.#last && versionOf(this.#last);
   }
 
+  get hasHistory(): boolean {
+    return this.latestEntries().length > 0;
+  }
+
   get named(): Version | undefined {
     const { versionId } = this.#target;
     if (versionId === undefined) return undefined;

@@ -15,6 +15,7 @@ import {
 } from "../rules/lifecycle.ts";
 import { allUploads, allVersions, infoOf } from "../all_versions.ts";
 import type { BucketInfo, ObjectStore } from "../object_store.ts";
+import { versionIdOf } from "../version_id.ts";
 import type { Pass } from "./scheduler.ts";
 
 export interface LifecycleOptions {
@@ -111,6 +112,14 @@ export class Lifecycle {
     const { what, version } = removal;
     try {
       if (!await this.#hasTags(run, removal)) return false;
+      if (removal.what === "all") {
+        // Oldest first, so that an interruption never makes a noncurrent version current.
+        for (const entry of [version, ...removal.noncurrent].reverse()) {
+          const target = { bucket, key: infoOf(entry).key, versionId: versionIdOf(infoOf(entry)) };
+          await store.delete(target, { ifCurrent: infoOf(version) }, CAUSE);
+        }
+        return true;
+      }
       if (what === "newest" && version.kind === "object") {
         const { key, etag, modifiedMs } = version.object;
         await store.delete(

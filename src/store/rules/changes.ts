@@ -23,7 +23,8 @@ import type {
   VersionTarget,
   WriteCondition,
 } from "../object_store.ts";
-import { NULL_VERSION } from "../version_id.ts";
+import { NULL_VERSION, versionIdOf } from "../version_id.ts";
+import { isExcludedFromVersioning } from "./versioning_exclusions.ts";
 
 /** A new object before it is assigned a time and a version id. */
 export type Draft<Blob> = Omit<NewObject<Blob>, "kind" | "info"> & {
@@ -39,7 +40,7 @@ export function putObject<Blob>(
     if (condition !== undefined) checkCondition(objectOf(state.newest), condition);
     const modifiedMs = stamp.timeMs;
     const meta = metaOfNew(draft.info.meta, state.bucket, modifiedMs);
-    const versionId = idOfNewVersion(state.bucket, stamp);
+    const versionId = idOfNewVersion(state.bucket, draft.info.key, stamp);
     const info = { ...draft.info, meta, modifiedMs, versionId };
     return { change: { add: { ...draft, kind: "object", info } }, answer: info };
   };
@@ -84,7 +85,7 @@ export function replaceMetadata<Blob>(
     const newest = objectOf(state.newest);
     if (condition !== undefined) checkCondition(newest, condition);
     const isReplaced = newest !== undefined && isSameObject(newest, source) &&
-      newest.versionId === idOfNewVersion(state.bucket, stamp);
+      newest.versionId === idOfNewVersion(state.bucket, source.key, stamp);
     if (!isReplaced) return { change: {}, answer: "moved" };
     const info = withMeta(newest, metaOfNew(meta, state.bucket, stamp.timeMs), stamp.timeMs);
     return { change: { update: info }, answer: info };
@@ -93,7 +94,8 @@ export function replaceMetadata<Blob>(
 
 /**
  * Returns the rule for DeleteObject without a version id. It adds a delete marker in a versioned
- * bucket, and otherwise removes the object.
+ * bucket, and otherwise removes the object. A key that is excluded from versioning gets a marker
+ * only if it has other versions to hide.
  */
 export function deleteObject<Blob>(
   { bucket, key }: Target,
@@ -101,9 +103,15 @@ export function deleteObject<Blob>(
 ): Rule<Blob, Deletion> {
   return (state, stamp) => {
     if (condition !== undefined) checkCondition(objectOf(state.newest), condition);
-    const versionId = idOfNewVersion(state.bucket, stamp);
-    if (versionId === undefined) {
-      return { change: { remove: NULL_VERSION }, answer: { versionId, isMarker: false } };
+    const versionId = idOfNewVersion(state.bucket, key, stamp);
+    if (
+      versionId === undefined ||
+      (isExcludedFromVersioning(state.bucket, key) && !hasVersions(state))
+    ) {
+      return {
+        change: { remove: NULL_VERSION },
+        answer: { versionId: undefined, isMarker: false },
+      };
     }
     const info = { bucket, key, versionId, modifiedMs: stamp.timeMs };
     return { change: { add: { kind: "marker", info } }, answer: { versionId, isMarker: true } };
@@ -121,6 +129,9 @@ export function deleteVersion<Blob>(
     requireUnlocked(objectOf(named)?.meta.lock, timeMs, mayBypass);
     if (condition?.ifMarker && named?.kind !== "marker") throw new S3Error("PreconditionFailed");
     if (condition?.ifNoncurrent && (newest?.info.versionId ?? NULL_VERSION) === versionId) {
+      throw new S3Error("PreconditionFailed");
+    }
+    if (condition?.ifCurrent !== undefined && !isVersion(newest, condition.ifCurrent)) {
       throw new S3Error("PreconditionFailed");
     }
     if (bucket.versioning === undefined) {
@@ -212,6 +223,12 @@ export function updateBucket(patch: BucketPatch): (bucket: BucketInfo | undefine
         }),
       });
     }
+    const isConflict = settings?.lock !== undefined && settings.versioningExclusions !== undefined;
+    if (isConflict && (patch.settings?.lock ?? patch.settings?.versioningExclusions)) {
+      throw new S3Error("InvalidBucketState", {
+        message: "A bucket with Object Lock cannot exclude keys from versioning.",
+      });
+    }
     return {
       ...bucket,
       acl,
@@ -247,9 +264,25 @@ function metaOfNew(requested: ObjectMeta, bucket: BucketInfo, nowMs: number): Ob
 }
 
 /** Returns the id for a new version, or undefined in an unversioned bucket. */
-function idOfNewVersion({ versioning }: BucketInfo, stamp: Stamp): string | undefined {
-  if (versioning === undefined) return undefined;
-  return versioning === "Enabled" ? stamp.versionId : NULL_VERSION;
+function idOfNewVersion(bucket: BucketInfo, key: string, stamp: Stamp): string | undefined {
+  if (bucket.versioning === undefined) return undefined;
+  const isNull = bucket.versioning === "Suspended" || isExcludedFromVersioning(bucket, key);
+  return isNull ? NULL_VERSION : stamp.versionId;
+}
+
+/** Returns whether the key has any version other than a current null version. */
+function hasVersions(state: KeyState): boolean {
+  const { newest } = state;
+  return (newest !== undefined && versionIdOf(newest.info) !== NULL_VERSION) || state.hasHistory;
+}
+
+/** Compares the time too, because every write while versioning is off has the same id. */
+function isVersion(
+  version: Version | undefined,
+  expected: Pick<ObjectInfo, "versionId" | "modifiedMs">,
+): boolean {
+  return version?.info.modifiedMs === expected.modifiedMs &&
+    versionIdOf(version.info) === versionIdOf(expected);
 }
 
 /** Returns the version's object, or undefined for a delete marker. */

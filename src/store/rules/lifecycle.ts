@@ -1,6 +1,9 @@
 /**
  * Evaluates lifecycle rules, as pure functions. See
  * https://docs.aws.amazon.com/AmazonS3/latest/userguide/intro-lifecycle-rules.html
+ *
+ * Nodes of earlier releases evaluate the same stored rules and ignore fields that they do not know.
+ * A new field must therefore only add removals, and never restrict them.
  */
 
 import { isLocked } from "./object_lock.ts";
@@ -18,14 +21,20 @@ export interface LifecycleRule {
   readonly isEnabled: boolean;
   readonly filter: LifecycleFilter;
   readonly expiration?: Expiration;
-  /** The expiration of versions that have been noncurrent for `days`, except the newest `keep`. */
+  /**
+   * The expiration of versions that have been noncurrent for `days`, except the newest `keep`. With
+   * zero days, which is a MinIO extension, only their number counts.
+   */
   readonly noncurrent?: { readonly days: number; readonly keep?: number };
   /** The age in days at which incomplete multipart uploads are aborted. */
   readonly uploadDays?: number;
+  /** The age in days at which a current delete marker expires with all versions (MinIO). */
+  readonly markerDays?: number;
 }
 
 export type Expiration =
-  | { readonly kind: "days"; readonly days: number }
+  /** With `isAllVersions` (MinIO), all versions are removed when the current object expires. */
+  | { readonly kind: "days"; readonly days: number; readonly isAllVersions?: true }
   | { readonly kind: "date"; readonly dateMs: number }
   /** Removes only delete markers that have no noncurrent versions left. */
   | { readonly kind: "markers" };
@@ -45,12 +54,14 @@ export interface LifecycleTime {
   readonly dayMs: number;
 }
 
-export interface Removal {
-  readonly rule: string;
-  /** The kind of deletion. "newest" deletes without a version id, and "version" is permanent. */
-  readonly what: "newest" | "version";
-  readonly version: ListedVersionEntry;
-}
+export type Removal =
+  & { readonly rule: string; readonly version: ListedVersionEntry }
+  & (
+    /** "newest" deletes without a version id, and "version" is permanent. */
+    | { readonly what: "newest" | "version" }
+    /** Permanently deletes the current version and the `noncurrent` ones, listed newest first. */
+    | { readonly what: "all"; readonly noncurrent: readonly ListedVersionEntry[] }
+  );
 
 /** Returns when and by which rule a current version expires, or undefined if it never does. */
 export function findExpiration(
@@ -84,6 +95,10 @@ export function findRemovals(
   const isProtected = (version: ListedVersionEntry) =>
     version.kind === "object" && version.object.meta.lock !== undefined &&
     isLocked(version.object.meta.lock, nowMs);
+  const purge = rules.find((rule) => removesAllVersions(rule, newest, { nowMs, dayMs }));
+  if (purge !== undefined && !versions.some(isProtected)) {
+    return [{ rule: purge.id, what: "all", version: newest, noncurrent: versions.slice(1) }];
+  }
   if (newest.kind === "object") {
     const expiration = findExpiration(newest.object, rules, dayMs);
     if (expiration !== undefined && expiration.atMs <= nowMs) {
@@ -118,9 +133,22 @@ export function findUploadRule(
   )?.id;
 }
 
-/** Adds `days` and rounds up to the next midnight UTC, as S3 does. */
+/** Adds `days` and rounds up to the next midnight UTC, as S3 does. Zero days end immediately. */
 function endOfDays(fromMs: number, days: number, dayMs: number): number {
-  return Math.ceil((fromMs + days * dayMs) / dayMs) * dayMs;
+  return days === 0 ? fromMs : Math.ceil((fromMs + days * dayMs) / dayMs) * dayMs;
+}
+
+function removesAllVersions(
+  { isEnabled, filter, expiration, markerDays }: LifecycleRule,
+  current: ListedVersionEntry,
+  { nowMs, dayMs }: LifecycleTime,
+): boolean {
+  const objectDays = expiration?.kind === "days" && expiration.isAllVersions
+    ? expiration.days
+    : undefined;
+  const days = current.kind === "marker" ? markerDays : objectDays;
+  return isEnabled && days !== undefined && matches(filter, current) &&
+    endOfDays(infoOf(current).modifiedMs, days, dayMs) <= nowMs;
 }
 
 /**

@@ -37,6 +37,8 @@ export type Capability =
   | "partDetails"
   /** Noncurrent versions. */
   | "versions"
+  /** Stored settings and write conditions that have no counterpart in the S3 API. */
+  | "internals"
   /** Locked versions, which cannot be cleaned up after a test. */
   | "locks"
   /**

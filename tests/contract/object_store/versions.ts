@@ -37,6 +37,11 @@ export function versionTests(suite: Suite): void {
       await store.updateBucket(BUCKET, { versioning: "Enabled" });
       await run(store);
     });
+  const internal = (name: string, run: (store: ObjectStore) => Promise<void>) =>
+    suite.testInBucket(`versions: ${name}`, async (store) => {
+      await store.updateBucket(BUCKET, { versioning: "Enabled" });
+      await run(store);
+    }, "internals");
 
   test("a bucket starts unversioned, and cannot return to that state", async (store) => {
     assertEquals((await store.findBucket(BUCKET))?.versioning, undefined);
@@ -48,6 +53,53 @@ export function versionTests(suite: Suite): void {
     }
     assertEquals((await store.head(at("k"))).versionId, "null");
   });
+
+  internal(
+    "an excluded key gains no versions, and a marker only to hide earlier ones",
+    async (store) => {
+      const { versionId } = await put(store, "a/tmp/old", "0");
+      const versioningExclusions = JSON.stringify({ prefixes: ["?/t*p/"], folders: true });
+      await store.updateBucket(BUCKET, { settings: { versioningExclusions } });
+      for (const key of ["a/tmp/old", "a/tmp/new", "dir/", "a/tmp/old", "a/tmp/new", "dir/"]) {
+        await put(store, key, "");
+      }
+      const kept = await put(store, "ab/tmp/k", "1");
+      const rest = [`a/tmp/old ${versionId}`, `ab/tmp/k ${kept.versionId} latest`];
+      assertEquals(kept.versionId === "null", false);
+      assertEquals(await describeVersions(store), [
+        "a/tmp/new null latest",
+        "a/tmp/old null latest",
+        ...rest,
+        "dir/ null latest",
+      ]);
+      for (const key of ["a/tmp/old", "a/tmp/new", "a/tmp/none", "dir/"]) {
+        await store.delete(
+          at(key),
+        );
+      }
+      assertEquals(await describeVersions(store), ["a/tmp/old null marker latest", ...rest]);
+      await put(store, "a/tmp/old", "2");
+      assertEquals(await describeVersions(store), ["a/tmp/old null latest", ...rest]);
+      const locking = store.updateBucket(BUCKET, { settings: { lock: "{}" } });
+      await assertCode(locking, "InvalidBucketState");
+    },
+  );
+
+  internal(
+    "a version is deleted under ifCurrent only while that version is current",
+    async (store) => {
+      await put(store, "k", "1");
+      await put(store, "k", "2");
+      const [ifCurrent, old] = (await store.listVersions(BUCKET, WHOLE)).entries.flatMap((entry) =>
+        entry.kind === "object" ? [entry.object] : []
+      );
+      assert(ifCurrent !== undefined && old !== undefined);
+      const target = { ...at("k"), versionId: old.versionId };
+      await assertCode(store.delete(target, { ifCurrent: old }), "PreconditionFailed");
+      await store.delete(target, { ifCurrent });
+      assertEquals(await describeVersions(store), [`k ${ifCurrent.versionId} latest`]);
+    },
+  );
 
   versioned("each write adds a version, and all versions can be read", async (store) => {
     const bodies = ["one", "two", "x".repeat(100_000), "four"];

@@ -67,6 +67,21 @@ Deno.test("lifecycle: an object is kept if its tag or the rule is removed during
   }
 });
 
+Deno.test("lifecycle: a key keeps all its versions if it is written during a run", async () => {
+  for (const versioning of [undefined, "Enabled"] as const) {
+    const expiration = { kind: "days", days: 1, isAllVersions: true } as const;
+    const { store, run, runWith } = await setUp({ ...RULE, expiration });
+    const query = { prefix: "", delimiter: "", after: undefined, limit: 10 };
+    const count = async () => (await store.listVersions(BUCKET, query)).entries.length;
+    if (versioning) await store.updateBucket(BUCKET, { versioning });
+    for (const text of ["1", "2"]) await put(store, "k", text);
+    await runWith(() => put(store, "k", "2"));
+    assertEquals(await count(), versioning ? 3 : 1);
+    await run(() => ({}));
+    assertEquals(await count(), 0);
+  }
+});
+
 Deno.test("lifecycle: an unreadable bucket does not block other buckets", async () => {
   const { store, run, setRules, isThere } = await setUp(AFTER_A_DAY);
   await createBucket(store, "a-first");

@@ -1,6 +1,6 @@
 /**
  * A bucket's lifecycle rules: XML parsing and formatting, and the stored form. The rules are
- * evaluated by store/rules/lifecycle.ts.
+ * evaluated by store/rules/lifecycle.ts. MinIO's extensions to S3's format are accepted.
  */
 
 import { S3Error } from "../../../base/errors.ts";
@@ -12,6 +12,7 @@ import {
   allowChildren,
   childrenNamed,
   findChild,
+  findFlag,
   findText,
   malformed,
   parseXml,
@@ -86,6 +87,7 @@ function parseRule(rule: XmlElement): LifecycleRule {
     "Expiration",
     "NoncurrentVersionExpiration",
     "AbortIncompleteMultipartUpload",
+    "DelMarkerExpiration",
   ]);
   const status = findText(rule, "Status");
   if (status !== "Enabled" && status !== "Disabled") {
@@ -98,17 +100,20 @@ function parseRule(rule: XmlElement): LifecycleRule {
   const noncurrent = parseNoncurrent(findChild(rule, "NoncurrentVersionExpiration"));
   const uploads = findChild(rule, "AbortIncompleteMultipartUpload");
   const uploadDays = uploads && parseDays(uploads, "DaysAfterInitiation");
-  if (expiration === undefined && noncurrent === undefined && uploads === undefined) {
+  const marker = findChild(rule, "DelMarkerExpiration");
+  if (marker !== undefined) allowChildren(marker, ["Days"]);
+  const markerDays = marker && parseDays(marker, "Days");
+  if ((expiration ?? noncurrent ?? uploads ?? marker) === undefined) {
     throw new S3Error("InvalidRequest", {
       message: "At least one action needs to be specified in a rule.",
     });
   }
   const isNarrow = filter.tags !== undefined || filter.sizeOver !== undefined ||
     filter.sizeUnder !== undefined;
-  if (isNarrow && (uploads !== undefined || expiration?.kind === "markers")) {
+  if (isNarrow && (uploads ?? marker) !== undefined) {
     throw new S3Error("InvalidRequest", {
       message:
-        "AbortIncompleteMultipartUpload and ExpiredObjectDeleteMarker cannot be combined with tag or size filters.",
+        "AbortIncompleteMultipartUpload and DelMarkerExpiration cannot be combined with tag or size filters.",
     });
   }
   return {
@@ -118,22 +123,23 @@ function parseRule(rule: XmlElement): LifecycleRule {
     ...(expiration && { expiration }),
     ...(noncurrent && { noncurrent }),
     ...(uploadDays !== undefined && { uploadDays }),
+    ...(markerDays !== undefined && { markerDays }),
   };
 }
 
-/** Parses a rule's Filter, or the legacy Prefix element directly inside the rule. */
+/**
+ * Parses a rule's Filter, or the legacy Prefix element directly inside the rule. A rule with
+ * neither applies to the whole bucket.
+ */
 function parseFilter(rule: XmlElement): LifecycleFilter {
   const filter = findChild(rule, "Filter");
   const prefix = findText(rule, "Prefix");
-  if (filter === undefined) {
-    if (prefix === undefined) throw malformed("A Rule needs a Filter.");
-    return prefix === "" ? {} : { prefix };
-  }
+  if (filter !== undefined) allowChildren(filter, ["And", ...TERMS]);
+  if (filter === undefined || filter.children.length === 0) return prefix ? { prefix } : {};
   if (prefix !== undefined) throw malformed("A Rule can't have both Filter and Prefix.");
   const and = findChild(filter, "And");
   const terms = and ?? filter;
-  allowChildren(filter, ["And", ...TERMS]);
-  if (and === undefined ? filter.children.length > 1 : filter.children.length !== 1) {
+  if (filter.children.length > 1) {
     throw malformed("A Filter with several conditions must wrap them in one And.");
   }
   if (and !== undefined && and.children.length === 0) {
@@ -165,16 +171,14 @@ function parseTerms(terms: XmlElement): LifecycleFilter {
 
 function parseExpiration(element: XmlElement | undefined): Expiration | undefined {
   if (element === undefined) return undefined;
-  if (element.children.length !== 1) {
+  const isAllVersions = findFlag(element, "ExpiredObjectAllVersions");
+  if (element.children.length !== (isAllVersions === undefined ? 1 : 2)) {
     throw malformed("An Expiration needs one of Days, Date and ExpiredObjectDeleteMarker.");
   }
-  allowChildren(element, ["Days", "Date", "ExpiredObjectDeleteMarker"]);
-  const marker = findText(element, "ExpiredObjectDeleteMarker");
-  if (marker !== undefined) {
-    if (marker === "true") return { kind: "markers" };
-    if (marker === "false") return undefined;
-    throw malformed("ExpiredObjectDeleteMarker must be true or false.");
-  }
+  allowChildren(element, ["Days", "Date", "ExpiredObjectDeleteMarker", "ExpiredObjectAllVersions"]);
+  if (isAllVersions) return { kind: "days", days: parseDays(element, "Days"), isAllVersions };
+  const removesMarkers = findFlag(element, "ExpiredObjectDeleteMarker");
+  if (removesMarkers !== undefined) return removesMarkers ? { kind: "markers" } : undefined;
   const date = findText(element, "Date");
   if (date === undefined) return { kind: "days", days: parseDays(element, "Days") };
   const dateMs = /^\d{4}-\d{2}-\d{2}(?:T\d{2}:\d{2}:\d{2}(?:\.\d+)?Z)?$/.test(date)
@@ -189,7 +193,8 @@ function parseNoncurrent(element: XmlElement | undefined): LifecycleRule["noncur
   if (element === undefined) return undefined;
   allowChildren(element, ["NoncurrentDays", "NewerNoncurrentVersions"]);
   const keep = findNumber(element, "NewerNoncurrentVersions", 1);
-  const days = parseDays(element, "NoncurrentDays");
+  const isByCount = keep !== undefined && findChild(element, "NoncurrentDays") === undefined;
+  const days = isByCount ? 0 : parseDays(element, "NoncurrentDays");
   return { days, ...(keep !== undefined && { keep }) };
 }
 
@@ -210,19 +215,20 @@ function findNumber(element: XmlElement, name: string, min: number): number | un
 }
 
 function ruleXml(rule: LifecycleRule): Xml {
-  const { id, isEnabled, filter, expiration, noncurrent, uploadDays } = rule;
+  const { id, isEnabled, filter, expiration, noncurrent, uploadDays, markerDays } = rule;
   return group("Rule", [
     leaf("ID", id),
     filterXml(filter),
     leaf("Status", isEnabled ? "Enabled" : "Disabled"),
-    ...(expiration === undefined ? [] : [group("Expiration", [expirationXml(expiration)])]),
+    ...(expiration === undefined ? [] : [group("Expiration", expirationXml(expiration))]),
     ...(noncurrent === undefined ? [] : [group("NoncurrentVersionExpiration", [
-      leaf("NoncurrentDays", noncurrent.days),
+      optionalLeaf("NoncurrentDays", noncurrent.days || undefined),
       optionalLeaf("NewerNoncurrentVersions", noncurrent.keep),
     ])]),
     ...(uploadDays === undefined
       ? []
       : [group("AbortIncompleteMultipartUpload", [leaf("DaysAfterInitiation", uploadDays)])]),
+    ...(markerDays === undefined ? [] : [group("DelMarkerExpiration", [leaf("Days", markerDays)])]),
   ]);
 }
 
@@ -239,14 +245,17 @@ function filterXml({ prefix, tags = {}, sizeOver, sizeUnder }: LifecycleFilter):
   return group("Filter", terms.length === 1 ? terms : [group("And", terms)]);
 }
 
-function expirationXml(expiration: Expiration): Xml {
+function expirationXml(expiration: Expiration): Xml[] {
   switch (expiration.kind) {
     case "days":
-      return leaf("Days", expiration.days);
+      return [
+        leaf("Days", expiration.days),
+        optionalLeaf("ExpiredObjectAllVersions", expiration.isAllVersions),
+      ];
     case "date":
-      return leaf("Date", new Date(expiration.dateMs).toISOString());
+      return [leaf("Date", new Date(expiration.dateMs).toISOString())];
     case "markers":
-      return leaf("ExpiredObjectDeleteMarker", true);
+      return [leaf("ExpiredObjectDeleteMarker", true)];
   }
 }
 

@@ -69,6 +69,14 @@ export function allowChildren(element: XmlElement, names: readonly string[]): vo
   }
 }
 
+/** Returns the value of a Boolean child, if any. Throws MalformedXML for other content. */
+export function findFlag(element: XmlElement, name: string): boolean | undefined {
+  const text = findText(element, name);
+  if (text === undefined) return undefined;
+  if (text === "true" || text === "false") return text === "true";
+  throw malformed(`${name} must be true or false.`);
+}
+
 /** Returns the element's children. Throws MalformedXML unless all are named `name`. */
 export function childrenNamed(element: XmlElement, name: string): readonly XmlElement[] {
   allowChildren(element, [name]);

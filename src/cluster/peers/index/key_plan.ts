@@ -75,6 +75,7 @@ export class KeyPlan<Answer> {
     const state: KeyState = {
       bucket,
       newest: chain.newest,
+      hasHistory: chain.latestEntries().length > 0,
       get named() {
         if (versionId === undefined) return undefined;
         if (versionId === chain.currentId) return chain.newest;

@@ -48,7 +48,7 @@ export class RecordChain implements VersionChain<ClusterRecord> {
   static async read(
     records: KeyRecords,
     namedId: string | undefined,
-    { versioning }: BucketInfo,
+    { versioning, settings }: BucketInfo,
   ): Promise<RecordChain> {
     const { current } = records;
     const shown = currentVersion(current, versioning !== undefined);
@@ -66,7 +66,8 @@ export class RecordChain implements VersionChain<ClusterRecord> {
     }
     const needsLatest = shownId === undefined || shownId === NULL_VERSION || shownId === namedId;
     const latest = needsLatest ? await records.lastVersions() : [];
-    if (namedId === NULL_VERSION || versioning === "Suspended") {
+    const mayWriteNull = versioning === "Suspended" || settings?.versioningExclusions !== undefined;
+    if (namedId === NULL_VERSION || mayWriteNull) {
       found.push(...await records.nullVersions());
     }
     const last = latest[0] && versionOf(latest[0]);

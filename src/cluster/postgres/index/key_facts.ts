@@ -64,6 +64,10 @@ export class KeyFacts implements KeyState, Stamp, VersionChain<PlacedRow> {
     return last && versionOf(last);
   }
 
+  get hasHistory(): boolean {
+    return this.latestEntries().length > 0;
+  }
+
   get named(): Version | undefined {
     const { versionId } = this.target;
     if (versionId === undefined) return undefined;

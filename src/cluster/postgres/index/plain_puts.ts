@@ -122,6 +122,10 @@ class UnreadKey implements KeyState, Stamp {
     throw UNREAD;
   }
 
+  get hasHistory(): boolean {
+    throw UNREAD;
+  }
+
   get named(): never {
     throw UNREAD;
   }

@@ -49,9 +49,19 @@ async function passDays(server: TestServer, count: number): Promise<void> {
 
 const TAG = "<Tag><Key>a</Key><Value>b</Value></Tag>";
 const SIZE = "<ObjectSizeGreaterThan>1</ObjectSizeGreaterThan>";
+const ALL_VERSIONS = "<ExpiredObjectAllVersions>true</ExpiredObjectAllVersions>";
+const OLD_MARKERS = "<DelMarkerExpiration><Days>1</Days></DelMarkerExpiration>";
 const REFUSED: readonly (readonly [body: string, status: number, code: string])[] = [
   ["<LifecycleConfiguration/>", 400, "MalformedXML"],
-  [config(ON + days(1)), 400, "MalformedXML"],
+  [config(`${ON}<Prefix>a</Prefix>${ALL}${days(1)}`), 400, "MalformedXML"],
+  [config(`${ON}<Expiration>${ALL_VERSIONS}</Expiration>`), 400, "MalformedXML"],
+  [
+    config(`${ON}<Expiration><Date>2030-01-01</Date>${ALL_VERSIONS}</Expiration>`),
+    400,
+    "MalformedXML",
+  ],
+  [config(`${ON}<NoncurrentVersionExpiration/>`), 400, "MalformedXML"],
+  [config(`${ON}<Filter>${TAG}</Filter>${OLD_MARKERS}`), 400, "InvalidRequest"],
   [config(`<Status>On</Status>${ALL}${days(1)}`), 400, "MalformedXML"],
   [config(`${ON}<Filter>logs/</Filter>${days(1)}`), 400, "MalformedXML"],
   [config(`${ON}<Filter><And>logs/</And></Filter>${days(1)}`), 400, "MalformedXML"],
@@ -194,6 +204,54 @@ Deno.test("in a versioned bucket, expiration adds a delete marker and noncurrent
   await passDays(server, 2);
   assertEquals(await countVersions(server), 0);
   assertEquals((await admin("DELETE", "/bkt")).status, 204);
+});
+
+async function openWithVersions(rule: string, keys: readonly string[]): Promise<TestServer> {
+  const server = await open();
+  const admin = server.as("admin");
+  const body = `<VersioningConfiguration>${ON}</VersioningConfiguration>`;
+  await admin("PUT", "/bkt?versioning", { body });
+  assertEquals((await admin("PUT", "/bkt?lifecycle", { body: config(ON + rule) })).status, 200);
+  for (const key of keys) await admin("PUT", `/bkt/${key}`, { body: "x" });
+  return server;
+}
+
+async function versionKeys(server: TestServer): Promise<string[]> {
+  return texts((await server.as("admin")("GET", "/bkt?versions")).text, "Key");
+}
+
+Deno.test("a rule without days or a filter limits the number of noncurrent versions immediately", async () => {
+  const rule = noncurrent(1, 2).replace("<NoncurrentDays>1</NoncurrentDays>", "");
+  const server = await openWithVersions(rule, ["a", "a", "a", "a", "a", "b", "b"]);
+  await passDays(server, 0);
+  assertEquals(await versionKeys(server), ["a", "a", "a", "b", "b"]);
+});
+
+Deno.test("ExpiredObjectAllVersions removes a key once its current object is old", async () => {
+  const rule = `<Expiration><Days>1</Days>${ALL_VERSIONS}</Expiration>`;
+  const server = await openWithVersions(rule, ["deleted", "old", "old", "renewed"]);
+  await server.as("admin")("DELETE", "/bkt/deleted");
+  await passDays(server, 1);
+  await server.as("admin")("PUT", "/bkt/renewed", { body: "y" });
+  await passDays(server, 1);
+  assertEquals(await versionKeys(server), ["deleted", "deleted", "renewed", "renewed"]);
+});
+
+Deno.test("DelMarkerExpiration removes a key once its delete marker is old, unless a version is locked", async () => {
+  const server = await openWithVersions(OLD_MARKERS, ["deleted", "deleted", "held", "live"]);
+  const admin = server.as("admin");
+  await admin("PUT", "/bkt?object-lock", {
+    body:
+      "<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled></ObjectLockConfiguration>",
+  });
+  await admin("PUT", "/bkt/held?legal-hold", {
+    body: "<LegalHold><Status>ON</Status></LegalHold>",
+  });
+  for (const key of ["deleted", "held"]) await admin("DELETE", `/bkt/${key}`);
+  await passDays(server, 1);
+  assertEquals(await countVersions(server), 6);
+  await passDays(server, 1);
+  assertEquals(await versionKeys(server), ["held", "held", "live"]);
 });
 
 Deno.test("incomplete multipart uploads are aborted", async () => {
