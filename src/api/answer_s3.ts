@@ -7,6 +7,7 @@ import { type IncomingRequest, openIncomingRequest } from "../base/http/incoming
 import { S3Error } from "../base/errors.ts";
 import { LIMITS } from "../base/limits.ts";
 import { needMainThread } from "../base/main_thread_needed.ts";
+import { withStoredKey } from "../store/minio_origin.ts";
 import { authorize } from "./s3/authorize.ts";
 import { findTagsRequest } from "./s3/buckets/resource_tags.ts";
 import { findCorsDecision } from "./s3/cors.ts";
@@ -40,7 +41,8 @@ export async function answerS3(
   const hostBucket = bucketRequest === undefined ? findHostBucket(sent, domains) : undefined;
   const identify = (): Authentication =>
     authenticate(sent, { keyring, clock, region: signedRegion }, hostBucket);
-  progress.address = parseAddress(request, hostBucket);
+  const address = parseAddress(request, hostBucket);
+  progress.address = address.kind === "object" ? withStoredKey(services.store, address) : address;
   if (services.accessLogs.isUsed) progress.copySource = request.headers.get("x-amz-copy-source");
   const recognized = findOperation(request, progress, progress.address, identify);
   const { operation, need, handle } = recognized;

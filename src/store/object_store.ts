@@ -62,6 +62,7 @@ export type BucketSettings = Readonly<Partial<Record<BucketSetting, string>>>;
 export type BucketSetting =
   | "accelerate"
   | "encryption"
+  | "fromMinio"
   | "lifecycle"
   | "lifecycleDocument"
   | "lock"

@@ -32,6 +32,8 @@ import {
   type Reservation,
 } from "./quota.ts";
 import * as rules from "./rules/changes.ts";
+import { findImportedVersion } from "./minio_origin.ts";
+import { importedVersionId, isUuid } from "./version_id.ts";
 import { LIMITS } from "../base/limits.ts";
 
 export class Store<Blob, Index extends KeyIndex<Blob> = KeyIndex<Blob>> implements api.ObjectStore {
@@ -89,7 +91,8 @@ export class Store<Blob, Index extends KeyIndex<Blob> = KeyIndex<Blob>> implemen
 
   async head(target: api.VersionTarget): Promise<api.ObjectInfo> {
     this.quotas?.noteRead(target);
-    return rules.requireObject(await this.index.find(target), target);
+    const stored = hasUuid(target) ? await this.#resolve(target) : target;
+    return rules.requireObject(await this.index.find(stored), target);
   }
 
   open(target: api.VersionTarget, customerKey?: CustomerKey): Promise<api.OpenObject> {
@@ -106,6 +109,7 @@ export class Store<Blob, Index extends KeyIndex<Blob> = KeyIndex<Blob>> implemen
   }
 
   async findParts(target: api.VersionTarget): Promise<readonly api.ObjectPart[] | undefined> {
+    if (hasUuid(target)) target = await this.#resolve(target);
     const { partCount } = await this.head(target);
     return partCount === undefined ? undefined : await this.index.findParts(target);
   }
@@ -132,15 +136,19 @@ export class Store<Blob, Index extends KeyIndex<Blob> = KeyIndex<Blob>> implemen
 
   /**
    * Stores an object from another store, preserving its ETag, time and version id. The body of an
-   * encrypted object must be its ciphertext, as `openStored` returns it.
+   * encrypted object must be its ciphertext, as `openStored` returns it. If the encryption has no
+   * `bytes`, the body is plaintext instead, and is encrypted with a new key while it is written.
    */
   async restore(
     info: api.ObjectInfo,
     parts: readonly api.ObjectPart[] | undefined,
     body: api.Body,
   ): Promise<void> {
-    const { bucket, key, size: sizeHint } = info;
-    const { blob } = await this.#blobs.write({ bucket, key, sizeHint }, body);
+    const { bucket, key, size: sizeHint, meta } = info;
+    const { blob, encryption } = meta.encryption !== undefined && !meta.encryption.bytes
+      ? await this.#sealed.writeRestored(info, meta.encryption, parts, body)
+      : { ...await this.#blobs.write({ bucket, key, sizeHint }, body), encryption: undefined };
+    if (encryption !== undefined) info = { ...info, meta: { ...meta, encryption } };
     const commit = (add: NewObject<Blob>) =>
       this.index.change(info, () => ({ change: { add }, answer: undefined }));
     const object: NewObject<Blob> = { kind: "object", info, parts, blob };
@@ -158,6 +166,7 @@ export class Store<Blob, Index extends KeyIndex<Blob> = KeyIndex<Blob>> implemen
     condition?: api.WriteCondition,
     cause?: api.Cause,
   ): Promise<api.Deletion> {
+    if (hasUuid(target)) target = await this.#resolve(target);
     const { versionId } = target;
     const rule = versionId === undefined
       ? rules.deleteObject<Blob>(target, condition)
@@ -201,6 +210,7 @@ export class Store<Blob, Index extends KeyIndex<Blob> = KeyIndex<Blob>> implemen
     patch: api.ObjectPatch,
     cause?: api.Cause,
   ): Promise<api.ObjectInfo> {
+    if (hasUuid(target)) target = await this.#resolve(target);
     const rule = rules.updateObject<Blob>(target, patch);
     return await this.#change(target, rule, eventOfPatch(patch), cause);
   }
@@ -209,8 +219,10 @@ export class Store<Blob, Index extends KeyIndex<Blob> = KeyIndex<Blob>> implemen
     return this.index.list(bucket, query);
   }
 
-  listVersions(bucket: string, query: api.VersionQuery): Promise<api.VersionPage> {
-    return this.index.listVersions(bucket, query);
+  async listVersions(bucket: string, query: api.VersionQuery): Promise<api.VersionPage> {
+    let { after } = query;
+    if (after !== undefined && hasUuid(after)) after = await this.#resolve({ ...after, bucket });
+    return await this.index.listVersions(bucket, { ...query, after });
   }
 
   async createUpload(
@@ -319,6 +331,16 @@ export class Store<Blob, Index extends KeyIndex<Blob> = KeyIndex<Blob>> implemen
     this.listeners.notify({ ...common, name, bucket, bucketOwner, timeMs: Date.now() });
   }
 
+  /**
+   * Replaces MinIO's UUID with the stored id. An unknown UUID becomes an id that no version has and
+   * that sorts after all others, so that a listing which resumes there skips nothing.
+   */
+  async #resolve(target: api.VersionTarget): Promise<api.Target & { versionId: string }> {
+    const { bucket, key, versionId: uuid = "" } = target;
+    const found = await findImportedVersion(this.index, target, uuid);
+    return { bucket, key, versionId: found ?? importedVersionId(END_OF_TIME_MS, 0, uuid) };
+  }
+
   /** Applies a rule to a key, and then notifies the listeners and the quota accounting. */
   async #change<Answer>(
     target: api.VersionTarget & { readonly uploadId?: string },
@@ -347,7 +369,7 @@ export class Store<Blob, Index extends KeyIndex<Blob> = KeyIndex<Blob>> implemen
     work: (object: StoredObject<Blob>) => Promise<T>,
   ): Promise<T> {
     return retryOnBlobGone(async () => {
-      const version = await this.index.find(target);
+      const version = await this.index.find(hasUuid(target) ? await this.#resolve(target) : target);
       if (version?.kind === "object") return await work(version);
       throw rules.notFoundError(version, target.versionId);
     });
@@ -471,6 +493,12 @@ const OWN_KEY_MARK = "-encrypted\ud800";
 function unmarked(part: api.PartInfo): api.PartInfo {
   const at = part.etag.indexOf("-");
   return at < 0 ? part : { ...part, etag: part.etag.slice(0, at) };
+}
+
+const END_OF_TIME_MS = Date.UTC(9999, 0);
+
+function hasUuid({ versionId }: Pick<api.VersionTarget, "versionId">): boolean {
+  return versionId !== undefined && isUuid(versionId);
 }
 
 function eventOfPatch({ tags, acl }: api.ObjectPatch): EventName | undefined {

@@ -1,6 +1,7 @@
 /**
  * Generates version ids, which consist of a timestamp and a random suffix. The ids of one key sort
- * as strings in the order of its versions.
+ * as strings in the order of its versions. The id of a version that was imported from MinIO also
+ * ends with MinIO's UUID, and clients see only that UUID.
  */
 
 import type { Random } from "../base/async/clock.ts";
@@ -9,7 +10,10 @@ import type { Random } from "../base/async/clock.ts";
 export const NULL_VERSION = "null";
 
 const TIME_LENGTH = "2026-12-17T110743.123Z".length;
-const FORM = /^\d{4}-\d\d-\d\dT\d{6}\.\d{3}Z-[0-9a-f]{12}$/;
+const ID_LENGTH = TIME_LENGTH + "-0123456789ab".length;
+const UUID = "[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}";
+const UUID_FORM = new RegExp(`^${UUID}$`);
+const FORM = new RegExp(`^\\d{4}-\\d\\d-\\d\\dT\\d{6}\\.\\d{3}Z-[0-9a-f]{12}(?:-${UUID})?$`);
 
 /** Returns the id by which requests name a version. */
 export function versionIdOf(info: { readonly versionId?: string | undefined }): string {
@@ -19,6 +23,30 @@ export function versionIdOf(info: { readonly versionId?: string | undefined }): 
 /** Returns whether a string is a well-formed version id. */
 export function isVersionId(text: string): boolean {
   return text === NULL_VERSION || FORM.test(text);
+}
+
+/** Returns whether a string has the form of MinIO's version ids. */
+export function isUuid(text: string): boolean {
+  return UUID_FORM.test(text);
+}
+
+/**
+ * Returns the id for a version from MinIO. It is the same in every import, and sorts by MinIO's
+ * timestamp, whose sub-millisecond part is `moreNs`.
+ */
+export function importedVersionId(modifiedMs: number, moreNs: number, uuid: string): string {
+  const suffix = moreNs.toString(16).padStart(5, "0") + uuid.slice(0, 7);
+  return `${idAfter(modifiedMs, undefined, suffix)}-${uuid}`;
+}
+
+/** Returns an imported version's id without the UUID, as earlier releases stored it. */
+export function withoutUuid(versionId: string): string {
+  return versionId.slice(0, ID_LENGTH);
+}
+
+/** Returns the id that clients see: MinIO's UUID for an imported version, and otherwise the id. */
+export function publicVersionId(versionId: string): string {
+  return versionId.length > ID_LENGTH ? versionId.slice(ID_LENGTH + 1) : versionId;
 }
 
 /** Returns an id that sorts after the key's newest id, `last`, even if the clock went backward. */

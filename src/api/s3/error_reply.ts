@@ -6,6 +6,7 @@
 import { STATUS_CODE, type StatusCode } from "@std/http/status";
 import { S3Error, type S3ErrorCode } from "../../base/errors.ts";
 import type { Log } from "../../base/log.ts";
+import { publicVersionId } from "../../store/version_id.ts";
 import { formatHttpDate } from "./http_date.ts";
 import { Reply, type ReplyHeaders } from "./reply.ts";
 import { group, leaf, plainXmlDocument, type Xml } from "./xml/xml.ts";
@@ -73,7 +74,8 @@ export function headersOf(error: S3Error): ReplyHeaders {
 /** https://docs.aws.amazon.com/AmazonS3/latest/userguide/DeleteMarker.html */
 function deleteMarkerHeaders({ code, deleteMarker }: S3Error): ReplyHeaders {
   if (deleteMarker === undefined) return {};
-  const headers = { "x-amz-delete-marker": "true", "x-amz-version-id": deleteMarker.versionId };
+  const versionId = publicVersionId(deleteMarker.versionId);
+  const headers = { "x-amz-delete-marker": "true", "x-amz-version-id": versionId };
   if (code !== "MethodNotAllowed") return headers;
   return { ...headers, allow: "DELETE", "last-modified": formatHttpDate(deleteMarker.modifiedMs) };
 }

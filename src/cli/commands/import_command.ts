@@ -273,8 +273,11 @@ class Import {
     const { bucket, key, meta: { encryption } } = object.info;
     const { etag, size } = encryption?.bytes?.stored ?? object.info;
     const hash = new EtagHash(
-      parts?.map((part) => encryption === undefined ? part.size : encryptedSize(part.size)),
+      parts?.map((part) => encryption?.bytes ? encryptedSize(part.size) : part.size),
     );
+    // The ETag of an object that another server has decrypted is not a hash of the plaintext.
+    const isDecrypted = encryption !== undefined && encryption.bytes === undefined;
+    const isHashed = !isDecrypted && isContentHash(etag, parts);
     let passed = 0;
     for await (const chunk of readAll(object)) {
       hash.update(chunk);
@@ -283,7 +286,7 @@ class Import {
       const done = this.#bytesDone + passed;
       this.#bar.show({ done, total: this.#bytesTotal }, oneLine(`${bucket}/${key}`));
     }
-    if (passed !== size || (isContentHash(etag, parts) && hash.digest() !== etag)) {
+    if (passed !== size || (isHashed && hash.digest() !== etag)) {
       throw new WrongBytes("its content is corrupt");
     }
   }

@@ -3,7 +3,8 @@
 import { isDeepStrictEqual } from "node:util";
 import { infoOf } from "../../store/all_versions.ts";
 import type { KeyIndex } from "../../store/key_index.ts";
-import type { BucketInfo, ObjectMeta, ObjectPatch, ObjectStore } from "../../store/object_store.ts";
+import type { BucketInfo, ObjectMeta, ObjectPatch } from "../../store/object_store.ts";
+import { createBucket } from "../../store/rules/changes.ts";
 import type { Store } from "../../store/store.ts";
 import { NULL_VERSION } from "../../store/version_id.ts";
 import type { ImportSink, ImportSource } from "./import_command.ts";
@@ -56,10 +57,13 @@ function changesOf(old: ObjectMeta, { tags, acl, lock }: ObjectMeta): ObjectPatc
   };
 }
 
-async function makeBucket(store: ObjectStore, info: BucketInfo): Promise<void> {
+async function makeBucket<Blob>(store: Store<Blob>, info: BucketInfo): Promise<void> {
   const { name, acl, policy = null, cors = null, tags = null, versioning } = info;
   const existing = await store.findBucket(name);
-  if (existing === undefined) await store.createBucket(name, info);
+  if (existing === undefined) {
+    const create = createBucket(name, info);
+    await store.index.changeBucket(name, (bucket) => create(bucket, info.createdMs));
+  }
   // Object Lock cannot be disabled, so its setting is never unset.
   const { lock: _, ...others } = existing?.settings ?? {};
   const unset = Object.fromEntries(Object.keys(others).map((setting) => [setting, null]));

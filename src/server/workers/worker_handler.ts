@@ -45,6 +45,7 @@ const OPERATIONS = [
 const SETTINGS: ReadonlySet<string> = new Set<BucketSetting>([
   "accelerate",
   "encryption",
+  "fromMinio",
   "lifecycle",
   "lifecycleDocument",
   "lock",

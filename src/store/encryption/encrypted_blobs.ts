@@ -20,6 +20,7 @@ import type {
 import type { BytesInfo, CustomerKey, Encryption, EncryptionRequest } from "./encryption.ts";
 import type { MasterKeys } from "./master_keys.ts";
 import { isAsRequested, makeObjectKey, openObjectKey, requireCustomerKey } from "./object_key.ts";
+import { BodySplitter } from "./body_splitter.ts";
 import { encryptBody } from "./encrypt_body.ts";
 import { encryptedSize, type PlainPart, TRAILER_BYTES } from "./chunk_format.ts";
 import { encodeTrailer, parseTrailer } from "./trailer.ts";
@@ -36,6 +37,11 @@ export interface Written<Blob> {
   readonly digest: BodyDigest;
   /** The encryption metadata, if the bytes were encrypted. */
   readonly encryption?: Encryption & Required<Pick<Encryption, "bytes">>;
+}
+
+interface Encrypted<Blob> {
+  readonly blob: Blob;
+  readonly encryption: Encryption;
 }
 
 /** A part of a new object. `stored` is set if the part is encrypted with a key of its own. */
@@ -89,18 +95,47 @@ export class EncryptedBlobs<Blob> {
    * Writes the bytes of a new object again, encrypted with the newest master key. The object keeps
    * its size, ETag and part boundaries. The caller still owns `source`.
    */
-  async encrypt(
+  encrypt(
     object: Omit<ObjectInfo, "modifiedMs" | "versionId">,
     source: Blob,
     parts: readonly SourcePart[] | undefined,
-  ): Promise<{ readonly blob: Blob; readonly encryption: Encryption }> {
-    const { bucket, key, size, etag } = object;
-    const encryption = await this.makeKey(DEFAULT_ENCRYPTION);
+  ): Promise<Encrypted<Blob>> {
+    const size = parts?.reduce((sum, part) => sum + (part.stored ?? part).size, 0) ?? object.size;
+    const info = { ...object, size, modifiedMs: 0, versionId: undefined };
+    const readPart = (part: SourcePart, start: number) => this.#readPart(info, source, part, start);
+    return this.#encryptParts(object, DEFAULT_ENCRYPTION, parts, readPart);
+  }
+
+  /**
+   * Encrypts the plaintext of an object from another server, which used the given kind of
+   * encryption. An empty `keyId` selects the newest master key. The object keeps its ETag and its
+   * part boundaries.
+   */
+  async writeRestored(
+    info: ObjectInfo,
+    { kind, keyId, context }: Encryption,
+    parts: readonly SourcePart[] | undefined,
+    body: Body,
+  ): Promise<Encrypted<Blob>> {
+    const request: EncryptionRequest = kind === "aws:kms"
+      ? { kind, ...(keyId !== "" && { keyName: keyId }), ...(context && { context }) }
+      : DEFAULT_ENCRYPTION;
+    await using splitter = new BodySplitter(body);
+    const last = parts?.at(-1);
+    const readPart = (part: SourcePart) => splitter.take(part.size, part === (last ?? part));
+    return await this.#encryptParts(info, request, parts, readPart);
+  }
+
+  /** `readPart` yields the plain bytes of a part. It is called for each part in order. */
+  async #encryptParts(
+    { bucket, key, size, etag }: Pick<ObjectInfo, "bucket" | "key" | "size" | "etag">,
+    request: EncryptionRequest,
+    parts: readonly SourcePart[] | undefined,
+    readPart: (part: SourcePart, start: number) => Body,
+  ): Promise<Encrypted<Blob>> {
+    const encryption = await this.makeKey(request);
     const objectKey = await openObjectKey(encryption, undefined, this.#masterKeys);
     const pieces = parts ?? [{ number: ONLY_PART, size }];
-    const sourceBytes = pieces.reduce((sum, part) => sum + (part.stored ?? part).size, 0);
-    const info = { ...object, size: sourceBytes, modifiedMs: 0, versionId: undefined };
-    const readPart = (part: SourcePart, start: number) => this.#readPart(info, source, part, start);
     const etags: string[] = [];
     async function* sealParts(): Body {
       let start = 0;

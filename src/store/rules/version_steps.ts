@@ -6,7 +6,7 @@
 
 import type { Change, NewObject, Stamp, Version } from "../model.ts";
 import type { DeleteMarker, ObjectInfo } from "../object_store.ts";
-import { NULL_VERSION, versionIdOf } from "../version_id.ts";
+import { NULL_VERSION, placeOfNull, versionIdOf } from "../version_id.ts";
 
 /** A key's versions, read on demand. `Entry` is the engine's record of one history entry. */
 export interface VersionChain<Entry> {
@@ -68,8 +68,19 @@ function planAdd<Blob, Entry>(
   const drops = chain.isVersioned ? dropAll(chain, id) : [];
   if (added.kind === "object") return [release, { kind: "put", object: added }, ...drops];
   const marker = added.info;
-  const place = id === NULL_VERSION ? stamp.versionId : id;
+  const place = id === NULL_VERSION ? placeOfNullMarker(chain.currentId, marker, stamp) : id;
   return [release, { kind: "clear", marker }, ...drops, { kind: "addMarker", marker, place }];
+}
+
+/** An imported marker is placed by its own time, so that later imported versions follow it. */
+function placeOfNullMarker(
+  currentId: string | undefined,
+  { modifiedMs }: DeleteMarker,
+  stamp: Stamp,
+): string {
+  if (modifiedMs >= stamp.timeMs) return stamp.versionId;
+  const last = currentId === NULL_VERSION ? undefined : currentId;
+  return placeOfNull({ modified: modifiedMs, etag: null }, last);
 }
 
 function planUpdate<Entry>(

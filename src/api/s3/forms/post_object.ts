@@ -23,6 +23,7 @@ import type { Call, Handler } from "../call.ts";
 import { DEFAULT_ALGORITHM } from "../objects/checksum_headers.ts";
 import { computeChecksum, limitBody } from "../incoming_body.ts";
 import { encryptionHeaders, readEncryption } from "../objects/encryption_headers.ts";
+import { withStoredKey } from "../../../store/minio_origin.ts";
 import { keyUrl } from "../buckets/location.ts";
 import { openForm } from "./multipart_form.ts";
 import { checksumHeaders, newVersionHeader, quote } from "../objects/object_headers.ts";
@@ -51,7 +52,7 @@ export const postObject: Handler<BucketOperation> = async (call) => {
   const { sender, bounds } = await authenticate(asked, fields);
   const upload = readFormUpload(fields);
   using _memory = await call.admit(sender);
-  const target = { bucket: operation.bucket, key: upload.key };
+  const target = withStoredKey(services.store, { bucket: operation.bucket, key: upload.key });
   const asking = { ...asked, caller: sender };
   const confirm = () => authorizeWrite(asking, target, upload.meta);
   await confirm();
@@ -103,7 +104,7 @@ async function authenticate(
     keyring,
     () => authenticatePostPolicy(fields, context),
   );
-  const target = { bucket, key: fields.get("key") ?? "" };
+  const target = withStoredKey(call.services.store, { bucket, key: fields.get("key") ?? "" });
   await authorizeWrite({ ...call, caller }, target, UNKNOWN);
   const timeMs = findTimestampMs(fields.get("x-amz-date") ?? "");
   const nowMs = timeMs === undefined ? clock.now() : nowFor(clock, { timeMs, form: "presigned" });

@@ -3,13 +3,13 @@
 import { S3Error } from "../../../base/errors.ts";
 import { findQuery, type IncomingRequest } from "../../../base/http/incoming_request.ts";
 import type { ObjectInfo, VersionEntry } from "../../../store/object_store.ts";
-import { NULL_VERSION } from "../../../store/version_id.ts";
+import { NULL_VERSION, publicVersionId } from "../../../store/version_id.ts";
 import { objectOwners, requireBucket } from "../buckets/bucket.ts";
 import type { Handler } from "../call.ts";
-import { formatXmlDate } from "../http_date.ts";
 import {
   commonPrefix,
   echoTerms,
+  formatListedDate,
   type ListParameters,
   nameLeaf,
   nameText,
@@ -32,7 +32,7 @@ import {
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_ListObjectVersions.html */
 export const listObjectVersions: Handler<BucketOperation> = async (call) => {
   const { operation, request, caller, services } = call;
-  const terms = parseListParameters(request, "max-keys");
+  const terms = parseListParameters(call, "max-keys");
   const { keyMarker, versionIdMarker } = parseMarkers(request);
   const ownerOf = objectOwners(await requireBucket(services.store, operation.bucket), caller);
   const versionId = versionIdMarker === "" ? undefined : checkVersionId(versionIdMarker);
@@ -75,14 +75,14 @@ function entryElement(
       return commonPrefix(terms, entry.prefix);
     case "object": {
       const { object, isLatest } = entry;
-      const facts = objectElements(object, ownerOf(object));
+      const facts = objectElements(object, ownerOf(object), terms);
       return markup(`<Version>${versionElements(object, isLatest, terms)}${facts}</Version>`);
     }
     case "marker": {
       const { marker, isLatest } = entry;
       return group("DeleteMarker", [
         versionElements(marker, isLatest, terms),
-        leaf("LastModified", formatXmlDate(marker.modifiedMs)),
+        leaf("LastModified", formatListedDate(terms, marker.modifiedMs)),
         ownerOf(marker),
       ]);
     }
@@ -94,8 +94,9 @@ function versionElements(
   isLatest: boolean,
   terms: ListParameters,
 ): Xml {
+  const id = text(publicVersionId(versionId ?? NULL_VERSION));
   return markup(
-    `<Key>${nameText(terms, key)}</Key><VersionId>${text(versionId ?? NULL_VERSION)}</VersionId>` +
+    `<Key>${nameText(terms, key)}</Key><VersionId>${id}</VersionId>` +
       `<IsLatest>${isLatest}</IsLatest>`,
   );
 }

@@ -25,7 +25,7 @@ const NOTHING = optionalLeaf("", undefined);
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_ListObjects.html */
 export const listObjects: Handler<BucketOperation> = async (call) => {
   const { operation, request, services } = call;
-  const terms = parseListParameters(request, "max-keys");
+  const terms = parseListParameters(call, "max-keys");
   const marker = findQuery(request, "marker") ?? "";
   const ownerOf = await findOwners(call);
   const after: ListPosition = marker === "" ? START : { kind: "key", key: marker };
@@ -49,7 +49,7 @@ export const listObjectsV2: Handler<BucketOperation> = async (call) => {
       details: { ArgumentName: "list-type" },
     });
   }
-  const terms = parseListParameters(request, "max-keys");
+  const terms = parseListParameters(call, "max-keys");
   const token = findQuery(request, "continuation-token");
   const startAfter = findQuery(request, "start-after");
   const isOwnerShown = findQuery(request, "fetch-owner") === "true";
@@ -111,7 +111,7 @@ function entryElements(page: ListPage, terms: ListParameters, ownerOf: Owners): 
 function contents(object: ObjectInfo, terms: ListParameters, owner: Xml): Xml {
   return markup(
     `<Contents><Key>${nameText(terms, object.key)}</Key>${
-      objectElements(object, owner)
+      objectElements(object, owner, terms)
     }</Contents>`,
   );
 }

@@ -4,9 +4,12 @@
  */
 
 import { S3Error } from "../../../base/errors.ts";
-import { findQuery, type IncomingRequest } from "../../../base/http/incoming_request.ts";
+import { findQuery } from "../../../base/http/incoming_request.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import type { Checksum, ObjectInfo } from "../../../store/object_store.ts";
+import { isFromMinio } from "../../../store/minio_origin.ts";
+import type { Call } from "../call.ts";
+import type { BucketOperation } from "../operation.ts";
 import { formatXmlDate } from "../http_date.ts";
 import { parseCount } from "./count_parameter.ts";
 import { leaf, markup, optionalLeaf, text, type Xml } from "../xml/xml.ts";
@@ -17,10 +20,18 @@ export interface ListParameters {
   readonly delimiter: string;
   readonly limit: number;
   readonly isUrlEncoded: boolean;
+  /**
+   * Whether times keep their milliseconds, as in MinIO. Synchronization tools would otherwise
+   * consider every imported object older than its original.
+   */
+  readonly hasMilliseconds: boolean;
 }
 
 /** Parses the parameters. `limitName` is `max-keys` or `max-uploads`. Throws InvalidArgument. */
-export function parseListParameters(request: IncomingRequest, limitName: string): ListParameters {
+export function parseListParameters(
+  { request, operation, services }: Call<BucketOperation>,
+  limitName: string,
+): ListParameters {
   const encoding = findQuery(request, "encoding-type");
   if (encoding !== undefined && encoding !== "" && encoding !== "url") {
     throw new S3Error("InvalidArgument", {
@@ -34,7 +45,12 @@ export function parseListParameters(request: IncomingRequest, limitName: string)
     delimiter: findQuery(request, "delimiter") ?? "",
     limit: Math.min(limit, LIMITS.listKeysMax),
     isUrlEncoded: encoding === "url",
+    hasMilliseconds: isFromMinio(services.store, operation.bucket),
   };
+}
+
+export function formatListedDate(terms: ListParameters, ms: number): string {
+  return terms.hasMilliseconds ? new Date(ms).toISOString() : formatXmlDate(ms);
 }
 
 /** Returns a key, prefix or delimiter as XML text, URL-encoded if the client requested that. */
@@ -69,9 +85,13 @@ export function echoTerms(terms: ListParameters, limitElement: string): readonly
 }
 
 /** Returns the elements that follow an object's key in a listing. */
-export function objectElements({ modifiedMs, etag, size, meta }: ObjectInfo, owner: Xml): Xml {
+export function objectElements(
+  { modifiedMs, etag, size, meta }: ObjectInfo,
+  owner: Xml,
+  terms: ListParameters,
+): Xml {
   return markup(
-    `<LastModified>${formatXmlDate(modifiedMs)}</LastModified>` +
+    `<LastModified>${formatListedDate(terms, modifiedMs)}</LastModified>` +
       `<ETag>&quot;${text(etag)}&quot;</ETag>${checksumKind(meta.checksum)}` +
       `<Size>${size}</Size>${owner}<StorageClass>${text(storageClassOf(meta))}</StorageClass>`,
   );

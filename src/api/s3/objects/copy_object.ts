@@ -20,6 +20,7 @@ import type { Call, Handler } from "../call.ts";
 import { findChecksumAlgorithm } from "./checksum_headers.ts";
 import { checksumLeaves } from "../xml/checksum_xml.ts";
 import { checkCopySourceConditions, findWriteCondition } from "./conditions.ts";
+import { withStoredKey } from "../../../store/minio_origin.ts";
 import { checkCopySize, readCopySource, requireCopySource } from "./copy_source.ts";
 import { encryptionHeaders, readEncryption, readSourceKey } from "./encryption_headers.ts";
 import { formatXmlDate } from "../http_date.ts";
@@ -39,7 +40,7 @@ const NOT_INHERITED = [REDIRECT_HEADER, STORAGE_CLASS_HEADER];
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_CopyObject.html */
 export const copyObject: Handler<ObjectOperation> = async (call) => {
   const { request, services: { log } } = call;
-  const source = requireCopySource(request);
+  const source = withStoredKey(call.services.store, requireCopySource(request));
   const options = readOptions(call);
   const isCurrent = source.versionId === undefined;
   if (isCurrent && isSame(source, call.operation)) await refuseCopyWithoutChange(call, options);

@@ -8,6 +8,8 @@ import { causeOf } from "../cause.ts";
 import { readSmallBody } from "../../auth/body/payload.ts";
 import { S3Error } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
+import { withStoredKey } from "../../../store/minio_origin.ts";
+import { publicVersionId } from "../../../store/version_id.ts";
 import { checkKey } from "../../../store/names.ts";
 import type { VersionTarget, WriteCondition } from "../../../store/object_store.ts";
 import { authorizeDeletion, mayBypassGovernance } from "../authorize.ts";
@@ -73,14 +75,15 @@ async function deleteOne(
   const names = [leaf("Key", key), optionalLeaf("VersionId", versionId)];
   try {
     checkKey(key);
-    const target = { bucket, key, versionId: checkVersionId(versionId) };
+    const target = withStoredKey(store, { bucket, key, versionId: checkVersionId(versionId) });
     const condition = { ...await confirm(target), ...deleteCondition(deletion) };
     const { isMarker, versionId: markerId } = await store.delete(
       target,
       condition,
       causeOf(call),
     );
-    const marker = [leaf("DeleteMarker", true), optionalLeaf("DeleteMarkerVersionId", markerId)];
+    const shownId = markerId && publicVersionId(markerId);
+    const marker = [leaf("DeleteMarker", true), optionalLeaf("DeleteMarkerVersionId", shownId)];
     return { key, element: group("Deleted", [...names, ...(isMarker ? marker : [])]) };
   } catch (error) {
     // A missing bucket or an internal fault fails the whole request instead of this key.

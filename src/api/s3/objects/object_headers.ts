@@ -3,7 +3,7 @@
 import type { PayloadChecksum } from "../../auth/body/payload.ts";
 import { checksumHeaderName } from "../../../base/hashes/checksum.ts";
 import type { Checksum, ObjectInfo, ObjectMeta } from "../../../store/object_store.ts";
-import { NULL_VERSION } from "../../../store/version_id.ts";
+import { NULL_VERSION, publicVersionId } from "../../../store/version_id.ts";
 import type { Services } from "../call.ts";
 import { isHeaderName, isHeaderValue } from "../../../base/http/header_text.ts";
 import { formatHttpDate } from "../http_date.ts";
@@ -26,7 +26,7 @@ export function objectHeaders(info: ObjectInfo): ReplyHeaders {
   headers.ETag = quote(info.etag);
   headers["last-modified"] = formatHttpDate(info.modifiedMs);
   headers["accept-ranges"] = "bytes";
-  if (info.versionId !== undefined) headers["x-amz-version-id"] = info.versionId;
+  if (info.versionId !== undefined) headers["x-amz-version-id"] = publicVersionId(info.versionId);
   addUserMetadata(headers, meta.user);
   if (meta.lock !== undefined) Object.assign(headers, lockHeaders(meta.lock));
   if (meta.encryption !== undefined) Object.assign(headers, encryptionHeaders(meta.encryption));
@@ -88,7 +88,7 @@ export function checksumValueHeader(checksum: PayloadChecksum | undefined): Repl
 
 /** Returns `x-amz-version-id`, or no header if the bucket is unversioned. */
 export function versionHeader({ versionId }: Pick<ObjectInfo, "versionId">): ReplyHeaders {
-  return versionId === undefined ? {} : { "x-amz-version-id": versionId };
+  return versionId === undefined ? {} : { "x-amz-version-id": publicVersionId(versionId) };
 }
 
 /** Returns the version header for a write. S3 omits it there if the version id is "null". */
@@ -108,7 +108,9 @@ export function expirationHeader(
 /** Returns `x-amz-copy-source-version-id` if the copy's source has a version id. */
 export function sourceVersionHeader(source: ObjectInfo | undefined): ReplyHeaders {
   const versionId = source?.versionId;
-  return versionId === undefined ? {} : { "x-amz-copy-source-version-id": versionId };
+  return versionId === undefined
+    ? {}
+    : { "x-amz-copy-source-version-id": publicVersionId(versionId) };
 }
 
 export function quote(etag: string): string {

@@ -2,7 +2,7 @@
 
 import { S3Error } from "../../../base/errors.ts";
 import { findQuery, type IncomingRequest } from "../../../base/http/incoming_request.ts";
-import { isVersionId } from "../../../store/version_id.ts";
+import { isUuid, isVersionId } from "../../../store/version_id.ts";
 
 /**
  * Returns the `versionId` query parameter, if present. Throws InvalidArgument if it is malformed.
@@ -13,7 +13,7 @@ export function findVersionId(request: IncomingRequest): string | undefined {
 
 /** Returns `versionId` unchanged, or throws InvalidArgument if it is malformed. */
 export function checkVersionId(versionId: string | undefined): string | undefined {
-  if (versionId === undefined || isVersionId(versionId)) return versionId;
+  if (versionId === undefined || isVersionId(versionId) || isUuid(versionId)) return versionId;
   throw new S3Error("InvalidArgument", {
     message: versionId === ""
       ? "Version id cannot be the empty string"

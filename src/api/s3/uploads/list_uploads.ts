@@ -22,7 +22,7 @@ import { storageClassOf } from "../objects/storage_class.ts";
 export const listMultipartUploads: Handler<BucketOperation> = async (call) => {
   const { operation, request, caller, services } = call;
   const { bucket } = operation;
-  const terms = parseListParameters(request, "max-uploads");
+  const terms = parseListParameters(call, "max-uploads");
   const after = parseAfter(request);
   const owner = bucketOwner(await requireBucket(services.store, bucket), caller);
   const page = await services.store.listUploads(bucket, { ...terms, after });

@@ -7,6 +7,7 @@ import { authorizeRead } from "../authorize.ts";
 import type { Call, Handler } from "../call.ts";
 import { checksumLeaves } from "../xml/checksum_xml.ts";
 import { checkCopySourceConditions } from "../objects/conditions.ts";
+import { withStoredKey } from "../../../store/minio_origin.ts";
 import { checkCopySize, readCopySource, requireCopySource } from "../objects/copy_source.ts";
 import {
   encryptionHeaders,
@@ -29,7 +30,7 @@ import { leaf, xmlDocument, xmlReply } from "../xml/xml.ts";
 export const uploadPartCopy: Handler<ObjectOperation> = async (call) => {
   const { request, services: { store, log } } = call;
   refuseUnsupported(request.headers);
-  const source = requireCopySource(request);
+  const source = withStoredKey(store, requireCopySource(request));
   await authorizeRead(call, source);
   return slowXmlReply(
     copyPart(call, await readCopySource(store.open(source, readSourceKey(call)))),

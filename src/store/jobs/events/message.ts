@@ -4,6 +4,7 @@
  */
 
 import type { ObjectEvent } from "../../events.ts";
+import { publicVersionId } from "../../version_id.ts";
 
 export interface EventContext {
   readonly region: string;
@@ -28,7 +29,8 @@ export function eventRecord(
   event: ObjectEvent,
   { region, notificationId, sequencer }: EventContext,
 ) {
-  const { name, timeMs, bucket, key, versionId, size, etag, bucketOwner, cause } = event;
+  const { name, timeMs, bucket, key, size, etag, bucketOwner, cause } = event;
+  const versionId = event.versionId && publicVersionId(event.versionId);
   const isBasicEvent = /^Object(Created|Removed|Accessed):/.test(name);
   return {
     eventVersion: isBasicEvent ? "2.1" : "2.3",

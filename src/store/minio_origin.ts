@@ -1,0 +1,49 @@
+/**
+ * The rules that keep the names of imported objects valid for MinIO's former clients. The import
+ * marks each bucket that it creates with the setting `fromMinio`.
+ */
+
+import { LIMITS } from "../base/limits.ts";
+import type { ObjectStore, Target, VersionPosition } from "./object_store.ts";
+import { publicVersionId, versionIdOf } from "./version_id.ts";
+
+/** The size of the first list page of a search. Most keys have only a few versions. */
+const FIRST_PAGE = 16;
+
+type Settings = Pick<ObjectStore, "knownSettings">;
+
+export function isFromMinio(store: Settings, bucket: string): boolean {
+  return "fromMinio" in (store.knownSettings(bucket) ?? {});
+}
+
+/**
+ * Returns the target with the key under which the object is stored. If a key begins with a slash,
+ * MinIO removes that slash and collapses repeated slashes, and so does an imported bucket.
+ */
+export function withStoredKey<T extends Target>(store: Settings, target: T): T {
+  if (!target.key.startsWith("/") || !isFromMinio(store, target.bucket)) return target;
+  const key = target.key.replace(/\/+/g, "/").slice(1);
+  return key === "" ? target : { ...target, key };
+}
+
+/** Returns the stored id of the key's version that has MinIO's `uuid`, if there is one. */
+export async function findImportedVersion(
+  index: Pick<ObjectStore, "listVersions">,
+  { bucket, key }: Target,
+  uuid: string,
+): Promise<string | undefined> {
+  let after: VersionPosition | undefined;
+  let limit = FIRST_PAGE;
+  do {
+    const page = await index.listVersions(bucket, { prefix: key, delimiter: "", after, limit });
+    for (const entry of page.entries) {
+      if (entry.kind === "prefix") continue;
+      const info = entry.kind === "object" ? entry.object : entry.marker;
+      if (info.key !== key) return undefined;
+      if (publicVersionId(versionIdOf(info)) === uuid) return info.versionId;
+    }
+    after = page.next;
+    limit = LIMITS.listKeysMax;
+  } while (after !== undefined);
+  return undefined;
+}
