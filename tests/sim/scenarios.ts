@@ -78,6 +78,7 @@ export const SCENARIOS = {
   "five nodes": { nodes: 5 },
   "seven nodes": { nodes: 7 },
   "sixteen nodes": { nodes: 16, workload: { stepsEach: 20 } },
+  "full disks": { nodes: 6, ordeal: fillDisks },
   "late joins": { nodes: 3, faults: ["join", "join", "crash", "partition", "slowNetwork"] },
   "power cut": { nodes: 3, ordeal: cutPower },
   "parts over nodes": {
@@ -166,6 +167,18 @@ async function cutPower(cluster: SimCluster, random: SeededRandom): Promise<void
       await cluster.loop.sleep(random.below(3_000));
       cluster.start(name);
     }
+  }
+}
+
+/** Fills two disks for good, and restarts the other machines in turn. */
+async function fillDisks(cluster: SimCluster, random: SeededRandom): Promise<void> {
+  const others = cluster.names.slice(2);
+  for (const name of cluster.names.slice(0, 2)) cluster.disk(name).blocks.isFull = true;
+  for (const name of others) {
+    await cluster.loop.sleep(random.below(3_000));
+    cluster.crash(name, "reset");
+    await cluster.loop.sleep(random.below(3_000));
+    cluster.start(name);
   }
 }
 

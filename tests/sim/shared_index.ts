@@ -109,6 +109,7 @@ function openSimNode(database, lag, { contact, content, transport, timers, rando
     expelled: () => {},
     holders: homes,
     homes,
+    spares: () => [],
     isSettled: true,
     get epoch() {
       return nodes.map(keyOf).join();

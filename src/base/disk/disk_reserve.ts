@@ -17,17 +17,22 @@ export class DiskReserve {
   #freeFiles = 0;
   #measuredAt = -Infinity;
 
-  constructor(files: Files, path: string) {
+  /** `extraBytes` enlarges the reserve, which leaves that space to the users of a smaller one. */
+  constructor(files: Files, path: string, extraBytes = 0) {
     this.#files = files;
     this.#path = path;
     const { totalBytes, totalFiles } = files.space(path);
     this.#reserve = {
-      freeBytes: Math.min(
+      freeBytes: extraBytes + Math.min(
         Math.max(Math.floor(totalBytes / 32), LIMITS.diskReserveBytesMin),
         LIMITS.diskReserveBytesMax,
       ),
       freeFiles: Math.min(Math.floor(totalFiles / 32), LIMITS.diskReserveFilesMax),
     };
+  }
+
+  get bytes(): number {
+    return this.#reserve.freeBytes;
   }
 
   /** The share of the reserve that the catalog's write-ahead log may use. */

@@ -35,8 +35,10 @@ export interface BlockStore extends AsyncDisposable {
   /** Lists the hashes of stored blocks that sort after `after`, in ascending order. */
   list(after: string, limit: number): readonly string[];
   stats(): BlockStoreStats;
-  /** Returns the reason why new blocks cannot be stored, or undefined if they can. */
+  /** Returns the fault that prevents storing blocks, if any. A lack of space is not a fault. */
   findOutage(): string | undefined;
+  /** Whether the disk has no room for another large block. */
+  readonly isFull: boolean;
 }
 
 export interface BlockStoreStats {
@@ -44,6 +46,11 @@ export interface BlockStoreStats {
   readonly bytes: number;
   /** The number of corrupt blocks found since startup. */
   readonly damaged: number;
+}
+
+/** Returns the reason why new blocks cannot be stored, or undefined if they can. */
+export function findRefusal(blocks: BlockStore): string | undefined {
+  return blocks.findOutage() ?? (blocks.isFull ? "the disk is full" : undefined);
 }
 
 /** Throws TypeError if the bytes do not match the hash, and RangeError if they are too long. */

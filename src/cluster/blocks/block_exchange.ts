@@ -10,7 +10,7 @@ import { S3Error } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
 import { count } from "../../base/quantities.ts";
 import { type Message, PeerError, PeerFault, type Reply } from "../transport/transport.ts";
-import type { BlockRef, BlockStore } from "./block.ts";
+import { type BlockRef, type BlockStore, findRefusal } from "./block.ts";
 import type { JsonObject } from "../../base/json.ts";
 import type { Timers } from "../../base/async/timers.ts";
 import type { Dht } from "../dht/dht.ts";
@@ -23,11 +23,17 @@ import { type BlockPlacement, placeOfBlock } from "./placement.ts";
 import { decodeHash, decodeHashes, malformed } from "../transport/message_fields.ts";
 import type { QuorumTerms, writesNeeded } from "../members/quorum_terms.ts";
 import { type MemberKey, type Members, nodeOf } from "../members/member.ts";
-import { ignoreUnavailable, unavailable } from "../members/unavailable.ts";
+import {
+  ignoreUnavailable,
+  isStorageFull,
+  succeeds,
+  unavailable,
+  unwritten,
+} from "../members/unavailable.ts";
 
 export interface BlockExchangeOptions {
   readonly membership: Pick<Members, "self" | "others">;
-  readonly placement: Pick<BlockPlacement, "holders">;
+  readonly placement: Pick<BlockPlacement, "holders" | "spares">;
   readonly peers: Peers;
   readonly blocks: BlockStore;
   readonly leases: Leases;
@@ -55,6 +61,10 @@ interface Shipment {
   /** The `block.put` message, which all recipients share so that it is encoded only once. */
   readonly put: Message;
   readonly isNew: boolean;
+  /** The holders that have refused the block for lack of space. */
+  readonly full: MemberKey[];
+  /** The spares that have not been tried. They are looked up when the first holder is full. */
+  spares?: MemberKey[];
 }
 
 export class BlockExchange {
@@ -68,16 +78,24 @@ export class BlockExchange {
   }
 
   /**
-   * Stores the block on its holders. Waits until a write quorum has it on disk, and then up to
-   * `LIMITS.blockLagMs` for the other holders. `hash` must be the hash of `bytes`, and is not
-   * recomputed. Throws ServiceUnavailable or StorageFull.
+   * Stores the block on its holders, or on spares in place of the full ones. Waits until a write
+   * quorum has it on disk, and then up to `LIMITS.blockLagMs` for the other holders. `hash` must be
+   * the hash of `bytes`, and is not recomputed. Throws ServiceUnavailable or StorageFull.
    */
   async store(hash: string, bytes: Uint8Array<ArrayBuffer>): Promise<void> {
     const { placement, rules, terms, timers, peers, run } = this.#options;
     const holders = placement.holders(placeOfBlock(hash));
     const needed = rules.writesNeeded(terms, holders.length);
-    const pushes = this.#storeOnAll(holders, needed, this.#shipment(holders, hash, bytes));
-    await countedQuorum(pushes.map(({ done }) => done), needed, holders.length)
+    const shipment = this.#shipment(holders, hash, bytes);
+    const pushes = this.#storeOnAll(holders, needed, shipment);
+    const missed = (stored: number) =>
+      unwritten(
+        shipment.full.map((member) => peers.describe(member)),
+        stored,
+        holders.length,
+        needed,
+      );
+    await countedQuorum(pushes.map(({ done }) => done), needed, missed)
       .finally(() => pushes.forEach(({ skip }) => skip()));
     // Waiting briefly for the other holders applies backpressure. A holder that lags further is
     // marked as suspect, and repair delivers its replica later.
@@ -114,20 +132,21 @@ export class BlockExchange {
    */
   async copyTo(member: MemberKey, hash: string): Promise<void> {
     const bytes = await this.fetch({ hash });
-    await this.#storeOn(member, { hash, bytes, put: putMessage(hash, bytes), isNew: false });
+    await this.#storeOn(member, this.#shipment([], hash, bytes));
   }
 
   /**
-   * Renews the leases of the blocks on their holders. Returns the hashes of the blocks that a write
-   * quorum did not confirm in time.
+   * Renews the leases of the blocks on their holders, and on the spares if the holders are too few.
+   * Returns the hashes of the blocks that a write quorum did not confirm in time.
    */
   async renew(hashes: readonly string[]): Promise<string[]> {
     const { placement, rules, terms } = this.#options;
-    return await this.#confirm(
-      hashes,
-      (hash) => placement.holders(placeOfBlock(hash)),
-      (holders) => rules.writesNeeded(terms, holders),
-    );
+    const holders = (hash: string) => placement.holders(placeOfBlock(hash));
+    const needed = (asked: number) => rules.writesNeeded(terms, asked);
+    const unconfirmed = await this.#confirm(hashes, holders, needed);
+    const spares = (hash: string) => placement.spares(placeOfBlock(hash));
+    if (!unconfirmed.some((hash) => spares(hash).length > 0)) return unconfirmed;
+    return await this.#confirm(unconfirmed, (hash) => [...holders(hash), ...spares(hash)], needed);
   }
 
   /**
@@ -248,7 +267,7 @@ export class BlockExchange {
     const { blocks, leases } = this.#options;
     const hashes = decodeHashes(data["hashes"], LIMITS.hashesPerMessageMax);
     // The health check uses this message because every release answers it.
-    if (data["isProbe"] === true) return { missing: [], outage: blocks.findOutage() ?? null };
+    if (data["isProbe"] === true) return { missing: [], outage: findRefusal(blocks) ?? null };
     const isPeek = data["isPeek"] === true;
     if (!isPeek) hashes.forEach((hash) => leases.renew(hash));
     const isHeld = (hash: string) => isPeek ? blocks.has(hash) : blocks.hasFile(hash);
@@ -284,23 +303,38 @@ export class BlockExchange {
     const skip = () => start("skip");
     if (eager.length < needed) start("push");
     const pushes = eager.map((member) => {
-      const done = this.#storeOn(member, shipment);
+      const done = this.#storeOnOrPass(member, shipment);
       done.catch(() => start("push"));
       return { member, done, skip };
     });
-    const spares = late.map((member) => {
+    const deferred = late.map((member) => {
       const done = promise.then((order) => {
-        if (order === "push") return this.#storeOn(member, shipment);
+        if (order === "push") return this.#storeOnOrPass(member, shipment);
         throw new PeerError("unreachable", "it is busy, and not needed");
       });
       return { member, done, skip };
     });
-    return [...pushes, ...spares];
+    return [...pushes, ...deferred];
   }
 
   #isBusy(member: MemberKey): boolean {
     return this.#options.peers.isSuspect(member) ||
       (this.#pushing.get(member) ?? 0) >= LIMITS.blockPushConcurrency;
+  }
+
+  /** Stores the block on the holder or, if the holder is full, on the next spare that takes it. */
+  async #storeOnOrPass(holder: MemberKey, shipment: Shipment): Promise<void> {
+    try {
+      return await this.#storeOn(holder, shipment);
+    } catch (error) {
+      if (!isStorageFull(error)) throw error;
+    }
+    shipment.full.push(holder);
+    const spares = shipment.spares ??= this.#options.placement.spares(placeOfBlock(shipment.hash));
+    for (let spare = spares.shift(); spare !== undefined; spare = spares.shift()) {
+      if (await succeeds(this.#storeOn(spare, shipment))) return;
+    }
+    throw new PeerError("refused", "no spare has room for the block", "StorageFull");
   }
 
   async #storeOn(member: MemberKey, shipment: Shipment): Promise<void> {
@@ -320,7 +354,7 @@ export class BlockExchange {
   ): Shipment {
     const { membership, blocks } = this.#options;
     const isNew = holders.includes(membership.self) && !blocks.has(hash);
-    return { hash, bytes, put: putMessage(hash, bytes), isNew };
+    return { hash, bytes, put: putMessage(hash, bytes), isNew, full: [] };
   }
 
   async #storeLocally(
@@ -462,7 +496,7 @@ function putMessage(hash: string, body: Uint8Array<ArrayBuffer>): Message {
 function countedQuorum(
   promises: readonly Promise<void>[],
   needed: number,
-  asked: number,
+  missed: (done: number) => Error,
 ): Promise<void> {
   return new Promise((resolve, reject) => {
     let done = 0;
@@ -472,7 +506,7 @@ function countedQuorum(
       if (done >= needed) return resolve();
       if (done + open >= needed) return;
       const own = faults.find((fault) => !(fault instanceof PeerError));
-      reject(own ?? unavailable("The write", done, asked, needed));
+      reject(own ?? missed(done));
     };
     for (const promise of promises) {
       promise.then(() => done++, (fault) => faults.push(fault)).finally(() => {

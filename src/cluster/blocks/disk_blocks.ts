@@ -137,7 +137,11 @@ export class DiskBlocks implements BlockStore {
   }
 
   findOutage(): string | undefined {
-    return this.#files.findOutage() ?? (this.#reserve?.isFull ? "the disk is full" : undefined);
+    return this.#files.findOutage();
+  }
+
+  get isFull(): boolean {
+    return this.#reserve?.isFull ?? false;
   }
 
   /**

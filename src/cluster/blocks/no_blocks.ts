@@ -12,5 +12,6 @@ export const NO_BLOCKS: BlockStore = {
   list: () => [],
   stats: () => ({ blocks: 0, bytes: 0, damaged: 0 }),
   findOutage: () => undefined,
+  isFull: false,
   [Symbol.asyncDispose]: () => Promise.resolve(),
 };

@@ -11,6 +11,8 @@ export interface BlockPlacement {
    * They may include a member that `holders` skips because it is restarting or full.
    */
   homes(place: string): MemberKey[];
+  /** Returns the members that take a block in place of full holders, in order of preference. */
+  spares(place: string): MemberKey[];
   /** A value that changes whenever `homes` may have changed. */
   readonly epoch: string | number;
   /** Whether this node's view of the cluster is reliable enough to drop surplus copies. */

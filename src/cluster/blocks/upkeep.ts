@@ -20,6 +20,7 @@ import type { BlockStore } from "./block.ts";
 import type { BlockExchange } from "./block_exchange.ts";
 import { hashBatches } from "./hash_batches.ts";
 import type { Leases } from "./leases.ts";
+import { findUncovered, passOn } from "./overflow.ts";
 import { type BlockPlacement, placeOfBlock } from "./placement.ts";
 import type { References } from "./references.ts";
 
@@ -108,9 +109,8 @@ export class Upkeep {
 
   /** Records that the block is referenced, and queues it if it belongs here and is absent. */
   noteReference(hash: string): void {
-    const { blocks, membership: { self } } = this.#options;
     this.#unreferenced.delete(hash);
-    if (!blocks.has(hash) && this.#homes(hash).includes(self)) this.#enqueue(hash, self);
+    if (this.#isAbsentHere(hash)) this.#enqueue(hash, this.#options.membership.self);
   }
 
   /** Makes one pass over all blocks. Throws ServiceUnavailable when the index is unavailable. */
@@ -156,9 +156,7 @@ export class Upkeep {
     const { epoch } = placement;
     const unreachable: Unreachable = new Map();
     if (references.list !== undefined) {
-      await this.#eachBatch(references.list, (hashes) => {
-        for (const hash of hashes) this.noteReference(hash);
-      });
+      await this.#eachBatch(references.list, (hashes) => this.#checkOwnCopies(hashes));
     }
     await this.#eachBatch((after, limit) => blocks.list(after, limit), async (hashes) => {
       // Leases are checked on both sides of the query, during which one may begin or expire.
@@ -196,7 +194,9 @@ export class Upkeep {
         (await references.find([hash])).has(hash);
       try {
         if (isNeeded) {
-          await exchange.copyTo(member, hash).then(() => counters.add("blocks_repaired"));
+          if (isPull && blocks.isFull) await passOn(this.#options, hash);
+          else await exchange.copyTo(member, hash);
+          counters.add("blocks_repaired");
         }
         this.#queue.delete(key);
       } catch (error) {
@@ -256,6 +256,18 @@ export class Upkeep {
     }
   }
 
+  /** Queues the referenced blocks that this node lacks, unless it is full and spares have them. */
+  async #checkOwnCopies(referenced: readonly string[]): Promise<void> {
+    const { membership: { self }, blocks } = this.#options;
+    for (const hash of referenced) this.#unreferenced.delete(hash);
+    const absent = referenced.filter((hash) => this.#isAbsentHere(hash));
+    const uncovered = blocks.isFull ? await findUncovered(this.#options, absent) : new Set(absent);
+    for (const hash of absent) {
+      if (uncovered.has(hash)) this.#enqueue(hash, self);
+      else this.#queue.delete(copyKey(hash, self));
+    }
+  }
+
   /** Probes the homes of referenced blocks, queues missing copies, and drops surplus ones. */
   async #checkCopies(referenced: readonly string[], unreachable: Unreachable): Promise<void> {
     const { membership: { self }, placement, leases, dht } = this.#options;
@@ -275,7 +287,7 @@ export class Upkeep {
       const lacking = homes.filter((home) => home !== self && !held.has(copyKey(hash, home)));
       // Only the first home that has the block sends it, or this node if no home has it.
       const sender = homes.find((home) => !lacking.includes(home)) ?? self;
-      for (const home of homes) {
+      for (const home of this.#isIndexShared ? homes : []) {
         const unverified = unreachable.get(home);
         if (sender !== self || !lacking.includes(home)) this.#queue.delete(copyKey(hash, home));
         else if (unverified === undefined) this.#enqueue(hash, home);
@@ -322,6 +334,11 @@ export class Upkeep {
     this.#unreferenced.delete(hash);
     await leases.whileRemoving(hash, () => blocks.remove(hash));
     counters.add(counter);
+  }
+
+  #isAbsentHere(hash: string): boolean {
+    const { blocks, membership } = this.#options;
+    return !blocks.has(hash) && this.#homes(hash).includes(membership.self);
   }
 
   #homes(hash: string): MemberKey[] {

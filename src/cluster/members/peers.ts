@@ -80,6 +80,13 @@ export class Peers {
     return withSender;
   }
 
+  /** Names the member in a message for a client or an operator. */
+  describe(member: MemberKey): string {
+    const { membership } = this.#options;
+    if (member === membership.self) return "this node";
+    return membership.contactOf(member)?.address ?? member;
+  }
+
   /** Returns whether the member recently failed to respond, in which case others are preferred. */
   isSuspect(member: MemberKey): boolean {
     return (this.#suspectUntil.get(member) ?? -Infinity) > this.#options.timers.elapsed();

@@ -15,6 +15,8 @@ export interface MemberView {
     readonly lostBlocks?: number;
     /** The reason why the member's own disk accepts no writes. */
     readonly outage?: string | undefined;
+    /** Whether the member's disk has no room for blocks. */
+    readonly isFull?: boolean;
   } | undefined;
   readonly silentMs: number;
   /** The reason why the member rejects this node, if it is running and does so. */
@@ -117,8 +119,14 @@ export function findProblems(
       );
       continue;
     }
-    const { freeBytes, totalBytes, outage } = report;
+    const { freeBytes, totalBytes, outage, isFull } = report;
     if (outage !== undefined) problems.push(`${address} refuses writes: ${outage}`);
+    else if (isFull) {
+      problems.push(
+        `the disk of ${address} is full, so other nodes must take its share of new data. Free some space or add a node`,
+      );
+      continue;
+    }
     if (freeBytes === undefined || totalBytes === undefined) continue;
     if (freeBytes < FREE_SHARE_MIN * totalBytes) {
       problems.push(`${address} has only ${formatBytes(freeBytes)} of free disk space`);
@@ -144,9 +152,11 @@ export function findProblems(
   }
   const copies = members.reduce((sum, { report }) => sum + (report?.underReplicatedBlocks ?? 0), 0);
   if (copies > 0) {
-    const repair = lost === 0
-      ? "are creating them in the background"
-      : "can create only those of which a replica is left";
+    const repair = lost > 0
+      ? "can create only those of which a replica is left"
+      : members.some(({ report }) => report?.isFull)
+      ? "can create them only on nodes that have room"
+      : "are creating them in the background";
     problems.push(
       `the nodes lack ${count(copies, "copy", "copies")} of blocks, and ${repair}. ` +
         "Do not stop or remove another node until they have finished",

@@ -7,24 +7,30 @@ export interface ProbeCounts {
   readonly responded: number;
   /** The number of members that responded and reported no outage. */
   readonly working: number;
+  /** The number of working members whose disks have room for blocks. */
+  readonly withRoom: number;
 }
 
 /**
- * Probes all members, and resolves as soon as `needed` of them are working or all probes have
- * ended. `probe` resolves to undefined for a member that does not respond.
+ * Probes all members, and resolves when `needed` of them are working and `roomNeeded` have room, or
+ * when all probes have ended. `probe` resolves to undefined for a member that does not respond.
  */
 export async function probeQuorum(
   members: readonly MemberKey[],
   needed: number,
   probe: (member: MemberKey) => Promise<Reply | undefined>,
+  roomNeeded = 0,
 ): Promise<ProbeCounts> {
   const enough = Promise.withResolvers<void>();
-  const counts = { responded: 0, working: 0 };
+  const counts = { responded: 0, working: 0, withRoom: 0 };
   const probes = members.map(async (member) => {
     const reply = await probe(member);
     if (reply === undefined) return;
     counts.responded++;
-    if (typeof reply.data["outage"] !== "string" && ++counts.working >= needed) enough.resolve();
+    if (typeof reply.data["outage"] === "string") return;
+    counts.working++;
+    if (reply.data["isFull"] !== true) counts.withRoom++;
+    if (counts.working >= needed && counts.withRoom >= roomNeeded) enough.resolve();
   });
   await Promise.race([enough.promise, Promise.all(probes)]);
   return counts;

@@ -16,6 +16,32 @@ export function unavailable(what: string, answered: number, of: number, needed: 
 }
 
 /**
+ * Returns the error for a write that missed its quorum. It names the addresses in `full`, and is
+ * StorageFull if those nodes alone prevent a quorum.
+ */
+export function unwritten(
+  full: readonly string[],
+  stored: number,
+  of: number,
+  needed: number,
+): S3Error {
+  const missed = unavailable("The write", stored, of, needed);
+  if (full.length === 0) return missed;
+  const cause = `The disk is full on ${full.join(", ")}.`;
+  return of - full.length < needed
+    ? new S3Error("StorageFull", {
+      message:
+        `${cause} Too few nodes have room for the data. Free some space or add a node, and retry.`,
+    })
+    : new S3Error("ServiceUnavailable", { message: `${cause} ${missed.message}` });
+}
+
+/** Returns whether this node or a peer refused data for lack of space. */
+export function isStorageFull(error: unknown): boolean {
+  return (error instanceof S3Error || error instanceof PeerError) && error.code === "StorageFull";
+}
+
+/**
  * Returns the error for a write whose outcome cannot be determined, because too many concurrent
  * writes have followed it.
  */

@@ -381,7 +381,7 @@ export class ClusterNode implements AsyncDisposable {
     const outage = content.records.findOutage("writes") ?? content.blocks.findOutage();
     const lostBlocks = this.#core.exchange.lost.size;
     const report = { ...describe?.(), isReady, underReplicatedBlocks, lostBlocks, recordsBehind };
-    return outage === undefined ? report : { ...report, outage };
+    return { ...report, isFull: content.blocks.isFull, ...(outage !== undefined && { outage }) };
   }
 
   #start(): void {

@@ -7,9 +7,10 @@ import { ignoreUnavailable } from "../members/unavailable.ts";
 import type { Dht } from "../dht/dht.ts";
 import { LIMITS } from "../../base/limits.ts";
 import { type Contact, PeerError, PeerFault, type Transport } from "../transport/transport.ts";
-import { findRejection } from "../transport/rejection.ts";
+import { findRejection, isOtherNode } from "../transport/rejection.ts";
 import type { Timers } from "../../base/async/timers.ts";
 import type { Membership } from "./membership.ts";
+import { findTakenAddresses } from "./replacement.ts";
 
 export interface DiscoveryOptions {
   readonly self: Contact;
@@ -121,7 +122,8 @@ export class Discovery {
     const former = membership.formerAddresses();
     const met = new Set([...membership.addresses(), ...this.#ownAddresses]);
     const named = [...bootstrap, ...this.#discovered];
-    return [...former, ...named.filter((address) => !met.has(address))];
+    const taken = findTakenAddresses(membership.list());
+    return [...former, ...taken, ...named.filter((address) => !met.has(address))];
   }
 
   async #identify(address: string): Promise<Contact | undefined> {
@@ -170,6 +172,7 @@ export class Discovery {
       if (!(error instanceof PeerError || error instanceof PeerFault)) throw error;
       this.#noteRefusal(contact.address, error);
       membership.missed(contact.id, findRejection(error));
+      if (isOtherNode(error)) membership.displaced(contact.id);
       dht.failed(contact.id);
     }
   }

@@ -8,7 +8,8 @@ import type { Message } from "../transport/transport.ts";
 import type { Timers } from "../../base/async/timers.ts";
 import type { MemberInfo, Membership } from "./membership.ts";
 import type { Peers } from "../members/peers.ts";
-import type { MemberKey } from "../members/member.ts";
+import { isOtherNode } from "../transport/rejection.ts";
+import { type MemberKey, nodeOf } from "../members/member.ts";
 import { ignoreUnavailable } from "../members/unavailable.ts";
 
 /** The liveness probe, which is the smallest request that is served only to members. */
@@ -40,7 +41,10 @@ export class FailureDetector {
     }
     const quiet = membership.list().filter(({ member }) => staying.has(member)).filter(isQuiet);
     await Promise.all(quiet.map(async ({ member }) => {
-      await peers.call(member, LIVENESS_PROBE, LIMITS.viewCallMs).catch(ignoreUnavailable);
+      await peers.call(member, LIVENESS_PROBE, LIMITS.viewCallMs).catch((error) => {
+        ignoreUnavailable(error);
+        if (isOtherNode(error)) membership.displaced(nodeOf(member));
+      });
     }));
     for (const info of membership.list()) if (staying.has(info.member)) this.#note(info);
   }
@@ -54,6 +58,11 @@ export class FailureDetector {
     }
     this.#unreachable.add(member);
     if (rejection !== undefined) return onNotice(rejection);
+    if (info.isDisplaced) {
+      return onNotice(
+        `another node responds at ${address}. It replaces the previous one as soon as all other nodes are reachable`,
+      );
+    }
     const evictionTime = new Date(timers.now() + goneAfterMs - heardAgoMs).toISOString();
     onNotice(
       `the node at ${address} is unreachable. At ${evictionTime} it will be evicted and its data re-replicated`,

@@ -9,6 +9,7 @@ import type { RecordStore } from "./records/content_store.ts";
 import type { Json, JsonObject } from "../../base/json.ts";
 import type { Timers } from "../../base/async/timers.ts";
 import { isObject, malformed } from "../transport/message_fields.ts";
+import { isReplaced } from "./replacement.ts";
 import {
   dueMoves,
   firstStage,
@@ -46,6 +47,8 @@ export interface MemberInfo {
   readonly heardAgoMs: number | undefined;
   /** The reason why the member rejected this node's last attempt, if it did. */
   readonly rejection?: string | undefined;
+  /** Whether another node has responded at the member's address since the last contact. */
+  readonly isDisplaced: boolean;
 }
 
 const VIEW = "cluster.view";
@@ -59,6 +62,7 @@ export class Membership implements Members {
   readonly #lastContactAt = new Map<NodeId, number>();
   readonly #missed = new Map<NodeId, number>();
   readonly #rejections = new Map<NodeId, string | undefined>();
+  readonly #displaced = new Set<NodeId>();
   /** The members that an operator has removed. */
   readonly #removed = new Set<MemberKey>();
   #self: MemberKey;
@@ -188,6 +192,7 @@ export class Membership implements Members {
     this.#lastContactAt.set(id, this.#options.timers.elapsed());
     this.#missed.delete(id);
     this.#rejections.delete(id);
+    this.#displaced.delete(id);
     if (id !== this.#options.self.id && this.#addresses.get(id) !== address) {
       this.#addresses.set(id, address);
       this.#save().catch(() => {}); // A lost address is learned again.
@@ -198,6 +203,11 @@ export class Membership implements Members {
   missed(id: NodeId, rejection?: string): void {
     this.#rejections.set(id, rejection);
     this.#missed.set(id, (this.#missed.get(id) ?? 0) + 1);
+  }
+
+  /** Records that another authenticated node responded at the address of node `id`. */
+  displaced(id: NodeId): void {
+    this.#displaced.add(id);
   }
 
   /**
@@ -305,6 +315,7 @@ export class Membership implements Members {
         address: isSelf ? this.#options.self.address : this.#addresses.get(id) ?? "",
         heardAgoMs: isSelf ? 0 : lastContactAt === undefined ? undefined : now - lastContactAt,
         rejection: this.#rejections.get(id),
+        isDisplaced: this.#displaced.has(id),
       };
     });
   }
@@ -344,10 +355,16 @@ export class Membership implements Members {
     const id = nodeOf(member);
     if (this.#removed.has(member)) return true;
     if (incarnationOf(member) < this.#lastIncarnation(id)) return true;
+    if (this.#displaced.has(id) && this.#isReplaced(member)) return true;
     const { timers, goneAfterMs } = this.#options;
     const lastContactAt = this.#lastContactAt.get(id) ?? this.#startContactTimer(id);
     return timers.elapsed() - lastContactAt > goneAfterMs &&
       (this.#missed.get(id) ?? 0) >= LIMITS.missedBeforeEviction;
+  }
+
+  #isReplaced(member: MemberKey): boolean {
+    const members = this.list();
+    return members.some((info) => info.member === member && isReplaced(info, members));
   }
 
   #startContactTimer(id: NodeId): number {

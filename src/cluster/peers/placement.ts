@@ -117,6 +117,10 @@ export class Placement implements BlockPlacement {
     return this.holders(place);
   }
 
+  spares(place: string): MemberKey[] {
+    return this.#nearest(place, isHolder, Infinity).slice(this.#options.terms.replicas);
+  }
+
   get epoch(): number {
     return this.#options.membership.epoch;
   }

@@ -26,7 +26,7 @@ import { NodeCore, type NodeOptions } from "../blocks/node_core.ts";
 import type { Database } from "./index/database.ts";
 import { PostgresBuckets } from "./index/postgres_buckets.ts";
 import { PostgresIndex } from "./index/postgres_index.ts";
-import type { BlockStore } from "../blocks/block.ts";
+import { type BlockStore, findRefusal } from "../blocks/block.ts";
 import type { JsonObject } from "../../base/json.ts";
 import type { Store } from "../../store/store.ts";
 import { answerPeer, findHandler, type PeerAnswer } from "../members/answer_peer.ts";
@@ -90,7 +90,7 @@ export class DatabaseNode implements AsyncDisposable {
     const notifyPeers = (name: string) => this.#notifyBucketChanged(name);
     const buckets = this.#buckets = new PostgresBuckets({ ...options, notifyPeers });
     const findBlockOutage = async () =>
-      options.blocks.findOutage() ?? await this.#findQuorumOutage();
+      findRefusal(options.blocks) ?? await this.#findQuorumOutage();
     const index = new PostgresIndex({ database, buckets, intake, timers, random, findBlockOutage });
     const { store, listening } = this.#core.createStore(index, async ({ bucket }) => {
       this.requireReady();
@@ -254,7 +254,7 @@ export class DatabaseNode implements AsyncDisposable {
       await sleep(timers, waitMs / 20);
     }
     const missing = [...this.upkeep.missingByMember()].map(([member, n]) => [nodeOf(member), n]);
-    const outage = this.#options.blocks.findOutage() ?? null;
+    const outage = findRefusal(this.#options.blocks) ?? null;
     return {
       missing: Object.fromEntries(missing),
       isScanning: !this.upkeep.isCurrent,

@@ -123,6 +123,11 @@ export class Registry implements Members, BlockPlacement {
     return chooseNodes(hash, this.#staying(), this.#options.terms.replicas).map(memberOf);
   }
 
+  /** Returns no nodes, because `holders` already skips the full ones. */
+  spares(): MemberKey[] {
+    return [];
+  }
+
   /** Returns all other nodes, including removed ones, because any of them may have a block. */
   others(): MemberKey[] {
     const { self } = this;

@@ -21,6 +21,11 @@ export function incompatiblePeer(address: string): PeerError {
   );
 }
 
+/** Returns whether a call was answered by another node of the cluster than the intended one. */
+export function isOtherNode(error: unknown): boolean {
+  return error instanceof PeerError && error.reason === "otherNode";
+}
+
 /** Returns the error's message if it shows that a running peer rejects this node. */
 export function findRejection(error: unknown): string | undefined {
   return error instanceof PeerError && REJECTIONS.has(error.code) ? error.message : undefined;

@@ -4,6 +4,7 @@
 
 import { ClusterNode, type ClusterNodeOptions } from "../../../src/cluster/peers/cluster_node.ts";
 import {
+  type Contact,
   type Message,
   PeerError,
   PeerFault,
@@ -44,6 +45,8 @@ export class NodeBench implements AsyncDisposable {
   readonly #options: NodeOptions;
   /** The pairs of nodes that cannot communicate. */
   readonly #cut = new Set<string>();
+  /** The index of the node that listens at each address. */
+  readonly #listeners = new Map<string, number>();
   gate: Gate = () => undefined;
 
   constructor(options: NodeOptions = {}) {
@@ -57,8 +60,16 @@ export class NodeBench implements AsyncDisposable {
     return bench;
   }
 
-  async start(index: number): Promise<ClusterNode> {
-    const self = contactOf(index);
+  /** Stops a node, and starts a new one with an empty disk at its address. */
+  async replace(index: number, options: Partial<ClusterNodeOptions> = {}): Promise<ClusterNode> {
+    await this.drive(this.node(index)[Symbol.asyncDispose]());
+    const next = this.nodes.length;
+    const self = { id: contactOf(next).id, address: contactOf(index).address };
+    return await this.start(next, { self, ...options });
+  }
+
+  async start(index: number, options: Partial<ClusterNodeOptions> = {}): Promise<ClusterNode> {
+    const { self = contactOf(index) } = options;
     const content = this.contents[index] ??= MemoryContent.make({
       timers: this.timers,
       syncDelayMs: () => 1,
@@ -67,7 +78,7 @@ export class NodeBench implements AsyncDisposable {
     const opening = ClusterNode.open({
       self,
       content,
-      transport: this.#transportOf(index),
+      transport: this.#transportOf(index, self),
       timers: this.timers,
       random: new SeededRandom(index),
       terms: { replicas: 3, writeQuorum: 2, readQuorum: 2 },
@@ -78,10 +89,12 @@ export class NodeBench implements AsyncDisposable {
       goneAfterMs: 20_000,
       onFault: (_, error) => void this.faults.push(error),
       ...this.#options,
+      ...options,
     });
     const node = await this.drive(opening);
     node.ready.catch(() => {});
     this.nodes[index] = node;
+    this.#listeners.set(self.address, index);
     return node;
   }
 
@@ -160,17 +173,18 @@ export class NodeBench implements AsyncDisposable {
     for (const node of this.nodes) await this.drive(node[Symbol.asyncDispose]());
   }
 
-  #transportOf(from: number): Transport {
+  #transportOf(from: number, self: Contact): Transport {
     return {
       identify: async (address, timeoutMs) => {
-        const to = this.nodes.findIndex((_, index) => contactOf(index).address === address);
+        const to = this.#listeners.get(address) ?? -1;
         await this.#travel(from, to, timeoutMs);
         return { id: contactOf(to).id, address };
       },
-      call: async ({ id }, message, timeoutMs) => {
-        const to = this.nodes.findIndex((_, index) => contactOf(index).id === id);
+      call: async ({ id, address }, message, timeoutMs) => {
+        const to = this.#listeners.get(address) ?? -1;
         await this.#travel(from, to, timeoutMs);
-        return await this.#within(timeoutMs, this.#deliver(from, to, copy(message)));
+        if (contactOf(to).id !== id) throw new PeerError("otherNode", "another node responded");
+        return await this.#within(timeoutMs, this.#deliver(from, self, to, copy(message)));
       },
     };
   }
@@ -183,10 +197,10 @@ export class NodeBench implements AsyncDisposable {
     throw new PeerError("timeout", "no answer in time");
   }
 
-  async #deliver(from: number, to: number, message: Message): Promise<Reply> {
+  async #deliver(from: number, self: Contact, to: number, message: Message): Promise<Reply> {
     try {
       const reply = await this.gate(from, to, message) ??
-        await this.node(to).handle(contactOf(from), message);
+        await this.node(to).handle(self, message);
       await this.#travel(to, from, 10_000);
       return copy(reply);
     } catch (error) {

@@ -4,6 +4,7 @@
  */
 
 import { blake3Hex } from "../../../src/base/hashes/blake3.ts";
+import { S3Error } from "../../../src/base/errors.ts";
 import { firstAfter } from "./block_references.ts";
 import {
   type BlockStore,
@@ -22,6 +23,8 @@ export class MemoryBlocks implements BlockStore {
   readonly #cancels = new Set<() => void>();
   /** The cached sorted hashes, or undefined after the set has changed. */
   #sorted: readonly string[] | undefined;
+  /** Set this to refuse new blocks. A crash resets it. */
+  isFull = false;
   #damaged = 0;
   #isDead = false;
 
@@ -72,8 +75,10 @@ export class MemoryBlocks implements BlockStore {
     if (!isChecked) checkBlock(hash, bytes);
     await this.#alive();
     const writing = this.#writing.get(hash);
-    if (writing !== undefined) await writing;
-    else if (this.#readVerified(hash) === undefined) await this.#place(hash, new Uint8Array(bytes));
+    if (writing !== undefined) return await writing;
+    if (this.#readVerified(hash) !== undefined) return;
+    if (this.isFull) throw new S3Error("StorageFull");
+    await this.#place(hash, new Uint8Array(bytes));
   }
 
   has(hash: string): boolean {

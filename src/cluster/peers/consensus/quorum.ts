@@ -22,8 +22,13 @@ import type { Peers } from "../../members/peers.ts";
 import { type Placement, placeOf } from "../placement.ts";
 import type { ClusterRules } from "../rules.ts";
 import { probeQuorum, tooFewWritable } from "../../members/quorum_probe.ts";
-import type { MemberKey } from "../../members/member.ts";
-import { BucketClosing, ignoreUnavailable, unavailable } from "../../members/unavailable.ts";
+import { type MemberKey, nodeOf } from "../../members/member.ts";
+import {
+  BucketClosing,
+  ignoreUnavailable,
+  isStorageFull,
+  unwritten,
+} from "../../members/unavailable.ts";
 import { LIVENESS_PROBE } from "../failure_detector.ts";
 import { backOff, busy, Preempted } from "./contention.ts";
 import type { VersionClock } from "./hybrid_clock.ts";
@@ -72,19 +77,26 @@ export class Quorum {
 
   /**
    * Probes the members and describes the outage if too few can serve reads or writes. Returns
-   * undefined as soon as a quorum has responded. The caller checks this node's own disk.
+   * undefined as soon as a quorum has responded. The caller checks this node's own disk for faults, and passes whether it is full.
    */
-  async findOutage(of: "reads" | "writes"): Promise<string | undefined> {
+  async findOutage(of: "reads" | "writes", isFull = false): Promise<string | undefined> {
     const { membership, placement, peers } = this.#options;
     const { members, needed } = placement.quorum(of);
     // Only a member's status report says whether its disk accepts writes.
     const message = of === "writes" ? { kind: "node.report", data: {} } : LIVENESS_PROBE;
-    const { responded, working } = await probeQuorum(members, needed, async (member) => {
-      if (member === membership.self) return { data: {} };
+    // A full node passes its blocks on, so any W nodes with room are enough.
+    const roomNeeded = of === "writes" ? placement.writers(nodeOf(membership.self)).needed : 0;
+    const probe = async (member: MemberKey) => {
+      if (member === membership.self) return { data: { isFull } };
       return await peers.call(member, message, LIMITS.readCallMs)
         .catch((error) => void ignoreUnavailable(error));
-    });
-    if (working >= needed) return undefined;
+    };
+    const { responded, working, withRoom } = await probeQuorum(members, needed, probe, roomNeeded);
+    if (working >= needed) {
+      return withRoom >= roomNeeded
+        ? undefined
+        : tooFewWritable(withRoom, members.length, roomNeeded);
+    }
     if (working < responded) return tooFewWritable(working, members.length, needed);
     const verb = responded === 1 ? "answers" : "answer";
     return `${responded} of ${members.length} nodes ${verb}, ${needed} are needed`;
@@ -221,6 +233,7 @@ export class Quorum {
     const acked = new Set(write.holders);
     const pending = new Set([self, ...membership.others()].filter((member) => !acked.has(member)));
     const faults: unknown[] = [];
+    const full = new Set<MemberKey>();
     let isOpen = true;
     let cancel = () => {};
     return new Promise<MemberKey[]>((resolve, reject) => {
@@ -234,7 +247,10 @@ export class Quorum {
         const possible = members.filter((member) => acked.has(member) || pending.has(member));
         const hasFailedLocally = !acked.has(self) && !pending.has(self);
         if (hasFailedLocally || possible.length < needed) {
-          reject(writeFailure(faults, count, members.length, needed));
+          const named = members.filter((member) => full.has(member)).map((one) =>
+            peers.describe(one)
+          );
+          reject(findDecisiveFault(faults) ?? unwritten(named, count, members.length, needed));
         }
       };
       for (const member of pending) {
@@ -243,6 +259,7 @@ export class Quorum {
           : peers.call(member, message, LIMITS.writeCallMs);
         sent.then(() => acked.add(member), (fault) => {
           faults.push(fault);
+          if (isStorageFull(fault)) full.add(member);
           // The remaining members may still form a quorum. Wait for them only briefly, because a
           // retry is cheaper than waiting for an unreachable node.
           const stop = () => reject(new Preempted(undefined));
@@ -271,12 +288,8 @@ function writeMessage({ records, bucket, isChecked }: ReplicaWrite): Message {
   return { kind: "record.write", data };
 }
 
-function writeFailure(
-  faults: readonly unknown[],
-  acked: number,
-  asked: number,
-  needed: number,
-): unknown {
+/** Returns the fault that explains a failed write better than the missed quorum does, if any. */
+function findDecisiveFault(faults: readonly unknown[]): unknown {
   for (const fault of faults) {
     const code = codeOf(fault);
     if (code === "noBucket") return new S3Error("NoSuchBucket");
@@ -285,8 +298,7 @@ function writeFailure(
     if (isPreempted(fault)) return new Preempted(undefined);
     if (fault instanceof S3Error) return fault;
   }
-  const fault = faults.find((fault) => !(fault instanceof PeerError || fault instanceof PeerFault));
-  return fault ?? unavailable("The write", acked, asked, needed);
+  return faults.find((fault) => !(fault instanceof PeerError || fault instanceof PeerFault));
 }
 
 function codeOf(fault: unknown): string | undefined {

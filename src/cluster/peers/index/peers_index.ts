@@ -65,7 +65,7 @@ export interface PeersIndexOptions {
   readonly events: PeerEvents;
   readonly sync: Sync;
   readonly records: RecordStore;
-  readonly blocks: Pick<BlockStore, "findOutage">;
+  readonly blocks: Pick<BlockStore, "findOutage" | "isFull">;
   readonly clock: VersionClock;
   readonly timers: Timers;
   readonly random: Random;
@@ -96,7 +96,7 @@ export class PeersIndex implements KeyIndex<BlockBlob> {
     if (!this.#options.isReady()) return "this node is joining its cluster";
     const { records, blocks, quorum } = this.#options;
     const own = records.findOutage(of) ?? (of === "writes" ? blocks.findOutage() : undefined);
-    return own ?? await quorum.findOutage(of);
+    return own ?? await quorum.findOutage(of, blocks.isFull);
   }
 
   async listBuckets(): Promise<readonly api.BucketInfo[]> {

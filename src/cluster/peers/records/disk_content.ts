@@ -13,6 +13,7 @@ import { DiskRecords, RECORDS_TITLE } from "./disk_records.ts";
 import { diskFiles, type Files } from "../../../base/disk/files.ts";
 import type { Durability } from "../../../base/disk/group_commit.ts";
 import { noteDataDir, type OutageLog, Outages } from "../../../base/disk/outages.ts";
+import { LIMITS } from "../../../base/limits.ts";
 import { DiskReserve } from "../../../base/disk/disk_reserve.ts";
 
 export interface DiskContentOptions extends Partial<OutageLog> {
@@ -93,7 +94,10 @@ async function openLocked(
       const synced = [path, `${dataDir}/.cas`, `${dataDir}/.index`, dataDir];
       await Promise.all(synced.map((each) => files.sync(each)));
     }
-    return new DiskContent(records, DiskBlocks.open({ ...options, reserve }), lock);
+    // Blocks stop earlier than records. Other nodes can take a full node's blocks, but every node
+    // must store every record.
+    const blockReserve = new DiskReserve(files, dataDir, reserve.bytes + LIMITS.partBytesMin);
+    return new DiskContent(records, DiskBlocks.open({ ...options, reserve: blockReserve }), lock);
   } catch (error) {
     await records[Symbol.asyncDispose]();
     throw error;

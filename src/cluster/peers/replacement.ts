@@ -1,0 +1,42 @@
+/**
+ * Recognizes a member whose machine has returned with an empty disk, and therefore with a new node
+ * id. The new node cannot join until the old member is evicted, and the old member will not return,
+ * so the others evict it without waiting for `--gone-after`. Both functions are pure.
+ */
+
+import { LIMITS } from "../../base/limits.ts";
+import { nodeOf } from "../members/member.ts";
+import type { MemberInfo } from "./membership.ts";
+import { isStaying, STAGE } from "./stages.ts";
+
+/** Returns the addresses of members at which a node responds that is not a member yet. */
+export function findTakenAddresses(members: readonly MemberInfo[]): string[] {
+  return members
+    .filter((old) => old.isDisplaced && isStaying(old.stage) && !findSuccessor(old, members))
+    .map(({ address }) => address);
+}
+
+/**
+ * Returns whether a joining node has taken the member's place. A member that only changed its
+ * address stays in contact, and is never replaced. A member that may hold acknowledged writes is
+ * replaced only while it is the only one missing, so that every such write is on a remaining node.
+ */
+export function isReplaced(old: MemberInfo, members: readonly MemberInfo[]): boolean {
+  if (!old.isDisplaced || (old.heardAgoMs ?? Infinity) < LIMITS.watchIntervalMs) return false;
+  const successor = findSuccessor(old, members);
+  if (successor === undefined || successor.stage === STAGE.settled) return false;
+  return old.stage === STAGE.known ||
+    members.every((other) => other.member === old.member || !isMissing(other));
+}
+
+function findSuccessor(old: MemberInfo, members: readonly MemberInfo[]): MemberInfo | undefined {
+  return members.find(({ member, address, stage, isDisplaced }) =>
+    address === old.address && nodeOf(member) !== nodeOf(old.member) && isStaying(stage) &&
+    !isDisplaced
+  );
+}
+
+function isMissing({ stage, isDisplaced, heardAgoMs = Infinity }: MemberInfo): boolean {
+  if (stage === STAGE.known || stage === STAGE.gone) return false;
+  return !isStaying(stage) || isDisplaced || heardAgoMs >= LIMITS.takeOverMs;
+}

@@ -1,0 +1,87 @@
+/** Tests that full nodes pass their blocks to nodes that have room. */
+
+import { assertEquals, assertMatch, assertRejects } from "@std/assert";
+import { S3Error } from "../../../src/base/errors.ts";
+import { blake3Hex } from "../../../src/base/hashes/blake3.ts";
+import { findProblems } from "../../../src/cluster/members/problems.ts";
+import { NodeBench } from "./node_bench.ts";
+
+const TEXTS = Array.from({ length: 12 }, (_, index) => `${index}`.padEnd(5000));
+
+async function openWithFull(nodes, full, options) {
+  const bench = await NodeBench.open(nodes, options);
+  await bench.createBucket(0);
+  for (const index of full) bench.content(index).blocks.isFull = true;
+  return bench;
+}
+
+async function putAll(bench) {
+  for (const [key, text] of TEXTS.entries()) await bench.put(0, `${key}`, text);
+}
+
+function assertThreeCopies(bench, contents = bench.contents) {
+  const copies = (text) => contents.filter(({ blocks }) => blocks.has(blake3Hex(text))).length;
+  assertEquals(TEXTS.map(copies), TEXTS.map(() => 3));
+}
+
+async function problemsOf(bench) {
+  const reports = await bench.drive(bench.node(0).reports());
+  const terms = { replicas: 3, goneAfterMs: 0, nowMs: 0, port: 9000 };
+  return findProblems(reports.map((one) => ({ ...one, silentMs: 0 })), terms);
+}
+
+Deno.test("full disks: blocks go to other nodes, and move home when there is room", async () => {
+  await using bench = await openWithFull(6, [0, 1, 2], { gcGraceMs: 8_000 });
+  await putAll(bench);
+  assertThreeCopies(bench);
+  assertEquals(await bench.drive(bench.node(0).store.findOutage("writes")), undefined);
+  for (const [key, text] of TEXTS.entries()) assertEquals(await bench.get(1, `${key}`), text);
+  await bench.sleep(15_000);
+  const problems = await problemsOf(bench);
+  assertEquals(problems.length, 3);
+  for (const problem of problems) assertMatch(problem, /^the disk of 127.0.0.1:900[012] is full/);
+
+  for (const { blocks } of bench.contents) blocks.isFull = false;
+  await bench.sleep(40_000);
+  assertThreeCopies(bench);
+  assertEquals(bench.contents.filter(({ blocks }) => blocks.stats().blocks === 0), []);
+  assertEquals(await problemsOf(bench), []);
+});
+
+Deno.test("full disks: repair uses the nodes that have room", async () => {
+  await using bench = await openWithFull(5, [0]);
+  await putAll(bench);
+  bench.isolate(4);
+  await bench.sleep(60_000);
+  assertThreeCopies(bench, bench.contents.slice(0, 4));
+  assertEquals((await problemsOf(bench)).length, 1);
+});
+
+Deno.test("full disks: errors, health and status name the disks when room runs out", async () => {
+  await using bench = await openWithFull(3, [1]);
+  await putAll(bench);
+  await bench.sleep(15_000);
+  assertMatch((await problemsOf(bench))[1], /lack 12 copies .* only on nodes that have room/);
+  const fails = async (code, message) => {
+    const error = await assertRejects(() => bench.put(0, "key", "y".repeat(5000)), S3Error);
+    assertEquals(error.code, code);
+    assertMatch(error.message, message);
+  };
+  bench.isolate(2);
+  await fails("ServiceUnavailable", /^The disk is full on 127.0.0.1:9001\. The write/);
+  bench.heal();
+  bench.content(2).blocks.isFull = true;
+  await fails("StorageFull", /^The disk is full on 127.0.0.1:900[12], 127.0.0.1:900[12]\./);
+  const outage = await bench.drive(bench.node(0).store.findOutage("writes"));
+  assertEquals(outage, "1 of 3 nodes can store data, but 2 are needed");
+});
+
+Deno.test("full disks: a write of records names the nodes that refuse it", async () => {
+  await using bench = await openWithFull(3, []);
+  for (const index of [1, 2]) {
+    bench.content(index).records.apply = () => Promise.reject(new S3Error("StorageFull"));
+  }
+  const error = await assertRejects(() => bench.put(0, "key", "small"), S3Error);
+  assertEquals(error.code, "StorageFull");
+  assertMatch(error.message, /^The disk is full on 127.0.0.1:900[12], 127.0.0.1:900[12]\./);
+});

@@ -1,0 +1,69 @@
+/** Tests that a node which returns with an empty disk replaces its former self. */
+
+import { assert, assertEquals } from "@std/assert";
+import { STAGE } from "../../../src/cluster/peers/stages.ts";
+import { contactOf, keyOf } from "./bench.ts";
+import { NodeBench } from "./node_bench.ts";
+
+const DEFAULT_TIMES = { goneAfterMs: 900_000, gossipIntervalMs: 30_000 };
+const TEXT = "x".repeat(5000);
+
+const stageOf = (node, index) => node.members().find(({ member }) => member === keyOf(index)).stage;
+
+for (const [how, bootstrap] of [["with", [contactOf(0).address]], ["without", []]]) {
+  Deno.test(`replacement: an empty node ${how} --bootstrap takes over within seconds`, async () => {
+    await using bench = await NodeBench.open(3, DEFAULT_TIMES);
+    await bench.createBucket(0);
+    await bench.put(0, "key", TEXT);
+    await bench.replace(2, { bootstrap });
+    await bench.sleep(20_000);
+    const expected = [0, 1, 3].map((index) => [keyOf(index), STAGE.settled]).sort();
+    for (const index of [0, 1, 3]) {
+      const members = bench.node(index).members().filter(({ stage }) => stage !== STAGE.gone);
+      assertEquals(members.map(({ member, stage }) => [member, stage]).sort(), expected);
+    }
+    assertEquals(bench.content(3).blocks.stats().blocks, 1);
+    bench.isolate(0);
+    assertEquals(await bench.get(3, "key"), TEXT);
+  });
+}
+
+Deno.test("replacement: a node that loses its disk again while joining is replaced too", async () => {
+  await using bench = await NodeBench.open(3, DEFAULT_TIMES);
+  await bench.replace(2);
+  await bench.sleep(1_000);
+  const self = { id: contactOf(4).id, address: contactOf(2).address };
+  const node = await bench.replace(3, { self });
+  await bench.sleep(30_000);
+  assert(node.isReady);
+});
+
+Deno.test("replacement: waits while another member is missing", async () => {
+  await using bench = await NodeBench.open(5, DEFAULT_TIMES);
+  bench.isolate(3);
+  await bench.sleep(30_000);
+  const node = await bench.replace(4);
+  await bench.sleep(60_000);
+  assertEquals(stageOf(bench.node(0), 4), STAGE.settled);
+  bench.heal();
+  await bench.sleep(45_000);
+  assertEquals([stageOf(bench.node(0), 4), node.isReady], [STAGE.gone, true]);
+});
+
+Deno.test("replacement: two lost disks need the operator, although a majority remains", async () => {
+  await using bench = await NodeBench.open(5, DEFAULT_TIMES);
+  for (const index of [3, 4]) await bench.replace(index);
+  await bench.sleep(120_000);
+  assertEquals([3, 4].map((index) => stageOf(bench.node(0), index)), [
+    STAGE.settled,
+    STAGE.settled,
+  ]);
+});
+
+Deno.test("replacement: a member that moved to another address is not evicted", async () => {
+  await using bench = await NodeBench.open(3, DEFAULT_TIMES);
+  const node = await bench.replace(2);
+  await bench.start(2, { self: { id: contactOf(2).id, address: "127.0.0.1:9100" } });
+  await bench.sleep(60_000);
+  assertEquals([stageOf(bench.node(0), 2), node.isReady], [STAGE.settled, true]);
+});
