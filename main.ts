@@ -47,7 +47,7 @@ async function serve(loaded: Loaded, load: () => Promise<Loaded>): Promise<numbe
   using _hangup = canReload(loaded) || !Deno.stdin.isTerminal()
     ? onHangup(() => void reloader.request())
     : undefined;
-  await announce(server, config, stop.received, printOut);
+  await announce(server, config, stop.received, printOut, (line) => stderr.line(line));
   await stop.received;
   await reloader.ended();
   await server.close(); // Closed explicitly, so that SIGHUP is still handled during the drain.

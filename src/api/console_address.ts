@@ -7,6 +7,7 @@ import { hostOf } from "../base/http/this_machine.ts";
 
 export class ConsoleAddress {
   readonly #url: string | undefined;
+  readonly #origin: string | undefined;
   #port: number | undefined;
 
   /**
@@ -15,6 +16,7 @@ export class ConsoleAddress {
    */
   constructor(url?: string) {
     this.#url = url;
+    this.#origin = url && new URL(url).origin;
   }
 
   /** Records the port once it is open. Until then, the console counts as absent. */
@@ -27,7 +29,7 @@ export class ConsoleAddress {
    */
   isOrigin(origin: string, authority: string): boolean {
     if (this.#port === undefined) return false;
-    if (this.#url !== undefined) return origin === this.#url;
+    if (this.#url !== undefined) return origin === this.#origin;
     const host = `${hostOf(authority)}:${this.#port}`;
     // A reverse proxy may terminate TLS.
     return origin === `http://${host}` || origin === `https://${host}`;

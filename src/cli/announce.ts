@@ -1,5 +1,5 @@
 import { LIMITS } from "../base/limits.ts";
-import { bannerLines, readyLine } from "../server/banner.ts";
+import { bannerLines, readyLine, warningLines } from "../server/banner.ts";
 import type { Config } from "../server/config/config.ts";
 import type { ListeningServer } from "../server/start_server.ts";
 
@@ -12,6 +12,7 @@ export async function announce(
   config: Config,
   stop: Promise<void>,
   print: (line: string) => void,
+  printError: (line: string) => void = () => {},
 ): Promise<void> {
   let reported: string | undefined;
   const timer = setInterval(() => {
@@ -22,6 +23,22 @@ export async function announce(
   const isReady = await Promise.race([server.ready.then(() => true), stop.then(() => false)])
     .finally(() => clearInterval(timer));
   if (!isReady) return;
-  for (const line of bannerLines(config, server.url, server.consoleUrl)) print(line);
+  const { minio } = config;
+  const format = minio !== undefined && config.log === "json" ? toJsonLine : String;
+  const lines = minio?.isQuiet
+    ? warningLines(config)
+    : bannerLines(config, server.url, server.consoleUrl);
+  for (const line of lines) print(format(line));
+  if (minio?.isQuiet === false) {
+    // Test libraries wait for this line. Older versions of MinIO print it on stdout and newer ones
+    // on stderr, and each library watches only one of the two.
+    const line = format(`API: ${server.url}`);
+    print(line);
+    if (!Deno.stderr.isTerminal()) printError(line);
+  }
   print(readyLine(server.url));
+}
+
+function toJsonLine(line: string): string {
+  return JSON.stringify({ time: new Date().toISOString(), notice: line.trim() });
 }

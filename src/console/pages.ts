@@ -38,8 +38,15 @@ const TYPES: Readonly<Record<string, string>> = {
 
 let packedFiles: Promise<ReadonlyMap<string, PackedFile>> | undefined;
 
-/** Handles a request to the console's port. Never rejects. */
-export async function answerConsole(request: Request, s3: S3Address): Promise<Response> {
+/**
+ * Handles a request to the console's port. Never rejects. `basePath` is the path of the console's
+ * public URL, which a proxy may or may not have removed from the request.
+ */
+export async function answerConsole(
+  request: Request,
+  s3: S3Address,
+  basePath = "",
+): Promise<Response> {
   const { method, url } = request;
   if (isSigned(request)) return wrongPort(request, s3);
   if (method !== "GET" && method !== "HEAD") {
@@ -49,7 +56,8 @@ export async function answerConsole(request: Request, s3: S3Address): Promise<Re
   try {
     packedFiles ??= packFiles();
     const files = await packedFiles;
-    const file = rawPath === "/" ? await pack("html", pageText(s3)) : files.get(rawPath.slice(1));
+    const name = rawPath.slice(`${rawPath}/`.startsWith(`${basePath}/`) ? basePath.length + 1 : 1);
+    const file = name === "" ? await pack("html", pageText(s3, basePath)) : files.get(name);
     if (file === undefined) return plain(404, "There is no such page.\n");
     return fileReply(request, file, securityPolicy(s3, authority));
   } catch (error) {
@@ -79,16 +87,16 @@ function wrongPort({ method, url }: Request, s3: S3Address): Response {
 /**
  * Renders the HTML page. Settings are passed as attributes, because inline scripts are forbidden.
  */
-function pageText({ port, url = "", region }: S3Address): string {
+function pageText({ port, url = "", region }: S3Address, basePath: string): string {
   return `<!doctype html>
 <html lang="en" data-port="${port}" data-url="${url}" data-region="${region}" data-version="${VERSION}">
 <meta charset="utf-8">
 <meta name="viewport" content="width=device-width, initial-scale=1">
 <meta name="color-scheme" content="light dark">
 <title>zs3</title>
-<link rel="icon" href="/icon.svg">
-<link rel="stylesheet" href="/style.css">
-<script type="module" src="/main.js"></script>
+<link rel="icon" href="${basePath}/icon.svg">
+<link rel="stylesheet" href="${basePath}/style.css">
+<script type="module" src="${basePath}/main.js"></script>
 <body><noscript>The console needs JavaScript.</noscript></body>
 </html>
 `;

@@ -32,11 +32,14 @@ export function bannerLines(config: Config, url: string, consoleUrl?: string): s
     `  data      ${resolve(config.dataDir)} (${DURABILITY[config.durability]})`,
     ...(config.cluster === undefined ? [] : [`  cluster   ${clusterText(config.cluster)}`]),
     ...(config.buckets.length === 0 ? [] : [`  buckets   ${bucketList(config)}`]),
-    ...[...warnings(config), ...config.warnings, ...withoutEffectWarning(config)].map((text) =>
-      `  warning   ${text}`
-    ),
+    ...warningLines(config),
     `  try       ${tryLine(config, url)}`,
   ];
+}
+
+export function warningLines(config: Config): string[] {
+  return [...warnings(config), ...config.warnings, ...withoutEffectWarning(config)]
+    .map((text) => `  warning   ${text}`);
 }
 
 function consoleLines({ console }: Config, url: string | undefined): string[] {

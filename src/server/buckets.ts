@@ -1,4 +1,4 @@
-/** Creates the buckets that `--buckets` lists. */
+/** Creates the buckets that `--buckets` and MINIO_DEFAULT_BUCKETS list. */
 
 import type { Config } from "./config/config.ts";
 import { S3Error } from "../base/errors.ts";
@@ -14,11 +14,16 @@ export async function createBuckets(
   config: Pick<Config, "buckets" | "keyPairs">,
 ): Promise<void> {
   const owner = config.keyPairs.find((pair) => pair.role === "admin")?.accessKeyId;
-  for (const { name, isPublic, quota } of config.buckets) {
+  for (const { name, isPublic, quota, initialAccess } of config.buckets) {
     try {
       await store.createBucket(name, { owner, acl: "private" });
     } catch (error) {
       if (!(error instanceof S3Error && error.code === "BucketAlreadyExists")) throw error;
+      if (initialAccess !== undefined) continue;
+    }
+    if (initialAccess !== undefined && initialAccess !== "none") {
+      await store.updateBucket(name, { policy: publicPolicy(name, initialAccess) });
+      continue;
     }
     const open = publicPolicy(name);
     const { policy } = await store.findBucket(name) ?? {};

@@ -62,6 +62,8 @@ export function createConfiguredServer(
       expirations: new Expirations(store, config.lifecycleDayMs),
       usesDefaultKeys: config.usesDefaultKeys,
       allowsKeysOverHttp: config.allowsKeysOverHttp,
+      autoEncrypts: config.autoEncrypts,
+      corsOrigins: config.corsOrigins,
       region,
       signedRegion: config.region,
     },

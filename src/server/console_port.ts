@@ -17,11 +17,13 @@ export async function openConsole(
   serve: Serve,
   onFault: (error: unknown) => void,
 ): Promise<OpenPort | undefined> {
-  const { host, tls, region = DEFAULT_REGION } = config;
+  const { tls, region = DEFAULT_REGION } = config;
+  const { host = config.host, url } = console;
+  const basePath = url === undefined ? "" : new URL(url).pathname.replace(/\/$/, "");
   const server = { port: s3Port, url: console.serverUrl, region };
   const answer: Handler = async (request) => {
     const { answerConsole } = await import("../console/pages.ts");
-    return await answerConsole(request, server);
+    return await answerConsole(request, server, basePath);
   };
   try {
     return await listen({ host, tls, port: console.port }, serve, answer, onFault);

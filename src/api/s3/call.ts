@@ -32,6 +32,10 @@ export interface Services {
   readonly usesDefaultKeys: boolean;
   /** Whether other machines may send SSE-C keys without TLS. */
   readonly allowsKeysOverHttp: boolean;
+  /** Whether uploads are encrypted even if neither the request nor the bucket asks for it. */
+  readonly autoEncrypts?: boolean;
+  /** The only origins that may send cross-origin requests, apart from the console. */
+  readonly corsOrigins?: readonly string[] | undefined;
   /**
    * The console's address. Browsers are redirected to it, and its origin is allowed regardless of a
    * bucket's CORS rules.

@@ -19,7 +19,7 @@ import { Reply, type ReplyHeaders } from "./reply.ts";
 const PREFLIGHT_METHODS = ["GET", "HEAD", "POST", "PUT", "DELETE", "PATCH", "OPTIONS"];
 const VARY = "Origin, Access-Control-Request-Headers, Access-Control-Request-Method";
 
-type CorsServices = Pick<Services, "store" | "usesDefaultKeys" | "console">;
+type CorsServices = Pick<Services, "store" | "usesDefaultKeys" | "console" | "corsOrigins">;
 
 /**
  * The CORS decision for a request with an Origin. Without a matching rule, the response has no CORS
@@ -132,20 +132,23 @@ function readQuestion(request: IncomingRequest): CorsRequest {
 
 /**
  * Returns the rules that apply to `origin`. The console is always allowed. Other origins are
- * subject to the bucket's rules. Without bucket rules, every origin is allowed, or only local
- * origins while the default credentials are in use.
+ * subject to `--cors-origins` and to the bucket's rules. Without either, every origin is allowed, or
+ * only local origins while the default credentials are in use.
  */
 async function findRules(
   operation: Operation,
-  { store, usesDefaultKeys, console }: CorsServices,
+  { store, usesDefaultKeys, console, corsOrigins }: CorsServices,
   { headers }: IncomingRequest,
   origin: string,
 ): Promise<readonly CorsRule[]> {
   if (console?.isOrigin(origin, headers.get("host") ?? "")) return rulesFor(origin);
+  const listed = corsOrigins && OPEN_RULES.map((rule) => ({ ...rule, origins: corsOrigins }));
+  if (listed && findRule(listed, { origin, method: "GET", headers: [] }) === undefined) return [];
   const bucket = operation.kind === "service"
     ? undefined
     : await store.findBucket(operation.bucket);
   if (bucket?.cors !== undefined) return parseStoredRules(bucket.cors);
+  if (listed !== undefined) return listed;
   return usesDefaultKeys && !isLocalPage(origin) ? [] : OPEN_RULES;
 }
 

@@ -6,7 +6,8 @@ import { parseArgs } from "@std/cli/parse-args";
 import { FLAG_NAMES, type FlagName, flagOf, isSwitch, REMOVED_FLAG_NAMES } from "./flags/flags.ts";
 import { findNearest } from "./nearest.ts";
 import { UsageError } from "./usage_error.ts";
-import { Settings } from "./settings.ts";
+import { type Environment, Settings } from "./settings.ts";
+import { type MinioOptions, takeMinioFlags, translateMinioCommand } from "./minio/command.ts";
 
 export const COMMANDS = [
   "serve",
@@ -39,13 +40,16 @@ export interface Arguments {
   /** The raw value of each given flag. A switch without a value has "true". */
   readonly flags: ReadonlyMap<FlagName, string>;
   readonly help?: HelpRequest;
+  /** Present if the command is `server` or `minio server`. */
+  readonly minio?: MinioOptions;
 }
 
 /**
  * Parses `--flag value`, `--flag=value`, `-f` and at most one command, in any order. Throws
  * UsageError for an unknown or repeated flag, or a missing value.
  */
-export function parseArguments(words: readonly string[]): Arguments {
+export function parseArguments(given: readonly string[], environment: Environment = {}): Arguments {
+  const { words, minioFlags } = takeMinioFlags(given);
   const names = [...FLAG_NAMES, ...REMOVED_FLAG_NAMES];
   // A switch with a value is parsed as a string, because parseArgs treats "0" and "no" as true.
   const isBare = (name: FlagName) =>
@@ -76,7 +80,9 @@ export function parseArguments(words: readonly string[]): Arguments {
     const named = command === "server" ? "serve" : command && parseCommand(command);
     return { command: "help", flags, help: { kind: "flags", command: named || undefined } };
   }
-  if (command === "server") return parseMinioCommand(rest, flags);
+  if (command === "server") {
+    return { command: "serve", ...translateMinioCommand(rest, flags, minioFlags, environment) };
+  }
   if (command === "nodes") {
     const [action, operand, ...others] = rest;
     if (action === "remove" && operand !== undefined && others.length === 0) {
@@ -117,40 +123,6 @@ function requireAction(
   throw new UsageError(
     `usage: zs3 ${command} ${ACTIONS[command].join(" | ")}`,
   );
-}
-
-/** The advice for an operator who lists several disks or machines, as MinIO allows. */
-export const ONE_DIRECTORY =
-  "zs3 uses one data directory per machine. Combine disks with RAID, LVM or ZFS, " +
-  "and machines with --distributed";
-
-/** Detects MinIO's syntax for several volumes, such as `/data{1...4}` or `http://node1/data`. */
-export function isMultiVolume(text: string): boolean {
-  return /:\/\/|\{/.test(text);
-}
-
-/** Translates MinIO's `server /data --address :9000` into `serve --data-dir=/data --port=9000`. */
-function parseMinioCommand(
-  [folder, ...others]: readonly string[],
-  given: ReadonlyMap<FlagName, string>,
-): Arguments {
-  if (others.length > 0 || isMultiVolume(folder ?? "")) {
-    throw new UsageError(`server takes one directory: ${ONE_DIRECTORY}`);
-  }
-  const flags = new Map(given);
-  const add = (name: FlagName, text: string | undefined) => {
-    if (!text) return;
-    if (flags.has(name)) throw new UsageError(`--${name} is given twice`);
-    flags.set(name, text);
-  };
-  const [, host, port] = /^(.*):([^:]*)$/.exec(flags.get("address") ?? "") ?? [];
-  add("data-dir", folder);
-  add("host", host);
-  add("port", port);
-  if (port) flags.delete("address");
-  add("console-port", flags.get("console-address"));
-  flags.delete("console-address");
-  return { command: "serve", flags };
 }
 
 function parseCommand(word: string): Command {

@@ -4,13 +4,7 @@
  */
 
 import type { KeyPair } from "../../api/auth/keyring.ts";
-import {
-  type Command,
-  type HelpRequest,
-  isMultiVolume,
-  ONE_DIRECTORY,
-  parseArguments,
-} from "./arguments.ts";
+import { type Command, type HelpRequest, parseArguments } from "./arguments.ts";
 import { type CheckConfig, parseCheck } from "./check.ts";
 import type { ConfigFile } from "./config_file.ts";
 import { type ConsoleConfig, parseConsole } from "./console.ts";
@@ -21,11 +15,14 @@ import { REMOVED_FLAG_NAMES } from "./flags/flags.ts";
 import { parseDeletes, parseSecondDirectory } from "./second_directory.ts";
 import { type Environment, Settings } from "./settings.ts";
 import { UsageError } from "./usage_error.ts";
-import type { BucketSpec } from "./flags/values.ts";
+import type { BucketSpec, SystemUser } from "./flags/values.ts";
 import type { MasterKey } from "../../store/encryption/master_keys.ts";
 import { parseWebhooks } from "./webhooks.ts";
 import type { Webhook } from "../../store/jobs/events/webhook.ts";
 import { isNewPathWith } from "./paths.ts";
+import { isMultiVolume, type MinioOptions, ONE_DIRECTORY } from "./minio/command.ts";
+import { parseDefaultBuckets } from "./minio/default_buckets.ts";
+import { refuseMinioVariables } from "./minio/variables.ts";
 import { findWarnings } from "./warnings.ts";
 
 /** The region that the server reports if none is configured. Clients assume the same default. */
@@ -33,6 +30,10 @@ export const DEFAULT_REGION = "us-east-1";
 
 export interface Config {
   readonly command: Command;
+  /** The options of `minio server`, or undefined if the server is not started that way. */
+  readonly minio: MinioOptions | undefined;
+  /** The user to switch to if the process starts as root. */
+  readonly runAs: SystemUser | "owner" | undefined;
   readonly host: string;
   /** The port number, or 0 for any free port. */
   readonly port: number;
@@ -82,6 +83,10 @@ export interface Config {
   /** The master keys for server-side encryption, newest first. They must never be printed. */
   readonly encryptionKeys: readonly MasterKey[];
   readonly allowsKeysOverHttp: boolean;
+  /** Whether uploads are encrypted even if neither the request nor the bucket asks for it. */
+  readonly autoEncrypts: boolean;
+  /** The only origins that may send cross-origin requests, or undefined for no restriction. */
+  readonly corsOrigins: readonly string[] | undefined;
   /** The cluster settings, or undefined for a standalone server. */
   readonly cluster: ClusterConfig | undefined;
   /** The source directory of `import` as given, or undefined for any other command. */
@@ -123,22 +128,25 @@ export function parseConfig(
   environment: Environment,
   file?: ConfigFile,
 ): Config {
-  const { command, operands = [], flags, help } = parseArguments(words);
+  const { command, operands = [], flags, help, minio } = parseArguments(words, environment);
   const settings = new Settings(flags, environment, file);
   if (help !== undefined) return { ...parseConfig([], {}), command: "help", help };
   if (settings.value("version")) return parseConfig(["version"], {});
+  if (command === "serve") refuseMinioVariables(environment);
   const keys = parseKeyPairs(settings);
   return {
     command,
+    minio,
+    runAs: settings.value("run-as"),
     // With the default credentials, only this machine is served unless the operator sets a host.
     host: settings.value("host") ?? (keys.usesDefaultKeys ? "127.0.0.1" : "0.0.0.0"),
     port: settings.value("port"),
     tls: parseTls(settings),
-    http: parseHttp(settings),
-    console: parseConsole(settings),
+    http: parseHttp(settings, minio !== undefined),
+    console: parseConsole(settings, environment),
     dataDir: parseDataDir(settings),
     ...keys,
-    buckets: settings.value("buckets") ?? [],
+    buckets: parseAllBuckets(settings, environment),
     webhooks: parseWebhooks(settings, environment),
     durability: settings.value("durability"),
     region: settings.value("region"),
@@ -157,6 +165,8 @@ export function parseConfig(
     isTesting: parseTesting(settings),
     encryptionKeys: settings.value("encryption-keys") ?? [],
     allowsKeysOverHttp: settings.value("customer-keys-over-http") ?? false,
+    autoEncrypts: parseAutoEncryption(command, settings),
+    corsOrigins: settings.value("cors-origins"),
     cluster: ignoresCluster(command, settings) ? undefined : parseCluster(settings, keys.keyPairs),
     importFrom: parseSecondDirectory("import", command, settings),
     importDeletes: parseDeletes(command, settings),
@@ -166,11 +176,28 @@ export function parseConfig(
     backupTo: parseSecondDirectory("backup", command, settings),
     withoutEffect: [
       ...REMOVED_FLAG_NAMES.flatMap((name) => settings.findOrigin(name) ?? []),
+      ...minio?.harmlessFlags ?? [],
       ...settings.findIgnored(),
     ],
     warnings: findWarnings(settings, environment),
     help: undefined,
   };
+}
+
+function parseAllBuckets(settings: Settings, environment: Environment): readonly BucketSpec[] {
+  const own = settings.value("buckets") ?? [];
+  const isNew = ({ name }: BucketSpec) => !own.some((bucket) => bucket.name === name);
+  return [...own, ...parseDefaultBuckets(environment).filter(isNew)];
+}
+
+/** Requires a configured key, because a generated one is stored next to the encrypted data. */
+function parseAutoEncryption(command: Command, settings: Settings): boolean {
+  if (command !== "serve" || settings.value("auto-encryption") !== true) return false;
+  if (settings.value("encryption-keys") !== undefined) return true;
+  throw new UsageError(
+    `${settings.findOrigin("auto-encryption")} needs a master key: set ZS3_ENCRYPTION_KEYS or ` +
+      "MINIO_KMS_SECRET_KEY",
+  );
 }
 
 function parseDomainNames(settings: Settings): Pick<Config, "domains" | "websiteDomains"> {
@@ -187,9 +214,12 @@ function parseDomainNames(settings: Settings): Pick<Config, "domains" | "website
 
 function parseDataDir(settings: Settings): string {
   const { origin, text = "" } = settings.find("data-dir") ?? {};
-  // MinIO accepts a space-separated list of directories in this variable.
-  if (origin === "MINIO_VOLUMES" && (/\s/.test(text.trim()) || isMultiVolume(text))) {
-    throw new UsageError(`MINIO_VOLUMES must name one directory: ${ONE_DIRECTORY}`);
+  // MinIO accepts a space-separated list of directories in these variables.
+  if (
+    /^MINIO_(?:VOLUMES|ARGS|ENDPOINTS)$/.test(origin ?? "") &&
+    (/\s/.test(text.trim()) || isMultiVolume(text))
+  ) {
+    throw new UsageError(`${origin} must name one directory: ${ONE_DIRECTORY}`);
   }
   const dataDir = settings.value("data-dir");
   if (isNewPathWith(/,/g, dataDir)) {

@@ -1,11 +1,15 @@
 /** Parses the settings of the web console. */
 
-import type { Settings } from "./settings.ts";
+import { parseHost } from "./flags/values.ts";
+import { isBrowserOff, splitAddress } from "./minio/variables.ts";
+import type { Environment, Settings } from "./settings.ts";
 
 /** The port that MinIO's console uses by convention. */
 export const DEFAULT_CONSOLE_PORT = 9001;
 
 export interface ConsoleConfig {
+  /** The address on which the console listens, if it is not that of the S3 API. */
+  readonly host?: string;
   /** The port number, or 0 for any free port. */
   readonly port: number;
   /**
@@ -14,7 +18,7 @@ export interface ConsoleConfig {
    */
   readonly isPortChosen: boolean;
   /**
-   * The public origin of the console. By default it is the console's port on the host name at which
+   * The public URL of the console. By default it is the console's port on the host name at which
    * the browser reaches S3.
    */
   readonly url: string | undefined;
@@ -26,10 +30,16 @@ export interface ConsoleConfig {
  * Returns undefined if the console is disabled. That is the default with --port=0, so that test
  * servers do not occupy the default console port.
  */
-export function parseConsole(settings: Settings): ConsoleConfig | undefined {
+export function parseConsole(
+  settings: Settings,
+  environment: Environment,
+): ConsoleConfig | undefined {
+  if (isBrowserOff(environment)) return undefined;
   const chosen = settings.value("console-port");
   if (chosen === "off" || (chosen === undefined && settings.value("port") === 0)) return undefined;
+  const { host } = splitAddress(settings.find("console-port")?.text.replace(/["' ]/g, "") ?? "");
   return {
+    ...(host !== "" && { host: parseHost(host) }),
     port: chosen ?? DEFAULT_CONSOLE_PORT,
     isPortChosen: chosen !== undefined,
     url: settings.value("console-url"),

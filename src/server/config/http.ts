@@ -22,11 +22,12 @@ const CONNECTION_FLAGS = [
 ] as const;
 
 /** Throws UsageError if a connection limit is combined with a listener that cannot enforce it. */
-export function parseHttp(settings: Settings): HttpConfig {
+export function parseHttp(settings: Settings, isMinioCommand: boolean): HttpConfig {
   const [limit] = CONNECTION_FLAGS.flatMap((name) => settings.findOrigin(name) ?? []);
   // The fault `cut` of `--testing` closes single connections.
   const needsConnections = limit !== undefined || settings.value("testing") === true;
-  const listener = settings.value("http") ?? (needsConnections ? "node" : "deno");
+  // MinIO accepts the `Upgrade: h2c` that Java's HttpClient sends, which `Deno.serve` rejects.
+  const listener = settings.value("http") ?? (needsConnections || isMinioCommand ? "node" : "deno");
   if (listener === "node") {
     return {
       listener,

@@ -5,6 +5,7 @@
 
 import { type Config, parseConfig } from "./config.ts";
 import { parseArguments } from "./arguments.ts";
+import { readEnvFile } from "./minio/env_file.ts";
 import { readSecretFiles } from "./secret_files.ts";
 import { type Environment, Settings } from "./settings.ts";
 import { FLAG_NAMES, SECRET_FILE_VARIABLES, variablesOf } from "./flags/flags.ts";
@@ -24,11 +25,12 @@ export async function loadConfig(
   words: readonly string[],
   variables: Environment,
 ): Promise<Loaded> {
-  const { command, flags } = parseArguments(words);
-  const bare = new Settings(flags, variables);
+  const { command, flags: typed } = parseArguments(words);
+  const bare = new Settings(typed, variables);
   const isHelpOrVersion = command === "help" || command === "version" || bare.value("version");
-  const path = isHelpOrVersion ? undefined : bare.value("config");
-  const environment = isHelpOrVersion ? variables : readSecretFiles(variables);
+  const environment = isHelpOrVersion ? variables : readVariableFiles(variables);
+  const { flags } = parseArguments(words, environment);
+  const path = isHelpOrVersion ? undefined : new Settings(flags, environment).value("config");
   // The JSONC parser is loaded only if a file is configured.
   const file = path === undefined
     ? undefined
@@ -37,6 +39,12 @@ export async function loadConfig(
     config: parseConfig(words, environment, file),
     settings: new Settings(flags, environment, file),
   };
+}
+
+/** Adds the variables that files supply. As in MinIO, its env file overrides the secret files. */
+function readVariableFiles(variables: Environment): Environment {
+  const overrides = readEnvFile(variables);
+  return { ...readSecretFiles({ ...variables, ...overrides }), ...overrides };
 }
 
 /**

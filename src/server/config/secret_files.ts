@@ -8,6 +8,15 @@ import { UsageError, ValueError } from "./usage_error.ts";
 
 const DOCKER_SECRETS = "/run/secrets";
 
+/** The values that MinIO's image and zs3's image give to these variables. The files are optional. */
+const IMAGE_DEFAULTS: Environment = {
+  MINIO_ACCESS_KEY_FILE: "access_key",
+  MINIO_SECRET_KEY_FILE: "secret_key",
+  MINIO_ROOT_USER_FILE: "access_key",
+  MINIO_ROOT_PASSWORD_FILE: "secret_key",
+  MINIO_KMS_SECRET_KEY_FILE: "kms_master_key",
+};
+
 /**
  * Returns the environment with the content of each file as its variable. Throws UsageError for an
  * unreadable or empty file, so that the default credentials never take its place.
@@ -16,7 +25,7 @@ export function readSecretFiles(environment: Environment): Environment {
   const secrets: Record<string, string> = {};
   for (const variable of SECRET_FILE_VARIABLES) {
     const path = dropLineEnd(environment[variable] ?? "");
-    if (path === "") continue;
+    if (path === "" || (path === IMAGE_DEFAULTS[variable] && !findSecret(path))) continue;
     try {
       secrets[variable.replace(/_FILE$/, "")] = readSecret(resolvePath(path, environment));
     } catch (error) {
@@ -36,8 +45,12 @@ function readSecret(path: string): string {
 }
 
 /** A bare file name is a Docker secret, as in MinIO, or else a file in the working directory. */
+function findSecret(name: string): string | undefined {
+  return [`${DOCKER_SECRETS}/${name}`, name].find(pathExists);
+}
+
 function locate(name: string): string {
-  const file = [`${DOCKER_SECRETS}/${name}`, name].find(pathExists);
+  const file = findSecret(name);
   if (file !== undefined) return file;
   throw new TextError(`${name} is neither in ${DOCKER_SECRETS} nor in the working directory`);
 }

@@ -16,6 +16,7 @@ import {
 } from "./flags/flags.ts";
 import { UsageError, ValueError } from "./usage_error.ts";
 import { type Parser, splitList } from "./flags/values.ts";
+import { findTranslated, listHarmlessVariables } from "./minio/variables.ts";
 import { resolvePath } from "./paths.ts";
 
 export type Environment = Readonly<Record<string, string | undefined>>;
@@ -23,7 +24,7 @@ export type Environment = Readonly<Record<string, string | undefined>>;
 /**
  * A setting's raw value and its source, such as `--port`, `MINIO_ROOT_USER` or `zs3.json: port`.
  */
-interface Given {
+export interface Given {
   readonly text: string;
   readonly origin: string;
 }
@@ -65,6 +66,8 @@ export class Settings {
       const value = dropLineEnd(this.#environment[variable] ?? "");
       if (isSetByOperator(value)) return { text: value, origin: variable };
     }
+    const translated = findTranslated(name, this.#environment);
+    if (translated !== undefined) return translated;
     const fromFile = this.#file?.texts.get(name);
     return fromFile === undefined
       ? undefined
@@ -72,13 +75,12 @@ export class Settings {
   }
 
   /**
-   * Lists the environment variables that are silently ignored. These are MinIO variables without an
-   * equivalent, such as MINIO_BROWSER, and misspelled `ZS3_…` variables, which get a suggestion.
+   * Lists the environment variables that are silently ignored. These are MinIO's harmless variables,
+   * such as MINIO_UPDATE, and misspelled `ZS3_…` variables, which get a suggestion.
    */
   findIgnored(): string[] {
     const known = FLAG_NAMES.flatMap(variablesOf).filter((name) => name.startsWith("ZS3_"));
-    return Object.keys(this.#environment).flatMap((name) => {
-      if (name.startsWith("MINIO_")) return isIgnoredMinioVariable(name) ? [name] : [];
+    const misspelled = Object.keys(this.#environment).flatMap((name) => {
       if (!name.startsWith("ZS3_") || known.includes(name)) return [];
       if (SECRET_FILE_VARIABLES.includes(name)) return [];
       const suggestion = [...known, ...SECRET_FILE_VARIABLES].find((other) =>
@@ -86,6 +88,7 @@ export class Settings {
       );
       return suggestion === undefined ? [] : [`${name} (did you mean ${suggestion}?)`];
     });
+    return [...listHarmlessVariables(this.#environment), ...misspelled];
   }
 
   #parse(name: FlagName): unknown {
@@ -124,16 +127,6 @@ function parseLeniently(parse: Parser<unknown>, text: string): unknown {
     if (!(error instanceof ValueError) || bare === text || bare === "") throw error;
     return parse(bare);
   }
-}
-
-/**
- * Returns whether zs3 ignores a `MINIO_…` variable that the operator set. Kubernetes itself sets
- * MINIO_PORT and MINIO_SERVICE_… if a service is named minio.
- */
-function isIgnoredMinioVariable(name: string): boolean {
-  const known = FLAG_NAMES.flatMap(variablesOf);
-  return !known.includes(name.replace(/_FILE$/, "")) &&
-    !/^MINIO_(?:NOTIFY_WEBHOOK_|PORT|SERVICE_)/.test(name);
 }
 
 /**

@@ -32,5 +32,8 @@ export function encryptionOfNew(
       message: "This bucket blocks encryption with customer-provided keys (SSE-C).",
     });
   }
+  if (request?.kind === "aws:kms" && request.isServerDefault) {
+    return bucket?.standard ?? { kind: "aws:kms" };
+  }
   return request ?? bucket?.standard;
 }

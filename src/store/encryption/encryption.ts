@@ -13,6 +13,8 @@ export type EncryptionRequest =
     /** The client's encryption context. It is stored, but not used in the encryption. */
     readonly context?: string;
     readonly usesBucketKey?: true;
+    /** Marks the request of `--auto-encryption`, which yields to the bucket's default. */
+    readonly isServerDefault?: true;
   }
   | { readonly kind: "customer"; readonly key: CustomerKey };
 

@@ -10,6 +10,8 @@ import { COMMANDS } from "../../../src/server/config/arguments.ts";
 
 const DEFAULTS: Config = {
   command: "serve",
+  minio: undefined,
+  runAs: undefined,
   host: "127.0.0.1",
   port: 9000,
   tls: undefined,
@@ -38,6 +40,8 @@ const DEFAULTS: Config = {
   isTesting: false,
   encryptionKeys: [],
   allowsKeysOverHttp: false,
+  autoEncrypts: false,
+  corsOrigins: undefined,
   cluster: undefined,
   importFrom: undefined,
   importDeletes: false,
@@ -56,6 +60,10 @@ const DEFAULTS: Config = {
   withoutEffect: [],
   warnings: [],
   help: undefined,
+};
+const MINIO_SERVER = {
+  minio: { isQuiet: false, isAnonymous: false, harmlessFlags: [] },
+  http: parseConfig(["--http=node"], {}).http,
 };
 const CLUSTER: ClusterConfig = {
   index: undefined,
@@ -264,17 +272,18 @@ const ACCEPTED: Readonly<Record<string, Accepted>> = {
   },
   "MinIO variables without an equivalent": {
     environment: {
-      MINIO_BROWSER: "off",
-      MINIO_IDENTITY_OPENID_CONFIG_URL: "https://sso.example.com",
+      MINIO_UPDATE: "off",
+      MINIO_BUCKET_OF_THE_APP: "photos",
       MINIO_ROOT_USER_FILE: "",
       MINIO_PORT_9000_TCP: "tcp://10.0.0.7:9000",
       MINIO_SERVICE_HOST: "10.0.0.7",
     },
-    differs: { withoutEffect: ["MINIO_BROWSER", "MINIO_IDENTITY_OPENID_CONFIG_URL"] },
+    differs: { withoutEffect: ["MINIO_UPDATE", "MINIO_BUCKET_OF_THE_APP"] },
   },
   "MinIO's command": {
     words: ["server", "/data", "--console-address", ":9001"],
     differs: {
+      ...MINIO_SERVER,
       dataDir: "/data",
       console: { port: 9001, isPortChosen: true, url: undefined, serverUrl: undefined },
     },
@@ -297,11 +306,12 @@ const ACCEPTED: Readonly<Record<string, Accepted>> = {
   },
   "MinIO's command with an address": {
     words: ["server", "--address", "127.0.0.1:9009", "/data"],
-    differs: { dataDir: "/data", port: 9009 },
+    differs: { ...MINIO_SERVER, dataDir: "/data", port: 9009 },
   },
   "MinIO's command with a port": {
     words: ["server", "--address=:9009", "/data", ...keys],
     differs: {
+      ...MINIO_SERVER,
       dataDir: "/data",
       port: 9009,
       keyPairs: [root],

@@ -40,7 +40,7 @@ function keyHeaders(prefix: string): KeyHeaders {
 /** The request and the setting that determine whether an SSE-C key is accepted. */
 export interface EncryptionContext {
   readonly request: Pick<IncomingRequest, "headers" | "isSecure" | "clientAddress">;
-  readonly services: Pick<Services, "allowsKeysOverHttp">;
+  readonly services: Pick<Services, "allowsKeysOverHttp" | "autoEncrypts">;
 }
 
 /**
@@ -66,7 +66,10 @@ export function readEncryption(context: EncryptionContext): EncryptionRequest | 
       name,
     );
   }
-  if (kind === undefined || kind === "AES256") return kind && { kind };
+  if (kind === "AES256") return { kind };
+  if (kind === undefined) {
+    return context.services.autoEncrypts ? { kind: "aws:kms", isServerDefault: true } : undefined;
+  }
   throw invalid("The encryption method specified is not supported", ENCRYPTION_HEADER);
 }
 

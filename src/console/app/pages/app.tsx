@@ -55,7 +55,7 @@ function Frame(
     <div class="frame">
       <nav aria-label="Console">
         <a class="brand" href={linkTo({ page: "buckets" })} title={`zs3 ${SERVER.version}`}>
-          <img src="/icon.svg" alt="" />zs3
+          <img src={import.meta.resolve("./icon.svg")} alt="" />zs3
         </a>
         <NavLink page="buckets" icon="bucket" text="Buckets" route={route} />
         <NavLink page="status" icon="status" text="Status" route={route} />

@@ -36,7 +36,7 @@ export function SignIn({ onSignIn }: { readonly onSignIn: (session: Session) => 
     <main class="sign-in">
       <form onSubmit={submit}>
         <h1>
-          <img src="/icon.svg" alt="" />
+          <img src={import.meta.resolve("./icon.svg")} alt="" />
           Sign in to zs3
         </h1>
         <Field

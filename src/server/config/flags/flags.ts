@@ -6,12 +6,13 @@ import { COMMAND_FLAGS } from "./command_flags.ts";
 import type { Flag } from "./flag.ts";
 import {
   oneOf,
-  parseAccessKey,
   parseAcl,
   parseAddresses,
   parseBuckets,
   parseBytes,
   parseConsolePort,
+  parseConsoleUrl,
+  parseCorsOrigins,
   parseCount,
   parseDirectory,
   parseDomains,
@@ -21,6 +22,8 @@ import {
   parseOrigin,
   parsePort,
   parseRegion,
+  parseRootAccessKey,
+  parseRunAs,
   parseSecretKey,
   parseSwitch,
   parseText,
@@ -62,9 +65,9 @@ export const FLAGS = {
   },
   "console-url": {
     group: "Server",
-    help: "Public URL of the web console, if it is behind a proxy.",
+    help: "Public URL of the web console, if it is behind a proxy. It may have a path.",
     placeholder: "URL",
-    parse: parseOrigin,
+    parse: parseConsoleUrl,
     aliases: ["MINIO_BROWSER_REDIRECT_URL"],
   },
   "server-url": {
@@ -93,7 +96,7 @@ export const FLAGS = {
     placeholder: "NAME",
     parse: parseRegion,
     // AWS_REGION is not an alias, because it configures clients that run in the same shell.
-    aliases: ["MINIO_SITE_REGION", "MINIO_REGION"],
+    aliases: ["MINIO_SITE_REGION", "MINIO_REGION", "MINIO_REGION_NAME"],
   },
   "tls-cert": {
     group: "Server",
@@ -121,7 +124,7 @@ export const FLAGS = {
   "http": {
     group: "Server",
     help:
-      "HTTP listener: deno or node. Use node for clients that send Upgrade: h2c. The default is deno, unless --testing or one of the next four settings is given.",
+      "HTTP listener: deno or node. Use node for clients that send Upgrade: h2c. The default is deno, unless the command is minio server, or --testing or one of the next four settings is given.",
     placeholder: "LISTENER",
     parse: oneOf("deno", "node"),
   },
@@ -192,6 +195,13 @@ export const FLAGS = {
     parse: oneOf("error", "info", "access"),
     fallback: "access",
   },
+  "run-as": {
+    group: "Server",
+    help:
+      "User to switch to if zs3 starts as root. The server first gives that user the entries of the data directory that belong to root. With owner, the user is the directory's owner, or 65532 if that is root.",
+    placeholder: "UID:GID",
+    parse: parseRunAs,
+  },
   "metrics": {
     group: "Access",
     help: "Who may read /_zs3/metrics: private (this machine and administrators) or public.",
@@ -212,12 +222,20 @@ export const FLAGS = {
     placeholder: "ADDRESS,…",
     parse: parseAddresses,
   },
+  "cors-origins": {
+    group: "Access",
+    help:
+      "The only origins whose web pages may send requests, in addition to the console. An origin may contain one asterisk. The CORS rules of a bucket can restrict them further.",
+    placeholder: "ORIGIN,…",
+    parse: parseCorsOrigins,
+    aliases: ["MINIO_API_CORS_ALLOW_ORIGIN"],
+  },
   "access-key": {
     group: "Access",
     help:
       "Access key of the administrator. If no credentials are configured, the access key and the secret key are both minioadmin.",
     placeholder: "KEY",
-    parse: parseAccessKey,
+    parse: parseRootAccessKey,
     aliases: ["MINIO_ROOT_USER", "MINIO_ACCESS_KEY"],
   },
   "secret-key": {
@@ -292,6 +310,12 @@ export const FLAGS = {
     aliases: ["MINIO_KMS_SECRET_KEY"],
     isSecret: true,
   },
+  "auto-encryption": {
+    group: "Storage",
+    help:
+      "Encrypt every upload with SSE-KMS, unless the request or the bucket selects another encryption. Needs --encryption-keys.",
+    parse: parseSwitch,
+  },
   "customer-keys-over-http": {
     group: "Storage",
     help: "Accept customer-provided encryption keys (SSE-C) from other machines without TLS.",
@@ -340,7 +364,7 @@ export const FLAGS = {
     short: "v",
     isCommandLineOnly: true,
   },
-  "console-address": WITHOUT_EFFECT, // Only `zs3 server` uses this flag (see arguments.ts).
+  "console-address": WITHOUT_EFFECT, // Only `zs3 server` uses this flag (see minio/command.ts).
   "address": WITHOUT_EFFECT, // Only `zs3 server` uses this flag.
 } satisfies Record<string, Flag>;
 

@@ -6,6 +6,7 @@ import type { KeyPair, Role } from "../../../api/auth/keyring.ts";
 import { type MasterKey, parseMasterKeys } from "../../../store/encryption/master_keys.ts";
 import { isOperatorBucketName } from "../../../store/names.ts";
 import type { Quota } from "../../../store/quota.ts";
+import type { AnonymousAccess } from "../../../store/rules/public_policy.ts";
 import { ValueError } from "../usage_error.ts";
 
 /** A bucket to create at startup. */
@@ -15,6 +16,14 @@ export interface BucketSpec {
   readonly isPublic: boolean;
   /** The quota to set. If it is absent, the bucket keeps its current quota. */
   readonly quota?: Quota;
+  /** The anonymous access of a new bucket. If it is present, an existing bucket is not changed. */
+  readonly initialAccess?: AnonymousAccess | "none";
+}
+
+/** A user of the operating system. */
+export interface SystemUser {
+  readonly uid: number;
+  readonly gid: number;
 }
 
 /** The JSON type that a configuration file may use for a setting instead of a string. */
@@ -83,12 +92,12 @@ export function parseSwitch(text: string): boolean {
 export const parsePort = integer(0, 65_535);
 
 /**
- * Parses "off" or a port. The host in a MinIO-style address such as `:9001` is ignored, because the
- * console listens on the server's address.
+ * Parses "off", a port, or the port of a MinIO-style address such as `127.0.0.1:9001`, whose host
+ * `parseConsole` reads.
  */
 export const parseConsolePort = Object.assign((text: string): number | "off" => {
   if (text.toLowerCase() === "off") return "off";
-  const [, port] = /^(?:\S*:)?([0-9]{1,5})$/.exec(text) ?? [];
+  const [, port] = /^(?:(?:[\w.-]*|\[[0-9A-Fa-f:.]+\]):)?([0-9]{1,5})$/.exec(text) ?? [];
   if (port !== undefined && Number(port) <= 65_535) return Number(port);
   throw new ValueError("must be a port or off");
 }, { json: { kind: "integer", min: 0, max: 65_535, word: "off" } } as const);
@@ -99,6 +108,33 @@ export function parseOrigin(text: string): string {
   const isOrigin = url?.href === `${url?.origin}/` && /^https?:$/.test(url.protocol);
   if (url !== undefined && isOrigin) return url.origin;
   throw new ValueError("must be a URL such as https://console.example.com, without a path");
+}
+
+/** Parses an origin with an optional path, and returns it without a trailing slash. */
+export function parseConsoleUrl(text: string): string {
+  const url = URL.canParse(text) ? new URL(text) : undefined;
+  // The path is written into the console's page, so it is limited to characters that are safe there.
+  const isValid = url !== undefined && url.href === url.origin + url.pathname &&
+    /^https?:$/.test(url.protocol) && /^(?:\/[\w.~%-]+)*\/?$/.test(url.pathname);
+  if (isValid) return url.href.replace(/\/$/, "");
+  throw new ValueError("must be a URL such as https://example.com or https://example.com/console");
+}
+
+/** Parses a list of origins. Returns undefined if it has `*`, which restricts nothing. */
+export const parseCorsOrigins = list((text): readonly string[] | undefined => {
+  const origins = splitList(text).map((origin) => origin.trim());
+  if (origins.every((origin) => /^[^\s"'*?]*\*?[^\s"'*?]*$/.test(origin))) {
+    return origins.includes("*") ? undefined : origins;
+  }
+  throw new ValueError("must be origins such as https://*.example.com, each with at most one *");
+});
+
+/** Parses "owner" or `UID:GID`. */
+export function parseRunAs(text: string): SystemUser | "owner" {
+  if (text === "owner") return text;
+  const [, uid, gid] = /^(\d{1,9}):(\d{1,9})$/.exec(text) ?? [];
+  if (uid !== undefined) return { uid: Number(uid), gid: Number(gid) };
+  throw new ValueError("must be owner, or a numeric user and group such as 1000:1000");
 }
 
 /** Returns a parser for integers from `min` to `max`, inclusive. */
@@ -179,6 +215,17 @@ export function parseRegion(text: string): string {
 export function parseAccessKey(text: string): string {
   if (/^[0-9A-Za-z_.@+-]{1,128}$/.test(text)) return text;
   throw new ValueError("must be 1 to 128 letters, digits or any of _ . @ + -");
+}
+
+/**
+ * Allows every access key with which a client can sign in to MinIO. A comma would end the credential
+ * in the Authorization header. Surrounding blanks and quotes are left for `Settings` to remove.
+ */
+export function parseRootAccessKey(text: string): string {
+  if (text.length <= SECRET_CHARS_MAX && !/,|^\s|\s$|^(["']).*\1$/.test(text)) {
+    return parseText(text);
+  }
+  throw new ValueError(`must have 1 to ${SECRET_CHARS_MAX} characters and no comma`);
 }
 
 export function parseSecretKey(text: string): string {
