@@ -197,17 +197,17 @@ export function findToken({ query, headers }: IncomingRequest): string | undefin
 }
 
 /**
- * Runs `verify`. If the access key or token is unknown, refreshes the keyring and retries once,
- * because another node may have just created the credentials.
+ * Runs `verify`. If the credentials are unknown or do not match, refreshes the keyring and retries
+ * once, because another node may have just created them or changed their secret key.
  */
 export async function withKeyringRefresh<T>(keyring: Keyring, verify: () => T): Promise<T> {
   try {
     return verify();
   } catch (error) {
-    const isUnknown = error instanceof S3Error &&
-      (error.code === "InvalidAccessKeyId" || error.code === "InvalidToken");
-    if (!isUnknown || keyring.refresh === undefined) throw error;
-    await keyring.refresh();
+    if (!(error instanceof S3Error) || keyring.refresh === undefined) throw error;
+    if (error.code === "SignatureDoesNotMatch") await keyring.refresh().catch(() => {});
+    else if (["InvalidAccessKeyId", "InvalidToken"].includes(error.code)) await keyring.refresh();
+    else throw error;
     return verify();
   }
 }

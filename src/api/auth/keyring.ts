@@ -1,7 +1,6 @@
 /** Defines credentials, roles and callers, and the keyring that looks up credentials. */
 
 import { S3Error } from "../../base/errors.ts";
-import { deriveSigningKey } from "./signature.ts";
 import { SigningKeys } from "./signing_keys.ts";
 
 /**
@@ -72,6 +71,8 @@ export interface Identity {
   readonly tags: Readonly<Record<string, string>>;
   /** The time at which the session was issued, if the identity is a session. */
   readonly issuedMs?: number | undefined;
+  /** Whether the credentials are a service account of the user or the configured access key. */
+  readonly isServiceAccount?: boolean;
   readonly claims?: Claims | undefined;
   /** The session tags that pass on to the roles that this session assumes. */
   readonly transitiveTags?: Readonly<Record<string, string>>;
@@ -150,7 +151,6 @@ class CachingKeyring implements ReplaceableKeyring {
 
   replace(pairs: readonly KeyPair[]): void {
     this.#pairs = byId(pairs);
-    this.#signingKeys.clear();
     for (const listener of this.#listeners) listener(pairs);
   }
 
@@ -161,10 +161,6 @@ class CachingKeyring implements ReplaceableKeyring {
   }
 
   signingKey(pair: Credentials, date: string, region: string, service = "s3"): Uint8Array {
-    // Replaced credentials bypass the cache, which new credentials with the same access key use.
-    if (this.#pairs.get(pair.accessKeyId) !== pair) {
-      return deriveSigningKey(pair.secretKey, date, region, service);
-    }
     return this.#signingKeys.get(pair, date, region, service);
   }
 }

@@ -4,9 +4,10 @@ import { LRUCache } from "lru-cache";
 import { LIMITS } from "../../base/limits.ts";
 import { deriveSigningKey } from "./signature.ts";
 
-/** The cache is indexed by access key, so call `clear` whenever a secret key changes. */
 export class SigningKeys {
-  readonly #keys = new LRUCache<string, Uint8Array>({ max: LIMITS.signingKeysCachedMax });
+  readonly #keys = new LRUCache<string, { readonly secretKey: string; readonly key: Uint8Array }>({
+    max: LIMITS.signingKeysCachedMax,
+  });
 
   get(
     { accessKeyId, secretKey }: { readonly accessKeyId: string; readonly secretKey: string },
@@ -15,15 +16,11 @@ export class SigningKeys {
     service: string,
   ): Uint8Array {
     const name = `${accessKeyId}/${date}/${region}/${service}`;
-    let key = this.#keys.get(name);
-    if (key === undefined) {
-      key = deriveSigningKey(secretKey, date, region, service);
-      this.#keys.set(name, key);
-    }
+    const cached = this.#keys.get(name);
+    // An access key can be given a new secret key.
+    if (cached?.secretKey === secretKey) return cached.key;
+    const key = deriveSigningKey(secretKey, date, region, service);
+    this.#keys.set(name, { secretKey, key });
     return key;
-  }
-
-  clear(): void {
-    this.#keys.clear();
   }
 }

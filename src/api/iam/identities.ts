@@ -15,6 +15,12 @@ export interface Identities {
   roles: Role[];
   policies: ManagedPolicy[];
   providers: Provider[];
+  /**
+   * The service accounts. They are not among their users' `keys`, because a node of an earlier
+   * version would then ignore their restrictions. Such a node preserves this field, and rejects the
+   * access keys in it as unknown.
+   */
+  serviceAccounts?: ServiceAccount[];
 }
 
 export interface Entity {
@@ -50,12 +56,38 @@ export interface AccessKey {
   readonly createdMs: number;
   isActive: boolean;
   /** The secret key, encrypted with `seal`. */
-  readonly secret: string;
+  secret: string;
+  /** Set while the access key is inactive only because its user is disabled. */
+  isSuspended?: true | undefined;
+  /** Set if the access key comes from the `users` setting. */
+  isDeclared?: true;
+}
+
+/** An access key that has the permissions of its parent, optionally restricted by a policy. */
+export interface ServiceAccount extends AccessKey {
+  /** A user by its ID, or configured credentials by their access key. */
+  readonly parent: { readonly kind: "user" | "key"; readonly id: string };
+  policy?: PolicyText | undefined;
+  name?: string | undefined;
+  description?: string | undefined;
+  expiresMs?: number | undefined;
+}
+
+export interface PolicyText {
+  /** The policy that is evaluated. */
+  readonly document: string;
+  /** The MinIO policy from which `document` was translated, if any. */
+  readonly source?: string;
 }
 
 export interface Group extends Holder {
   /** The user IDs of the members. */
   members: string[];
+  /**
+   * The members of a group that MinIO's admin API has disabled. `members` is empty meanwhile, so
+   * that the group grants nothing on nodes of any version.
+   */
+  suspendedMembers?: string[] | undefined;
 }
 
 export interface Role extends Holder {
@@ -76,10 +108,9 @@ export interface ManagedPolicy extends Entity {
   defaultVersion: string;
 }
 
-export interface PolicyVersion {
+export interface PolicyVersion extends PolicyText {
   /** The version ID, such as "v1". */
   readonly id: string;
-  readonly document: string;
   readonly createdMs: number;
 }
 
@@ -102,6 +133,22 @@ export function noIdentities(): Identities {
 
 export function arnOf(kind: EntityKind, { path, name }: Pick<Entity, "path" | "name">): string {
   return `arn:aws:iam::${ACCOUNT}:${kind}${path}${name}`;
+}
+
+/** Returns whether all of a user's access keys are inactive, which disables its service accounts. */
+export function isDisabled({ keys }: User): boolean {
+  return keys.length > 0 && keys.every(({ isActive }) => !isActive);
+}
+
+/** Removes a user together with its service accounts and group memberships. */
+export function removeUser(identities: Identities, { id }: User): void {
+  identities.users = identities.users.filter((user) => user.id !== id);
+  identities.serviceAccounts &&= identities.serviceAccounts
+    .filter(({ parent }) => parent.kind !== "user" || parent.id !== id);
+  for (const group of identities.groups) {
+    group.members = group.members.filter((member) => member !== id);
+    group.suspendedMembers &&= group.suspendedMembers.filter((member) => member !== id);
+  }
 }
 
 /** Resolves the names of users, roles and configured access keys to IDs. Omits unknown names. */

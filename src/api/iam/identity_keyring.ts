@@ -16,7 +16,16 @@ import { SigningKeys } from "../auth/signing_keys.ts";
 import { S3Error } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
 import { mergeTags } from "./actions/input.ts";
-import { boundaryOf, type Holder, idsOf, policiesOf, type User } from "./identities.ts";
+import {
+  type AccessKey,
+  boundaryOf,
+  type Holder,
+  idsOf,
+  isDisabled,
+  policiesOf,
+  type ServiceAccount,
+  type User,
+} from "./identities.ts";
 import type { IdentityStore, Snapshot } from "./identity_store.ts";
 import { unseal } from "./secret_box.ts";
 import { findRole, isOriginValid, openSession, type Session } from "./session_token.ts";
@@ -31,15 +40,14 @@ export class IdentityKeyring implements Keyring {
   readonly #configured: Keyring;
   readonly #identities: IdentityStore;
   readonly #clock: Clock;
-  /** A cache that needs no invalidation, because an access key never changes its secret key. */
   readonly #signingKeys = new SigningKeys();
   /** A cache of decrypted sessions, by session token. */
   readonly #sessions = new LRUCache<
     string,
     { readonly dataKey: Uint8Array; readonly session: Session }
   >({ max: LIMITS.sessionsCachedMax });
-  /** The active user keys of one snapshot, by access key ID. */
-  #users: { readonly of: Snapshot; readonly keys: ReadonlyMap<string, UserKey> } | undefined;
+  /** The access keys that have been used since the snapshot was read, by access key ID. */
+  #keys: { readonly of: Snapshot; readonly found: Map<string, UsableKey> } | undefined;
   /**
    * A cache of each holder's policy list. Reusing the array lets the merged policy be cached too.
    */
@@ -56,22 +64,25 @@ export class IdentityKeyring implements Keyring {
     const pair = this.#configured.find(accessKeyId, token);
     if (pair !== undefined) return pair;
     if (token !== undefined) return this.#findSession(accessKeyId, token);
-    const found = this.#userKeys().get(accessKeyId);
+    const found = this.#findKey(accessKeyId);
     if (found === undefined) return undefined;
-    const secretKey = this.#secretOf(found, accessKeyId);
-    if (secretKey === undefined) return undefined;
-    const { user } = found;
-    const identity = this.#identityOf({ kind: "user", id: user.id }, accessKeyId, user, (now) => {
-      const user = this.#userKeys().get(accessKeyId)?.user;
-      return user &&
-        {
-          attributes: user,
-          own: this.#policiesOf(now.identities, user),
-          session: undefined,
-          boundary: boundaryOf(now.identities, user),
-        };
+    const { parent, user, account, secretKey } = found;
+    const attributesOf = (user: User | undefined) =>
+      user ?? { name: parent.id, path: "/", tags: {} };
+    const fixed = { ...parent, isServiceAccount: account !== undefined };
+    const identity = this.#identityOf(fixed, accessKeyId, attributesOf(user), ({ identities }) => {
+      // The access key may have been given another secret key or another owner in the meantime.
+      const now = this.#findKey(accessKeyId);
+      if (now?.secretKey !== secretKey || now.parent.id !== parent.id) return undefined;
+      return {
+        attributes: attributesOf(now.user),
+        own: now.user === undefined ? [] : this.#policiesOf(identities, now.user),
+        session: now.account?.policy && [now.account.policy.document],
+        boundary: now.user && boundaryOf(identities, now.user),
+      };
     });
-    return { accessKeyId, secretKey, role: undefined, identity };
+    const role = user === undefined ? this.#configured.find(parent.id)?.role : undefined;
+    return { accessKeyId, secretKey, role, identity };
   }
 
   signingKey(pair: Credentials, date: string, region: string, service = "s3"): Uint8Array {
@@ -94,11 +105,20 @@ export class IdentityKeyring implements Keyring {
     return idsOf(identities, names, (id) => this.#configured.find(id) !== undefined);
   }
 
-  /** Decrypts a secret key. Returns undefined if no configured secret can decrypt the data key. */
-  #secretOf(key: UserKey, accessKeyId: string): string | undefined {
-    const { dataKey } = this.#identities.known;
-    if (dataKey === undefined) return undefined;
-    return key.plaintext ??= unseal(dataKey, key.secret, accessKeyId);
+  /**
+   * Finds a usable access key of a user or service account in the cached snapshot. No access key is
+   * usable if no configured secret can decrypt the data key.
+   */
+  #findKey(accessKeyId: string): UsableKey | undefined {
+    const { known } = this.#identities;
+    if (this.#keys?.of !== known) this.#keys = { of: known, found: new Map() };
+    const key = this.#keys.found.get(accessKeyId) ?? findActiveKey(known, accessKeyId);
+    if (key === undefined) return undefined;
+    this.#keys.found.set(accessKeyId, key);
+    const { account, parent } = key;
+    if (account === undefined) return key;
+    if (account.expiresMs !== undefined && this.#clock.now() >= account.expiresMs) return undefined;
+    return parent.kind === "user" || this.#configured.find(parent.id) ? key : undefined;
   }
 
   #findSession(accessKeyId: string, token: string): Credentials {
@@ -199,18 +219,6 @@ export class IdentityKeyring implements Keyring {
     };
   }
 
-  #userKeys(): ReadonlyMap<string, UserKey> {
-    const { known } = this.#identities;
-    if (this.#users?.of !== known) {
-      const keys = known.identities.users.flatMap((user) =>
-        user.keys.filter(({ isActive }) => isActive)
-          .map(({ id, secret }): [string, UserKey] => [id, { user, secret, plaintext: undefined }])
-      );
-      this.#users = { of: known, keys: new Map(keys) };
-    }
-    return this.#users.keys;
-  }
-
   #policiesOf(identities: Snapshot["identities"], holder: Holder): readonly string[] {
     let texts = this.#policies.get(holder);
     if (texts === undefined) this.#policies.set(holder, texts = policiesOf(identities, holder));
@@ -221,11 +229,28 @@ export class IdentityKeyring implements Keyring {
 /** The mutable attributes of a user or role that are visible to policies. */
 type Attributes = Pick<Holder, "name" | "path" | "tags">;
 
-interface UserKey {
-  readonly user: User;
-  readonly secret: string;
-  /** The plaintext secret key, which is decrypted on first use. */
-  plaintext: string | undefined;
+interface UsableKey {
+  readonly parent: ServiceAccount["parent"];
+  /** The parent, unless it is a configured access key. */
+  readonly user: User | undefined;
+  readonly account?: ServiceAccount;
+  readonly secretKey: string;
+}
+
+function findActiveKey({ identities, dataKey }: Snapshot, id: string): UsableKey | undefined {
+  const isWanted = (key: AccessKey) => key.id === id && key.isActive;
+  const owner = identities.users.find(({ keys }) => keys.some(isWanted));
+  const account = owner ? undefined : identities.serviceAccounts?.find(isWanted);
+  const key = owner?.keys.find(isWanted) ?? account;
+  const secretKey = key && dataKey && unseal(dataKey, key.secret, id);
+  if (secretKey === undefined) return undefined;
+  if (account === undefined) {
+    return owner && { parent: { kind: "user", id: owner.id }, user: owner, secretKey };
+  }
+  const { parent } = account;
+  if (parent.kind === "key") return { parent, user: undefined, account, secretKey };
+  const user = identities.users.find((each) => each.id === parent.id);
+  return user && !isDisabled(user) ? { parent, user, account, secretKey } : undefined;
 }
 
 /**

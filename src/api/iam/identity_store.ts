@@ -186,7 +186,10 @@ export class IdentityStore {
     const next = newDataKey();
     const wrapped = await wrapKey(next, secret);
     await this.change((draft, old) => {
-      for (const user of draft.users) user.keys = user.keys.map((key) => resealed(key, old, next));
+      for (const key of allKeys(draft)) {
+        const secret = unseal(old, key.secret, key.id);
+        if (secret !== undefined) key.secret = seal(next, secret, key.id);
+      }
       draft.dataKey = wrapped;
     });
   }
@@ -203,6 +206,7 @@ export class IdentityStore {
   }
 
   async #write(text: string, before: string, etag: string | undefined): Promise<void> {
+    if (text === before) return;
     const bytes = new TextEncoder().encode(text);
     // Deactivating an access key adds a byte, and must succeed even at the size limit.
     const isGrowing = text.length > before.length + "false".length;
@@ -230,13 +234,12 @@ export class IdentityStore {
   }
 }
 
-function resealed(key: AccessKey, old: Uint8Array, next: Uint8Array): AccessKey {
-  const secret = unseal(old, key.secret, key.id);
-  return secret === undefined ? key : { ...key, secret: seal(next, secret, key.id) };
+function allKeys({ users, serviceAccounts = [] }: Identities): AccessKey[] {
+  return [...users.flatMap(({ keys }) => keys), ...serviceAccounts];
 }
 
-function hasKeys({ users }: Identities): boolean {
-  return users.some(({ keys }) => keys.length > 0);
+function hasKeys(identities: Identities): boolean {
+  return allKeys(identities).length > 0;
 }
 
 async function* bodyOf(bytes: Uint8Array): AsyncGenerator<Uint8Array> {

@@ -7,7 +7,7 @@ import { createHmac } from "node:crypto";
 import type { Random } from "../../base/async/clock.ts";
 import type { Tags } from "../../store/object_store.ts";
 import type { Claims, Keyring } from "../auth/keyring.ts";
-import type { Identities, Role, User } from "./identities.ts";
+import type { AccessKey, Identities, Role } from "./identities.ts";
 import { providerArn } from "./identities.ts";
 import { newId, newSecret } from "./ids.ts";
 import { seal, unseal } from "./secret_box.ts";
@@ -30,7 +30,13 @@ export interface Session {
 
 /** The principal from which a session derives its permissions. */
 export type Origin =
-  | { readonly kind: "user"; readonly userId: string; readonly keyId: string }
+  /** A user's access key. Tokens of earlier versions have no `proof`. */
+  | {
+    readonly kind: "user";
+    readonly userId: string;
+    readonly keyId: string;
+    readonly proof?: string;
+  }
   /** Configured credentials. `proof` is used to detect a change of the secret key. */
   | { readonly kind: "key"; readonly keyId: string; readonly proof: string }
   /** A role, assumed by the principal in `by`. */
@@ -77,8 +83,10 @@ export function isOriginValid(
   dataKey: Uint8Array,
 ): boolean {
   switch (origin.kind) {
-    case "user":
-      return findUserKey(identities, origin) !== undefined;
+    case "user": {
+      const key = findUserKey(identities, origin);
+      return key !== undefined && (origin.proof ?? proofOfStored(key)) === proofOfStored(key);
+    }
     case "key": {
       const secretKey = configured.find(origin.keyId)?.secretKey;
       return secretKey !== undefined && proofOf(secretKey, dataKey) === origin.proof;
@@ -91,13 +99,18 @@ export function isOriginValid(
   }
 }
 
-/** Returns the user if the user still exists and the access key is active. */
-function findUserKey(
+/** Returns the nonce of the encrypted secret key, which changes whenever the secret key does. */
+export function proofOfStored({ secret }: AccessKey): string {
+  return secret.slice(0, 16);
+}
+
+/** Returns the access key if its user still exists and the access key is active. */
+export function findUserKey(
   { users }: Identities,
   { userId, keyId }: { readonly userId: string; readonly keyId: string },
-): User | undefined {
+): AccessKey | undefined {
   const user = users.find(({ id }) => id === userId);
-  return user?.keys.some(({ id, isActive }) => id === keyId && isActive) ? user : undefined;
+  return user?.keys.find(({ id, isActive }) => id === keyId && isActive);
 }
 
 export function findRole({ roles }: Identities, roleId: string): Role | undefined {

@@ -30,7 +30,14 @@ import {
   parseTokenAttributes,
   type SessionAttributes,
 } from "./session_attributes.ts";
-import { issueSession, type Origin, proofOf, type Session } from "./session_token.ts";
+import {
+  findUserKey,
+  issueSession,
+  type Origin,
+  proofOf,
+  proofOfStored,
+  type Session,
+} from "./session_token.ts";
 import { WebIdentities } from "./web_identity.ts";
 
 const HOUR = 3600;
@@ -70,11 +77,9 @@ async function assumeRole(call: ServiceCall, caller: SignedCaller): Promise<Resu
   const roleArn = input.get("RoleArn") ?? "";
   const { identities } = await store.current();
   const policies = sessionPolicies(input, identities);
-  if (!/^arn:aws[\w-]*:iam::/.test(roleArn)) {
-    // MinIO has no roles, so its clients send no IAM role ARN. They receive temporary credentials
-    // with the caller's own permissions.
+  if (isPlaceholder(roleArn, identities)) {
     input.ignore("RoleSessionName", "ExternalId");
-    const seconds = secondsOf(input, "DurationSeconds", HOUR, [900, 12 * HOUR]);
+    const seconds = secondsOf(input, "DurationSeconds", HOUR, SESSION_SECONDS);
     const Credentials = await issueOwn(call, caller, seconds, policies);
     const name = caller.identity?.name ?? caller.accessKeyId;
     const Arn = arnOf("user", { path: "/", name });
@@ -132,6 +137,19 @@ export async function assumeRoleWithWebIdentity(call: ServiceCall): Promise<Resu
     claims: claimsNamedIn(documents.flat(), providerName(provider), claims),
   });
   return { ...result, SubjectFromWebIdentityToken: subject, Audience: audience, Provider: arn };
+}
+
+/**
+ * Returns whether the ARN stands for no role of this server. MinIO ignores the ARN, so its clients
+ * send none or an invented one, and expect the caller's own permissions. An ARN is not a placeholder
+ * if only its account is wrong, because the caller would get more permissions than it asked for.
+ */
+function isPlaceholder(roleArn: string, { roles }: Identities): boolean {
+  const [, account, resource = ""] = /^arn:aws[\w-]*:iam::([^:]*):?(.*)/s.exec(roleArn) ?? [];
+  if (account === undefined) return true;
+  const name = resource.split("/").at(-1);
+  return /^\d+$/.test(account) && Number(account) !== Number(ACCOUNT) &&
+    !roles.some((role) => role.name === name);
 }
 
 /** zs3 has no MFA devices, so no serial number or code can be valid. */
@@ -287,7 +305,18 @@ async function originOf(
   { store, configured }: ServiceCall,
 ): Promise<Origin> {
   if (identity?.origin !== undefined) return identity.origin as Origin;
-  if (identity !== undefined) return { kind: "user", userId: identity.id, keyId: accessKeyId };
+  if (identity?.isServiceAccount) {
+    // A session would outlive the restrictions and the expiry of the service account.
+    throw new S3Error("AccessDenied", {
+      message: "Service accounts cannot obtain temporary credentials. Use those of the user.",
+    });
+  }
+  if (identity !== undefined) {
+    const origin = { kind: "user", userId: identity.id, keyId: accessKeyId } as const;
+    const key = findUserKey(store.known.identities, origin);
+    if (key === undefined) throw new S3Error("InvalidAccessKeyId");
+    return { ...origin, proof: proofOfStored(key) };
+  }
   const proof = proofOf(
     configured.find(accessKeyId)?.secretKey ?? "",
     await store.requireDataKey(),

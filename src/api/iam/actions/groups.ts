@@ -98,11 +98,13 @@ function deleteGroup({ input, identities }: ActionCall): void {
 function addUserToGroup({ input, identities }: ActionCall): void {
   const group = requireNamed(identities.groups, input, "GroupName");
   const { id } = requireNamed(identities.users, input, "UserName");
-  if (!group.members.includes(id)) group.members.push(id);
+  const members = group.suspendedMembers ?? group.members;
+  if (!members.includes(id)) members.push(id);
 }
 
 function removeUserFromGroup({ input, identities }: ActionCall): void {
   const group = requireNamed(identities.groups, input, "GroupName");
   const { id: removedId } = requireNamed(identities.users, input, "UserName");
   group.members = group.members.filter((id) => id !== removedId);
+  group.suspendedMembers &&= group.suspendedMembers.filter((id) => id !== removedId);
 }

@@ -1,8 +1,15 @@
 /** Operations on users and their access keys. */
 
 import { S3Error } from "../../../base/errors.ts";
-import { LIMITS } from "../../../base/limits.ts";
-import { arnOf, type User } from "../identities.ts";
+import {
+  ACCESS_KEY_RULE,
+  isAccessKey,
+  isSecretKey,
+  keyTaken,
+  requireRoomForKey,
+  SECRET_KEY_RULE,
+} from "../access_keys.ts";
+import { arnOf, removeUser, type User } from "../identities.ts";
 import { newId, newSecret } from "../ids.ts";
 import {
   type ActionCall,
@@ -128,7 +135,7 @@ function deleteUser({ input, identities }: ActionCall): void {
   if (identities.groups.some(({ members }) => members.includes(user.id))) {
     throw conflict("Cannot delete entity, must remove users from group first.");
   }
-  identities.users = identities.users.filter((other) => other !== user);
+  removeUser(identities, user);
 }
 
 /** Throws DeleteConflict if the entity still has attached or inline policies. */
@@ -137,17 +144,19 @@ export function requireWithoutPolicies({ attached, inline }: Pick<User, "attache
   if (inline.length > 0) throw conflict("Cannot delete entity, must delete policies first.");
 }
 
-/** Creates an access key. No other response ever contains the secret key. */
+/**
+ * Creates an access key. No other response ever contains the secret key. The parameters
+ * `AccessKeyId` and `SecretAccessKey` are extensions that let the caller choose the credentials.
+ */
 function createAccessKey(call: ActionCall): Result {
-  const { random, nowMs, sealSecret } = call;
+  const { input, identities, random, nowMs, sealSecret, isConfigured } = call;
   const user = findUser(call);
-  if (user.keys.length >= LIMITS.userKeysMax) {
-    throw new S3Error("LimitExceeded", {
-      message: `Cannot exceed quota for AccessKeysPerUser: ${LIMITS.userKeysMax}`,
-    });
-  }
-  const id = newId("AKIA", random);
-  const secretKey = newSecret(random);
+  const id = input.get("AccessKeyId") ?? newId("AKIA", random);
+  const secretKey = input.get("SecretAccessKey") ?? newSecret(random);
+  if (!isAccessKey(id)) throw invalid(`The access key must ${ACCESS_KEY_RULE}.`);
+  if (!isSecretKey(secretKey)) throw invalid(`The secret key must ${SECRET_KEY_RULE}.`);
+  if (isConfigured(id)) throw keyTaken(id);
+  requireRoomForKey(identities, user, id);
   user.keys.push({ id, createdMs: nowMs, isActive: true, secret: sealSecret(secretKey, id) });
   return {
     AccessKey: {
@@ -176,7 +185,9 @@ function updateAccessKey(call: ActionCall): void {
   if (status !== "Active" && status !== "Inactive") {
     throw invalid("Status must be Active or Inactive.");
   }
-  findKey(findUser(call), call.input).isActive = status === "Active";
+  const key = findKey(findUser(call), call.input);
+  key.isActive = status === "Active";
+  key.isSuspended = undefined;
 }
 
 function deleteAccessKey(call: ActionCall): void {
