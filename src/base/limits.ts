@@ -313,6 +313,23 @@ export const LIMITS = {
   beaconSendersMax: 1024,
   beaconInterfacesMax: 64,
 
+  // The client for other S3 servers.
+  remoteIdleMs: 60_000, // a connection without any traffic for this long has failed
+  remoteResponseBytesMax: 16 * MiB, // an XML response; 1,000 percent-encoded keys take up to 4 MiB
+  remoteMessageCharsMax: 300, // the part of a server's error message that is reported
+  remoteFeaturesMs: 60_000, // how long a target's probed features are cached
+  remoteOptimisticBytesMax: 64 * KiB, // up to this size, a wasted PUT costs no more than a HEAD
+  remoteBufferedBytesMax: 1 * MiB, // larger objects are read twice instead of held in memory
+  remoteStreamConcurrency: 4, // such larger objects per target
+  remotePartBytes: 16 * MiB,
+  remotePutBytesMax: 5_000_000_000, // the largest single PUT that other servers accept
+  remoteSliceBytes: 16 * KiB, // the unit in which a bandwidth limit is applied
+  remotePartAttemptsMax: 3,
+  remoteReadAttemptsMax: 5, // attempts of an import to read from a server that fails temporarily
+  remoteRetryMs: 500, // the step of the linear backoff between those attempts
+  remoteConflictAttemptsMax: 4, // attempts to copy a key that changes concurrently
+  remoteCompareConcurrency: 16,
+
   // Import, check, backup and status.
   importConcurrency: 16,
   checkProblemsMax: 10_000, // problems retained in the state file and the report

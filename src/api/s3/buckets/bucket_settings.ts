@@ -1,6 +1,7 @@
 /** HeadBucket, DeleteBucket and GetBucketLocation. */
 
 import { STATUS_CODE } from "@std/http/status";
+import { ORIGIN_HEADER, originOf, REPLICATION_HEADER } from "../../../store/remote/marker.ts";
 import { bucketArn, regionOf, requireBucket } from "./bucket.ts";
 import type { Handler } from "../call.ts";
 import type { BucketOperation } from "../operation.ts";
@@ -11,12 +12,13 @@ import { text, xmlDocument, xmlReply } from "../xml/xml.ts";
 const UNNAMED_REGION = "us-east-1";
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_HeadBucket.html */
-export const headBucket: Handler<BucketOperation> = async ({ operation, services }) => {
+export const headBucket: Handler<BucketOperation> = async ({ operation, request, services }) => {
   const bucket = await requireBucket(services.store, operation.bucket);
   return new Reply(null, {
     headers: {
       "x-amz-bucket-region": regionOf(bucket, services),
       "x-amz-bucket-arn": bucketArn(bucket.name),
+      ...(request.headers.has(REPLICATION_HEADER) && { [ORIGIN_HEADER]: originOf(bucket) }),
     },
   });
 };

@@ -11,6 +11,7 @@ import { findQuery, type IncomingRequest } from "../../../base/http/incoming_req
 import { LIMITS } from "../../../base/limits.ts";
 import { requireCustomerKey } from "../../../store/encryption/object_key.ts";
 import type { ByteRange, ObjectInfo } from "../../../store/object_store.ts";
+import { MODIFIED_HEADER, REPLICATION_HEADER } from "../../../store/remote/marker.ts";
 import { mayReadTags } from "../authorize.ts";
 import type { Call } from "../call.ts";
 import { findFailedCondition, preconditionFailed } from "./conditions.ts";
@@ -112,6 +113,10 @@ function planRead(
   if (slice.partCount !== undefined) headers["x-amz-mp-parts-count"] = String(slice.partCount);
   if (request.headers.get("x-amz-checksum-mode")?.toUpperCase() === "ENABLED") {
     Object.assign(headers, checksumHeaders(slice.checksum));
+    // Replication always asks for checksums, so other reads skip this lookup.
+    if (request.headers.has(REPLICATION_HEADER)) {
+      headers[MODIFIED_HEADER] = String(Math.floor(info.modifiedMs));
+    }
   }
   if (slice.range === undefined) {
     return { status: STATUS_CODE.OK, headers, range: undefined, length };

@@ -1,0 +1,140 @@
+/** Compares a bucket with a target by merging their listings, one page at a time. */
+
+import { eachLimited } from "../../base/async/concurrency.ts";
+import { LIMITS } from "../../base/limits.ts";
+import { findObject } from "../find_object.ts";
+import { compareUtf8 } from "../names.ts";
+import type { ListPosition, ObjectInfo } from "../object_store.ts";
+import { cameFrom, findObstacle, findOrigin } from "./copy_object.ts";
+import { findChange } from "./find_change.ts";
+import type { RemoteBucket } from "./remote_bucket.ts";
+import { RemoteError } from "./remote_error.ts";
+import type { SourceStore } from "./source_bytes.ts";
+
+export interface Difference {
+  readonly key: string;
+  /**
+   * - "newer": the target has a newer object from another writer.
+   * - "extra": only the target has the key.
+   * - "uncopyable": a permanent error prevents the copy.
+   */
+  readonly kind: "missing" | "different" | "newer" | "extra" | "uncopyable";
+  readonly reason: string;
+}
+
+export interface ComparedBatch {
+  /** The differences, in key order. */
+  readonly differences: readonly Difference[];
+  /** The number of keys in the batch, on either side. */
+  readonly compared: number;
+  /** The batch's last key. Passing it as `after` resumes the comparison. */
+  readonly last: string;
+}
+
+export interface CompareQuery {
+  readonly prefix: string;
+  readonly after?: string | undefined;
+}
+
+interface Pair {
+  readonly key: string;
+  readonly info: ObjectInfo | undefined;
+  readonly isOnTarget: boolean;
+}
+
+/**
+ * Yields the differences in batches. A key that both sides have costs a HEAD request, because
+ * listings show neither metadata nor tags. Throws RemoteError and the errors of the store.
+ */
+export async function* compareBucket(
+  store: SourceStore,
+  bucket: string,
+  remote: RemoteBucket,
+  query: CompareQuery,
+): AsyncGenerator<ComparedBatch> {
+  const origin = await findOrigin(store, bucket);
+  const compare = async (pairs: readonly Pair[]): Promise<ComparedBatch> => {
+    const differences: Difference[] = [];
+    const failures: unknown[] = [];
+    await eachLimited(pairs, LIMITS.remoteCompareConcurrency, async (pair) => {
+      if (failures.length > 0) return;
+      try {
+        const found = await findDifference(store, origin, remote, pair);
+        if (found !== undefined) differences.push({ key: pair.key, ...found });
+      } catch (error) {
+        if (!(error instanceof RemoteError) || error.isTemporary) failures.push(error);
+        else differences.push({ key: pair.key, kind: "uncopyable", reason: error.message });
+      }
+    });
+    if (failures.length > 0) throw failures[0];
+    differences.sort((a, b) => compareUtf8(a.key, b.key));
+    return { differences, compared: pairs.length, last: pairs.at(-1)?.key ?? "" };
+  };
+  let pairs: Pair[] = [];
+  for await (const pair of merge(listLocal(store, bucket, query), remote, query)) {
+    if (pairs.push(pair) < LIMITS.listKeysMax) continue;
+    yield await compare(pairs);
+    pairs = [];
+  }
+  if (pairs.length > 0) yield await compare(pairs);
+}
+
+async function findDifference(
+  store: SourceStore,
+  origin: string,
+  remote: RemoteBucket,
+  { key, info: listed, isOnTarget }: Pair,
+): Promise<Omit<Difference, "key"> | undefined> {
+  if (listed === undefined) return { kind: "extra", reason: "only the target has this object" };
+  const copy = isOnTarget ? await remote.head(key) : undefined;
+  // `findChange` requires the source to be read after the target.
+  const info = copy === undefined
+    ? listed
+    : await findObject(store, { bucket: listed.bucket, key });
+  if (info === undefined || await cameFrom(remote, info)) return undefined;
+  const obstacle = await findObstacle(info, remote);
+  if (obstacle !== undefined) throw obstacle;
+  if (copy === undefined) {
+    return { kind: "missing", reason: "the target does not have this object" };
+  }
+  const change = await findChange(info, origin, copy, remote);
+  return change && { kind: change.kind === "newer" ? "newer" : "different", reason: change.reason };
+}
+
+async function* merge(
+  local: AsyncIterable<ObjectInfo>,
+  remote: RemoteBucket,
+  { prefix, after }: CompareQuery,
+): AsyncGenerator<Pair> {
+  const theirs = remote.list(prefix, after);
+  let next = await theirs.next();
+  for await (const info of local) {
+    for (; !next.done && compareUtf8(next.value.key, info.key) < 0; next = await theirs.next()) {
+      yield { key: next.value.key, info: undefined, isOnTarget: true };
+    }
+    const isOnTarget = !next.done && next.value.key === info.key;
+    yield { key: info.key, info, isOnTarget };
+    if (isOnTarget) next = await theirs.next();
+  }
+  for (; !next.done; next = await theirs.next()) {
+    yield { key: next.value.key, info: undefined, isOnTarget: true };
+  }
+}
+
+async function* listLocal(
+  store: SourceStore,
+  bucket: string,
+  { prefix, after: key }: CompareQuery,
+): AsyncGenerator<ObjectInfo> {
+  let after: ListPosition | undefined = key ? { kind: "key", key } : { kind: "start" };
+  while (after !== undefined) {
+    const page = await store.list(bucket, {
+      prefix,
+      delimiter: "",
+      after,
+      limit: LIMITS.listKeysMax,
+    });
+    for (const entry of page.entries) if (entry.kind === "object") yield entry.object;
+    after = page.next;
+  }
+}

@@ -1,0 +1,80 @@
+/**
+ * Defines the user metadata entry that marks an object as a replica and records the original write.
+ * It orders the writes of different servers, and stops a replica from returning to its origin.
+ */
+
+import { hash } from "node:crypto";
+import type { BucketInfo, ObjectInfo } from "../object_store.ts";
+
+/** The name of the entry, without `x-amz-meta-`. */
+export const MARKER_NAME = "zs3-source";
+
+/** The request header that asks a zs3 server for the next two response headers. */
+export const REPLICATION_HEADER = "x-zs3-replication";
+/** The `originOf` a bucket, in the response to HeadBucket. */
+export const ORIGIN_HEADER = "x-zs3-origin";
+/** The time of the write in milliseconds, in the response to HeadObject. */
+export const MODIFIED_HEADER = "x-zs3-modified-ms";
+
+export interface Marker {
+  /** The bucket that received the original write. See `originOf`. */
+  readonly origin: string;
+  readonly modifiedMs: number;
+  /** The original's ETag. The replica's differs if it was uploaded in different parts. */
+  readonly etag: string;
+}
+
+type Place = Pick<ObjectInfo, "bucket" | "key" | "size">;
+type Marked = Place & Pick<ObjectInfo, "etag"> & {
+  readonly meta: Pick<ObjectInfo["meta"], "user">;
+};
+
+const FORMAT = /^(\w+) (\d{1,15}) ([\w-]+) (\w+)$/;
+
+/** Identifies a bucket among the buckets of all servers. */
+export function originOf({ name, createdMs }: Pick<BucketInfo, "name" | "createdMs">): string {
+  return shortHash(`${name}/${createdMs}`);
+}
+
+/** Formats the marker for a replica that is stored at `place`. */
+export function formatMarker({ origin, modifiedMs, etag }: Marker, place: Place): string {
+  return `${origin} ${Math.max(0, Math.floor(modifiedMs))} ${etag} ${placeHash(place)}`;
+}
+
+/**
+ * Returns an object's marker. Clients preserve user metadata when they copy or rewrite an object,
+ * so a marker that was made for another key or for other bytes is ignored. `hasOpaqueEtag` states
+ * that the server does not use the MD5 as this object's ETag.
+ */
+export function findMarker(object: Marked, hasOpaqueEtag = false): Marker | undefined {
+  const text = object.meta.user[MARKER_NAME];
+  if (text === undefined) return undefined;
+  const [, origin = "", time, etag = "", place] = FORMAT.exec(text) ?? [];
+  if (place !== placeHash(object)) return undefined;
+  const areComparable = !hasOpaqueEtag && !etag.includes("-") && !object.etag.includes("-");
+  if (areComparable && etag !== object.etag) return undefined;
+  return { origin, modifiedMs: Number(time), etag };
+}
+
+/** Returns whether replication wrote the object. */
+export function isReplica(info: ObjectInfo): boolean {
+  return findMarker(info) !== undefined;
+}
+
+/** Returns the original write of a local object in the bucket `origin`. */
+export function originalOf(info: ObjectInfo, origin: string): Marker {
+  return findMarker(info) ?? { origin, modifiedMs: Math.floor(info.modifiedMs), etag: info.etag };
+}
+
+export function withoutMarker(user: Marked["meta"]["user"]): Record<string, string> {
+  const { [MARKER_NAME]: _, ...others } = user;
+  return others;
+}
+
+function placeHash({ bucket, key, size }: Place): string {
+  return shortHash(`${bucket}/${key}/${size}`);
+}
+
+function shortHash(text: string): string {
+  return hash("sha256", text).slice(0, 12);
+}

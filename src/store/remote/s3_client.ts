@@ -1,0 +1,219 @@
+/**
+ * A small client for any S3 server, with path-style addressing. It uses `node:http`, because Deno's
+ * `fetch` cannot send a stream with a Content-Length, which S3 requires.
+ */
+
+import { Buffer } from "node:buffer";
+import { hash } from "node:crypto";
+import http from "node:http";
+import https from "node:https";
+import { pipeline } from "node:stream/promises";
+import { checkPublicServer, listPublicRoots } from "../../base/http/certificate_chain.ts";
+import { LIMITS } from "../../base/limits.ts";
+import { systemReason } from "../../base/start_error.ts";
+import type { Body } from "../object_store.ts";
+import { isTemporaryResponse, RemoteError } from "./remote_error.ts";
+import { findRoot, textOf, type XmlElement } from "./response_xml.ts";
+import { type Credentials, encodeComponent, encodeQuery, RequestSigner } from "./sign_request.ts";
+
+export interface Endpoint extends Credentials {
+  /** The scheme, host and port. */
+  readonly origin: string;
+  /** The region to try first. The server's error response corrects it. */
+  readonly region?: string | undefined;
+}
+
+export interface RemoteRequest {
+  readonly method: "GET" | "HEAD" | "PUT" | "POST" | "DELETE";
+  readonly bucket?: string;
+  readonly key?: string;
+  readonly query?: Readonly<Record<string, string | undefined>>;
+  /** The headers, by lowercase name. */
+  readonly headers?: Readonly<Record<string, string>>;
+  /** An XML document, object bytes, or a stream that is opened again for each attempt. */
+  readonly body?: string | Uint8Array | { readonly size: number; open(): Body };
+}
+
+export type ResponseHeaders = Readonly<Record<string, string | undefined>>;
+
+export interface RemoteResponse {
+  readonly headers: ResponseHeaders;
+  readonly text: string;
+}
+
+/** A response whose body is unread. Disposing of it closes the connection if the body remains so. */
+export interface StreamedResponse extends Disposable {
+  readonly status: number;
+  readonly headers: ResponseHeaders;
+  readonly body: Body;
+}
+
+/** Every method throws RemoteError, or the error of the request's body. */
+export class S3Client implements Disposable {
+  readonly origin: string;
+  readonly #signer: RequestSigner;
+  readonly #agent: http.Agent;
+  readonly #idleMs: number;
+  #region: string;
+  #isClosed = false;
+
+  constructor(endpoint: Endpoint, idleMs: number = LIMITS.remoteIdleMs) {
+    this.origin = endpoint.origin;
+    this.#signer = new RequestSigner(endpoint);
+    this.#region = endpoint.region ?? "us-east-1";
+    this.#idleMs = idleMs;
+    this.#agent = this.origin.startsWith("https:")
+      ? new https.Agent({
+        keepAlive: true,
+        ca: listPublicRoots().map(String),
+        rejectUnauthorized: true,
+        checkServerIdentity: checkPublicServer,
+      })
+      : new http.Agent({ keepAlive: true });
+  }
+
+  /** Aborts the running requests and refuses further ones. */
+  [Symbol.dispose](): void {
+    this.#isClosed = true;
+    this.#agent.destroy();
+  }
+
+  async call(request: RemoteRequest): Promise<RemoteResponse> {
+    using response = await this.open(request);
+    return { headers: response.headers, text: await readText(response) };
+  }
+
+  /** Returns the response's root element, which must be named `root`. */
+  async callXml(request: RemoteRequest, root: string): Promise<XmlElement> {
+    const element = findRoot((await this.call(request)).text);
+    if (element?.name === root) return element;
+    // CompleteMultipartUpload can report an error after it has sent status 200.
+    if (element?.name === "Error") throw this.#errorOf(500, element);
+    const message = `${this.origin} did not respond with an S3 ${root}: check the URL`;
+    throw new RemoteError("NotS3", message, { isTemporary: true });
+  }
+
+  /** Returns a successful response. Redirects are not followed. */
+  async open(request: RemoteRequest): Promise<StreamedResponse> {
+    for (let isRetry = false;; isRetry = true) {
+      const signedFor = this.#region;
+      const response = await this.#send(request);
+      if (response.status < 300) return response;
+      using failed = response;
+      const error = findRoot(await readText(failed));
+      const region = textOf(error, "Region") ?? failed.headers["x-amz-bucket-region"] ?? "";
+      const isWrongRegion = region !== signedFor && /^[\w.-]{1,64}$/.test(region) &&
+        [301, 400, 403].includes(failed.status);
+      if (isRetry || !isWrongRegion) throw this.#errorOf(failed.status, error);
+      this.#region = region;
+    }
+  }
+
+  async #send(request: RemoteRequest): Promise<StreamedResponse> {
+    const { method, bucket = "", key } = request;
+    const path = (key === undefined ? `/${bucket}` : `/${bucket}/${key}`)
+      .split("/").map(encodeComponent).join("/");
+    const query = encodeQuery(request.query ?? {});
+    const search = query === "" ? "" : `?${query}`;
+    const body = typeof request.body === "string" ? Buffer.from(request.body) : request.body;
+    const unsigned = { ...request.headers };
+    if (typeof request.body === "string") {
+      unsigned["content-md5"] = hash("md5", request.body, "base64");
+    }
+    if (method === "PUT" || method === "POST") {
+      unsigned["content-length"] = String(
+        body instanceof Uint8Array ? body.length : body?.size ?? 0,
+      );
+    }
+    const { origin } = this;
+    const toSign = { method, origin, path, search, headers: unsigned };
+    const headers = await this.#signer.sign(toSign, this.#region);
+    const options = { method, path: path + search, headers };
+    for (;;) {
+      const response = await this.#exchange(options, body);
+      if (response !== "stale") return response;
+    }
+  }
+
+  /** Resolves to "stale" if the server had closed the pooled connection, which is then dropped. */
+  #exchange(
+    options: http.RequestOptions,
+    body: Exclude<RemoteRequest["body"], string>,
+  ): Promise<StreamedResponse | "stale"> {
+    if (this.#isClosed) throw this.#unreachable(new Error("the client was closed"));
+    const { promise, resolve, reject } = Promise.withResolvers<StreamedResponse | "stale">();
+    const { request: send } = this.#agent instanceof https.Agent ? https : http;
+    const request = send(this.origin, { ...options, agent: this.#agent, timeout: this.#idleMs });
+    request.on("timeout", () => request.destroy(new Error("the request timed out")));
+    request.on("error", (error: NodeJS.ErrnoException) => {
+      if (request.reusedSocket && error.code === "ECONNRESET") resolve("stale");
+      else reject(this.#unreachable(error));
+    });
+    request.on("response", (response) =>
+      resolve({
+        status: response.statusCode ?? 0,
+        headers: response.headers as ResponseHeaders,
+        body: this.#read(response),
+        [Symbol.dispose]() {
+          if (!response.readableEnded || !request.writableEnded) request.destroy();
+        },
+      }));
+    if (body === undefined || body instanceof Uint8Array) request.end(body);
+    // The "error" listener reports a failure of the connection, and `reportTo` one of the body.
+    else pipeline(reportTo(reject, body.open()), request).catch(() => {});
+    return promise;
+  }
+
+  async *#read(response: http.IncomingMessage): Body {
+    try {
+      yield* response;
+    } catch (error) {
+      throw this.#unreachable(error);
+    }
+  }
+
+  #unreachable(cause: unknown): RemoteError {
+    const message = `the connection to ${this.origin} failed: ${systemReason(cause)}`;
+    return new RemoteError("Unreachable", message, { isTemporary: true, cause });
+  }
+
+  #errorOf(status: number, error: XmlElement | undefined): RemoteError {
+    const code = textOf(error, "Code") ?? `status ${status}`;
+    const detail = [code, textOf(error, "Message")].filter((part) => part).join(": ")
+      .replace(/\p{Cc}+/gu, " ").slice(0, LIMITS.remoteMessageCharsMax);
+    const isTemporary = isTemporaryResponse(status, code);
+    return new RemoteError(code, `${this.origin} responded with ${detail}`, {
+      isTemporary,
+      status,
+    });
+  }
+}
+
+async function* reportTo(report: (error: unknown) => void, body: Body): Body {
+  const chunks = body[Symbol.asyncIterator]();
+  try {
+    for (;;) {
+      const next = await chunks.next().catch((error) => {
+        report(error);
+        throw error;
+      });
+      if (next.done) return;
+      yield next.value;
+    }
+  } finally {
+    await chunks.return?.();
+  }
+}
+
+async function readText({ body }: StreamedResponse): Promise<string> {
+  const chunks: Uint8Array[] = [];
+  let size = 0;
+  for await (const chunk of body) {
+    size += chunk.length;
+    if (size > LIMITS.remoteResponseBytesMax) {
+      throw new RemoteError("NotS3", "the server's response is too large", { isTemporary: true });
+    }
+    chunks.push(chunk);
+  }
+  return size === 0 ? "" : Buffer.concat(chunks).toString();
+}

@@ -1,0 +1,79 @@
+/** Signs requests to another S3 server with Signature Version 4. */
+
+import { createHmac, hash } from "node:crypto";
+import { AwsV4Signer } from "aws4fetch";
+
+export interface Credentials {
+  readonly accessKeyId: string;
+  readonly secretKey: string;
+}
+
+export interface UnsignedRequest {
+  readonly method: string;
+  readonly origin: string;
+  /** The percent-encoded path. */
+  readonly path: string;
+  /** The percent-encoded query, with its question mark, or "". */
+  readonly search: string;
+  readonly headers: Readonly<Record<string, string>>;
+}
+
+/** The headers that must be signed. The others may contain bytes that the signer would alter. */
+const SIGNED = /^(?:x-amz-|content-md5$)/;
+
+/** Signs with aws4fetch, and caches the signing key of the current day and region. */
+export class RequestSigner {
+  readonly #credentials: Credentials;
+  #key: { readonly scope: string; readonly bytes: Uint8Array } | undefined;
+
+  constructor(credentials: Credentials) {
+    this.#credentials = credentials;
+  }
+
+  /** Returns the headers to send. The payload is unsigned, so protect it with Content-MD5. */
+  async sign(request: UnsignedRequest, region: string): Promise<Record<string, string>> {
+    const { accessKeyId, secretKey: secretAccessKey } = this.#credentials;
+    const cache = new Map<string, ArrayBuffer>();
+    const signer = new AwsV4Signer({
+      method: request.method,
+      url: `${request.origin}/${request.search}`,
+      headers: Object.entries(request.headers).filter(([name]) => SIGNED.test(name)),
+      service: "s3",
+      accessKeyId,
+      secretAccessKey,
+      region,
+      cache,
+    });
+    // A URL would drop the "." segments that a key may contain.
+    signer.encodedPath = request.path;
+    const { credentialString: scope, datetime } = signer;
+    let key = this.#key;
+    if (key?.scope !== scope) {
+      await signer.signature();
+      key = this.#key = { scope, bytes: new Uint8Array([...cache.values()][0] ?? []) };
+    }
+    // With WebCrypto, which aws4fetch uses for these two hashes, signing takes 110 µs instead of 40.
+    const digest = hash("sha256", await signer.canonicalString());
+    const signature = createHmac("sha256", key.bytes)
+      .update(`AWS4-HMAC-SHA256\n${datetime}\n${scope}\n${digest}`).digest("hex");
+    return {
+      ...request.headers,
+      "x-amz-content-sha256": "UNSIGNED-PAYLOAD",
+      "x-amz-date": datetime,
+      authorization: `AWS4-HMAC-SHA256 Credential=${accessKeyId}/${scope}, ` +
+        `SignedHeaders=${signer.signedHeaders}, Signature=${signature}`,
+    };
+  }
+}
+
+/** Percent-encodes everything except the unreserved characters of RFC 3986. */
+export function encodeComponent(text: string): string {
+  return encodeURIComponent(text)
+    .replace(/[!'()*]/g, (unit) => `%${unit.charCodeAt(0).toString(16).toUpperCase()}`);
+}
+
+export function encodeQuery(pairs: Readonly<Record<string, string | undefined>>): string {
+  return Object.entries(pairs).flatMap(([name, value]) =>
+    value === undefined ? [] : `${encodeComponent(name)}=${encodeComponent(value)}`
+  ).join("&");
+}

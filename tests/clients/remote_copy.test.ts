@@ -1,0 +1,190 @@
+/** Tests copying, comparing and reading back against real zs3, MinIO and Garage servers. */
+
+import { assert, assertEquals, assertRejects } from "@std/assert";
+import { checksumOf } from "../../src/base/hashes/checksum.ts";
+import { toHeaderText } from "../../src/base/http/header_text.ts";
+import { LIMITS } from "../../src/base/limits.ts";
+import { compareBucket } from "../../src/store/remote/compare_bucket.ts";
+import { copyObject, deleteCopy } from "../../src/store/remote/copy_object.ts";
+import { openCopy } from "../../src/store/remote/read_copy.ts";
+import type { RemoteBucket } from "../../src/store/remote/remote_bucket.ts";
+import { RemoteError } from "../../src/store/remote/remote_error.ts";
+import { md5, patternBytes } from "../support/bytes.ts";
+import { openLocalBucket, readAll } from "../support/local_bucket.ts";
+import { createRemoteBucket, findTarget, openRemote } from "../support/remote_targets.ts";
+
+const MiB = 1024 * 1024;
+
+async function hashOfCopy(remote: RemoteBucket, key: string) {
+  using copy = await openCopy(remote, key);
+  return copy && md5(await readAll(copy.body));
+}
+
+for (const name of ["zs3", "MinIO", "Garage"] as const) {
+  const start = findTarget(name);
+  if (start === undefined) continue;
+  const isFull = name !== "Garage";
+
+  Deno.test(`copies to ${name}`, async ({ step }) => {
+    await using server = await start();
+    await using local = await openLocalBucket({
+      settings: { lock: "null" },
+      versioning: "Enabled",
+    });
+    await createRemoteBucket(server, "offsite", isFull);
+    using remote = openRemote(server, "offsite/my site");
+    const { store, bucket } = local;
+    const copy = async (key: string) => (await copyObject(store, { bucket, key }, remote)).outcome;
+    const differences = async (prefix = "") =>
+      (await Array.fromAsync(compareBucket(store, bucket, remote, { prefix })))
+        .flatMap((batch) => batch.differences).map(({ key, kind }) => `${kind} ${key}`);
+
+    await step("discovers the region and the features, and leaves nothing behind", async () => {
+      const expected = { hasTags: isFull, hasLock: isFull, hasEncryption: isFull };
+      assertEquals(await remote.check(), expected);
+      assertEquals(await Array.fromAsync(remote.list("")), []);
+    });
+
+    await step("preserves keys, metadata, tags and checksums", async () => {
+      const bytes = patternBytes(100);
+      const meta = {
+        headers: {
+          "content-type": "text/x-test",
+          "content-encoding": "gzip",
+          "cache-control": "max-age=5",
+          "content-disposition": toHeaderText('attachment; filename="à  la.txt"'),
+        },
+        user: { plain: "two  spaces", accented: toHeaderText("voilà ü"), empty: "" },
+        tags: { "a b": "c+d=e" },
+        checksum: { algorithm: "SHA256", value: checksumOf("SHA256", bytes), type: "FULL_OBJECT" },
+      } as const;
+      const keys = ["a b+c%20&?#'(é)😀", "dir/file", "dir-x", "\uff5e", "😀"];
+      if (name !== "MinIO") keys.push("a/./b//c", "line\nbreak\x01");
+      for (const key of keys) {
+        await local.put(key, bytes, meta);
+        assertEquals([await copy(key), await copy(key)], ["copied", "unchanged"], key);
+        assertEquals(await hashOfCopy(remote, key), md5(bytes));
+      }
+      const found = await remote.head("dir/file");
+      const escaped = { "content-disposition": 'attachment; filename="%C3%A0  la.txt"' };
+      assertEquals(found?.meta.headers, { ...meta.headers, ...(!isFull && escaped) });
+      assertEquals(found?.meta.user.accented, meta.user.accented);
+      assertEquals(found?.meta.checksum, meta.checksum);
+      assertEquals(await remote.findTags("dir/file"), isFull ? meta.tags : undefined);
+      await local.put("empty", "");
+      await local.put("folder/", "");
+      await local.put("full metadata", "x", { user: { a: "x".repeat(2020) } });
+      for (const key of ["empty", "folder/", "full metadata"]) await copy(key);
+      assertEquals(await differences(), []);
+    });
+
+    await step("sends a change of tags without the bytes", async () => {
+      for (const tags of [{ x: "1" }, {}]) {
+        await store.update({ bucket, key: "dir/file" }, { tags });
+        assertEquals(await differences(), isFull ? ["different dir/file"] : []);
+        assertEquals(await copy("dir/file"), isFull ? "updated" : "unchanged");
+        assertEquals(await remote.findTags("dir/file"), isFull ? tags : undefined);
+      }
+    });
+
+    await step("copies and extends retention and legal holds", async () => {
+      const untilMs = Math.ceil(Date.now() / 1000) * 1000 + 3_600_000;
+      await local.put("locked", "x", { lock: { retention: { mode: "GOVERNANCE", untilMs } } });
+      await copy("locked");
+      const first = (await remote.head("locked"))?.meta.lock?.retention?.untilMs;
+      assertEquals(first, isFull ? untilMs : undefined);
+      const lock = {
+        retention: { mode: "GOVERNANCE", untilMs: untilMs + 5000 },
+        isHeld: true,
+      } as const;
+      await store.update({ bucket, key: "locked" }, { lock });
+      await copy("locked");
+      assertEquals((await remote.head("locked"))?.meta.lock, isFull ? lock : undefined);
+    });
+
+    await step("sends large objects in parts, with their checksums", async () => {
+      const large = patternBytes(LIMITS.remotePartBytes + 3);
+      const value = checksumOf("CRC32", large);
+      const checksum = { algorithm: "CRC32", value, type: "FULL_OBJECT" } as const;
+      await local.put("large/one", large, { checksum });
+      const parts = [large.subarray(0, 5 * MiB), large.subarray(5 * MiB, 5 * MiB + 9)];
+      const joined = await local.putParts("large/parts", parts, "SHA256");
+      await local.put("large/streamed", large.subarray(0, MiB + 1));
+      for (const key of ["large/one", "large/parts", "large/streamed"]) {
+        assertEquals([await copy(key), await copy(key)], ["copied", "unchanged"]);
+      }
+      assertEquals(await hashOfCopy(remote, "large/one"), md5(large));
+      const [one, multi] = [await remote.head("large/one"), await remote.head("large/parts")];
+      assert(one?.etag.endsWith("-2"));
+      assertEquals(one?.meta.checksum, checksum);
+      assertEquals(
+        multi?.meta.checksum?.value.replace(/-2$/, ""),
+        joined.meta.checksum?.value.slice(0, -2),
+      );
+      if (isFull) assertEquals(multi?.etag, joined.etag);
+    });
+
+    await step("stores an encrypted object encrypted, or not at all", async () => {
+      await local.put("secret", "classified", {}, { kind: "AES256" });
+      if (isFull) {
+        assertEquals([await copy("secret"), await copy("secret")], ["copied", "unchanged"]);
+        assertEquals((await remote.head("secret"))?.isEncrypted, true);
+        assertEquals(
+          await hashOfCopy(remote, "secret"),
+          md5(new TextEncoder().encode("classified")),
+        );
+      } else {
+        const error = await assertRejects(() => copy("secret"), RemoteError);
+        assertEquals([error.code, error.isTemporary], ["EncryptionUnsupported", false]);
+        assertEquals(await differences("secret"), ["uncopyable secret"]);
+      }
+    });
+
+    await step("keeps another writer's newer object, and replaces an older one", async () => {
+      const write = (key: string) => remote.call(key, { method: "PUT", body: patternBytes(3) });
+      await write("w/older");
+      await local.put("w/older", "ours");
+      const info = await local.put("w/newer", "ours");
+      const old = { ...info, versionId: "null", modifiedMs: info.modifiedMs - 10_000 };
+      await store.restore(old, undefined, ReadableStream.from([new TextEncoder().encode("ours")]));
+      await write("w/newer");
+      await write("w/theirs");
+      await local.put("w/absent", "ours");
+      assertEquals(await differences("w/"), [
+        "missing w/absent",
+        "newer w/newer",
+        "different w/older",
+        "extra w/theirs",
+      ]);
+      assertEquals([await copy("w/newer"), await copy("w/older")], ["newer", "copied"]);
+      assertEquals(await hashOfCopy(remote, "w/newer"), md5(patternBytes(3)));
+    });
+
+    await step("follows the source back to a noncurrent version", async () => {
+      await local.put("undo", "first");
+      const { versionId } = await local.put("undo", "second");
+      await copy("undo");
+      await store.delete({ bucket, key: "undo", versionId });
+      assertEquals(await copy("undo"), "copied");
+      assertEquals((await remote.head("undo"))?.size, "first".length);
+    });
+
+    await step("deletes only its own copy of a deleted object", async () => {
+      const remove = (key: string) => deleteCopy(store, { bucket, key }, remote);
+      assertEquals([await remove("undo"), await remove("w/theirs")], ["kept", "kept"]);
+      await store.delete({ bucket, key: "undo" });
+      assertEquals(await copy("undo"), "gone");
+      assertEquals([await remove("undo"), await remove("undo")], ["deleted", "absent"]);
+    });
+
+    await step("treats wrong credentials and a missing bucket as temporary", async () => {
+      using denied = openRemote({ ...server, secretKey: "wrong-secret" }, "offsite");
+      using missing = openRemote(server, "no-such-bucket");
+      for (const each of [denied, missing]) {
+        const copying = () => copyObject(store, { bucket, key: "empty" }, each);
+        const { isTemporary, message } = await assertRejects(copying, RemoteError);
+        assert(isTemporary && !message.includes("wrong-secret"), message);
+      }
+    });
+  });
+}
