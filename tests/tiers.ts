@@ -53,6 +53,12 @@ const ONLY_SOAK = [
 /** `ONLY_SOAK`, and the files that run longer when the variables below are set. */
 const SOAK = [
   ...ONLY_SOAK,
+  "clients/aws_cli_",
+  "clients/mc.test.ts",
+  "clients/minio_py.test.ts",
+  "clients/rclone.test.ts",
+  "clients/restic.test.ts",
+  "clients/s3cmd.test.ts",
   "e2e/cluster_store_http.test.ts",
   "e2e/object_store_http.test.ts",
   "e2e/postgres_http.test.ts",

@@ -6,7 +6,7 @@
 import { assertEquals, assertMatch } from "@std/assert";
 import { md5, patternBytes, sha256 } from "../support/bytes.ts";
 import type { Program } from "../support/program.ts";
-import { type Running, testOverBothSchemes } from "../support/schemes.ts";
+import { type Running, type Scheme, testOverBothSchemes } from "../support/schemes.ts";
 import { TempDir } from "../support/temp_dir.ts";
 import { PythonForks } from "../support/python_forks.ts";
 import {
@@ -32,7 +32,12 @@ const MiB = 1024 * 1024;
 /**
  * Registers the tests for one aws-cli version. HTTP uses `httpTree`, and HTTPS uses a small tree.
  */
-export function testAwsCli(name: string, version: RegExp, httpTree: TreeOptions): void {
+export function testAwsCli(
+  name: string,
+  version: RegExp,
+  httpTree: TreeOptions,
+  usual: Scheme,
+): void {
   const tool = findTool("aws", ["--version"], version);
   testOverBothSchemes(name, async ({ program, isTls, step }) => {
     if (tool === undefined) return;
@@ -43,9 +48,9 @@ export function testAwsCli(name: string, version: RegExp, httpTree: TreeOptions)
     await syncUpAndDown(aws, program, step);
     await workOnObjects(aws, program, step);
     // Debian's aws-cli 2 predates this command.
-    if (!isTls && name === "aws-cli 1") await tagBucket(aws, step);
+    if (name === "aws-cli 1") await tagBucket(aws, step);
     await removeAll(aws, step);
-  }, { ignore: tool === undefined });
+  }, { ignore: tool === undefined, usual });
 }
 
 /** Runs a configured aws-cli in the temporary directory that contains `tree`. */

@@ -25,6 +25,7 @@ testOverBothSchemes("mc", async ({ program, step }) => {
   await workOnObjects(mc, program, step);
 }, {
   ignore: found === undefined,
+  usual: "https",
   flags: ["--buckets=assets:public", "--webhooks=hook=http://127.0.0.1:1/"],
 });
 

@@ -22,7 +22,7 @@ async function run({ url, authorityFile }: Program): Promise<void> {
 
 const options = { ignore: tool === undefined };
 
-testOverBothSchemes("minio-py", ({ program }) => run(program), options);
+testOverBothSchemes("minio-py", ({ program }) => run(program), { ...options, usual: "https" });
 
 Deno.test("minio-py on three nodes", options, async () => {
   await using cluster = await LocalCluster.start({ nodes: 3 });

@@ -24,7 +24,7 @@ const MiB = 1024 * 1024;
 const DEEP_FILE = `deep${"/d".repeat(40)}/end`;
 const found = findTool("rclone", ["version"]);
 
-for (const provider of ["Other", "AWS"] as const) {
+for (const [provider, usual] of [["Other", "http"], ["AWS", "https"]] as const) {
   testOverBothSchemes(`rclone as ${provider}`, async ({ program, isTls, step }) => {
     if (found === undefined) return;
     await using temp = await TempDir.make();
@@ -37,7 +37,7 @@ for (const provider of ["Other", "AWS"] as const) {
     await workOnFiles(rclone, step);
     if (provider === "Other") await shareLink(rclone, program, step);
     await removeAll(rclone, step);
-  }, { ignore: found === undefined, flags: ["--domain=localhost"] });
+  }, { ignore: found === undefined, flags: ["--domain=localhost"], usual });
 }
 
 /** Runs rclone in a temporary directory that contains `tree`. */

@@ -44,4 +44,4 @@ testOverBothSchemes("restic", async ({ program, isTls, step }) => {
     assertEquals(JSON.parse(await restic("snapshots", "--json")).length, 1);
     assertMatch(await restic("check", "--read-data", "--no-cache"), /no errors were found/);
   });
-}, { ignore: tool === undefined });
+}, { ignore: tool === undefined, usual: "https" });

@@ -74,7 +74,7 @@ testOverBothSchemes("s3cmd", async ({ program, step }) => {
     await s3cmd("rb", "--recursive", "--force", "s3://tree");
     assertEquals(await s3cmd("ls"), "");
   });
-}, { ignore: tool === undefined });
+}, { ignore: tool === undefined, usual: "http" });
 
 function configuration(program: Program): string {
   const { host } = new URL(program.url);

@@ -12,15 +12,26 @@ export interface Running {
   readonly step: (name: string, part: () => Promise<void>) => Promise<void>;
 }
 
-/** Registers two tests, each with its own server. `ignore` skips both. */
+export type Scheme = "http" | "https";
+
+export interface SchemeOptions {
+  readonly ignore?: boolean;
+  readonly flags?: readonly string[];
+  /** The one scheme that a slow client uses, unless `ZS3_TEST_EXHAUSTIVE` is set. */
+  readonly usual?: Scheme;
+}
+
+/** Registers a test for each scheme, each with its own server. */
 export function testOverBothSchemes(
   name: string,
   run: (running: Running) => Promise<void>,
-  options: { readonly ignore?: boolean; readonly flags?: readonly string[] } = {},
+  options: SchemeOptions = {},
 ): void {
-  for (const isTls of [false, true]) {
+  const isReduced = options.usual !== undefined && !Deno.env.has("ZS3_TEST_EXHAUSTIVE");
+  for (const scheme of isReduced ? [options.usual] : ["http", "https"]) {
+    const isTls = scheme === "https";
     Deno.test({
-      name: `${name} over ${isTls ? "https" : "http"}`,
+      name: `${name} over ${scheme}`,
       ignore: options.ignore ?? false,
       fn: async (test) => {
         await using program = await Program.start({ isTls, flags: options.flags ?? [] });
