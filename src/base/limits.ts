@@ -57,6 +57,7 @@ export const LIMITS = {
   discoveryMsMax: 3_600_000, // the cache lifetime of OpenID discovery results
   policiesCachedMax: 1000, // cached parsed policies
   policyStepsMax: 5_000_000, // the work budget for evaluating policies
+  listedMetadataConcurrency: 32, // objects authorized at a time, which may each look up the bucket
   excludedPrefixesMax: 10, // prefixes that are excluded from versioning, as in MinIO
   lifecycleRulesMax: 1000,
   lifecycleIntervalMsMax: 3_600_000,

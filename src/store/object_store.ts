@@ -65,6 +65,7 @@ export type BucketSetting =
   | "fromMinio"
   | "lifecycle"
   | "lifecycleDocument"
+  | "lifecycleUpdated"
   | "lock"
   | "logging"
   | "notification"

@@ -8,6 +8,7 @@ import { type IncomingRequest, percentDecode } from "../../base/http/incoming_re
 import { memoizeLast } from "../../base/memoize_last.ts";
 import { checkKey, isOperatorBucketName } from "../../store/names.ts";
 import type { Call } from "./call.ts";
+import { refuseMinioHeaders } from "./minio_headers.ts";
 import type { Address, Need, Operation } from "./operation.ts";
 import {
   BUCKET_OPERATIONS,
@@ -147,6 +148,7 @@ function findEntry<O extends Operation>(
     throw methodNotAllowed(method, subResource, [...table.get(subResource)?.keys() ?? []]);
   }
   if (entry.implementation === undefined) throw notImplemented(entry);
+  if (request.hasMinioHeaders) refuseMinioHeaders(request.headers, entry.name);
   if (!isPlain) {
     const { name, implementation: { parameters } } = entry;
     checkParameters(request, { name, subResource, parameters });

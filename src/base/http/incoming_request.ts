@@ -49,9 +49,13 @@ export interface IncomingRequest {
    * bytes as Latin-1 code units.
    */
   readonly headers: ReadonlyMap<string, string>;
+  /** Whether a header name starts with `x-minio-`. It saves ordinary requests a second scan. */
+  readonly hasMinioHeaders?: boolean;
   /** The body, or null if the request has neither Content-Length nor chunked encoding. */
   readonly body: ReadableStream<Uint8Array<ArrayBuffer>> | null;
 }
+
+export const MINIO_HEADER_PREFIX = "x-minio-";
 
 /**
  * Parses a request. Throws InvalidURI for invalid percent-encoding or too many parameters, and
@@ -65,10 +69,12 @@ export function openIncomingRequest(
   const { scheme, authority, rawPath, rawQuery } = splitUrl(request.url);
   const headers = new Map<string, string>();
   let headerBytes = 0;
+  let hasMinioHeaders = false;
   // `forEach` takes 2 µs, whereas iterating over the entries takes 6 µs.
   request.headers.forEach((value, name) => {
     headers.set(name, value);
     headerBytes += name.length + value.length + 4;
+    hasMinioHeaders ||= name.startsWith(MINIO_HEADER_PREFIX);
   });
   if (headerBytes > LIMITS.headerSectionBytesMax) throw new S3Error("RequestHeaderSectionTooLarge");
   // HTTP/2 replaces Host with `:authority`, but clients sign it as `host`.
@@ -85,6 +91,7 @@ export function openIncomingRequest(
     rawQuery,
     query: parseQuery(rawQuery),
     headers,
+    hasMinioHeaders,
     body: request.body as ReadableStream<Uint8Array<ArrayBuffer>> | null,
   };
 }

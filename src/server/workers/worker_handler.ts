@@ -48,6 +48,7 @@ const SETTINGS: ReadonlySet<string> = new Set<BucketSetting>([
   "fromMinio",
   "lifecycle",
   "lifecycleDocument",
+  "lifecycleUpdated",
   "lock",
   "notification",
   "ownership",

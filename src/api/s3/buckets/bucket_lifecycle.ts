@@ -3,7 +3,7 @@
 import { STATUS_CODE } from "@std/http/status";
 import { readSmallBody } from "../../auth/body/payload.ts";
 import { S3Error } from "../../../base/errors.ts";
-import type { IncomingRequest } from "../../../base/http/incoming_request.ts";
+import { findQuery, type IncomingRequest } from "../../../base/http/incoming_request.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import type { Handler } from "../call.ts";
 import type { BucketOperation } from "../operation.ts";
@@ -24,10 +24,12 @@ import { parseStoredLifecycle } from "../../../store/rules/lifecycle.ts";
  */
 const MINIMUM_HEADER = "x-amz-transition-default-minimum-object-size";
 const MINIMA = ["all_storage_classes_128K", "varies_by_storage_class"] as const;
+/** MinIO's header for the time of the last change, such as 20260102T030405Z. */
+const UPDATED_HEADER = "x-minio-lifecycleconfig-updatedat";
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_GetBucketLifecycleConfiguration.html */
 export const getBucketLifecycle: Handler<BucketOperation> = async (
-  { operation, services: { store } },
+  { operation, request, services: { store } },
 ) => {
   const { settings } = await requireBucket(store, operation.bucket);
   if (settings?.lifecycle === undefined) {
@@ -36,17 +38,18 @@ export const getBucketLifecycle: Handler<BucketOperation> = async (
     });
   }
   const { lifecycleDocument: document, transitionMinimum = MINIMA[0] } = settings;
+  const updated = findQuery(request, "withUpdatedAt") === "true" && settings.lifecycleUpdated;
   return xmlReply(
     document === undefined
       ? lifecycleDocument(parseStoredLifecycle(settings.lifecycle))
       : storedXml(document),
-    { [MINIMUM_HEADER]: transitionMinimum },
+    { [MINIMUM_HEADER]: transitionMinimum, ...(updated && { [UPDATED_HEADER]: updated }) },
   );
 };
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_PutBucketLifecycleConfiguration.html */
 export const putBucketLifecycle: Handler<BucketOperation> = async (call) => {
-  const { operation: { bucket }, request, payload, services: { store } } = call;
+  const { operation: { bucket }, request, payload, services: { store, clock } } = call;
   const body = await readSmallBody(payload, LIMITS.xmlBytesMax);
   const rules = parseLifecycleXml(body);
   const transitionMinimum = readMinimum(request);
@@ -54,6 +57,7 @@ export const putBucketLifecycle: Handler<BucketOperation> = async (call) => {
     settings: {
       lifecycle: formatLifecycle(rules),
       lifecycleDocument: echoLifecycle(body, rules),
+      lifecycleUpdated: new Date(clock.now()).toISOString().replace(/[-:]|\.\d+/g, ""),
       transitionMinimum,
     },
   });
@@ -66,7 +70,12 @@ export const deleteBucketLifecycle: Handler<BucketOperation> = async (
 ) => {
   const { bucket } = operation;
   await store.updateBucket(bucket, {
-    settings: { lifecycle: null, lifecycleDocument: null, transitionMinimum: null },
+    settings: {
+      lifecycle: null,
+      lifecycleDocument: null,
+      lifecycleUpdated: null,
+      transitionMinimum: null,
+    },
   });
   return new Reply(null, { status: STATUS_CODE.NoContent });
 };

@@ -12,6 +12,7 @@ import { checkKey } from "../../../store/names.ts";
 import type { ObjectMeta } from "../../../store/object_store.ts";
 import { toHeaderText } from "../../../base/http/header_text.ts";
 import type { Form } from "./multipart_form.ts";
+import { refuseMinioHeaders } from "../minio_headers.ts";
 import { readObjectMeta } from "../objects/object_meta.ts";
 import { parseTaggingXml } from "../objects/tags.ts";
 
@@ -51,6 +52,7 @@ export function expandFilename({ fields, file }: Form): Fields {
  * errors of metadata, tag and ACL parsing.
  */
 export function readFormUpload(fields: Fields): FormUpload {
+  refuseMinioHeaders(fields, "PostObject");
   return {
     key: requireKey(fields),
     meta: readMeta(fields),

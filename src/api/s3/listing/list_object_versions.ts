@@ -16,6 +16,7 @@ import {
   objectElements,
   parseListParameters,
 } from "./list_terms.ts";
+import { findListedMetadata, type ListedMetadata } from "./listed_metadata.ts";
 import type { BucketOperation } from "../operation.ts";
 import { checkVersionId } from "../objects/version_id.ts";
 import {
@@ -39,6 +40,7 @@ export const listObjectVersions: Handler<BucketOperation> = async (call) => {
   const after = keyMarker === "" ? undefined : { key: keyMarker, versionId };
   const page = await services.store.listVersions(operation.bucket, { ...terms, after });
   const { entries, next } = page;
+  const metadata = await findListedMetadata(call, entries);
   return xmlReply(xmlDocument("ListVersionsResult", [
     leaf("Name", operation.bucket),
     nameLeaf(terms, "KeyMarker", keyMarker),
@@ -49,7 +51,7 @@ export const listObjectVersions: Handler<BucketOperation> = async (call) => {
       nameLeaf(terms, "NextKeyMarker", next.key),
       optionalLeaf("NextVersionIdMarker", next.versionId),
     ]),
-    ...entries.map((entry) => entryElement(entry, terms, ownerOf)),
+    ...entries.map((entry) => entryElement(entry, terms, ownerOf, metadata)),
   ]));
 };
 
@@ -69,13 +71,14 @@ function entryElement(
   entry: VersionEntry,
   terms: ListParameters,
   ownerOf: ReturnType<typeof objectOwners>,
+  metadata: ListedMetadata | undefined,
 ): Xml {
   switch (entry.kind) {
     case "prefix":
       return commonPrefix(terms, entry.prefix);
     case "object": {
       const { object, isLatest } = entry;
-      const facts = objectElements(object, ownerOf(object), terms);
+      const facts = objectElements(object, ownerOf(object), terms) + (metadata?.get(object) ?? "");
       return markup(`<Version>${versionElements(object, isLatest, terms)}${facts}</Version>`);
     }
     case "marker": {

@@ -16,6 +16,7 @@ import {
   parseListParameters,
 } from "./list_terms.ts";
 import { formatToken, parseToken } from "./list_token.ts";
+import { findListedMetadata, type ListedMetadata } from "./listed_metadata.ts";
 import type { BucketOperation } from "../operation.ts";
 import { leaf, markup, optionalLeaf, type Xml, xmlDocument, xmlReply } from "../xml/xml.ts";
 
@@ -56,6 +57,7 @@ export const listObjectsV2: Handler<BucketOperation> = async (call) => {
   const ownerOf = isOwnerShown ? await findOwners(call) : () => NOTHING;
   const after = parseAfter(token, startAfter);
   const page = await services.store.list(operation.bucket, { ...terms, after });
+  const metadata = await findListedMetadata(call, page.entries);
   return xmlReply(xmlDocument("ListBucketResult", [
     leaf("Name", operation.bucket),
     ...echoTerms(terms, "MaxKeys"),
@@ -64,7 +66,7 @@ export const listObjectsV2: Handler<BucketOperation> = async (call) => {
     optionalNameLeaf(terms, "StartAfter", startAfter),
     optionalLeaf("ContinuationToken", token),
     optionalLeaf("NextContinuationToken", page.next && formatToken(page.next)),
-    ...entryElements(page, terms, ownerOf),
+    ...entryElements(page, terms, ownerOf, metadata),
   ]));
 };
 
@@ -98,20 +100,27 @@ async function findOwners(
 }
 
 /** Returns the page's elements, with all objects before all common prefixes, as in S3. */
-function entryElements(page: ListPage, terms: ListParameters, ownerOf: Owners): readonly Xml[] {
+function entryElements(
+  page: ListPage,
+  terms: ListParameters,
+  ownerOf: Owners,
+  metadata?: ListedMetadata,
+): readonly Xml[] {
   const objects: Xml[] = [];
   const prefixes: Xml[] = [];
   for (const entry of page.entries) {
     if (entry.kind === "prefix") prefixes.push(commonPrefix(terms, entry.prefix));
-    else objects.push(contents(entry.object, terms, ownerOf(entry.object)));
+    else {objects.push(
+        contents(entry.object, terms, ownerOf(entry.object), metadata?.get(entry.object)),
+      );}
   }
   return [...objects, ...prefixes];
 }
 
-function contents(object: ObjectInfo, terms: ListParameters, owner: Xml): Xml {
+function contents(object: ObjectInfo, terms: ListParameters, owner: Xml, metadata = NOTHING): Xml {
   return markup(
     `<Contents><Key>${nameText(terms, object.key)}</Key>${
       objectElements(object, owner, terms)
-    }</Contents>`,
+    }${metadata}</Contents>`,
   );
 }

@@ -28,6 +28,7 @@ import { refuseUnsupported } from "./object_meta.ts";
 import { readSliceRequest, sliceObject, type SliceRequest } from "./object_slice.ts";
 import type { ObjectOperation } from "../operation.ts";
 import { contentRange, rangeLength } from "./ranges.ts";
+import { formatTaggingHeader } from "./tags.ts";
 import { Reply, type ReplyHeaders } from "../reply.ts";
 
 /** A call without a payload, which reads do not have. */
@@ -41,7 +42,7 @@ export async function getObject(call: ReadCall): Promise<Reply> {
   const { range, length, headers } = plan;
   if (call.services.readEvents.areWanted) notifyRead("ObjectAccessed:Get", call, object.info);
   addExpiration(headers, call, object.info);
-  if (TAG_COUNT_HEADER in headers) await hideTagCount(call, headers);
+  if (TAG_COUNT_HEADER in headers) await describeTags(call, object.info, headers);
   const body = object.body(range);
   const isWhole = body instanceof ReadableStream && length <= LIMITS.readWholeBytesMax;
   return new Reply(isWhole ? await new Response(body).bytes() : body, plan);
@@ -56,7 +57,7 @@ export async function headObject(call: ReadCall): Promise<Reply> {
   const { status, headers } = planRead(call, info, wanted);
   if (call.services.readEvents.areWanted) notifyRead("ObjectAccessed:Head", call, info);
   addExpiration(headers, call, info);
-  if (TAG_COUNT_HEADER in headers) await hideTagCount(call, headers);
+  if (TAG_COUNT_HEADER in headers) await describeTags(call, info, headers);
   return new Reply(null, { status, headers });
 }
 
@@ -73,12 +74,19 @@ function notifyRead(name: EventName, call: ReadCall, info: ObjectInfo): void {
   readEvents.notify({ ...common, name, bucket, key, versionId, size, etag });
 }
 
-async function hideTagCount(
+/**
+ * Hides the tag count from a caller who may not read the tags. Other callers get the tags too if
+ * they send MinIO's directive ACCESS, as `mc cp --preserve` does.
+ */
+async function describeTags(
   call: ReadCall,
+  info: ObjectInfo,
   headers: ReplyHeaders,
 ): Promise<void> {
-  const isVisible = await mayReadTags(call, call.operation);
-  if (!isVisible) delete headers[TAG_COUNT_HEADER];
+  if (!await mayReadTags(call, call.operation)) delete headers[TAG_COUNT_HEADER];
+  else if (call.request.headers.get("x-amz-tagging-directive") === "ACCESS") {
+    headers["x-amz-tagging"] = formatTaggingHeader(info.meta.tags);
+  }
 }
 
 /** Validates the parts of the request that do not depend on the object. */

@@ -30,6 +30,11 @@ export function parseTaggingHeader(header: string): Tags {
   return checkTags(tags, LIMITS.objectTagsMax);
 }
 
+/** Formats tags as the value of `x-amz-tagging`. */
+export function formatTaggingHeader(tags: Tags): string {
+  return new URLSearchParams(tags).toString();
+}
+
 /** Parses a `Tagging` document. Throws MalformedXML, InvalidTag or BadRequest. */
 export function parseTaggingXml(bytes: Uint8Array, tagsMax: number): Tags {
   const root = parseXml(bytes, "Tagging");

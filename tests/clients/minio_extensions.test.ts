@@ -1,0 +1,113 @@
+/** Compares MinIO's extensions of the S3 API between a real MinIO and zs3, through mc. */
+
+import { assert, assertEquals, assertMatch } from "@std/assert";
+import { canRunSideBySide, type Side, startSideBySide } from "../support/side_by_side.ts";
+
+Deno.test("MinIO's extensions", { ignore: !canRunSideBySide }, async (t) => {
+  await using servers = await startSideBySide();
+  const { same, zs3 } = servers;
+
+  await t.step("the lifecycle rules of mc ilm rule add are stored", async () => {
+    const rules = await same(addLifecycleRules);
+    assertEquals(rules.accepted, [true, true, true, true, true, true, false, false]);
+    assertEquals(rules.isDated, true);
+  });
+
+  await t.step("excluded prefixes and folders get no versions", async () => {
+    const { versions } = await same(excludeFromVersioning);
+    assertEquals(versions, ["a/cache/k null", "kept id", "kept id"]);
+  });
+
+  await t.step(
+    "mc find filters by tags and metadata, and mc cp --preserve keeps tags",
+    async () => {
+      assertEquals(await same(findByMetadata), {
+        untagged: ["s/find/plain"],
+        tagged: ["s/find/copy", "s/find/tagged"],
+        byUser: ["s/find/copy", "s/find/tagged"],
+        byHeader: ["s/find/copy", "s/find/tagged"],
+        versions: ["s/find/copy", "s/find/tagged"],
+        downloadedTags: "keep=yes+please",
+      });
+    },
+  );
+
+  await t.step("mc rm --purge and mc ls --zip fail with an alternative", async () => {
+    const purge = await zs3.mc.try("rm", "--force", "--purge", "s/find/plain");
+    assertMatch(purge.stderr, /x-minio-force-delete is not implemented\. Use `mc rm/);
+    assertEquals(await zs3.mc.run("cat", "s/find/plain"), "text");
+    const zip = await zs3.mc.try("ls", "--zip", "s/find/archive.zip/");
+    assert(zip.code !== 0);
+    assertMatch(zip.stderr, /x-minio-extract is not implemented/);
+  });
+});
+
+async function addLifecycleRules({ mc }: Side) {
+  await mc.run("mb", "--with-versioning", "s/ilm");
+  const document = {
+    Rules: [
+      { ID: "marker", Status: "Enabled", DelMarkerExpiration: { Days: 4 } },
+    ],
+  };
+  await mc.pipe(JSON.stringify(document), "ilm", "rule", "import", "s/ilm");
+  const accepted = [];
+  for (
+    const flags of [
+      "--noncurrent-expire-newer=2",
+      "--expire-days=3 --expire-all-object-versions",
+      "--expire-delete-marker --noncurrent-expire-days=1 --tags=a=b",
+      "--expire-delete-marker --size-lt=1MiB",
+      "--expire-days=5 --prefix=logs/ --tags=a=b&c=d --size-gt=1KiB --size-lt=1MiB",
+      "--noncurrent-expire-days=6 --noncurrent-expire-newer=1 --size-gt=1KiB",
+      "--expire-all-object-versions",
+      "--transition-days=1 --transition-tier=COLD",
+    ]
+  ) accepted.push((await mc.try("ilm", "rule", "add", "s/ilm", ...flags.split(" "))).code === 0);
+  const [{ config, updatedAt }] = await mc.json("ilm", "rule", "export", "s/ilm");
+  const rules = config.Rules.map((rule: object) => ({ ...rule, ID: undefined }));
+  return { accepted, rules, isDated: Math.abs(Date.now() - Date.parse(updatedAt)) < 3_600_000 };
+}
+
+async function excludeFromVersioning({ mc }: Side) {
+  await mc.run("mb", "s/ver");
+  await mc.run(
+    "version",
+    "enable",
+    "s/ver",
+    "--excluded-prefixes=tmp/,*/cache/",
+    "--exclude-folders",
+  );
+  const [{ versioning }] = await mc.json("version", "info", "s/ver");
+  for (const key of ["tmp/k", "a/cache/k", "a/cache/k", "kept", "kept"]) {
+    await mc.pipe("x", "pipe", `s/ver/${key}`);
+  }
+  await mc.run("rm", "s/ver/tmp/k");
+  const listed = await mc.json("ls", "--recursive", "--versions", "s/ver");
+  await mc.run("version", "enable", "s/ver");
+  const [{ versioning: afterwards }] = await mc.json("version", "info", "s/ver");
+  const versions = listed.map(({ key, versionId }) =>
+    `${key} ${versionId === "null" ? "null" : "id"}`
+  );
+  return { versioning, versions, afterwards };
+}
+
+async function findByMetadata({ mc }: Side) {
+  await mc.run("mb", "s/find");
+  await Deno.writeTextFile(`${mc.dir}/file`, "text");
+  await mc.run("cp", "file", "s/find/plain");
+  const attributes = "--attr=my-key=café;Cache-Control=no-cache";
+  await mc.run("cp", "--tags=keep=yes please", attributes, "file", "s/find/tagged");
+  await mc.run("cp", "s/find/tagged", "s/find/copy");
+  const find = async (...flags: string[]) =>
+    (await mc.run("find", "s/find", ...flags)).split("\n").filter((line) => line !== "")
+      .map((line) => line.replace(/ .*/, ""));
+  const { stderr } = await mc.try("--debug", "cp", "--preserve", "s/find/tagged", "download");
+  return {
+    untagged: await find("--tags=keep="),
+    tagged: await find("--tags=keep=^yes please$"),
+    byUser: await find("--metadata=my-key=^café$"),
+    byHeader: await find("--metadata=cache-control=no-cache"),
+    versions: await find("--versions", "--tags=keep=yes"),
+    downloadedTags: /^X-Amz-Tagging: (\S+)/m.exec(stderr)?.[1],
+  };
+}
