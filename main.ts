@@ -24,7 +24,7 @@ async function main(args: readonly string[]): Promise<number> {
   try {
     checkRuntime();
     const load = () => loadConfig(args, readEnvironment());
-    const loaded = await load();
+    const loaded = await applyRunAs(await load());
     const { command } = loaded.config;
     return command === "serve" ? await serve(loaded, load) : await runCommand(command, loaded);
   } catch (error) {
@@ -32,6 +32,12 @@ async function main(args: readonly string[]): Promise<number> {
     printLine(Deno.stderr, `zs3: ${systemReason(error)}`);
     return error instanceof UsageError ? 2 : 1;
   }
+}
+
+async function applyRunAs(loaded: Loaded): Promise<Loaded> {
+  if (loaded.config.runAs === undefined) return loaded;
+  const { switchUser } = await import("./src/cli/run_as.ts");
+  return { ...loaded, config: await switchUser(loaded.config) };
 }
 
 /** Serves until SIGTERM or SIGINT. A second signal exits without draining the requests. */

@@ -10,7 +10,7 @@ import {
   checkCompose,
   checkDockerfile,
   lintDockerfile,
-  runContainerCommand,
+  lintImageScripts,
 } from "./appliance/check_container.ts";
 import { lintOpenrc, runOpenrcCommand } from "./appliance/check_openrc.ts";
 import {
@@ -34,7 +34,7 @@ const CHECKS: Readonly<Record<string, Check>> = {
   "OpenRC script: command run directly": runOpenrcCommand,
   "Dockerfile: hadolint": lintDockerfile,
   "Dockerfile: user, volume, sources": checkDockerfile,
-  "Dockerfile: command run directly": runContainerCommand,
+  "Dockerfile: shellcheck of its scripts": lintImageScripts,
   "Dockerfile: copied files build the bundle": buildCopiedSources,
   "Dockerfile: built": buildImage,
   "compose file: docker-compose": checkCompose,

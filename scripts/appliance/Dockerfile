@@ -4,8 +4,8 @@
 #   docker run -p 9000:9000 -p 9001:9001 -v zs3-data:/data \
 #     -e MINIO_ROOT_USER=someone -e MINIO_ROOT_PASSWORD=a-long-secret zs3
 #
-# A host directory mounted at /data must be owned by user 65532. To serve HTTPS, override the health
-# check, which uses plain HTTP.
+# The container starts as root, so that it can use a volume that belongs to root. zs3 switches to an
+# ordinary user before it opens the data or a port (ZS3_RUN_AS).
 
 FROM denoland/deno:2.9.6 AS build
 WORKDIR /zs3
@@ -14,19 +14,25 @@ COPY src src
 COPY scripts scripts
 # The commit, or the tag of a release, for `zs3 --version`.
 ARG ZS3_COMMIT=""
-RUN deno run -A scripts/build.ts && mkdir /empty
+RUN deno run -A scripts/build.ts
 
-FROM gcr.io/distroless/cc-debian12:nonroot
+# hadolint ignore=DL3007
+FROM gcr.io/distroless/cc-debian12:latest
 COPY --from=busybox:1.37-musl /bin/busybox /bin/busybox
+RUN ["/bin/busybox", "--install", "-s", "/bin"]
+# Any user can write to a new volume, because it inherits the mode of this directory.
+RUN ["/bin/sh", "-c", "mkdir -m 777 /data && chown 65532:65532 /data"]
+COPY scripts/appliance/image /usr/bin
+COPY scripts/appliance/image/bash /bin/bash
 COPY --from=build /zs3/dist/zs3 /usr/local/bin/zs3
-COPY --from=build --chown=65532:65532 /empty /data
-ENV ZS3_DATA_DIR=/data ZS3_HOST=0.0.0.0
+ENV ZS3_DATA_DIR=/data ZS3_HOST=0.0.0.0 ZS3_RUN_AS=owner
+# These are the defaults of MinIO's image. Each names an optional file, and none is a secret.
+# hadolint ignore=DL3064
+ENV MINIO_ROOT_USER_FILE=access_key MINIO_ROOT_PASSWORD_FILE=secret_key \
+  MINIO_KMS_SECRET_KEY_FILE=kms_master_key MINIO_CONFIG_ENV_FILE=config.env
 VOLUME /data
 EXPOSE 9000 9001
-USER 65532:65532
 # This is a readiness check: it passes when requests will succeed. A supervisor that restarts
 # unhealthy containers should probe /minio/health/live instead.
-HEALTHCHECK --interval=10s --timeout=5s --start-period=30s \
-  CMD ["/bin/busybox", "wget", "-q", "-O", "/dev/null", "http://127.0.0.1:9000/minio/health/ready"]
-ENTRYPOINT ["/usr/local/bin/zs3"]
-CMD ["serve"]
+HEALTHCHECK --interval=10s --timeout=5s --start-period=30s CMD ["/usr/bin/zs3-ready"]
+ENTRYPOINT ["/usr/bin/docker-entrypoint.sh"]

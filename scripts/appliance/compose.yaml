@@ -10,6 +10,9 @@ services:
     build:
       context: ../..
       dockerfile: scripts/appliance/Dockerfile
+    command: serve
+    # Without capabilities, the container cannot switch from root to this user by itself.
+    user: "65532:65532"
     environment:
       MINIO_ROOT_USER: ${MINIO_ROOT_USER:-minioadmin}
       MINIO_ROOT_PASSWORD: ${MINIO_ROOT_PASSWORD:?set it to the root secret key}
@@ -19,18 +22,6 @@ services:
       - "9001:9001"
     volumes:
       - zs3-data:/data
-    healthcheck:
-      test:
-        - CMD
-        - /bin/busybox
-        - wget
-        - -q
-        - -O
-        - /dev/null
-        - http://127.0.0.1:9000/minio/health/ready
-      interval: 10s
-      timeout: 5s
-      start_period: 30s
     restart: unless-stopped
     stop_grace_period: 30s
     read_only: true

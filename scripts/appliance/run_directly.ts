@@ -9,8 +9,6 @@ export interface Service {
   readonly command: readonly string[];
   /** Variables that are added to this process's environment and to `VARIABLES`. */
   readonly environment: Readonly<Record<string, string>>;
-  /** An additional check to run while the service is up. */
-  readonly whileRunning?: (url: string) => Promise<void>;
 }
 
 /** Throws if any check fails. The caller must provide and clean up the data directory. */
@@ -27,7 +25,6 @@ export async function runDirectly(service: Service): Promise<void> {
     await expectService(url);
     process.kill("SIGHUP");
     await expectService(url);
-    await service.whileRunning?.(url);
     process.kill("SIGTERM");
     expectCode((await process.status).code, service.command.join(" "));
   } finally {

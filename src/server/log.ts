@@ -67,7 +67,9 @@ function requestText(record: RequestRecord): string {
   const operation = record.operation ?? field(record.method);
   const { status, errorCode = "-", receivedBytes = "-", sentBytes = "-" } = record;
   const reason = record.reason === undefined ? "" : ` ${field(record.reason)}`;
-  return `${formatTime(record.timeMs)} ${record.requestId} ${key} ${operation} ${field(target)} ` +
+  return `${formatTime(record.timeMs)} ${record.requestId} ${field(key)} ${operation} ${
+    field(target)
+  } ` +
     `${status} ${errorCode} ${receivedBytes} ${sentBytes} ${record.durationMs.toFixed(1)}ms ` +
     `${record.clientAddress}${reason}`;
 }

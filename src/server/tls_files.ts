@@ -9,6 +9,11 @@ export interface TlsPem {
   readonly key: string;
 }
 
+export interface TlsFiles extends NonNullable<Config["tls"]> {
+  /** The contents of the files, if they were read before the process dropped its privileges. */
+  readonly pem?: TlsPem;
+}
+
 const CERTIFICATE = /-----BEGIN CERTIFICATE-----/;
 const PRIVATE_KEY = /-----BEGIN (?:RSA |EC |ENCRYPTED )?PRIVATE KEY-----/;
 
@@ -21,8 +26,9 @@ export function hasTlsChanged(current: TlsPem | undefined, next: TlsPem): boolea
 
 /** Reads both files. Throws StartError if one is unreadable or invalid, or if they do not match. */
 export function readTls(
-  { certFile, keyFile }: NonNullable<Config["tls"]>,
+  { certFile, keyFile, pem }: TlsFiles,
 ): TlsPem {
+  if (pem !== undefined) return pem;
   const texts = { cert: readPem("certificate", certFile), key: readPem("private key", keyFile) };
   checkContents(texts, certFile, keyFile);
   try {

@@ -3,6 +3,7 @@
  */
 
 import { S3Error } from "../../base/errors.ts";
+import { fromHeaderText } from "../../base/http/header_text.ts";
 import type { IncomingRequest } from "../../base/http/incoming_request.ts";
 import type { HeaderClaimV2 } from "./signature_v2.ts";
 import { requireRequestTime } from "./request_time.ts";
@@ -31,7 +32,7 @@ export function parseAuthorizationV2(request: IncomingRequest): HeaderClaimV2 {
   const time = requireRequestTime(request);
   return {
     form: "header",
-    accessKeyId: parameters.slice(0, colon),
+    accessKeyId: fromHeaderText(parameters.slice(0, colon)),
     signature: parameters.slice(colon + 1),
     // x-amz-date is signed among the x-amz-* headers.
     dateLine: request.headers.has("x-amz-date") ? "" : time.sent,

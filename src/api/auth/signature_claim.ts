@@ -4,6 +4,7 @@
  */
 
 import { S3Error } from "../../base/errors.ts";
+import { fromHeaderText } from "../../base/http/header_text.ts";
 import type { IncomingRequest } from "../../base/http/incoming_request.ts";
 import { memoizeLast } from "../../base/memoize_last.ts";
 import { requireRequestTime } from "./request_time.ts";
@@ -217,7 +218,7 @@ export function parseCredential(
 const splitCredential = memoizeLast((text: string) => {
   const parts = text.split("/");
   const [date = "", region, service, terminator] = parts.slice(-4);
-  const accessKeyId = parts.slice(0, -4).join("/");
+  const accessKeyId = fromHeaderText(parts.slice(0, -4).join("/"));
   return { accessKeyId, date, region, service, terminator, scope: parts.slice(-4).join("/") };
 });
 

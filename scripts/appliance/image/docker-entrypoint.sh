@@ -1,0 +1,19 @@
+#!/bin/sh
+# The image's entry point. It accepts the commands of zs3, and those of MinIO's and Bitnami's images.
+
+if [ $# -eq 0 ]; then
+  # Bitnami's image is started without a command, and keeps its data under /bitnami.
+  if [ -d /bitnami ]; then export MINIO_DATA_DIR="${MINIO_DATA_DIR:-/bitnami/minio/data}"; fi
+  # The variables that the image itself sets all end in _FILE.
+  if env | cut -d= -f1 | grep -v '_FILE$' | grep -q '^MINIO_'; then
+    set -- server
+  else
+    set -- serve
+  fi
+fi
+
+# Bitnami's image also runs any other program that is given as the command.
+case "$1" in
+  sh | bash | /*) exec "$@" ;;
+  *) exec /usr/bin/minio "$@" ;;
+esac

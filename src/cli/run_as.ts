@@ -1,0 +1,88 @@
+/** Implements `--run-as`: a process that starts as root continues as an ordinary user. */
+
+import { lchownSync } from "node:fs";
+import process from "node:process";
+import { StartError, systemReason } from "../base/start_error.ts";
+import type { Command } from "../server/config/arguments.ts";
+import type { Config } from "../server/config/config.ts";
+import type { SystemUser } from "../server/config/flags/values.ts";
+import { pathExists } from "../server/config/paths.ts";
+import { isMinioVolume, MINIO_VOLUME_FOLDER } from "../server/minio_volume.ts";
+import { readTls, type TlsFiles } from "../server/tls_files.ts";
+
+/** The user `nonroot` of the image. */
+const DEFAULT_USER: SystemUser = { uid: 65_532, gid: 65_532 };
+
+/** The commands that may create the data directory. */
+const CREATING: readonly Command[] = ["serve", "import"];
+/** The other commands that may create files in it, which the server must be able to change. */
+const OPENING: readonly Command[] = ["check", "backup", "index", "doctor"];
+
+/**
+ * Switches the user if the process is root, and returns the configuration to continue with. Throws
+ * StartError if the switch fails.
+ */
+export async function switchUser(config: Config): Promise<Config> {
+  const { command, dataDir, runAs, tls } = config;
+  const isNeeded = CREATING.includes(command) || OPENING.includes(command);
+  if (runAs === undefined || Deno.uid() !== 0 || !isNeeded) return config;
+  const isMinio = await isMinioVolume(dataDir);
+  const folder = isMinio ? `${dataDir}/${MINIO_VOLUME_FOLDER}` : dataDir;
+  const user = runAs === "owner"
+    ? await findOwner([folder, `${dataDir}/.minio.sys`, dataDir])
+    : runAs;
+  if (user.uid === 0) return config;
+  // A private key is often readable only by root.
+  const preloaded: TlsFiles | undefined = tls && command === "serve"
+    ? { ...tls, pem: readTls(tls) }
+    : tls;
+  try {
+    if (CREATING.includes(command)) await prepareFolder(folder, user);
+    process.setgid?.(user.gid);
+    process.setuid?.(user.uid);
+    if (Deno.uid() !== user.uid) throw new Error("this system cannot switch users");
+  } catch (cause) {
+    throw new StartError(
+      `cannot hand ${folder} to user ${user.uid} and switch to that user: ${
+        systemReason(cause)
+      }. ` +
+        "Start zs3 as the directory's owner (docker run --user), or set ZS3_RUN_AS=0:0 to stay root",
+      { cause },
+    );
+  }
+  return { ...config, tls: preloaded };
+}
+
+/** Returns the owner of the first path that exists and does not belong to root. */
+async function findOwner(paths: readonly string[]): Promise<SystemUser> {
+  for (const path of paths) {
+    const { uid, gid } = await Deno.stat(path).catch(() => ({ uid: 0, gid: 0 }));
+    if (uid) return { uid, gid: gid || DEFAULT_USER.gid };
+  }
+  return DEFAULT_USER;
+}
+
+async function prepareFolder(folder: string, user: SystemUser): Promise<void> {
+  await Deno.mkdir(folder, { recursive: true });
+  const path = await Deno.realPath(folder);
+  if (path === "/") throw new Error("it is the root directory");
+  // This is a MinIO volume that an earlier zs3 has served in place. Its files keep their owner.
+  if (pathExists(`${path}/.minio.sys`)) return;
+  handOver(path, user);
+}
+
+/**
+ * Gives the user the entries that belong to root, such as a bucket that `mkdir` has just made. It
+ * skips symbolic links, MinIO volumes, and directories of other users, so a later start reads only
+ * the top level. A directory changes its owner last, so that an interrupted run can resume.
+ */
+function handOver(folder: string, user: SystemUser): void {
+  for (const { name } of Deno.readDirSync(folder)) {
+    const path = `${folder}/${name}`;
+    const { uid, isDirectory, isFile } = Deno.lstatSync(path);
+    if (uid !== 0) continue;
+    if (isFile) lchownSync(path, user.uid, user.gid);
+    else if (isDirectory && !pathExists(`${path}/.minio.sys`)) handOver(path, user);
+  }
+  if (Deno.lstatSync(folder).uid === 0) lchownSync(folder, user.uid, user.gid);
+}

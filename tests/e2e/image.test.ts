@@ -1,0 +1,189 @@
+/** Runs the image as public set-ups run MinIO's. Each step is one thing that they rely on. */
+
+import { assertEquals, assertMatch, assertRejects, assertStringIncludes } from "@std/assert";
+import { makeCertificate } from "../support/certificate.ts";
+import { buildImage, type Container, findContainerTools, type Image } from "../support/image.ts";
+import { findMc, Mc } from "../support/mc.ts";
+import { findMinio } from "../support/other_servers.ts";
+import { TempDir } from "../support/temp_dir.ts";
+import { findTool } from "../support/tools.ts";
+
+const [tools, mcTool, minio, curl] = [
+  findContainerTools(),
+  findMc(),
+  findMinio(),
+  findTool("curl"),
+];
+const ROOT = { MINIO_ROOT_USER: "someone", MINIO_ROOT_PASSWORD: "a-long-secret" };
+const URL = "http://127.0.0.1:9000";
+
+const unprivileged = (id: number, group = id) => [
+  `Uid: ${id} ${id} ${id} ${id} Gid: ${id} ${id} ${id} ${id} Groups: ${group} CapPrm: ${
+    "0".repeat(16)
+  }`,
+];
+
+async function makeVolume(dir: string, name: string, owner = 0): Promise<string> {
+  await Deno.mkdir(`${dir}/${name}`, { mode: 0o755 });
+  await Deno.chown(`${dir}/${name}`, owner, owner);
+  return `${dir}/${name}`;
+}
+
+/** Returns a function that runs the real mc against the container and returns its output. */
+function mcOf(container: Container, dir: string, aliases = {}) {
+  const { environment } = new Mc(mcTool, dir, aliases);
+  return async (line: string) => {
+    const run = await container.runClient([mcTool.path, ...line.split(" ")], environment);
+    if (run.code !== 0) throw new Error(`mc ${line}: ${run.stdout}${run.stderr}`);
+    return run.stdout;
+  };
+}
+
+async function statusOf(container: Container, ...words: string[]): Promise<number> {
+  const options = ["--disable", "-sk", "-o", "/dev/null", "-w", "%{http_code}"];
+  return Number((await container.runClient([curl.path, ...options, ...words])).stdout);
+}
+
+Deno.test(
+  { name: "the image in MinIO's place", ignore: !tools || !mcTool || !minio || !curl },
+  async (t) => {
+    await using image = await buildImage(tools);
+    for (const [name, setUp] of Object.entries(SET_UPS)) {
+      await using temp = await TempDir.make();
+      await t.step(name, (t) => setUp(t, image, temp.path));
+    }
+  },
+);
+
+const SET_UPS: Record<string, (t: Deno.TestContext, image: Image, dir: string) => Promise<void>> = {
+  async "a Compose service with a shell, and an init container"(t, image, dir) {
+    await using container = await image.run({
+      entrypoint: ["sh", "-c"],
+      command: ['mkdir -p /data/made && minio server /data --console-address ":9090"'],
+      environment: { ...ROOT, MINIO_UPDATE: "off" },
+      volumes: { "/data": await makeVolume(dir, "data") },
+    });
+    const mc = mcOf(container, dir);
+    await Deno.writeTextFile(`${dir}/file`, "content");
+
+    await t.step("a log line contains API:", () => {
+      assertStringIncludes(container.output.stdout, `\nAPI: ${URL}\n`);
+    });
+    await t.step("no thread keeps root's user, groups or capabilities", () => {
+      assertEquals(container.credentials(), unprivileged(65532));
+    });
+    await t.step("/minio/health/live and /ready, and --console-address", async () => {
+      for (const url of [`${URL}/minio/health/live`, `${URL}/minio/health/ready`]) {
+        assertEquals(await statusOf(container, url), 200);
+      }
+      assertEquals(await statusOf(container, "http://127.0.0.1:9090/style.css"), 200);
+      assertStringIncludes(container.output.stderr, `API: ${URL}\n`);
+    });
+    await t.step("mc alias set with the root user, then mc mb", async () => {
+      await mc(`alias set s3 ${URL} someone a-long-secret`);
+      await mc("mb s3/bucket");
+      assertMatch(await mc("ls s3"), / bucket\/\n.* made\/\n$/);
+    });
+    await t.step("mkdir makes a writable bucket on a volume that belongs to root", async () => {
+      await mc(`cp ${dir}/file s3/made/file`);
+      assertEquals(await mc("cat s3/made/file"), "content");
+    });
+    await t.step("mc anonymous set", async () => {
+      assertEquals(await statusOf(container, `${URL}/made/file`), 403);
+      await mc("anonymous set download s3/made");
+      assertEquals(await statusOf(container, `${URL}/made/file`), 200);
+    });
+    await t.step("curl and mc ready as health checks inside the container", async () => {
+      const live = "http://localhost:9000/minio/health/live";
+      const cases = [
+        [`curl -f ${live}`, 0, /^OK\n$/],
+        [`curl -fsSL --max-time 30 -o /dev/null ${live}`, 0, /^$/],
+        [`curl -I ${live}`, 0, /^HTTP\/1.1 200/],
+        ["curl -sf localhost:9000/made/file", 0, /^content$/],
+        [`curl -f ${URL}/bucket/private`, 22, /403/],
+        [`curl -s ${URL}/bucket/private`, 0, /^$/],
+        ["curl -f http://localhost:9/", 7, /refused/],
+        [`curl -X POST ${live}`, 2, /stand-in/],
+        [`curl -fv ${live}`, 2, /stand-in/],
+        ["mc ready local", 0, /^The cluster 'local' is ready\n$/],
+        [`MC_HOST_x=http://a:b@localhost:9000 mc ready --insecure x`, 0, /'x' is ready/],
+        ["mc ready other", 2, /stand-in/],
+        ["mc mb local/bucket", 2, /stand-in/],
+        ["mc", 2, /stand-in/],
+      ] as const;
+      for (const [line, code, output] of cases) {
+        const run = await container.exec("/bin/bash", "-c", line);
+        assertEquals(run.code, code, `${line}: ${run.stderr}`);
+        assertMatch(run.stdout + run.stderr, output);
+      }
+      assertEquals((await container.checkHealth()).code, 0);
+    });
+  },
+
+  async "a Kubernetes pod with TLS and secrets that only root can read"(t, image, dir) {
+    const [certs, secrets] = [await makeVolume(dir, "certs"), await makeVolume(dir, "secrets")];
+    const { certificate, privateKey } = makeCertificate();
+    await Deno.writeTextFile(`${certs}/public.crt`, certificate);
+    await Deno.writeTextFile(`${certs}/private.key`, privateKey, { mode: 0o400 });
+    await Deno.writeTextFile(`${secrets}/password`, "older-secret\n", { mode: 0o400 });
+    await using container = await image.run({
+      command: "minio server /export --address :9443 -S /certs --quiet --console-address :9001"
+        .split(" "),
+      environment: {
+        MINIO_ACCESS_KEY: "older",
+        MINIO_SECRET_KEY_FILE: "password",
+        MINIO_BROWSER: "off",
+        MINIO_REGION_NAME: "eu-west-1",
+      },
+      volumes: {
+        "/certs": certs,
+        "/run/secrets": secrets,
+        "/export": await makeVolume(dir, "export", 1000),
+      },
+    });
+    const url = "https://127.0.0.1:9443";
+    const mc = mcOf(container, dir, { s3: { url, accessKey: "older", secretKey: "older-secret" } });
+
+    await t.step("the word minio, --address, -S, the older variables and the region", async () => {
+      await mc("--insecure mb s3/bucket");
+      assertMatch(await mc("--insecure --json stat s3/bucket"), /"location":"eu-west-1"/);
+    });
+    await t.step("--quiet and MINIO_BROWSER", async () => {
+      assertEquals(container.output.stdout + container.output.stderr, `zs3 ready ${url}\n`);
+      assertEquals(await statusOf(container, "https://127.0.0.1:9001/"), 0);
+    });
+    await t.step("the server runs as the volume's owner, and stops on SIGTERM", async () => {
+      assertEquals(container.credentials(), unprivileged(1000, 65532));
+      assertEquals(await container.stop(), 0);
+    });
+  },
+
+  async "Bitnami's variables without a command, under --user"(_t, image, dir) {
+    const data = await makeVolume(dir, "data", 1001);
+    await using container = await image.run({
+      user: 1001,
+      environment: {
+        ...ROOT,
+        MINIO_API_PORT_NUMBER: "9100",
+        MINIO_DEFAULT_BUCKETS: "open:download,closed",
+      },
+      volumes: { "/bitnami/minio/data": data },
+    });
+    assertEquals(await statusOf(container, "http://127.0.0.1:9100/open"), 200);
+    assertEquals(await statusOf(container, "http://127.0.0.1:9100/closed"), 403);
+    assertEquals(Deno.statSync(`${data}/open`).uid, 1001);
+    assertEquals((await container.exec("mc", "ready", "local")).code, 0);
+  },
+
+  async "no command and no variables, on a new volume under --user"(_t, image) {
+    await using container = await image.run({ user: 1234 });
+    assertEquals(container.credentials(), unprivileged(1234));
+    assertEquals((await container.checkHealth()).code, 0);
+  },
+
+  async "a root that cannot switch users does not serve"(_t, image, dir) {
+    const volumes = { "/data": await makeVolume(dir, "data") };
+    const run = () => image.run({ command: ["server", "/data"], volumes, dropsCapabilities: true });
+    await assertRejects(run, Error, "set ZS3_RUN_AS=0:0 to stay root");
+  },
+};
