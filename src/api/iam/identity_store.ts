@@ -93,13 +93,14 @@ export class IdentityStore {
     confirm?: (identities: Identities) => Promise<void>,
   ): Promise<Answer> {
     for (let attempt = 1;; attempt++) {
-      const { etag, text, dataKey, identities } = await this.current();
+      const before = await this.current();
+      const { dataKey, identities } = before;
       await confirm?.(identities);
-      const draft: Identities = JSON.parse(text);
+      const draft = copyOf(identities);
       const key = dataKey ?? await this.#renewDataKey(identities, draft);
       const answer = change(draft, key);
       try {
-        await this.#write(JSON.stringify(draft), text, etag);
+        await this.#write(draft, before);
         return answer;
       } catch (error) {
         const isConflict = error instanceof S3Error &&
@@ -205,11 +206,13 @@ export class IdentityStore {
     return dataKey;
   }
 
-  async #write(text: string, before: string, etag: string | undefined): Promise<void> {
-    if (text === before) return;
+  async #write(identities: Identities, before: Snapshot): Promise<void> {
+    const { etag, dataKey } = before;
+    const text = JSON.stringify(identities);
+    if (text === before.text) return;
     const bytes = new TextEncoder().encode(text);
     // Deactivating an access key adds a byte, and must succeed even at the size limit.
-    const isGrowing = text.length > before.length + "false".length;
+    const isGrowing = text.length > before.text.length + "false".length;
     if (isGrowing && bytes.length > LIMITS.identitiesBytesMax) {
       throw new S3Error("LimitExceeded", { message: "There are too many users and policies." });
     }
@@ -230,8 +233,23 @@ export class IdentityStore {
       await this.#store.createBucket(SYSTEM_BUCKET, { owner: undefined, acl: "private" })
         .catch(ignoreExisting);
     }
-    await put();
+    const written = await put();
+    // Saves reading and parsing the object again, unless a concurrent read has already seen more.
+    if (
+      this.#known === before && identities.dataKey?.sealed === before.identities.dataKey?.sealed
+    ) {
+      this.#known = { etag: written.etag, text, identities, dataKey };
+    }
   }
+}
+
+/** Copies JSON data. It shares the strings, and is therefore much faster than parsing. */
+function copyOf<T>(value: T): T {
+  if (typeof value !== "object" || value === null) return value;
+  if (Array.isArray(value)) return value.map(copyOf) as T;
+  const copy = { ...value };
+  for (const name in copy) if (typeof copy[name] === "object") copy[name] = copyOf(copy[name]);
+  return copy;
 }
 
 function allKeys({ users, serviceAccounts = [] }: Identities): AccessKey[] {
