@@ -23,7 +23,7 @@ export interface IdentityOptions {
 
 export function openIdentityServices(
   { store, configured, pairs, clusterSecret, clock, log }: IdentityOptions,
-): Pick<Services, "keyring" | "answerAction"> {
+): Pick<Services, "keyring" | "identities" | "answerAction"> {
   const identities = openIdentities({ store, pairs, clusterSecret, log });
   configured.onReplace((next) => {
     identities.replaceSecrets(secretsOf(next, clusterSecret))
@@ -32,6 +32,7 @@ export function openIdentityServices(
   const parts = { store: identities, configured };
   return {
     keyring: new IdentityKeyring(configured, identities, clock),
+    identities: parts,
     // The handler is imported on first use, because most servers have no users.
     answerAction: async (call) => {
       const { answerAction } = await import("./answer_action.ts");

@@ -75,7 +75,7 @@ export async function runAction(
  * ones. Role sessions are exempt, because roles are granted IAM permissions deliberately. See
  * https://docs.aws.amazon.com/STS/latest/APIReference/API_GetSessionToken.html
  */
-function refuseSession({ identity }: SignedCaller): void {
+export function refuseSession({ identity }: SignedCaller): void {
   if (identity?.issuedMs === undefined || identity.kind === "role") return;
   throw new S3Error("AccessDenied", {
     message: "Temporary credentials cannot change users or policies. Use long-term credentials.",

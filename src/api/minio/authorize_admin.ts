@@ -12,6 +12,14 @@ export async function requireAction(context: AdminContext, name: string): Promis
   if (await evaluateAction(context, name) !== "allow") throw notAuthorized(context, name);
 }
 
+/** Returns an authorizer for a call that any one of several actions permits. */
+export function anyAction(first: string, ...others: readonly string[]) {
+  return async (context: AdminContext): Promise<void> => {
+    for (const name of others) if (await evaluateAction(context, name) === "allow") return;
+    await requireAction(context, first);
+  };
+}
+
 /** Evaluates `admin:NAME`. An administrator is allowed unless a policy denies the action. */
 export async function evaluateAction(
   { caller, request, services: { clock, region } }: AdminContext,

@@ -7,6 +7,7 @@ import type { Webhook } from "../../store/jobs/events/webhook.ts";
 import type { Clock, Random } from "../../base/async/clock.ts";
 import type { IncomingRequest } from "../../base/http/incoming_request.ts";
 import type { ConsoleAddress } from "../console_address.ts";
+import type { IdentityStore } from "../iam/identity_store.ts";
 import type { Log } from "../../base/log.ts";
 import type { ObjectStore } from "../../store/object_store.ts";
 import type { Staging } from "../../store/staging.ts";
@@ -53,6 +54,8 @@ export interface Services {
   readonly readEvents: ReadEvents;
   /** The webhooks that bucket notification rules may target. */
   readonly webhooks: readonly Webhook[];
+  /** The stored IAM identities, and the credentials from the server's configuration. */
+  readonly identities: { readonly store: IdentityStore; readonly configured: Keyring };
   /** The handler for IAM and STS actions. */
   readonly answerAction?: Handler<ServiceOperation>;
   /** The log for faults that occur after the response has started. Other errors are thrown. */

@@ -1,0 +1,60 @@
+/** Applies the users and policies that the server's configuration declares. */
+
+import { S3Error } from "../../base/errors.ts";
+import { StartError } from "../../base/start_error.ts";
+import { findAttachableArn, putPolicy } from "../minio/named_policies.ts";
+import type { Services } from "../s3/call.ts";
+import { type Draft, putUserKey } from "./access_keys.ts";
+
+export interface DeclaredIdentities {
+  readonly policies: readonly { readonly name: string; readonly document: string }[];
+  readonly users: readonly DeclaredUser[];
+}
+
+export interface DeclaredUser {
+  readonly name: string;
+  readonly accessKey: string;
+  readonly secretKey: string;
+  /** The names of all the managed policies that are attached to the user. */
+  readonly policies: readonly string[];
+}
+
+/**
+ * Applies the declarations in one atomic change, which writes nothing if they are already in
+ * effect. Several nodes can therefore do so concurrently. Throws StartError if a declaration
+ * conflicts with the stored identities.
+ */
+export async function applyDeclared(
+  declared: DeclaredIdentities,
+  { identities: { store }, clock, random }: Pick<Services, "identities" | "clock" | "random">,
+): Promise<void> {
+  try {
+    await store.change((identities, dataKey) =>
+      declare({ identities, dataKey, nowMs: clock.now(), random }, declared)
+    );
+  } catch (cause) {
+    if (!(cause instanceof S3Error)) throw cause;
+    // The status reports a lockout, and the administrator can still use the server.
+    if (store.findProblem() !== undefined) return;
+    const reason = cause.message || cause.code;
+    throw new StartError(`cannot apply the users and policies settings: ${reason}`, { cause });
+  }
+}
+
+function declare(draft: Draft, { policies, users }: DeclaredIdentities): void {
+  for (const { name, document } of policies) putPolicy(draft, name, { document });
+  // An access key that is no longer declared is revoked first, so that another user can take it.
+  const accessKeys = new Map(users.map(({ name, accessKey }) => [name, accessKey]));
+  for (const user of draft.identities.users.filter(({ name }) => accessKeys.has(name))) {
+    user.keys = user.keys.filter((key) => !key.isDeclared || key.id === accessKeys.get(user.name));
+  }
+  for (const { name, accessKey, secretKey, policies } of users) {
+    const { user, key } = putUserKey(draft, name, accessKey, secretKey);
+    key.isDeclared = true;
+    user.attached = [...new Set(policies)].map((policy) => {
+      const arn = findAttachableArn(draft, policy);
+      if (arn !== undefined) return arn;
+      throw new StartError(`the user ${name} has the unknown policy ${policy}: add it to policies`);
+    });
+  }
+}

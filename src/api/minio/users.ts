@@ -1,0 +1,102 @@
+/** The calls of `mc admin user`. A user that is created here has its name as its access key. */
+
+import { S3Error } from "../../base/errors.ts";
+import { findQuery } from "../../base/http/incoming_request.ts";
+import { ACCESS_KEY_RULE, isAccessKey, putUserKey } from "../iam/access_keys.ts";
+import { type Identities, isDisabled, removeUser, type User } from "../iam/identities.ts";
+import { type AdminCall, type AdminContext, invalidArgument, requireParameter } from "./call.ts";
+import {
+  callerName,
+  changeIdentities,
+  checkName,
+  checkSecretKey,
+  groupsOf,
+  isConfigured,
+  isEnabling,
+  namesOf,
+  notAllowed,
+  readIdentities,
+  requireActionOrSelf,
+  requireUser,
+} from "./identity_calls.ts";
+import { findString, parseFields } from "./json_body.ts";
+import { policyNames } from "./named_policies.ts";
+
+/** Requires `admin:NAME`, except from the user that the parameter `accessKey` names. */
+export function actionOrOwnUser(name: string): (context: AdminContext) => Promise<void> {
+  return (context) => requireActionOrSelf(context, name, findQuery(context.request, "accessKey"));
+}
+
+/** Creates a user, or changes the secret key and the status of an existing one. */
+export async function addUser(call: AdminCall): Promise<void> {
+  const name = requireParameter(call, "accessKey");
+  const fields = parseFields(call.body);
+  const secretKey = findString(fields, "secretKey") ?? "";
+  const isEnabled = isEnabling(call, findString(fields, "status") ?? "enabled");
+  if (!isAccessKey(name)) {
+    const message = `The access key must ${ACCESS_KEY_RULE}.`;
+    throw new S3Error("XMinioAdminInvalidAccessKey", { message });
+  }
+  checkName(name);
+  checkSecretKey(secretKey);
+  if (findString(fields, "policy")) throw invalidArgument("Attach policies in a separate call.");
+  if (isConfigured(call, name)) throw notAllowed(`${name} is an access key of the configuration.`);
+  if (name === callerName(call) && name !== call.caller.accessKeyId) {
+    throw notAllowed("A user's secret key cannot be set with its other credentials.");
+  }
+  await changeIdentities(call, (draft) => {
+    setStatus(putUserKey(draft, name, name, secretKey).user, isEnabled);
+  });
+}
+
+export async function getUser(call: AdminCall): Promise<unknown> {
+  const identities = await readIdentities(call);
+  return describeUser(identities, requireUser(identities, requireParameter(call, "accessKey")));
+}
+
+export async function listUsers(call: AdminCall): Promise<unknown> {
+  const identities = await readIdentities(call);
+  const described = identities.users.map((user) => [user.name, describeUser(identities, user)]);
+  return Object.fromEntries(described);
+}
+
+export async function deleteUser(call: AdminCall): Promise<void> {
+  const name = requireParameter(call, "accessKey");
+  if (name === callerName(call)) throw notAllowed("A user cannot remove itself.");
+  await changeIdentities(call, ({ identities }) => {
+    removeUser(identities, requireUser(identities, name));
+  });
+}
+
+export async function setUserStatus(call: AdminCall): Promise<void> {
+  const name = requireParameter(call, "accessKey");
+  const isEnabled = isEnabling(call);
+  if (name === callerName(call)) throw invalidArgument("A user cannot change its own status.");
+  await changeIdentities(call, ({ identities }) => {
+    const user = requireUser(identities, name);
+    if (!isEnabled && user.keys.length === 0) {
+      throw notAllowed("The user has no access key to deactivate. Remove the user instead.");
+    }
+    setStatus(user, isEnabled);
+  });
+}
+
+/** Disables all access keys, or restores them. Those deactivated through IAM stay inactive. */
+function setStatus(user: User, isEnabled: boolean): void {
+  for (const key of user.keys) {
+    if (key.id === user.name) key.isActive = isEnabled;
+    else if (key.isActive || key.isSuspended) {
+      key.isActive = isEnabled;
+      key.isSuspended = isEnabled ? undefined : true;
+    }
+  }
+}
+
+function describeUser(identities: Identities, user: User): unknown {
+  return {
+    status: isDisabled(user) ? "disabled" : "enabled",
+    policyName: policyNames(user.attached).join(),
+    memberOf: namesOf(groupsOf(identities, user)),
+    updatedAt: new Date(user.createdMs),
+  };
+}

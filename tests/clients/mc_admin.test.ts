@@ -1,0 +1,61 @@
+/** Runs one `mc` init script against the real MinIO and against zs3, and compares the results. */
+
+import { assert, assertEquals, assertMatch } from "@std/assert";
+import { dirname } from "node:path";
+import { fileURLToPath } from "node:url";
+import { startServer } from "../../src/mod.ts";
+import { findMc, Mc } from "../support/mc.ts";
+import { findMinio, startMinio } from "../support/other_servers.ts";
+import { TempDir } from "../support/temp_dir.ts";
+import { ENVIRONMENT, runTool } from "../support/tools.ts";
+
+const SCRIPT = fileURLToPath(new URL("mc_admin_init.sh", import.meta.url));
+const [tool, minio] = [findMc(), findMinio()];
+
+/** The fields that hold times and the wording of errors. */
+const VARYING = /^(?:[Mm]essage|timestamp|updatedAt|(?:Create|Update)Date)$/;
+
+async function runScript(url: string): Promise<string[]> {
+  await using dir = await TempDir.make();
+  const users = ["ann", "bob", "app", "job"]
+    .map((name) => [name, { url, accessKey: name, secretKey: `${name}-secret-1` }]);
+  const mc = new Mc(tool, dir.path, { root: { url }, ...Object.fromEntries(users) });
+  const environment = { ...mc.environment, PATH: `${dirname(tool.path)}:${ENVIRONMENT.PATH}` };
+  const { stdout } = await runTool({ ...tool, path: "sh" }, [SCRIPT], {
+    environment,
+    cwd: dir.path,
+  });
+  // MinIO lists users, policies and actions in the random order of Go's maps.
+  return stdout.split(/^(?=\$ |allowed|refused)/m).map((step) =>
+    step.trim().split("\n").map((line) =>
+      line.startsWith("{") ? JSON.stringify(JSON.parse(line, normalize)) : line
+    ).sort().join("\n")
+  );
+}
+
+function normalize(name: string, value: unknown): unknown {
+  if (VARYING.test(name)) return undefined;
+  if (Array.isArray(value)) return value.sort();
+  if (value === null || typeof value !== "object") return value;
+  if ("Code" in value) return value.Code;
+  return Object.fromEntries(Object.entries(value).sort());
+}
+
+Deno.test({
+  name: "an init script for MinIO has the same results on zs3",
+  ignore: tool === undefined || minio === undefined,
+  async fn() {
+    await using theirs = await startMinio(minio);
+    await using ours = await startServer();
+    const [expected, actual] = await Promise.all([runScript(theirs.url), runScript(ours.url)]);
+    assertEquals(actual, expected);
+    for (const step of ["allowed: ls app/data", "refused: ls ann/secret"]) {
+      assert(actual.includes(step), step);
+    }
+
+    await using dir = await TempDir.make();
+    const mc = new Mc(tool, dir.path, { z: { url: ours.url } });
+    assertMatch(await mc.run("admin", "info", "z"), /Version: zs3 .*2 Buckets, 3 Objects/s);
+    assertMatch((await mc.try("admin", "config", "get", "z", "api")).stderr, /zs3 help settings/);
+  },
+});
