@@ -16,6 +16,7 @@ export const METRIC_GROUPS: Readonly<Record<string, string>> = {
   "server_metrics.ts": "Requests",
   "connection_metrics.ts": "Connections, with `--http=node`",
   "store_metrics.ts": "Storage and background jobs",
+  "scrub_metrics.ts": "Scrub and repair",
   "cluster_metrics.ts": "Clusters",
 };
 

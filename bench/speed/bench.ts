@@ -107,6 +107,7 @@ export class Bench implements AsyncDisposable {
     if (name === "zs3") return await startZs3(name, zs3, dir);
     if (name === "zs3-before" && before !== undefined) return await startZs3(name, before, dir);
     if (name === "tls") return await startTls(zs3, dir);
+    if (name === "verify") return await startZs3(name, [...zs3, "--verify-reads"], dir);
     if (name === "ceiling") return await startCeiling(dir);
     if (name === "cluster") return await startCluster(zs3, dir);
     if (name === "scale") return await startScale(name, 1, zs3, dir);

@@ -10,6 +10,7 @@ import type { ObjectSet } from "./objects.ts";
 import { idleMemory, peakMemory, startEmpty, startLarge } from "./processes.ts";
 import { deletesOf, loadOf } from "./request_loads.ts";
 import { type Gauge, onOneCore, type Scenario, type Target } from "./scenario.ts";
+import { duringScrub } from "./scrub.ts";
 import { copyObject, deleteBatch, multipartUpload, singleUpload } from "./transfers.ts";
 
 const KIB = 1024;
@@ -32,6 +33,7 @@ const GAIN_OF_CORES = ratioTo(onOneCore("zs3"), 1.5);
  */
 const VARIANTS = {
   tls: { title: "over TLS", targets: [] },
+  verify: { title: "--verify-reads", targets: [] },
   cluster: { title: "cluster of 3", targets: [ratio(0.7)] },
 } as const;
 
@@ -183,6 +185,10 @@ export const SCENARIOS: readonly Scenario[] = [
     variant(judged, "put-1m", "PUT 1 MiB", "PUT", NEW_MIDDLE_OBJECTS, 8),
     variant(judged, "get-1m", "GET 1 MiB", "GET", MIDDLE_OBJECTS, 16),
   ]),
+  variant("verify", "get-1m", "GET 1 MiB", "GET", MIDDLE_OBJECTS, 16),
+  variant("verify", "get-100m", "GET 100 MiB", "GET", LARGE_OBJECTS, 4),
+  scrubbed("get-1k", "GET 1 KiB", SMALL_OBJECTS),
+  scrubbed("get-1m", "GET 1 MiB", MIDDLE_OBJECTS),
   ...scale("PUT", 2000),
   ...scale("GET", 5000),
 ];
@@ -244,6 +250,24 @@ function variant(
     unit: isSmall ? "req/s" : "MB/s",
     measure: loadOf({ method, objects, connections, counts: isSmall ? "requests" : "bytes" }),
     targets: VARIANTS[judged].targets,
+  };
+}
+
+/** Returns a scenario that compares GETs during a scrub with GETs on the same idle server. */
+function scrubbed(name: string, title: string, objects: ObjectSet): Scenario {
+  const isSmall = objects === SMALL_OBJECTS;
+  const counts = isSmall ? "requests" : "bytes";
+  const measure = loadOf({ method: "GET", objects, connections: 16, counts });
+  return {
+    judged: "zs3",
+    basis: { name: "no scrub", measure: (bench) => measure(bench, "zs3") },
+    isForPeers: false,
+    name: `scrub-${name}-c16`,
+    title: `during a scrub: ${title}`,
+    connections: 16,
+    unit: isSmall ? "req/s" : "MB/s",
+    measure: duringScrub(measure),
+    targets: [ratio(0.9)],
   };
 }
 

@@ -49,6 +49,7 @@ export const LIMITS = {
   identitiesBytesMax: 4 * MiB, // the stored document that holds all IAM entities
   actionBytesMax: 64 * KiB, // the body of an IAM or STS request
   userKeysMax: 10, // access keys per user
+  userServiceAccountsBytesMax: 256 * KiB, // per user, so that one user cannot fill the document
   sessionsCachedMax: 1000, // cached session tokens
   sessionTokenCharsMax: 6000, // the token and the other headers must fit headerSectionBytesMax
   tokenSkewSecondsMax: 60,
@@ -330,6 +331,18 @@ export const LIMITS = {
   remoteRetryMs: 500, // the step of the linear backoff between those attempts
   remoteConflictAttemptsMax: 4, // attempts to copy a key that changes concurrently
   remoteCompareConcurrency: 16,
+
+  // Scrub and repair.
+  scrubPollMs: 1_000, // how soon a requested pass or a repair starts
+  scrubSliceMs: 2, // the work between two rests, which bounds the delay that a request sees
+  scrubBusyShare: 0.04, // the scrub's share of the time while requests are arriving
+  scrubRestMsMax: 2_000, // the longest rest, so that a saturated server still makes progress
+  scrubRetryMs: 60_000, // the wait before a failed pass resumes
+  damageRetryMs: 5_000, // the first wait after a failed repair, which then doubles
+  damageRetryMsMax: 6 * 3_600_000, // each attempt may read the whole object twice
+  damagedObjectsMax: 100_000, // tracked objects, each with a marker file and an entry per thread
+  damagedObjectsShownMax: 100, // entries in the status document
+  damagedObjectsNamedMax: 10, // entries among the problems that `zs3 status` prints
 
   // Import, check, backup and status.
   importConcurrency: 16,

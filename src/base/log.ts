@@ -6,6 +6,7 @@ export type EndpointName =
   | "Metrics"
   | "Status"
   | "RecentLog"
+  | "Scrub"
   | "Testing"
   | ClusterEndpointName;
 /** The endpoints that load balancers, Prometheus and the console poll every few seconds. */

@@ -14,6 +14,7 @@ import {
 } from "../server/deployments/deployment.ts";
 import { BackupFiles } from "../store/maintenance/backup.ts";
 import { CheckStateFile, checkStatePath } from "../store/maintenance/check_state.ts";
+import { DamagedObjects } from "../store/maintenance/damaged_objects.ts";
 import { makeBackup } from "./commands/backup_command.ts";
 import { BackupDirectory } from "./commands/backup_directory.ts";
 import { checkStore } from "./commands/check_command.ts";
@@ -44,6 +45,7 @@ async function check(config: Config, log: Log, print: Print): Promise<number> {
     clock: systemClock,
     pace: new ReadRateLimiter(bytesPerSecondMax, systemClock),
     state: new CheckStateFile(stateFile ?? checkStatePath(dataDir)),
+    damaged: new DamagedObjects(dataDir),
     isRepair,
     isRestart,
     isJson,

@@ -41,6 +41,15 @@ export async function runCommand(
         config.check.isJson,
         print,
       );
+    case "scrub": {
+      const { isNew } = await callAdminEndpoint(config, "POST", "/_zs3/scrub");
+      print(
+        `${
+          isNew ? "the scrub has started" : "a scrub is already running"
+        }: zs3 status shows its progress`,
+      );
+      return 0;
+    }
     case "nodes": {
       const { operands: [, node = ""], isForced } = config;
       const query = new URLSearchParams({ node, ...(isForced && { force: "1" }) });

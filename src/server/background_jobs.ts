@@ -1,5 +1,6 @@
 /** Registers the background jobs that every deployment runs on its store. */
 
+import type { SharedLoad } from "../api/admission/shared_load.ts";
 import { AccessLogs } from "../api/s3/access_log/access_logs.ts";
 import { type Clock, systemClock, systemRandom } from "../base/async/clock.ts";
 import { systemTimers } from "../base/async/timers.ts";
@@ -13,12 +14,14 @@ import { type Job, Scheduler } from "../store/jobs/scheduler.ts";
 import { expireUploads } from "../store/jobs/upload_expiry.ts";
 import { type Config, DEFAULT_REGION } from "./config/config.ts";
 import type { Deployment } from "./deployments/deployment.ts";
+import { createIntegrityJobs, type IntegrityJobs } from "./integrity_jobs.ts";
 import { exposeEvents, exposeEvictions, exposeRemovals } from "./metrics/store_metrics.ts";
 
 export interface BackgroundJobs extends AsyncDisposable {
   readonly scheduler: Scheduler;
   readonly events: EventDelivery;
   readonly accessLogs: AccessLogs;
+  readonly integrity: IntegrityJobs;
   exposeMetrics(metrics: Exposition): void;
 }
 
@@ -27,6 +30,7 @@ export function openJobs(
   config: Config,
   deployment: Deployment,
   log: Log,
+  load: SharedLoad,
   clock: Clock = systemClock,
 ): BackgroundJobs {
   const { webhooks, region = DEFAULT_REGION, lifecycleDayMs: dayMs } = config;
@@ -46,6 +50,8 @@ export function openJobs(
   );
   const accessLogs = opened.use(new AccessLogs({ ...common, random: systemRandom }));
   const lifecycle = new Lifecycle({ ...common, dayMs, isOwn: ownsLifecycle });
+  const findCopies = () => Promise.resolve([]);
+  const integrity = createIntegrityJobs({ config, deployment, load, log, findCopies });
 
   const jobs: Job[] = [
     {
@@ -72,6 +78,7 @@ export function openJobs(
       run: (pass) => events.run(pass),
       backlog: () => events.counts.waiting.reduce((sum, { waiting }) => sum + waiting, 0),
     },
+    ...integrity.jobs,
   ];
   if (webhooks.length > 0) {
     const run: Job["run"] = (pass) => events.refreshReadRules(pass);
@@ -82,7 +89,9 @@ export function openJobs(
     scheduler: opened.use(new Scheduler(jobs, common)),
     events,
     accessLogs,
+    integrity,
     exposeMetrics(metrics) {
+      integrity.exposeMetrics(metrics);
       exposeRemovals(metrics, lifecycle.removed);
       exposeEvents(metrics, events.counts);
       exposeEvictions(metrics, quotas.evicted);

@@ -79,7 +79,8 @@ export async function openServer(
     : undefined;
   const clock = testingMode?.clock;
   const deployment = opened.use(await (await findDeploymentKind(config)).open(config, log, clock));
-  const jobs = opened.use(openJobs(config, deployment, log, clock));
+  const load = createSharedLoad();
+  const jobs = opened.use(openJobs(config, deployment, log, load, clock));
   opened.use(keepBlockingThread());
 
   const { store, cooperation: { listening }, cluster, sharing, writer } = deployment;
@@ -96,11 +97,19 @@ export async function openServer(
       const problems = [
         ...status.problems,
         api.keyring.findProblem?.(),
+        ...jobs.integrity.listProblems(),
         findUnrepairedProblems(config.dataDir),
       ].filter((problem) => problem !== undefined);
       const allJobs = [...jobs.scheduler.status(), ...status.jobs ?? []];
-      return { version: VERSION, ...status, jobs: allJobs, problems };
+      return {
+        version: VERSION,
+        ...status,
+        jobs: allJobs,
+        scrub: jobs.integrity.status(),
+        problems,
+      };
     },
+    startScrub: jobs.integrity.startScrub,
     findRecent: () => measureWorkers().then(() => log.metrics.recent),
     async exposeMetrics(metrics) {
       log.metrics.expose(metrics, gate.inFlight, await measureWorkers());
@@ -112,7 +121,6 @@ export async function openServer(
   };
   const keyring = createKeyring(config.keyPairs);
   const console = new ConsoleAddress(config.console?.url);
-  const load = createSharedLoad();
   const { accessLogs, events: readEvents } = jobs;
   const refreshUsers = (): Promise<void> | undefined => api.keyring.refresh?.();
   const testing = testingMode?.createApi({ store, scheduler: jobs.scheduler, refreshUsers });

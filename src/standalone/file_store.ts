@@ -23,6 +23,7 @@ import { FileTree, openFileTree } from "./files/file_tree.ts";
 import { diskFiles, type Files } from "../base/disk/files.ts";
 import { openMasterKeys } from "../store/encryption/key_file.ts";
 import type { MasterKey } from "../store/encryption/master_keys.ts";
+import { DamagedObjects } from "../store/maintenance/damaged_objects.ts";
 import { Journal } from "./files/journal.ts";
 import { Md5Thread } from "../base/hashes/md5_thread.ts";
 import { noteDataDir, type OutageLog, Outages } from "../base/disk/outages.ts";
@@ -37,6 +38,8 @@ export interface FileStoreOptions extends Partial<OutageLog> {
   /** The absolute path of an existing directory. */
   readonly dataDir: string;
   readonly durability: Durability;
+  /** See `FileStoreContext.verifiesReads`. */
+  readonly verifiesReads?: boolean;
   /** How long the metadata of missing directories and files is retained in case they return. */
   readonly missingMsMax?: number;
   readonly clock?: Clock;
@@ -129,6 +132,8 @@ async function openContext(
       ...shared,
       folders,
       md5Thread,
+      damaged: new DamagedObjects(dataDir, { files }),
+      verifiesReads: options.verifiesReads ?? false,
       clock,
       objectClock,
       random,

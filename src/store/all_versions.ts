@@ -15,9 +15,9 @@ import type {
 export async function* allVersions(
   store: Pick<ObjectStore, "listVersions">,
   bucket: string,
+  after?: VersionPosition,
 ): AsyncGenerator<ListedVersionEntry[]> {
   let versions: ListedVersionEntry[] = [];
-  let after: VersionPosition | undefined;
   do {
     const query = { prefix: "", delimiter: "", after, limit: LIMITS.listKeysMax };
     const page = await store.listVersions(bucket, query);

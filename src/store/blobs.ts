@@ -38,8 +38,13 @@ export interface Blobs<Blob> {
    * Concatenates the parts of an upload, without copying if they are contiguous. Throws BlobGone.
    */
   join(parts: readonly Blob[], to: UploadTarget): Promise<Blob>;
-  /** Opens a blob for reading. Throws BlobGone. */
-  open(info: ObjectInfo, blob: Blob): Promise<OpenObject>;
+  /**
+   * Opens a blob for reading. Throws BlobGone or ObjectDamaged. With `mustVerify`, a stream of the
+   * whole blob fails before its last bytes if it is damaged.
+   */
+  open(info: ObjectInfo, blob: Blob, mustVerify?: boolean): Promise<OpenObject>;
+  /** Throws ObjectDamaged if the version is known to be damaged. It does not read from the disk. */
+  requireSound?(info: ObjectInfo, blob: Blob): void;
   /** Deletes a blob unless a version references it. */
   discard(blob: Blob): Promise<void>;
   /**

@@ -22,6 +22,8 @@ import {
 import type { KeyIndex } from "./key_index.ts";
 import type { NewObject, Rule, StoredObject } from "./model.ts";
 import { Listeners } from "./listeners.ts";
+import { identify } from "./maintenance/damaged_objects.ts";
+import { verifiedCopy } from "./maintenance/verified_copy.ts";
 import { planCompletion } from "./rules/multipart.ts";
 import type * as api from "./object_store.ts";
 import {
@@ -106,6 +108,50 @@ export class Store<Blob, Index extends KeyIndex<Blob> = KeyIndex<Blob>> implemen
   /** Opens an object without decrypting it, so that it can be copied verbatim. */
   async openStored(target: api.VersionTarget): Promise<api.OpenObject> {
     return await this.#withObject(target, ({ info, blob }) => this.#sealed.openStored(info, blob));
+  }
+
+  /** Reads a whole object, and throws ObjectDamaged unless it has the recorded hash. */
+  async verify(target: api.VersionTarget): Promise<void> {
+    await this.#withObject(target, (object) => this.verifyStored(object));
+  }
+
+  /** Works like `verify`, but also reads an object that is known to be damaged. */
+  async verifyStored(
+    { info, blob }: StoredObject<Blob>,
+    pace?: (bytes: number) => Promise<void>,
+  ): Promise<void> {
+    using object = await this.#sealed.openStored(info, blob, true);
+    for await (const chunk of digested(object.body(), undefined)) await pace?.(chunk.length);
+  }
+
+  /**
+   * Replaces the bytes of a current version with `copy`, which must have the recorded ETag. The
+   * version keeps its id, time and metadata, and no event is sent. Throws BlobGone if the version is
+   * no longer current.
+   */
+  async replaceBytes(
+    damaged: api.ObjectInfo,
+    copy: api.Body,
+    beforeCommit: () => Promise<void>,
+  ): Promise<void> {
+    const { bucket, key, size, etag, modifiedMs, partCount } = damaged;
+    const parts = await this.index.findParts({ bucket, key });
+    const body = verifiedCopy(copy, damaged, parts);
+    const old = damaged.meta.encryption;
+    const { blob, encryption } = old === undefined
+      ? { ...await this.#blobs.write({ bucket, key, sizeHint: size }, body), encryption: undefined }
+      : await this.#sealed.writeRestored(damaged, old, parts, body);
+    await this.#orDiscard(blob, async () => {
+      await beforeCommit();
+      await this.index.change({ bucket, key }, ({ newest }) => {
+        const isCurrent = newest?.kind === "object" && identify(newest.info) === identify(damaged);
+        if (!isCurrent) throw new BlobGone();
+        const { versionId } = newest.info;
+        const meta = { ...newest.info.meta, ...(encryption && { encryption }) };
+        const info = { bucket, key, size, etag, modifiedMs, partCount, versionId, meta };
+        return { change: { add: { kind: "object", info, parts, blob } }, answer: undefined };
+      });
+    });
   }
 
   async findParts(target: api.VersionTarget): Promise<readonly api.ObjectPart[] | undefined> {
@@ -370,8 +416,9 @@ export class Store<Blob, Index extends KeyIndex<Blob> = KeyIndex<Blob>> implemen
   ): Promise<T> {
     return retryOnBlobGone(async () => {
       const version = await this.index.find(hasUuid(target) ? await this.#resolve(target) : target);
-      if (version?.kind === "object") return await work(version);
-      throw rules.notFoundError(version, target.versionId);
+      if (version?.kind !== "object") throw rules.notFoundError(version, target.versionId);
+      this.#blobs.requireSound?.(version.info, version.blob);
+      return await work(version);
     });
   }
 
@@ -417,7 +464,8 @@ export class Store<Blob, Index extends KeyIndex<Blob> = KeyIndex<Blob>> implemen
     request: api.CopyRequest,
     encryption: EncryptionRequest | undefined,
   ): Promise<api.ObjectInfo> {
-    using object = await this.#sealed.open(source.info, source.blob, request.sourceKey);
+    // The copy gets a new hash, which would hide any damage of the source.
+    using object = await this.#sealed.open(source.info, source.blob, request.sourceKey, true);
     const computed = copyDigest(source.info, plan);
     const bytes = object.body();
     const sizeHint = source.info.size;

@@ -33,7 +33,13 @@ async function withThreads(use: (threads: Threads) => Promise<void>): Promise<vo
   await main.createBucket(BUCKET, { owner: undefined, acl: "private" });
   const { diskNames } = main.index;
   await using worker = openWorkerStore(
-    changes.share({ dataDir, diskNames, isStrict: false }),
+    changes.share({
+      dataDir,
+      diskNames,
+      isStrict: false,
+      verifiesReads: false,
+      damaged: main.index.integrity.damaged.memory,
+    }),
     storeWriter(main, main.blobs),
   );
   await use({ dataDir, main, worker });
@@ -55,7 +61,13 @@ Deno.test("a worker's snapshot is not affected by concurrent commits", async () 
   const changes = new Changes();
   await using main = await openFileStore({ dataDir: temp.path, durability: "relaxed", changes });
   const { diskNames } = main.index;
-  const shared = changes.share({ dataDir: temp.path, diskNames, isStrict: false });
+  const shared = changes.share({
+    dataDir: temp.path,
+    diskNames,
+    isStrict: false,
+    verifiesReads: false,
+    damaged: main.index.integrity.damaged.memory,
+  });
   const { catalog } = openSharedContext(shared);
   const writer = openDatabase(catalogPath(temp.path));
   const makeBucket = (name: string) =>

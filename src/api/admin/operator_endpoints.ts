@@ -1,11 +1,13 @@
-/** The endpoints that every server offers to its operator: metrics, status and the recent log. */
+/** The endpoints that every server offers its operator: metrics, status, recent log and scrub. */
 
+import { S3Error } from "../../base/errors.ts";
 import { isSameString } from "../../base/hashes/constant_time.ts";
 import type { EndpointName } from "../../base/log.ts";
 import { CONTENT_TYPE, Exposition } from "../../base/metrics/exposition.ts";
 import { Reply } from "../s3/reply.ts";
 import {
   type AdminRequest,
+  COMMAND_HEADER,
   jsonReply,
   requireAdmin,
   requireGetOrHead,
@@ -21,18 +23,22 @@ export interface OperatorView {
   exposeMetrics(metrics: Exposition): Promise<void>;
   status(): Promise<Status>;
   findRecent(): Promise<RecentLog>;
+  /** Starts a scrub pass. Returns false if one is already running. */
+  startScrub(): boolean;
 }
 
 export const OPERATOR_ENDPOINTS: ReadonlyMap<string, EndpointName> = new Map([
   ["/_zs3/metrics", "Metrics"],
   ["/_zs3/status", "Status"],
   ["/_zs3/log", "RecentLog"],
+  ["/_zs3/scrub", "Scrub"],
 ]);
 
 /** Answers a request for one of OPERATOR_ENDPOINTS. */
 export async function answerOperator(view: OperatorView, request: AdminRequest): Promise<Reply> {
   const { raw, rawPath, progress } = request;
   const name = progress.operation = OPERATOR_ENDPOINTS.get(rawPath);
+  if (name === "Scrub") return answerScrub(view, request);
   requireGetOrHead(raw);
   if (name === "Metrics") return await answerMetrics(view, request);
   if (name === "Status") {
@@ -43,6 +49,15 @@ export async function answerOperator(view: OperatorView, request: AdminRequest):
   requireAdmin(request);
   const seen = Number(new URL(raw.url).searchParams.get("after"));
   return jsonReply(raw, (await view.findRecent()).after(Number.isSafeInteger(seen) ? seen : 0));
+}
+
+function answerScrub(view: OperatorView, request: AdminRequest): Reply {
+  const { raw } = request;
+  if (raw.method !== "POST") throw new S3Error("MethodNotAllowed", { headers: { allow: "POST" } });
+  // A page on another site can make a browser send a POST, but cannot add a custom header.
+  if (!raw.headers.has(COMMAND_HEADER)) throw new S3Error("AccessDenied");
+  requireAdmin(request);
+  return jsonReply(raw, { isNew: view.startScrub() });
 }
 
 async function answerMetrics(view: OperatorView, request: AdminRequest): Promise<Reply> {

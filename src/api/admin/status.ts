@@ -2,6 +2,7 @@
 
 import type { JsonObject } from "../../base/json.ts";
 import type { JobStatus } from "../../store/jobs/scheduler.ts";
+import type { ScrubStatus } from "../../store/maintenance/integrity.ts";
 import type { BucketTotal } from "../../store/totals.ts";
 
 /** The totals are absent with `--index`, where counting would scan the database. */
@@ -12,6 +13,7 @@ export interface Status extends Partial<Readonly<BucketTotal>> {
   readonly buckets?: number;
   /** The background jobs of this server, not of its whole cluster. */
   readonly jobs?: readonly JobStatus[];
+  readonly scrub?: ScrubStatus;
 
   // Standalone servers only.
   readonly freeBytes?: number;

@@ -5,6 +5,7 @@ import type { Handler } from "../../base/http/http_port.ts";
 import { splitUrl } from "../../base/http/incoming_request.ts";
 import { LIMITS } from "../../base/limits.ts";
 import { systemTimers, type Timers } from "../../base/async/timers.ts";
+import { ARRIVED } from "./shared_load.ts";
 import { errorReply } from "../s3/error_reply.ts";
 
 /** Rejects requests when too many are in flight, and all new requests during shutdown. */
@@ -78,8 +79,8 @@ export class InFlightRequests {
   /** This thread's requests, oldest first. */
   readonly #requests = new Set<{ readonly sinceMs: number }>();
 
-  /** `total` holds one counter. If threads share it, the limit applies to all of them together. */
-  constructor(max: number, timers: Timers = systemTimers, total: Int32Array = new Int32Array(1)) {
+  /** `total` is `SharedLoad.requests`, through which the limit applies to all threads together. */
+  constructor(max: number, timers: Timers = systemTimers, total: Int32Array = new Int32Array(2)) {
     this.#max = max;
     this.#timers = timers;
     this.#total = total;
@@ -112,6 +113,7 @@ export class InFlightRequests {
     const request = { sinceMs: this.#timers.elapsed() };
     this.#requests.add(request);
     Atomics.add(this.#total, 0, 1);
+    this.#total[ARRIVED] = 1;
     const end = () => {
       this.#remove(request);
       onEnd();

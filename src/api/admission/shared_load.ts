@@ -5,7 +5,7 @@ import {
 
 /** Counters in shared memory, which make the limits apply across all threads of a server. */
 export interface SharedLoad {
-  /** The number of requests in flight. */
+  /** The number of requests in flight, and at `ARRIVED` a flag that each new request sets. */
   readonly requests: Int32Array;
   /** The number of requests in flight per user, indexed by `findUserCounter`. */
   readonly userRequests: Int32Array;
@@ -17,16 +17,23 @@ export interface SharedLoad {
   readonly connections: ConnectionCounts;
 }
 
+export const ARRIVED = 1;
+
 export const USER_COUNTERS = 256;
 
 export function createSharedLoad(): SharedLoad {
   return {
-    requests: newCounts(1),
+    requests: newCounts(2),
     userRequests: newCounts(USER_COUNTERS),
     bodies: newCounts(1),
     userBodies: newCounts(USER_COUNTERS),
     connections: createConnectionCounts(),
   };
+}
+
+/** Returns whether a request is in flight or has arrived since the last call. */
+export function takeActivity({ requests }: SharedLoad): boolean {
+  return Atomics.exchange(requests, ARRIVED, 0) !== 0 || Atomics.load(requests, 0) > 0;
 }
 
 function newCounts(length: number): Int32Array {

@@ -17,6 +17,7 @@ import {
   type CheckState,
   type CheckStateFile,
 } from "../../store/maintenance/check_state.ts";
+import { type DamagedObjects, reasonOf } from "../../store/maintenance/damaged_objects.ts";
 import { count } from "../../base/quantities.ts";
 import { oneLine } from "../../server/one_line.ts";
 import type { ProgressBar } from "./progress_bar.ts";
@@ -28,6 +29,8 @@ export interface CheckOptions {
   readonly pace: ReadRateLimiter;
   readonly clock: Clock;
   readonly state: CheckStateFile;
+  /** Receives the damaged objects, so that the server refuses to serve them and repairs them. */
+  readonly damaged?: Pick<DamagedObjects, "add">;
   /** The signal that interrupts the check. */
   readonly stop: AbortSignal;
   readonly dataDir: string;
@@ -59,8 +62,8 @@ export interface CheckReport {
 }
 
 /**
- * Prints each problem and a summary. Returns the exit code: 0 if the store is sound, or 1 if the
- * check found problems or was interrupted.
+ * Prints each problem and a summary. Returns the exit code, which is 1 if the check was interrupted
+ * or left a problem unrepaired.
  */
 export async function checkStore(store: Checkable, options: CheckOptions): Promise<number> {
   return await new Check(store, options).run();
@@ -122,14 +125,15 @@ class Check {
   }
 
   #watch(): CheckWatch {
-    const { bar, print, isJson, pace, stop } = this.#options;
+    const { bar, print, isJson, pace, stop, damaged } = this.#options;
     return {
       progress: (done, total, subject) => {
         stop.throwIfAborted();
         if (!isJson) bar.show({ done, total }, oneLine(subject));
       },
-      problem: (problem) => {
-        this.#recordProblem(problem);
+      problem: (problem, object) => {
+        if (object !== undefined) damaged?.add(object, reasonOf(problem));
+        this.#recordProblem(problem, object !== undefined && damaged !== undefined);
         if (isJson) return;
         bar.erase();
         print(problemText(problem));
@@ -142,11 +146,13 @@ class Check {
     };
   }
 
-  #recordProblem(problem: CheckProblem): void {
+  #recordProblem(problem: CheckProblem, isTracked: boolean): void {
     const state = this.#state;
     state.problemCount++;
     if (problem.isRepaired) state.repairedCount++;
-    if (state.problems.length < LIMITS.checkProblemsMax) state.problems.push(problem);
+    if (state.problems.length >= LIMITS.checkProblemsMax) return;
+    if (isTracked) (state.tracked ??= []).push(state.problems.length);
+    state.problems.push(problem);
   }
 
   #passed(point: CheckPoint): void {
@@ -178,7 +184,7 @@ class Check {
     const text = JSON.stringify(report, undefined, 2);
     await writeReport?.(`${text}\n`);
     print(isJson ? text : this.#outcome(summary));
-    return isSound ? 0 : 1;
+    return summary !== undefined && problemCount === repairedCount ? 0 : 1;
   }
 
   #outcome(summary: CheckSummary | undefined): string {

@@ -5,6 +5,7 @@ import { count, formatBytes, formatDuration } from "../../base/quantities.ts";
 import { alignColumns } from "../../server/align_columns.ts";
 import { oneLine } from "../../server/one_line.ts";
 import type { JobStatus } from "../../store/jobs/scheduler.ts";
+import type { ScrubStatus } from "../../store/maintenance/integrity.ts";
 
 /** The first release's nodes report neither a version nor problems, so their health is unknown. */
 const NO_REPORT = "this node is too old to report its problems: upgrade it, or ask a newer node";
@@ -26,6 +27,7 @@ function statusLines(status: Partial<Status>, problems: readonly string[]): stri
   const nodeRows = nodes?.map(nodeRow) ?? members.map(({ address, state }) => [address, state]);
   const details = [
     ...usageLines(status),
+    ...(status.scrub === undefined ? [] : scrubLines(status.scrub)),
     ...alignColumns(nodeRows),
     ...alignColumns(jobs.map(jobRow)),
   ];
@@ -48,6 +50,14 @@ function* usageLines(status: Partial<Status>): Generator<string> {
   if (freeBytes !== undefined && totalBytes !== undefined) {
     yield `${formatBytes(freeBytes)} of ${formatBytes(totalBytes)} left on the disk`;
   }
+}
+
+function* scrubLines({ running, lastPass, nextPass }: ScrubStatus): Generator<string> {
+  const result = ({ bytes, found }: { bytes: number; found: number }) =>
+    `${formatBytes(bytes)} read, ${count(found, "problem")} found`;
+  if (lastPass !== null) yield `last scrub ended ${lastPass.ended}: ${result(lastPass)}`;
+  if (running !== null) yield `scrub at ${running.percent}%: ${result(running)}`;
+  if (nextPass !== null) yield `next scrub at ${nextPass}`;
 }
 
 function nodeRow(node: NodeStatus): string[] {

@@ -6,6 +6,8 @@
 import { S3Error } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
 import type { Blobs, BlobTarget } from "../../store/blobs.ts";
+import { ObjectDamaged } from "../../store/maintenance/damaged_objects.ts";
+import { isInlineDamaged } from "./inline_hash.ts";
 import type { Body, BodyDigest, ObjectInfo, OpenObject } from "../../store/object_store.ts";
 import type { BlockExchange } from "./block_exchange.ts";
 import { readBlocks } from "./block_stream.ts";
@@ -22,6 +24,8 @@ export interface BlockBlobsOptions {
   readonly intake: BodyIntakeOptions;
   /** Fails fast before the body is read, by throwing the error that the write would throw now. */
   readonly prepare: (target: BlobTarget) => Promise<void>;
+  /** Receives the objects whose inline bytes are damaged. */
+  readonly onDamaged?: ((info: ObjectInfo) => void) | undefined;
 }
 
 export class BlockBlobs implements Blobs<BlockBlob> {
@@ -54,8 +58,10 @@ export class BlockBlobs implements Blobs<BlockBlob> {
     return { blocks, inline: undefined, heldSince };
   }
 
-  async open(info: ObjectInfo, { blocks, inline }: BlockBlob): Promise<OpenObject> {
+  async open(info: ObjectInfo, blob: BlockBlob, mustVerify = false): Promise<OpenObject> {
     const { exchange } = this.#options;
+    const { blocks, inline } = blob;
+    if (mustVerify) this.requireSound(info, blob);
     const [first] = blocks;
     // A single-block object is fetched before the response starts, so that an unavailable block
     // causes an error response instead of a truncated body.
@@ -75,6 +81,13 @@ export class BlockBlobs implements Blobs<BlockBlob> {
           : whole.subarray(range.start, range.end + 1),
       [Symbol.dispose]: () => {},
     };
+  }
+
+  /** Verifies inline bytes. Blocks are verified when they are read. */
+  requireSound(info: ObjectInfo, { inline }: BlockBlob): void {
+    if (!isInlineDamaged(info, inline)) return;
+    this.#options.onDamaged?.(info);
+    throw new ObjectDamaged();
   }
 
   discard(): Promise<void> {

@@ -126,6 +126,19 @@ export class BlockFiles {
     return temp;
   }
 
+  /** Preserves the block's damaged file in `.damaged`, unless the disk refuses that. */
+  keepAside(hash: string): void {
+    const folder = `${this.#dataDir}/.damaged`;
+    try {
+      this.#files.makeDirectory(folder);
+      const path = `${folder}/${hash}.blob`;
+      this.#files.remove(path);
+      if (!this.#files.link(this.#path(hash), path)) this.#files.copySync(this.#path(hash), path);
+    } catch {
+      // Replacing the block matters more than preserving its damaged bytes.
+    }
+  }
+
   /** Deletes a file in `.tmp` asynchronously. If that fails, the next startup deletes the file. */
   async discard(temp: string): Promise<void> {
     try {

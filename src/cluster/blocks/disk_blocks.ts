@@ -151,7 +151,7 @@ export class DiskBlocks implements BlockStore {
   async #readOrDrop(hash: string): Promise<Uint8Array<ArrayBuffer> | undefined> {
     const bytes = await this.#files.read(hash);
     if (bytes !== undefined && blake3Hex(bytes) === hash) return bytes;
-    if (bytes !== undefined) this.#damaged++;
+    if (bytes !== undefined) this.#noteDamaged(hash);
     await this.#drop(hash);
     return undefined;
   }
@@ -163,7 +163,7 @@ export class DiskBlocks implements BlockStore {
       return undefined;
     });
     const isWhole = held !== undefined && Buffer.compare(held, bytes) === 0;
-    if (held !== undefined && !isWhole) this.#damaged++;
+    if (held !== undefined && !isWhole) this.#noteDamaged(hash);
     // With strict durability, an intact copy that may never have been fsynced is written again.
     if (isWhole && (!this.#isStrict || this.#index.find(hash)?.isSynced)) return;
     this.#reserve?.require(bytes.length);
@@ -172,6 +172,11 @@ export class DiskBlocks implements BlockStore {
     if (known?.isSynced) this.#index.put(hash, { ...known, isSynced: false });
     await this.#files.write(hash, bytes);
     this.#index.put(hash, { size: bytes.length, isSynced: this.#isStrict });
+  }
+
+  #noteDamaged(hash: string): void {
+    this.#damaged++;
+    this.#files.keepAside(hash);
   }
 
   /** Removes the file and its row in one turn of the event loop, so that they always agree. */

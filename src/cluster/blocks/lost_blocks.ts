@@ -15,6 +15,10 @@ export class LostBlocks {
     return this.#hashes.size;
   }
 
+  list(): ReadonlySet<string> {
+    return new Set(this.#hashes);
+  }
+
   add(hash: string): void {
     if (this.#hashes.size < LIMITS.lostBlocksMax) this.#hashes.add(hash);
   }

@@ -33,6 +33,7 @@ export interface NodeOptions {
   readonly encryptionKeys?: readonly MasterKey[];
   /** Hashes incoming bodies off the main thread. */
   readonly md5Thread?: Md5Thread;
+  readonly onDamaged?: BlockBlobsOptions["onDamaged"];
   /** Receives the errors of background work, which is retried. */
   readonly onFault: (what: string, error: unknown) => void;
 }
@@ -93,7 +94,7 @@ export class NodeCore {
     prepare: BlockBlobsOptions["prepare"],
   ): { readonly store: Store<BlockBlob, Index>; readonly listening: EventSubscriptions } {
     const { exchange, intake, peers, run } = this;
-    const blobs = new BlockBlobs({ exchange, intake, prepare });
+    const blobs = new BlockBlobs({ exchange, intake, prepare, onDamaged: this.#options.onDamaged });
     const store = new Store(index, blobs, new MasterKeys(this.#options.encryptionKeys ?? []));
     return {
       store,

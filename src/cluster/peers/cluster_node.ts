@@ -325,6 +325,15 @@ export class ClusterNode implements AsyncDisposable {
     return id;
   }
 
+  get exchange(): NodeCore["exchange"] {
+    return this.#core.exchange;
+  }
+
+  /** See `Sync.fetchCopies`. */
+  fetchCopies(name: RecordName): AsyncIterable<ClusterRecord> {
+    return this.#sync.fetchCopies(name);
+  }
+
   /** Returns whether this node is responsible for the bucket's background jobs. */
   isNearestTo(bucket: string): boolean {
     const [nearest] = this.#placement.holders(placeOf(bucketName(bucket)));

@@ -153,6 +153,10 @@ export class DatabaseNode implements AsyncDisposable {
     return { byNode, isIncomplete, lostBlocks, outages };
   }
 
+  get exchange(): NodeCore["exchange"] {
+    return this.#core.exchange;
+  }
+
   get isReady(): boolean {
     return this.#isReady && !this.registry.isRemoved;
   }

@@ -18,6 +18,7 @@ export const COMMANDS = [
   "config",
   "doctor",
   "status",
+  "scrub",
   "nodes",
   "user",
   "key",

@@ -78,6 +78,10 @@ export interface Config {
   readonly trustedProxies: readonly string[];
   readonly uploadAgeMsMax: number;
   readonly lifecycleDayMs: number;
+  /** The interval is Infinity if passes run only on request. */
+  readonly scrub: { readonly intervalMs: number; readonly bytesPerSecondMax: number };
+  /** Whether every read of a whole object is verified. */
+  readonly verifiesReads: boolean;
   /** Whether the endpoints under `/_zs3/testing/` exist. */
   readonly isTesting: boolean;
   /** The master keys for server-side encryption, newest first. They must never be printed. */
@@ -113,7 +117,7 @@ export interface Config {
 }
 
 /** Commands that only send requests to a running server, and so ignore the cluster settings. */
-const CLIENT_COMMANDS: readonly Command[] = ["status", "nodes", "user", "key", "policy"];
+const CLIENT_COMMANDS: readonly Command[] = ["status", "scrub", "nodes", "user", "key", "policy"];
 /** Commands that recognize a node's data directory by its contents, without --distributed. */
 const DATA_COMMANDS: readonly Command[] = ["check", "backup", "index"];
 
@@ -162,6 +166,11 @@ export function parseConfig(
     trustedProxies: settings.value("trusted-proxy") ?? [],
     uploadAgeMsMax: settings.value("upload-max-age"),
     lifecycleDayMs: settings.value("lifecycle-day"),
+    scrub: {
+      intervalMs: settings.value("scrub-interval"),
+      bytesPerSecondMax: settings.value("scrub-rate") * 1_000_000,
+    },
+    verifiesReads: settings.value("verify-reads") ?? false,
     isTesting: parseTesting(settings),
     encryptionKeys: settings.value("encryption-keys") ?? [],
     allowsKeysOverHttp: settings.value("customer-keys-over-http") ?? false,

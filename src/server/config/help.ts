@@ -83,6 +83,12 @@ export const COMMAND_HELP: Readonly<Record<Command, CommandHelp>> = {
     example: "zs3 status --port=9000 --json",
     flags: [...CLIENT, "json"],
   },
+  scrub: {
+    summary: "Make a running server verify all of its data now, in the background.",
+    forms: [""],
+    example: "zs3 scrub --port=9000",
+    flags: CLIENT,
+  },
   nodes: {
     summary: "Evict a node from its cluster immediately, through any other node.",
     forms: ["remove ADDRESS"],

@@ -10,6 +10,7 @@ import type { StoreWriter } from "../../standalone/workers/store_writer.ts";
 import type { EventSource } from "../../store/listeners.ts";
 import type { BackupJob, BackupSummary } from "../../store/maintenance/backup.ts";
 import type { Checkable } from "../../store/maintenance/check.ts";
+import type { Integrity } from "../../store/maintenance/integrity.ts";
 import type { ObjectInfo, ObjectStore } from "../../store/object_store.ts";
 import type { Store } from "../../store/store.ts";
 import type { Config } from "../config/config.ts";
@@ -36,6 +37,7 @@ export interface DeploymentKind {
 /** An open store, together with the behavior that is specific to its kind. */
 export interface Deployment extends AsyncDisposable {
   readonly store: Store<unknown>;
+  readonly integrity: Integrity;
   readonly cooperation: Cooperation;
   /** This node's view of its cluster. Absent on a standalone server. */
   readonly cluster?: ClusterView;

@@ -17,6 +17,7 @@ import { nodeOf } from "../../cluster/members/member.ts";
 import { findProblems } from "../../cluster/members/problems.ts";
 import { ClusterNode, type ClusterNodeOptions } from "../../cluster/peers/cluster_node.ts";
 import { LocalListing } from "../../cluster/peers/index/local_listing.ts";
+import { repairInline } from "../../cluster/peers/maintenance/inline_repair.ts";
 import { isRetired } from "../../cluster/peers/peer_requests.ts";
 import { surveyRecords } from "../../cluster/peers/record_survey.ts";
 import { ContentView } from "../../cluster/peers/records/content_view.ts";
@@ -25,6 +26,7 @@ import { type DiskContent, openDiskContent } from "../../cluster/peers/records/d
 import { isStaying, STAGE, type Stage } from "../../cluster/peers/stages.ts";
 import { Beacon } from "../../cluster/transport/beacon.ts";
 import { PeerError } from "../../cluster/transport/transport.ts";
+import { DamagedObjects, WRONG_HASH } from "../../store/maintenance/damaged_objects.ts";
 import { sumOf } from "../../store/totals.ts";
 import { createBuckets } from "../buckets.ts";
 import type { ClusterConfig } from "../config/cluster.ts";
@@ -34,6 +36,7 @@ import { outageLog } from "../log.ts";
 import { exposeNode } from "../metrics/cluster_metrics.ts";
 import { exposeBuckets } from "../metrics/store_metrics.ts";
 import type { Deployment, DeploymentKind, Listing, OfflineStore } from "./deployment.ts";
+import { nodeIntegrity } from "./node_integrity.ts";
 import { backup, openCheck } from "./node_maintenance.ts";
 import {
   duplicateIdMessage,
@@ -73,6 +76,7 @@ async function open(config: Config, log: Log): Promise<Deployment> {
   // A refusal is permanent. It fails the start, and is only logged once the node has joined.
   const refused = Promise.withResolvers<never>();
   refused.promise.catch(() => {});
+  const damaged = new DamagedObjects(dataDir);
   const node: ClusterNode = opened.use(
     new ClusterNode({
       ...nodeSettings(config, log),
@@ -83,6 +87,7 @@ async function open(config: Config, log: Log): Promise<Deployment> {
       discoveryMs: cluster.discovery === "lan" ? LIMITS.discoveryMs : 0,
       gossipIntervalMs: cluster.gossipIntervalMs,
       md5Thread: opened.use(new Md5Thread()),
+      onDamaged: (info) => damaged.add(info, WRONG_HASH),
       onNotice: (text) => log.notice(text),
       describe: () => {
         const { freeBytes, totalBytes } = diskFiles.space(dataDir);
@@ -106,6 +111,15 @@ async function open(config: Config, log: Log): Promise<Deployment> {
   const resources = opened.move();
   return {
     store: node.store,
+    integrity: {
+      ...nodeIntegrity({ node, damaged, dataDir, hasRecords: true }),
+      repairFromPeers: (object, aside) =>
+        repairInline(
+          { records: content.records, fetchCopies: (name) => node.fetchCopies(name) },
+          object,
+          aside,
+        ),
+    },
     cooperation: {
       ownsLifecycle: (bucket) => node.isNearestTo(bucket),
       ownsEvents: (bucket) => node.isNearestReachableTo(bucket),

@@ -11,6 +11,7 @@ import { StartError } from "../../base/start_error.ts";
 import { VERSION } from "../../base/version.ts";
 import { NO_BLOCKS } from "../../cluster/blocks/no_blocks.ts";
 import { openNodeBlocks } from "../../cluster/blocks/node_blocks.ts";
+import { checkInlineObjects } from "../../cluster/blocks/object_search.ts";
 import { requireNamed, stillReachable } from "../../cluster/members/named_node.ts";
 import { findProblems, SCAN_PENDING } from "../../cluster/members/problems.ts";
 import { DatabaseNode, type DatabaseNodeOptions } from "../../cluster/postgres/database_node.ts";
@@ -19,12 +20,14 @@ import { Database } from "../../cluster/postgres/index/database.ts";
 import { checkForServing } from "../../cluster/postgres/index/database_check.ts";
 import { findIdentity, prepareSchema } from "../../cluster/postgres/index/schema.ts";
 import { PeerFault } from "../../cluster/transport/transport.ts";
+import { DamagedObjects, WRONG_HASH } from "../../store/maintenance/damaged_objects.ts";
 import { createBuckets } from "../buckets.ts";
 import type { Config } from "../config/config.ts";
 import { prepareDataDir } from "../data_dir.ts";
 import { exposeDatabaseNode } from "../metrics/cluster_metrics.ts";
 import { openPostgresWorkerStore } from "../workers/postgres_store.ts";
 import type { Deployment, DeploymentKind, OfflineStore } from "./deployment.ts";
+import { nodeIntegrity } from "./node_integrity.ts";
 import {
   duplicateIdMessage,
   logFault,
@@ -54,12 +57,15 @@ async function open(config: Config, log: Log): Promise<Deployment> {
   );
   const id = await openNodeId({ dataDir });
   const describe = () => ({ zone, version: VERSION, ...diskFiles.space(dataDir) });
+  const damaged = new DamagedObjects(dataDir);
   const { node, port } = openNode(config, log, opened, {
     id,
     database,
     blocks,
     describe,
+    onDamaged: (info) => damaged.add(info, WRONG_HASH),
   });
+  const integrity = nodeIntegrity({ node, damaged, dataDir, hasRecords: false });
   const { store, registry, upkeep, listening, reads } = node;
   const owns = (bucket: string) => node.isNearestTo(bucket);
   const members = () =>
@@ -68,6 +74,13 @@ async function open(config: Config, log: Log): Promise<Deployment> {
   const resources = opened.move();
   return {
     store,
+    integrity: {
+      ...integrity,
+      async check(watch, from) {
+        await integrity.check(watch, from);
+        await checkInlineObjects(store, owns, watch, from);
+      },
+    },
     cooperation: { ownsLifecycle: owns, ownsEvents: owns, reads, listening },
     cluster: {
       ...port.view(node),
@@ -178,7 +191,7 @@ async function connect(
   }
 }
 
-interface NodeParts extends Pick<DatabaseNodeOptions, "id" | "database" | "blocks"> {
+interface NodeParts extends Pick<DatabaseNodeOptions, "id" | "database" | "blocks" | "onDamaged"> {
   readonly describe: () => Omit<ReturnType<DatabaseNodeOptions["describe"]>, "address">;
 }
 

@@ -49,14 +49,18 @@ async function open(config: Config, log: Log, objectClock?: Clock): Promise<Depl
   const store = opened.use(await openStore(config, log, { changes, objectClock }));
   await createBuckets(store, config);
   const { index, listeners } = store;
+  const { integrity } = index;
   const files = changes?.share({
     dataDir: resolve(config.dataDir),
     diskNames: index.diskNames,
     isStrict: config.durability === "strict",
+    verifiesReads: config.verifiesReads,
+    damaged: integrity.damaged.memory,
   });
   const resources = opened.move();
   return {
     store,
+    integrity,
     cooperation: { ownsLifecycle: () => true, ownsEvents: () => true, listening: listeners },
     sharing: files && { listeners: listeners.count, files },
     writer: storeWriter(store, store.blobs),
@@ -91,6 +95,7 @@ async function openStore(
   const store = await openFileStore({
     dataDir: await prepareDataDir(config.dataDir),
     durability: config.durability,
+    verifiesReads: config.verifiesReads,
     encryptionKeys: config.encryptionKeys,
     ...options,
     ...outageLog(log),

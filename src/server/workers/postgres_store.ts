@@ -48,12 +48,14 @@ export async function openPostgresWorkerStore(
   const blocks = new BlockBlobs({
     exchange: { fetch: needMainThread, requireStored: needMainThread },
     intake,
+    onDamaged: needMainThread,
     prepare: async ({ bucket }) => void await buckets.current(bucket),
   });
   const blobs: Blobs<BlockBlob> = {
     copy: needMainThread,
     join: needMainThread,
     write: blocks.write.bind(blocks),
+    requireSound: blocks.requireSound.bind(blocks),
     discard: blocks.discard.bind(blocks),
     // Blocks are fetched while the body streams, when it is too late to hand the request over.
     open: (info, blob) => blob.blocks.length > 0 ? needMainThread() : blocks.open(info, blob),

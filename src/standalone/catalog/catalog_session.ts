@@ -254,9 +254,8 @@ export class CatalogSession {
     );
   }
 
-  /** Yields all of a bucket's rows in `versions`. Each batch is a separate query. */
-  *allVersions(bucket: string, batch: number): Generator<readonly VersionRow[]> {
-    let from = "";
+  /** Yields a bucket's rows in `versions` from a key on. Each batch is a separate query. */
+  *allVersions(bucket: string, batch: number, from = ""): Generator<readonly VersionRow[]> {
     let beforeId: string | undefined;
     for (;;) {
       const range = { from, isFromIncluded: true, before: undefined };

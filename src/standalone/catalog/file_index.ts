@@ -45,6 +45,8 @@ import type * as api from "../../store/object_store.ts";
 import { FileReconciler } from "./file_reconciler.ts";
 import type { DiskNames } from "../../base/disk/disk_names.ts";
 import { findDiskOutage, findTempOutage } from "../../base/disk/outages.ts";
+import type { Integrity } from "../../store/maintenance/integrity.ts";
+import { fileIntegrity } from "../maintenance/file_integrity.ts";
 import { hasLostTimes } from "../maintenance/lost_times.ts";
 import { StoreCheck } from "../maintenance/store_check.ts";
 import { createStoreRepair } from "../maintenance/store_repair.ts";
@@ -306,6 +308,10 @@ export class FileIndex implements KeyIndex<FileBlob> {
     return rows.map((row) => ({ info: partInfo(row), blob: { kind: "part", row } }));
   }
 
+  get integrity(): Integrity<FileBlob> {
+    return fileIntegrity(this.#context);
+  }
+
   get diskNames(): DiskNames {
     return this.#context.tree.diskNames;
   }
@@ -398,7 +404,7 @@ function noncurrentVersion(
   const version = versionOf(row);
   if (version.kind === "marker") return version;
   if (file?.stat.size !== row.size) throw versionFileMissing();
-  return { ...version, blob: { kind: "file", path: file.path } };
+  return { ...version, blob: { kind: "file", path: file.path, noncurrent: row } };
 }
 
 function sequencerOf(seq: number): string {

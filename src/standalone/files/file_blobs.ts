@@ -8,7 +8,9 @@ import { S3Error } from "../../base/errors.ts";
 import type { Md5Thread } from "../../base/hashes/md5_thread.ts";
 import { LIMITS } from "../../base/limits.ts";
 import { BlobGone, type Blobs, type BlobTarget } from "../../store/blobs.ts";
-import type { PartRow } from "../../store/rows/catalog_rows.ts";
+import { ObjectDamaged } from "../../store/maintenance/damaged_objects.ts";
+import { findVerifier } from "../maintenance/read_verifier.ts";
+import type { PartRow, VersionRow } from "../../store/rows/catalog_rows.ts";
 import type { FileBuckets } from "../catalog/file_buckets.ts";
 import { openBytes, openFileObject, readWhole } from "./file_object.ts";
 import type { FileStoreContext } from "./file_store_context.ts";
@@ -32,14 +34,21 @@ import { endsWithTrailer } from "../../store/encryption/trailer.ts";
 
 export type FileBlob =
   | { readonly kind: "bytes"; readonly bytes: Uint8Array<ArrayBuffer> }
-  /**
-   * An object's file. With `hot` it is the current version, and is valid until the object changes.
-   * Without `hot` it is a noncurrent version.
-   */
-  | { readonly kind: "file"; readonly path: string; readonly hot?: HotObject }
+  | ObjectFile
   /** A temp file, with the mtime that the key's file will have. */
   | { readonly kind: "temp"; readonly temp: string; readonly mtime: number }
   | PartBlob;
+
+/**
+ * An object's file. With `hot` it is the current version, and is valid until the object changes.
+ * With `noncurrent` it is a noncurrent version.
+ */
+export interface ObjectFile {
+  readonly kind: "file";
+  readonly path: string;
+  readonly hot?: HotObject;
+  readonly noncurrent?: VersionRow;
+}
 
 export interface PartBlob {
   readonly kind: "part";
@@ -119,7 +128,7 @@ export class FileBlobs implements Blobs<FileBlob> {
     if (size === undefined) throw new BlobGone();
     using file = this.#open(source, source.kind === "file" ? source.hot?.row : undefined);
     if (size <= LIMITS.inlineBodyBytesMax) {
-      return { kind: "bytes", bytes: readWhole({ ...to, size }, file) };
+      return { kind: "bytes", bytes: this.#readSmall({ ...to, size }, source, file) };
     }
     this.#context.folders.reserveOf(to.bucket).require(size);
     return await this.#newFile(to.bucket, async (temp) => {
@@ -147,15 +156,22 @@ export class FileBlobs implements Blobs<FileBlob> {
   }
 
   // deno-lint-ignore require-await -- the interface requires a promise
-  async open(info: ObjectInfo, blob: FileBlob): Promise<OpenObject> {
+  async open(info: ObjectInfo, blob: FileBlob, mustVerify = false): Promise<OpenObject> {
     if (blob.kind === "bytes") return openBytes(info, blob.bytes);
-    const file = this.#open(blob, info);
-    if (info.size > LIMITS.readWholeBytesMax) return openFileObject(info, file);
-    const bytes = readWhole(info, file);
+    if (info.size > LIMITS.readWholeBytesMax) {
+      const isVerified = (mustVerify || this.#context.verifiesReads) && blob.kind === "file";
+      const verify = isVerified ? findVerifier(this.#context, blob) : undefined;
+      return openFileObject(info, this.#open(blob, info), verify);
+    }
+    const bytes = this.#readSmall(info, blob, this.#open(blob, info));
     if (blob.kind === "file" && blob.hot) {
       this.#context.catalog.read.hot.cacheBytes(blob.hot, bytes);
     }
     return openBytes(info, bytes);
+  }
+
+  requireSound(info: ObjectInfo): void {
+    if (this.#context.damaged.has(info)) throw new ObjectDamaged();
   }
 
   looksEncrypted(blob: FileBlob): boolean {
@@ -269,6 +285,17 @@ export class FileBlobs implements Blobs<FileBlob> {
       await target.write(buffer.subarray(0, count));
       left -= count;
     }
+  }
+
+  /** Reads and verifies a small object, and closes the file. */
+  #readSmall(
+    object: Pick<ObjectInfo, "bucket" | "key" | "size">,
+    blob: FileBlob,
+    file: OpenFile,
+  ): Uint8Array<ArrayBuffer> {
+    const bytes = readWhole(object, file);
+    if (blob.kind === "file") findVerifier(this.#context, blob)?.(bytes, true);
+    return bytes;
   }
 
   #open(blob: Exclude<FileBlob, { kind: "bytes" }>, target?: Target): OpenFile {

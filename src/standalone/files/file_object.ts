@@ -9,9 +9,12 @@ export function openBytes(info: ObjectInfo, bytes: Uint8Array<ArrayBuffer>): Ope
   return new BytesObject(info, bytes);
 }
 
+/** Inspects the chunks of a whole object before they are sent. An error fails the stream. */
+export type Verifier = (chunk: Uint8Array, isLast: boolean) => void;
+
 /** Opens an object that is backed by `file`, and takes ownership of the file. */
-export function openFileObject(info: ObjectInfo, file: OpenFile): OpenObject {
-  return new FileObject(info, file);
+export function openFileObject(info: ObjectInfo, file: OpenFile, verify?: Verifier): OpenObject {
+  return new FileObject(info, file, verify);
 }
 
 /**
@@ -35,11 +38,13 @@ class BytesObject implements OpenObject {
 class FileObject implements OpenObject {
   readonly info: ObjectInfo;
   readonly #file: OpenFile;
+  readonly #verify: Verifier | undefined;
   #isHandedOver = false;
 
-  constructor(info: ObjectInfo, file: OpenFile) {
+  constructor(info: ObjectInfo, file: OpenFile, verify: Verifier | undefined) {
     this.info = info;
     this.#file = file;
+    this.#verify = verify;
   }
 
   body(range?: ByteRange): ReadableStream<Uint8Array<ArrayBuffer>> | Uint8Array<ArrayBuffer> {
@@ -49,7 +54,8 @@ class FileObject implements OpenObject {
     if (start > 0) this.#file.seekSync(start);
     // Deno streams the rest of a file natively, at half the CPU time of a JavaScript stream.
     const isRest = start + size === this.info.size;
-    const stream = isRest ? this.#file.stream() : readStream(this.#file, size);
+    const verify = size === this.info.size ? this.#verify : undefined;
+    const stream = isRest && !verify ? this.#file.stream() : readStream(this.#file, size, verify);
     this.#isHandedOver = true;
     return stream;
   }
@@ -91,19 +97,25 @@ function readSlice(
   return bytes;
 }
 
-function readStream(file: OpenFile, size: number): ReadableStream<Uint8Array<ArrayBuffer>> {
+function readStream(
+  file: OpenFile,
+  size: number,
+  verify: Verifier | undefined,
+): ReadableStream<Uint8Array<ArrayBuffer>> {
   let left = size;
   return new ReadableStream({
     async pull(controller) {
       const buffer = new Uint8Array(Math.min(left, LIMITS.readBufferBytes));
-      const count = await file.read(buffer);
-      if (count === 0) {
+      try {
+        const chunk = buffer.subarray(0, await file.read(buffer));
+        if (chunk.length === 0) throw new Error("the file was truncated while it was being read");
+        left -= chunk.length;
+        verify?.(chunk, left === 0);
+        controller.enqueue(chunk);
+      } catch (error) {
         file.close();
-        controller.error(new Error("the file was truncated while it was being read"));
-        return;
+        throw error;
       }
-      left -= count;
-      controller.enqueue(buffer.subarray(0, count));
       if (left > 0) return;
       file.close();
       controller.close();

@@ -2,6 +2,7 @@
 
 import type { Clock, Random } from "../../base/async/clock.ts";
 import type { Md5Thread } from "../../base/hashes/md5_thread.ts";
+import type { DamagedObjects } from "../../store/maintenance/damaged_objects.ts";
 import type { BucketFolders } from "../catalog/bucket_folders.ts";
 import type { Catalog } from "../catalog/catalog.ts";
 import type { Files } from "../../base/disk/files.ts";
@@ -26,6 +27,9 @@ export interface FileStoreContext {
   readonly partFiles: PartFiles;
   readonly reserve: DiskReserve;
   readonly md5Thread: Md5Thread;
+  readonly damaged: DamagedObjects;
+  /** Whether every read of a whole object is verified. Small objects always are. */
+  readonly verifiesReads: boolean;
   /** The clock for file times, which must agree with the clock of the file system. */
   readonly clock: Clock;
   /** The clock for the times that S3 reports and for retention. `--testing` can advance it. */

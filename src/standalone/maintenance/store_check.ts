@@ -1,8 +1,8 @@
 /**
- * `zs3 check` for a standalone store. It verifies each object's data against its recorded hash, and
- * the catalog against the directories. The check only reads, so it can run while a server is
- * writing. An apparent fault is checked again and reported only if it persists. Repairs require
- * exclusive use of the data directory.
+ * `zs3 check` and the scrub for a standalone store. It verifies each object's data against its
+ * recorded hash, and the catalog against the directories. The check only reads, so it can run while
+ * a server is writing. An apparent fault is checked again and reported only if it persists. Repairs
+ * require exclusive use of the data directory.
  */
 
 import { LIMITS } from "../../base/limits.ts";
@@ -15,7 +15,9 @@ import type {
   ProblemKind,
 } from "../../store/maintenance/check.ts";
 import { EtagHash, isContentHash } from "../../store/etag_hash.ts";
-import type { Files } from "../../base/disk/files.ts";
+import type { ObjectIdentity } from "../../store/maintenance/damaged_objects.ts";
+import { noncurrentInfo } from "./read_verifier.ts";
+import { errorCodeOf, type Files } from "../../base/disk/files.ts";
 import type { FileTree } from "../files/file_tree.ts";
 import {
   findUnreadable,
@@ -26,7 +28,7 @@ import {
 } from "../files/tree_walk.ts";
 import { SYSTEM_BUCKET } from "../../store/names.ts";
 import { isSameSnapshot, type ObjectSnapshot, takeSnapshot } from "../catalog/object_snapshot.ts";
-import { describesFile, filePartSizes } from "../../store/rows/object_row.ts";
+import { describesFile, filePartSizes, objectInfo } from "../../store/rows/object_row.ts";
 
 import { yieldToEventLoop } from "../../base/async/concurrency.ts";
 import { VersionFiles, versionPlace } from "../files/version_files.ts";
@@ -38,6 +40,8 @@ export interface CheckedStore {
   readonly tree: FileTree;
   readonly files: Files;
   readonly repair: StoreRepair | undefined;
+  /** Whether to verify only the recorded objects, and to ignore files that were added or removed. */
+  readonly isScrub?: boolean;
 }
 
 /** The repair operations, which require exclusive use of the store. */
@@ -73,12 +77,20 @@ interface Fault {
   readonly what: string;
   readonly path?: string | undefined;
   readonly etag?: string | undefined;
+  /** Whether the disk reported an I/O error, which is repaired like a wrong hash. */
+  readonly isBadSector?: boolean;
 }
 
 type Counts = { buckets: number; objects: number; bytes: number; unrecorded: number };
 
-/** The phase of a bucket's check. A checkpoint's `place` is `[bucket, stage, last checked key]`. */
+/**
+ * The phase of a bucket's check. A checkpoint's `place` is `[bucket, stage, key]`, where the key is the
+ * last checked one in "rows", and the next one with noncurrent versions in "files".
+ */
 type Stage = "rows" | "files" | "done";
+
+/** The faults of a current version that are not changes by another program. */
+const DAMAGE: readonly (ProblemKind | undefined)[] = ["damaged", "unreadable"];
 
 const RETRIES_MAX = 20;
 const RETRY_DELAY_MS = 50;
@@ -100,20 +112,20 @@ export class StoreCheck {
   async run(from?: CheckPoint): Promise<CheckSummary> {
     const [fromBucket = "", stage = "rows", fromKey = ""] = from?.place ?? [];
     Object.assign(this.#counts, from?.counts);
-    const { files, tree } = this.#store;
-    if (from === undefined) {
+    const { files, tree, isScrub } = this.#store;
+    if (from === undefined && !isScrub) {
       for (const entry of listNonBuckets(files, tree.dataDir)) this.#reportSkipped(entry);
     }
     const buckets = await this.#listBuckets();
-    this.#bytesTotal = buckets.reduce((sum, name) => sum + this.#store.read.sumSizes(name), 0);
+    for (const bucket of buckets) await this.#addToTotal(bucket);
     for (const bucket of buckets) {
       if (bucket < fromBucket || (bucket === fromBucket && stage === "done")) continue;
       const isBegun = bucket === fromBucket;
       if (await this.#isThere(bucket)) {
         if (!isBegun || stage === "rows") await this.#checkRows(bucket, isBegun ? fromKey : "");
-        await this.#checkVersions(bucket);
-        await this.#countUnrecorded(bucket);
-        await this.#checkVersionFiles(bucket);
+        await this.#checkVersions(bucket, isBegun && stage === "files" ? fromKey : "");
+        if (!isScrub) await this.#countUnrecorded(bucket);
+        if (!isScrub) await this.#checkVersionFiles(bucket);
         if (bucket !== SYSTEM_BUCKET) this.#counts.buckets++;
       }
       this.#passed(bucket, "done");
@@ -127,6 +139,21 @@ export class StoreCheck {
     return [...new Set([...folders, ...rows])].sort();
   }
 
+  /** Sums in batches, because one query would block a running server. */
+  async #addToTotal(bucket: string): Promise<void> {
+    for (let after: string | null = ""; after !== null;) {
+      const { bytes, key } = this.#store.read.sumObjects(bucket, after, LIMITS.rescanBatch);
+      this.#bytesTotal += bytes;
+      after = key;
+      await this.#rest();
+    }
+  }
+
+  /** Lets a scrub yield to requests after a step that may have read no data. */
+  async #rest(): Promise<void> {
+    if (this.#store.isScrub) await this.#watch.pace(0);
+  }
+
   async #checkRows(bucket: string, after: string): Promise<void> {
     for (const keys of this.#store.read.scanKeys(bucket, after, LIMITS.rescanBatch)) {
       for (const key of keys) {
@@ -136,14 +163,20 @@ export class StoreCheck {
           this.#counts.bytes += size;
         }
         this.#passed(bucket, "rows", key);
+        await this.#rest();
       }
     }
     this.#passed(bucket, "files");
   }
 
-  async #checkVersions(bucket: string): Promise<void> {
-    for (const rows of this.#store.read.allVersions(bucket, LIMITS.rescanBatch)) {
-      for (const row of rows) if (row.meta !== null) await this.#checkVersion(row);
+  async #checkVersions(bucket: string, from: string): Promise<void> {
+    let key = from;
+    for (const rows of this.#store.read.allVersions(bucket, LIMITS.rescanBatch, from)) {
+      for (const row of rows) {
+        if (row.key !== key) this.#passed(bucket, "files", key = row.key);
+        if (row.meta !== null) await this.#checkVersion(row);
+        await this.#rest();
+      }
     }
   }
 
@@ -162,7 +195,7 @@ export class StoreCheck {
       this.#counts.bytes += row.size;
     } else if (isThere) {
       if (fault.kind === "missing") await repair?.forgetVersion(row);
-      this.#report(subject, fault, fault.kind === "missing");
+      this.#report(subject, fault, fault.kind === "missing", noncurrentInfo(row));
     }
   }
 
@@ -212,7 +245,7 @@ export class StoreCheck {
       return isUnread || found === etag ? undefined : damage({ etag }, found, "bytes");
     } catch (error) {
       if (!isReadError(error)) throw error;
-      return { kind: "unreadable", what: `its file can't be read: ${error.message}` };
+      return unreadable(error);
     }
   }
 
@@ -229,6 +262,7 @@ export class StoreCheck {
       if (entry !== undefined) return entry.action === "makeBucket";
       if (this.#store.tree.findBucket(bucket) !== undefined) return true;
       if (row === undefined) return false;
+      if (this.#store.isScrub) return false;
       if (isAgain) break;
       await pause();
     }
@@ -248,7 +282,8 @@ export class StoreCheck {
       if (snapshot === undefined) return undefined;
       this.#watch.progress(this.#counts.bytes, this.#bytesTotal, `${bucket}/${key}`);
       const fault = await this.#findFault(snapshot);
-      if (fault === undefined) return snapshot.row.size;
+      const isIgnored = this.#store.isScrub && !DAMAGE.includes(fault?.kind);
+      if (fault === undefined || isIgnored) return snapshot.row.size;
       const isSame = last !== undefined && isSameSnapshot(last.snapshot, snapshot) &&
         last.fault.kind === fault.kind && last.fault.etag === fault.etag;
       if (isSame || round >= RETRIES_MAX) {
@@ -277,7 +312,7 @@ export class StoreCheck {
         : await this.#checkFile(snapshot);
     } catch (error) {
       if (!isReadError(error)) throw error;
-      return { kind: "unreadable", what: `its file can't be read: ${error.message}` };
+      return unreadable(error);
     }
   }
 
@@ -371,12 +406,18 @@ export class StoreCheck {
           isRepaired = await repair?.accept(row, fault.path) ?? false;
         }
     }
-    this.#report(`${bucket}/${key}`, fault, isRepaired);
+    const info = objectInfo(row, this.#store.read.findBucket(bucket)?.versioning ?? null);
+    this.#report(`${bucket}/${key}`, fault, isRepaired, info);
   }
 
-  #report(subject: string, { kind, what }: Fault, isRepaired: boolean): void {
+  #report(subject: string, fault: Fault, isRepaired: boolean, object?: ObjectIdentity): void {
+    const { kind, what, isBadSector } = fault;
     const isDone = isRepaired && this.#store.repair !== undefined;
-    this.#watch.problem({ kind, subject, what, isRepaired: isDone });
+    const isDamaged = !isDone && (kind === "damaged" || isBadSector);
+    this.#watch.problem(
+      { kind, subject, what, isRepaired: isDone },
+      isDamaged ? object : undefined,
+    );
   }
 
   /** Counts the files without a row, which become objects when their directory is next listed. */
@@ -386,8 +427,8 @@ export class StoreCheck {
     for await (const entry of walkBucket(root)) {
       if (entry.kind !== "file") this.#reportSkipped(entry);
       else if (!this.#isRecorded(bucket, entry.key)) {
-        const unreadable = findUnreadable(root, entry.path);
-        if (unreadable !== undefined) this.#reportSkipped(unreadable);
+        const skipped = findUnreadable(root, entry.path);
+        if (skipped !== undefined) this.#reportSkipped(skipped);
         else if (this.#store.tree.findFile(bucket, entry.key)) found++;
       }
     }
@@ -422,6 +463,11 @@ function damage(row: Pick<ObjectRow, "etag">, etag: string | undefined, what: st
   };
 }
 
+function unreadable(error: Error): Fault {
+  const what = `its file can't be read: ${error.message}`;
+  return { kind: "unreadable", what, isBadSector: errorCodeOf(error) === "EIO" };
+}
+
 function changed(path?: string): Fault {
   return {
     kind: "changed",
@@ -432,7 +478,9 @@ function changed(path?: string): Fault {
 
 /** Returns whether the error came from the file system, and not from a bug, SQLite or `watch`. */
 function isReadError(error: unknown): error is Error {
-  return error instanceof Error && "code" in error && error.code !== "ERR_SQLITE_ERROR";
+  // The DOMException of an abort has a numeric code.
+  const code = errorCodeOf(error);
+  return error instanceof Error && typeof code === "string" && code !== "ERR_SQLITE_ERROR";
 }
 
 async function pause(): Promise<void> {

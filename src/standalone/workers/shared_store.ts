@@ -20,6 +20,7 @@ import { Outages } from "../../base/disk/outages.ts";
 import { BucketFolders } from "../catalog/bucket_folders.ts";
 import { Catalog } from "../catalog/catalog.ts";
 import { ChangedKeys } from "../catalog/changed_keys.ts";
+import { DamagedObjects } from "../../store/maintenance/damaged_objects.ts";
 import { objectId } from "../../store/names.ts";
 import { needMainThread, onlyListed } from "../../base/main_thread_needed.ts";
 
@@ -30,6 +31,10 @@ export interface SharedStore {
   readonly diskNames: DiskNames;
   /** See `FileStoreContext.isStrict`. */
   readonly isStrict: boolean;
+  /** See `FileStoreContext.verifiesReads`. */
+  readonly verifiesReads: boolean;
+  /** See `DamagedObjects.memory`. */
+  readonly damaged: SharedArrayBuffer;
   readonly rows: SharedArrayBuffer;
   readonly files: SharedArrayBuffer;
 }
@@ -41,7 +46,7 @@ export class Changes {
   /** The keys whose files have not been materialized yet. */
   readonly files = new ChangedKeys();
 
-  share(store: Pick<SharedStore, "dataDir" | "diskNames" | "isStrict">): SharedStore {
+  share(store: Omit<SharedStore, "rows" | "files">): SharedStore {
     return { ...store, rows: this.rows.memory, files: this.files.memory };
   }
 }
@@ -96,6 +101,8 @@ export function openSharedContext(shared: SharedStore): FileStoreContext {
     partFiles,
     reserve,
     md5Thread: new Md5Thread(),
+    damaged: new DamagedObjects(dataDir, { memory: shared.damaged }),
+    verifiesReads: shared.verifiesReads,
     isStrict,
     onFault,
   };

@@ -34,6 +34,10 @@ export function openWorkerStore(shared: SharedStore, writer: StoreWriter): api.O
   });
   const fileBlobs = new FileBlobs(context, buckets);
   const blobs = onlyListed<Blobs<FileBlob>>({
+    requireSound(info) {
+      if (context.damaged.hasUnsaved) needMainThread();
+      fileBlobs.requireSound(info);
+    },
     open(info, blob) {
       // Only the main thread has the master keys.
       const { encryption } = info.meta;

@@ -165,20 +165,22 @@ export class EncryptedBlobs<Blob> {
     info: ObjectInfo,
     blob: Blob,
     customerKey: CustomerKey | undefined,
+    mustVerify = false,
   ): Promise<OpenObject> {
     const { encryption } = info.meta;
     requireCustomerKey(encryption, customerKey);
     return encryption === undefined
-      ? this.#blobs.open(info, blob)
+      ? this.#blobs.open(info, blob, mustVerify)
       : this.#openSealed(info, encryption, blob, customerKey);
   }
 
   /** Opens an object without decrypting it. */
-  async openStored(info: ObjectInfo, blob: Blob): Promise<OpenObject> {
+  async openStored(info: ObjectInfo, blob: Blob, mustVerify = false): Promise<OpenObject> {
     const { meta } = info;
     const opened = await this.#blobs.open(
       { ...info, meta, ...meta.encryption?.bytes?.stored },
       blob,
+      mustVerify,
     );
     return {
       info,

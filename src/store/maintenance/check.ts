@@ -1,5 +1,7 @@
 /** Defines what all integrity checks share: their reports and their resume points. */
 
+import type { ObjectIdentity } from "./damaged_objects.ts";
+
 /**
  * The kind of problem that a check found.
  *
@@ -29,6 +31,8 @@ export interface CheckProblem {
   /** The description, which is printed after the subject and a colon. */
   readonly what: string;
   readonly isRepaired: boolean;
+  /** Whether the running server reports the problem itself for as long as it lasts. */
+  readonly isTracked?: boolean;
 }
 
 /** A resume point of a check, with the counts up to that point. It is stored as JSON. */
@@ -47,8 +51,9 @@ export interface Checkable {
 export interface CheckWatch {
   /** Reports progress. The check chooses the unit of `done` and `total`. */
   progress(done: number, total: number, subject: string): void;
-  problem(problem: CheckProblem): void;
-  /** Throttles the check after `bytes` were read. If it throws, the check ends. */
+  /** `object` is set if the problem is unrepaired damage to the bytes of that version. */
+  problem(problem: CheckProblem, object?: ObjectIdentity): void;
+  /** Throttles the check after each step, which read `bytes`. If it throws, the check ends. */
   pace(bytes: number): Promise<void>;
   /**
    * Records that everything before `point` is checked and reported. If it throws, the check ends.

@@ -22,19 +22,25 @@ export interface CheckState {
   repairedCount: number;
   /** The first LIMITS.checkProblemsMax problems. */
   readonly problems: CheckProblem[];
+  /** The indexes of the problems that were recorded in `DamagedObjects`. */
+  tracked?: number[];
 }
 
 export function checkStatePath(dataDir: string): string {
   return `${dataDir}/.index/check.json`;
 }
 
-/** Returns a message for the operator about the problems that the last check did not repair. */
+/**
+ * Returns a message for the operator about the problems that the last check did not repair. It omits
+ * damaged objects, which the server reports itself until they are repaired.
+ */
 export function findUnrepairedProblems(dataDir: string): string | undefined {
-  const { endedMs, problemCount = 0, repairedCount = 0, problems = [] } =
+  const { endedMs, problemCount = 0, repairedCount = 0, problems = [], tracked = [] } =
     new CheckStateFile(checkStatePath(dataDir)).find() ?? {};
-  const first = problems.find(({ isRepaired }) => !isRepaired);
+  const omitted = new Set(tracked);
+  const first = problems.find(({ isRepaired }, index) => !isRepaired && !omitted.has(index));
   if (endedMs === undefined || first === undefined) return undefined;
-  const others = problemCount - repairedCount - 1;
+  const others = problemCount - repairedCount - omitted.size - 1;
   return `the check of ${
     new Date(endedMs).toISOString()
   } found a problem with ${first.subject}: ${first.what}${
@@ -42,7 +48,7 @@ export function findUnrepairedProblems(dataDir: string): string | undefined {
   }. After you fix it, run zs3 check again`;
 }
 
-export class CheckStateFile {
+export class CheckStateFile<State extends Pick<CheckState, "format"> = CheckState> {
   readonly #path: string;
 
   constructor(path: string) {
@@ -50,7 +56,7 @@ export class CheckStateFile {
   }
 
   /** Returns the saved state, or undefined if it is missing, malformed or in another format. */
-  find(): CheckState | undefined {
+  find(): State | undefined {
     try {
       const state = JSON.parse(Deno.readTextFileSync(this.#path));
       return state?.format === CHECK_FORMAT ? state : undefined;
@@ -61,7 +67,7 @@ export class CheckStateFile {
   }
 
   /** Replaces the saved state atomically. */
-  save(state: CheckState): void {
+  save(state: State): void {
     const temp = `${this.#path}.new`;
     Deno.writeTextFileSync(temp, JSON.stringify(state));
     Deno.renameSync(temp, this.#path);

@@ -239,6 +239,15 @@ export class Sync {
     return { records: batch.map(encodeRecord), taken };
   }
 
+  /** Yields the copies of a record that the reachable members have, without applying them. */
+  async *fetchCopies(name: RecordName): AsyncGenerator<ClusterRecord> {
+    const { membership, peers } = this.#options;
+    for (const member of membership.others()) {
+      const reply = await peers.ask(member, "record.fetch", { names: [encodeName(name)] });
+      if (reply !== undefined) yield* decodeRecords(reply.data["records"], 1);
+    }
+  }
+
   /** Fetches records by name and applies them. Throws PeerError. */
   async fetch(member: MemberKey, names: readonly RecordName[]): Promise<void> {
     const { peers } = this.#options;

@@ -1,7 +1,7 @@
 /**
- * Implements `zs3 check` for a node. It verifies every block against its hash and decodes every
- * record. Without repair it only reads, so it can run while the node does. Suspect blocks are
- * checked twice.
+ * Implements `zs3 check` and the scrub for a node. It verifies every block against its hash, and
+ * decodes and verifies every record. Without repair it only reads, so it can run while the node
+ * does. Suspect blocks are checked twice.
  */
 
 import { isUnreadable } from "../../../base/disk/files.ts";
@@ -14,6 +14,8 @@ import type {
   CheckWatch,
   ProblemKind,
 } from "../../../store/maintenance/check.ts";
+import { WRONG_HASH } from "../../../store/maintenance/damaged_objects.ts";
+import { findInlineDamage } from "./inline_repair.ts";
 import type { ContentView } from "../records/content_view.ts";
 import { textToName } from "../records/name_text.ts";
 import type { ClusterRecord, RecordName } from "../records/record.ts";
@@ -21,6 +23,8 @@ import type { ClusterRecord, RecordName } from "../records/record.ts";
 export interface ContentCheckOptions {
   /** Whether to quarantine damaged blocks and unregister missing ones. The node must be stopped. */
   readonly isRepair: boolean;
+  /** Replaces a block through the running node, and returns whether that worked. */
+  readonly refetch?: (hash: string) => Promise<boolean>;
 }
 
 /** The objects that refer to a damaged or missing block. */
@@ -38,6 +42,7 @@ export class ContentCheck {
   readonly #content: ContentView;
   readonly #watch: CheckWatch;
   readonly #isRepair: boolean;
+  readonly #refetch: ContentCheckOptions["refetch"];
   /**
    * The damaged and missing blocks, by hash. Blocks beyond LIMITS.unsoundBlocksNamedMax are
    * reported immediately.
@@ -51,6 +56,7 @@ export class ContentCheck {
     this.#content = content;
     this.#watch = watch;
     this.#isRepair = options.isRepair;
+    this.#refetch = options.refetch;
   }
 
   /** Runs the check, optionally resuming from a checkpoint that was given to `watch.passed`. */
@@ -58,9 +64,9 @@ export class ContentCheck {
     Object.assign(this.#counts, from?.counts);
     for (const [hash, kind] of Object.entries(from?.untold ?? {})) this.#note(hash, kind);
     await this.#verifyBlocks(from?.place[0] ?? "");
-    const records = this.#readRecords();
+    const records = await this.#readRecords();
     for (const [hash, users] of this.#unsound) this.#reportBlock(hash, users);
-    const blocksElsewhere = this.#countNotHeld();
+    const blocksElsewhere = this.#refetch === undefined ? this.#countNotHeld() : 0;
     return { kind: "content", ...this.#counts, records, blocksElsewhere };
   }
 
@@ -71,7 +77,10 @@ export class ContentCheck {
       for (const [place, hash] of hashes.entries()) {
         if (hash <= after) continue;
         this.#watch.progress(index + place / hashes.length, FOLDERS.length, blockText(hash));
-        await this.#verify(hash).catch((error) => this.#reportUnreadable(blockText(hash), error));
+        await this.#verify(hash).catch(async (error) => {
+          const isRepaired = isUnreadable(error) && await this.#refetch?.(hash);
+          this.#reportUnreadable(blockText(hash), error, isRepaired);
+        });
         this.#watch.passed({
           place: [hash],
           counts: { ...this.#counts },
@@ -90,10 +99,10 @@ export class ContentCheck {
     }
   }
 
-  #reportUnreadable(subject: string, error: unknown): void {
+  #reportUnreadable(subject: string, error: unknown, isRepaired = false): void {
     if (!isUnreadable(error)) throw error;
     const what = `it cannot be read: ${systemReason(error)}`;
-    this.#watch.problem({ kind: "unreadable", subject, what, isRepaired: false });
+    this.#watch.problem({ kind: "unreadable", subject, what, isRepaired });
   }
 
   /**
@@ -112,13 +121,19 @@ export class ContentCheck {
       }
       if (verdict === undefined && !this.#content.isIndexed(hash)) return;
       const kind = verdict === undefined ? "missing" : "damaged";
-      if (kind === last) return this.#noteUnsound(hash, kind);
+      if (kind === last) return await this.#noteUnsound(hash, kind);
       last = kind;
       await new Promise((resolve) => setTimeout(resolve, RECHECK_DELAY_MS));
     }
   }
 
-  #noteUnsound(hash: string, kind: ProblemKind): void {
+  async #noteUnsound(hash: string, kind: ProblemKind): Promise<void> {
+    if (this.#refetch !== undefined) {
+      const what = kind === "missing" ? "its file is missing" : "its bytes are damaged";
+      const isRepaired = await this.#refetch(hash);
+      const problem = { kind, subject: blockText(hash), what, isRepaired };
+      return this.#watch.problem({ ...problem, isTracked: true });
+    }
     if (this.#isRepair && kind === "damaged") this.#content.quarantine(hash);
     if (this.#isRepair && kind === "missing") this.#content.forget(hash);
     if (this.#unsound.size < LIMITS.unsoundBlocksNamedMax) this.#note(hash, kind);
@@ -152,14 +167,15 @@ export class ContentCheck {
   }
 
   /** Decodes every record and returns their number. */
-  #readRecords(): number {
+  async #readRecords(): Promise<number> {
     let count = 0;
     for (const isDeleted of [false, true]) {
       for (let after = "";;) {
         const page = this.#content.names(isDeleted, after, LIMITS.rescanBatch);
         for (const name of page) {
           const record = this.#readRecord(isDeleted, name);
-          if (record !== undefined && !isDeleted) this.#noteUser(record);
+          if (record !== undefined && !isDeleted) this.#examine(record);
+          if (this.#refetch !== undefined) await this.#watch.pace(record?.inline?.length ?? 0);
         }
         count += page.length;
         const last = page.at(-1);
@@ -180,7 +196,16 @@ export class ContentCheck {
     }
   }
 
-  #noteUser(record: ClusterRecord): void {
+  /** Verifies the record's inline bytes, and notes the damaged blocks that it uses. */
+  #examine(record: ClusterRecord): void {
+    const object = findInlineDamage(record);
+    if (object !== undefined) {
+      const subject = nameText(record);
+      this.#watch.problem(
+        { kind: "damaged", subject, what: WRONG_HASH, isRepaired: false },
+        object,
+      );
+    }
     if (this.#unsound.size === 0) return;
     for (const { hash } of record.blocks) {
       const users = this.#unsound.get(hash);

@@ -206,6 +206,11 @@ export class DiskRecords implements RecordStore {
     await this.#group.transact(() => this.#writer.purge(records));
   }
 
+  /** Replaces the inline bytes of a record, unless a newer version has replaced the record. */
+  async rewriteInline(record: ClusterRecord, inline: Uint8Array<ArrayBuffer>): Promise<void> {
+    await this.#group.transact(() => this.#writer.rewriteInline(record, inline));
+  }
+
   isReferenced(hash: string): boolean {
     return this.#references.has(hash);
   }

@@ -57,6 +57,14 @@ export class RecordWriter {
     totals.write(this.#statements);
   }
 
+  rewriteInline(record: ClusterRecord, inline: Uint8Array<ArrayBuffer>): void {
+    const name = nameToText(record);
+    const known = this.#known.find(name);
+    if (known?.record.version !== record.version) return;
+    this.#statements.run("UPDATE bodies SET inline = ? WHERE id = ?", inline, known.body);
+    this.#known.set(name, { ...known, record: { ...known.record, inline } });
+  }
+
   #apply(incoming: ClusterRecord, totals: TotalsChange): void {
     const name = nameToText(incoming);
     const known = this.#known.find(name);

@@ -5,6 +5,7 @@ import { CLUSTER_FLAGS } from "./cluster_flags.ts";
 import { COMMAND_FLAGS } from "./command_flags.ts";
 import type { Flag } from "./flag.ts";
 import {
+  integer,
   oneOf,
   parseAcl,
   parseAddresses,
@@ -327,6 +328,26 @@ export const FLAGS = {
     placeholder: "DURATION",
     parse: parseDurationMs,
     fallback: "1d",
+  },
+  "scrub-interval": {
+    group: "Storage",
+    help: "Time between two passes of the scrub, which verifies all stored data, or off.",
+    placeholder: "DURATION",
+    parse: (text: string) => text === "off" ? Infinity : parseDurationMs(text),
+    fallback: "30d",
+  },
+  "scrub-rate": {
+    group: "Storage",
+    help: "Maximum read rate of the scrub in megabytes per second.",
+    placeholder: "MB",
+    parse: integer(1, 1_000_000),
+    fallback: "50",
+  },
+  "verify-reads": {
+    group: "Storage",
+    help:
+      "Verify every download of a whole object against its hash. Objects up to 64 KiB, and all objects in a cluster, are always verified.",
+    parse: parseSwitch,
   },
   "testing": {
     group: "Storage",

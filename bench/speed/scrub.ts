@@ -1,0 +1,44 @@
+/** Measures a load while the server scrubs its data. */
+
+import type { Status } from "../../src/api/admin/status.ts";
+import type { Measure } from "./bench.ts";
+import { Connection } from "./connection.ts";
+import { delay } from "./delay.ts";
+import { putObjects } from "./objects.ts";
+import type { Endpoint } from "./requests.ts";
+
+/** The MiB of data per second of load. The default scrub rate cannot read that much. */
+const BALLAST_PER_SECOND = 100;
+const POLL_MS = 100;
+
+/** Runs `measure` during a pass, and fails if the pass does not outlast it. */
+export function duringScrub(measure: Measure): Measure {
+  return async (bench, name) => {
+    const subject = await bench.use(name);
+    const count = BALLAST_PER_SECOND * (bench.options.seconds + 1);
+    const ballast = { folder: "ballast", count, sizeBytes: 1024 * 1024 };
+    await bench.once(`ballast in ${name}`, () => putObjects(ballast, subject));
+    // The first run uploads its objects and warms up, which would outlast the pass.
+    await measure(bench, name);
+    using connection = await Connection.open(subject);
+    await connection.ask({
+      method: "POST",
+      path: "/_zs3/scrub",
+      headers: [["x-zs3-command", "1"]],
+    });
+    while (await findScrubbedBytes(subject) === 0) await delay(POLL_MS);
+    const figure = await measure(bench, name);
+    if (await findScrubbedBytes(subject) === undefined) {
+      throw new Error("the scrub ended too early");
+    }
+    while (await findScrubbedBytes(subject) !== undefined) await delay(10 * POLL_MS);
+    return figure;
+  };
+}
+
+/** Returns the bytes that the running pass has read, or undefined if none is running. */
+async function findScrubbedBytes(subject: Endpoint): Promise<number | undefined> {
+  using connection = await Connection.open(subject);
+  const status: Status = JSON.parse(await connection.ask({ method: "GET", path: "/_zs3/status" }));
+  return status.scrub?.running?.bytes;
+}

@@ -1,0 +1,24 @@
+/** Connects the scrub and the repair job to a running standalone store. */
+
+import type { Integrity } from "../../store/maintenance/integrity.ts";
+import type { FileBlob } from "../files/file_blobs.ts";
+import type { FileStoreContext } from "../files/file_store_context.ts";
+import { StoreCheck } from "./store_check.ts";
+
+export function fileIntegrity(
+  { catalog, tree, files, damaged }: FileStoreContext,
+): Integrity<FileBlob> {
+  const inSnapshot = <T>(read: () => T) => catalog.inSnapshot(read);
+  const store = { read: catalog.read, inSnapshot, tree, files, repair: undefined, isScrub: true };
+  return {
+    damaged,
+    check: (watch, from) => new StoreCheck(store, watch).run(from),
+    async keepAside({ blob }, aside) {
+      if (blob.kind === "bytes") return await Deno.writeFile(aside(), blob.bytes);
+      if (blob.kind !== "file") return;
+      const path = aside();
+      // A bucket that is a mount point is on another file system.
+      if (!files.link(blob.path, path)) await files.copy(blob.path, path);
+    },
+  };
+}

@@ -1,0 +1,60 @@
+/** Compares the bytes that a request reads from an object's file with the recorded hash. */
+
+import { hash as hashAtOnce } from "node:crypto";
+import { BlobGone } from "../../store/blobs.ts";
+import { EtagHash, isContentHash } from "../../store/etag_hash.ts";
+import { ObjectDamaged, WRONG_HASH } from "../../store/maintenance/damaged_objects.ts";
+import { describesFile, filePartSizes, versionOf } from "../../store/rows/object_row.ts";
+import type { ObjectInfo } from "../../store/object_store.ts";
+import type { VersionRow } from "../../store/rows/catalog_rows.ts";
+import type { ObjectFile } from "../files/file_blobs.ts";
+import type { Verifier } from "../files/file_object.ts";
+import type { FileStoreContext } from "../files/file_store_context.ts";
+
+type Context = Pick<FileStoreContext, "catalog" | "files" | "damaged">;
+
+/**
+ * Returns a verifier for the whole file, or undefined if no hash of its content is recorded. On a
+ * mismatch the verifier records the damage and throws ObjectDamaged. It throws BlobGone instead if
+ * the file was edited or replaced during the read.
+ */
+export function findVerifier(context: Context, file: ObjectFile): Verifier | undefined {
+  const row = file.hot?.row ?? file.noncurrent;
+  if (typeof row?.etag !== "string" || !isContentHash(row.etag, row.part_count)) return undefined;
+  const sizes = findPartSizes(context, file);
+  let hash: EtagHash | undefined;
+  return (chunk, isLast) => {
+    // A one-shot hash avoids creating a native object for each small read.
+    const isOneShot = isLast && hash === undefined && sizes === undefined;
+    if (!isOneShot) (hash ??= new EtagHash(sizes)).update(chunk);
+    if (isLast && (hash?.digest() ?? hashAtOnce("md5", chunk)) !== row.etag) fail(context, file);
+  };
+}
+
+/** Returns the identity of a noncurrent version, or undefined for a delete marker. */
+export function noncurrentInfo(row: VersionRow): ObjectInfo | undefined {
+  const version = versionOf(row);
+  return version.kind === "object" ? version.info : undefined;
+}
+
+function findPartSizes(
+  { catalog: { read } }: Context,
+  { hot, noncurrent }: ObjectFile,
+): number[] | undefined {
+  const row = hot?.row ?? noncurrent;
+  if (row === undefined || row.part_count === null) return undefined;
+  const parts = noncurrent === undefined
+    ? read.findObjectParts(row.bucket, row.key)
+    : read.findVersionParts(row.bucket, row.key, noncurrent.id);
+  if (parts === undefined || (hot !== undefined && !read.isCurrent(hot))) throw new BlobGone();
+  return filePartSizes(parts, row.meta ?? "");
+}
+
+function fail({ files, damaged }: Context, { path, hot, noncurrent }: ObjectFile): never {
+  const stat = files.stat(path);
+  const info = hot?.info ?? (noncurrent && noncurrentInfo(noncurrent));
+  if (stat === undefined || info === undefined) throw new BlobGone();
+  if (hot !== undefined && !describesFile(hot.row, stat)) throw new BlobGone();
+  damaged.add(info, WRONG_HASH);
+  throw new ObjectDamaged();
+}

@@ -1,0 +1,40 @@
+/** Slows background reads down to a maximum rate, and much further while requests are arriving. */
+
+import { ReadRateLimiter } from "../../base/async/read_rate_limiter.ts";
+import { sleep, type Timers } from "../../base/async/timers.ts";
+import { LIMITS } from "../../base/limits.ts";
+import type { CheckWatch } from "./check.ts";
+
+export interface PaceOptions {
+  readonly timers: Timers;
+  readonly bytesPerSecondMax: number;
+  /** Returns whether the server has handled a request since the last call. */
+  readonly wasBusy: () => boolean;
+}
+
+/**
+ * Returns the function that a reader awaits after each step. It throws once `signal` is aborted.
+ *
+ * The time between two calls counts as work, including the waits for the disk and for the event
+ * loop. A busier disk or thread therefore causes longer rests.
+ */
+export function createPace(
+  { timers, bytesPerSecondMax, wasBusy }: PaceOptions,
+  signal: AbortSignal,
+): CheckWatch["pace"] {
+  const rest = (ms: number) => sleep(timers, ms, signal);
+  const limiter = new ReadRateLimiter(bytesPerSecondMax, timers, rest);
+  let resumedMs = timers.elapsed();
+  let workedMs = 0;
+  return async (bytes) => {
+    workedMs += timers.elapsed() - resumedMs;
+    if (workedMs >= LIMITS.scrubSliceMs) {
+      const restMs = wasBusy() ? workedMs * (1 / LIMITS.scrubBusyShare - 1) : 0;
+      workedMs = 0;
+      await rest(Math.min(restMs, LIMITS.scrubRestMsMax));
+    }
+    await limiter.spend(bytes, signal);
+    signal.throwIfAborted();
+    resumedMs = timers.elapsed();
+  };
+}
