@@ -36,6 +36,7 @@ export interface ConfiguredServer {
   readonly handle: Handler;
   /** The configured credentials together with those of IAM users. */
   readonly keyring: Services["keyring"];
+  readonly identities: Services["identities"];
 }
 
 export function createConfiguredServer(
@@ -75,5 +76,5 @@ export function createConfiguredServer(
     trustedProxies: config.trustedProxies,
     isTls: config.tls !== undefined,
   });
-  return { handle, keyring: identity.keyring };
+  return { handle, keyring: identity.keyring, identities: identity.identities };
 }

@@ -11,7 +11,10 @@ import { endpointOf, TestUser } from "../support/actions.ts";
 import { AwsClient } from "../support/aws_client.ts";
 import { describeServer } from "../support/describe_server.ts";
 import { unpack } from "../support/fixtures.ts";
-import { assertOldNodeRefusesEncryptedPart } from "../support/mixed_versions.ts";
+import {
+  assertOldNodeHonorsMinioUsers,
+  assertOldNodeRefusesEncryptedPart,
+} from "../support/mixed_versions.ts";
 import { openTestDatabase, sql } from "../support/postgres.ts";
 import { Program, runProgram } from "../support/program.ts";
 import { findRelease } from "../support/releases.ts";
@@ -87,6 +90,7 @@ Deno.test("f50f774 and this version serve one database side by side", {
   assertEquals([described.shared.versions.length, described.shared.markers.length], [18, 2]);
   assertEquals(await describeServer(oldClient), described);
   await assertOldNodeRefusesEncryptedPart(oldClient, newClient, Bucket);
+  await assertOldNodeHonorsMinioUsers(older, newer, Bucket);
 
   // The operator's shell still has the variables with which the nodes were started.
   const run = (...words: string[]) =>

@@ -5,7 +5,10 @@ import { assert, assertEquals, assertMatch, assertNotMatch } from "@std/assert";
 import { AwsClient } from "../support/aws_client.ts";
 import { ChildOutput, killChild } from "../support/child.ts";
 import { findFreePorts } from "../support/free_ports.ts";
-import { assertOldNodeRefusesEncryptedPart } from "../support/mixed_versions.ts";
+import {
+  assertOldNodeHonorsMinioUsers,
+  assertOldNodeRefusesEncryptedPart,
+} from "../support/mixed_versions.ts";
 import { Program, runProgram, spawnProgram } from "../support/program.ts";
 import { findRelease } from "../support/releases.ts";
 import { TempDir } from "../support/temp_dir.ts";
@@ -140,7 +143,7 @@ Deno.test("a cluster of f50f774 serves and repairs while it is upgraded node by 
   await until(async () => (await cluster.status(0)).problems.length === 0, "a healthy status");
 });
 
-Deno.test("a node of f50f774 cannot complete an upload with an encrypted part", {
+Deno.test("a node of f50f774 refuses encrypted parts and service accounts", {
   ignore: second === undefined,
 }, async () => {
   await using cluster = await Cluster.start(second);
@@ -150,6 +153,7 @@ Deno.test("a node of f50f774 cannot complete an upload with an encrypted part", 
   using older = cluster.client(1);
   await newer.send(new s3.CreateBucketCommand({ Bucket }));
   await assertOldNodeRefusesEncryptedPart(older, newer, Bucket);
+  await assertOldNodeHonorsMinioUsers(cluster.nodes[1], cluster.nodes[0], Bucket);
 });
 
 Deno.test("a node names its peers of b3b3913 as incompatible, and resumes once they are upgraded", {

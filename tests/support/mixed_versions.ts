@@ -2,7 +2,9 @@
 
 import * as s3 from "@aws-sdk/client-s3";
 import { assertEquals, assertRejects } from "@std/assert";
+import { administrator, allow, endpointOf, policy, TestUser } from "./actions.ts";
 import type { AwsClient } from "./aws_client.ts";
+import { adminClient } from "./minio_admin.ts";
 
 /**
  * Copies an encrypted object into a part of an unencrypted upload. The old node cannot decrypt that
@@ -42,4 +44,34 @@ export async function assertOldNodeRefusesEncryptedPart(
       "AES256",
     ]);
   }
+}
+
+/**
+ * Creates identities through MinIO's admin API. The old node must evaluate their policies, must
+ * never grant more than the new one, and must preserve what it does not understand.
+ */
+export async function assertOldNodeHonorsMinioUsers(
+  older: { readonly url: string },
+  newer: { readonly url: string },
+  bucket: string,
+): Promise<void> {
+  const rootKeys = { accessKeyId: "minioadmin", secretKey: "minioadmin" };
+  const root = adminClient(endpointOf(newer), rootKeys);
+  const secretKey = "their-secret";
+  const write = (accessKeyId: string) =>
+    Promise.all([older, newer].map(async (node) => {
+      const user = new TestUser(endpointOf(node), { accessKeyId, secretKey });
+      return (await user.s3("PUT", `/${bucket}/by-${accessKeyId}`, "")).code;
+    }));
+  await root("PUT add-user?accessKey=ann", { secretKey });
+  await root("PUT update-group-members", { group: "staff", members: ["ann"] });
+  await root("POST idp/builtin/policy/attach", { group: "staff", policies: ["writeonly"] });
+  const account = { targetUser: "ann", accessKey: "app", policy: policy(allow("s3:GetObject")) };
+  await root("PUT add-service-account", { ...account, secretKey });
+  await administrator(endpointOf(older), rootKeys).do("CreateUser", { UserName: "rewrite" });
+  assertEquals(await write("ann"), [undefined, undefined]);
+  assertEquals(await write("app"), ["InvalidAccessKeyId", "AccessDenied"]);
+  await root("PUT set-group-status?group=staff&status=disabled");
+  assertEquals(await write("ann"), ["AccessDenied", "AccessDenied"]);
+  assertEquals((await root("GET info")).servers.some(({ state }) => state === "online"), true);
 }

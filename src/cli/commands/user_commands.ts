@@ -5,6 +5,7 @@
 import type { Config } from "../../server/config/config.ts";
 import { findText, parseXml, type XmlElement } from "../../api/s3/xml/xml_reader.ts";
 import { alignColumns } from "../../server/align_columns.ts";
+import { dropLineEnd } from "../../server/config/settings.ts";
 import { oneLine } from "../../server/one_line.ts";
 import { StartError, systemReason } from "../../base/start_error.ts";
 import { callIamAction } from "./admin_client.ts";
@@ -17,7 +18,12 @@ type Ask = (
   action: string,
   parameters?: Readonly<Record<string, string>>,
 ) => Promise<XmlElement>;
-type Command = (ask: Ask, first: string, second: string) => Promise<readonly Row[] | string>;
+type Command = (
+  ask: Ask,
+  first: string,
+  second: string,
+  third: string,
+) => Promise<readonly Row[] | string>;
 
 const COMMANDS = {
   user: { list: listUsers, add: addUser, remove: removeUser },
@@ -44,13 +50,13 @@ export async function runUserCommand(
   config: Config,
   print: (line: string) => void,
 ): Promise<void> {
-  const [action = "", first = "", second = ""] = config.operands;
+  const [action = "", first = "", second = "", third = ""] = config.operands;
   const commands: Readonly<Record<string, Command>> = COMMANDS[noun];
   const ask: Ask = async (name, parameters = {}) => {
     const text = await callIamAction(config, name, parameters);
     return parseXml(new TextEncoder().encode(text), `${name}Response`);
   };
-  const answer = await commands[action]?.(ask, first, second) ?? [];
+  const answer = await commands[action]?.(ask, first, second, third) ?? [];
   if (typeof answer === "string") print(answer);
   else if (config.check.isJson) print(JSON.stringify(answer));
   else if (answer.length === 0) print(`there is no ${noun}`);
@@ -107,8 +113,21 @@ async function listKeys(ask: Ask, UserName: string): Promise<readonly Row[]> {
   }));
 }
 
-async function addKey(ask: Ask, UserName: string): Promise<readonly Row[]> {
-  const key = await ask("CreateAccessKey", { UserName });
+/** Creates an access key. The server generates whatever is not given, and "-" stands for stdin. */
+async function addKey(
+  ask: Ask,
+  UserName: string,
+  id: string,
+  secret: string,
+): Promise<readonly Row[]> {
+  const SecretAccessKey = secret === "-"
+    ? dropLineEnd(await new Response(Deno.stdin.readable).text())
+    : secret;
+  const key = await ask("CreateAccessKey", {
+    UserName,
+    ...(id !== "" && { AccessKeyId: id }),
+    ...(secret !== "" && { SecretAccessKey }),
+  });
   return [{ key: textOf(key, "AccessKeyId"), secret: textOf(key, "SecretAccessKey") }];
 }
 

@@ -90,6 +90,7 @@ function findText(name: FlagName, value: unknown): string | undefined {
   if (typeof value === "number") {
     return json?.kind === "integer" && Number.isSafeInteger(value) ? String(value) : undefined;
   }
+  if (json?.kind === "object") return JSON.stringify(value);
   if (json?.kind !== "list" || !Array.isArray(value)) return undefined;
   const isList = value.every((item) => typeof item === "string" && !/[,\n]/.test(item));
   return isList ? value.join(",") : undefined;

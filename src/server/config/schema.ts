@@ -42,6 +42,8 @@ function typeOf(name: FlagName): Schema {
       const number = { type: "integer", minimum: json.min, maximum: json.max };
       return json.word === undefined ? number : { anyOf: [number, { const: json.word }] };
     }
+    case "object":
+      return { type: ["object", "string"] };
     case "words":
       return { enum: json.words };
     case "list":

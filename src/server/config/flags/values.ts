@@ -37,7 +37,9 @@ export type JsonForm =
   }
   | { readonly kind: "words"; readonly words: readonly string[] }
   /** An array that stands for a comma-separated list. */
-  | { readonly kind: "list" };
+  | { readonly kind: "list" }
+  /** An object that stands for its JSON text. */
+  | { readonly kind: "object" };
 
 /** A function that parses a string or throws ValueError. */
 export interface Parser<Value> {
@@ -65,6 +67,20 @@ export function parseText(text: string): string {
   if (text !== "" && !hasControlCharacter(text)) return text;
   throw new ValueError("must be one line of text without control characters");
 }
+
+/** Parses a JSON object. The message omits the parser's, which would quote the value. */
+export const parseObject: Parser<Readonly<Record<string, unknown>>> = Object.assign(
+  (text: string) => {
+    try {
+      const value = JSON.parse(text);
+      if (value !== null && typeof value === "object" && !Array.isArray(value)) return value;
+    } catch {
+      // Reported below.
+    }
+    throw new ValueError("must be a JSON object");
+  },
+  { json: { kind: "object" } as const },
+);
 
 /** Parses a PostgreSQL URL. Error messages never contain the password. */
 export function parseIndex(text: string): PostgresAddress {
