@@ -3,8 +3,9 @@
  * https://docs.aws.amazon.com/AmazonS3/latest/userguide/notification-how-to-event-types-and-destinations.html
  */
 
+import { minioMetadata } from "./minio_metadata.ts";
 import type { Change, KeyState, Rule, Stamp, Version } from "./model.ts";
-import type { Cause, Target } from "./object_store.ts";
+import type { Cause, ObjectInfo, ObjectMeta, Target } from "./object_store.ts";
 import { versionIdOf } from "./version_id.ts";
 
 export const EVENT_NAMES = [
@@ -27,6 +28,14 @@ export const EVENT_NAMES = [
 export const BUCKET_EVENT_NAMES = ["BucketCreated:*", "BucketRemoved:*"] as const;
 export type EventName = typeof EVENT_NAMES[number] | typeof BUCKET_EVENT_NAMES[number];
 
+/** The events that MinIO reports under another name. */
+export const MINIO_EVENT_NAMES: Readonly<Partial<Record<EventName, string>>> = {
+  "ObjectTagging:Put": "ObjectCreated:PutTagging",
+  "ObjectTagging:Delete": "ObjectCreated:DeleteTagging",
+  "LifecycleExpiration:Delete": "ObjectRemoved:Delete",
+  "LifecycleExpiration:DeleteMarkerCreated": "ObjectRemoved:DeleteMarkerCreated",
+};
+
 export interface ObjectEvent extends Target {
   readonly name: EventName;
   readonly timeMs: number;
@@ -43,6 +52,8 @@ export interface EventFilter {
   readonly events: readonly string[];
   readonly prefix: string;
   readonly suffix: string;
+  /** Whether the subscriber was written for MinIO, so that events also match by MinIO's names. */
+  readonly isMinio?: true;
 }
 
 /** A notification rule of a bucket, which sends the matching events to a target. */
@@ -57,15 +68,31 @@ export interface SentEvent {
   readonly event: ObjectEvent;
   /** The id of the notification rule that matched. */
   readonly notificationId: string;
+  /** The object's metadata, which is stored only for the rules that have `isMinio`. */
+  readonly metadata?: Readonly<Record<string, string>>;
 }
 
 export function matchesEvent(
-  { events, prefix, suffix }: EventFilter,
+  { events, prefix, suffix, isMinio }: EventFilter,
   { name, key }: Pick<ObjectEvent, "name" | "key">,
 ): boolean {
-  const family = `${name.slice(0, name.indexOf(":"))}:*`;
-  return (events.includes(name) || events.includes(family)) && key.startsWith(prefix) &&
-    key.endsWith(suffix);
+  const includes = (name: string) =>
+    events.includes(name) || events.includes(`${name.slice(0, name.indexOf(":"))}:*`);
+  const isSubscribed = includes(name) ||
+    (isMinio === true && includes(MINIO_EVENT_NAMES[name] ?? name));
+  return isSubscribed && key.startsWith(prefix) && key.endsWith(suffix);
+}
+
+/** Serializes an event for the delivery queue of the rule that it matched. */
+export function formatSentEvent(
+  event: ObjectEvent,
+  { id: notificationId, isMinio }: Notification,
+  meta: ObjectMeta | undefined,
+): string {
+  const metadata = isMinio && meta && minioMetadata(meta);
+  return JSON.stringify(
+    { event, notificationId, ...(metadata && { metadata }) } satisfies SentEvent,
+  );
 }
 
 /** Parses the notification rules in a bucket's settings. */
@@ -104,9 +131,9 @@ export function withEvents<Blob, Answer>(
     if (event === undefined) return decision;
     const events = parseNotifications(text)
       .filter((notification) => matchesEvent(notification, event))
-      .map(({ id, target }) => {
-        const sent: SentEvent = { event, notificationId: id };
-        return { target, text: JSON.stringify(sent) };
+      .map((notification) => {
+        const text = formatSentEvent(event, notification, changedObject(decision.change)?.meta);
+        return { target: notification.target, text };
       });
     if (events.length === 0) return decision;
     return { ...decision, change: { ...decision.change, events } };
@@ -132,16 +159,21 @@ function freedBy<Blob>(state: KeyState, change: Change<Blob>): number {
   return removed?.kind === "object" ? removed.info.size : 0;
 }
 
+function changedObject<Blob>({ add, update }: Change<Blob>): ObjectInfo | undefined {
+  return add?.kind === "object" ? add.info : update;
+}
+
 function findEvent<Blob>(
   state: KeyState,
   { timeMs }: Stamp,
-  { add, update, remove }: Change<Blob>,
+  change: Change<Blob>,
   name: EventName | undefined,
   cause: Cause,
 ): ObjectEvent | undefined {
   const removal = cause.by === "lifecycle" ? "LifecycleExpiration" : "ObjectRemoved";
   const common = { timeMs, bucketOwner: state.bucket.owner, cause };
-  const changed = add?.kind === "object" ? add.info : update;
+  const { add, remove } = change;
+  const changed = changedObject(change);
   if (changed !== undefined) {
     const { bucket, key, versionId, size, etag } = changed;
     return name && { ...common, name, bucket, key, versionId, size, etag };

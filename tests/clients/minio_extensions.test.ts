@@ -2,9 +2,35 @@
 
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { canRunSideBySide, type Side, startSideBySide } from "../support/side_by_side.ts";
+import { until } from "../support/until.ts";
+
+// deno-lint-ignore no-explicit-any
+type Message = any;
+
+const EVENT_NAMES = [
+  "s3:ObjectAccessed:Get",
+  "s3:ObjectCreated:Put",
+  "s3:ObjectCreated:PutTagging",
+  "s3:ObjectRemoved:Delete",
+];
 
 Deno.test("MinIO's extensions", { ignore: !canRunSideBySide }, async (t) => {
-  await using servers = await startSideBySide();
+  const messages: Record<string, Message[]> = { "/minio": [], "/zs3": [] };
+  await using receiver = Deno.serve(
+    { hostname: "127.0.0.1", port: 0, onListen: () => {} },
+    async (request) => {
+      const token = request.headers.get("authorization");
+      const received = messages[new URL(request.url).pathname];
+      const text = await request.text();
+      if (text !== "") received?.push({ ...JSON.parse(text), token });
+      return new Response();
+    },
+  );
+  await using servers = await startSideBySide((name) => ({
+    MINIO_NOTIFY_WEBHOOK_ENABLE_HOOK: "on",
+    MINIO_NOTIFY_WEBHOOK_ENDPOINT_HOOK: `http://127.0.0.1:${receiver.addr.port}/${name}`,
+    MINIO_NOTIFY_WEBHOOK_AUTH_TOKEN_HOOK: "a-token",
+  }));
   const { same, zs3 } = servers;
 
   await t.step("the lifecycle rules of mc ilm rule add are stored", async () => {
@@ -31,6 +57,12 @@ Deno.test("MinIO's extensions", { ignore: !canRunSideBySide }, async (t) => {
       });
     },
   );
+
+  await t.step("webhooks receive MinIO's records", async () => {
+    const records = await same((side) => collectRecords(side, messages[`/${side.name}`] ?? []));
+    assertEquals(records.map(({ eventName }) => eventName), EVENT_NAMES);
+    assertEquals(records[1]?.object.userMetadata?.["X-Amz-Meta-My-Key"], "café");
+  });
 
   await t.step("mc rm --purge and mc ls --zip fail with an alternative", async () => {
     const purge = await zs3.mc.try("rm", "--force", "--purge", "s/find/plain");
@@ -110,4 +142,35 @@ async function findByMetadata({ mc }: Side) {
     versions: await find("--versions", "--tags=keep=yes"),
     downloadedTags: /^X-Amz-Tagging: (\S+)/m.exec(stderr)?.[1],
   };
+}
+
+/** Returns the fields that do not depend on the server or the time, for each of EVENT_NAMES. */
+async function collectRecords({ mc }: Side, messages: readonly Message[]) {
+  const path = "s/events/dir/a b+é.txt";
+  await mc.run("mb", "s/events");
+  await mc.run("event", "add", "s/events", "arn:minio:sqs::HOOK:webhook", "--event=put,get,delete");
+  await Deno.writeTextFile(`${mc.dir}/file.txt`, "text");
+  await mc.run("cp", "--attr=my-key=café;Cache-Control=no-cache", "file.txt", path);
+  await mc.run("cat", path);
+  await mc.run("tag", "set", path, "a=b");
+  await mc.run("rm", path);
+  const find = (name: string) => messages.find(({ EventName }) => EventName === name);
+  await until(() => EVENT_NAMES.every(find), () => `more events than ${JSON.stringify(messages)}`);
+  return EVENT_NAMES.map(find).map(({ token, Key, Records: [record] }) => {
+    const { eventVersion, eventSource, eventName, userIdentity, requestParameters, s3 } = record;
+    return {
+      fields: [record, requestParameters, record.source].map((part) => Object.keys(part).sort()),
+      values: [
+        token,
+        Key,
+        eventVersion,
+        eventSource,
+        userIdentity,
+        record.source.host,
+        s3.bucket.arn,
+      ],
+      eventName,
+      object: { ...s3.object, sequencer: typeof s3.object.sequencer },
+    };
+  });
 }

@@ -44,6 +44,6 @@ function minioWebhooks(environment: Environment): Webhook[] {
     const name = read("ENABLE", () => suffix === "" ? UNNAMED : parseWebhookName(suffix.slice(1)));
     const url = read("ENDPOINT", parseWebhookUrl);
     const token = read("AUTH_TOKEN", (text) => text === "" ? undefined : parseSecretKey(text));
-    return [{ name, url, token }];
+    return [{ name, url, token, isMinio: true }];
   });
 }

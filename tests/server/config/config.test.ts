@@ -165,8 +165,8 @@ const ACCEPTED: Readonly<Record<string, Accepted>> = {
     },
     differs: {
       webhooks: [
-        { name: "_", url: "http://x", token: undefined },
-        { name: "PRIMARY", url: "http://y", token: "Bearer z" },
+        { name: "_", url: "http://x", token: undefined, isMinio: true },
+        { name: "PRIMARY", url: "http://y", token: "Bearer z", isMinio: true },
       ],
     },
   },

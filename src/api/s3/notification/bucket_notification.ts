@@ -27,6 +27,7 @@ export const putBucketNotification: Handler<BucketOperation> = async (call) => {
   const notifications = parseNotificationXml(
     body,
     (arn) => findWebhook(webhooks, arn) !== undefined,
+    (arn) => findWebhook(webhooks, arn)?.isMinio === true,
   );
   const notification = notifications.length === 0 ? null : JSON.stringify(notifications);
   await store.updateBucket(bucket, { settings: { notification } });

@@ -2,7 +2,7 @@
 
 import { S3Error } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
-import { EVENT_NAMES, type Notification } from "../../../store/events.ts";
+import { EVENT_NAMES, MINIO_EVENT_NAMES, type Notification } from "../../../store/events.ts";
 import { group, leaf, type Xml, xmlDocument } from "../xml/xml.ts";
 import {
   allowChildren,
@@ -32,10 +32,12 @@ const KNOWN: ReadonlySet<string> = new Set(
 
 /**
  * Parses a configuration. Throws MalformedXML, InvalidArgument, or NotImplemented for EventBridge.
+ * `isMinioTarget` selects the webhooks that were written for MinIO.
  */
 export function parseNotificationXml(
   bytes: Uint8Array,
   hasTarget: (arn: string) => boolean,
+  isMinioTarget: (arn: string) => boolean = () => false,
 ): readonly Notification[] {
   const root = parseXml(bytes, ROOT);
   if (findChild(root, "EventBridgeConfiguration") !== undefined) {
@@ -48,7 +50,9 @@ export function parseNotificationXml(
   if (root.children.length > LIMITS.notificationsMax) {
     throw malformed(`${ROOT} must hold at most ${LIMITS.notificationsMax} notifications.`);
   }
-  const notifications = root.children.map((element) => parseNotification(element, hasTarget));
+  const notifications = root.children.map((element) =>
+    parseNotification(element, hasTarget, isMinioTarget)
+  );
   if (new Set(notifications.map(({ id }) => id)).size < notifications.length) {
     throw invalid("Configurations can't have the same ID.");
   }
@@ -80,6 +84,7 @@ export function parseEventName(text: string, others: readonly string[] = []): st
 function parseNotification(
   element: XmlElement,
   hasTarget: (arn: string) => boolean,
+  isMinioTarget: (arn: string) => boolean,
 ): Notification {
   const kind = KINDS[element.name as keyof typeof KINDS];
   allowChildren(element, ["Id", "Event", "Filter", kind]);
@@ -87,8 +92,11 @@ function parseNotification(
   if (target === undefined) throw malformed(`${element.name} needs ${kind}.`);
   const id = findText(element, "Id") || crypto.randomUUID();
   if (id.length > ID_CHARS_MAX) throw invalid(`Id length should not exceed ${ID_CHARS_MAX}`);
+  const isMinio = isMinioTarget(target);
   const events = element.children.filter(({ name }) => name === "Event")
-    .map(({ text }) => parseEventName(text.trim()));
+    .map(({ text }) =>
+      parseEventName(text.trim(), isMinio ? Object.values(MINIO_EVENT_NAMES) : [])
+    );
   if (events.length === 0) throw malformed(`${element.name} needs an Event.`);
   const filter = parseFilter(findChild(element, "Filter"));
   if (kind !== "Queue" || !hasTarget(target)) {
@@ -98,7 +106,7 @@ function parseNotification(
       details: { ArgumentName: kind, ArgumentValue: target },
     });
   }
-  return { id, target, events: [...new Set(events)], ...filter };
+  return { id, target, events: [...new Set(events)], ...filter, ...(isMinio && { isMinio }) };
 }
 
 function parseFilter(filter: XmlElement | undefined): Pick<Notification, "prefix" | "suffix"> {

@@ -71,7 +71,7 @@ function notifyRead(name: EventName, call: ReadCall, info: ObjectInfo): void {
   const { clock, readEvents } = call.services;
   const { bucket, key, versionId, size, etag } = info;
   const common = { timeMs: clock.now(), bucketOwner: undefined, cause: causeOf(call) };
-  readEvents.notify({ ...common, name, bucket, key, versionId, size, etag });
+  readEvents.notify({ ...common, name, bucket, key, versionId, size, etag }, info.meta);
 }
 
 /**

@@ -10,6 +10,7 @@ import { openTrustingClient } from "../../../base/http/trusting_client.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import type { Log } from "../../../base/log.ts";
 import {
+  formatSentEvent,
   matchesEvent,
   type Notification,
   type ObjectEvent,
@@ -20,7 +21,8 @@ import type { KeyIndex } from "../../key_index.ts";
 import type { Listeners } from "../../listeners.ts";
 import type { EventQueue, QueuedEvent } from "../../model.ts";
 import type { Pass } from "../scheduler.ts";
-import { webhookMessage } from "./message.ts";
+import type { ObjectMeta } from "../../object_store.ts";
+import { minioWebhookMessage, webhookMessage } from "./message.ts";
 import { findWebhook, type Webhook } from "./webhook.ts";
 
 type Queues = "listEventQueues" | "listEvents" | "removeEvents";
@@ -50,7 +52,7 @@ export interface EventCounts {
 export interface ReadEvents {
   /** Whether any listener or notification rule wants read events. */
   readonly areWanted: boolean;
-  notify(event: ObjectEvent): void;
+  notify(event: ObjectEvent, meta?: ObjectMeta): void;
   /** Updates the cached notification rules of a bucket. */
   setNotifications(bucket: string, notifications: readonly Notification[]): void;
 }
@@ -119,7 +121,7 @@ export class EventDelivery implements ReadEvents, AsyncDisposable {
     else this.#readRules.set(bucket, readRules);
   }
 
-  notify(event: ObjectEvent): void {
+  notify(event: ObjectEvent, meta?: ObjectMeta): void {
     this.#options.listeners.notify(event);
     const { bucket, key, timeMs } = event;
     const sequencer = timeMs.toString(16).toUpperCase().padStart(16, "0");
@@ -129,8 +131,8 @@ export class EventDelivery implements ReadEvents, AsyncDisposable {
         this.#dropped++;
         continue;
       }
-      const { id: notificationId, target } = notification;
-      const text = JSON.stringify({ event, notificationId } satisfies SentEvent);
+      const { target } = notification;
+      const text = formatSentEvent(event, notification, meta);
       this.#background.run("delivering a read event", async () => {
         this.#sending++;
         const failure = await this.#post({ bucket, key, target, text, sequencer })
@@ -250,7 +252,8 @@ export class EventDelivery implements ReadEvents, AsyncDisposable {
     const { webhooks, region } = this.#options;
     const webhook = findWebhook(webhooks, target);
     if (webhook === undefined) return unreachable("no webhook with this name is configured");
-    const { event, notificationId } = JSON.parse(text) as SentEvent;
+    const sent = JSON.parse(text) as SentEvent;
+    const context = { region, notificationId: sent.notificationId, sequencer };
     const { token } = webhook;
     try {
       const response = await fetch(webhook.url, {
@@ -260,7 +263,9 @@ export class EventDelivery implements ReadEvents, AsyncDisposable {
           "content-type": "application/json",
           ...(token && { authorization: token.includes(" ") ? token : `Bearer ${token}` }),
         },
-        body: webhookMessage(event, { region, notificationId, sequencer }),
+        body: webhook.isMinio
+          ? minioWebhookMessage(sent, context)
+          : webhookMessage(sent.event, context),
         redirect: "manual", // a redirect could lead to an address that is not configured
         signal: AbortSignal.any([
           this.#background.signal,

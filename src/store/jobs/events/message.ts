@@ -3,7 +3,7 @@
  * https://docs.aws.amazon.com/AmazonS3/latest/userguide/notification-content-structure.html
  */
 
-import type { ObjectEvent } from "../../events.ts";
+import { MINIO_EVENT_NAMES, type ObjectEvent, type SentEvent } from "../../events.ts";
 import { publicVersionId } from "../../version_id.ts";
 
 export interface EventContext {
@@ -22,6 +22,32 @@ export function webhookMessage(event: ObjectEvent, context: EventContext): strin
     EventName: `s3:${event.name}`,
     Key: `${event.bucket}/${event.key}`,
     Records: [eventRecord(event, context)],
+  });
+}
+
+/** Returns the body of a request to a webhook that was written for MinIO. */
+export function minioWebhookMessage({ event, metadata }: SentEvent, context: EventContext): string {
+  const record = eventRecord(event, context);
+  const eventName = `s3:${MINIO_EVENT_NAMES[event.name] ?? event.name}`;
+  const { userIdentity: { principalId }, requestParameters: { sourceIPAddress }, s3 } = record;
+  const object = {
+    ...s3.object,
+    key: s3.object.key.replaceAll("/", "%2F"),
+    contentType: metadata?.["content-type"],
+    userMetadata: metadata,
+  };
+  return JSON.stringify({
+    EventName: eventName,
+    Key: `${event.bucket}/${event.key}`,
+    Records: [{
+      ...record,
+      eventVersion: "2.0",
+      eventSource: "minio:s3",
+      eventName,
+      requestParameters: { principalId, region: context.region, sourceIPAddress },
+      s3: { ...s3, object },
+      source: { host: sourceIPAddress, port: "", userAgent: "" },
+    }],
   });
 }
 

@@ -11,6 +11,8 @@ export interface Webhook {
    * it.
    */
   readonly token: string | undefined;
+  /** Whether MinIO's variables configure the webhook, so that it expects MinIO's records. */
+  readonly isMinio?: true;
 }
 
 /** MinIO's ARN format, `arn:minio:sqs:REGION:NAME:webhook`. The region is usually empty. */

@@ -101,3 +101,26 @@ Deno.test("reads emit events if a rule subscribes to them", async () => {
   const { EventName, Key } = await told.promise;
   assertEquals([EventName, Key], ["s3:ObjectAccessed:Head", "bkt/a"]);
 });
+
+Deno.test("only a webhook for MinIO gets expirations as removals, and metadata", async () => {
+  for (const isMinio of [true, undefined] as const) {
+    const server = await openTestServer({
+      webhooks: webhooks.map((webhook) => ({ ...webhook, ...(isMinio && { isMinio }) })),
+    });
+    const send = server.as("admin");
+    await send("PUT", "/bkt");
+    const subscribe = (...events: string[]) =>
+      send("PUT", "/bkt?notification", { body: config("one", events) });
+    assertEquals((await subscribe("ObjectCreated:PutTagging")).status, isMinio ? 200 : 400);
+    await subscribe("ObjectCreated:*", "ObjectRemoved:*");
+    await send("PUT", "/bkt/a", { body: "1" });
+    await server.store.delete({ bucket: "bkt", key: "a" }, {}, { by: "lifecycle" });
+    const { index } = server.store as FileStore;
+    const [queue] = await index.listEventQueues();
+    const queued = queue && await index.listEvents(queue, 10);
+    assertEquals(
+      queued?.map(({ text }) => "metadata" in JSON.parse(text)),
+      isMinio ? [true, false] : [false],
+    );
+  }
+});
