@@ -1,7 +1,11 @@
-/** Generates the manual's pages on metrics and limits: `deno run -A scripts/reference_pages.ts`. */
+/**
+ * Generates the manual's pages on metrics, limits and MinIO's settings:
+ * `deno run -A scripts/reference_pages.ts`.
+ */
 
 import { fileURLToPath } from "node:url";
 import { LIMITS } from "../src/base/limits.ts";
+import { MINIO_SETTINGS } from "../src/server/config/minio/table.ts";
 
 const MANUAL = new URL("../src/manual/", import.meta.url);
 const METRICS = new URL("../src/server/metrics/", import.meta.url);
@@ -72,7 +76,11 @@ const USER_LIMITS: Readonly<Record<string, readonly (readonly [string, string])[
 
 /** Returns the pages by file name. `deno fmt` aligns their tables afterwards. */
 export function describeReferences(): Readonly<Record<string, string>> {
-  return { "metrics.md": describeMetrics(), "limits.md": describeLimits() };
+  return {
+    "metrics.md": describeMetrics(),
+    "limits.md": describeLimits(),
+    "minio_settings.md": describeMinioSettings(),
+  };
 }
 
 function describeMetrics(): string {
@@ -99,6 +107,27 @@ function describeLimits(): string {
     "These limits are fixed. Those that you can change, such as the number of concurrent " +
       "requests, are in [Settings](settings.md).",
     Object.entries(USER_LIMITS).map(([heading, rows]) => section(heading, ["Item", "Limit"], rows)),
+  );
+}
+
+function describeMinioSettings(): string {
+  const headings = { honored: "Honored", harmless: "Ignored with a warning", refused: "Refused" };
+  const spell = (name: string) => name.startsWith("-") ? name.replace("=", "") : `MINIO_${name}`;
+  const sections = Object.entries(headings).map(([treatment, heading]) => {
+    const items = MINIO_SETTINGS.filter((row) => row.treatment === treatment).map((row) => {
+      const names = row.names.split(" ").map((name) => `\`${spell(name)}\``).join(", ");
+      const [value] = row.harmlessValues ?? [];
+      return `- ${names}: ${row.note}${value ? ` The value \`${value}\` is accepted.` : ""}`;
+    });
+    return `## ${heading}\n\n${items.join("\n")}`;
+  });
+  return page(
+    "MinIO's settings: which flags and variables are honored, ignored or refused",
+    "The flags belong to [`minio server`](minio.md). The variables, which include those of " +
+      "Bitnami's image, also apply to `zs3 serve`. A `*` stands for any suffix, and the first " +
+      "matching entry applies. A refused setting stops the server from starting, unless its " +
+      "feature is switched off with `…_ENABLE=off`. Any other `MINIO_*` variable causes a warning.",
+    sections,
   );
 }
 

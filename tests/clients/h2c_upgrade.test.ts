@@ -1,4 +1,4 @@
-/** Clients that send `Upgrade: h2c` with a Content-Length. They need `--http=node`. */
+/** Clients that send `Upgrade: h2c` with a Content-Length. MinIO's command accepts them. */
 
 import { GetObjectCommand, PutObjectCommand } from "@aws-sdk/client-s3";
 import { getSignedUrl } from "@aws-sdk/s3-request-presigner";
@@ -13,7 +13,7 @@ const curl = findTool("curl");
 const SESSION = fileURLToPath(new URL("java_http_client/Session.java", import.meta.url));
 
 Deno.test("presigned URLs with clients that ask for an upgrade to HTTP/2", async (t) => {
-  await using program = await Program.start({ flags: ["--http=node", "--buckets=bkt"] });
+  await using program = await Program.start({ flags: ["server", "--buckets=bkt"] });
   using client = new AwsClient(program, { requestChecksumCalculation: "WHEN_REQUIRED" });
   const object = { Bucket: "bkt", Key: "key" };
   const put = await getSignedUrl(client, new PutObjectCommand(object));

@@ -1,5 +1,10 @@
 import { assert, assertEquals, assertRejects, assertThrows } from "@std/assert";
 import { parseConfig } from "../../../src/server/config/config.ts";
+import {
+  FLAG_NAMES,
+  SECRET_FILE_VARIABLES,
+  variablesOf,
+} from "../../../src/server/config/flags/flags.ts";
 import { loadConfig } from "../../../src/server/config/load.ts";
 import {
   findMinioFlag,
@@ -37,6 +42,13 @@ Deno.test("every variable and flag of MinIO has a row of its own or of its featu
     crossdomain-xml memlimit send-buf-size recv-buf-size log-dir log-size log-compress log-prefix
     config-dir C certs-dir S quiet anonymous json compat no-compat help h`;
   assertEquals(flags.split(/\s+/).filter((name) => findMinioFlag(name) === undefined), []);
+});
+
+Deno.test("every variable that the flag table reads is classified as honored", () => {
+  const aliases = [...FLAG_NAMES.flatMap(variablesOf), ...SECRET_FILE_VARIABLES].filter((name) =>
+    name.startsWith("MINIO_")
+  );
+  assertEquals(aliases.filter((name) => findVariableRow(name)?.treatment !== "honored"), []);
 });
 
 Deno.test("every refused setting stops the server, and the error does not show its value", () => {
