@@ -118,7 +118,7 @@ function securityPolicy({ port, url }: S3Address, authority: string): string {
     `frame-src ${s3}`,
     `connect-src ${s3}`,
     "base-uri 'none'",
-    "form-action 'none'",
+    `form-action ${s3}`, // A form starts the download of a ZIP file.
     "frame-ancestors 'none'",
     "require-trusted-types-for 'script'",
   ].join("; ");

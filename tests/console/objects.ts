@@ -165,10 +165,10 @@ export async function useObjects(t: Deno.TestContext): Promise<void> {
     assertEquals(after, before);
   });
 
-  await step("search filters by prefix", async () => {
+  await step("search filters by name", async () => {
     await visit.open("#/objects/photos/");
     await visit.press("Close uploads");
-    await visit.fill("Search by prefix", "hol");
+    await visit.fill("Search by name", "hol");
     await visit.seesNo("hello.txt");
     await visit.sees("holiday/");
   });

@@ -108,11 +108,13 @@ export async function changeSettings(t: Deno.TestContext): Promise<void> {
     await visit.press("Change Lifecycle");
     await visit.fill("Key prefix", "logs/");
     await visit.press("Add rule");
+    await visit.press("Add this rule");
     await visit.sees("Objects after 30 days in logs/");
     await visit.press("Add a rule");
     await visit.choose("Remove", "NoncurrentVersionExpiration");
     await visit.fill("After days", "7");
     await visit.press("Add rule");
+    await visit.press("Add this rule");
     await visit.sees("Noncurrent versions after 7 days");
     assertEquals(await rules(), [[30, "logs/"], [7, ""]]);
     await visit.press("Remove: Objects after 30 days in logs/");

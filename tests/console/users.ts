@@ -53,8 +53,15 @@ export async function manageUsers(t: Deno.TestContext): Promise<void> {
     assertEquals(await list(), 0);
   });
 
-  await step("an inline policy is saved", async () => {
+  await step("an inline policy is saved only without its placeholders", async () => {
     await visit.press("Add inline policy");
+    await visit.press("Save policy");
+    await visit.sees("Replace the placeholder BUCKET");
+    const template = await visit.valueOf("Inline policy");
+    await visit.fill(
+      "Inline policy",
+      template.replaceAll("BUCKET", "photos").replaceAll("FOLDER", "ci"),
+    );
     await visit.press("Save policy");
     await visit.sees("Saved");
   });

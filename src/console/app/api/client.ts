@@ -6,7 +6,7 @@
 import { AwsV4Signer } from "aws4fetch";
 import { decodeHeader } from "./header_text.ts";
 import { SERVER } from "./server.ts";
-import { toServerError } from "./server_error.ts";
+import { errorOf, toServerError } from "./server_error.ts";
 import type { Session } from "./session.ts";
 import { parseXml } from "./xml.ts";
 
@@ -20,6 +20,8 @@ export interface RequestOptions {
   readonly body?: string;
   readonly service?: "s3" | "iam";
   readonly signal?: AbortSignal;
+  /** The time at which a presigned URL is signed. Defaults to now. */
+  readonly signedAt?: Date;
 }
 
 /** A signed request that is ready to send. */
@@ -44,13 +46,14 @@ export class Client {
   async send(options: RequestOptions): Promise<Response> {
     const { method = "GET", signal, body } = options;
     // A presigned URL needs no custom headers, which avoids a CORS preflight request.
-    const isSimple = method === "GET" && options.headers === undefined;
+    const isRead = method === "GET" || method === "HEAD";
+    const isSimple = isRead && options.headers === undefined;
     const request = isSimple
       ? { url: await this.link(options), method, headers: new Headers() }
       : await this.sign(options);
     const init = { ...request, ...(signal && { signal }), ...(body !== undefined && { body }) };
     // "no-store" adds `Cache-Control: no-cache`, which a write would store with the object.
-    const cache = method === "GET" || method === "HEAD" ? "no-store" : "default";
+    const cache = isRead ? "no-store" : "default";
     try {
       const response = await fetch(request.url, { ...init, cache });
       if (response.ok) return response;
@@ -62,16 +65,21 @@ export class Client {
 
   /** Sends a request and returns the root element of the XML response. */
   async read(options: RequestOptions): Promise<Element> {
-    return parseXml(await (await this.send(options)).text());
+    const text = await (await this.send(options)).text();
+    const root = parseXml(text);
+    // A slow copy or completion reports its error in the body of a 200 response.
+    if (root.localName === "Error") throw errorOf(text, 200);
+    return root;
   }
 
   /** Returns a presigned URL that is valid for `seconds`. */
   async link(
-    { method = "GET", path, query }: RequestOptions,
+    { method = "GET", path, query, signedAt = new Date() }: RequestOptions,
     seconds: number = READ_SECONDS,
   ): Promise<string> {
     const url = urlOf(path, { ...query, "X-Amz-Expires": seconds });
-    const signed = await this.#signer({ url, method, signQuery: true });
+    const datetime = signedAt.toISOString().replace(/[:-]|\.\d+/g, "");
+    const signed = await this.#signer({ url, method, datetime, signQuery: true });
     return signed.url.href;
   }
 
@@ -90,7 +98,13 @@ export class Client {
   }
 
   async #signer(
-    options: { url: string; method: string; service?: string; signQuery?: boolean },
+    options: {
+      url: string;
+      method: string;
+      service?: string;
+      signQuery?: boolean;
+      datetime?: string;
+    },
   ) {
     if (crypto.subtle === undefined) (await import("./web_crypto.ts")).provideSubtle();
     const { region } = SERVER;
@@ -107,9 +121,18 @@ export class Client {
   }
 }
 
-/** Returns `/bucket/key`, percent-encoded as Signature Version 4 requires. */
+/**
+ * Returns `/bucket/key`, percent-encoded as Signature Version 4 requires. Throws for a "." or ".."
+ * segment, which the browser would resolve to the path of another object or bucket.
+ */
 export function pathOf(bucket: string, key = ""): string {
-  return `/${bucket}${key === "" ? "" : `/${key.split("/").map(encode).join("/")}`}`;
+  if (!/^[^/]+$/.test(bucket)) {
+    throw new Error("A bucket name must not be empty or contain a slash.");
+  }
+  if (/\/\.\.?(?:\/|$)/.test(`/${bucket}/${key}`)) {
+    throw new Error('A browser cannot address an object or folder that is named "." or "..".');
+  }
+  return `/${encode(bucket)}${key === "" ? "" : `/${key.split("/").map(encode).join("/")}`}`;
 }
 
 function encode(text: string): string {

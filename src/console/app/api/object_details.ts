@@ -32,7 +32,7 @@ export type Tags = readonly (readonly [name: string, value: string])[];
 const METADATA = "x-amz-meta-";
 
 /** The properties that a copy never inherits from its source, so the request must repeat them. */
-const NOT_INHERITED = [
+export const NOT_INHERITED = [
   "x-amz-storage-class",
   "x-amz-website-redirect-location",
   "x-amz-server-side-encryption",
@@ -42,7 +42,7 @@ const NOT_INHERITED = [
 ];
 
 /** The further properties that a copy drops when it replaces the metadata. */
-const REPLACED = [
+export const REPLACED = [
   "cache-control",
   "content-disposition",
   "content-encoding",
@@ -98,11 +98,15 @@ export async function writeMetadata(
   const named = Object.entries(metadata).map((
     [name, value],
   ) => [METADATA + name, encodeHeader(value)]);
-  await client.send({
+  const path = pathOf(bucket, key);
+  const { headers } = await client.send({ method: "HEAD", path });
+  await client.read({
     method: "PUT",
-    path: pathOf(bucket, key),
+    path,
     headers: {
-      ...await copyHeaders(client, bucket, { key }, [...NOT_INHERITED, ...REPLACED]),
+      ...pickHeaders(headers, (name) => NOT_INHERITED.includes(name) || REPLACED.includes(name)),
+      "x-amz-copy-source": path,
+      "x-amz-copy-source-if-match": headers.get("etag") ?? "",
       ...await grantHeaders(client, bucket, key),
       "x-amz-metadata-directive": "REPLACE",
       "content-type": type,
@@ -111,28 +115,18 @@ export async function writeMetadata(
   });
 }
 
-/** Returns the request headers that copy a version and repeat its values of `names`. */
-async function copyHeaders(
-  client: Client,
-  bucket: string,
-  { key, versionId }: VersionId,
-  names: readonly string[],
-): Promise<Record<string, string>> {
-  const path = pathOf(bucket, key);
-  const { headers } = await client.send({ method: "HEAD", path, query: { versionId } });
-  const query = versionId === undefined ? "" : `?versionId=${encodeURIComponent(versionId)}`;
-  return {
-    ...Object.fromEntries([...headers].filter(([name]) => names.includes(name))),
-    "x-amz-copy-source": path + query,
-    "x-amz-copy-source-if-match": headers.get("etag") ?? "",
-  };
+export function pickHeaders(
+  headers: Headers,
+  isWanted: (name: string) => boolean,
+): Record<string, string> {
+  return Object.fromEntries([...headers].filter(([name]) => isWanted(name)));
 }
 
 /**
  * Returns the request headers that reproduce an object's ACL. Returns none if the ACL is private or
  * the user may not read it, and the copy is then private.
  */
-async function grantHeaders(
+export async function grantHeaders(
   client: Client,
   bucket: string,
   key: string,
@@ -156,8 +150,13 @@ function granteeOf(element: Element | undefined): string {
   return uri ? `uri="${uri}"` : `id="${childOf(element, "ID")?.textContent ?? ""}"`;
 }
 
-export async function readTags(client: Client, bucket: string, key?: string): Promise<Tags> {
-  const root = await client.read({ path: pathOf(bucket, key), query: { tagging: "" } });
+export async function readTags(
+  client: Client,
+  bucket: string,
+  key?: string,
+  versionId?: string,
+): Promise<Tags> {
+  const root = await client.read({ path: pathOf(bucket, key), query: { tagging: "", versionId } });
   return childrenOf(childOf(root, "TagSet"), "Tag").map((tag) =>
     [textOf(tag, "Key"), textOf(tag, "Value")] as const
   );
@@ -226,20 +225,4 @@ function versionOf(child: Element): Version {
     modified: new Date(textOf(child, "LastModified")),
     sizeBytes: Number(textOf(child, "Size")),
   };
-}
-
-/**
- * Restores a noncurrent version by copying it to a new current version. The copy is private, so
- * that a restore does not bring back a grant that has since been revoked.
- */
-export async function restoreVersion(
-  client: Client,
-  bucket: string,
-  version: Required<VersionId>,
-): Promise<void> {
-  await client.send({
-    method: "PUT",
-    path: pathOf(bucket, version.key),
-    headers: await copyHeaders(client, bucket, version, NOT_INHERITED),
-  });
 }

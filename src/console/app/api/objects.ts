@@ -4,7 +4,7 @@ import { type Client, pathOf } from "./client.ts";
 import { childrenOf, element, leaf, textOf } from "./xml.ts";
 
 /** An entry in a listing: a folder or an object. */
-export interface Entry {
+export interface Entry extends VersionId {
   /** The object key. A folder's key ends with "/". */
   readonly key: string;
   readonly isFolder: boolean;
@@ -60,7 +60,7 @@ export async function listObjects(client: Client, order: ListOptions): Promise<E
  * Lists a folder like `listObjects`, but includes keys whose current version is a delete marker.
  */
 export async function listWithDeleted(client: Client, order: ListOptions): Promise<EntryPage> {
-  const { bucket, prefix = "", token, signal } = order;
+  const { bucket, prefix = "", delimiter = "/", token, signal } = order;
   const [keyMarker, idMarker] = token === undefined ? [] : JSON.parse(token);
   const root = await client.read({
     path: pathOf(bucket),
@@ -68,7 +68,7 @@ export async function listWithDeleted(client: Client, order: ListOptions): Promi
       "versions": "",
       "encoding-type": "url",
       prefix,
-      "delimiter": "/",
+      "delimiter": delimiter || undefined,
       "key-marker": keyMarker,
       "version-id-marker": idMarker,
     },
@@ -102,12 +102,15 @@ function entryOf(element: Element): Entry {
   };
 }
 
-/** Yields all keys under a prefix, one list page at a time. */
-export async function* allKeysBelow(client: Client, bucket: string, prefix: string) {
+/** Yields a whole listing, one list page at a time. */
+export async function* entryPages(
+  client: Client,
+  options: ListOptions,
+): AsyncGenerator<readonly Entry[]> {
   let token: string | undefined;
   do {
-    const page = await listObjects(client, { bucket, prefix, delimiter: "", token });
-    yield page.entries.map(({ key }) => key);
+    const page = await listObjects(client, { ...options, token });
+    yield page.entries;
     token = page.next;
   } while (token !== undefined);
 }

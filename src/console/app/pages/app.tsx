@@ -9,6 +9,7 @@ import { ClientContext } from "../parts/client_context.ts";
 import { Icon, type IconName } from "../parts/icon.tsx";
 import { Notices } from "../parts/notices.tsx";
 import { linkTo, type Route, useRoute } from "../parts/route.ts";
+import { ConflictDialog } from "../uploads/conflict_dialog.tsx";
 import { UploadPanel } from "../uploads/upload_panel.tsx";
 import { BucketsPage } from "./buckets_page.tsx";
 import { ObjectsPage } from "./objects/objects_page.tsx";
@@ -37,6 +38,7 @@ export function App() {
         <ClientContext.Provider value={client}>
           <Frame user={client.session.accessKeyId} onSignOut={signOut} />
           <UploadPanel />
+          <ConflictDialog />
         </ClientContext.Provider>
       )}
       <Notices />
@@ -94,8 +96,13 @@ function Page({ route }: { readonly route: Route }) {
     case "buckets":
       return <BucketsPage />;
     case "objects": {
-      const { bucket, prefix, key: openKey } = route;
-      return <ObjectsPage key={`${bucket}/${prefix}`} {...{ bucket, prefix, openKey }} />;
+      const { bucket, prefix, key: openKey, at } = route;
+      return (
+        <ObjectsPage
+          key={linkTo({ page: "objects", bucket, prefix, at })}
+          {...{ bucket, prefix, openKey, at }}
+        />
+      );
     }
     case "settings":
       return <SettingsPage key={route.bucket} bucket={route.bucket} />;

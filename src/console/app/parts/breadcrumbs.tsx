@@ -19,14 +19,14 @@ export function Breadcrumbs({ links, title }: BreadcrumbsProps) {
 }
 
 /** Returns the links from the bucket list down to a folder. */
-export function linksTo(bucket: string, prefix: string): BreadcrumbsProps["links"] {
+export function linksTo(bucket: string, prefix: string, time?: Date): BreadcrumbsProps["links"] {
   const names = prefix.split("/").slice(0, -1);
   return [
     ["Buckets", { page: "buckets" }],
-    [bucket, { page: "objects", bucket, prefix: "" }],
+    [bucket, { page: "objects", bucket, prefix: "", at: time }],
     ...names.map((name, at): [string, Route] => [
       name || "(no name)",
-      { page: "objects", bucket, prefix: `${names.slice(0, at + 1).join("/")}/` },
+      { page: "objects", bucket, prefix: `${names.slice(0, at + 1).join("/")}/`, at: time },
     ]),
   ];
 }

@@ -8,7 +8,10 @@ export interface FieldProps {
   readonly onChange: (value: string) => void;
   readonly hint?: string | undefined;
   readonly fault?: string | undefined;
-  readonly type?: "text" | "password" | "number" | "date" | "url";
+  readonly type?: "text" | "password" | "number" | "date" | "datetime-local" | "url";
+  readonly step?: number;
+  /** The values that the browser suggests while the user types. */
+  readonly suggestions?: readonly string[] | undefined;
   readonly placeholder?: string;
   /** The number of rows. If it is set, the field is a textarea. */
   readonly rows?: number;
@@ -17,7 +20,18 @@ export interface FieldProps {
 }
 
 export function Field(props: FieldProps) {
-  const { label, value, onChange, hint, fault, type = "text", rows, isFocused, ...rest } = props;
+  const {
+    label,
+    value,
+    onChange,
+    hint,
+    fault,
+    type = "text",
+    rows,
+    isFocused,
+    suggestions,
+    ...rest
+  } = props;
   const id = useId();
   const common = {
     ...rest,
@@ -38,8 +52,20 @@ export function Field(props: FieldProps) {
     <div class="field">
       <label for={id}>{label}</label>
       {rows === undefined
-        ? <input {...common} type={type as "text"} autocapitalize="off" />
+        ? (
+          <input
+            {...common}
+            type={type as "text"}
+            autocapitalize="off"
+            list={suggestions && `${id}-list`}
+          />
+        )
         : <textarea {...common} rows={rows} />}
+      {suggestions && (
+        <datalist id={`${id}-list`}>
+          {suggestions.map((text) => <option key={text} value={text} />)}
+        </datalist>
+      )}
       <p id={`${id}-hint`} class={fault === undefined ? "hint" : "fault"}>{fault ?? hint}</p>
     </div>
   );

@@ -25,6 +25,11 @@ const PATHS = {
   signOut: "M6.5 2.5h-4v11h4M10 5l3 3-3 3M13 8H6",
   history: "M2.5 8a5.5 5.5 0 1 0 1.8-4.1M2 2v2.6h2.6M8 5v3.3l2.2 1.3",
   lock: "M3.5 7.5h9v6h-9zM5.5 7.5V5a2.5 2.5 0 0 1 5 0v2.5",
+  refresh: "M13.5 8a5.5 5.5 0 1 1-1.8-4.1M14 2v2.6h-2.6",
+  more:
+    "M2.5 8a.5.5 0 1 0 1 0 .5.5 0 0 0-1 0M7.5 8a.5.5 0 1 0 1 0 .5.5 0 0 0-1 0M12.5 8a.5.5 0 1 0 1 0 .5.5 0 0 0-1 0",
+  edit: "M2.5 13.5l.6-3L11 2.6 13.4 5l-7.9 7.9zM9.5 4.1l2.4 2.4",
+  move: "M2.5 8h11M9.5 4l4 4-4 4",
 } as const;
 
 export type IconName = keyof typeof PATHS;

@@ -12,6 +12,8 @@ export type Route =
     readonly bucket: string;
     readonly prefix: string;
     readonly key?: string;
+    /** The earlier time at which the bucket is shown. */
+    readonly at?: Date | undefined;
   }
   | { readonly page: "settings"; readonly bucket: string };
 
@@ -20,8 +22,11 @@ export function linkTo(route: Route): string {
     case "buckets":
       return "#/";
     case "objects": {
-      const query = route.key === undefined ? "" : `?key=${encodeURIComponent(route.key)}`;
-      return `#/objects/${route.bucket}/${encodePath(route.prefix)}${query}`;
+      const query = [
+        ...(route.key === undefined ? [] : [`key=${encodeURIComponent(route.key)}`]),
+        ...(route.at === undefined ? [] : [`at=${route.at.toISOString()}`]),
+      ].join("&");
+      return `#/objects/${route.bucket}/${encodePath(route.prefix)}${query && `?${query}`}`;
     }
     case "settings":
       return `#/settings/${route.bucket}`;
@@ -41,10 +46,13 @@ export function parseRoute(hash: string): Route {
   if (bucket === "") return { page: "buckets" };
   if (page === "settings") return { page, bucket };
   const [path = "", query] = rest.split("?");
-  const key = new URLSearchParams(query).get("key");
+  const parameters = new URLSearchParams(query);
+  const key = parameters.get("key");
+  const at = new Date(parameters.get("at") ?? NaN);
+  const time = Number.isNaN(at.getTime()) ? {} : { at };
   try {
     const prefix = decodeURIComponent(path);
-    return { page: "objects", bucket, prefix, ...(key !== null && { key }) };
+    return { page: "objects", bucket, prefix, ...(key !== null && { key }), ...time };
   } catch {
     return { page: "buckets" };
   }

@@ -13,8 +13,8 @@ export async function sendBody(
   signal: AbortSignal,
   onSent: (bytes: number) => void,
 ): Promise<string> {
-  signal.throwIfAborted();
   const { method, url, headers } = await client.sign({ ...options, method: "PUT" });
+  signal.throwIfAborted();
   const request = new XMLHttpRequest();
   const stop = () => request.abort();
   signal.addEventListener("abort", stop);

@@ -3,8 +3,15 @@
  * parts survive a pause or a lost connection.
  */
 
-import { type Client, pathOf } from "../api/client.ts";
-import { element, leaf, textOf } from "../api/xml.ts";
+import { type Client, pathOf, type RequestOptions } from "../api/client.ts";
+import type { RequestHeaders } from "../api/copy.ts";
+import {
+  abortUpload,
+  beginUpload,
+  completeUpload,
+  type MultipartUpload,
+} from "../api/multipart.ts";
+import type { Destination } from "./conflicts.ts";
 import { sendBody } from "./send_body.ts";
 
 const MB = 1024 * 1024;
@@ -14,131 +21,105 @@ const PART_BYTES_MIN = 8 * MB;
 const PARTS_MAX = 9_000;
 const CONCURRENT_PARTS = 3;
 
-export interface TransferTarget {
-  readonly bucket: string;
-  readonly key: string;
-  readonly file: File;
-}
-
 export class Transfer {
-  readonly target: TransferTarget;
+  readonly destination: Destination;
+  readonly file: File;
   readonly #client: Client;
-  readonly #partBytes: number;
+  /** The bytes sent so far, by zero-based part index. */
+  readonly #sent = new Map<number, number>();
   /** The ETags of the finished parts, by zero-based part index. */
-  readonly #etags = new Map<number, string>();
-  /** The bytes sent so far for each part in flight. */
-  readonly #inFlight = new Map<number, number>();
-  #uploadId: string | undefined;
-  #finishedBytes = 0;
+  #etags: string[] = [];
+  #upload: MultipartUpload | undefined;
 
-  constructor(client: Client, target: TransferTarget) {
+  constructor(client: Client, destination: Destination, file: File) {
     this.#client = client;
-    this.target = target;
-    this.#partBytes = Math.max(PART_BYTES_MIN, Math.ceil(target.file.size / PARTS_MAX / MB) * MB);
+    this.destination = destination;
+    this.file = file;
   }
 
   get sentBytes(): number {
-    let bytes = this.#finishedBytes;
-    for (const sent of this.#inFlight.values()) bytes += sent;
+    let bytes = 0;
+    for (const sent of this.#sent.values()) bytes += sent;
     return bytes;
   }
 
   /**
-   * Starts the upload, or resumes it after an abort or failure. Throws ServerError or AbortError.
+   * Starts the upload, or resumes it after an abort or failure. Returns false if the key is taken
+   * and the user skips the file. Throws ServerError or AbortError.
    */
-  async run(signal: AbortSignal, onProgress: () => void): Promise<void> {
-    const { file } = this.target;
-    try {
+  async run(signal: AbortSignal, onProgress: () => void): Promise<boolean> {
+    const { file, destination } = this;
+    const type: RequestHeaders = file.type === "" ? {} : { "content-type": file.type };
+    const isWritten = await destination.write(signal, async (key, condition) => {
+      const path = pathOf(destination.bucket, key);
       if (file.size <= WHOLE_BYTES_MAX) {
-        await this.#send(0, {}, file, signal, onProgress);
-      } else await this.#runParts(signal, onProgress);
-    } finally {
-      this.#inFlight.clear();
-    }
+        return await this.#send(
+          0,
+          { path, headers: { ...type, ...condition } },
+          file,
+          signal,
+          onProgress,
+        );
+      }
+      if (this.#upload?.path !== path) await this.discard();
+      const upload = this.#upload ??= await beginUpload(this.#client, path, type, condition);
+      await this.#sendParts(upload, signal, onProgress);
+      await completeUpload(this.#client, upload, this.#etags, condition);
+      this.#upload = undefined;
+    });
+    if (!isWritten) await this.discard();
+    return isWritten;
   }
 
   /** Aborts the multipart upload, which deletes the parts sent so far. */
   async discard(): Promise<void> {
-    if (this.#uploadId === undefined) return;
-    const query = { uploadId: this.#uploadId };
-    await this.#client.send({ method: "DELETE", path: this.#path, query });
+    const upload = this.#upload;
+    this.#upload = undefined;
+    this.#etags = [];
+    this.#sent.clear();
+    if (upload !== undefined) await abortUpload(this.#client, upload);
   }
 
-  get #path(): string {
-    return pathOf(this.target.bucket, this.target.key);
-  }
-
-  get #typeHeader(): Record<string, string> {
-    const { type } = this.target.file;
-    return type === "" ? {} : { "content-type": type };
-  }
-
-  async #runParts(signal: AbortSignal, onProgress: () => void): Promise<void> {
-    this.#uploadId ??= await this.#begin(signal);
-    const { file } = this.target;
-    const count = Math.ceil(file.size / this.#partBytes);
-    const waiting = Array.from({ length: count }, (_, at) => at)
-      .filter((at) => !this.#etags.has(at));
+  async #sendParts(
+    { path, uploadId }: MultipartUpload,
+    signal: AbortSignal,
+    onProgress: () => void,
+  ): Promise<void> {
+    const { file } = this;
+    const partBytes = Math.max(PART_BYTES_MIN, Math.ceil(file.size / PARTS_MAX / MB) * MB);
+    const waiting = Array.from({ length: Math.ceil(file.size / partBytes) }, (_, at) => at)
+      .filter((at) => this.#etags[at] === undefined);
     const stop = new AbortController();
     const both = AbortSignal.any([signal, stop.signal]);
     const sendNext = async (): Promise<void> => {
       for (let at = waiting.shift(); at !== undefined; at = waiting.shift()) {
-        const query = { partNumber: at + 1, uploadId: this.#uploadId };
-        const part = file.slice(at * this.#partBytes, (at + 1) * this.#partBytes);
-        await this.#send(at, query, part, both, onProgress);
+        const part = file.slice(at * partBytes, (at + 1) * partBytes);
+        const query = { partNumber: at + 1, uploadId };
+        await this.#send(at, { path, query }, part, both, onProgress);
       }
     };
     try {
       await Promise.all(Array.from({ length: CONCURRENT_PARTS }, sendNext));
-    } catch (error) {
+    } finally {
       stop.abort();
-      throw error;
     }
-    await this.#complete();
-  }
-
-  async #begin(signal: AbortSignal): Promise<string> {
-    const query = { uploads: "" };
-    const headers = this.#typeHeader;
-    const root = await this.#client.read({
-      method: "POST",
-      path: this.#path,
-      query,
-      headers,
-      signal,
-    });
-    return textOf(root, "UploadId");
   }
 
   async #send(
     at: number,
-    query: Record<string, string | number | undefined>,
+    options: RequestOptions,
     body: Blob,
     signal: AbortSignal,
     onProgress: () => void,
   ): Promise<void> {
-    const headers = at === 0 && this.#uploadId === undefined ? this.#typeHeader : {};
-    const options = { path: this.#path, query, headers };
-    const etag = await sendBody(this.#client, options, body, signal, (bytes) => {
-      this.#inFlight.set(at, bytes);
-      onProgress();
-    });
-    this.#inFlight.delete(at);
-    this.#etags.set(at, etag);
-    this.#finishedBytes += body.size;
-  }
-
-  async #complete(): Promise<void> {
-    const parts = [...this.#etags].sort(([a], [b]) => a - b).map(([at, etag]) =>
-      element("Part", leaf("PartNumber", at + 1), leaf("ETag", etag))
-    );
-    const root = await this.#client.read({
-      method: "POST",
-      path: this.#path,
-      query: { uploadId: this.#uploadId },
-      body: element("CompleteMultipartUpload", ...parts),
-    });
-    // CompleteMultipartUpload can report an error in the body of a 200 response.
-    if (root.localName === "Error") throw new Error(textOf(root, "Message"));
+    try {
+      this.#etags[at] = await sendBody(this.#client, options, body, signal, (bytes) => {
+        this.#sent.set(at, bytes);
+        onProgress();
+      });
+    } catch (error) {
+      this.#sent.delete(at);
+      throw error;
+    }
   }
 }

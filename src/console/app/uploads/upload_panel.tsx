@@ -2,19 +2,33 @@
 
 import { useEffect } from "preact/hooks";
 import { Button } from "../parts/button.tsx";
-import { counted, formatBytes } from "../parts/format.ts";
+import { counted, formatBytes, formatCount } from "../parts/format.ts";
 import { useStore } from "../parts/store.ts";
-import { cancel, forgetFinished, pause, resume, type Upload, uploads } from "./uploads.ts";
+import {
+  cancel,
+  cancelAll,
+  forgetFinished,
+  pause,
+  resume,
+  type Upload,
+  uploads,
+} from "./uploads.ts";
 
 /**
  * The row limit. Thousands of uploads can be queued, so rows that need attention are listed first.
  */
-const ROWS_MAX = 50;
-const ORDER = ["failed", "running", "paused", "waiting", "done"];
+const ROWS_MAX = 20;
+const ORDER = ["failed", "running", "paused", "waiting"] as const;
+/**
+ * The weight of a request in the progress bar. Without it, the bar would be full after one large
+ * file while thousands of small ones are still waiting.
+ */
+const REQUEST_BYTES = 1_000_000;
 
 export function UploadPanel() {
   const all = useStore(uploads);
-  const open = all.filter(({ state }) => state !== "done");
+  const byState = Object.groupBy(all, ({ state }) => state);
+  const open = ORDER.flatMap((state) => byState[state] ?? []);
   useEffect(() => {
     if (open.length === 0) return;
     const confirmLeave = (event: BeforeUnloadEvent) => event.preventDefault();
@@ -22,28 +36,39 @@ export function UploadPanel() {
     return () => removeEventListener("beforeunload", confirmLeave);
   }, [open.length === 0]);
   if (all.length === 0) return null;
-  const totalBytes = sum(all, ({ transfer }) => transfer.target.file.size);
-  const sentBytes = sum(all, ({ transfer }) => transfer.sentBytes);
-  const shown = [...all].sort((a, b) => ORDER.indexOf(a.state) - ORDER.indexOf(b.state));
+  const done = byState.done ?? [];
+  const wanted = [...done, ...open];
+  const totalBytes = sum(wanted, ({ transfer }) => transfer.file.size);
+  const sentBytes = sum(wanted, ({ transfer }) => transfer.sentBytes);
+  const others = (["failed", "skipped", "canceled"] as const).flatMap((state) =>
+    byState[state] === undefined ? [] : [`${formatCount(byState[state].length)} ${state}`]
+  );
+  const bytes = open.length === 0
+    ? formatBytes(totalBytes)
+    : `${formatBytes(sentBytes)} of ${formatBytes(totalBytes)}`;
   return (
     <section class="uploads" aria-label="Uploads">
       <header>
         <h2>
-          {open.length === 0
-            ? `${counted(all.length, "file")} uploaded`
-            : `Uploading ${counted(open.length, "file")}`}
+          {open.length > 0 && `${formatCount(done.length)} of `}
+          {counted(wanted.length, "file")} uploaded
         </h2>
         <PanelButtons open={open} />
       </header>
-      {all.length > 1 && (
-        <progress aria-label="All uploads" value={sentBytes} max={totalBytes || 1} />
+      <p class="hint">{[bytes, ...others].join(" · ")}</p>
+      {open.length > 0 && wanted.length > 1 && (
+        <progress
+          aria-label="All uploads"
+          value={sentBytes + done.length * REQUEST_BYTES}
+          max={totalBytes + wanted.length * REQUEST_BYTES}
+        />
       )}
       <ul>
-        {shown.slice(0, ROWS_MAX).map((upload) => (
-          <UploadRow key={upload.transfer.target.key} upload={upload} />
-        ))}
+        {open.slice(0, ROWS_MAX).map((upload) => <UploadRow key={upload} upload={upload} />)}
+        {open.length > ROWS_MAX && (
+          <li class="hint">and {formatCount(open.length - ROWS_MAX)} more to upload</li>
+        )}
       </ul>
-      {shown.length > ROWS_MAX && <p class="hint">and {shown.length - ROWS_MAX} more</p>}
     </section>
   );
 }
@@ -52,63 +77,63 @@ function PanelButtons({ open }: { readonly open: readonly Upload[] }) {
   if (open.length === 0) {
     return <Button kind="quiet" icon="close" label="Close uploads" onPress={forgetFinished} />;
   }
-  const active = open.filter(({ state }) => state === "running" || state === "waiting");
-  const rest = open.filter(({ state }) => state === "paused" || state === "failed");
-  // Pause the queued uploads first. Otherwise each paused upload would start a queued one.
-  const pauseAll = () => [...active].reverse().forEach(pause);
-  return active.length > 0
-    ? <Button kind="quiet" icon="pause" onPress={pauseAll}>Pause</Button>
-    : <Button kind="quiet" icon="play" onPress={() => rest.forEach(resume)}>Resume</Button>;
+  const active = open.filter(isActive);
+  return (
+    <span class="buttons">
+      {active.length > 0
+        ? (
+          <Button
+            kind="quiet"
+            icon="pause"
+            label="Pause all"
+            onPress={() => pause(uploads.value.filter(isActive))}
+          />
+        )
+        : <Button kind="quiet" icon="play" label="Resume all" onPress={() => resume(open)} />}
+      <Button kind="quiet" onPress={cancelAll}>Cancel all</Button>
+    </span>
+  );
 }
 
 function UploadRow({ upload }: { readonly upload: Upload }) {
-  const { transfer, state, fault } = upload;
-  const { target: { key, file } } = transfer;
-  const isActive = state === "running" || state === "waiting";
+  const { transfer: { destination: { key }, file, sentBytes }, state, fault } = upload;
   return (
     <li class={state}>
       <span class="name" title={key}>{key.replace(/^.*\//, "")}</span>
       <span class="hint">
-        {fault ?? (state === "done"
-          ? "Done"
-          : state === "running"
-          ? `${formatBytes(transfer.sentBytes)} of ${formatBytes(file.size)}`
+        {fault ?? (state === "running"
+          ? `${formatBytes(sentBytes)} of ${formatBytes(file.size)}`
           : state === "paused"
-          ? `Paused at ${Math.floor(100 * transfer.sentBytes / (file.size || 1))} %`
+          ? `Paused at ${Math.floor(100 * sentBytes / (file.size || 1))} %`
           : "Waiting")}
       </span>
-      {state === "running" && (
-        <progress aria-label={key} value={transfer.sentBytes} max={file.size || 1} />
-      )}
-      {state !== "done" && (
-        <span class="buttons">
-          {isActive
-            ? (
-              <Button
-                kind="quiet"
-                icon="pause"
-                label={`Pause ${key}`}
-                onPress={() => pause(upload)}
-              />
-            )
-            : (
-              <Button
-                kind="quiet"
-                icon="play"
-                label={`Resume ${key}`}
-                onPress={() => resume(upload)}
-              />
-            )}
-          <Button
-            kind="quiet"
-            icon="close"
-            label={`Cancel ${key}`}
-            onPress={() => cancel(upload)}
-          />
-        </span>
-      )}
+      {state === "running" && <progress aria-label={key} value={sentBytes} max={file.size || 1} />}
+      <span class="buttons">
+        {isActive(upload)
+          ? (
+            <Button
+              kind="quiet"
+              icon="pause"
+              label={`Pause ${key}`}
+              onPress={() => pause([upload])}
+            />
+          )
+          : (
+            <Button
+              kind="quiet"
+              icon="play"
+              label={`Resume ${key}`}
+              onPress={() => resume([upload])}
+            />
+          )}
+        <Button kind="quiet" icon="close" label={`Cancel ${key}`} onPress={() => cancel(upload)} />
+      </span>
     </li>
   );
+}
+
+function isActive({ state }: Upload): boolean {
+  return state === "running" || state === "waiting";
 }
 
 function sum(all: readonly Upload[], of: (upload: Upload) => number): number {

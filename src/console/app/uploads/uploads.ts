@@ -2,32 +2,42 @@
 
 import type { Client } from "../api/client.ts";
 import { messageOf } from "../api/server_error.ts";
+import { notifyError } from "../parts/notices.tsx";
 import { Store } from "../parts/store.ts";
+import { Destination } from "./conflicts.ts";
 import type { FoundFile } from "./dropped_files.ts";
 import { Transfer } from "./transfer.ts";
 
 export interface Upload {
   readonly transfer: Transfer;
-  state: "waiting" | "running" | "paused" | "done" | "failed";
+  state: "waiting" | "running" | "paused" | "failed" | "done" | "skipped" | "canceled";
   /** The error message of a failed upload. */
   fault?: string;
-  stop?: AbortController;
 }
 
 /**
  * The number of concurrent uploads. Browsers allow six connections per server, and listings need
  * one too.
  */
-const CONCURRENT_UPLOADS = 3;
-/** The number of files to queue per batch while dropped folders are scanned. */
-const QUEUE_BATCH_SIZE = 500;
-const SHOWN_EVERY_MS = 100;
+const CONCURRENT_UPLOADS = 5;
+const SHOWN_EVERY_MS = 200;
 
-export const uploads = new Store<readonly Upload[]>([]);
-/** A counter that is incremented after each finished upload. */
+/** All uploads since the panel was last closed. The array and its items are modified in place. */
+export const uploads = new Store<Upload[]>([]);
+/** A counter that is incremented after uploads have finished. */
 export const arrivals = new Store(0);
 
+/** The waiting uploads, in order. */
+const waiting = new Set<Upload>();
+const running = new Map<Upload, AbortController>();
+/** The controller that stops the scans of dropped folders. */
+let scans = new AbortController();
 let isDrawing = false;
+let hasArrivals = false;
+
+function isOpen({ state }: Upload): boolean {
+  return state !== "done" && state !== "skipped" && state !== "canceled";
+}
 
 /** Queues files for upload into the folder `prefix`. */
 export async function addUploads(
@@ -36,79 +46,94 @@ export async function addUploads(
   prefix: string,
   files: AsyncIterable<FoundFile> | Iterable<FoundFile>,
 ): Promise<void> {
-  let found: Upload[] = [];
-  const take = () => {
-    uploads.change((all) => [...all, ...found]);
-    found = [];
-    startNext();
-  };
+  const { signal } = scans;
+  const batch = { hasSeveral: false };
+  let count = 0;
   for await (const { path, file } of files) {
-    const transfer = new Transfer(client, { bucket, key: prefix + path, file });
-    found.push({ transfer, state: "waiting" });
-    if (found.length >= QUEUE_BATCH_SIZE) take();
+    if (signal.aborted) return;
+    batch.hasSeveral = ++count > 1;
+    const destination = new Destination(client, batch, bucket, prefix + path);
+    const upload: Upload = { transfer: new Transfer(client, destination, file), state: "waiting" };
+    uploads.value.push(upload);
+    resume([upload]);
   }
-  take();
 }
 
-export function pause(upload: Upload): void {
-  upload.state = "paused";
-  upload.stop?.abort();
-  draw();
+export function pause(chosen: readonly Upload[]): void {
+  for (const upload of chosen) stop(upload, "paused");
 }
 
-/** Resumes a paused or failed upload. */
-export function resume(upload: Upload): void {
-  upload.state = "waiting";
-  delete upload.fault;
+/** Queues paused or failed uploads again. */
+export function resume(chosen: readonly Upload[]): void {
+  for (const upload of chosen.filter((upload) => isOpen(upload) && upload.state !== "running")) {
+    upload.state = "waiting";
+    delete upload.fault;
+    waiting.add(upload);
+  }
   startNext();
-  draw();
 }
 
-/** Cancels an upload and removes it from the list. */
-export async function cancel(upload: Upload): Promise<void> {
-  const isUnfinished = upload.state !== "done";
-  upload.state = "paused";
-  upload.stop?.abort();
-  uploads.change((all) => all.filter((other) => other !== upload));
-  startNext();
-  if (isUnfinished) await upload.transfer.discard();
+export function cancel(upload: Upload): void {
+  if (!isOpen(upload)) return;
+  stop(upload, "canceled");
+  // A running upload is discarded when it has stopped.
+  if (!running.has(upload)) upload.transfer.discard().catch(notifyError);
+}
+
+/** Cancels all unfinished uploads, including files of dropped folders that are not queued yet. */
+export function cancelAll(): void {
+  scans.abort();
+  scans = new AbortController();
+  uploads.value.forEach(cancel);
 }
 
 export function forgetFinished(): void {
-  uploads.change((all) => all.filter(({ state }) => state !== "done"));
+  uploads.change((all) => all.filter(isOpen));
 }
 
-function startNext(): void {
-  const running = uploads.value.filter(({ state }) => state === "running").length;
-  const waiting = uploads.value.filter(({ state }) => state === "waiting");
-  for (const upload of waiting.slice(0, Math.max(0, CONCURRENT_UPLOADS - running))) {
-    void run(upload);
-  }
-}
-
-async function run(upload: Upload): Promise<void> {
-  const stop = upload.stop = new AbortController();
-  upload.state = "running";
-  try {
-    await upload.transfer.run(stop.signal, draw);
-    upload.state = "done";
-    arrivals.change((count) => count + 1);
-  } catch (error) {
-    if (!stop.signal.aborted) {
-      upload.state = "failed";
-      upload.fault = messageOf(error);
-    }
-  }
-  startNext();
+function stop(upload: Upload, state: "paused" | "canceled"): void {
+  if (!isOpen(upload)) return;
+  upload.state = state;
+  waiting.delete(upload);
+  running.get(upload)?.abort();
   draw();
 }
 
-/** Notifies subscribers that uploads were modified in place. Throttled to ten times a second. */
+function startNext(): void {
+  for (const upload of waiting) {
+    if (running.size >= CONCURRENT_UPLOADS) break;
+    // An upload that was resumed right after a pause must stop first.
+    if (!running.has(upload)) void run(upload);
+  }
+  draw();
+}
+
+async function run(upload: Upload): Promise<void> {
+  const controller = new AbortController();
+  const { signal } = controller;
+  waiting.delete(upload);
+  running.set(upload, controller);
+  upload.state = "running";
+  try {
+    upload.state = await upload.transfer.run(signal, draw) ? "done" : "skipped";
+    waiting.delete(upload);
+    hasArrivals = true;
+  } catch (error) {
+    if (!signal.aborted) Object.assign(upload, { state: "failed", fault: messageOf(error) });
+    else if (!isOpen(upload)) upload.transfer.discard().catch(notifyError);
+  }
+  running.delete(upload);
+  startNext();
+}
+
+/** Notifies the subscribers. It is throttled, because hundreds of uploads can finish per second. */
 function draw(): void {
   if (isDrawing) return;
   isDrawing = true;
   setTimeout(() => {
     isDrawing = false;
-    uploads.change((all) => [...all]);
+    uploads.change((all) => all);
+    if (hasArrivals) arrivals.change((count) => count + 1);
+    hasArrivals = false;
   }, SHOWN_EVERY_MS);
 }

@@ -1,34 +1,37 @@
-/** The buttons and dialogs that act on a folder or on the selected objects. */
+/** The buttons that act on a folder or on the selected entries. */
 
-import { useRef, useState } from "preact/hooks";
-import type { Client } from "../../api/client.ts";
-import {
-  allKeysBelow,
-  createFolder,
-  deleteObjects,
-  downloadLink,
-  type Entry,
-} from "../../api/objects.ts";
+import { useRef } from "preact/hooks";
+import { startDownload } from "../../api/downloads.ts";
 import { Button } from "../../parts/button.tsx";
 import { useClient } from "../../parts/client_context.ts";
-import { Dialog } from "../../parts/dialog.tsx";
-import { Field } from "../../parts/field.tsx";
-import { counted } from "../../parts/format.ts";
+import { formatCount } from "../../parts/format.ts";
 import { Icon } from "../../parts/icon.tsx";
-import { notify } from "../../parts/notices.tsx";
-import { goTo, linkTo } from "../../parts/route.ts";
+import { Menu } from "../../parts/menu.tsx";
+import { linkTo } from "../../parts/route.ts";
 import { chosenFiles } from "../../uploads/dropped_files.ts";
 import { addUploads } from "../../uploads/uploads.ts";
+import type { Action } from "./action_dialog.tsx";
+import type { Folder, Selection } from "./selection.ts";
 
-interface FolderProps {
-  readonly bucket: string;
-  readonly prefix: string;
+export interface FolderActionsProps extends Folder {
+  readonly onAction: (action: Action) => void;
+  readonly onRefresh: () => void;
 }
 
-export function FolderActions({ bucket, prefix }: FolderProps & { readonly onChange: () => void }) {
-  const [isNaming, setNaming] = useState(false);
+export function FolderActions({ bucket, prefix, at, onAction, onRefresh }: FolderActionsProps) {
+  const publish = ["Public access", "link", () => onAction("public")] as const;
   return (
     <div class="buttons">
+      <Button kind="quiet" icon="refresh" label="Refresh" onPress={onRefresh} />
+      <Menu
+        label="More actions"
+        items={[
+          ["Download as ZIP", "download", () => onAction("zip")],
+          ["Total size", "status", () => onAction("size")],
+          ...(at === undefined && prefix !== "" ? [publish] : []),
+          ["View at an earlier time", "history", () => onAction("time")],
+        ]}
+      />
       <a
         class="button quiet bare"
         href={linkTo({ page: "settings", bucket })}
@@ -37,14 +40,23 @@ export function FolderActions({ bucket, prefix }: FolderProps & { readonly onCha
       >
         <Icon name="settings" />
       </a>
-      <Button icon="folder" onPress={() => setNaming(true)}>New folder</Button>
-      <UploadButtons bucket={bucket} prefix={prefix} />
-      {isNaming && <NewFolder {...{ bucket, prefix }} onClose={() => setNaming(false)} />}
+      {at === undefined
+        ? (
+          <>
+            <Button icon="folder" onPress={() => onAction("newFolder")}>New folder</Button>
+            <UploadButtons bucket={bucket} prefix={prefix} />
+          </>
+        )
+        : (
+          <Button kind="main" icon="history" onPress={() => onAction("restore")}>
+            Restore this {prefix === "" ? "bucket" : "folder"}
+          </Button>
+        )}
     </div>
   );
 }
 
-export function UploadButtons({ bucket, prefix }: FolderProps) {
+export function UploadButtons({ bucket, prefix }: Folder) {
   const client = useClient();
   const files = useRef<HTMLInputElement>(null);
   const folder = useRef<HTMLInputElement>(null);
@@ -76,98 +88,37 @@ export function UploadButtons({ bucket, prefix }: FolderProps) {
   );
 }
 
-function NewFolder({ bucket, prefix, onClose }: FolderProps & { readonly onClose: () => void }) {
-  const client = useClient();
-  const [name, setName] = useState("");
-  const submit = async () => {
-    const path = `${prefix}${name.replace(/^\/+|\/+$/g, "")}/`;
-    if (name.trim() === "") throw new Error("A folder needs a name.");
-    await createFolder(client, bucket, path);
-    goTo({ page: "objects", bucket, prefix: path });
-  };
-  return (
-    <Dialog title="New folder" action="Create" onClose={onClose} onSubmit={submit}>
-      <Field label="Name" value={name} onChange={setName} isFocused />
-    </Dialog>
-  );
+export interface SelectionActionsProps {
+  readonly selection: Selection;
+  readonly onAction: (action: Action) => void;
+  readonly onClear: () => void;
 }
 
-interface SelectionProps {
-  readonly bucket: string;
-  readonly entries: readonly Entry[];
-  readonly onChange: () => void;
-}
-
-export function SelectionActions({ bucket, entries, onChange }: SelectionProps) {
+export function SelectionActions({ selection, onAction, onClear }: SelectionActionsProps) {
   const client = useClient();
-  const [isConfirming, setConfirming] = useState(false);
-  const objects = entries.filter(({ isFolder }) => !isFolder);
-  const download = async () => {
-    for (const { key } of objects) await startDownload(client, bucket, key);
-  };
+  const { bucket, entries, at } = selection;
+  const only = entries.length === 1 ? entries[0] : undefined;
   return (
     <div class="buttons selection">
-      <strong>{counted(entries.length, "selected").replace(/s$/, "")}</strong>
-      <Button icon="download" isDisabled={objects.length === 0} onPress={download}>Download</Button>
-      <Button icon="trash" kind="danger" onPress={() => setConfirming(true)}>Delete</Button>
-      <Button kind="quiet" onPress={onChange}>Clear</Button>
-      {isConfirming && (
-        <DeleteObjects
-          {...{ bucket, entries, onChange }}
-          onClose={() => setConfirming(false)}
-        />
-      )}
+      <strong>{formatCount(entries.length)} selected</strong>
+      {only?.isFolder === false
+        ? (
+          <Button icon="download" onPress={() => startDownload(client, bucket, only)}>
+            Download
+          </Button>
+        )
+        : <Button icon="download" onPress={() => onAction("zip")}>Download ZIP</Button>}
+      {at === undefined
+        ? (
+          <>
+            {only && <Button icon="edit" onPress={() => onAction("rename")}>Rename</Button>}
+            <Button icon="move" onPress={() => onAction("move")}>Move</Button>
+            <Button icon="copy" onPress={() => onAction("copy")}>Copy</Button>
+            <Button icon="trash" kind="danger" onPress={() => onAction("delete")}>Delete</Button>
+          </>
+        )
+        : <Button icon="history" onPress={() => onAction("restore")}>Restore</Button>}
+      <Button kind="quiet" onPress={onClear}>Clear</Button>
     </div>
   );
-}
-
-export function DeleteObjects(
-  { bucket, entries, onChange, onClose }: SelectionProps & { readonly onClose: () => void },
-) {
-  const client = useClient();
-  const folders = entries.filter(({ isFolder }) => isFolder);
-  const [first] = entries;
-  const submit = async () => {
-    const refused: string[] = [];
-    const deleteKeys = async (keys: readonly string[]) => {
-      refused.push(...await deleteObjects(client, bucket, keys.map((key) => ({ key }))));
-    };
-    await deleteKeys(entries.filter(({ isFolder }) => !isFolder).map(({ key }) => key));
-    for (const { key } of folders) {
-      for await (const keys of allKeysBelow(client, bucket, key)) await deleteKeys(keys);
-    }
-    onChange();
-    if (refused.length > 0) {
-      notify(`${counted(refused.length, "object")} could not be deleted. ${refused[0]}`, true);
-    } else notify("Deleted");
-  };
-  return (
-    <Dialog
-      title={entries.length === 1 ? "Delete this?" : `Delete ${entries.length} entries?`}
-      action="Delete"
-      isDanger
-      onClose={onClose}
-      onSubmit={submit}
-    >
-      {entries.length === 1 && <p class="key">{first?.key}</p>}
-      {folders.length > 0 && <p>Everything inside the folders is deleted too.</p>}
-      <p class="hint">If versioning is enabled, deleted objects can be restored.</p>
-    </Dialog>
-  );
-}
-
-/**
- * Starts a native browser download. Each download uses its own hidden iframe, because concurrent
- * navigations of one page would cancel each other.
- */
-export async function startDownload(
-  client: Client,
-  bucket: string,
-  key: string,
-  versionId?: string,
-): Promise<void> {
-  const frame = document.createElement("iframe");
-  frame.hidden = true;
-  frame.src = await downloadLink(client, bucket, { key, versionId });
-  document.body.append(frame);
 }

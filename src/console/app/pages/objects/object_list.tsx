@@ -12,15 +12,16 @@ export interface ObjectListProps {
   readonly bucket: string;
   /** The prefix of the displayed folder. */
   readonly prefix: string;
+  readonly at: Date | undefined;
   readonly entries: readonly Entry[];
   readonly isComplete: boolean;
   readonly selected: ReadonlySet<string>;
   readonly onSelect: (selected: ReadonlySet<string>) => void;
   /** The key of the object whose details panel is open. */
   readonly openKey: string | undefined;
-  readonly onEnd: () => void;
-  /** The sort order, or undefined while the listing is incomplete and cannot be sorted. */
-  readonly order: EntryOrder | undefined;
+  /** Called when the last row of an incomplete listing becomes visible. */
+  readonly onEnd: (() => void) | undefined;
+  readonly order: EntryOrder;
   readonly onSort: (by: SortedBy) => void;
 }
 
@@ -31,8 +32,8 @@ export function ObjectList(props: ObjectListProps) {
   const { entries, isComplete, selected, onSelect, onEnd } = props;
   const { ref, first, end } = useWindow(entries.length, ROW_PIXELS);
   useEffect(() => {
-    if (end >= entries.length && !isComplete) onEnd();
-  }, [end, entries.length, isComplete]);
+    if (end >= entries.length && !isComplete) onEnd?.();
+  }, [end, entries, isComplete, onEnd === undefined]);
   const toggle = (key: string) => {
     const next = new Set(selected);
     if (!next.delete(key)) next.add(key);
@@ -73,7 +74,7 @@ export function ObjectList(props: ObjectListProps) {
           {end < entries.length && <Gap rows={entries.length - end} />}
         </tbody>
       </table>
-      {!isComplete && <p class="hint more" role="status">Loading more…</p>}
+      {!isComplete && onEnd && <p class="hint more" role="status">Loading more…</p>}
     </div>
   );
 }
@@ -85,7 +86,6 @@ interface HeadingProps extends Pick<ObjectListProps, "order" | "onSort"> {
 }
 
 function Heading({ order, onSort, by, text, kind }: HeadingProps) {
-  if (order === undefined) return <th class={kind}>{text}</th>;
   const direction = order.isDescending ? "descending" : "ascending";
   return (
     <th class={kind} aria-sort={order.by === by ? direction : "none"}>
@@ -105,17 +105,20 @@ interface RowProps {
   readonly bucket: string;
   readonly prefix: string;
   readonly openKey: string | undefined;
+  readonly at: Date | undefined;
   readonly entry: Entry;
   readonly index: number;
   readonly isSelected: boolean;
   readonly onToggle: (key: string) => void;
 }
 
-function Row({ bucket, prefix, openKey, entry, index, isSelected, onToggle }: RowProps) {
+function Row({ bucket, prefix, at, openKey, entry, index, isSelected, onToggle }: RowProps) {
   const { key, isFolder, sizeBytes, modified, isDeleted } = entry;
   const name = key.slice(prefix.length);
   const href = linkTo(
-    isFolder ? { page: "objects", bucket, prefix: key } : { page: "objects", bucket, prefix, key },
+    isFolder
+      ? { page: "objects", bucket, prefix: key, at }
+      : { page: "objects", bucket, prefix, key, at },
   );
   return (
     <tr aria-rowindex={index} class={key === openKey ? "open" : isSelected ? "selected" : ""}>
@@ -141,14 +144,15 @@ function Row({ bucket, prefix, openKey, entry, index, isSelected, onToggle }: Ro
   );
 }
 
-/** Moves the focus to the previous or next row's link on ArrowUp or ArrowDown. */
+/** Moves the focus to the same column of the previous or next row on ArrowUp or ArrowDown. */
 function moveFocus(event: KeyboardEvent): void {
   const step = { ArrowDown: 1, ArrowUp: -1 }[event.key];
-  const row = (event.target as HTMLElement).closest("tbody tr");
+  const target = event.target as HTMLElement;
+  const row = target.closest("tbody tr");
   if (step === undefined || row === null) return;
   const next = step === 1 ? row.nextElementSibling : row.previousElementSibling;
-  const link = next?.querySelector("a");
-  if (!link) return;
+  const control = next?.querySelector<HTMLElement>(target.localName);
+  if (!control) return;
   event.preventDefault();
-  link.focus();
+  control.focus();
 }

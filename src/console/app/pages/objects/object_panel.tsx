@@ -2,15 +2,19 @@
  * The details panel for one object. It is shown next to the list, or replaces it on small screens.
  */
 
-import { useEffect, useRef, useState } from "preact/hooks";
-import { type ObjectDetails, readDetails } from "../../api/object_details.ts";
+import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
+import { startDownload } from "../../api/downloads.ts";
+import { isWrittenBy } from "../../api/history.ts";
+import { listVersions, type ObjectDetails, readDetails } from "../../api/object_details.ts";
+import type { Entry } from "../../api/objects.ts";
 import { hasCode } from "../../api/server_error.ts";
 import { Button } from "../../parts/button.tsx";
 import { useClient } from "../../parts/client_context.ts";
 import { formatBytes, formatDateTime } from "../../parts/format.ts";
+import { Menu } from "../../parts/menu.tsx";
 import { Failure, Loading } from "../../parts/states.tsx";
 import { useLoad } from "../../parts/use_load.ts";
-import { DeleteObjects, startDownload } from "./object_actions.tsx";
+import type { Action } from "./action_dialog.tsx";
 import { MetadataEditor } from "./metadata_editor.tsx";
 import { Preview } from "./preview.tsx";
 import { ShareDialog } from "./share_dialog.tsx";
@@ -20,82 +24,101 @@ import { VersionList } from "./version_list.tsx";
 export interface ObjectPanelProps {
   readonly bucket: string;
   readonly objectKey: string;
+  /** The earlier time at which the object is shown. */
+  readonly at: Date | undefined;
+  /** A counter that changes when the object may have changed. */
+  readonly revision: number;
   readonly onClose: () => void;
-  /** Called after the object is modified or deleted. */
+  /** Called after the object is modified. */
   readonly onChange: () => void;
+  readonly onAction: (action: Action, entry: Entry) => void;
 }
 
-export function ObjectPanel({ bucket, objectKey, onClose, onChange }: ObjectPanelProps) {
+export function ObjectPanel(props: ObjectPanelProps) {
+  const { bucket, objectKey: key, at, revision, onClose, onChange } = props;
   const client = useClient();
   const title = useRef<HTMLHeadingElement>(null);
   const { value: details, error, reload } = useLoad(
-    () => readDetails(client, bucket, { key: objectKey }),
-    [objectKey],
+    async () => {
+      if (at === undefined) return await readDetails(client, bucket, { key });
+      const version = (await listVersions(client, bucket, key)).find((one) => isWrittenBy(one, at));
+      return version?.isDeleteMarker === false ? await readDetails(client, bucket, version) : null;
+    },
+    [key],
+    revision,
   );
+  useLayoutEffect(() => title.current?.focus(), []);
   useEffect(() => {
-    title.current?.focus();
     const close = (event: KeyboardEvent) => {
-      if (event.key === "Escape" && document.querySelector("dialog[open]") === null) onClose();
+      const isCovered = document.querySelector("dialog[open], :popover-open") !== null;
+      if (event.key === "Escape" && !isCovered) onClose();
     };
     addEventListener("keydown", close);
     return () => removeEventListener("keydown", close);
   }, []);
-  const changed = () => {
-    reload();
-    onChange();
-  };
   return (
     <aside class="panel" aria-label="Details">
       <header>
-        <h2 ref={title} tabIndex={-1}>{objectKey.replace(/^.*\/(?=.)/, "")}</h2>
+        <h2 ref={title} tabIndex={-1}>{key.replace(/^.*\/(?=.)/, "")}</h2>
         <Button kind="quiet" icon="close" label="Close details" onPress={onClose} />
       </header>
       <div class="panel-body">
-        {details !== undefined
-          ? <Details {...{ bucket, objectKey, details, onClose }} onChange={changed} />
+        {details
+          ? <Details {...props} details={details} />
+          : details === null
+          ? <p>This object did not exist at that time.</p>
           // In a versioned bucket, a deleted object still has versions, which are listed below.
           : hasCode(error, "404")
           ? <p>This object is deleted.</p>
           : error !== undefined
           ? <Failure error={error} onRetry={reload} />
           : <Loading />}
-        <VersionList {...{ bucket, objectKey }} onChange={changed} of={details?.etag} />
+        {at === undefined && <VersionList {...{ bucket, revision, onChange }} objectKey={key} />}
       </div>
     </aside>
   );
 }
 
-function Details(
-  { bucket, objectKey, details, onChange, onClose }: ObjectPanelProps & {
-    readonly details: ObjectDetails;
-  },
-) {
+function Details(props: ObjectPanelProps & { readonly details: ObjectDetails }) {
+  const { bucket, objectKey, at, details, onChange, onAction } = props;
   const client = useClient();
-  const [dialog, setDialog] = useState<"share" | "delete">();
+  const [isSharing, setSharing] = useState(false);
   const { sizeBytes, modified, type } = details;
-  const entry = { key: objectKey, isFolder: false, sizeBytes, modified };
-  const close = () => setDialog(undefined);
-  const deleted = () => {
-    onClose();
-    onChange();
-  };
+  const versionId = at && details.versionId;
+  const entry = { key: objectKey, versionId, isFolder: false, sizeBytes, modified };
+  const act = (action: Action) => () => onAction(action, entry);
   return (
     <>
-      <Preview {...{ bucket, objectKey, type, sizeBytes }} key={details.etag} />
+      <Preview {...{ bucket, objectKey, versionId, type, sizeBytes }} key={details.etag} />
       <div class="buttons">
-        <Button icon="download" onPress={() => startDownload(client, bucket, objectKey)}>
+        <Button icon="download" onPress={() => startDownload(client, bucket, entry)}>
           Download
         </Button>
-        <Button icon="link" onPress={() => setDialog("share")}>Share</Button>
-        <Button icon="trash" kind="danger" onPress={() => setDialog("delete")}>Delete</Button>
+        {at === undefined
+          ? (
+            <>
+              <Button icon="link" onPress={() => setSharing(true)}>Share</Button>
+              <Button icon="trash" kind="danger" onPress={act("delete")}>Delete</Button>
+              <Menu
+                label="More actions for this object"
+                items={[["Rename", "edit", act("rename")], ["Move", "move", act("move")], [
+                  "Copy",
+                  "copy",
+                  act("copy"),
+                ]]}
+              />
+            </>
+          )
+          : <Button icon="history" onPress={act("restore")}>Restore</Button>}
       </div>
       <Facts details={details} />
-      <MetadataEditor {...{ bucket, objectKey, details, onChange }} />
-      <TagEditor bucket={bucket} objectKey={objectKey} />
-      {dialog === "share" && <ShareDialog {...{ bucket, objectKey }} onClose={close} />}
-      {dialog === "delete" && (
-        <DeleteObjects bucket={bucket} entries={[entry]} onChange={deleted} onClose={close} />
+      {at === undefined && (
+        <>
+          <MetadataEditor {...{ bucket, objectKey, details, onChange }} />
+          <TagEditor {...{ bucket, objectKey }} revision={props.revision} />
+        </>
       )}
+      {isSharing && <ShareDialog {...{ bucket, objectKey }} onClose={() => setSharing(false)} />}
     </>
   );
 }

@@ -1,26 +1,28 @@
 /** The screen for one folder: its entries, its actions, and the details of the open object. */
 
 import { useEffect, useMemo, useRef, useState } from "preact/hooks";
+import type { Entry } from "../../api/objects.ts";
 import { Breadcrumbs, linksTo } from "../../parts/breadcrumbs.tsx";
 import { useClient } from "../../parts/client_context.ts";
 import { Switch } from "../../parts/field.tsx";
-import { counted } from "../../parts/format.ts";
+import { formatDateTime } from "../../parts/format.ts";
 import { Icon } from "../../parts/icon.tsx";
 import { notifyError } from "../../parts/notices.tsx";
-import { goTo } from "../../parts/route.ts";
+import { goTo, linkTo } from "../../parts/route.ts";
 import { Empty, Failure, Loading } from "../../parts/states.tsx";
 import { useStore } from "../../parts/store.ts";
 import { droppedFiles } from "../../uploads/dropped_files.ts";
 import { addUploads, arrivals } from "../../uploads/uploads.ts";
+import { type Action, ActionDialog } from "./action_dialog.tsx";
+import { type EntryOrder, nextOrder, sortEntries } from "./entry_order.ts";
+import { FolderActions, SelectionActions, UploadButtons } from "./object_actions.tsx";
 import { ObjectList } from "./object_list.tsx";
 import { ObjectPanel } from "./object_panel.tsx";
-import { FolderActions, SelectionActions, UploadButtons } from "./object_actions.tsx";
-import { type EntryOrder, nextOrder, sortEntries } from "./entry_order.ts";
-import { useEntries } from "./use_entries.ts";
+import { ListStatus, SearchField } from "./search_bar.tsx";
+import type { Folder } from "./selection.ts";
+import { type EntryQuery, useEntries } from "./use_entries.ts";
 
-export interface ObjectsPageProps {
-  readonly bucket: string;
-  readonly prefix: string;
+export interface ObjectsPageProps extends Folder {
   /** The key of the object whose details panel is open. */
   readonly openKey: string | undefined;
 }
@@ -28,66 +30,103 @@ export interface ObjectsPageProps {
 const SEARCH_AFTER_MS = 200;
 const RELOAD_AFTER_MS = 500;
 
-export function ObjectsPage({ bucket, prefix, openKey }: ObjectsPageProps) {
+export function ObjectsPage({ bucket, prefix, at, openKey }: ObjectsPageProps) {
   const client = useClient();
-  const [search, setSearch] = useState("");
-  const [selected, setSelected] = useState<ReadonlySet<string>>(new Set());
+  const folder = { bucket, prefix, at };
+  const [searchText, setSearchText] = useState("");
+  const [isDeep, setDeep] = useState(false);
   const [isWithDeleted, setWithDeleted] = useState(false);
   const [order, setOrder] = useState<EntryOrder>({ by: "name", isDescending: false });
-  const list = useEntries(bucket, prefix + search, isWithDeleted);
+  const [selected, setSelected] = useState<ReadonlySet<string>>(new Set());
+  const [dialog, setDialog] = useState<{ action: Action; entries: readonly Entry[] }>();
+  const [changes, setChanges] = useState(0);
+  const revision = changes + useDebounced(useStore(arrivals), RELOAD_AFTER_MS);
+  const search = useDebounced(searchText, SEARCH_AFTER_MS);
+
+  const query = { ...folder, search, isRecursive: isDeep && search !== "", isWithDeleted };
+  // S3 lists in ascending order by name. Any other order needs the whole listing.
+  const isSorted = order.by !== "name" || order.isDescending;
+  const scan = search !== "" ? "search" : isSorted ? "sort" : at && "history";
+  const list = useEntries(query, revision, scan !== undefined);
   const entries = useMemo(
-    () => list.isComplete ? sortEntries(list.entries, order) : list.entries,
+    () => list.isComplete || isSorted ? sortEntries(list.entries, order) : list.entries,
     [list.entries, list.isComplete, order],
   );
-  useReloadOnArrival(list.reload);
+  const chosen = selected.size === 0 ? [] : entries.filter(({ key }) => selected.has(key));
+
   const { dropping, ...drop } = useDrop((data) => {
-    addUploads(client, bucket, prefix, droppedFiles(data)).catch(notifyError);
+    if (at !== undefined) notifyError(new Error("Go back to the present to upload files."));
+    else addUploads(client, bucket, prefix, droppedFiles(data)).catch(notifyError);
   });
+  const refresh = () => setChanges((count) => count + 1);
+  const closePanel = () => goTo({ page: "objects", ...folder });
   const changed = () => {
     setSelected(new Set());
-    list.reload();
+    refresh();
+    const isOpenObject = dialog?.entries.some(({ key }) => key === openKey);
+    if (isOpenObject && dialog?.action !== "copy") closePanel();
   };
-  const links = linksTo(bucket, prefix);
-  const chosen = list.entries.filter(({ key }) => selected.has(key));
-  const isEmpty = list.entries.length === 0 && list.isComplete;
+  const self = { key: prefix, isFolder: true, sizeBytes: 0, modified: undefined };
+  const links = linksTo(bucket, prefix, at);
+  const isEmpty = entries.length === 0 && list.isComplete;
+  useFocusOnClose(openKey, folder);
   return (
     <div class={`folder${openKey === undefined ? "" : " with-panel"}`}>
       <section class={dropping ? "content dropping" : "content"} aria-label="Objects" {...drop}>
         <header class="page-head">
           <Breadcrumbs links={links.slice(0, -1)} title={links.at(-1)?.[0] ?? ""} />
-          <FolderActions bucket={bucket} prefix={prefix} onChange={changed} />
+          <FolderActions
+            {...folder}
+            onAction={(action) => setDialog({ action, entries: [self] })}
+            onRefresh={refresh}
+          />
         </header>
+        {at && (
+          <p class="earlier">
+            <span>This is the state of {formatDateTime(at)}.</span>
+            <a href={linkTo({ page: "objects", bucket, prefix })}>Back to the present</a>
+          </p>
+        )}
         <div class="toolbar">
-          {selected.size === 0
+          {chosen.length === 0
             ? (
               <>
-                <SearchField onSearch={setSearch} />
-                <Switch label="Show deleted" isOn={isWithDeleted} onChange={setWithDeleted} />
+                <SearchField text={searchText} onChange={setSearchText} />
+                {searchText !== "" && (
+                  <Switch label="In subfolders" isOn={isDeep} onChange={setDeep} />
+                )}
+                {!at && (
+                  <Switch label="Show deleted" isOn={isWithDeleted} onChange={setWithDeleted} />
+                )}
               </>
             )
-            : <SelectionActions bucket={bucket} entries={chosen} onChange={changed} />}
+            : (
+              <SelectionActions
+                selection={{ ...folder, entries: chosen }}
+                onAction={(action) => setDialog({ action, entries: chosen })}
+                onClear={() =>
+                  setSelected(new Set())}
+              />
+            )}
         </div>
         {list.error !== undefined
-          ? <Failure error={list.error} onRetry={list.reload} />
+          ? <Failure error={list.error} onRetry={refresh} />
           : list.isLoading
           ? <Loading />
           : isEmpty
-          ? <NothingHere search={search} bucket={bucket} prefix={prefix} />
+          ? <NothingHere {...query} />
           : (
-            <ObjectList
-              {...list}
-              {...{ bucket, prefix, selected, openKey, entries }}
-              order={list.isComplete ? order : undefined}
-              onSort={(by) => setOrder(nextOrder(order, by))}
-              onSelect={setSelected}
-              onEnd={list.loadMore}
-            />
+            <>
+              <ObjectList
+                {...{ ...folder, selected, openKey, entries, order }}
+                isComplete={list.isComplete}
+                onSort={(by) => setOrder(nextOrder(order, by))}
+                onSelect={setSelected}
+                onEnd={scan === undefined ? list.loadMore : undefined}
+              />
+              <ListStatus list={list} scan={scan} />
+            </>
           )}
-        {list.isComplete && !isEmpty && (
-          <p class="hint count">
-            {counted(list.entries.length, "entry").replace("entrys", "entries")}
-          </p>
-        )}
         {dropping && (
           <p class="drop-here">
             <Icon name="upload" />Drop to upload here
@@ -97,68 +136,34 @@ export function ObjectsPage({ bucket, prefix, openKey }: ObjectsPageProps) {
       {openKey !== undefined && (
         <ObjectPanel
           key={openKey}
-          bucket={bucket}
+          {...{ bucket, at, revision }}
           objectKey={openKey}
-          onClose={() => goTo({ page: "objects", bucket, prefix })}
+          onClose={closePanel}
+          onChange={refresh}
+          onAction={(action, entry) => setDialog({ action, entries: [entry] })}
+        />
+      )}
+      {dialog && (
+        <ActionDialog
+          action={dialog.action}
+          selection={{ ...folder, entries: dialog.entries }}
           onChange={changed}
+          onClose={() => setDialog(undefined)}
         />
       )}
     </div>
   );
 }
 
-interface SearchFieldProps {
-  readonly onSearch: (search: string) => void;
-}
-
-/**
- * Renders the search field, which the "/" key focuses. It searches by prefix, because S3 can do
- * that in one request regardless of the number of keys.
- */
-function SearchField({ onSearch }: SearchFieldProps) {
-  const [text, setText] = useState("");
-  const field = useRef<HTMLInputElement>(null);
-  useEffect(() => {
-    const timer = setTimeout(() => onSearch(text), SEARCH_AFTER_MS);
-    return () => clearTimeout(timer);
-  }, [text]);
-  useEffect(() => {
-    const focus = (event: KeyboardEvent) => {
-      if (event.key !== "/" || (event.target as HTMLElement).matches("input, textarea, select")) {
-        return;
-      }
-      event.preventDefault();
-      field.current?.focus();
-    };
-    addEventListener("keydown", focus);
-    return () => removeEventListener("keydown", focus);
-  }, []);
-  return (
-    <input
-      ref={field}
-      type="search"
-      aria-label="Search by prefix"
-      placeholder="Search by prefix…"
-      value={text}
-      onInput={(event) => setText(event.currentTarget.value)}
-    />
-  );
-}
-
-interface NothingHereProps {
-  readonly search: string;
-  readonly bucket: string;
-  readonly prefix: string;
-}
-
-function NothingHere({ search, bucket, prefix }: NothingHereProps) {
+function NothingHere({ bucket, prefix, at, search, isRecursive }: EntryQuery) {
   if (search !== "") {
     return (
       <Empty icon="search" title="Nothing found">
-        <p>No name in this folder starts with “{search}”. The search is case-sensitive.</p>
+        <p>No name in this folder{isRecursive && " or its subfolders"} contains “{search}”.</p>
       </Empty>
     );
   }
+  if (at !== undefined) return <Empty icon="history" title="Nothing was here at that time" />;
   return (
     <Empty icon="upload" title={prefix === "" ? "This bucket is empty" : "This folder is empty"}>
       <p>Drop files or whole folders here, or choose them.</p>
@@ -167,15 +172,26 @@ function NothingHere({ search, bucket, prefix }: NothingHereProps) {
   );
 }
 
-/** Reloads the listing after uploads finish. Debounced, because hundreds can finish in a burst. */
-function useReloadOnArrival(reload: () => void): void {
-  const count = useStore(arrivals);
-  const first = useRef(count);
+/** Returns `value` once it has not changed for `delayMs`. */
+function useDebounced<Value>(value: Value, delayMs: number): Value {
+  const [settled, setSettled] = useState(value);
   useEffect(() => {
-    if (count === first.current) return;
-    const timer = setTimeout(reload, RELOAD_AFTER_MS);
+    const timer = setTimeout(() => setSettled(value), delayMs);
     return () => clearTimeout(timer);
-  }, [count]);
+  }, [value]);
+  return settled;
+}
+
+/** Returns the focus to an object's row when its details panel closes. */
+function useFocusOnClose(openKey: string | undefined, folder: Folder): void {
+  const lastKey = useRef(openKey);
+  useEffect(() => {
+    if (openKey === undefined && lastKey.current !== undefined) {
+      const link = linkTo({ page: "objects", ...folder, key: lastKey.current });
+      document.querySelector<HTMLElement>(`tbody a[href="${CSS.escape(link)}"]`)?.focus();
+    }
+    lastKey.current = openKey;
+  }, [openKey]);
 }
 
 function useDrop(onDrop: (data: DataTransfer) => void) {

@@ -5,9 +5,20 @@ import { useClient } from "../../parts/client_context.ts";
 import { useLoad } from "../../parts/use_load.ts";
 import { PairsEditor } from "./pairs_editor.tsx";
 
-export function TagEditor({ bucket, objectKey }: { bucket: string; objectKey: string }) {
+export interface TagEditorProps {
+  readonly bucket: string;
+  readonly objectKey: string;
+  /** A counter that changes when the object may have changed. */
+  readonly revision: number;
+}
+
+export function TagEditor({ bucket, objectKey, revision }: TagEditorProps) {
   const client = useClient();
-  const { value: tags, reload } = useLoad(() => readTags(client, bucket, objectKey), [objectKey]);
+  const { value: tags, reload } = useLoad(
+    () => readTags(client, bucket, objectKey),
+    [objectKey],
+    revision,
+  );
   if (tags === undefined) return null;
   return (
     <PairsEditor

@@ -1,70 +1,136 @@
-/** Loads the entries of a folder on demand, one list page at a time. */
+/** Loads the entries of a folder one list page at a time, and filters them for a search. */
 
-import { useCallback, useEffect, useRef, useState } from "preact/hooks";
+import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
+import type { Client } from "../../api/client.ts";
+import { objectPagesAt } from "../../api/history.ts";
 import { type Entry, listObjects, listWithDeleted } from "../../api/objects.ts";
 import { useClient } from "../../parts/client_context.ts";
+import type { Folder } from "./selection.ts";
 
-export interface Entries {
-  readonly entries: readonly Entry[];
-  readonly isComplete: boolean;
-  /** Whether the first page is still loading and there are no earlier results to show. */
-  readonly isLoading: boolean;
-  readonly error: unknown;
-  /** Requests the next page, unless there is none or a request is in flight. */
-  readonly loadMore: () => void;
-  readonly reload: () => void;
+export interface EntryQuery extends Folder {
+  /** The text that a name must contain, ignoring case. */
+  readonly search: string;
+  /** Whether the entries of all subfolders are listed too. */
+  readonly isRecursive: boolean;
+  readonly isWithDeleted: boolean;
 }
 
 interface State {
   readonly entries: readonly Entry[];
-  readonly next: string | undefined;
-  readonly isFirst: boolean;
+  /** The number of names that have been listed, including those that did not match. */
+  readonly scanned: number;
+  readonly isComplete: boolean;
+  /** Whether the first page is still loading and there are no earlier results to show. */
+  readonly isLoading: boolean;
   readonly error?: unknown;
 }
 
-const INITIAL: State = { entries: [], next: undefined, isFirst: true };
+export interface Entries extends State {
+  /** Whether pages are being loaded without waiting for the user to scroll. */
+  readonly isScanning: boolean;
+  /** Requests the next page, unless there is none or a request is in flight. */
+  readonly loadMore: () => void;
+  /** Stops or continues a scan. */
+  readonly setScanning: (isScanning: boolean) => void;
+}
 
-/** Lists the entries under `prefix`. For a search, the prefix ends in the middle of a name. */
-export function useEntries(bucket: string, prefix: string, isWithDeleted: boolean): Entries {
+/** The number of entries at which a scan pauses, so that memory grows only on request. */
+const SCAN_ENTRIES_MAX = 100_000;
+
+const INITIAL: State = { entries: [], scanned: 0, isComplete: false, isLoading: true };
+
+/**
+ * Lists the entries again whenever the query or `revision` changes. With `needsAll`, it scans the
+ * whole folder. Otherwise it loads further pages on demand.
+ */
+export function useEntries(query: EntryQuery, revision: number, needsAll: boolean): Entries {
   const client = useClient();
   const [state, setState] = useState(INITIAL);
-  const [round, setRound] = useState(0);
-  const inFlight = useRef<AbortController | undefined>(undefined);
+  const [entriesMax, setEntriesMax] = useState(SCAN_ENTRIES_MAX);
+  const loadMore = useRef(() => {});
+  const queryText = JSON.stringify(query);
 
-  const load = useCallback(async (token: string | undefined) => {
-    const stop = inFlight.current = new AbortController();
-    try {
-      const list = isWithDeleted ? listWithDeleted : listObjects;
-      const page = await list(client, { bucket, prefix, token, signal: stop.signal });
-      if (stop.signal.aborted) return;
-      // Hide the marker object of the folder itself.
-      const found = page.entries.filter(({ key }) => key !== prefix || !key.endsWith("/"));
-      setState((before) => ({
-        entries: token === undefined ? found : [...before.entries, ...found],
-        next: page.next,
-        isFirst: false,
-      }));
-    } catch (error) {
-      if (!stop.signal.aborted) setState((before) => ({ ...before, isFirst: false, error }));
-    } finally {
-      if (inFlight.current === stop) inFlight.current = undefined;
-    }
-  }, [bucket, prefix, isWithDeleted]);
+  useLayoutEffect(() => {
+    setState(INITIAL);
+    setEntriesMax(SCAN_ENTRIES_MAX);
+  }, [queryText]);
+  useLayoutEffect(() => {
+    const states = listStates(client, query);
+    let isBusy = false;
+    let isCurrent = true;
+    loadMore.current = async () => {
+      if (isBusy) return;
+      isBusy = true;
+      const { value } = await states.next();
+      isBusy = false;
+      if (isCurrent && value !== undefined) setState(value);
+    };
+    loadMore.current();
+    return () => void (isCurrent = false);
+  }, [queryText, revision]);
 
-  useEffect(() => {
-    void load(undefined);
-    return () => inFlight.current?.abort();
-  }, [load, round]);
-
-  const { entries, next, isFirst, error } = state;
+  const isScanning = needsAll && !state.isComplete && state.error === undefined &&
+    state.entries.length < entriesMax;
+  useEffect(() => void (isScanning && loadMore.current()), [isScanning, state]);
   return {
-    entries,
-    isComplete: !isFirst && next === undefined,
-    isLoading: isFirst,
-    error,
-    loadMore: () => {
-      if (next !== undefined && inFlight.current === undefined) void load(next);
-    },
-    reload: useCallback(() => setRound((round) => round + 1), []),
+    ...state,
+    isScanning,
+    loadMore: () => loadMore.current(),
+    setScanning: (isOn) => setEntriesMax(isOn ? state.entries.length + SCAN_ENTRIES_MAX : 0),
   };
+}
+
+/** Yields the state after each page. */
+async function* listStates(client: Client, query: EntryQuery): AsyncGenerator<State, undefined> {
+  const { prefix, search, isRecursive } = query;
+  const wanted = fold(search);
+  let state = { ...INITIAL, isLoading: false };
+  let lastKey = prefix; // The marker object of the folder itself is not listed.
+  try {
+    for await (const { entries, isLast } of listPages(client, query)) {
+      const found = entries.map((entry) => asChild(entry, prefix, isRecursive)).filter(
+        ({ key }) => {
+          const isNew = key !== lastKey && key !== prefix;
+          lastKey = key;
+          return isNew && fold(key.slice(prefix.length)).includes(wanted);
+        },
+      );
+      const scanned = state.scanned + entries.length;
+      state = { ...state, entries: [...state.entries, ...found], scanned, isComplete: isLast };
+      yield state;
+    }
+  } catch (error) {
+    yield { ...state, error };
+  }
+}
+
+async function* listPages(client: Client, query: EntryQuery) {
+  const { bucket, prefix, at, isRecursive, isWithDeleted } = query;
+  if (at !== undefined) {
+    // Only the objects in a subfolder show whether it existed at the time.
+    for await (const entries of objectPagesAt(client, bucket, prefix, at)) {
+      yield { entries, isLast: false };
+    }
+    yield { entries: [], isLast: true };
+    return;
+  }
+  const list = isWithDeleted ? listWithDeleted : listObjects;
+  let token: string | undefined;
+  do {
+    const page = await list(client, { bucket, prefix, delimiter: isRecursive ? "" : "/", token });
+    token = page.next;
+    yield { entries: page.entries, isLast: token === undefined };
+  } while (token !== undefined);
+}
+
+/** Returns the row for an entry, which is its subfolder if subfolders are not expanded. */
+function asChild(entry: Entry, prefix: string, isRecursive: boolean): Entry {
+  const end = entry.key.indexOf("/", prefix.length) + 1;
+  const key = isRecursive || end === 0 ? entry.key : entry.key.slice(0, end);
+  return key.endsWith("/") ? { key, isFolder: true, sizeBytes: 0, modified: undefined } : entry;
+}
+
+/** Folds case, and the decomposed accents in file names from macOS. */
+function fold(text: string): string {
+  return text.normalize().toLowerCase();
 }

@@ -3,7 +3,9 @@
  */
 
 import { useState } from "preact/hooks";
-import { listVersions, restoreVersion, type Version } from "../../api/object_details.ts";
+import { restoreVersion } from "../../api/copy.ts";
+import { startDownload } from "../../api/downloads.ts";
+import { listVersions, type Version } from "../../api/object_details.ts";
 import { deleteObjects } from "../../api/objects.ts";
 import { Button } from "../../parts/button.tsx";
 import { useClient } from "../../parts/client_context.ts";
@@ -11,35 +13,31 @@ import { Dialog } from "../../parts/dialog.tsx";
 import { formatBytes, formatDateTime } from "../../parts/format.ts";
 import { notify } from "../../parts/notices.tsx";
 import { useLoad } from "../../parts/use_load.ts";
-import { startDownload } from "./object_actions.tsx";
 
 export interface VersionListProps {
   readonly bucket: string;
   readonly objectKey: string;
-  /** The ETag of the current version. The list reloads when it changes. */
-  readonly of: string | undefined;
+  /** A counter that changes when the object may have changed. */
+  readonly revision: number;
   readonly onChange: () => void;
 }
 
-export function VersionList({ bucket, objectKey, of, onChange }: VersionListProps) {
+export function VersionList({ bucket, objectKey, revision, onChange }: VersionListProps) {
   const client = useClient();
   const [toDelete, setToDelete] = useState<Version>();
-  const { value: versions = [], reload } = useLoad(
+  const { value: versions = [] } = useLoad(
     () => listVersions(client, bucket, objectKey),
-    [objectKey, of],
+    [objectKey],
+    revision,
   );
   if (versions.length < 2 && !versions[0]?.isDeleteMarker) return null;
-  const changed = () => {
-    reload();
-    onChange();
-  };
   const restore = async (version: Version) => {
     // Removing the delete marker makes the previous version current again.
     const isUndo = version.isDeleteMarker;
     if (isUndo) await remove(version);
     else await restoreVersion(client, bucket, version);
     notify(isUndo ? "Object restored" : "Version restored");
-    changed();
+    onChange();
   };
   const remove = async (version: Version) => {
     const [refused] = await deleteObjects(client, bucket, [version]);
@@ -72,7 +70,7 @@ export function VersionList({ bucket, objectKey, of, onChange }: VersionListProp
                   kind="quiet"
                   icon="download"
                   label="Download this version"
-                  onPress={() => startDownload(client, bucket, objectKey, version.versionId)}
+                  onPress={() => startDownload(client, bucket, version)}
                 />
               )}
               <Button
@@ -93,7 +91,7 @@ export function VersionList({ bucket, objectKey, of, onChange }: VersionListProp
           onClose={() => setToDelete(undefined)}
           onSubmit={async () => {
             await remove(toDelete);
-            changed();
+            onChange();
           }}
         >
           <p>{formatDateTime(toDelete.modified)}. This cannot be undone.</p>

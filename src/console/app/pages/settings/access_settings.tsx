@@ -3,7 +3,8 @@
 import { useState } from "preact/hooks";
 import { Dialog } from "../../parts/dialog.tsx";
 import { Choice, Field } from "../../parts/field.tsx";
-import { findPolicyFaults } from "./policy_faults.ts";
+import { findPlaceholderFault, findPolicyFaults } from "./policy_faults.ts";
+import { listPublicFolders } from "./public_folders.ts";
 import { Setting, useSetting } from "./setting.tsx";
 
 type Access = "private" | "read" | "list" | "policy";
@@ -18,6 +19,7 @@ export function AccessSettings({ bucket }: { readonly bucket: string }) {
   const setting = useSetting(bucket, "policy");
   const { document, write } = setting;
   const access = accessOf(document, bucket);
+  const folders = listPublicFolders(document, bucket).filter((prefix) => prefix !== "");
   return (
     <>
       <Setting
@@ -25,7 +27,7 @@ export function AccessSettings({ bucket }: { readonly bucket: string }) {
         hint="Allows reading without credentials, for example for website images or downloads."
         setting={setting}
         state={access === "policy"
-          ? "Custom policy"
+          ? folders.length === 0 ? "Custom policy" : `Public folders: ${folders.join(", ")}`
           : access === "private"
           ? "Private"
           : <span class="badge">Public</span>}
@@ -81,20 +83,27 @@ interface PolicyDialogProps {
 function PolicyDialog({ bucket, document, write, onClose }: PolicyDialogProps) {
   const [text, setText] = useState(document === undefined ? example(bucket) : pretty(document));
   const faults = text.trim() === "" ? [] : findPolicyFaults(text, bucket);
+  const placeholder = findPlaceholderFault(text);
+  const submit = async () => {
+    if (placeholder !== undefined) throw new Error(placeholder);
+    await write(text.trim() === "" ? undefined : text);
+  };
   return (
     <Dialog
       title={`Policy for ${bucket}`}
       action="Save"
       isWide
       onClose={onClose}
-      onSubmit={() => write(text.trim() === "" ? undefined : text)}
+      onSubmit={submit}
     >
       <Field
         label="Policy"
         value={text}
         onChange={setText}
         rows={18}
-        hint="Leave empty to delete the policy."
+        hint={placeholder === undefined
+          ? "Leave empty to delete the policy."
+          : "This is a template. Write a user's name in place of NAME."}
         fault={faults.length === 0 ? undefined : faults.join("\n")}
       />
     </Dialog>

@@ -4,6 +4,7 @@ import { useState } from "preact/hooks";
 import { childOf, element, leaf, textOf } from "../../api/xml.ts";
 import { Button } from "../../parts/button.tsx";
 import { Choice, Field } from "../../parts/field.tsx";
+import { LifecycleConfirmation } from "./lifecycle_confirmation.tsx";
 import type { RuleFormProps, RuleKind } from "./rule_setting.tsx";
 
 /** The lifecycle actions by XML element name. `days` names the child element with the day count. */
@@ -15,10 +16,12 @@ const ACTIONS = {
 
 type Action = keyof typeof ACTIONS;
 
-function LifecycleForm({ onAdd }: RuleFormProps) {
+function LifecycleForm({ bucket, onAdd }: RuleFormProps) {
   const [action, setAction] = useState<Action>("Expiration");
   const [days, setDays] = useState("30");
   const [prefix, setPrefix] = useState("");
+  const [isConfirming, setConfirming] = useState(false);
+  const isValid = /^[1-9]\d*$/.test(days);
   const rule = element(
     "Rule",
     leaf("ID", crypto.getRandomValues(new Uint32Array(2)).join("-")),
@@ -37,7 +40,13 @@ function LifecycleForm({ onAdd }: RuleFormProps) {
         options={options}
         onChange={(value) => setAction(value as Action)}
       />
-      <Field label="After days" type="number" value={days} onChange={setDays} />
+      <Field
+        label="After days"
+        type="number"
+        value={days}
+        onChange={setDays}
+        fault={isValid ? undefined : "Enter a whole number of at least 1."}
+      />
       <Field
         label="Key prefix"
         value={prefix}
@@ -45,7 +54,17 @@ function LifecycleForm({ onAdd }: RuleFormProps) {
         placeholder="logs/"
         hint="Leave empty to apply the rule to the whole bucket."
       />
-      <Button kind="main" onPress={() => onAdd(rule)}>Add rule</Button>
+      <Button kind="main" isDisabled={!isValid} onPress={() => setConfirming(true)}>
+        Add rule
+      </Button>
+      {isConfirming && (
+        <LifecycleConfirmation
+          {...{ bucket, action, prefix }}
+          days={Number(days)}
+          onConfirm={() => onAdd(rule)}
+          onClose={() => setConfirming(false)}
+        />
+      )}
     </div>
   );
 }

@@ -7,6 +7,7 @@ import { useClient } from "../../parts/client_context.ts";
 import { Field } from "../../parts/field.tsx";
 import { notify } from "../../parts/notices.tsx";
 import { useLoad } from "../../parts/use_load.ts";
+import { findPlaceholderFault } from "../settings/policy_faults.ts";
 
 const NAME = "console";
 
@@ -23,6 +24,8 @@ export function InlinePolicy({ user }: { readonly user: string }) {
     }
   }, [value]);
   const save = async () => {
+    const placeholder = findPlaceholderFault(text ?? "");
+    if (placeholder !== undefined) throw new Error(placeholder);
     const isEmpty = text?.trim() === "";
     if (!isEmpty || value?.document !== undefined) {
       await writeInlinePolicy(client, user, NAME, isEmpty ? undefined : text);

@@ -1,0 +1,31 @@
+/** Selects the dialog for an action on a folder or on the selected entries. */
+
+import type { ComponentType } from "preact";
+import { CopyDialog, RenameDialog } from "./copy_dialog.tsx";
+import { DeleteDialog } from "./delete_dialog.tsx";
+import { NewFolderDialog, PublicDialog, SizeDialog } from "./folder_dialogs.tsx";
+import { RestoreDialog, TimeDialog } from "./history_dialogs.tsx";
+import type { SelectionDialogProps } from "./selection.ts";
+import { ZipDialog } from "./zip_dialog.tsx";
+
+const DIALOGS = {
+  copy: (props) => <CopyDialog {...props} action="Copy" />,
+  delete: DeleteDialog,
+  move: (props) => <CopyDialog {...props} action="Move" />,
+  newFolder: NewFolderDialog,
+  public: PublicDialog,
+  rename: RenameDialog,
+  restore: RestoreDialog,
+  size: SizeDialog,
+  time: TimeDialog,
+  zip: ZipDialog,
+} satisfies Record<string, ComponentType<SelectionDialogProps>>;
+
+export type Action = keyof typeof DIALOGS;
+
+export function ActionDialog(
+  { action, ...props }: SelectionDialogProps & { readonly action: Action },
+) {
+  const Chosen = DIALOGS[action];
+  return <Chosen {...props} />;
+}

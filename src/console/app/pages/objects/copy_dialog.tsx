@@ -1,0 +1,80 @@
+/** The dialogs that rename, move and copy objects and folders. */
+
+import { useState } from "preact/hooks";
+import { listBuckets } from "../../api/buckets.ts";
+import { listObjects } from "../../api/objects.ts";
+import { useClient } from "../../parts/client_context.ts";
+import { Field } from "../../parts/field.tsx";
+import { counted, formatCount } from "../../parts/format.ts";
+import { notify } from "../../parts/notices.tsx";
+import { useLoad } from "../../parts/use_load.ts";
+import { type CopyPlan, copySelection } from "./copy_selection.ts";
+import type { SelectionDialogProps, Task } from "./selection.ts";
+import { TaskDialog } from "./task_dialog.tsx";
+
+export function RenameDialog(props: SelectionDialogProps) {
+  const { selection: { bucket, entries: [entry] }, onClose } = props;
+  const [, parent = "", oldName = "", end = ""] = /^(.*?)([^/]*)(\/?)$/s.exec(entry?.key ?? "") ??
+    [];
+  const [name, setName] = useState(oldName);
+  const run = useCopy(props);
+  const submit = async (task: Task) => {
+    if (name.trim() === "") throw new Error("Enter a name.");
+    if (name.includes("/")) throw new Error("A name cannot contain a slash. Use Move instead.");
+    const from = parent + oldName + end;
+    await run({ bucket, from, to: parent + name + end, verb: "renamed" }, task);
+  };
+  return (
+    <TaskDialog title="Rename" action="Rename" onClose={onClose} onSubmit={submit}>
+      <Field label="New name" value={name} onChange={setName} />
+    </TaskDialog>
+  );
+}
+
+export function CopyDialog(props: SelectionDialogProps & { readonly action: "Move" | "Copy" }) {
+  const { selection, action, onClose } = props;
+  const { prefix, entries } = selection;
+  const client = useClient();
+  const [bucket, setBucket] = useState(selection.bucket);
+  const [folder, setFolder] = useState(prefix);
+  const parent = folder.replace(/[^/]*$/, "");
+  const { value: buckets } = useLoad((signal) => listBuckets(client, signal), []);
+  const { value: page } = useLoad(
+    (signal) => listObjects(client, { bucket, prefix: parent, signal }),
+    [bucket, parent],
+  );
+  const run = useCopy(props);
+  const submit = async (task: Task) => {
+    const to = folder === prefix ? prefix : `${folder}/`.replace(/\/+$/, "/").replace(/^\/+/, "");
+    await run({ bucket, from: prefix, to, verb: action === "Move" ? "moved" : "copied" }, task);
+  };
+  const title = entries.length === 1 ? action : `${action} ${formatCount(entries.length)} entries`;
+  return (
+    <TaskDialog {...{ title, action, onClose }} onSubmit={submit}>
+      {entries.length === 1 && <p class="key">{entries[0]?.key}</p>}
+      <Field
+        label="To folder"
+        value={folder}
+        onChange={setFolder}
+        suggestions={page?.entries.filter(({ isFolder }) => isFolder).map(({ key }) => key)}
+        hint="Leave empty for the top of the bucket. A missing folder is created."
+      />
+      <Field
+        label="In bucket"
+        value={bucket}
+        onChange={setBucket}
+        suggestions={buckets?.map(({ name }) => name)}
+      />
+    </TaskDialog>
+  );
+}
+
+/** Returns a function that carries out a plan and announces the result. */
+function useCopy({ selection, onChange }: SelectionDialogProps) {
+  const client = useClient();
+  return async (plan: CopyPlan, task: Task): Promise<void> => {
+    const { written, skipped } = await copySelection(client, selection, plan, task, onChange);
+    const rest = skipped === 0 ? "" : `, ${formatCount(skipped)} skipped`;
+    notify(`${counted(written, "object")} ${plan.verb}${rest}`);
+  };
+}

@@ -1,0 +1,86 @@
+/** Copies or moves a selection. S3 has no rename, so a move is a copy followed by a deletion. */
+
+import { type Client, pathOf } from "../../api/client.ts";
+import { copyObject, deleteSource, openSource, type RequestHeaders } from "../../api/copy.ts";
+import { hasCode } from "../../api/server_error.ts";
+import { type Batch, Destination } from "../../uploads/conflicts.ts";
+import { forEachObject, listSelection, type Selection, type Task } from "./selection.ts";
+
+export interface CopyPlan {
+  /** The destination bucket. */
+  readonly bucket: string;
+  /** The prefix of all source keys, which `to` replaces. */
+  readonly from: string;
+  readonly to: string;
+  readonly verb: "copied" | "moved" | "renamed";
+}
+
+const SOURCE_CHANGED = "The object was changed by another client, and stays where it is.";
+
+/**
+ * Carries out a plan, and returns the numbers of written and skipped objects. An invalid plan throws
+ * before anything is written. Otherwise `onChange` is called at the end, also after a failure.
+ */
+export async function copySelection(
+  client: Client,
+  selection: Selection,
+  plan: CopyPlan,
+  task: Task,
+  onChange: () => void,
+): Promise<{ readonly written: number; readonly skipped: number }> {
+  const targetOf = (key: string) => plan.to + key.slice(plan.from.length);
+  pathOf(plan.bucket, plan.to); // Throws for a name that a URL cannot express.
+  const objects = await listSelection(client, selection, task);
+  if (plan.bucket === selection.bucket) {
+    if (plan.from === plan.to) throw new Error("Choose a different name or folder.");
+    if (selection.entries.some(({ key, isFolder }) => isFolder && plan.to.startsWith(key))) {
+      throw new Error(`A folder cannot be ${plan.verb} into itself.`);
+    }
+    // Such a copy could replace a source before that source has been copied.
+    const keys = new Set(objects.map(({ key }) => key));
+    const overlap = objects.map(({ key }) => targetOf(key)).find((key) => keys.has(key));
+    if (overlap !== undefined) {
+      throw new Error(`${overlap} is both a source and a destination. Choose a different folder.`);
+    }
+  }
+  const batch = { hasSeveral: objects.length > 1 };
+  let skipped = 0;
+  await forEachObject(objects, plan.verb, task, async ({ key }) => {
+    const source = { bucket: selection.bucket, key };
+    if (!await copyOne(client, source, targetOf(key), plan, batch, task.signal)) skipped++;
+  }).finally(onChange);
+  return { written: objects.length - skipped, skipped };
+}
+
+/** Copies or moves one object. Returns false if the user skips it. */
+async function copyOne(
+  client: Client,
+  from: { readonly bucket: string; readonly key: string },
+  toKey: string,
+  { bucket, verb }: CopyPlan,
+  batch: Batch,
+  signal: AbortSignal,
+): Promise<boolean> {
+  const source = await openSource(client, from.bucket, from);
+  const isMove = verb !== "copied";
+  // Another bucket has its own rules for access, and may not allow ACLs.
+  const keepsAcl = isMove && bucket === from.bucket;
+  const isMarker = toKey.endsWith("/") && source.headers.get("content-length") === "0";
+  const send = async (key: string, condition: RequestHeaders) => {
+    try {
+      await copyObject(client, source, { bucket, key, condition, keepsAcl, signal });
+    } catch (error) {
+      if (!hasCode(error, "PreconditionFailed")) throw error;
+      // The same error code reports a changed source and a taken destination.
+      const { headers } = await openSource(client, from.bucket, from);
+      if (headers.get("etag") !== source.headers.get("etag")) throw new Error(SOURCE_CHANGED);
+      if (!isMarker) throw error; // Folders with the same name are merged.
+    }
+  };
+  if (!await new Destination(client, batch, bucket, toKey).write(signal, send)) return false;
+  if (!isMove) return true;
+  await deleteSource(client, source).catch((error) => {
+    throw hasCode(error, "PreconditionFailed") ? new Error(SOURCE_CHANGED) : error;
+  });
+  return true;
+}

@@ -1,0 +1,47 @@
+/** Deletes a selection after confirmation. */
+
+import { deleteObjects } from "../../api/objects.ts";
+import { useClient } from "../../parts/client_context.ts";
+import { counted } from "../../parts/format.ts";
+import { notify } from "../../parts/notices.tsx";
+import { objectPages, type SelectionDialogProps, type Task } from "./selection.ts";
+import { TaskDialog } from "./task_dialog.tsx";
+
+export function DeleteDialog({ selection, onChange, onClose }: SelectionDialogProps) {
+  const client = useClient();
+  const { bucket, entries } = selection;
+  const folders = entries.filter(({ isFolder }) => isFolder);
+  async function* pages() {
+    yield entries.filter(({ isFolder }) => !isFolder);
+    for (const { key } of folders) yield* objectPages(client, { bucket, prefix: key });
+  }
+  const submit = async ({ signal, report }: Task) => {
+    const refused: string[] = [];
+    let count = 0;
+    try {
+      for await (const page of pages()) {
+        signal.throwIfAborted();
+        refused.push(...await deleteObjects(client, bucket, page.map(({ key }) => ({ key }))));
+        count += page.length;
+        report({ text: `${counted(count - refused.length, "object")} deleted…` });
+      }
+    } finally {
+      onChange();
+    }
+    if (refused.length === 0) notify("Deleted");
+    else notify(`${counted(refused.length, "object")} could not be deleted. ${refused[0]}`, true);
+  };
+  return (
+    <TaskDialog
+      title={entries.length === 1 ? "Delete this?" : `Delete ${entries.length} entries?`}
+      action="Delete"
+      isDanger
+      onClose={onClose}
+      onSubmit={submit}
+    >
+      {entries.length === 1 && <p class="key">{entries[0]?.key}</p>}
+      {folders.length > 0 && <p>Everything inside the folders is deleted too.</p>}
+      <p class="hint">If versioning is enabled, deleted objects can be restored.</p>
+    </TaskDialog>
+  );
+}

@@ -1,0 +1,120 @@
+/** The dialogs that choose an earlier time, and that restore the objects of that time. */
+
+import { useState } from "preact/hooks";
+import type { Client } from "../../api/client.ts";
+import { restoreVersion } from "../../api/copy.ts";
+import { historyPages, type KeyHistory, readVersioning } from "../../api/history.ts";
+import { deleteObjects } from "../../api/objects.ts";
+import { useClient } from "../../parts/client_context.ts";
+import { Dialog } from "../../parts/dialog.tsx";
+import { Field, Switch } from "../../parts/field.tsx";
+import { counted, formatDateTime } from "../../parts/format.ts";
+import { notify } from "../../parts/notices.tsx";
+import { goTo } from "../../parts/route.ts";
+import {
+  forEachObject,
+  OBJECTS_MAX,
+  type Selection,
+  type SelectionDialogProps,
+  type Task,
+  tooMany,
+} from "./selection.ts";
+import { TaskDialog } from "./task_dialog.tsx";
+
+export function TimeDialog({ selection: { bucket, prefix, at }, onClose }: SelectionDialogProps) {
+  const client = useClient();
+  const [text, setText] = useState(localTime(at ?? new Date()));
+  const submit = async () => {
+    const time = new Date(text);
+    if (Number.isNaN(time.getTime())) throw new Error("Enter a date and a time.");
+    // A user who may list versions is not necessarily allowed to read the versioning setting.
+    if (await readVersioning(client, bucket).catch(() => undefined) === "") {
+      throw new Error("This bucket has no earlier states. Enable versioning in its settings.");
+    }
+    goTo({ page: "objects", bucket, prefix, at: time });
+  };
+  return (
+    <Dialog title="View at an earlier time" action="View" onClose={onClose} onSubmit={submit}>
+      <Field
+        label="Date and time"
+        type="datetime-local"
+        step={1}
+        value={text}
+        onChange={setText}
+        hint="The time is in this device's time zone. Permanently deleted versions are not shown."
+      />
+    </Dialog>
+  );
+}
+
+export function RestoreDialog({ selection, onChange, onClose }: SelectionDialogProps) {
+  const client = useClient();
+  const [deletesNewer, setDeletesNewer] = useState(false);
+  const { bucket, entries, at = new Date() } = selection;
+  const submit = async (task: Task) => {
+    // While versioning is suspended, a write can permanently replace the current version.
+    if (await readVersioning(client, bucket) !== "Enabled") {
+      throw new Error("Enable versioning first, so that the current versions are kept.");
+    }
+    const isOutdated = ({ earlier, existsNow }: KeyHistory) =>
+      earlier === undefined ? existsNow && deletesNewer : !earlier.isLatest;
+    const outdated = await findKeys(client, selection, at, isOutdated, task);
+    await forEachObject(outdated, "restored", task, async ({ key, earlier }) => {
+      if (earlier !== undefined) return await restoreVersion(client, bucket, earlier);
+      const [refused] = await deleteObjects(client, bucket, [{ key }]);
+      if (refused !== undefined) throw new Error(refused);
+    }).finally(onChange);
+    const deleted = outdated.filter(({ earlier }) => earlier === undefined).length;
+    const rest = deleted === 0 ? "" : `, ${counted(deleted, "newer object")} deleted`;
+    notify(`${counted(outdated.length - deleted, "object")} restored${rest}`);
+  };
+  return (
+    <TaskDialog
+      title={entries.length === 1 ? "Restore this?" : `Restore ${entries.length} entries?`}
+      action="Restore"
+      onClose={onClose}
+      onSubmit={submit}
+    >
+      {entries.length === 1 && <p class="key">{entries[0]?.key || bucket}</p>}
+      <p>
+        The versions of {formatDateTime(at)}{" "}
+        become current again. Later versions stay in each object's history.
+      </p>
+      {entries.some(({ isFolder }) => isFolder) && (
+        <Switch
+          label="Also delete objects that did not exist then"
+          hint="Their versions are kept too."
+          isOn={deletesNewer}
+          onChange={setDeletesNewer}
+        />
+      )}
+    </TaskDialog>
+  );
+}
+
+/** Returns the history of the selected keys that pass `isWanted`. */
+async function findKeys(
+  client: Client,
+  { bucket, entries }: Selection,
+  at: Date,
+  isWanted: (history: KeyHistory) => boolean,
+  { signal, report }: Task,
+): Promise<readonly KeyHistory[]> {
+  const found = new Map<string, KeyHistory>();
+  for (const { key, isFolder } of entries) {
+    for await (const page of historyPages(client, bucket, key, at)) {
+      signal.throwIfAborted();
+      const own = page.filter((history) => isFolder || history.key === key);
+      for (const history of own.filter(isWanted)) found.set(history.key, history);
+      if (found.size > OBJECTS_MAX) throw tooMany(OBJECTS_MAX);
+      report({ text: `Found ${counted(found.size, "changed object")}…` });
+      if (own.length < page.length) break;
+    }
+  }
+  return [...found.values()];
+}
+
+/** Formats a time as the value of a `datetime-local` input. */
+function localTime(date: Date): string {
+  return new Date(date.getTime() - date.getTimezoneOffset() * 60_000).toISOString().slice(0, 19);
+}

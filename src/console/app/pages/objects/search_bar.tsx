@@ -1,0 +1,71 @@
+/** The search field and its options, and the status line of a listing. */
+
+import { useEffect, useRef } from "preact/hooks";
+import { Button } from "../../parts/button.tsx";
+import { formatCount } from "../../parts/format.ts";
+import type { Entries } from "./use_entries.ts";
+
+export interface SearchFieldProps {
+  readonly text: string;
+  readonly onChange: (text: string) => void;
+}
+
+/** Renders the search field, which the "/" key focuses. */
+export function SearchField({ text, onChange }: SearchFieldProps) {
+  const field = useRef<HTMLInputElement>(null);
+  useEffect(() => {
+    const focus = (event: KeyboardEvent) => {
+      const isTyping = (event.target as HTMLElement).matches(
+        "input:not([type=checkbox]), dialog *",
+      );
+      if (event.key !== "/" || isTyping) return;
+      event.preventDefault();
+      field.current?.focus();
+    };
+    addEventListener("keydown", focus);
+    return () => removeEventListener("keydown", focus);
+  }, []);
+  return (
+    <input
+      ref={field}
+      type="search"
+      aria-label="Search by name"
+      placeholder="Search by name…"
+      value={text}
+      onInput={(event) => onChange(event.currentTarget.value)}
+    />
+  );
+}
+
+export interface ListStatusProps {
+  readonly list: Entries;
+  /** The reason why the whole folder must be listed, if there is one. */
+  readonly scan: "search" | "sort" | "history" | undefined;
+}
+
+/** Shows the number of entries, and whether a search or a sort order covers only some of them. */
+export function ListStatus({ list, scan }: ListStatusProps) {
+  const { entries: { length }, scanned, isComplete, isScanning, setScanning } = list;
+  const count = `${formatCount(length)} ${length === 1 ? "entry" : "entries"}`;
+  const partial = {
+    search: `Found ${count} in the first ${formatCount(scanned)} names.`,
+    sort: `Only the first ${count} by name are sorted so far.`,
+    history: `Found ${count} so far.`,
+  };
+  return (
+    <div class="count">
+      <p class="hint" role="status" aria-busy={isScanning}>
+        {isComplete ? count : scan === undefined ? `The first ${count}` : partial[scan]}
+      </p>
+      {!isComplete && scan !== undefined && (
+        <Button
+          kind="quiet"
+          icon={isScanning ? "pause" : "play"}
+          onPress={() => setScanning(!isScanning)}
+        >
+          {isScanning ? "Stop" : "Continue"}
+        </Button>
+      )}
+    </div>
+  );
+}

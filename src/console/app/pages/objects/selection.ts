@@ -1,0 +1,107 @@
+/** Lists the objects that a selection contains, and runs an operation on each of them. */
+
+import type { Client } from "../../api/client.ts";
+import { objectPagesAt } from "../../api/history.ts";
+import { type Entry, entryPages } from "../../api/objects.ts";
+import { messageOf } from "../../api/server_error.ts";
+import { counted, formatCount } from "../../parts/format.ts";
+import type { Report } from "../../parts/progress.tsx";
+
+/** A folder, as it is now or as it was at the time `at`. */
+export interface Folder {
+  readonly bucket: string;
+  readonly prefix: string;
+  readonly at?: Date | undefined;
+}
+
+/** Entries of a folder or of its subfolders. The folder itself can be the only entry. */
+export interface Selection extends Folder {
+  readonly entries: readonly Entry[];
+}
+
+export interface SelectionDialogProps {
+  readonly selection: Selection;
+  /** Called after objects were modified, also if the operation failed halfway. */
+  readonly onChange: () => void;
+  readonly onClose: () => void;
+}
+
+export interface Task {
+  readonly signal: AbortSignal;
+  readonly report: Report;
+}
+
+/** The limit on the objects of one operation, whose keys are all held in memory. */
+export const OBJECTS_MAX = 500_000;
+/** Browsers allow six connections per server. */
+const CONCURRENT_OBJECTS = 5;
+
+/** Yields the objects in a folder and its subfolders, one list page at a time. */
+export function objectPages(client: Client, { bucket, prefix, at }: Folder) {
+  return at === undefined
+    ? entryPages(client, { bucket, prefix, delimiter: "" })
+    : objectPagesAt(client, bucket, prefix, at);
+}
+
+/** Returns the selected objects and those in the selected folders. Throws beyond `countMax`. */
+export async function listSelection(
+  client: Client,
+  selection: Selection,
+  { signal, report }: Task,
+  countMax: number = OBJECTS_MAX,
+): Promise<readonly Entry[]> {
+  // A search can find both a folder and the objects in it.
+  const objects = new Map<string, Entry>();
+  for (const entry of selection.entries) {
+    const pages = entry.isFolder
+      ? objectPages(client, { ...selection, prefix: entry.key })
+      : [[entry]];
+    for await (const page of pages) {
+      signal.throwIfAborted();
+      for (const object of page) objects.set(object.key, object);
+      if (objects.size > countMax) throw tooMany(countMax);
+      report({ text: `Found ${counted(objects.size, "object")}…` });
+    }
+  }
+  return [...objects.values()];
+}
+
+export function tooMany(countMax: number): Error {
+  return new Error(`The limit is ${counted(countMax, "object")} at a time. Select fewer objects.`);
+}
+
+/**
+ * Runs `work` on each object, and reports the progress with the past participle `verb`. A failure
+ * does not stop the other objects, and is thrown at the end. After an abort, the objects in progress
+ * are finished.
+ */
+export async function forEachObject<Item extends { readonly key: string }>(
+  objects: readonly Item[],
+  verb: string,
+  { signal, report }: Task,
+  work: (object: Item) => Promise<void>,
+): Promise<void> {
+  const queue = objects.values();
+  const failures: string[] = [];
+  let done = 0;
+  const show = () => {
+    const text = `${formatCount(done)} of ${counted(objects.length, "object")} ${verb}`;
+    report({ text, share: done / (objects.length || 1) });
+  };
+  const runQueue = async () => {
+    for (const object of queue) {
+      if (signal.aborted) return;
+      await work(object).then(() => done++, (error) => {
+        failures.push(`${object.key}: ${messageOf(error)}`);
+      });
+      show();
+    }
+  };
+  show();
+  await Promise.all(Array.from({ length: CONCURRENT_OBJECTS }, runQueue));
+  if (signal.aborted) {
+    throw new Error(`Stopped after ${formatCount(done)} of ${counted(objects.length, "object")}.`);
+  }
+  if (failures.length === 0) return;
+  throw new Error(`${counted(failures.length, "object")} could not be ${verb}.\n${failures[0]}`);
+}

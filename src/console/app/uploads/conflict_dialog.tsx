@@ -1,0 +1,46 @@
+/** Asks whether an upload or a copy replaces an existing object. */
+
+import { useState } from "preact/hooks";
+import { Button } from "../parts/button.tsx";
+import { Dialog } from "../parts/dialog.tsx";
+import { Switch } from "../parts/field.tsx";
+import { formatBytes, formatDateTime } from "../parts/format.ts";
+import { useStore } from "../parts/store.ts";
+import { type Conflict, conflicts, decide } from "./conflicts.ts";
+
+export function ConflictDialog() {
+  const [conflict] = useStore(conflicts);
+  return conflict === undefined ? null : <Question key={conflict} conflict={conflict} />;
+}
+
+function Question({ conflict }: { readonly conflict: Conflict }) {
+  const { key, existing, batch } = conflict;
+  const [isForAll, setForAll] = useState(false);
+  return (
+    <Dialog
+      title="Replace the existing object?"
+      onClose={() => decide(conflict, "skip", true)}
+      footer={
+        <>
+          <Button onPress={() => decide(conflict, "skip", isForAll)}>Skip</Button>
+          <Button onPress={() => decide(conflict, "keepBoth", isForAll)}>Keep both</Button>
+          <Button kind="danger" onPress={() => decide(conflict, "replace", isForAll)}>
+            Replace
+          </Button>
+        </>
+      }
+    >
+      <p class="key">{key}</p>
+      {existing && (
+        <p>
+          The existing object has {formatBytes(existing.sizeBytes)} and was modified on{" "}
+          {formatDateTime(existing.modified)}.
+        </p>
+      )}
+      <p class="hint">Unless versioning is enabled, a replaced object cannot be restored.</p>
+      {batch.hasSeveral && (
+        <Switch label="Do the same for all other conflicts" isOn={isForAll} onChange={setForAll} />
+      )}
+    </Dialog>
+  );
+}

@@ -1,0 +1,125 @@
+/**
+ * Protects existing objects from uploads and copies. Every write is conditional, and the user
+ * decides what happens when its key is taken.
+ */
+
+import type { Client } from "../api/client.ts";
+import type { RequestHeaders } from "../api/copy.ts";
+import { type ObjectDetails, readDetails } from "../api/object_details.ts";
+import { hasCode } from "../api/server_error.ts";
+import { Store } from "../parts/store.ts";
+
+export type Resolution = "replace" | "skip" | "keepBoth";
+
+/** The writes that one user action started. */
+export interface Batch {
+  /** The resolution that the user chose for all conflicts of the batch. */
+  resolution?: Resolution;
+  readonly hasSeveral: boolean;
+}
+
+export interface Conflict {
+  readonly batch: Batch;
+  readonly key: string;
+  /** The existing object, or undefined if the user may not read it. */
+  readonly existing: ObjectDetails | undefined;
+  readonly resolve: (resolution: Resolution) => void;
+}
+
+/** The conflicts that wait for the user's decision. */
+export const conflicts = new Store<readonly Conflict[]>([]);
+
+const IF_ABSENT = { "if-none-match": "*" };
+/** The limit on numbered names, and on objects that other clients replace during one write. */
+const ATTEMPTS_MAX = 100;
+
+/** The key of one write. It remembers the user's decision, so that a paused upload can resume. */
+export class Destination {
+  readonly bucket: string;
+  readonly #client: Client;
+  readonly #batch: Batch;
+  readonly #wantedKey: string;
+  #copyNumber = 1;
+  #condition: RequestHeaders = IF_ABSENT;
+
+  constructor(client: Client, batch: Batch, bucket: string, key: string) {
+    this.#client = client;
+    this.#batch = batch;
+    this.bucket = bucket;
+    this.#wantedKey = key;
+  }
+
+  /** The key, such as "a.txt", or "a (2).txt" if the user keeps both objects. */
+  get key(): string {
+    if (this.#copyNumber === 1) return this.#wantedKey;
+    const suffix = ` (${this.#copyNumber})`;
+    return this.#wantedKey.replace(/(?:(?<=[^/])\.[^./]+)?$/, (extension) => suffix + extension);
+  }
+
+  /** Calls `send` until its condition holds. Returns false if the user skips the write. */
+  async write(
+    signal: AbortSignal,
+    send: (key: string, condition: RequestHeaders) => Promise<void>,
+  ): Promise<boolean> {
+    for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
+      try {
+        await send(this.key, this.#condition);
+        return true;
+      } catch (error) {
+        if (hasCode(error, "NoSuchKey") && "if-match" in this.#condition) {
+          this.#condition = IF_ABSENT; // The object to replace has been deleted.
+        } else if (!hasCode(error, "PreconditionFailed")) throw error;
+        else if (!await this.#resolve(signal)) return false;
+      }
+    }
+    throw new Error(`The name was taken in ${ATTEMPTS_MAX} attempts. Choose another name.`);
+  }
+
+  /** Chooses the next key or condition after a conflict. Returns false to skip the write. */
+  async #resolve(signal: AbortSignal): Promise<boolean> {
+    const { key } = this;
+    const batch = this.#batch;
+    let resolution = this.#copyNumber > 1 ? "keepBoth" : batch.resolution;
+    if (resolution === undefined || resolution === "replace") {
+      let existing: ObjectDetails | undefined;
+      try {
+        existing = await readDetails(this.#client, this.bucket, { key });
+      } catch (error) {
+        if (!hasCode(error, "403", "404", "400")) throw error;
+        this.#condition = IF_ABSENT;
+        if (hasCode(error, "404")) return true;
+      }
+      resolution = batch.resolution ?? await ask({ batch, key, existing }, signal);
+      // Replaces only the object that the user was asked about.
+      if (resolution === "replace") this.#condition = existing ? { "if-match": existing.etag } : {};
+    }
+    if (resolution === "keepBoth") {
+      this.#copyNumber++;
+      this.#condition = IF_ABSENT;
+    }
+    return resolution !== "skip";
+  }
+}
+
+/** Resolves a conflict, or all present and future conflicts of its batch. */
+export function decide(conflict: Conflict, resolution: Resolution, isForAll: boolean): void {
+  if (isForAll) conflict.batch.resolution = resolution;
+  for (const other of conflicts.value) {
+    if (other === conflict || other.batch.resolution !== undefined) other.resolve(resolution);
+  }
+}
+
+async function ask(question: Omit<Conflict, "resolve">, signal: AbortSignal): Promise<Resolution> {
+  signal.throwIfAborted();
+  const { promise, resolve, reject } = Promise.withResolvers<Resolution>();
+  const conflict = { ...question, resolve };
+  const abort = () => reject(signal.reason);
+  signal.addEventListener("abort", abort);
+  conflicts.change((all) => [...all, conflict]);
+  try {
+    return await promise;
+  } finally {
+    signal.removeEventListener("abort", abort);
+    conflicts.change((all) => all.filter((other) => other !== conflict));
+  }
+}
