@@ -96,15 +96,19 @@ export async function findImportSource(from: string, target: string | undefined)
       cause: error,
     });
   });
-  if (target !== undefined && (isWithin(source, target) || isWithin(target, source))) {
-    throw new StartError(
-      `${source} and ${target} must be separate directories, and neither may contain the other`,
-    );
-  }
+  refuseOverlap(source, target);
   const isKnown = await isPeerDataDir(source) || await exists(catalogPath(source)) ||
     await findMinioFormat(source) !== undefined;
   if (isKnown) return source;
   throw new StartError(`${from} is not a data directory of zs3 or MinIO: nothing was imported`);
+}
+
+/** Throws StartError if one of the two absolute paths contains the other. */
+export function refuseOverlap(source: string, target: string | undefined): void {
+  if (target === undefined || !(isWithin(source, target) || isWithin(target, source))) return;
+  throw new StartError(
+    `${source} and ${target} must be separate directories, and neither may contain the other`,
+  );
 }
 
 /** Returns whether the absolute `path` is `folder` or lies inside it. */

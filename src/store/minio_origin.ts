@@ -4,16 +4,22 @@
  */
 
 import { LIMITS } from "../base/limits.ts";
-import type { ObjectStore, Target, VersionPosition } from "./object_store.ts";
+import type { BucketInfo, ObjectStore, Target, VersionPosition } from "./object_store.ts";
 import { publicVersionId, versionIdOf } from "./version_id.ts";
 
 /** The size of the first list page of a search. Most keys have only a few versions. */
 const FIRST_PAGE = 16;
 
+/** The value of the setting `fromMinio`, as JSON. */
+export interface MinioOrigin {
+  /** MinIO's bucket policy, and the translation that was stored as the bucket's policy. */
+  readonly policy?: { readonly source: string; readonly document: string } | undefined;
+}
+
 type Settings = Pick<ObjectStore, "knownSettings">;
 
 export function isFromMinio(store: Settings, bucket: string): boolean {
-  return "fromMinio" in (store.knownSettings(bucket) ?? {});
+  return store.knownSettings(bucket)?.fromMinio !== undefined;
 }
 
 /**
@@ -24,6 +30,12 @@ export function withStoredKey<T extends Target>(store: Settings, target: T): T {
   if (!target.key.startsWith("/") || !isFromMinio(store, target.bucket)) return target;
   const key = target.key.replace(/\/+/g, "/").slice(1);
   return key === "" ? target : { ...target, key };
+}
+
+/** Returns the bucket's policy as its author wrote it, which for an imported one is MinIO's text. */
+export function findPolicySource({ policy, settings }: BucketInfo): string | undefined {
+  const origin: MinioOrigin = JSON.parse(settings?.fromMinio ?? "{}");
+  return origin.policy?.document === policy ? origin.policy?.source : policy;
 }
 
 /** Returns the stored id of the key's version that has MinIO's `uuid`, if there is one. */

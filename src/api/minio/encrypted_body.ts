@@ -26,6 +26,8 @@ const ALGORITHMS = [
   { kdf: PBKDF2, cipher: "aes-256-gcm" },
 ] as const;
 
+type Cipher = (typeof ALGORITHMS)[number]["cipher"];
+
 /** Responses use PBKDF2, which clients can read and which is far cheaper than Argon2id. */
 const REPLY_ALGORITHM = 2;
 
@@ -51,7 +53,21 @@ export async function encryptBody(
 export async function decryptBody(message: Uint8Array, password: string): Promise<Uint8Array> {
   if (message.length < HEADER_BYTES + TAG_BYTES) throw undecryptable();
   const stream = await openStream(message.slice(0, HEADER_BYTES), password);
-  const fragments = split(message.subarray(HEADER_BYTES), FRAGMENT_BYTES + TAG_BYTES);
+  return readFragments(message.subarray(HEADER_BYTES), stream);
+}
+
+/** Decrypts the fragments of a stream whose key and 8-byte nonce are known. */
+export function decryptFragments(
+  bytes: Uint8Array,
+  cipher: Cipher,
+  key: Uint8Array,
+  nonce: Uint8Array,
+): Uint8Array {
+  return readFragments(bytes, streamOf(cipher, key, nonce));
+}
+
+function readFragments(bytes: Uint8Array, stream: ReturnType<typeof streamOf>): Uint8Array {
+  const fragments = split(bytes, FRAGMENT_BYTES + TAG_BYTES);
   try {
     return concat(fragments.flatMap((fragment, at) => {
       const options = { authTagLength: TAG_BYTES };
@@ -70,10 +86,14 @@ async function openStream(header: Uint8Array<ArrayBuffer>, password: string) {
   const algorithm = ALGORITHMS[header[SALT_BYTES] ?? -1];
   if (algorithm === undefined) throw undecryptable();
   const key = await deriveKey(algorithm.kdf, password, header.slice(0, SALT_BYTES));
+  return streamOf(algorithm.cipher, key, header.subarray(SALT_BYTES + 1));
+}
+
+function streamOf(name: Cipher, key: Uint8Array, noncePrefix: Uint8Array) {
   // Both ciphers have the same interface, but Node's type declarations overload them separately.
-  const cipher = algorithm.cipher as "aes-256-gcm";
+  const cipher = name as "aes-256-gcm";
   const nonce = (counter: number) => {
-    const bytes = concat([header.subarray(SALT_BYTES + 1), new Uint8Array(4)]);
+    const bytes = concat([noncePrefix, new Uint8Array(4)]);
     new DataView(bytes.buffer).setUint32(8, counter, true);
     return bytes;
   };

@@ -6,30 +6,34 @@ import { S3Error } from "../../base/errors.ts";
 import { openIdentities } from "../../api/iam/identity_services.ts";
 import type { Log } from "../../base/log.ts";
 import type { MinioDir } from "../import/minio/minio_dir.ts";
-import { mergeUsers } from "../import/minio/users.ts";
+import { mergeUsers } from "../import/minio/merge_users.ts";
 import type { ObjectStore } from "../../store/object_store.ts";
 import { count } from "../../base/quantities.ts";
 import { StartError } from "../../base/start_error.ts";
 
-export type ImportUsersConfig = Pick<Config, "keyPairs" | "cluster" | "importDeletes">;
+export type ImportUsersConfig = Pick<
+  Config,
+  "keyPairs" | "encryptionKeys" | "cluster" | "importDeletes"
+>;
 
 /** Throws StartError if the store already has users whose secret keys cannot be decrypted. */
 export async function importUsers(
   source: MinioDir,
   store: ObjectStore,
-  { keyPairs, cluster, importDeletes: deletes }: ImportUsersConfig,
+  { keyPairs, encryptionKeys, cluster, importDeletes: deletes }: ImportUsersConfig,
   log: Log,
   print: (line: string) => void,
 ): Promise<void> {
-  const administrators = keyPairs.filter(({ role }) => role === "admin");
-  const found = await source.readUsers(administrators.map(({ accessKeyId }) => accessKeyId));
-  const { users, groups } = found;
-  if (users.length + groups.length === 0 && !deletes) return;
+  const found = await source.readUsers({ keyPairs, encryptionKeys });
+  const { users, groups, accounts, policies } = found;
+  if (users.length + groups.length + accounts.length + policies.size === 0 && !deletes) return;
   const clusterSecret = cluster?.clusterSecret;
   const identities = openIdentities({ store, pairs: keyPairs, clusterSecret, log });
-  const given = { random: systemRandom, nowMs: Date.now(), deletes };
+  const given = { random: systemRandom, nowMs: Date.now() };
   try {
-    await identities.change((draft, dataKey) => mergeUsers(found, draft, { ...given, dataKey }));
+    await identities.change((draft, dataKey) =>
+      mergeUsers(found, { ...given, identities: draft, dataKey }, deletes)
+    );
   } catch (error) {
     if (!(error instanceof S3Error && error.code === "ServiceFailure")) throw error;
     throw new StartError(
@@ -37,5 +41,8 @@ export async function importUsers(
       { cause: error },
     );
   }
-  print(`imported ${count(users.length, "user")} and ${count(groups.length, "group")}`);
+  print(
+    `imported ${count(users.length, "user")}, ${count(groups.length, "group")} and ` +
+      count(accounts.length, "service account"),
+  );
 }

@@ -11,6 +11,7 @@ import {
   findMinioFormat,
   isPeerDataDir,
   prepareDataDir,
+  refuseOverlap,
 } from "../../server/data_dir.ts";
 import {
   type DeploymentKind,
@@ -51,18 +52,15 @@ export async function importData(transfer: Transfer): Promise<number> {
   const hasIndex = config.cluster?.index !== undefined;
   const target = hasIndex ? undefined : await prepareDataDir(config.dataDir);
   const kind = await findDeploymentKind(config);
-  const sources = await Promise.all(
-    (config.importFrom ?? "").split(",").map((from) => findImportSource(from, target)),
-  );
-  const [dataDir = ""] = sources;
-  const format = await findMinioFormat(dataDir);
-  if (format !== undefined) {
-    const { MinioDir } = await import("./minio/minio_dir.ts");
-    const { importUsers } = await import("../commands/import_users.ts");
-    const source = new MinioDir(dataDir, format, print);
-    const prepare: Prepare = (store) => importUsers(source, store, config, log, print);
-    return await copy(source, kind, transfer, prepare);
+  const paths = (config.importFrom ?? "").split(",");
+  if ((await Promise.all(paths.map(findMinioFormat))).some(Boolean)) {
+    // A failed drive may be empty or gone, so the directories need not all be MinIO's.
+    const drives = await Promise.all(paths.map((path) => Deno.realPath(path).catch(() => path)));
+    for (const drive of drives) refuseOverlap(drive, target);
+    return await importMinio(drives, kind, transfer);
   }
+  const sources = await Promise.all(paths.map((from) => findImportSource(from, target)));
+  const [dataDir = ""] = sources;
   if (target === undefined && await isPeerDataDir(dataDir)) {
     const { openNodesSource } = await import("./nodes_source.ts");
     await using nodes = await openNodesSource(sources, config, log);
@@ -83,6 +81,26 @@ export async function importData(transfer: Transfer): Promise<number> {
     );
   }
   return code;
+}
+
+async function importMinio(
+  drives: readonly string[],
+  kind: DeploymentKind,
+  transfer: Transfer,
+): Promise<number> {
+  const { config, log, print } = transfer;
+  const { MinioDir } = await import("./minio/minio_dir.ts");
+  const { openLayout } = await import("./minio/open_minio.ts");
+  const { findLostSettings } = await import("./minio/server_settings.ts");
+  const { importUsers } = await import("../commands/import_users.ts");
+  const layout = await openLayout(drives, config, print);
+  // These notes are not failures, because the settings can still be given to the server.
+  for (const note of await findLostSettings(layout, config)) print(note);
+  const source = new MinioDir(layout, print);
+  return await copy(source, kind, transfer, async (store) => {
+    await source.adaptTo(store);
+    await importUsers(source, store, config, log, print);
+  });
 }
 
 async function copy(

@@ -78,7 +78,8 @@ function placeOfNullMarker(
   { modifiedMs }: DeleteMarker,
   stamp: Stamp,
 ): string {
-  if (modifiedMs >= stamp.timeMs) return stamp.versionId;
+  const isImported = modifiedMs < stamp.timeMs;
+  if (!isImported) return stamp.versionId;
   const last = currentId === NULL_VERSION ? undefined : currentId;
   return placeOfNull({ modified: modifiedMs, etag: null }, last);
 }

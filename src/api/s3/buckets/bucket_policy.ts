@@ -14,13 +14,14 @@ import { findPolicy } from "../policy/policy_cache.ts";
 import { parsePolicy, principalNames } from "../policy/policy.ts";
 import { Reply } from "../reply.ts";
 import { leaf, xmlDocument, xmlReply } from "../xml/xml.ts";
+import { findPolicySource } from "../../../store/minio_origin.ts";
 import { requireBucket } from "./bucket.ts";
 import { findPublicAccess } from "./public_access.ts";
 import { decodeText, TextError } from "../../../base/text.ts";
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_GetBucketPolicy.html */
 export const getBucketPolicy: Handler<BucketOperation> = async ({ operation, services }) => {
-  const { policy } = await requireBucket(services.store, operation.bucket);
+  const policy = findPolicySource(await requireBucket(services.store, operation.bucket));
   if (policy === undefined) throw noSuchPolicy(operation.bucket);
   return new Reply(policy, { headers: { "content-type": "application/json" } });
 };

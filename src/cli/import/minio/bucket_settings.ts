@@ -8,17 +8,21 @@ import { isWebhookArn } from "../../../store/jobs/events/webhook.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import { parseEncryptionXml } from "../../../api/s3/buckets/bucket_encryption.ts";
 import { parseLockXml } from "../../../api/s3/lock/bucket_lock.ts";
-import { formatLifecycle, parseLifecycleXml } from "../../../api/s3/buckets/lifecycle_rules.ts";
+import {
+  echoLifecycle,
+  formatLifecycle,
+  parseLifecycleXml,
+} from "../../../api/s3/buckets/lifecycle_rules.ts";
 import { parseNotificationXml } from "../../../api/s3/notification/notification_rules.ts";
 import { parseTaggingXml } from "../../../api/s3/objects/tags.ts";
-import { parsePolicy } from "../../../api/s3/policy/policy.ts";
-import { findText, parseXml } from "../../../api/s3/xml/xml_reader.ts";
+import { parseVersioningXml } from "../../../api/s3/buckets/bucket_versioning.ts";
+import type { MinioOrigin } from "../../../store/minio_origin.ts";
 import type { BucketInfo, BucketSettings } from "../../../store/object_store.ts";
 import type { Quota } from "../../../store/quota.ts";
+import { translateBucketPolicy } from "./bucket_policy.ts";
+import type { Fields } from "./xl_meta.ts";
 import type { Layout } from "./layout.ts";
 import { decodeUtf8 } from "../../../base/text.ts";
-
-type Fields = { readonly [name: string]: unknown };
 
 /** The size of the format and version numbers that precede the MessagePack value. */
 const HEAD_BYTES = 4;
@@ -52,10 +56,11 @@ export async function readBucket(
       return undefined;
     }
   };
+  const note = (text: string) => onNote(`${name}: ${text}`);
   const lifecycle = take(
     "LifecycleConfigXML",
     "lifecycle rules",
-    (xml) => formatLifecycle(parseLifecycleXml(withoutOwnElements(xml))),
+    (xml) => readLifecycle(xml, note),
   );
   const lock = take("ObjectLockConfigXML", "object lock", (xml) => parseLockXml(xml));
   const encryption = take("EncryptionConfigXML", "encryption", parseEncryptionXml);
@@ -63,19 +68,28 @@ export async function readBucket(
   const notifications = take(
     "NotificationConfigXML",
     "event notifications",
-    (xml) => parseNotificationXml(xml, isWebhookArn),
+    (xml) => readNotifications(xml, note),
   );
+  const policy = take("PolicyConfigJSON", "policy", (json) => {
+    const source = decodeUtf8(json);
+    const document = translateBucketPolicy(source, name);
+    return document === undefined ? undefined : { document, source };
+  });
+  const configured = take("VersioningConfigXML", "versioning", parseVersioningXml);
   const settings: BucketSettings = {
-    ...(lifecycle && { lifecycle }),
+    fromMinio: JSON.stringify({ policy } satisfies MinioOrigin),
+    ...lifecycle,
+    ...notifications,
+    ...(configured?.exclusions && { versioningExclusions: configured.exclusions }),
     ...(lock && { lock }),
     ...(encryption && { encryption: JSON.stringify(encryption) }),
     ...(quota && { quota: JSON.stringify(quota) }),
-    ...(notifications?.length && { notification: JSON.stringify(notifications) }),
   };
   // If the settings are missing, enabling versioning ensures that no version is lost. Object Lock
   // also requires versioning.
-  const needsVersioning = layout.isVersioned && (found === undefined || lock !== undefined);
-  const versioning = needsVersioning ? "Enabled" : readVersioning(fields);
+  const isUnknown = found === undefined || (has("VersioningConfigXML") && configured === undefined);
+  const needsVersioning = layout.isVersioned && (isUnknown || lock !== undefined);
+  const versioning = needsVersioning ? "Enabled" : configured?.versioning;
   return {
     name,
     createdMs: timeOf(fields["Created"]),
@@ -83,14 +97,10 @@ export async function readBucket(
     acl: "private",
     region: undefined,
     cors: undefined,
-    policy: take("PolicyConfigJSON", "policy", (json) => {
-      const text = decodeUtf8(json);
-      parsePolicy(text, { kind: "bucket", bucket: name });
-      return text;
-    }),
+    policy: policy?.document,
     tags: take("TaggingConfigXML", "tags", (xml) => parseTaggingXml(xml, LIMITS.bucketTagsMax)),
     versioning,
-    ...(Object.keys(settings).length > 0 && { settings }),
+    settings,
   };
 }
 
@@ -118,14 +128,6 @@ function timeOf(value: unknown): number | undefined {
   return ms > 0 ? ms : undefined;
 }
 
-/** Throws MalformedXML. */
-function readVersioning(fields: Fields): BucketInfo["versioning"] {
-  const xml = bytesOf(fields, "VersioningConfigXML");
-  if (xml.length === 0) return undefined;
-  const status = findText(parseXml(xml, "VersioningConfiguration"), "Status");
-  return status === "Enabled" || status === "Suspended" ? status : undefined;
-}
-
 /** Returns undefined if the quota was cleared. */
 function parseQuotaJson(json: Uint8Array): Quota | undefined {
   const { size, quota } = JSON.parse(decodeUtf8(json));
@@ -133,10 +135,49 @@ function parseQuotaJson(json: Uint8Array): Quota | undefined {
   return bytes > 0 ? { bytes, whenFull: "refuse" } : undefined;
 }
 
-/** Removes MinIO's nonstandard `ExpiryUpdatedAt` element from a lifecycle configuration. */
-function withoutOwnElements(xml: Uint8Array): Uint8Array {
-  const text = decodeUtf8(xml);
-  return new TextEncoder().encode(text.replace(/<(ExpiryUpdatedAt)>[^<]*<\/\1>/g, ""));
+/** Returns the settings for the rules that zs3 supports. Transitions are dropped from a rule. */
+function readLifecycle(xml: Uint8Array, note: (text: string) => void): BucketSettings {
+  const whole = decodeUtf8(xml).replace(/<(ExpiryUpdatedAt)>[^<]*<\/\1>/g, "");
+  const text = whole.replace(/<((?:NoncurrentVersion)?Transition)>.*?<\/\1>/gs, "");
+  if (text !== whole) note("its lifecycle transitions are not imported, because zs3 has no tiers");
+  const body = keepValid(text, "Rule", parseLifecycleXml, (why) => note(`a lifecycle rule ${why}`));
+  if (body === undefined) return {};
+  const rules = parseLifecycleXml(body);
+  const lifecycleDocument = echoLifecycle(body, rules);
+  return { lifecycle: formatLifecycle(rules), ...(lifecycleDocument && { lifecycleDocument }) };
+}
+
+function readNotifications(xml: Uint8Array, note: (text: string) => void): BucketSettings {
+  const parse = (bytes: Uint8Array) => parseNotificationXml(bytes, isWebhookArn);
+  const onDropped = (why: string) => note(`an event notification ${why}`);
+  const body = keepValid(decodeUtf8(xml), "QueueConfiguration", parse, onDropped);
+  return body === undefined ? {} : { notification: JSON.stringify(parse(body)) };
+}
+
+/**
+ * Removes the `element` entries that `parse` rejects, so that one entry does not cost the bucket
+ * all others. Returns undefined if none remains. A pattern suffices, because MinIO wrote the XML.
+ */
+function keepValid(
+  xml: string,
+  element: string,
+  parse: (xml: Uint8Array) => unknown,
+  onDropped: (why: string) => void,
+): Uint8Array | undefined {
+  const pattern = new RegExp(`<${element}>.*?</${element}>`, "gs");
+  const keeping = (isKept: (entry: string) => boolean) =>
+    new TextEncoder().encode(xml.replace(pattern, (entry) => isKept(entry) ? entry : ""));
+  const valid = new Set(xml.match(pattern));
+  for (const entry of valid) {
+    try {
+      parse(keeping((other) => other === entry));
+    } catch (error) {
+      const id = /<ID>([^<]+)/i.exec(entry)?.[1] ?? "no ID";
+      onDropped(`(${id}) cannot be imported: ${(error as Error).message}`);
+      valid.delete(entry);
+    }
+  }
+  return valid.size === 0 ? undefined : keeping((entry) => valid.has(entry));
 }
 
 function bytesOf(fields: Fields, name: string): Uint8Array {

@@ -7,7 +7,8 @@
 import { decompressS2 } from "../../../base/archive/s2_stream.ts";
 import { placeholderEtag } from "../../../store/etag_hash.ts";
 import type { FoundObject, Layout } from "./layout.ts";
-import { isEncrypted, listNames, type OnSkipped, orMissing, readEntries } from "./layout.ts";
+import { isEncrypted } from "./kms.ts";
+import { listNames, type OnSkipped, orMissing, readBucketFolders, readEntries } from "./layout.ts";
 import { readFile } from "./object_bytes.ts";
 import { asList, isFields, type ObjectMetadata, splitMeta, UnknownFormat } from "./xl_meta.ts";
 import { decodeUtf8 } from "../../../base/text.ts";
@@ -18,6 +19,7 @@ export function fsLayout(root: string): Layout {
   const system = `${root}/.minio.sys/buckets`;
   return {
     isVersioned: false,
+    buckets: (onSkipped) => readBucketFolders(root, onSkipped),
     keys: (bucket, onSkipped) => walk(`${root}/${bucket}`, "", onSkipped),
     find: async (bucket, key) => {
       const path = `${root}/${bucket}/${key}`;
@@ -57,8 +59,9 @@ function factsOf(known: unknown, size: number): Facts {
   const found = asList(parts).filter(isFields).map((part) => ({
     number: Number(part["number"]),
     size: Number(part["actualSize"] ?? part["size"]),
+    storedSize: Number(part["size"]),
   }));
-  const whole = [{ number: 1, size: Number(notes.get("actual-size") ?? size) }];
+  const whole = [{ number: 1, size: Number(notes.get("actual-size") ?? size), storedSize: size }];
   const isMultipart = found.length > 0;
   return {
     headers,

@@ -2,16 +2,19 @@
 
 import { isMissing, isUnreadable } from "../../../base/disk/files.ts";
 import { systemReason } from "../../../base/start_error.ts";
+import type { Encryption } from "../../../store/encryption/encryption.ts";
 import type { MinioMarker, ObjectMetadata } from "./xl_meta.ts";
 
 /** Reports an entry that is not imported. `path` is relative to the bucket's directory. */
 export type OnSkipped = (path: string, reason: string) => void;
 
-export const IS_LINK = "it is a symbolic link, and its target is not imported";
+const IS_LINK = "it is a symbolic link, and its target is not imported";
 
 export interface Layout {
   /** Whether the format supports versioning. */
   readonly isVersioned: boolean;
+  /** Returns the creation time of each bucket's directory, by the bucket's name. */
+  buckets(onSkipped: OnSkipped): Promise<ReadonlyMap<string, number>>;
   /** Yields the keys of all objects in the bucket, in no order. Links are not followed. */
   keys(bucket: string, onSkipped: OnSkipped): AsyncGenerator<string>;
   /** Returns all versions of a key, newest first. Throws NotFound or UnknownFormat. */
@@ -27,6 +30,8 @@ export interface Layout {
 export interface FoundObject extends ObjectMetadata {
   /** The reason why the content cannot be read, or undefined if it is readable. */
   readonly obstacle: string | undefined;
+  /** The encryption that the imported object is to get, if MinIO encrypted it. */
+  readonly encryption?: Encryption;
   /** Yields the content as it was uploaded. */
   read(): AsyncIterable<Uint8Array<ArrayBuffer>>;
   /**
@@ -64,6 +69,8 @@ export async function readEntries(
   } catch (error) {
     // Deno replaces invalid bytes in a name, so that the entry then appears to be missing.
     const isInvalid = isMissing(error) && path.includes("\ufffd");
+    // A drive that was offline lacks the directories that were created meanwhile.
+    if (!isInvalid && isMissing(error)) return undefined;
     if (!isInvalid && !isUnreadable(error)) throw error;
     const reason = isInvalid ? "its name is not valid UTF-8" : systemReason(error);
     onSkipped(path, `it cannot be read: ${reason}`);
@@ -76,9 +83,20 @@ export async function listNames(folder: string): Promise<readonly string[]> {
   return (entries ?? []).map(({ name }) => name).sort();
 }
 
-/**
- * Returns whether the object has server-side encryption, with either MinIO's or the client's key.
- */
-export function isEncrypted({ notes }: Pick<ObjectMetadata, "notes">): boolean {
-  return [...notes.keys()].some((name) => name.startsWith("server-side-encryption"));
+/** Returns the creation time of each directory in a drive's root that can be a bucket, by name. */
+export async function readBucketFolders(
+  root: string,
+  onSkipped: OnSkipped,
+): Promise<Map<string, number>> {
+  const folders = new Map<string, number>();
+  for await (const { name, isFile, isSymlink } of Deno.readDir(root)) {
+    if (isFile || name.startsWith(".") || name === "lost+found") continue;
+    if (isSymlink) {
+      onSkipped(name, IS_LINK);
+      continue;
+    }
+    const { birthtime, mtime } = await Deno.stat(`${root}/${name}`);
+    folders.set(name, (birthtime ?? mtime)?.getTime() ?? 0);
+  }
+  return folders;
 }

@@ -1,20 +1,23 @@
 /**
- * Presents the data directory of a single-disk MinIO server as an import source. The directory is
- * never modified, and MinIO does not need to be installed.
+ * Presents MinIO's drives as an import source. They are never modified, and MinIO does not need to
+ * be installed.
  */
 
+import { LRUCache } from "lru-cache";
+import { LIMITS } from "../../../base/limits.ts";
 import { isUnreadable } from "../../../base/disk/files.ts";
 import { systemReason } from "../../../base/start_error.ts";
 import type { ImportSource } from "../../commands/import_command.ts";
 import { S3Error } from "../../../base/errors.ts";
 import { readObjectMeta } from "../../../api/s3/objects/object_meta.ts";
 import { isHeaderValue, toHeaderText } from "../../../base/http/header_text.ts";
-import { compareUtf8, isOperatorBucketName } from "../../../store/names.ts";
+import { compareUtf8, isOperatorBucketName, objectId } from "../../../store/names.ts";
 import type {
   BucketInfo,
   ListedVersionEntry,
   ObjectInfo,
   ObjectPart,
+  ObjectStore,
   OpenObject,
   Target,
   VersionEntry,
@@ -22,14 +25,13 @@ import type {
   VersionQuery,
   VersionTarget,
 } from "../../../store/object_store.ts";
-import { idAfter, NULL_VERSION } from "../../../store/version_id.ts";
+import { importedVersionId, NULL_VERSION, withoutUuid } from "../../../store/version_id.ts";
 import { readBucket } from "./bucket_settings.ts";
 import { findChecksum } from "./checksum.ts";
-import { fsLayout } from "./fs_layout.ts";
-import { type FoundObject, IS_LINK, type Layout, type OnSkipped } from "./layout.ts";
+import type { FoundObject, Layout, OnSkipped } from "./layout.ts";
+import type { Secrets } from "./system_json.ts";
 import { type MinioUsers, readUsers } from "./users.ts";
-import { type MinioMarker, type ObjectMetadata, UnknownFormat } from "./xl_meta.ts";
-import { xlLayout } from "./xl_layout.ts";
+import { type MinioMarker, type ObjectMetadata, toUuid, UnknownFormat } from "./xl_meta.ts";
 
 interface Found {
   readonly entry: ListedVersionEntry;
@@ -37,12 +39,17 @@ interface Found {
 }
 
 export class MinioDir implements ImportSource {
-  readonly #path: string;
+  /** One line for each listed key that has a version which is known to be unreadable. */
+  readonly obstacles = new Set<string>();
   readonly #layout: Layout;
   readonly #onNote: (note: string) => void;
   readonly #buckets = new Map<string, BucketInfo>();
   /** The sorted keys of the most recently listed bucket. */
   #listed: { readonly bucket: string; readonly keys: readonly string[] } | undefined;
+  /** The buckets that do not get the setting `fromMinio`. See `adaptTo`. */
+  readonly #unmarked = new Set<string>();
+  /** The versions of the keys being copied, so that each version does not reread all of them. */
+  readonly #opened = new LRUCache<string, Found[]>({ max: LIMITS.importConcurrency });
 
   readonly #notes = new Set<string>();
   /** The unreadable objects, as `bucket/key`. */
@@ -51,9 +58,8 @@ export class MinioDir implements ImportSource {
   readonly #unreadableFolders = new Set<string>();
 
   /** `onNote` is called once for each item that cannot be imported. */
-  constructor(path: string, format: "xl" | "fs", onNote: (note: string) => void) {
-    this.#path = path;
-    this.#layout = format === "xl" ? xlLayout(path) : fsLayout(path);
+  constructor(layout: Layout, onNote: (note: string) => void) {
+    this.#layout = layout;
     this.#onNote = onNote;
   }
 
@@ -68,21 +74,34 @@ export class MinioDir implements ImportSource {
   }
 
   async listBuckets(): Promise<readonly BucketInfo[]> {
-    const names: string[] = [];
-    for await (const { name, isFile, isSymlink } of Deno.readDir(this.#path)) {
-      if (isFile || name.startsWith(".")) continue;
-      if (isSymlink) this.#note(`${name}: ${IS_LINK}`);
-      else if (isOperatorBucketName(name)) names.push(name);
-      else this.#note(`${name}: the bucket is not imported, because its name is invalid in zs3`);
-    }
+    const folders = await this.#layout.buckets((name, reason) => this.#note(`${name}: ${reason}`));
     this.#buckets.clear();
-    for (const name of names.sort()) {
+    for (const name of [...folders.keys()].sort()) {
+      if (!isOperatorBucketName(name)) {
+        this.#note(`${name}: the bucket is not imported, because its name is invalid in zs3`);
+        continue;
+      }
       const bucket = await readBucket(this.#layout, name, (note) => this.#note(note));
-      const { birthtime, mtime } = await Deno.stat(`${this.#path}/${name}`);
-      const foundMs = (birthtime ?? mtime)?.getTime() ?? 0;
-      this.#buckets.set(name, { ...bucket, createdMs: bucket.createdMs ?? foundMs });
+      const createdMs = bucket.createdMs ?? folders.get(name) ?? 0;
+      const { fromMinio: _, ...unmarked } = bucket.settings ?? {};
+      const settings = this.#unmarked.has(name) ? unmarked : bucket.settings;
+      this.#buckets.set(name, { ...bucket, createdMs, settings });
     }
     return [...this.#buckets.values()];
+  }
+
+  /**
+   * Finds the destination's buckets that have objects but not the setting `fromMinio`. They keep
+   * zs3's rules for names: their keys may begin with a slash, and an earlier release may have
+   * imported their versions under ids without the UUID, which must not be imported again.
+   */
+  async adaptTo(destination: Pick<ObjectStore, "listBuckets" | "listVersions">): Promise<void> {
+    const query = { prefix: "", delimiter: "", after: undefined, limit: 1 };
+    for (const { name, settings } of await destination.listBuckets()) {
+      if (settings?.fromMinio !== undefined) continue;
+      const { entries } = await destination.listVersions(name, query);
+      if (entries.length > 0) this.#unmarked.add(name);
+    }
   }
 
   /**
@@ -109,7 +128,12 @@ export class MinioDir implements ImportSource {
   /** Returns the versions of a key. Reports an unreadable key and returns no versions for it. */
   async #list(bucket: string, key: string): Promise<VersionEntry[]> {
     try {
-      return (await this.#find(bucket, key)).map(({ entry }) => entry);
+      const found = await this.#find(bucket, key);
+      for (const { version } of found) {
+        if (version.kind === "marker" || version.obstacle === undefined) continue;
+        this.obstacles.add(`${bucket}/${key}: ${version.obstacle}`);
+      }
+      return found.map(({ entry }) => entry);
     } catch (error) {
       const isGone = error instanceof Deno.errors.NotFound;
       if (!isGone && !(error instanceof UnknownFormat) && !isUnreadable(error)) throw error;
@@ -119,9 +143,8 @@ export class MinioDir implements ImportSource {
     }
   }
 
-  /** Reads MinIO's IAM data. `administrators` holds the access keys of MinIO's root user. */
-  async readUsers(administrators: readonly string[]): Promise<MinioUsers> {
-    return await readUsers(this.#layout, administrators, (note) => this.#note(note));
+  async readUsers(secrets: Secrets): Promise<MinioUsers> {
+    return await readUsers(this.#layout, secrets, (note) => this.#note(note));
   }
 
   isUnreadable({ bucket, key }: Target): boolean {
@@ -155,14 +178,17 @@ export class MinioDir implements ImportSource {
     const { info, version } = await this.#require(target);
     if (info.partCount === undefined) return undefined;
     const { parts: checksums = [] } = checksumOf(version) ?? {};
-    return version.parts.map((part, index) => {
+    return version.parts.map(({ number, size }, index) => {
       const checksum = checksums[index];
-      return checksum === undefined ? part : { ...part, checksum };
+      return checksum === undefined ? { number, size } : { number, size, checksum };
     });
   }
 
   async #require(target: VersionTarget): Promise<{ info: ObjectInfo; version: FoundObject }> {
-    const found = (await this.#find(target.bucket, target.key)).find(({ entry }) =>
+    const name = objectId(target.bucket, target.key);
+    const versions = this.#opened.get(name) ?? await this.#find(target.bucket, target.key);
+    this.#opened.set(name, versions);
+    const found = versions.find(({ entry }) =>
       entry.kind === "object" && entry.object.versionId === target.versionId
     );
     if (found?.entry.kind !== "object" || found.version.kind !== "object") {
@@ -179,7 +205,7 @@ export class MinioDir implements ImportSource {
     const isVersioned = this.#buckets.get(bucket)?.versioning !== undefined;
     return versions.map((version): Found => {
       const { modifiedMs } = version;
-      const versionId = idOf(version);
+      const versionId = this.#unmarked.has(bucket) ? withoutUuid(idOf(version)) : idOf(version);
       const isLatest = false;
       return {
         version,
@@ -189,7 +215,10 @@ export class MinioDir implements ImportSource {
             kind: "object",
             object: {
               ...infoOf(bucket, key, version, isVersioned ? versionId : undefined),
-              meta: this.#metaOf(`${bucket}/${key}`, version),
+              meta: {
+                ...this.#metaOf(`${bucket}/${key}`, version),
+                ...(version.encryption && { encryption: version.encryption }),
+              },
             },
             isLatest,
           },
@@ -204,14 +233,17 @@ export class MinioDir implements ImportSource {
   #metaOf(name: string, version: ObjectMetadata): ObjectInfo["meta"] {
     const { headers } = version;
     const { checksum } = checksumOf(version) ?? {};
-    const { etag: _, "x-amz-storage-class": __, ...sent } = Object.fromEntries(headers);
+    const { etag: _, ...sent } = Object.fromEntries(headers);
     const read = (fields: Readonly<Record<string, string>>) =>
       readObjectMeta(
         new Map(Object.entries(fields).filter(([, value]) => value !== "")),
         headers.get("content-encoding") || undefined,
       );
     try {
-      return { ...read(mapValues(sent, toHeaderText)), ...(checksum && { checksum }) };
+      const meta = { ...read(mapValues(sent, toHeaderText)), ...(checksum && { checksum }) };
+      // A released legal hold is reported as OFF, unlike one that was never set.
+      const isReleased = headers.get("x-amz-object-lock-legal-hold") === "OFF";
+      return isReleased ? { ...meta, lock: { ...meta.lock, isHeld: false } } : meta;
     } catch (error) {
       if (!(error instanceof S3Error)) throw error;
       this.#note(`${name}: its metadata cannot be imported: ${error.message || error.code}`);
@@ -257,12 +289,8 @@ function infoOf(
   };
 }
 
-/**
- * Derives a version id that is stable across imports and sorts by MinIO's nanosecond timestamps.
- */
 function idOf({ id, modifiedMs, moreNs }: Omit<MinioMarker, "kind">): string {
-  if (id === "null") return NULL_VERSION;
-  return idAfter(modifiedMs, undefined, moreNs.toString(16).padStart(5, "0") + id.slice(0, 7));
+  return id === "null" ? NULL_VERSION : importedVersionId(modifiedMs, moreNs, toUuid(id));
 }
 
 function mapValues(

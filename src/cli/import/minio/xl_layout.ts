@@ -1,54 +1,104 @@
 /**
- * Reads the "xl" format, in which each object is a directory that holds an xl.meta and the part
- * files.
+ * Reads the "xl" format, in which each object is a directory on every drive of one erasure set. The
+ * directory holds an xl.meta and the drive's part files.
  */
 
+import type { MasterKey } from "../../../store/encryption/master_keys.ts";
+import type { Target } from "../../../store/object_store.ts";
+import { type ErasureSet, isDeleted } from "./erasure_sets.ts";
+import { isEncrypted, unsealObject } from "./kms.ts";
 import type { FoundObject, Layout } from "./layout.ts";
-import { isEncrypted, listNames, type OnSkipped, orMissing, readEntries } from "./layout.ts";
+import { listNames, type OnSkipped, readBucketFolders, readEntries } from "./layout.ts";
 import { readObject } from "./object_bytes.ts";
-import { type MinioObject, parseXlMeta } from "./xl_meta.ts";
+import { META, readVersions, type ShardedObject } from "./version_quorum.ts";
 
-const META = "xl.meta";
 /** The directory name suffix of a key that ends with a slash. */
 const FOLDER_KEY = "__XLDIR__";
 
-export function xlLayout(root: string): Layout {
+export function xlLayout(
+  sets: readonly ErasureSet[],
+  masterKeys: readonly MasterKey[] = [],
+): Layout {
   return {
     isVersioned: true,
-    keys: (bucket, onSkipped) => walk(`${root}/${bucket}`, "", onSkipped),
+    buckets: async (onSkipped) => {
+      const lists = await Promise.all(sets.map((set) => bucketsOf(set, onSkipped)));
+      return new Map(lists.flat());
+    },
+    keys: (bucket, onSkipped) => keysOf(sets, bucket, onSkipped),
     find: async (bucket, key) => {
       const path = key.endsWith("/") ? `${key.slice(0, -1)}${FOLDER_KEY}` : key;
-      const folder = `${root}/${bucket}/${path}`;
-      const versions = parseXlMeta(await Deno.readFile(`${folder}/${META}`));
+      const versions = await readVersions(sets, `${bucket}/${path}`);
+      // Deno replaces the invalid bytes in a name, so that the directory appears to be missing.
+      if (versions.length === 0 && key.includes("\ufffd")) throw new Deno.errors.NotFound();
       return versions.map((version) =>
-        version.kind === "marker" ? version : withBytes(version, folder)
+        version.kind === "marker" ? version : withBytes(version, { bucket, key }, masterKeys)
       );
     },
-    listSystem: (path) => listNames(`${root}/.minio.sys/${path}`),
+    listSystem: async (path) => {
+      const folders = sets.flatMap(({ drives }) => drives.map((at) => `${at}/.minio.sys/${path}`));
+      return [...new Set((await Promise.all(folders.map(listNames))).flat())].sort();
+    },
     findSystem: async (path) => {
-      const folder = `${root}/.minio.sys/${path}`;
-      const meta = await orMissing(Deno.readFile(`${folder}/${META}`));
-      const [version] = meta === undefined ? [] : parseXlMeta(meta);
+      const [version] = await readVersions(sets, `.minio.sys/${path}`);
       if (version?.kind !== "object") return undefined;
-      return await new Response(ReadableStream.from(readObject(folder, version))).bytes();
+      return await new Response(ReadableStream.from(readObject(version))).bytes();
     },
   };
 }
 
-function withBytes(version: MinioObject, folder: string): FoundObject {
-  return {
-    ...version,
-    obstacle: findObstacle(version),
-    read: () => readObject(folder, version),
-    readProven: () => readObject(folder, version, { isProven: true }),
-  };
+async function bucketsOf(set: ErasureSet, onSkipped: OnSkipped): Promise<[string, number][]> {
+  const lists = await Promise.all(set.drives.map((drive) => readBucketFolders(drive, onSkipped)));
+  const absentCount = (name: string) => lists.filter((list) => !list.has(name)).length;
+  return lists.flatMap((list) => [...list]).filter(([name]) => !isDeleted(set, absentCount(name)));
 }
 
-function findObstacle(version: MinioObject): string | undefined {
-  if (isEncrypted(version)) return "MinIO has encrypted it";
-  if (version.disks !== 1) return `it is spread over ${version.disks} disks`;
-  const isMoved = version.notes.get("transition-status") === "complete";
-  return isMoved ? "MinIO has moved it to a remote tier" : undefined;
+async function* keysOf(
+  sets: readonly ErasureSet[],
+  bucket: string,
+  onSkipped: OnSkipped,
+): AsyncGenerator<string> {
+  const seen = new Set<string>();
+  for (const { size, drives } of sets) {
+    // Every object is on a majority of its set, so it is found unless most drives fail to list it.
+    const failures = new Map<string, number>();
+    const onFailure: OnSkipped = (path, reason) => {
+      const failed = (failures.get(path) ?? size - drives.length) + 1;
+      failures.set(path, failed);
+      if (2 * failed > size) onSkipped(path, reason);
+    };
+    for (const drive of drives) {
+      for await (const key of walk(`${drive}/${bucket}`, "", onFailure)) {
+        if (!seen.has(key)) yield key;
+        seen.add(key);
+      }
+    }
+  }
+}
+
+function withBytes(
+  version: ShardedObject,
+  target: Target,
+  masterKeys: readonly MasterKey[],
+): FoundObject {
+  const readers = (objectKey?: Uint8Array) => ({
+    read: () => readObject(version, { objectKey }),
+    readProven: () => readObject(version, { objectKey, isProven: true }),
+  });
+  const found = { ...version, obstacle: findObstacle(version), ...readers() };
+  if (!isEncrypted(version)) return found;
+  try {
+    const { objectKey, ...unsealed } = unsealObject(version, target, masterKeys);
+    return { ...found, ...unsealed, ...readers(objectKey) };
+  } catch (error) {
+    return { ...found, checksums: undefined, obstacle: (error as Error).message };
+  }
+}
+
+function findObstacle({ notes, shards, dataShards, parts }: ShardedObject): string | undefined {
+  if (notes.get("transition-status") === "complete") return "MinIO has moved it to a remote tier";
+  if (shards.length >= dataShards || parts.every(({ storedSize }) => storedSize === 0)) return;
+  return `only ${shards.length} of the ${dataShards} drives that it needs have it`;
 }
 
 async function* walk(

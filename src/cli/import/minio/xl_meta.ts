@@ -37,11 +37,13 @@ export interface ObjectMetadata extends Omit<MinioMarker, "kind"> {
 export interface MinioObject extends ObjectMetadata {
   /** The UUID of the directory next to xl.meta that holds the part files. */
   readonly folder: string;
-  /** The number of data disks that the content is erasure-coded across. */
-  readonly disks: number;
-  /** The number of content bytes that each bitrot hash covers. */
+  readonly dataShards: number;
+  readonly parityShards: number;
+  /** The zero-based position of this drive's shard. The data shards come first. */
+  readonly shardIndex: number;
+  /** The number of stored bytes that are erasure-coded together. */
   readonly blockBytes: number;
-  /** The stored content, if it is inlined in xl.meta. */
+  /** This drive's shard, if it is inlined in xl.meta. */
   readonly inline: Uint8Array | undefined;
 }
 
@@ -49,17 +51,21 @@ export interface MinioPart {
   readonly number: number;
   /** The uncompressed size. */
   readonly size: number;
+  /** The size after compression and encryption. */
+  readonly storedSize: number;
 }
 
 /** Thrown for a metadata file that is damaged or has an unsupported format. */
 export class UnknownFormat extends Error {}
 
-type Fields = { readonly [name: string]: unknown };
+export type Fields = { readonly [name: string]: unknown };
 
 const HEAD_BYTES = 8;
 /** The offset of the minor format version. */
 const MINOR_AT = 6;
 const TYPES = { object: 1, marker: 2 };
+/** The size of MinIO's largest erasure set, and the block size of its releases before 2021. */
+const [SHARDS_MAX, BLOCK_BYTES_MAX] = [16, 10 * 1024 * 1024];
 const OPTIONS = { useBigInt64: true };
 const INTERNAL = "x-minio-internal-";
 
@@ -120,18 +126,20 @@ function readVersion(entry: Fields, inline: Fields): MinioVersion[] {
   const sizes = asList(object["PartASizes"] ?? object["PartSizes"]);
   const checksums = (object["MetaSys"] as Fields | undefined)?.[`${INTERNAL}crc`];
   const headers = stringsOf(object["MetaUsr"]);
-  const blockBytes = Number(object["EcBSize"]);
-  if (!(blockBytes > 0)) throw new RangeError("no size of blocks");
+  const storedSizes = asList(object["PartSizes"]);
   const own = inline[stamp.id === "null" ? "null" : toUuid(stamp.id)];
   return [{
     kind: "object",
     ...stamp,
     folder: toUuid(hexOf(object["DDir"])),
-    disks: Number(object["EcM"]),
-    blockBytes,
+    dataShards: integerOf(object["EcM"], 1, SHARDS_MAX),
+    parityShards: integerOf(object["EcN"] ?? 0, 0, SHARDS_MAX),
+    shardIndex: integerOf(object["EcIndex"] ?? 1, 1, SHARDS_MAX) - 1,
+    blockBytes: integerOf(object["EcBSize"], 1, BLOCK_BYTES_MAX),
     parts: asList(object["PartNums"]).map((number, index) => ({
       number: Number(number),
       size: Number(sizes[index]),
+      storedSize: integerOf(storedSizes[index], 0, Number.MAX_SAFE_INTEGER),
     })),
     isMultipart: headers.get("etag")?.includes("-") ?? false,
     headers,
@@ -139,6 +147,12 @@ function readVersion(entry: Fields, inline: Fields): MinioVersion[] {
     checksums: checksums instanceof Uint8Array ? checksums : undefined,
     inline: own instanceof Uint8Array ? own : undefined,
   }];
+}
+
+function integerOf(value: unknown, min: number, max: number): number {
+  const number = Number(value);
+  if (Number.isInteger(number) && number >= min && number <= max) return number;
+  throw new RangeError("a number is out of range");
 }
 
 function stampOf({ ID, MTime }: Fields): Omit<MinioMarker, "kind"> {
@@ -183,7 +197,7 @@ function hexOf(value: unknown): string {
   return value instanceof Uint8Array ? value.toHex() : "";
 }
 
-function toUuid(hex: string): string {
+export function toUuid(hex: string): string {
   return hex.replace(/^(.{8})(.{4})(.{4})(.{4})/, "$1-$2-$3-$4-");
 }
 

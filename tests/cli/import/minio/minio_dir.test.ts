@@ -44,7 +44,7 @@ Deno.test("MinIO's buckets, versions and metadata are imported", async () => {
   await makeDataDir(temp.path);
   const { store, lines, code } = await run(temp.path, "xl");
   assertEquals(lines, [
-    "plain/sealed: it can't be read: MinIO has encrypted it",
+    `plain/sealed: it can't be read: MinIO encrypted it with the key "k": set MINIO_KMS_SECRET_KEY`,
     "imported 12 objects of 8253914 bytes into 3 buckets: 1 problem",
   ]);
   assertEquals(code, 1);

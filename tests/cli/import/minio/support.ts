@@ -3,6 +3,8 @@
 import { importStore } from "../../../../src/cli/commands/import_command.ts";
 import { ProgressBar } from "../../../../src/cli/commands/progress_bar.ts";
 import { storeSink } from "../../../../src/cli/commands/store_sink.ts";
+import { fsLayout } from "../../../../src/cli/import/minio/fs_layout.ts";
+import { xlLayout } from "../../../../src/cli/import/minio/xl_layout.ts";
 import { MinioDir } from "../../../../src/cli/import/minio/minio_dir.ts";
 import type { ObjectStore } from "../../../../src/store/object_store.ts";
 import { bytesOf } from "../../../contract/object_store/support.ts";
@@ -24,6 +26,12 @@ export async function writeFiles(
   }
 }
 
+/** Opens a single drive, which needs no format.json. */
+export function openSource(root: string, format: "xl" | "fs", onNote: (note: string) => void) {
+  const layout = format === "xl" ? xlLayout([{ size: 1, drives: [root] }]) : fsLayout(root);
+  return new MinioDir(layout, onNote);
+}
+
 /** Imports `root` into the given store, or into a new one. */
 export async function run(
   root: string,
@@ -33,7 +41,7 @@ export async function run(
   const store = given ?? await openMemoryStore();
   const lines: string[] = [];
   const print = (line: string) => void lines.push(line);
-  const source = new MinioDir(root, format, print);
+  const source = openSource(root, format, print);
   using bar = new ProgressBar({ isTerminal: () => false, writeSync: () => 0 });
   const code = await importStore(source, storeSink(store), bar, print);
   return { store, lines, code, source };

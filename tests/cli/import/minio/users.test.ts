@@ -11,11 +11,10 @@ import { importUsers } from "../../../../src/cli/commands/import_users.ts";
 import { StartError } from "../../../../src/base/start_error.ts";
 import { openIdentityServices } from "../../../../src/api/iam/identity_services.ts";
 import { silentLog } from "../../../../src/base/log.ts";
-import { MinioDir } from "../../../../src/cli/import/minio/minio_dir.ts";
 import type { ObjectStore } from "../../../../src/store/object_store.ts";
 import { openMemoryStore } from "../../../support/memory_store.ts";
 import { TempDir } from "../../../support/temp_dir.ts";
-import { writeFiles } from "./support.ts";
+import { openSource, writeFiles } from "./support.ts";
 import files from "./identities_dir.json" with { type: "json" };
 
 const ROOT = { accessKeyId: "oldadmin", secretKey: "oldsecret1", role: "admin" } as const;
@@ -23,12 +22,15 @@ const ROOT = { accessKeyId: "oldadmin", secretKey: "oldsecret1", role: "admin" }
 async function importAll(root: string, store: ObjectStore, pair = ROOT, importDeletes = false) {
   const lines: string[] = [];
   const print = (line: string) => void lines.push(line);
-  const config = { keyPairs: [pair], cluster: undefined, importDeletes };
-  await importUsers(new MinioDir(root, "xl", print), store, config, silentLog, print);
+  const config = { keyPairs: [pair], encryptionKeys: [], cluster: undefined, importDeletes };
+  await importUsers(openSource(root, "xl", print), store, config, silentLog, print);
   return lines;
 }
 
-/** Returns the secret key and the allowed actions of each valid access key. */
+/**
+ * Returns the secret key of each valid access key, and the first action of each of its policies. A
+ * policy that only restricts is marked with "only".
+ */
 async function findRights(store: ObjectStore, keys: readonly string[]) {
   const configured = createKeyring([ROOT]);
   const services = { store, configured, pairs: [ROOT], clusterSecret: undefined };
@@ -38,29 +40,33 @@ async function findRights(store: ObjectStore, keys: readonly string[]) {
   for (const key of keys) {
     const found = keyring.find(key);
     if (found === undefined) continue;
-    const { own = [] } = await found.identity?.findPolicies() ?? {};
-    const actions = own.flatMap((text) => JSON.parse(text).Statement[0].Action);
-    rights[key] = [found.secretKey, ...actions];
+    const { own = [], session = [] } = await found.identity?.findPolicies() ?? {};
+    const actionOf = (text: string) => JSON.parse(text).Statement[0].Action[0];
+    const limits = session.map((text) => `only ${actionOf(text)}`);
+    rights[key] = [found.secretKey, ...found.role ? [found.role] : own.map(actionOf), ...limits];
   }
   return rights;
 }
 
 const KEYS = ["bob", "svcbob", "bobnarrow", "eve", "sealed", "rootkey1", "rootnarrow"];
 const NOTES = [
-  "user sealed is not imported: MinIO has encrypted it, or spread it over several disks",
-  "access key bobnarrow is not imported: it has fewer permissions than its user bob: create a separate user for it",
+  'user sealed is not imported: MinIO encrypted it with the key "my-key": set MINIO_KMS_SECRET_KEY',
 ];
 
 Deno.test("the access keys of MinIO's users keep working with the same permissions", async () => {
   await using temp = await TempDir.make();
   await writeFiles(temp.path, files);
   const store = await openMemoryStore();
-  assertEquals(await importAll(temp.path, store), [...NOTES, "imported 4 users and 1 group"]);
+  assertEquals(await importAll(temp.path, store), [
+    ...NOTES,
+    "imported 2 users, 1 group and 4 service accounts",
+  ]);
   const rights = {
     bob: ["bobsecret1", "s3:*", "s3:GetObject"],
     svcbob: ["svcsecret1", "s3:*", "s3:GetObject"],
-    rootkey1: ["rootsecret1", "*"],
-    rootnarrow: ["narrowsecret", "s3:GetObject"],
+    bobnarrow: ["narrowsecret", "s3:*", "s3:GetObject", "only s3:GetObject"],
+    rootkey1: ["rootsecret1", "admin"],
+    rootnarrow: ["narrowsecret", "admin", "only s3:GetObject"],
   };
   assertEquals(await findRights(store, KEYS), rights);
 
@@ -92,7 +98,7 @@ Deno.test("data that needs the administrator's credentials is left alone without
     ...NOTES,
     `access key rootkey1 ${belongs}`,
     `access key rootnarrow ${belongs}`,
-    "imported 2 users and 1 group",
+    "imported 2 users, 1 group and 2 service accounts",
   ]);
   await assertRejects(() => importAll(temp.path, store), StartError, "ZS3_SECRET_KEY");
 });
@@ -103,7 +109,7 @@ Deno.test("a user gains no permissions when its policy cannot be imported", asyn
   const policy = `${temp.path}/.minio.sys/config/iam/policies/docsread`;
   await Deno.remove(policy, { recursive: true });
   const store = await openMemoryStore();
-  const [, , note] = await importAll(temp.path, store);
+  const [, note] = await importAll(temp.path, store);
   assertEquals(
     note,
     "user bob has the policy docsread, which is missing: its access keys are disabled",
@@ -128,14 +134,14 @@ Deno.test("an access key's embedded policy keeps its non-ASCII resources", async
   await Deno.mkdir(dir, { recursive: true });
   await Deno.writeFile(`${dir}/identity.json`, encode({ version: 1, credentials }));
   const store = await openMemoryStore();
-  const config = { keyPairs: [ROOT], cluster: undefined, importDeletes: false };
-  await importUsers(new MinioDir(temp.path, "fs", () => {}), store, config, silentLog, () => {});
+  const config = { keyPairs: [ROOT], encryptionKeys: [], cluster: undefined, importDeletes: false };
+  await importUsers(openSource(temp.path, "fs", () => {}), store, config, silentLog, () => {});
 
   const services = { store, configured: createKeyring([ROOT]), pairs: [ROOT] };
   const { keyring } = openIdentityServices({ ...services, clock: systemClock, log: silentLog });
   await keyring.refresh?.();
-  const { own = [] } = await keyring.find("narrow")?.identity?.findPolicies() ?? {};
-  assertEquals(own.map((text) => JSON.parse(text).Statement), [Statement]);
+  const { session = [] } = await keyring.find("narrow")?.identity?.findPolicies() ?? {};
+  assertEquals(session.map((text) => JSON.parse(text).Statement), [Statement]);
 });
 
 Deno.test("a bucket keeps its quota, its encryption and its webhooks", async () => {
@@ -143,7 +149,7 @@ Deno.test("a bucket keeps its quota, its encryption and its webhooks", async () 
   await writeFiles(temp.path, files);
   for (const bucket of ["docs", "enc"]) await Deno.mkdir(`${temp.path}/${bucket}`);
   const notes: string[] = [];
-  const source = new MinioDir(temp.path, "xl", (note) => void notes.push(note));
+  const source = openSource(temp.path, "xl", (note) => void notes.push(note));
   const [docs, enc] = await source.listBuckets();
   assertEquals(notes, []);
   const [notification] = JSON.parse(docs?.settings?.notification ?? "[]");
@@ -153,6 +159,7 @@ Deno.test("a bucket keeps its quota, its encryption and its webhooks", async () 
   );
   assertEquals(enc?.settings, {
     encryption: '{"standard":{"kind":"AES256"}}',
+    fromMinio: "{}",
     quota: '{"bytes":1000000000,"whenFull":"refuse"}',
   });
 });

@@ -1,0 +1,36 @@
+/** Rewrites a bucket policy for MinIO as one that has the same effect under AWS's rules. */
+
+import { translatePolicy } from "../../../api/minio/translate_policy.ts";
+import { parsePolicy } from "../../../api/s3/policy/policy.ts";
+import { type Fields, isFields } from "./xl_meta.ts";
+
+const VERSION = "2012-10-17";
+
+/**
+ * Returns the translated policy, or undefined if it has no effect. MinIO applies a bucket policy
+ * only to anonymous requests, so each statement gets that condition, and statements about other
+ * principals are dropped. Throws S3Error if the policy cannot be enforced.
+ */
+export function translateBucketPolicy(source: string, bucket: string): string | undefined {
+  const statements: Fields[] = [JSON.parse(source).Statement ?? []].flat();
+  const own = statements.filter(({ Principal }) =>
+    [isFields(Principal) ? Principal["AWS"] : Principal].flat().includes("*")
+  ).map((statement) => ({ ...statement, Principal: undefined }));
+  if (own.length === 0) return undefined;
+  const translated: Fields[] = JSON.parse(translatePolicy(JSON.stringify({ Statement: own })))
+    .Statement;
+  const Statement = translated.map(({ Condition = {}, ...statement }) => {
+    const { StringEquals = {}, ...others } = Object(Condition);
+    const field = statement["Action"] === undefined ? "NotAction" : "Action";
+    const actions = [statement[field]].flat().map(String);
+    return {
+      ...statement,
+      Principal: "*",
+      [field]: actions.filter((action) => !/^(?:admin|iam):/.test(action)),
+      Condition: { ...others, StringEquals: { ...StringEquals, "aws:PrincipalType": "Anonymous" } },
+    };
+  });
+  const document = JSON.stringify({ Version: VERSION, Statement });
+  parsePolicy(document, { kind: "bucket", bucket });
+  return document;
+}
