@@ -164,6 +164,12 @@ export const LIMITS = {
   missingMsMax: 3_600_000, // how long the metadata of a missing file is retained
   refreshConcurrency: 64,
   rescanBatch: 1000,
+  sampleConcurrency: 64, // common prefixes for which a listing seeks a file concurrently
+  listWindow: 2048, // entries of a large directory that a listing indexes at a time
+  indexWindow: 50_000, // the same in the background, where each window rereads the directory
+  scannedRangesMax: 1000, // windows remembered per directory
+  indexingConcurrency: 8,
+  indexingIntervalMs: 5_000,
   listMsMax: 30_000, // the time budget of one listing
   pathComponentBytesMax: 255,
 

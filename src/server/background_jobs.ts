@@ -79,6 +79,7 @@ export function openJobs(
       backlog: () => events.counts.waiting.reduce((sum, { waiting }) => sum + waiting, 0),
     },
     ...integrity.jobs,
+    ...deployment.jobs ?? [],
   ];
   if (webhooks.length > 0) {
     const run: Job["run"] = (pass) => events.refreshReadRules(pass);

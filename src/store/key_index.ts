@@ -36,6 +36,7 @@ export interface KeyIndex<Blob> extends AsyncDisposable, Pick<ObjectStore, "find
   /** Lists the buckets, sorted by name. */
   listBuckets(): Promise<readonly BucketInfo[]>;
   findBucket(name: string): Promise<BucketInfo | undefined>;
+  knownBucketCount(): number;
   /** See `ObjectStore.knownPolicy`. */
   knownPolicy(name: string): string | undefined;
   /** See `ObjectStore.knownSettings`. */

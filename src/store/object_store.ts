@@ -482,6 +482,8 @@ export interface ObjectStore extends AsyncDisposable {
   /** Lists all buckets, sorted by name. */
   listBuckets(): Promise<readonly BucketInfo[]>;
   findBucket(bucket: string): Promise<BucketInfo | undefined>;
+  /** Counts the buckets in local state, with the same staleness as `knownPolicy`. */
+  knownBucketCount(): number;
   /** Returns the bucket's policy from local state. In a cluster it may be a few seconds stale. */
   knownPolicy(bucket: string): string | undefined;
   /** Returns the bucket's settings from local state, with the same staleness as `knownPolicy`. */

@@ -69,6 +69,10 @@ export class Store<Blob, Index extends KeyIndex<Blob> = KeyIndex<Blob>> implemen
     return this.index.findBucket(bucket);
   }
 
+  knownBucketCount(): number {
+    return this.index.knownBucketCount();
+  }
+
   knownPolicy(bucket: string): string | undefined {
     return this.index.knownPolicy(bucket);
   }

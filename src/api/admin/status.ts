@@ -18,6 +18,8 @@ export interface Status extends Partial<Readonly<BucketTotal>> {
   // Standalone servers only.
   readonly freeBytes?: number;
   readonly totalBytes?: number;
+  /** Present while existing files are being indexed. The totals are too low until then. */
+  readonly indexing?: { readonly filesAdded: number; readonly foldersLeft: number };
 
   // Clusters only.
   readonly isReady?: boolean;

@@ -36,19 +36,20 @@ export class TimeSlice {
 }
 
 /**
- * Passes each page to `take`, yielding to the event loop after each one. Returns the milliseconds
+ * Passes each page to `take`, yielding to the event loop whenever `turn` is over. Returns the milliseconds
  * spent reading and processing pages, excluding the pauses.
  */
 export async function forEachBatch<Page>(
   pages: Iterable<Page>,
   take: (page: Page) => void,
+  turn: TimeSlice,
 ): Promise<number> {
   let tookMs = 0;
   let startMs = performance.now();
   for (const page of pages) {
     take(page);
     tookMs += performance.now() - startMs;
-    await yieldToEventLoop();
+    if (turn.isOver) await turn.rest();
     startMs = performance.now();
   }
   return tookMs;

@@ -44,6 +44,11 @@ function* usageLines(status: Partial<Status>): Generator<string> {
   if (buckets !== undefined) {
     yield `${count(objects, "object")} of ${formatBytes(bytes)} in ${count(buckets, "bucket")}`;
   }
+  if (status.indexing !== undefined) {
+    const { filesAdded, foldersLeft } = status.indexing;
+    const left = count(foldersLeft, "folder");
+    yield `indexing existing files: ${count(filesAdded, "file")} added, at least ${left} left`;
+  }
   if (olderVersions > 0) {
     yield `${count(olderVersions, "noncurrent version")} of ${formatBytes(olderBytes)}`;
   }

@@ -4,7 +4,7 @@
  */
 
 import { SYSTEM_BUCKET } from "../../store/names.ts";
-import { forEachBatch } from "../../base/async/concurrency.ts";
+import { forEachBatch, TimeSlice } from "../../base/async/concurrency.ts";
 import { StaleWhileRevalidate } from "../../base/async/stale_while_revalidate.ts";
 import { LIMITS } from "../../base/limits.ts";
 import { objectInfo, versionOf } from "./index/object_record.ts";
@@ -22,6 +22,7 @@ export function surveyRecords(
   return new StaleWhileRevalidate(async () => {
     const value = new Map<string, BucketTotal>();
     const tookMs: number[] = [];
+    const turn = new TimeSlice();
     const count = async (
       kind: "object" | "version",
       bucket: string,
@@ -29,7 +30,7 @@ export function surveyRecords(
     ) => {
       const scan: RecordStore["scanHeads"] = (range, limit) => records.scanHeads(range, limit);
       const pages = recordPages(scan, kind, bucket, LIMITS.surveyPage);
-      tookMs.push(await forEachBatch(pages, (page) => page.forEach(add)));
+      tookMs.push(await forEachBatch(pages, (page) => page.forEach(add), turn));
     };
     for (const { bucket } of records.listBuckets()) {
       if (bucket === SYSTEM_BUCKET) continue;

@@ -7,6 +7,7 @@ import type { Log } from "../../base/log.ts";
 import type { Exposition } from "../../base/metrics/exposition.ts";
 import type { PeerReads } from "../../cluster/members/peer_reads.ts";
 import type { StoreWriter } from "../../standalone/workers/store_writer.ts";
+import type { Job } from "../../store/jobs/scheduler.ts";
 import type { EventSource } from "../../store/listeners.ts";
 import type { BackupJob, BackupSummary } from "../../store/maintenance/backup.ts";
 import type { Checkable } from "../../store/maintenance/check.ts";
@@ -39,6 +40,8 @@ export interface Deployment extends AsyncDisposable {
   readonly store: Store<unknown>;
   readonly integrity: Integrity;
   readonly cooperation: Cooperation;
+  /** The background jobs that only this kind has. */
+  readonly jobs?: readonly Job[];
   /** This node's view of its cluster. Absent on a standalone server. */
   readonly cluster?: ClusterView;
   /** The state that workers need to answer requests. Absent if they forward every request. */

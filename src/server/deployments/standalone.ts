@@ -62,6 +62,7 @@ async function open(config: Config, log: Log, objectClock?: Clock): Promise<Depl
     store,
     integrity,
     cooperation: { ownsLifecycle: () => true, ownsEvents: () => true, listening: listeners },
+    jobs: [index.indexer],
     sharing: files && { listeners: listeners.count, files },
     writer: storeWriter(store, store.blobs),
     start: () => Promise.resolve(),
@@ -75,7 +76,9 @@ async function open(config: Config, log: Log, objectClock?: Clock): Promise<Depl
       const problems = [...new Set([...outages, ...await index.listProblems()])].filter((outage) =>
         outage !== undefined
       );
-      return { buckets: buckets.size, ...sumOf(buckets.values()), freeBytes, totalBytes, problems };
+      const { progress: indexing } = index.indexer;
+      const totals = { buckets: buckets.size, ...sumOf(buckets.values()) };
+      return { ...totals, freeBytes, totalBytes, problems, ...(indexing && { indexing }) };
     },
     async exposeMetrics(metrics) {
       exposeCommits(metrics, index.commits);

@@ -48,6 +48,10 @@ export class CatalogSession {
     return this.#rows.all("SELECT * FROM buckets ORDER BY name");
   }
 
+  countBuckets(): number {
+    return this.#rows.get<{ count: number }>("SELECT count(*) AS count FROM buckets")?.count ?? 0;
+  }
+
   putBucket(row: BucketRow): void {
     this.#rows.run(
       "REPLACE INTO buckets(name, created, owner, acl, cors, tags, region, policy, versioning, settings) " +
@@ -484,6 +488,20 @@ export class CatalogSession {
       } ORDER BY prefix LIMIT ?`,
       [bucket, ...rangeValues(range), limit],
     );
+  }
+
+  /** Returns the directories that need a scan, starting at the prefix `from`. */
+  listUnscanned(bucket: string, from: string, limit: number): DirectoryRow[] {
+    return this.#directories(
+      bucket,
+      `SELECT ${DIRECTORY_COLUMNS} FROM directories WHERE bucket = ? AND prefix >= ? AND mtime IS NULL ORDER BY prefix LIMIT ?`,
+      [bucket, from, limit],
+    );
+  }
+
+  countUnscanned(): number {
+    const sql = "SELECT count(*) AS count FROM directories WHERE mtime IS NULL";
+    return this.#rows.get<{ count: number }>(sql)?.count ?? 0;
   }
 
   /** Works like `scanDirectories`, but returns only the first directory of each common prefix. */

@@ -2,16 +2,19 @@
  * Updates the catalog's rows to match the contents of one directory. A scan reads only names, sizes
  * and times. A new file gets a row without an ETag, which file_reconciler.ts fills in when a client
  * first reads or lists the object.
+ *
+ * A large directory is scanned one window of keys at a time, so that a listing waits only for the
+ * keys of its page. The catalog records the directory's mtime once all windows are done.
  */
 
+import { Semaphore } from "../../base/async/semaphore.ts";
 import { LIMITS } from "../../base/limits.ts";
 import type { CatalogChange } from "./catalog.ts";
 import type { DirectoryRow, ObjectRow, TextRange } from "../../store/rows/catalog_rows.ts";
 import type { FileStoreContext } from "../files/file_store_context.ts";
 import { isUnreadable } from "../../base/disk/files.ts";
 import { join } from "../../base/disk/paths.ts";
-import { directoryToPrefix } from "../files/key_path.ts";
-import { readFolder } from "../files/tree_walk.ts";
+import { readFolder, type TreeEntry } from "../files/tree_walk.ts";
 import {
   boundAfter,
   type FoldedPage,
@@ -20,22 +23,31 @@ import {
   type LowerBound,
   type ScanRange,
 } from "../../store/listing.ts";
-import { prefixEnd } from "../../store/names.ts";
+import { compareUtf8, prefixEnd } from "../../store/names.ts";
+import { type DirectoryWindow, readWindow, type WindowQuery } from "./directory_window.ts";
+import { earlier, findGap, type KeyRange } from "./key_ranges.ts";
 import type { FileReconciler } from "./file_reconciler.ts";
 import { yieldToEventLoop } from "../../base/async/concurrency.ts";
 
-interface Contents {
-  /** The keys of the files. */
-  readonly keys: Set<string>;
-  /** The relative paths of the subdirectories. */
-  readonly folders: string[];
+/** The state of a directory whose scan has begun and is not complete. */
+interface Progress {
+  /** The directory's mtime when the scan began. A different mtime makes the progress obsolete. */
+  readonly mtime: number | null;
+  /** The ranges in which the rows match the directory. */
+  readonly scanned: KeyRange[];
 }
 
 export class DirectoryScan {
+  /** Whether a listing may have left directories unscanned. The indexer resets it. */
+  hasLeftWork = true;
+  filesAdded = 0;
   readonly #context: FileStoreContext;
   readonly #reconciler: FileReconciler;
-  /** The scans in flight, at most one per directory. */
+  readonly #progress = new Map<string, Progress>();
+  /** The scans in flight for listings, by directory and first key. */
   readonly #scanning = new Map<string, Promise<boolean>>();
+  /** Admits one large window at a time, because each takes up to 30 MB. */
+  readonly #largeWindows = new Semaphore(1);
 
   constructor(context: FileStoreContext, reconciler: FileReconciler) {
     this.#context = context;
@@ -43,32 +55,89 @@ export class DirectoryScan {
   }
 
   /**
-   * Returns whether the directory may differ from the catalog. If an ancestor was replaced by a
-   * symlink, the check of that ancestor detects it.
+   * Returns whether the directory may differ from the catalog within the range. If an ancestor was
+   * replaced by a symlink, the check of that ancestor detects it.
    */
-  isStale(directory: DirectoryRow): boolean {
-    const stat = this.#context.files.stat(this.#absolute(directory));
-    return stat?.kind !== "directory" || stat.mtimeMs !== directory.mtime;
+  isStale(directory: DirectoryRow, range: KeyRange): boolean {
+    const gap = this.#findUnscanned(directory, range.from);
+    return gap !== undefined && (range.to === undefined || compareUtf8(gap, range.to) < 0);
   }
 
   /**
-   * Updates the rows of one directory. Returns false, and keeps its objects, if it is unreadable.
+   * Updates the rows of the directory's next unscanned window at or after the key `from`. Returns
+   * false, and keeps the directory's objects, if it is unreadable.
    */
-  async scan(directory: DirectoryRow): Promise<boolean> {
+  async scan(directory: DirectoryRow, from: string): Promise<boolean> {
     this.#context.catalog.requireWriter();
-    const id = `${directory.bucket}/${directory.prefix}`;
+    const query = { from: this.#findUnscanned(directory, from) ?? from, size: LIMITS.listWindow };
+    const id = `${idOf(directory)}\n${query.from}`;
     let scanning = this.#scanning.get(id);
     if (scanning === undefined) {
-      scanning = this.#tryScan(directory).finally(() => this.#scanning.delete(id));
+      scanning = this.#tryScan(directory, query).finally(() => {
+        this.#scanning.delete(id);
+        this.hasLeftWork = true;
+      });
       this.#scanning.set(id, scanning);
     }
     return await scanning;
   }
 
-  async #tryScan(directory: DirectoryRow): Promise<boolean> {
+  /** Scans a whole directory. Returns false if it is unreadable or changes in the meantime. */
+  async scanAll(directory: DirectoryRow, signal: AbortSignal): Promise<boolean> {
+    const { read } = this.#context.catalog;
+    const isUnscanned = () =>
+      read.findDirectory(directory.bucket, directory.prefix)?.mtime === null;
+    const next = () => this.#findUnscanned(directory, "") ?? "";
+    let isReadable = await this.#tryScan(directory, {
+      from: next(),
+      size: LIMITS.listWindow,
+      signal,
+    });
+    for (let last = ""; isReadable && isUnscanned();) {
+      using _turn = await this.#largeWindows.acquire(1);
+      const from = next();
+      if (compareUtf8(from, last) <= 0) break;
+      isReadable = await this.#tryScan(directory, { from, size: LIMITS.indexWindow, signal });
+      last = from;
+    }
+    return !isUnscanned();
+  }
+
+  /**
+   * Adds the row of any one file below the directory, which is enough to list a common prefix. Only
+   * the first subdirectory of each level is tried.
+   */
+  async addAnyFile({ bucket, path }: Pick<DirectoryRow, "bucket" | "path">): Promise<void> {
+    const { catalog, tree } = this.#context;
+    catalog.requireWriter();
+    if (tree.findFolder(bucket, path) === undefined) return;
+    let first: TreeEntry | undefined;
+    try {
+      for await (first of readFolder(tree.rootOf(bucket), path)) break;
+      if (first?.kind === "folder") await this.addAnyFile({ bucket, path: first.path });
+      if (first?.kind !== "file") return;
+      const { key } = first;
+      await catalog.transact((change) => this.#addRow(change, bucket, key));
+    } catch (error) {
+      // The scan that follows reports the entry.
+      if (!isUnreadable(error)) throw error;
+    }
+  }
+
+  /** Returns the least key from `from` onwards whose row may differ from the directory, if any. */
+  #findUnscanned(directory: DirectoryRow, from: string): string | undefined {
+    const start = compareUtf8(from, directory.prefix) <= 0 ? "" : from;
+    const stat = this.#context.files.stat(this.#absolute(directory));
+    if (stat?.kind !== "directory") return start;
+    const progress = this.#progress.size === 0 ? undefined : this.#progress.get(idOf(directory));
+    if (progress === undefined) return stat.mtimeMs === directory.mtime ? undefined : start;
+    return stat.mtimeMs === progress.mtime ? findGap(progress.scanned, start) : start;
+  }
+
+  async #tryScan(directory: DirectoryRow, query: WindowQuery): Promise<boolean> {
     const { bucket, prefix, path, mtime } = directory;
     try {
-      await this.#scan(directory);
+      await this.#scan(directory, query);
       return true;
     } catch (error) {
       if (!isUnreadable(error)) throw error;
@@ -78,21 +147,36 @@ export class DirectoryScan {
       if (mtime !== null) {
         await catalog.transact((change) => change.setDirectoryMtime(bucket, prefix, null));
       }
+      this.#progress.delete(idOf(directory));
       return false;
     }
   }
 
-  async #scan(directory: DirectoryRow): Promise<void> {
+  async #scan(directory: DirectoryRow, query: WindowQuery): Promise<void> {
+    const { catalog, tree } = this.#context;
     const { bucket, prefix, path } = directory;
-    const stat = this.#context.tree.findFolder(bucket, path);
+    const id = idOf(directory);
+    const stat = tree.findFolder(bucket, path);
     if (stat === undefined) return await this.#forget(directory);
-    const mtime = this.#mark(this.#absolute(directory), stat.mtimeMs);
-    const contents = await this.#read(bucket, path);
-    await this.#removeMissing(bucket, prefix, "/", contents.keys);
-    await this.#addFound(bucket, contents);
-    await this.#context.catalog.transact((change) =>
-      change.setDirectoryMtime(bucket, prefix, mtime)
-    );
+    const known = this.#progress.get(id);
+    const progress = known?.mtime === stat.mtimeMs
+      ? known
+      : { mtime: this.#mark(this.#absolute(directory), stat.mtimeMs), scanned: [] };
+    this.#progress.set(id, progress);
+    const window = await readWindow(tree, directory, query);
+    await this.#removeMissing(bucket, prefix, "/", window);
+    await this.#addFound(bucket, window, query.signal);
+    if (progress.scanned.push(window.range) > LIMITS.scannedRangesMax) {
+      progress.scanned.splice(1, 1);
+    }
+    await catalog.transact((change) => {
+      if (this.#progress.get(id) !== progress) return;
+      const isComplete = findGap(progress.scanned, "") === undefined;
+      change.setDirectoryMtime(bucket, prefix, isComplete ? progress.mtime : null);
+      change.onCommit(() => {
+        if (isComplete && this.#progress.get(id) === progress) this.#progress.delete(id);
+      });
+    });
   }
 
   /**
@@ -109,42 +193,35 @@ export class DirectoryScan {
     }
   }
 
-  async #read(bucket: string, path: string): Promise<Contents> {
-    const contents: Contents = { keys: new Set(), folders: [] };
-    const { tree } = this.#context;
-    for await (const entry of readFolder(tree.rootOf(bucket), path)) {
-      if (entry.kind === "folder") contents.folders.push(entry.path);
-      else if (entry.kind === "file") contents.keys.add(entry.key);
-      else tree.skipped.note(bucket, entry.path);
-    }
-    return contents;
-  }
-
   /**
-   * Removes the rows under the prefix whose files are missing, and deletes from `found` the keys
-   * that already have rows.
+   * Removes the rows under the prefix and in the window whose files are missing. Deletes from the
+   * window the keys that already have rows.
    */
   async #removeMissing(
     bucket: string,
     prefix: string,
     delimiter: string,
-    found: Set<string>,
+    window: Pick<DirectoryWindow, "range" | "keys">,
   ): Promise<void> {
-    let from: LowerBound<KeyPlace> | undefined = { kind: "from", key: prefix };
+    const { read } = this.#context.catalog;
+    const key = compareUtf8(window.range.from, prefix) > 0 ? window.range.from : prefix;
+    const scan = ({ from, to }: ScanRange<KeyPlace>, limit: number) =>
+      read.scanObjects(bucket, textRange({ from, to: earlier(to, window.range.to) }), limit);
+    let from: LowerBound<KeyPlace> | undefined = { kind: "from", key };
     while (from !== undefined) {
       const page: FoldedPage<ObjectRow> = foldListing<KeyPlace, ObjectRow>(
-        (range, limit) => this.#context.catalog.read.scanObjects(bucket, textRange(range), limit),
+        scan,
         { prefix, delimiter, from, limit: LIMITS.rescanBatch },
       );
       const rows = page.entries.flatMap((entry) => entry.kind === "row" ? entry.row : []);
-      const missing = rows.filter((row) => !found.delete(row.key));
+      const missing = rows.filter((row) => !window.keys.delete(row.key));
       if (missing.length > 0) {
         await this.#context.catalog.transact((change) => {
           for (const row of missing) this.#removeRow(change, bucket, row.key);
         });
       }
       from = page.isTruncated ? boundAfter(page.entries.at(-1)) : undefined;
-      await yieldToEventLoop();
+      if (page.isTruncated) await yieldToEventLoop();
     }
   }
 
@@ -154,36 +231,43 @@ export class DirectoryScan {
     if (isGone) this.#reconciler.noteMissing(change, bucket, key);
   }
 
-  async #addFound(bucket: string, { keys, folders }: Contents): Promise<void> {
-    for (const batch of batches(keys)) {
-      await this.#context.catalog.transact((change) => {
-        for (const key of batch) this.#addRow(change, bucket, key);
-      });
-      await yieldToEventLoop();
-    }
-    for (const batch of batches(folders)) {
-      await this.#context.catalog.transact((change) => {
-        for (const path of batch) {
-          const prefix = directoryToPrefix(path);
-          if (prefix !== undefined) change.addDirectory(bucket, prefix, path);
-        }
-      });
-    }
+  async #addFound(
+    bucket: string,
+    { keys, folders }: DirectoryWindow,
+    signal: AbortSignal | undefined,
+  ): Promise<void> {
+    const add = async <T>(items: Iterable<T>, each: (change: CatalogChange, item: T) => void) => {
+      for (const batch of batches(items)) {
+        signal?.throwIfAborted();
+        await this.#context.catalog.transact((change) =>
+          batch.forEach((item) => each(change, item))
+        );
+        if (batch.length === LIMITS.rescanBatch) await yieldToEventLoop();
+      }
+    };
+    await add(keys, (change, key) => this.#addRow(change, bucket, key));
+    await add(folders, (change, { prefix, path }) => change.addDirectory(bucket, prefix, path));
   }
 
   #addRow(change: CatalogChange, bucket: string, key: string): void {
-    if (
-      this.#reconciler.locateIn(change, bucket, key) !== "stale" ||
-      change.findObject(bucket, key) !== undefined
-    ) return;
-    const found = this.#context.tree.findFile(bucket, key);
-    if (found !== undefined) this.#reconciler.noteFound(change, bucket, key, found.stat);
+    const { journal, tree } = this.#context;
+    const isKnown = journal.findPendingAction(change, bucket, key) !== undefined ||
+      change.findObject(bucket, key) !== undefined;
+    const found = isKnown ? undefined : tree.findRecorded(bucket, key, undefined);
+    if (found === undefined) return;
+    this.#reconciler.noteFound(change, bucket, key, found.stat);
+    this.filesAdded++;
   }
 
   /** Removes the rows under a missing directory, except for entries that have just reappeared. */
-  async #forget({ bucket, prefix }: DirectoryRow): Promise<void> {
+  async #forget(directory: DirectoryRow): Promise<void> {
+    const { bucket, prefix } = directory;
+    this.#progress.delete(idOf(directory));
     const { catalog, tree } = this.#context;
-    await this.#removeMissing(bucket, prefix, "", new Set());
+    await this.#removeMissing(bucket, prefix, "", {
+      range: { from: "", to: undefined },
+      keys: new Set(),
+    });
     const range = { from: prefix, isFromIncluded: true, before: prefixEnd(prefix) };
     const isGone = (row: DirectoryRow) => tree.findFolder(bucket, row.path) === undefined;
     for (;;) {
@@ -205,6 +289,10 @@ export function textRange({ from, to }: ScanRange<KeyPlace>): TextRange {
   return from.kind === "from"
     ? { from: from.key, isFromIncluded: true, before: to }
     : { from: from.place.key, isFromIncluded: false, before: to };
+}
+
+function idOf({ bucket, prefix }: DirectoryRow): string {
+  return `${bucket}/${prefix}`;
 }
 
 function* batches<T>(items: Iterable<T>): Generator<T[]> {

@@ -9,6 +9,8 @@ import type { PartRow, TextRange, VersionRow } from "../../store/rows/catalog_ro
 import type { CheckPoint, CheckSummary, CheckWatch } from "../../store/maintenance/check.ts";
 import type { FileBlob } from "../files/file_blobs.ts";
 import type { FileBuckets } from "./file_buckets.ts";
+import { DirectoryScan } from "./directory_scan.ts";
+import { Indexer } from "./indexer.ts";
 import { FileListing } from "./file_listing.ts";
 import type { VersionFiles } from "../files/version_files.ts";
 import type { FileStoreContext } from "../files/file_store_context.ts";
@@ -62,6 +64,7 @@ export interface FileIndexOptions {
 }
 
 export class FileIndex implements KeyIndex<FileBlob> {
+  readonly indexer: Indexer;
   readonly #options: FileIndexOptions;
   readonly #context: FileStoreContext;
   readonly #buckets: FileBuckets;
@@ -79,7 +82,9 @@ export class FileIndex implements KeyIndex<FileBlob> {
     this.#buckets = buckets;
     this.#reconciler = new FileReconciler(context);
     this.#changes = new KeyChanges(context, this.#reconciler, buckets);
-    this.#listing = new FileListing(context, this.#reconciler);
+    const scan = new DirectoryScan(context, this.#reconciler);
+    this.#listing = new FileListing(context, this.#reconciler, scan);
+    this.indexer = new Indexer(context.catalog, scan);
     this.#survey = new StoreSurvey(context);
   }
 
@@ -118,6 +123,10 @@ export class FileIndex implements KeyIndex<FileBlob> {
 
   listBuckets(): Promise<readonly api.BucketInfo[]> {
     return this.#buckets.list();
+  }
+
+  knownBucketCount(): number {
+    return this.#context.catalog.read.countBuckets();
   }
 
   knownPolicy(name: string): string | undefined {

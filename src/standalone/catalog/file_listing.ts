@@ -5,30 +5,22 @@
  */
 
 import { LIMITS } from "../../base/limits.ts";
-import {
-  type BucketRow,
-  type DirectoryRow,
-  exactly,
-  type ListedRow,
-} from "../../store/rows/catalog_rows.ts";
+import { type BucketRow, exactly, type ListedRow } from "../../store/rows/catalog_rows.ts";
 import type { CatalogSession } from "./catalog_session.ts";
-import { DirectoryScan, textRange } from "./directory_scan.ts";
+import { type DirectoryScan, textRange } from "./directory_scan.ts";
+import type { KeyRange } from "./key_ranges.ts";
+import { PageDirectories } from "./page_directories.ts";
 import type { FileStoreContext } from "../files/file_store_context.ts";
 import { isUnreadable } from "../../base/disk/files.ts";
 import { placeholderEtag } from "../../store/etag_hash.ts";
-import { parentsOf } from "../../base/disk/paths.ts";
-import { directoryToPrefix, keyToPath, keyToPortablePath } from "../files/key_path.ts";
+import { keyToPath } from "../files/key_path.ts";
 import { findFold, type Fold } from "./skip_scan.ts";
 import {
-  boundAfter,
-  type FoldedEntry,
-  type FoldedPage,
   foldObjects,
   foldRows,
   type KeyPlace,
   type ListedVersion,
   listPage,
-  type LowerBound,
   markerPosition,
   mergeVersionPages,
   mergeVersions,
@@ -54,7 +46,7 @@ import { describesFile, ListedObject, versionOf } from "../../store/rows/object_
 import type { ScannedVersion } from "./scanned_version.ts";
 import type { FileReconciler } from "./file_reconciler.ts";
 import { NULL_VERSION } from "../../store/version_id.ts";
-import { eachLimited, TimeSlice } from "../../base/async/concurrency.ts";
+import { eachLimited } from "../../base/async/concurrency.ts";
 
 /** A list page read from the catalog, with the rows that produced it. */
 interface CatalogPage {
@@ -65,25 +57,8 @@ interface CatalogPage {
   readonly witnesses: readonly ListedObject[];
 }
 
-/**
- * The entries that one request failed to read. They are listed from the catalog without
- * verification.
- */
-interface Unreadable {
-  readonly keys: Set<string>;
-  /** The prefixes of directories. */
-  readonly prefixes: Set<string>;
-}
-
-interface KeyRange {
-  readonly from: string;
-  /** The exclusive upper bound, or undefined if there is none. */
-  readonly to: string | undefined;
-}
-
-interface DirectoryPlace extends KeyPlace {
-  readonly row: DirectoryRow;
-}
+/** The keys whose files one request failed to read. They are listed without verification. */
+type Unreadable = Set<string>;
 
 export class FileListing {
   readonly #context: FileStoreContext;
@@ -95,10 +70,10 @@ export class FileListing {
    */
   readonly #checkedAt = new Map<string, number>();
 
-  constructor(context: FileStoreContext, reconciler: FileReconciler) {
+  constructor(context: FileStoreContext, reconciler: FileReconciler, scan: DirectoryScan) {
     this.#context = context;
     this.#reconciler = reconciler;
-    this.#scan = new DirectoryScan(context, reconciler);
+    this.#scan = scan;
   }
 
   async list(bucket: string, query: ListQuery): Promise<ListPage> {
@@ -131,7 +106,8 @@ export class FileListing {
   ): Promise<Page> {
     await this.#context.journal.recordNewDirectories();
     const end = performance.now() + LIMITS.listMsMax;
-    const unreadable: Unreadable = { keys: new Set(), prefixes: new Set() };
+    const unreadable: Unreadable = new Set();
+    const directories = new PageDirectories(this.#context.catalog.read, this.#scan);
     for (;;) {
       const { found, page } = this.#context.catalog.inSnapshot(() => {
         const found = this.#catalogPage(bucket, query, hasVersionIds, unreadable);
@@ -139,7 +115,8 @@ export class FileListing {
       });
       const isLate = performance.now() > end;
       if (
-        query.limit <= 0 || isLate || await this.#reconcilePage(bucket, query, found, unreadable)
+        query.limit <= 0 || isLate ||
+        await this.#reconcilePage(bucket, query, found, unreadable, directories)
       ) {
         return page;
       }
@@ -224,17 +201,13 @@ export class FileListing {
     query: ListQuery,
     found: CatalogPage,
     unreadable: Unreadable,
+    directories: PageDirectories,
   ): Promise<boolean> {
     const missing = found.witnesses.filter((witness) => !isProven(() => this.#exists(witness)));
-    const stale = (await this.#staleDirectories(bucket, query, found, missing))
-      .filter(({ prefix }) => !unreadable.prefixes.has(prefix))
-      .slice(0, LIMITS.rescanConcurrency);
-    for (const directory of stale) {
-      if (!await this.#scan.scan(directory)) unreadable.prefixes.add(directory.prefix);
-    }
-    if (stale.length > 0) return false;
+    const page = { bucket, query, range: pageRange(query, found.page), prefixes: found.prefixes };
+    if (!await directories.reconcile(page, missing.map(({ key }) => key))) return false;
     const changed = [...this.#changedFiles(bucket, found), ...missing]
-      .filter(({ key }) => !unreadable.keys.has(key));
+      .filter(({ key }) => !unreadable.has(key));
     let unread = LIMITS.pageHashBytesMax;
     await eachLimited(changed, LIMITS.refreshConcurrency, async ({ key, size }) => {
       unread -= size;
@@ -242,7 +215,7 @@ export class FileListing {
         await this.#reconciler.refresh(bucket, key, unread >= 0);
       } catch (error) {
         if (!isUnreadable(error)) throw error;
-        unreadable.keys.add(key);
+        unreadable.add(key);
         this.#context.tree.skipped.note(bucket, keyToPath(key));
       }
     });
@@ -270,64 +243,6 @@ export class FileListing {
       }
     }
     return { page: listPage(folded), objects, prefixes, witnesses };
-  }
-
-  /**
-   * Returns the directories that need a scan. Yields to the event loop periodically, because a
-   * page's range may span half a million directories.
-   */
-  async #staleDirectories(
-    bucket: string,
-    query: ListQuery,
-    found: CatalogPage,
-    missing: readonly ListedObject[],
-  ): Promise<DirectoryRow[]> {
-    const range = pageRange(query, found.page);
-    const stale: DirectoryRow[] = [];
-    for (const directory of this.#directoriesAbove(bucket, range.from)) {
-      if (this.#scan.isStale(directory)) stale.push(directory);
-    }
-    const turn = new TimeSlice();
-    for (const directory of this.#directoriesWithin(bucket, query, range, found.prefixes)) {
-      if (this.#scan.isStale(directory)) stale.push(directory);
-      if (turn.isOver) await turn.rest();
-    }
-    for (const { key } of missing) {
-      const nearest = this.#directoriesAbove(bucket, key).slice(-1);
-      stale.push(...nearest.filter((directory) => this.#scan.isStale(directory)));
-    }
-    return stale;
-  }
-
-  /**
-   * Returns the known directories that may contain the key's file. The parent of its plain path
-   * comes last.
-   */
-  #directoriesAbove(bucket: string, key: string): DirectoryRow[] {
-    const { read } = this.#context.catalog;
-    const folders = [...parentsOf(keyToPortablePath(key)), "", ...parentsOf(keyToPath(key))];
-    return folders.flatMap((path) => {
-      const prefix = directoryToPrefix(path);
-      return prefix === undefined ? [] : read.findDirectory(bucket, prefix) ?? [];
-    });
-  }
-
-  /**
-   * Yields the known directories in the range that can affect the page. Directories under one of
-   * the page's common prefixes are irrelevant as long as the prefix's first object exists.
-   */
-  *#directoriesWithin(
-    bucket: string,
-    query: ListQuery,
-    range: KeyRange,
-    prefixes: ReadonlySet<string>,
-  ): Generator<DirectoryRow> {
-    const { read } = this.#context.catalog;
-    const source = directorySource(read, bucket, query, range.to);
-    for (const entry of foldAll(source, query, range.from)) {
-      if (entry.kind === "row") yield entry.row.row;
-      else if (!prefixes.has(entry.prefix)) yield* foldersBelow(read, bucket, entry.prefix);
-    }
   }
 
   #exists({ bucket, key }: ListedObject): boolean {
@@ -381,7 +296,7 @@ function noncurrentEntry(row: ScannedVersion): ListedVersionEntry {
 
 /** Gives an unreadable file a provisional ETag. It is not stored, so the file is hashed later. */
 function withEtag(bucket: string, row: ListedRow, unreadable: Unreadable): ListedRow {
-  if (row[1] !== null || !unreadable.keys.has(row[0])) return row;
+  if (row[1] !== null || !unreadable.has(row[0])) return row;
   const [key, , size, modified, mtimeMs, ...rest] = row;
   return [key, placeholderEtag(bucket, key, { size, mtimeMs }), size, modified, mtimeMs, ...rest];
 }
@@ -417,49 +332,6 @@ function positionOf({ after, ...query }: VersionQuery): ListPosition {
   return after === undefined ? { kind: "start" } : markerPosition(after.key, query);
 }
 
-/** Yields all entries, starting at the key `start`. */
-function* foldAll<Row extends KeyPlace>(
-  source: RowSource<KeyPlace, Row>,
-  { prefix, delimiter }: Pick<ListQuery, "prefix" | "delimiter">,
-  start: string,
-): Generator<FoldedEntry<Row>> {
-  let from: LowerBound<KeyPlace> | undefined = { kind: "from", key: start };
-  while (from !== undefined) {
-    const limit = LIMITS.rescanBatch;
-    const page: FoldedPage<Row> = foldRows(source, { prefix, delimiter, from, limit });
-    yield* page.entries;
-    from = page.isTruncated ? boundAfter(page.entries.at(-1)) : undefined;
-  }
-}
-
-function* foldersBelow(
-  read: CatalogSession,
-  bucket: string,
-  prefix: string,
-): Generator<DirectoryRow> {
-  const query = { prefix, delimiter: "" };
-  const source = directorySource(read, bucket, query, undefined);
-  for (const entry of foldAll(source, query, prefix)) if (entry.kind === "row") yield entry.row.row;
-}
-
-/** Returns a row source for the directories whose prefixes sort before `end`. */
-function directorySource(
-  read: CatalogSession,
-  bucket: string,
-  query: Pick<ListQuery, "prefix" | "delimiter">,
-  end: string | undefined,
-): RowSource<KeyPlace, DirectoryPlace> {
-  const fold = findFold(query);
-  const within = (range: ScanRange<KeyPlace>) =>
-    textRange({ ...range, to: earlier(range.to, end) });
-  const placed = (row: DirectoryRow) => ({ key: row.prefix, row });
-  return {
-    scan: (range, limit) => read.scanDirectories(bucket, within(range), limit).map(placed),
-    skipScan: fold &&
-      ((range, limit) => read.skipScanDirectories(bucket, within(range), fold, limit).map(placed)),
-  };
-}
-
 /** Returns the range of keys that the page covers, including keys that do not exist. */
 function pageRange(query: ListQuery, page: ListPage): KeyRange {
   const last = page.next === undefined ? undefined : page.entries.at(-1);
@@ -477,9 +349,4 @@ function lowerKey({ after, prefix }: ListQuery): string {
 
 function endOf(entry: ListPage["entries"][number]): string | undefined {
   return entry.kind === "object" ? `${entry.object.key}\0` : prefixEnd(entry.prefix);
-}
-
-function earlier(a: string | undefined, b: string | undefined): string | undefined {
-  if (a === undefined || b === undefined) return a ?? b;
-  return compareUtf8(a, b) < 0 ? a : b;
 }

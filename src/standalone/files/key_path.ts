@@ -130,7 +130,7 @@ function readPortable(path: string): PlacedKey | undefined {
  */
 export function directoryToPrefix(path: string): string | undefined {
   if (path === "") return "";
-  const isPortable = path === PORTABLE || path.startsWith(`${PORTABLE}/`);
+  const isPortable = isPortablePath(path);
   const prefix = isPortable ? portableFoldersToText(path) : foldersToText(path + "/");
   if (prefix === undefined || (prefix !== "" && !isKey(prefix))) return undefined;
   const toPath = isPortable ? keyToPortablePath : keyToPath;
@@ -138,6 +138,10 @@ export function directoryToPrefix(path: string): string | undefined {
   if (!isPortable) return prefix;
   // The result is unique, because other prefixes end with "/" or with a much longer chunk.
   return prefix + (prefix === "" || prefix.endsWith("/") ? PORTABLE : `/+${PORTABLE}`);
+}
+
+export function isPortablePath(path: string): boolean {
+  return path === PORTABLE || path.startsWith(`${PORTABLE}/`);
 }
 
 /**

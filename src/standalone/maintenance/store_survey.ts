@@ -10,7 +10,7 @@ import type { VersionRow } from "../../store/rows/catalog_rows.ts";
 import type { CatalogSession } from "../catalog/catalog_session.ts";
 import type { FileStoreContext } from "../files/file_store_context.ts";
 import { StaleWhileRevalidate } from "../../base/async/stale_while_revalidate.ts";
-import { forEachBatch } from "../../base/async/concurrency.ts";
+import { forEachBatch, TimeSlice } from "../../base/async/concurrency.ts";
 
 export interface Survey {
   /** The totals by bucket name. */
@@ -48,6 +48,7 @@ export class StoreSurvey {
     const { read } = this.#context.catalog;
     const buckets = new Map<string, BucketTotal>();
     const tookMs: number[] = [];
+    const turn = new TimeSlice();
     for (const { name } of read.listBuckets()) {
       if (name === SYSTEM_BUCKET) continue;
       const total = { ...EMPTY_TOTAL };
@@ -61,8 +62,10 @@ export class StoreSurvey {
           total.olderBytes += size;
         }
       };
-      tookMs.push(await forEachBatch(objectSums(read, name), addObjects));
-      tookMs.push(await forEachBatch(read.allVersions(name, LIMITS.rescanBatch), addVersions));
+      tookMs.push(await forEachBatch(objectSums(read, name), addObjects, turn));
+      tookMs.push(
+        await forEachBatch(read.allVersions(name, LIMITS.rescanBatch), addVersions, turn),
+      );
       buckets.set(name, total);
     }
     const temp = await this.#countTemp();

@@ -84,7 +84,7 @@ async function findOrCreate(
   if (!isBucketName(bucket)) {
     throw new S3Error("InvalidBucketName", { details: { BucketName: bucket } });
   }
-  if ((await store.listBuckets()).length >= LIMITS.bucketsMax) throw new S3Error("TooManyBuckets");
+  if (store.knownBucketCount() >= LIMITS.bucketsMax) throw new S3Error("TooManyBuckets");
   try {
     await store.createBucket(bucket, init);
     return undefined;

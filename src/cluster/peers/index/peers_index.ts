@@ -104,6 +104,10 @@ export class PeersIndex implements KeyIndex<BlockBlob> {
     return await this.#options.buckets.list();
   }
 
+  knownBucketCount(): number {
+    return this.#options.records.stats().live.bucket;
+  }
+
   knownPolicy(name: string): string | undefined {
     const record = this.#options.records.find(bucketName(name));
     return record === undefined || record.isDeleted ? undefined : bucketInfo(record).policy;

@@ -69,6 +69,10 @@ export class PostgresBuckets {
     return this.#known.get(name);
   }
 
+  get knownCount(): number {
+    return this.#known.size;
+  }
+
   async list(): Promise<BucketInfo[]> {
     const rows = await this.#options.database.read(bindQuery(ALL));
     this.#known = new Map(rows.map((row) => [String(row["name"]), knownBucket(row)]));

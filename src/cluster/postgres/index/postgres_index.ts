@@ -103,6 +103,10 @@ export class PostgresIndex implements KeyIndex<BlockBlob> {
     return (await this.#buckets.find(name))?.info;
   }
 
+  knownBucketCount(): number {
+    return this.#buckets.knownCount;
+  }
+
   knownPolicy(name: string): string | undefined {
     return this.#buckets.known(name)?.info.policy;
   }

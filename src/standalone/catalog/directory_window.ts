@@ -1,0 +1,73 @@
+/**
+ * Reads the entries of a directory that belong to one range of keys. A directory can only be read
+ * whole and in no particular order, but the memory needed depends on the window alone.
+ */
+
+import { compareUtf8 } from "../../store/names.ts";
+import type { FileTree } from "../files/file_tree.ts";
+import { directoryToPrefix, isPortablePath } from "../files/key_path.ts";
+import { readFolder } from "../files/tree_walk.ts";
+import { contains, type KeyRange } from "./key_ranges.ts";
+
+export interface WindowQuery {
+  readonly from: string;
+  /** The least number of entries to return, unless fewer follow `from`. At most twice as many are. */
+  readonly size: number;
+  readonly signal?: AbortSignal | undefined;
+}
+
+export interface DirectoryWindow {
+  /** The range in which the window is complete. It is unbounded for a small directory. */
+  readonly range: KeyRange;
+  readonly keys: Set<string>;
+  /** The subdirectories that may contain keys of the range. */
+  readonly folders: readonly Folder[];
+}
+
+interface Folder {
+  readonly prefix: string;
+  readonly path: string;
+}
+
+/** A file, or a subdirectory if it has a path. `place` is its key or prefix. */
+interface Entry {
+  readonly place: string;
+  readonly path?: string;
+}
+
+/** Throws if the directory is unreadable. Notes the entries that cannot be served. */
+export async function readWindow(
+  tree: FileTree,
+  { bucket, path }: { readonly bucket: string; readonly path: string },
+  { from, size, signal }: WindowQuery,
+): Promise<DirectoryWindow> {
+  let range: KeyRange = { from: "", to: undefined };
+  let entries: Entry[] = [];
+  // These folders may contain keys of the range although their prefixes sort outside it.
+  const enclosing: Folder[] = [];
+  for await (const entry of readFolder(tree.rootOf(bucket), path)) {
+    signal?.throwIfAborted();
+    if (entry.kind === "file") {
+      if (contains(range, entry.key)) entries.push({ place: entry.key });
+    } else if (entry.kind === "folder") {
+      const prefix = directoryToPrefix(entry.path) ?? "";
+      if (isPortablePath(entry.path) || from.startsWith(prefix)) {
+        enclosing.push({ prefix, path: entry.path });
+      } else if (contains(range, prefix)) entries.push({ place: prefix, path: entry.path });
+    } else tree.skipped.note(bucket, entry.path);
+    if (entries.length < 2 * size) continue;
+    const following = entries.filter(({ place }) => compareUtf8(place, from) >= 0).sort(byPlace);
+    range = { from, to: following[size]?.place ?? range.to };
+    entries = following.slice(0, size);
+  }
+  entries.sort(byPlace);
+  const keys = new Set(entries.flatMap(({ place, path }) => path === undefined ? place : []));
+  const folders = entries.flatMap(({ place, path }) =>
+    path === undefined ? [] : { prefix: place, path }
+  );
+  return { range, keys, folders: [...enclosing, ...folders] };
+}
+
+function byPlace(a: Entry, b: Entry): number {
+  return compareUtf8(a.place, b.place);
+}

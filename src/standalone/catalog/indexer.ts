@@ -1,0 +1,68 @@
+/**
+ * Scans in the background the directories that have never been scanned completely, such as those of
+ * a folder that already had files. Listings do not depend on this, because they scan what they need.
+ */
+
+import { allSettled } from "../../base/async/concurrency.ts";
+import { LIMITS } from "../../base/limits.ts";
+import type { Job, Pass } from "../../store/jobs/scheduler.ts";
+import type { Catalog } from "./catalog.ts";
+import type { DirectoryScan } from "./directory_scan.ts";
+
+export interface IndexingProgress {
+  /** The number of files that scans have added to the catalog since the server started. */
+  readonly filesAdded: number;
+  /** The number of directories that are known to need a scan. A scan may discover more. */
+  readonly foldersLeft: number;
+}
+
+export class Indexer implements Job {
+  readonly name = "indexing";
+  readonly intervalMs = LIMITS.indexingIntervalMs;
+  readonly #catalog: Catalog;
+  readonly #scan: DirectoryScan;
+  #isRunning = false;
+
+  constructor(catalog: Catalog, scan: DirectoryScan) {
+    this.#catalog = catalog;
+    this.#scan = scan;
+  }
+
+  /** The progress of the current run, or undefined if there is nothing left to do. */
+  get progress(): IndexingProgress | undefined {
+    const foldersLeft = this.backlog();
+    return foldersLeft === 0 ? undefined : { filesAdded: this.#scan.filesAdded, foldersLeft };
+  }
+
+  backlog(): number {
+    const mayHaveWork = this.#isRunning || this.#scan.hasLeftWork;
+    return mayHaveWork ? this.#catalog.read.countUnscanned() : 0;
+  }
+
+  async run({ eachBucket, signal }: Pass): Promise<void> {
+    if (!this.#scan.hasLeftWork) return;
+    this.#scan.hasLeftWork = false;
+    this.#isRunning = true;
+    await eachBucket(async ({ name, isMissing }) => {
+      if (!isMissing) await this.#indexBucket(name, signal);
+    }).finally(() => this.#isRunning = false);
+  }
+
+  /**
+   * Visits the directories in the order of their prefixes. Each batch is followed by its own
+   * subdirectories, so only those directories are remembered that stay unscanned after a visit.
+   */
+  async #indexBucket(bucket: string, signal: AbortSignal): Promise<void> {
+    const failed = new Set<string>();
+    for (let from = ""; !signal.aborted;) {
+      const batch = this.#catalog.read
+        .listUnscanned(bucket, from, failed.size + LIMITS.indexingConcurrency)
+        .filter(({ prefix }) => !failed.has(prefix)).slice(0, LIMITS.indexingConcurrency);
+      if (batch[0] === undefined) return;
+      from = batch[0].prefix;
+      await allSettled(batch.map(async (directory) => {
+        if (!await this.#scan.scanAll(directory, signal)) failed.add(directory.prefix);
+      }));
+    }
+  }
+}

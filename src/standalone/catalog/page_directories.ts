@@ -1,0 +1,168 @@
+/** Finds the directories that can affect a list page, and scans those that have changed. */
+
+import { allSettled, TimeSlice } from "../../base/async/concurrency.ts";
+import { parentsOf } from "../../base/disk/paths.ts";
+import { LIMITS } from "../../base/limits.ts";
+import {
+  boundAfter,
+  type FoldedEntry,
+  type FoldedPage,
+  foldRows,
+  type KeyPlace,
+  type LowerBound,
+  type RowSource,
+  type ScanRange,
+} from "../../store/listing.ts";
+import type { ListQuery } from "../../store/object_store.ts";
+import type { DirectoryRow } from "../../store/rows/catalog_rows.ts";
+import { directoryToPrefix, keyToPath, keyToPortablePath } from "../files/key_path.ts";
+import type { CatalogSession } from "./catalog_session.ts";
+import { type DirectoryScan, textRange } from "./directory_scan.ts";
+import { earlier, type KeyRange } from "./key_ranges.ts";
+import { findFold } from "./skip_scan.ts";
+
+/** A page as the catalog has it. */
+export interface PageOutline {
+  readonly bucket: string;
+  readonly query: ListQuery;
+  /** The keys that the page covers, including keys that do not exist. */
+  readonly range: KeyRange;
+  /** The page's common prefixes. */
+  readonly prefixes: ReadonlySet<string>;
+}
+
+interface DirectoryPlace extends KeyPlace {
+  readonly row: DirectoryRow;
+}
+
+/** A directory to check, and the keys that matter. */
+interface Candidate {
+  readonly directory: DirectoryRow;
+  readonly range: KeyRange;
+  /** The common prefix that the directory is under, if any. One file is enough to list it. */
+  readonly commonPrefix?: string;
+}
+
+/** Holds the state of one request, which calls `reconcile` until its page is confirmed. */
+export class PageDirectories {
+  readonly #read: CatalogSession;
+  readonly #scan: DirectoryScan;
+  /** The prefixes of the directories that could not be read. Their rows are listed unverified. */
+  readonly #unreadable = new Set<string>();
+  /** The common prefixes under which a file has been sought without a scan. */
+  readonly #sampled = new Set<string>();
+
+  constructor(read: CatalogSession, scan: DirectoryScan) {
+    this.#read = read;
+    this.#scan = scan;
+  }
+
+  /**
+   * Returns true if all directories match the catalog. Otherwise scans the first few that do not,
+   * after which the page must be read again. `missing` has the keys whose files were not found.
+   */
+  async reconcile(page: PageOutline, missing: readonly string[]): Promise<boolean> {
+    const toScan: Candidate[] = [];
+    const toSample = new Map<string, DirectoryRow>();
+    // A page's range may span half a million directories.
+    const turn = new TimeSlice();
+    for (const candidate of this.#candidates(page, missing)) {
+      if (turn.isOver) await turn.rest();
+      const { directory, range, commonPrefix } = candidate;
+      if (commonPrefix !== undefined && toSample.has(commonPrefix)) continue;
+      if (this.#unreadable.has(directory.prefix) || !this.#scan.isStale(directory, range)) continue;
+      if (commonPrefix === undefined || this.#sampled.has(commonPrefix)) toScan.push(candidate);
+      else toSample.set(commonPrefix, directory);
+      if (toScan.length >= LIMITS.rescanConcurrency || toSample.size >= LIMITS.sampleConcurrency) {
+        break;
+      }
+    }
+    for (const prefix of toSample.keys()) this.#sampled.add(prefix);
+    await allSettled([
+      ...toSample.values().map((directory) => this.#scan.addAnyFile(directory)),
+      ...toScan.map(async ({ directory, range }) => {
+        if (!await this.#scan.scan(directory, range.from)) this.#unreadable.add(directory.prefix);
+      }),
+    ]);
+    return toScan.length + toSample.size === 0;
+  }
+
+  /**
+   * Yields the known directories that can affect the page. Those under one of the page's common
+   * prefixes are irrelevant as long as the prefix's first object exists.
+   */
+  *#candidates(
+    { bucket, query, range, prefixes }: PageOutline,
+    missing: readonly string[],
+  ): Generator<Candidate> {
+    for (const directory of this.#directoriesAbove(bucket, range.from)) yield { directory, range };
+    const source = directorySource(this.#read, bucket, query, range.to);
+    for (const entry of foldAll(source, query, range.from)) {
+      if (entry.kind === "row") yield { directory: entry.row.row, range };
+      else if (!prefixes.has(entry.prefix)) {
+        for (const directory of foldersBelow(this.#read, bucket, entry.prefix)) {
+          yield { directory, range, commonPrefix: entry.prefix };
+        }
+      }
+    }
+    for (const key of missing) {
+      const directory = this.#directoriesAbove(bucket, key).at(-1);
+      if (directory !== undefined) yield { directory, range: { from: key, to: `${key}\0` } };
+    }
+  }
+
+  /**
+   * Returns the known directories that may contain the key's file. The parent of its plain path
+   * comes last.
+   */
+  #directoriesAbove(bucket: string, key: string): DirectoryRow[] {
+    const folders = [...parentsOf(keyToPortablePath(key)), "", ...parentsOf(keyToPath(key))];
+    return folders.flatMap((path) => {
+      const prefix = directoryToPrefix(path);
+      return prefix === undefined ? [] : this.#read.findDirectory(bucket, prefix) ?? [];
+    });
+  }
+}
+
+/** Yields all entries, starting at the key `start`. */
+function* foldAll<Row extends KeyPlace>(
+  source: RowSource<KeyPlace, Row>,
+  { prefix, delimiter }: Pick<ListQuery, "prefix" | "delimiter">,
+  start: string,
+): Generator<FoldedEntry<Row>> {
+  let from: LowerBound<KeyPlace> | undefined = { kind: "from", key: start };
+  while (from !== undefined) {
+    const limit = LIMITS.rescanBatch;
+    const page: FoldedPage<Row> = foldRows(source, { prefix, delimiter, from, limit });
+    yield* page.entries;
+    from = page.isTruncated ? boundAfter(page.entries.at(-1)) : undefined;
+  }
+}
+
+function* foldersBelow(
+  read: CatalogSession,
+  bucket: string,
+  prefix: string,
+): Generator<DirectoryRow> {
+  const query = { prefix, delimiter: "" };
+  const source = directorySource(read, bucket, query, undefined);
+  for (const entry of foldAll(source, query, prefix)) if (entry.kind === "row") yield entry.row.row;
+}
+
+/** Returns a row source for the directories whose prefixes sort before `end`. */
+function directorySource(
+  read: CatalogSession,
+  bucket: string,
+  query: Pick<ListQuery, "prefix" | "delimiter">,
+  end: string | undefined,
+): RowSource<KeyPlace, DirectoryPlace> {
+  const fold = findFold(query);
+  const within = (range: ScanRange<KeyPlace>) =>
+    textRange({ ...range, to: earlier(range.to, end) });
+  const placed = (row: DirectoryRow) => ({ key: row.prefix, row });
+  return {
+    scan: (range, limit) => read.scanDirectories(bucket, within(range), limit).map(placed),
+    skipScan: fold &&
+      ((range, limit) => read.skipScanDirectories(bucket, within(range), fold, limit).map(placed)),
+  };
+}
