@@ -68,6 +68,8 @@ export interface ImportSource
   extends Pick<ObjectStore, "listBuckets" | "listVersions" | "open" | "findParts"> {
   /** The number of problems that the source itself has reported. */
   readonly problems?: number;
+  /** Completes a listed object, if listings lack metadata. `open` then receives the result. */
+  describe?(listed: ObjectInfo): Promise<ObjectInfo>;
   /** Returns whether the key may exist but is not listed because it cannot be read. */
   isUnreadable?(target: Target): boolean;
   /**
@@ -95,6 +97,9 @@ export async function importStore(
 ): Promise<number> {
   return await new Import(source, sink, bar, print, options).run();
 }
+
+/** A failure of the whole source, which aborts the import. */
+export class ImportStopped extends Error {}
 
 /** A failure that affects one version and does not abort the import. */
 class ObjectProblem extends Error {}
@@ -154,7 +159,7 @@ class Import {
     const importNext = async () => {
       // An error in one loop closes the shared generator, which ends the other loops too.
       for await (const versions of keys) {
-        await this.#importKey(versions.reverse());
+        await this.#importKey(await this.#describe(versions.reverse()));
       }
     };
     const outcomes = await Promise.allSettled(
@@ -176,6 +181,20 @@ class Import {
     this.#bar.erase();
     const what = `${count(kept, "version")} not in the source`;
     this.#print(`${bucket}: kept ${what}: import with --delete to delete them`);
+  }
+
+  /** Returns the versions with their metadata, and reports those that cannot be described. */
+  async #describe(listed: readonly ListedVersionEntry[]): Promise<readonly ListedVersionEntry[]> {
+    const describe = this.#source.describe?.bind(this.#source);
+    if (describe === undefined) return listed;
+    const versions: ListedVersionEntry[] = [];
+    for (const version of listed) {
+      await this.#attempt(version, async () => {
+        if (version.kind === "marker") versions.push(version);
+        else versions.push({ ...version, object: await asProblem(describe(version.object)) });
+      });
+    }
+    return versions;
   }
 
   /** Imports the versions of one key, oldest first, so that the last one ends up current. */
@@ -338,7 +357,8 @@ async function asProblem<T>(reading: Promise<T>): Promise<T> {
   }
 }
 
-function toProblem(error: unknown): ObjectProblem {
+function toProblem(error: unknown): Error {
+  if (error instanceof ImportStopped) return error;
   const isGone = error instanceof S3Error && error.code === "NoSuchKey";
   return new ObjectProblem(
     isGone ? "it was deleted during the import" : `it can't be read: ${systemReason(error)}`,

@@ -1,7 +1,9 @@
 /** Compares a bucket with a target by merging their listings, one page at a time. */
 
 import { eachLimited } from "../../base/async/concurrency.ts";
+import { S3Error } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
+import { systemReason } from "../../base/start_error.ts";
 import { findObject } from "../find_object.ts";
 import { compareUtf8 } from "../names.ts";
 import type { ListPosition, ObjectInfo } from "../object_store.ts";
@@ -10,13 +12,14 @@ import { findChange } from "./find_change.ts";
 import type { RemoteBucket } from "./remote_bucket.ts";
 import { RemoteError } from "./remote_error.ts";
 import type { SourceStore } from "./source_bytes.ts";
+import { withRetries } from "./with_retries.ts";
 
 export interface Difference {
   readonly key: string;
   /**
    * - "newer": the target has a newer object from another writer.
    * - "extra": only the target has the key.
-   * - "uncopyable": a permanent error prevents the copy.
+   * - "uncopyable": an error prevents the copy or the comparison of this key.
    */
   readonly kind: "missing" | "different" | "newer" | "extra" | "uncopyable";
   readonly reason: string;
@@ -59,11 +62,10 @@ export async function* compareBucket(
     await eachLimited(pairs, LIMITS.remoteCompareConcurrency, async (pair) => {
       if (failures.length > 0) return;
       try {
-        const found = await findDifference(store, origin, remote, pair);
+        const found = await compareKey(store, origin, remote, pair);
         if (found !== undefined) differences.push({ key: pair.key, ...found });
       } catch (error) {
-        if (!(error instanceof RemoteError) || error.isTemporary) failures.push(error);
-        else differences.push({ key: pair.key, kind: "uncopyable", reason: error.message });
+        failures.push(error);
       }
     });
     if (failures.length > 0) throw failures[0];
@@ -77,6 +79,23 @@ export async function* compareBucket(
     pairs = [];
   }
   if (pairs.length > 0) yield await compare(pairs);
+}
+
+/** Reports a failure as a difference of the key, unless it concerns the whole bucket or target. */
+async function compareKey(
+  store: SourceStore,
+  origin: string,
+  remote: RemoteBucket,
+  pair: Pair,
+): Promise<Omit<Difference, "key"> | undefined> {
+  const attempt = () => findDifference(store, origin, remote, pair);
+  try {
+    return await withRetries(LIMITS.remotePartAttemptsMax, attempt, remote.signal);
+  } catch (error) {
+    if (error instanceof S3Error && error.code !== "InternalError") throw error;
+    if (!(error instanceof RemoteError) || error.isTemporary) await remote.ping();
+    return { kind: "uncopyable", reason: systemReason(error) };
+  }
 }
 
 async function findDifference(

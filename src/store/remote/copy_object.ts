@@ -94,14 +94,19 @@ export async function findObstacle(
     const message = "the object is encrypted with SSE-C, and the server does not have its key";
     return new RemoteError("CustomerKey", message);
   }
-  const { protocol, hostname } = new URL(remote.client.origin);
-  if (protocol !== "https:" && !isThisMachine(hostname)) {
+  if (!isSecureOrigin(remote.client.origin)) {
     const message = "an encrypted object is not sent over plain http: use an https target";
     return new RemoteError("InsecureTransport", message);
   }
   if (await remote.hasEncryption()) return undefined;
   const message = "the object is encrypted, and the target does not support SSE-S3";
   return new RemoteError("EncryptionUnsupported", message);
+}
+
+/** Returns whether plaintext that is exchanged with `origin` stays private. */
+export function isSecureOrigin(origin: string): boolean {
+  const { protocol, hostname } = new URL(origin);
+  return protocol === "https:" || isThisMachine(hostname);
 }
 
 /** Returns whether the object is a replica whose original write was made on this target. */

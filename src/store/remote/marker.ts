@@ -22,6 +22,8 @@ export interface Marker {
   readonly modifiedMs: number;
   /** The original's ETag. The replica's differs if it was uploaded in different parts. */
   readonly etag: string;
+  /** Whether the original is encrypted. Some servers encrypt every object. */
+  readonly isEncrypted: boolean;
 }
 
 type Place = Pick<ObjectInfo, "bucket" | "key" | "size">;
@@ -29,7 +31,7 @@ type Marked = Place & Pick<ObjectInfo, "etag"> & {
   readonly meta: Pick<ObjectInfo["meta"], "user">;
 };
 
-const FORMAT = /^(\w+) (\d{1,15}) ([\w-]+) (\w+)$/;
+const FORMAT = /^(\w+) (\d{1,15}) ([\w-]+) (plain|encrypted) (\w+)$/;
 
 /** Identifies a bucket among the buckets of all servers. */
 export function originOf({ name, createdMs }: Pick<BucketInfo, "name" | "createdMs">): string {
@@ -37,8 +39,10 @@ export function originOf({ name, createdMs }: Pick<BucketInfo, "name" | "created
 }
 
 /** Formats the marker for a replica that is stored at `place`. */
-export function formatMarker({ origin, modifiedMs, etag }: Marker, place: Place): string {
-  return `${origin} ${Math.max(0, Math.floor(modifiedMs))} ${etag} ${placeHash(place)}`;
+export function formatMarker(marker: Marker, place: Place): string {
+  const { origin, modifiedMs, etag, isEncrypted } = marker;
+  const kind = isEncrypted ? "encrypted" : "plain";
+  return `${origin} ${modifiedMs} ${etag} ${kind} ${placeHash(place)}`;
 }
 
 /**
@@ -49,11 +53,11 @@ export function formatMarker({ origin, modifiedMs, etag }: Marker, place: Place)
 export function findMarker(object: Marked, hasOpaqueEtag = false): Marker | undefined {
   const text = object.meta.user[MARKER_NAME];
   if (text === undefined) return undefined;
-  const [, origin = "", time, etag = "", place] = FORMAT.exec(text) ?? [];
+  const [, origin = "", time, etag = "", kind, place] = FORMAT.exec(text) ?? [];
   if (place !== placeHash(object)) return undefined;
   const areComparable = !hasOpaqueEtag && !etag.includes("-") && !object.etag.includes("-");
   if (areComparable && etag !== object.etag) return undefined;
-  return { origin, modifiedMs: Number(time), etag };
+  return { origin, modifiedMs: Number(time), etag, isEncrypted: kind === "encrypted" };
 }
 
 /** Returns whether replication wrote the object. */
@@ -63,7 +67,9 @@ export function isReplica(info: ObjectInfo): boolean {
 
 /** Returns the original write of a local object in the bucket `origin`. */
 export function originalOf(info: ObjectInfo, origin: string): Marker {
-  return findMarker(info) ?? { origin, modifiedMs: Math.floor(info.modifiedMs), etag: info.etag };
+  const { etag, meta: { encryption } } = info;
+  const modifiedMs = Math.max(0, Math.floor(info.modifiedMs));
+  return findMarker(info) ?? { origin, modifiedMs, etag, isEncrypted: encryption !== undefined };
 }
 
 export function withoutMarker(user: Marked["meta"]["user"]): Record<string, string> {

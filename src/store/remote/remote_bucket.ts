@@ -13,6 +13,7 @@ import { parseRemoteObject, type RemoteObject, unquote } from "./remote_object.t
 import { childrenOf, listedKey, textOf, type XmlElement } from "./response_xml.ts";
 import { type RemoteRequest, type RemoteResponse, S3Client } from "./s3_client.ts";
 import type { Credentials } from "./sign_request.ts";
+import { findTargetParts, type TargetParts } from "./target_url.ts";
 
 export interface RemoteTarget extends Credentials {
   /** `https://host/bucket`, optionally followed by `/prefix`. */
@@ -42,23 +43,15 @@ export interface ListedObject {
 /** The request headers that make a HEAD or GET return everything in a `RemoteObject`. */
 export const DESCRIBE_HEADERS = { "x-amz-checksum-mode": "ENABLED", [REPLICATION_HEADER]: "1" };
 
-/** Splits a target's URL. The prefix is empty or ends with a slash. Throws RemoteError. */
-export function parseTargetUrl(text: string): { origin: string; bucket: string; prefix: string } {
-  const url = URL.parse(text);
-  const [, bucket = "", rest = ""] = /^\/([\w.-]+)(?:\/(.*?)\/*)?$/.exec(url?.pathname ?? "") ?? [];
-  const isPlain = url !== null && /^https?:$/.test(url.protocol) &&
-    url.username + url.password + url.search + url.hash === "";
-  const invalid = new RemoteError(
+/** Splits a target's URL. Throws RemoteError. */
+export function parseTargetUrl(text: string): TargetParts {
+  const parts = findTargetParts(text);
+  if (parts !== undefined) return parts;
+  throw new RemoteError(
     "InvalidUrl",
     "the URL must have the form https://host/bucket or https://host/bucket/prefix, " +
       "without credentials",
   );
-  if (!isPlain || bucket === "") throw invalid;
-  try {
-    return { origin: url.origin, bucket, prefix: rest && `${decodeURIComponent(rest)}/` };
-  } catch {
-    throw invalid;
-  }
 }
 
 /** Every method throws RemoteError. */

@@ -50,7 +50,7 @@ export async function readSource(
   }
   const sizes = stored?.map(({ size }) => size) ?? splitSizes(info);
   const isSplit = stored === undefined && sizes.length > 1;
-  const whole = isSplit && isContentHash(info.etag, stored) ? new EtagHash(undefined) : undefined;
+  const whole = isSplit && isVerifiable(info) ? new EtagHash(undefined) : undefined;
   const hashes = await hashParts(chunksOf(object.body()), sizes, info.meta.checksum, (chunk) => {
     signal.throwIfAborted();
     whole?.update(chunk);
@@ -58,7 +58,7 @@ export async function readSource(
   if (hashes === undefined) throw damaged();
   const digests = hashes.map(({ md5 }) => Uint8Array.fromBase64(md5).toHex());
   const etag = stored === undefined ? whole?.digest() ?? digests[0] : multipartEtag(digests);
-  if (isContentHash(info.etag, stored) && etag !== info.etag) throw damaged();
+  if (isVerifiable(info) && etag !== info.etag) throw damaged();
   let end = 0;
   const parts = hashes.map(({ size, ...hashes }) => {
     const start = (end += size) - size;
@@ -72,11 +72,19 @@ async function readBuffered(object: OpenObject): Promise<SourceBytes> {
   const opened = object.body();
   const body = opened instanceof Uint8Array ? opened : await new Response(opened).bytes();
   const md5 = hash("md5", body, "buffer");
-  if (body.length !== size || (isContentHash(etag, undefined) && md5.toString("hex") !== etag)) {
+  if (body.length !== size || (isVerifiable(object.info) && md5.toString("hex") !== etag)) {
     throw damaged();
   }
   const part = { body, md5: md5.toString("base64"), checksum: meta.checksum?.value };
   return { isMultipart: false, parts: [part] };
+}
+
+/**
+ * Returns whether the bytes must match the ETag. Decryption authenticates an encrypted object, whose
+ * ETag may come from another server and not be a hash.
+ */
+function isVerifiable({ etag, partCount, meta }: ObjectInfo): boolean {
+  return meta.encryption === undefined && isContentHash(etag, partCount);
 }
 
 /** Returns the part sizes for an object that was stored with a single PUT. */

@@ -1,6 +1,5 @@
 /** Uploads a verified object to a target, with one PUT or in parts. */
 
-import { sleep, systemTimers } from "../../base/async/timers.ts";
 import { checksumHeaderName, isChecksumTypeAllowed } from "../../base/hashes/checksum.ts";
 import { LIMITS } from "../../base/limits.ts";
 import type { Checksum, ObjectInfo } from "../object_store.ts";
@@ -18,6 +17,7 @@ import {
 import { findRoot, textElement, textOf } from "./response_xml.ts";
 import { encodeQuery } from "./sign_request.ts";
 import type { SourceBytes, SourcePart } from "./source_bytes.ts";
+import { withRetries } from "./with_retries.ts";
 
 export interface Upload {
   readonly info: ObjectInfo;
@@ -129,13 +129,12 @@ async function sendParts(
   try {
     let list = "";
     for (const [index, part] of bytes.parts.entries()) {
-      const { headers: { etag = "" } } = await withRetries(remote, () =>
-        remote.call(key, {
-          method: "PUT",
-          query: { partNumber: String(index + 1), uploadId },
-          headers: integrityHeaders(part, checksum),
-          body: part.body,
-        }));
+      const query = { partNumber: String(index + 1), uploadId };
+      const headers = integrityHeaders(part, checksum);
+      const put = () => remote.call(key, { method: "PUT", query, headers, body: part.body });
+      // One dropped connection must not restart a large object.
+      const response = await withRetries(LIMITS.remotePartAttemptsMax, put, remote.signal);
+      const { etag = "" } = response.headers;
       const sum = checksum ? textElement(`Checksum${checksum.algorithm}`, part.checksum ?? "") : "";
       list += `<Part>${textElement("PartNumber", index + 1)}${
         textElement("ETag", etag)
@@ -154,19 +153,5 @@ async function sendParts(
     // The first error is the one to report. The abort fails too if the target is down.
     await remote.call(key, { method: "DELETE", query: { uploadId } }).catch(() => {});
     throw error;
-  }
-}
-
-/** Retries a part, so that one dropped connection does not restart a large object. */
-async function withRetries<T>(remote: RemoteBucket, work: () => Promise<T>): Promise<T> {
-  for (let attempt = 1;; attempt++) {
-    try {
-      return await work();
-    } catch (error) {
-      const isTransient = error instanceof RemoteError &&
-        (error.code === "Unreachable" || (error.isTemporary && (error.status ?? 0) >= 500));
-      if (!isTransient || attempt === LIMITS.remotePartAttemptsMax) throw error;
-      await sleep(systemTimers, attempt * LIMITS.remoteRetryMs, remote.signal);
-    }
   }
 }
