@@ -91,7 +91,7 @@ export interface ImportOptions {
 export async function importStore(
   source: ImportSource,
   sink: ImportSink,
-  bar: ProgressBar,
+  bar: Pick<ProgressBar, "show" | "erase">,
   print: (line: string) => void,
   options: ImportOptions = { deletes: false },
 ): Promise<number> {
@@ -108,7 +108,7 @@ class WrongBytes extends ObjectProblem {}
 class Import {
   readonly #source: ImportSource;
   readonly #sink: ImportSink;
-  readonly #bar: ProgressBar;
+  readonly #bar: Pick<ProgressBar, "show" | "erase">;
   readonly #print: (line: string) => void;
   readonly #options: ImportOptions;
   #bytesTotal = 0;
@@ -124,7 +124,7 @@ class Import {
   constructor(
     source: ImportSource,
     sink: ImportSink,
-    bar: ProgressBar,
+    bar: Pick<ProgressBar, "show" | "erase">,
     print: (line: string) => void,
     options: ImportOptions,
   ) {
