@@ -63,7 +63,7 @@ Deno.test("check finds corrupt content, and passes once a good copy is restored"
   assertEquals([isSound, problems[0].kind, problems[0].subject], [false, "damaged", "stuff/big"]);
 
   await Deno.writeFile(`${temp.path}/stuff/big`, BODIES.big);
-  assertEquals((await check("--repair")).code, 1);
+  assertEquals((await check("--repair")).code, 0);
   assertEquals(await check(), { code: 0, stdout: SOUND, stderr: "" });
 });
 

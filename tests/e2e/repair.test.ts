@@ -4,6 +4,7 @@ import { assertEquals, assertMatch } from "@std/assert";
 import { openDatabase } from "../../src/base/disk/database.ts";
 import { blake3Hex } from "../../src/base/hashes/blake3.ts";
 import { patternBytes } from "../support/bytes.ts";
+import { openTestDatabase, sql } from "../support/postgres.ts";
 import { ScrubbedServer } from "../support/scrubbed_server.ts";
 import { TempDir } from "../support/temp_dir.ts";
 import { until } from "../support/until.ts";
@@ -65,10 +66,45 @@ Deno.test("a peer's scrub repairs blocks and records from another node, and name
   assertEquals(listAside(second).length, 2);
   assertEquals(listAside(second, "bkt"), [flipped(SMALL), flipped(SMALL)]);
   assertMatch((await second.status()).problems.join("\n"), /^bkt\/lost .* is damaged: a block/m);
+  assertMatch((await first.status()).problems.join("\n"), /has found damage in bkt\/lost /);
   assertEquals((await second.send("GET", "/bkt/lost")).status, 503);
 
   // An upload of the same bytes brings the block back.
   await second.put("/bkt/other", lost);
   await second.untilDamaged();
   assertEquals((await first.send("GET", "/bkt/lost")).bytes, lost);
+});
+
+Deno.test("with PostgreSQL, the scrub repairs blocks from another node and names other damage", async () => {
+  const index = await openTestDatabase();
+  if (index === undefined) return;
+  await using dir = await TempDir.make();
+  const flags = [...NODE, `--index=${index}`];
+  await using first = await ScrubbedServer.start(`${dir.path}/a`, ...flags);
+  await using second = await ScrubbedServer.start(`${dir.path}/b`, ...flags);
+  await until(async () => (await first.status()).nodes?.length === 2, "both nodes");
+  const lost = patternBytes(LARGE.length, 2);
+  await first.put("/bkt/small", SMALL);
+  await first.put("/bkt/large", LARGE);
+  await first.put("/bkt/lost", lost);
+  for (const node of [first, second]) await node.flip(blockPath(lost));
+  await second.flip(blockPath(LARGE));
+  await sql(
+    index,
+    "UPDATE objects SET inline = set_byte(inline, 10, get_byte(inline, 10) # 255) WHERE size = 1000",
+  );
+
+  await Promise.all([first.scrub(), second.scrub()]);
+  for (const node of [first, second]) {
+    const names = async () => (await node.status()).problems.join();
+    await until(
+      async () => /bkt\/small/.test(await names()) && /bkt\/lost/.test(await names()),
+      "both names",
+    );
+    assertEquals((await node.send("GET", "/bkt/small")).status, 500);
+    const headers = { "x-amz-copy-source": "/bkt/small" };
+    assertEquals((await node.send("PUT", "/bkt/copy", { headers })).status, 500);
+  }
+  assertEquals(Deno.readFileSync(`${second.dataDir}/${blockPath(LARGE)}`), LARGE);
+  assertEquals(listAside(second).length, 2);
 });

@@ -37,7 +37,7 @@ Deno.test("status reports on a standalone server", async () => {
   assertEquals((await runProgram(["check", `--data-dir=${program.dataDir}`])).code, 1);
   const rotten = await ask(program, "status");
   assertEquals(rotten.code, 1);
-  assertMatch(rotten.stdout, /\n! the check of .* found a problem with photos\/a\.txt: its bytes/);
+  assertMatch(rotten.stdout, /\n! photos\/a\.txt is damaged: its bytes/);
   await program.stop();
   const gone = await ask(program, "status");
   assertEquals([gone.code, gone.stdout], [1, ""]);

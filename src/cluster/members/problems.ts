@@ -13,6 +13,8 @@ export interface MemberView {
     readonly underReplicatedBlocks?: number;
     /** The number of blocks that the member could not find on any reachable node. */
     readonly lostBlocks?: number;
+    /** The names of the first objects that another member has found to be damaged. */
+    readonly damagedObjects?: unknown;
     /** The reason why the member's own disk accepts no writes. */
     readonly outage?: string | undefined;
     /** Whether the member's disk has no room for blocks. */
@@ -120,6 +122,12 @@ export function findProblems(
       continue;
     }
     const { freeBytes, totalBytes, outage, isFull } = report;
+    if (Array.isArray(report.damagedObjects) && report.damagedObjects.length > 0) {
+      problems.push(
+        `${address} has found damage in ${report.damagedObjects.join(", ")}. ` +
+          "Run zs3 status on that node for the details",
+      );
+    }
     if (outage !== undefined) problems.push(`${address} refuses writes: ${outage}`);
     else if (isFull) {
       problems.push(

@@ -36,6 +36,8 @@ export interface DatabaseNodeOptions extends Omit<NodeOptions, "md5Thread"> {
   readonly blocks: BlockStore;
   readonly id: NodeId;
   readonly describe: RegistryOptions["describe"];
+  /** Returns the names of damaged objects, for the status of other nodes. */
+  readonly listDamaged?: () => string[];
 }
 
 type Handlers = Record<string, (message: Message) => PeerAnswer | Promise<PeerAnswer>>;
@@ -47,6 +49,8 @@ export interface MissingCopies {
   readonly lostBlocks: number;
   /** The reason why a node's disk accepts no copies, for each other node that reports one. */
   readonly outages: ReadonlyMap<NodeId, string>;
+  /** The names of the damaged objects that each other node reports. */
+  readonly damagedObjects: ReadonlyMap<NodeId, unknown>;
 }
 
 export class DatabaseNode implements AsyncDisposable {
@@ -142,7 +146,9 @@ export class DatabaseNode implements AsyncDisposable {
     const reports = [own, ...replies.map((reply) => reply?.data ?? {})];
     const byNode = new Map<NodeId, number>();
     const outages = new Map<NodeId, string>();
-    for (const { missing, outage, as } of reports) {
+    const damagedObjects = new Map<NodeId, unknown>();
+    for (const { missing, outage, damaged, as } of reports) {
+      if (isMemberKey(as)) damagedObjects.set(nodeOf(as), damaged);
       if (typeof outage === "string" && isMemberKey(as)) outages.set(nodeOf(as), outage);
       for (const [id, count] of Object.entries(isObject(missing) ? missing : {})) {
         byNode.set(id, (byNode.get(id) ?? 0) + Number(count));
@@ -150,7 +156,7 @@ export class DatabaseNode implements AsyncDisposable {
     }
     const isIncomplete = reports.some(({ isScanning }) => isScanning === true);
     const lostBlocks = Math.max(...reports.map((report) => Number(report["lostBlocks"] ?? 0)));
-    return { byNode, isIncomplete, lostBlocks, outages };
+    return { byNode, isIncomplete, lostBlocks, outages, damagedObjects };
   }
 
   get exchange(): NodeCore["exchange"] {
@@ -263,6 +269,7 @@ export class DatabaseNode implements AsyncDisposable {
       missing: Object.fromEntries(missing),
       isScanning: !this.upkeep.isCurrent,
       lostBlocks: this.#core.exchange.lost.size,
+      damaged: this.#options.listDamaged?.() ?? [],
       outage,
     };
   }

@@ -91,7 +91,7 @@ async function open(config: Config, log: Log): Promise<Deployment> {
       onNotice: (text) => log.notice(text),
       describe: () => {
         const { freeBytes, totalBytes } = diskFiles.space(dataDir);
-        return { version: VERSION, freeBytes, totalBytes };
+        return { version: VERSION, freeBytes, totalBytes, damagedObjects: damaged.listNames() };
       },
       onRefused: (address, error) => {
         const message = error.code === "duplicateId"
@@ -259,6 +259,8 @@ async function describeNode(
   const reports = (await node.reports()).filter(({ stage }) => isStaying(stage))
     .map(({ address, isSelf, heardAgoMs = 0, ...info }) => ({
       ...info,
+      // The repair job describes this node's own damaged objects in more detail.
+      report: isSelf && info.report ? { ...info.report, damagedObjects: [] } : info.report,
       address: isSelf ? ownAddress : address,
       silentMs: heardAgoMs,
     }));

@@ -63,6 +63,7 @@ async function open(config: Config, log: Log): Promise<Deployment> {
     database,
     blocks,
     describe,
+    listDamaged: () => damaged.listNames(),
     onDamaged: (info) => damaged.add(info, WRONG_HASH),
   });
   const integrity = nodeIntegrity({ node, damaged, dataDir, hasRecords: false });
@@ -116,7 +117,11 @@ async function open(config: Config, log: Log): Promise<Deployment> {
       const reports = members().map((one) => {
         const underReplicatedBlocks = missing.byNode.get(one.id) ?? 0;
         const outage = missing.outages.get(one.id);
-        const report = { ...one, underReplicatedBlocks, lostBlocks: missing.lostBlocks, outage };
+        const damage = {
+          lostBlocks: missing.lostBlocks,
+          damagedObjects: missing.damagedObjects.get(one.id),
+        };
+        const report = { ...one, ...damage, underReplicatedBlocks, outage };
         return { ...one, report: one.isSilent ? undefined : report };
       });
       const terms = { replicas, goneAfterMs, nowMs: systemClock.now(), port: port.self.port };
@@ -191,7 +196,8 @@ async function connect(
   }
 }
 
-interface NodeParts extends Pick<DatabaseNodeOptions, "id" | "database" | "blocks" | "onDamaged"> {
+interface NodeParts
+  extends Pick<DatabaseNodeOptions, "id" | "database" | "blocks" | "onDamaged" | "listDamaged"> {
   readonly describe: () => Omit<ReturnType<DatabaseNodeOptions["describe"]>, "address">;
 }
 

@@ -88,6 +88,11 @@ export class DamagedObjects {
     return this.#current().values();
   }
 
+  /** Returns the names of the first entries, for the reports that nodes send each other. */
+  listNames(): string[] {
+    return [...this.list().take(LIMITS.damagedObjectsNamedMax).map(describeObject)];
+  }
+
   /** Records damage. If the disk refuses the marker file, the entry lasts until a restart. */
   add(object: ObjectIdentity, reason: string): void {
     if (this.has(object) || this.size >= LIMITS.damagedObjectsMax) return;

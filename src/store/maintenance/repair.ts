@@ -96,6 +96,7 @@ export class Repair {
   /** Returns the messages for the operator about the objects that are damaged now. */
   listProblems(): string[] {
     const { damaged } = this.#options.integrity;
+    damaged.refresh();
     const named = [...damaged.list().take(LIMITS.damagedObjectsNamedMax)].map((entry) => {
       const failure = this.#failures.get(entry)?.message;
       const outlook = failure === undefined
