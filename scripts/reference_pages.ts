@@ -20,6 +20,7 @@ export const METRIC_GROUPS: Readonly<Record<string, string>> = {
   "server_metrics.ts": "Requests",
   "connection_metrics.ts": "Connections, with `--http=node`",
   "store_metrics.ts": "Storage and background jobs",
+  "replication_metrics.ts": "Replication",
   "scrub_metrics.ts": "Scrub and repair",
   "cluster_metrics.ts": "Clusters",
 };
@@ -52,6 +53,8 @@ const USER_LIMITS: Readonly<Record<string, readonly (readonly [string, string])[
     ["Lifecycle rules", count(LIMITS.lifecycleRulesMax)],
     ["CORS rules", count(LIMITS.corsRulesMax)],
     ["Website routing rules", count(LIMITS.routingRulesMax)],
+    ["Replication targets", count(LIMITS.replicationTargetsMax)],
+    ["Replication rules", count(LIMITS.replicationRulesMax)],
     ["Notification rules", count(LIMITS.notificationsMax)],
     ["Queued events per bucket and webhook", count(LIMITS.eventsWaitingMax)],
     ["Queued events per object, in a cluster of peers", count(LIMITS.eventsOfKeyMax)],

@@ -35,6 +35,7 @@ import { findWebsite } from "./s3/website/website_host.ts";
 import { isObjectRequest } from "./shared_paths.ts";
 import type { Exchange, ServerOptions, ServerState } from "./server_state.ts";
 import { answerS3 } from "./answer_s3.ts";
+import { answerReplication, REPLICATION_PATH } from "./replication/endpoints.ts";
 
 /** Matches the URLs of zs3's own endpoints, MinIO's health and admin APIs, and S3 Control. */
 const OTHER_APIS = /^[^/]*\/\/[^/]*\/(?:_zs3|minio|v20180820)\//;
@@ -88,9 +89,13 @@ function dispatch(state: ServerState, exchange: Exchange): Response | Promise<Re
     if (admin !== undefined) {
       const auth = { keyring: admin.keyring, clock: services.clock, region: services.signedRegion };
       const request = { raw, rawPath, requestId, progress, auth, remote: info.remoteAddr };
-      if (isTestingRequest(raw, rawPath, state.domains)) {
+      if (rawPath.startsWith(TESTING_PATH) && !isBucketHost(raw, state.domains)) {
         if (state.testing === undefined) throw new S3Error("NoSuchKey", { message: NOT_TESTING });
         return state.testing.answer(rawPath.slice(TESTING_PATH.length), request);
+      }
+      if (REPLICATION_PATH.test(rawPath) && !isBucketHost(raw, state.domains)) {
+        progress.cors = findConsoleDecision(raw, services.console);
+        return answerReplication(services, request);
       }
       if (OPERATOR_ENDPOINTS.has(rawPath)) {
         progress.cors = findConsoleDecision(raw, services.console);
@@ -111,10 +116,9 @@ function dispatch(state: ServerState, exchange: Exchange): Response | Promise<Re
 const TESTING_PATH = "/_zs3/testing/";
 const NOT_TESTING = "The testing API exists only if the server is started with --testing.";
 
-/** Under the host name of a bucket, such a path is the address of an object. */
-function isTestingRequest(raw: Request, rawPath: string, domains: readonly string[]): boolean {
-  return rawPath.startsWith(TESTING_PATH) &&
-    bucketOfHost(splitUrl(raw.url).authority, domains) === undefined;
+/** Under the host name of a bucket, the path of an endpoint is the address of an object. */
+function isBucketHost(raw: Request, domains: readonly string[]): boolean {
+  return bucketOfHost(splitUrl(raw.url).authority, domains) !== undefined;
 }
 
 /** Answers a path of MinIO's APIs or of S3 Control, which may also be the address of an object. */

@@ -387,6 +387,36 @@ export const LIMITS = {
   listenBatchMax: 1_000, // events returned to a peer per poll
   listenEventsMax: 10_000, // events buffered per peer subscription
 
+  // Replication.
+  replicationTargetsMax: 8, // per bucket; each target adds a queue entry to every write
+  replicationRulesMax: 100, // per bucket
+  replicationBytesPerSecondMin: 1 * KiB,
+  replicationCachedMax: 1000, // the entries in each cache of settings, credentials and progress
+  replicationIntervalMs: 5_000, // the interval for noticing takeovers and full queues
+  replicationPollMs: 250, // the polling interval of an idle queue, which bounds the usual lag
+  replicationSaveMs: 1_000, // the interval at which progress is stored and read again
+  replicationBatchMax: 500, // entries read from a queue per batch
+  replicationConcurrency: 32, // objects copied at the same time
+  /** Large objects that may wait for their turn without delaying small ones. They use no memory. */
+  replicationLargeWaitingMax: 256,
+  replicationLargeBytesMin: 1 * MiB,
+  /** The entries in a queue, beyond which only deletions are added. Peers index them in memory. */
+  replicationQueueMax: 100_000,
+  replicationQueueStretch: 5, // the multiple of that length beyond which entries are dropped
+  replicationFailuresMax: 100, // failed objects that are named and retried individually
+  replicationReasonCharsMax: 300,
+  replicationRetryMs: 250, // the first delay of each exponential backoff
+  replicationProbeMsMax: 10_000, // the longest delay between probes of a target that is down
+  replicationObjectRetryMsMax: 900_000,
+  replicationCompareRetryMsMax: 86_400_000,
+  /** The interval of routine comparisons. Each costs one request per object on the target. */
+  replicationCompareIntervalMs: 30 * 86_400_000,
+  replicationSettleMs: 3_000, // the time for writes in a cluster to see a changed rule
+  replicationScanMsMin: 60_000, // the shortest interval between searches for changed files
+  replicationScanShare: 100, // that interval as a multiple of a search's duration
+  replicationRescanShare: 10, // the corresponding multiple after a changed file was found
+  replicationLagMsMax: 300_000, // the lag beyond which `zs3 status` reports a problem
+
   // Quotas.
   quotaFilledAfterEviction: 0.9, // eviction frees space down to this fraction
   quotaCountShare: 20, // the minimum interval between counts, as a multiple of their duration

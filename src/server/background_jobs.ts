@@ -16,11 +16,17 @@ import { type Config, DEFAULT_REGION } from "./config/config.ts";
 import type { Deployment } from "./deployments/deployment.ts";
 import { createIntegrityJobs, type IntegrityJobs } from "./integrity_jobs.ts";
 import { exposeEvents, exposeEvictions, exposeRemovals } from "./metrics/store_metrics.ts";
+import { SecretCipher } from "../api/replication/secret_cipher.ts";
+import type { KeyPair } from "../api/auth/keyring.ts";
+import { Replication } from "../store/replication/replication.ts";
 
 export interface BackgroundJobs extends AsyncDisposable {
   readonly scheduler: Scheduler;
   readonly events: EventDelivery;
   readonly accessLogs: AccessLogs;
+  readonly replication: Replication;
+  /** Passes reloaded credentials to the jobs whose stored secrets are encrypted with them. */
+  replaceKeys(pairs: readonly KeyPair[]): void;
   readonly integrity: IntegrityJobs;
   exposeMetrics(metrics: Exposition): void;
 }
@@ -49,6 +55,16 @@ export function openJobs(
     new EventDelivery({ ...common, index, listeners, webhooks, isOwn: ownsEvents }),
   );
   const accessLogs = opened.use(new AccessLogs({ ...common, random: systemRandom }));
+  const cipher = new SecretCipher(config.keyPairs, config.cluster?.clusterSecret);
+  const replication = opened.use(
+    new Replication({
+      ...common,
+      cipher,
+      declared: config.replicate,
+      isOwn: ownsEvents,
+      isAlone: deployment.cluster === undefined,
+    }),
+  );
   const lifecycle = new Lifecycle({ ...common, dayMs, isOwn: ownsLifecycle });
   const findCopies = () => Promise.resolve([]);
   const integrity = createIntegrityJobs({ config, deployment, load, log, findCopies });
@@ -73,6 +89,12 @@ export function openJobs(
       backlog: () => accessLogs.waitingLines,
     },
     {
+      name: "replication",
+      intervalMs: LIMITS.replicationIntervalMs,
+      run: (pass) => replication.run(pass),
+      backlog: () => replication.backlog,
+    },
+    {
       name: "events",
       intervalMs: webhooks.length > 0 ? LIMITS.eventsPollMs : LIMITS.readNotificationsMs,
       run: (pass) => events.run(pass),
@@ -90,6 +112,10 @@ export function openJobs(
     scheduler: opened.use(new Scheduler(jobs, common)),
     events,
     accessLogs,
+    replication,
+    replaceKeys(pairs) {
+      cipher.replace(pairs);
+    },
     integrity,
     exposeMetrics(metrics) {
       integrity.exposeMetrics(metrics);

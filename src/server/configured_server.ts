@@ -12,6 +12,7 @@ import { Expirations } from "../api/s3/expirations.ts";
 import { createServer } from "../api/server.ts";
 import type { ServerOptions } from "../api/server_state.ts";
 import { Staging } from "../store/staging.ts";
+import { ObjectStatuses } from "../store/replication/object_status.ts";
 
 export interface ConfiguredServerOptions
   extends Pick<ServerOptions, "load" | "isOwn" | "admin" | "testing"> {
@@ -28,6 +29,7 @@ export interface ConfiguredServerOptions
     | "readEvents"
     | "listening"
     | "webhooks"
+    | "replication"
     | "console"
   >;
 }
@@ -61,6 +63,7 @@ export function createConfiguredServer(
       random: systemRandom,
       staging: new Staging(`${config.dataDir}/.tmp`, systemRandom),
       expirations: new Expirations(store, config.lifecycleDayMs),
+      replicationStatuses: new ObjectStatuses(store),
       usesDefaultKeys: config.usesDefaultKeys,
       allowsKeysOverHttp: config.allowsKeysOverHttp,
       autoEncrypts: config.autoEncrypts,

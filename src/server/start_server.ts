@@ -29,6 +29,7 @@ import { createServerLog, type ServerLog } from "./server_log.ts";
 import { countThreads } from "./thread_count.ts";
 import { keepBlockingThread } from "./workers/keep_blocking_thread.ts";
 import { Workers } from "./workers/workers.ts";
+import { exposeReplication } from "./metrics/replication_metrics.ts";
 
 export interface StartOptions {
   /** Defaults to `Deno.serve`. */
@@ -94,8 +95,10 @@ export async function openServer(
     metricsToken: config.metricsToken,
     async status() {
       const status = await deployment.status();
+      const replication = await jobs.replication.status();
       const problems = [
         ...status.problems,
+        ...replication.problems,
         api.keyring.findProblem?.(),
         ...jobs.integrity.listProblems(),
         findUnrepairedProblems(config.dataDir),
@@ -104,6 +107,7 @@ export async function openServer(
       return {
         version: VERSION,
         ...status,
+        ...replication,
         jobs: allJobs,
         scrub: jobs.integrity.status(),
         problems,
@@ -116,10 +120,12 @@ export async function openServer(
       if (config.http.listener === "node") exposeConnections(metrics, load.connections);
       exposeDisk(metrics, diskFiles.space(config.dataDir));
       jobs.exposeMetrics(metrics);
+      exposeReplication(metrics, (await jobs.replication.status()).replication ?? []);
       await deployment.exposeMetrics(metrics);
     },
   };
   const keyring = createKeyring(config.keyPairs);
+  keyring.onReplace(jobs.replaceKeys);
   const console = new ConsoleAddress(config.console?.url);
   const { accessLogs, events: readEvents } = jobs;
   const refreshUsers = (): Promise<void> | undefined => api.keyring.refresh?.();
@@ -131,7 +137,16 @@ export async function openServer(
     configured: keyring,
     load,
     admin: { keyring, operator, cluster },
-    services: { store, log, console, listening, accessLogs, readEvents, webhooks: config.webhooks },
+    services: {
+      store,
+      log,
+      console,
+      listening,
+      accessLogs,
+      readEvents,
+      replication: jobs.replication,
+      webhooks: config.webhooks,
+    },
   });
 
   const gate = new RequestGate(api.handle, config.requestsMax, load.requests);

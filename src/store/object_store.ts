@@ -73,6 +73,7 @@ export type BucketSetting =
   | "policyPrincipals"
   | "publicAccess"
   | "quota"
+  | "replication"
   | "requestPayment"
   | "transitionMinimum"
   | "versioningExclusions"

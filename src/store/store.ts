@@ -37,6 +37,7 @@ import * as rules from "./rules/changes.ts";
 import { findImportedVersion } from "./minio_origin.ts";
 import { importedVersionId, isUuid } from "./version_id.ts";
 import { LIMITS } from "../base/limits.ts";
+import { withReplication } from "./replication/queue_entries.ts";
 
 export class Store<Blob, Index extends KeyIndex<Blob> = KeyIndex<Blob>> implements api.ObjectStore {
   readonly index: Index;
@@ -200,7 +201,7 @@ export class Store<Blob, Index extends KeyIndex<Blob> = KeyIndex<Blob>> implemen
       : { ...await this.#blobs.write({ bucket, key, sizeHint }, body), encryption: undefined };
     if (encryption !== undefined) info = { ...info, meta: { ...meta, encryption } };
     const commit = (add: NewObject<Blob>) =>
-      this.index.change(info, () => ({ change: { add }, answer: undefined }));
+      this.index.change(info, withReplication(() => ({ change: { add }, answer: undefined }), key));
     const object: NewObject<Blob> = { kind: "object", info, parts, blob };
     await this.#orDiscard(blob, () => this.#commit(object, commit));
   }
@@ -399,7 +400,8 @@ export class Store<Blob, Index extends KeyIndex<Blob> = KeyIndex<Blob>> implemen
     cause: api.Cause = {},
   ): Promise<Answer> {
     const effects: ChangeEffects = { isListening: !this.listeners.isEmpty };
-    const answer = await this.index.change(target, withEvents(rule, name, cause, effects));
+    const queuing = withReplication(withEvents(rule, name, cause, effects), target.key);
+    const answer = await this.index.change(target, queuing);
     if (effects.event !== undefined) this.listeners.notify(effects.event);
     if (effects.freed !== undefined) this.quotas?.free(target.bucket, effects.freed);
     return answer;

@@ -4,6 +4,7 @@ import type { JsonObject } from "../../base/json.ts";
 import type { JobStatus } from "../../store/jobs/scheduler.ts";
 import type { ScrubStatus } from "../../store/maintenance/integrity.ts";
 import type { BucketTotal } from "../../store/totals.ts";
+import type { TargetReport } from "../../store/replication/target_report.ts";
 
 /** The totals are absent with `--index`, where counting would scan the database. */
 export interface Status extends Partial<Readonly<BucketTotal>> {
@@ -13,6 +14,8 @@ export interface Status extends Partial<Readonly<BucketTotal>> {
   readonly buckets?: number;
   /** The background jobs of this server, not of its whole cluster. */
   readonly jobs?: readonly JobStatus[];
+  /** The replication targets of all buckets. Absent if there are none. */
+  readonly replication?: readonly TargetReport[];
   readonly scrub?: ScrubStatus;
 
   // Standalone servers only.

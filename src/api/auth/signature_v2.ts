@@ -73,6 +73,7 @@ export const SIGNED_PARAMETERS: ReadonlySet<string> = new Set([
   "publicAccessBlock",
   "quota",
   "replication",
+  "replication-metrics",
   "requestPayment",
   "resource-tags",
   "response-cache-control",

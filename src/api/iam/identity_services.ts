@@ -53,7 +53,7 @@ export function openIdentities(
  * all nodes of a cluster. The public default secret key comes last, so that a data key wrapped with
  * it is replaced once real credentials are configured.
  */
-function secretsOf(pairs: readonly KeyPair[], clusterSecret: string | undefined): string[] {
+export function secretsOf(pairs: readonly KeyPair[], clusterSecret: string | undefined): string[] {
   const admins = pairs.filter(({ role }) => role === "admin");
   const owners = admins.length > 0 ? admins : pairs.slice(0, 1);
   return [

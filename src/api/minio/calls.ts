@@ -36,11 +36,13 @@ import {
   listUsers,
   setUserStatus,
 } from "./users.ts";
+import { REPLICATION_CALLS } from "../replication/minio_calls.ts";
 
 const ASSOCIATING = anyAction("UpdatePolicyAssociation", "AttachUserOrGroupPolicy");
 
 /** The supported calls, by method and the path after `/minio/admin/v3/`. */
 export const ADMIN_CALLS: Readonly<Record<string, AdminRoute>> = {
+  ...REPLICATION_CALLS,
   "GET info": { name: "MinioServerInfo", access: "ServerInfo", handle: getServerInfo },
 
   "PUT add-user": {
@@ -170,7 +172,10 @@ const ALTERNATIVES: readonly (readonly [RegExp, string])[] = [
   [/^kms/, "Use the server's own encryption keys (`zs3 help encryption`)."],
   [/^(?:pools|rebalance)/, "Add or remove cluster nodes instead (`zs3 help clusters`)."],
   [/^(?:export|import)-/, "Use `zs3 backup` and `zs3 import`."],
-  [/^site-replication|^tier|job/, "Use `mc mirror` to copy objects to another server."],
+  [
+    /^site-replication|^tier|job/,
+    "Use bucket replication (`zs3 help replication`) or `mc mirror`.",
+  ],
   [/metrics|^top|^bandwidth|^profil|speedtest/, "Use the metrics at /_zs3/metrics."],
   [/^/, "Use `zs3 status` to check the server. `zs3 help minio` lists what is supported."],
 ];

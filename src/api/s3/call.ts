@@ -16,6 +16,8 @@ import type { EventSource } from "../../store/listeners.ts";
 import type { Expirations } from "./expirations.ts";
 import type { Operation, ServiceOperation } from "./operation.ts";
 import type { Reply } from "./reply.ts";
+import type { ObjectStatuses } from "../../store/replication/object_status.ts";
+import type { Replication } from "../../store/replication/replication.ts";
 
 /** The dependencies available to handlers. */
 export interface Services {
@@ -54,6 +56,9 @@ export interface Services {
   readonly readEvents: ReadEvents;
   /** The webhooks that bucket notification rules may target. */
   readonly webhooks: readonly Webhook[];
+  /** The replication job. Absent in a worker, which forwards the requests that need it. */
+  readonly replication?: Replication;
+  readonly replicationStatuses?: ObjectStatuses;
   /** The stored IAM identities, and the credentials from the server's configuration. */
   readonly identities: { readonly store: IdentityStore; readonly configured: Keyring };
   /** The handler for IAM and STS actions. */

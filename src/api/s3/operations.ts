@@ -105,6 +105,12 @@ import {
 } from "./website/bucket_website.ts";
 import type { RefusedResource } from "./refusals.ts";
 import { leaf } from "./xml/xml.ts";
+import { getReplicationMetrics } from "../replication/minio_calls.ts";
+import {
+  deleteBucketReplication,
+  getBucketReplication,
+  putBucketReplication,
+} from "../replication/bucket_replication.ts";
 
 export type Method = "GET" | "HEAD" | "PUT" | "POST" | "DELETE" | "OPTIONS";
 
@@ -296,11 +302,9 @@ export const BUCKET_OPERATIONS: readonly Entry<BucketOperation>[] = [
     "BucketMetricsConfiguration",
     answerList("ListMetricsConfigurationsResult"),
   ),
-  ...unsetNoun(
-    "replication",
-    "BucketReplication",
-    refuseWith("ReplicationConfigurationNotFoundError"),
-  ),
+  row("GET", "replication", "GetBucketReplication", "inspect", getBucketReplication),
+  row("PUT", "replication", "PutBucketReplication", "own", putBucketReplication),
+  row("DELETE", "replication", "DeleteBucketReplication", "own", deleteBucketReplication),
   row("GET", "versioning", "GetBucketVersioning", "inspect", getBucketVersioning),
   row("PUT", "versioning", "PutBucketVersioning", "own", putBucketVersioning),
 
@@ -308,7 +312,7 @@ export const BUCKET_OPERATIONS: readonly Entry<BucketOperation>[] = [
   missing("PUT", "metadataAnnotationTable", "UpdateBucketMetadataAnnotationTableConfiguration"),
   missing("PUT", "metadataInventoryTable", "UpdateBucketMetadataInventoryTableConfiguration"),
   missing("PUT", "metadataJournalTable", "UpdateBucketMetadataJournalTableConfiguration"),
-  missing("GET", "replication-metrics", "GetBucketReplicationMetrics"),
+  row("GET", "replication-metrics", "GetBucketReplicationMetrics", "own", getReplicationMetrics),
   missing("PUT", "replication-reset", "ResetBucketReplicationStart"),
   missing("GET", "session", "CreateSession"),
 ];

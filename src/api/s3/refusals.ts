@@ -7,7 +7,6 @@
 const CLASSES_ARE_LABELS =
   "Storage classes are only recorded as labels. Every object is stored the same way and is readable immediately.";
 const TABLES = "Metadata tables require S3 Tables, which zs3 does not provide.";
-const MIRROR = "Use `mc mirror --watch` to replicate a bucket to another server.";
 
 export const REFUSALS = {
   "abac": "Policies always evaluate bucket tags, so there is nothing to enable.",
@@ -26,9 +25,7 @@ export const REFUSALS = {
   "metadataTable": TABLES,
   "metrics": "Request metrics are available at `/_zs3/metrics`.",
   "renameObject": "Copy the object to the new key and delete the original.",
-  "replication": MIRROR,
-  "replication-metrics": MIRROR,
-  "replication-reset": MIRROR,
+  "replication-reset": "Adding the target again with `zs3 replication add` compares both sides.",
   "restore": CLASSES_ARE_LABELS,
   "select":
     "Use a query engine such as DuckDB, which reads CSV, JSON and Parquet objects directly from S3.",

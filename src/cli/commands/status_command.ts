@@ -6,6 +6,7 @@ import { alignColumns } from "../../server/align_columns.ts";
 import { oneLine } from "../../server/one_line.ts";
 import type { JobStatus } from "../../store/jobs/scheduler.ts";
 import type { ScrubStatus } from "../../store/maintenance/integrity.ts";
+import type { TargetReport } from "../../store/replication/target_report.ts";
 
 /** The first release's nodes report neither a version nor problems, so their health is unknown. */
 const NO_REPORT = "this node is too old to report its problems: upgrade it, or ask a newer node";
@@ -30,6 +31,7 @@ function statusLines(status: Partial<Status>, problems: readonly string[]): stri
     ...(status.scrub === undefined ? [] : scrubLines(status.scrub)),
     ...alignColumns(nodeRows),
     ...alignColumns(jobs.map(jobRow)),
+    ...alignColumns(status.replication?.map(targetRow) ?? []),
   ];
   return [
     `zs3 ${version}${nodes === undefined ? "" : `, a cluster of ${count(nodes.length, "node")}`}`,
@@ -77,6 +79,17 @@ function nodeRow(node: NodeStatus): string[] {
     node.rejection === undefined ? condition : "rejects this node",
     missingCopies === null ? "" : `${count(missingCopies, "copy", "copies")} to make`,
     freeBytes === null ? "" : `${formatBytes(freeBytes)} left`,
+  ];
+}
+
+function targetRow(target: TargetReport): string[] {
+  const { bucket, url, state, backlog, lagSeconds, failedObjects } = target;
+  return [
+    `replication of ${bucket} to ${url}`,
+    state,
+    `${backlog} waiting`,
+    `lag ${formatDuration(lagSeconds * 1000)}`,
+    `${failedObjects} failed`,
   ];
 }
 

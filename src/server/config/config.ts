@@ -24,6 +24,7 @@ import { isMultiVolume, type MinioOptions, ONE_DIRECTORY } from "./minio/command
 import { parseDefaultBuckets } from "./minio/default_buckets.ts";
 import { refuseMinioVariables } from "./minio/variables.ts";
 import { findWarnings } from "./warnings.ts";
+import type { DeclaredTarget } from "../../store/replication/target_store.ts";
 
 /** The region that the server reports if none is configured. Clients assume the same default. */
 export const DEFAULT_REGION = "us-east-1";
@@ -53,6 +54,8 @@ export interface Config {
   readonly buckets: readonly BucketSpec[];
   /** The endpoints for event notifications. Their URLs and tokens must never be printed. */
   readonly webhooks: readonly Webhook[];
+  /** The replication targets of --replicate. Their credentials must never be printed. */
+  readonly replicate: readonly DeclaredTarget[];
   readonly durability: "strict" | "relaxed";
   /** The region that signatures must use, or undefined to accept any region. */
   readonly region: string | undefined;
@@ -151,6 +154,7 @@ export function parseConfig(
     dataDir: parseDataDir(settings),
     ...keys,
     buckets: parseAllBuckets(settings, environment),
+    replicate: settings.value("replicate") ?? [],
     webhooks: parseWebhooks(settings, environment),
     durability: settings.value("durability"),
     region: settings.value("region"),

@@ -57,6 +57,7 @@ async function resetStore(config: Config, parts: ServerParts): Promise<void> {
   await scheduler.runNow("access logs", "quotas", "read events");
   await parts.refreshUsers();
   await createBuckets(store, config);
+  await scheduler.runNow("replication");
 }
 
 async function finishDueWork(scheduler: Scheduler): Promise<void> {

@@ -54,6 +54,7 @@ const SETTINGS: ReadonlySet<string> = new Set<BucketSetting>([
   "ownership",
   "policyPrincipals",
   "publicAccess",
+  "replication",
   "requestPayment",
   "transitionMinimum",
   "versioningExclusions",

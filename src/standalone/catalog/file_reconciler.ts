@@ -18,6 +18,7 @@ import { objectId } from "../../store/names.ts";
 import type { Target } from "../../store/object_store.ts";
 import { findEncryption, hasTrailer } from "../../store/encryption/found_file.ts";
 import {
+  bucketInfo,
   decodeMeta,
   describesFile,
   encodeMeta,
@@ -26,6 +27,7 @@ import {
   markerRow,
 } from "../../store/rows/object_row.ts";
 import { newVersionId } from "../../store/version_id.ts";
+import { newEntries } from "../../store/replication/queue_entries.ts";
 
 export type Located =
   | { readonly kind: "absent" }
@@ -160,7 +162,8 @@ export class FileReconciler {
   /**
    * Records within a transaction that a file was added or modified externally. In a versioned
    * bucket the file becomes a new version, which replaces the current one because that version's
-   * data is gone. Without `facts`, the file is hashed when the object is first requested.
+   * data is gone. Without `facts`, the file is hashed when the object is first requested. The key
+   * is queued for replication.
    */
   noteFound(
     change: CatalogChange,
@@ -174,6 +177,12 @@ export class FileReconciler {
     else {
       const row = { ...foundRow(bucket, key, stat), ...facts, version };
       change.putObject(this.#isDisguised(change, row) ? plainRow(row, stat) : row, null);
+    }
+    const home = change.findBucket(bucket);
+    if (home === undefined || home.settings === null) return;
+    const entry = { kind: "found", timeMs: this.#context.clock.now(), size: stat.size } as const;
+    for (const event of newEntries(bucketInfo(home).settings, key, entry)) {
+      change.events.add({ bucket, key, ...event }, entry.timeMs);
     }
   }
 

@@ -303,20 +303,6 @@ const REFUSED: Readonly<Record<string, { set: Send; read: Send; error: string }>
     read: (client) => client.send(new s3.GetBucketAnalyticsConfigurationCommand({ Bucket, Id })),
     error: "NoSuchConfiguration",
   },
-  replication_configuration: {
-    set: (client) =>
-      client.send(
-        new s3.PutBucketReplicationCommand({
-          Bucket,
-          ReplicationConfiguration: {
-            Role: "arn:aws:iam::1:role/r",
-            Rules: [{ Status: "Enabled", Destination: { Bucket: `arn:aws:s3:::${Bucket}` } }],
-          },
-        }),
-      ),
-    read: (client) => client.send(new s3.GetBucketReplicationCommand({ Bucket })),
-    error: "ReplicationConfigurationNotFoundError",
-  },
 };
 
 async function fails(call: Promise<object>, name: string): Promise<void> {

@@ -42,6 +42,8 @@ export async function getObject(call: ReadCall): Promise<Reply> {
   const { range, length, headers } = plan;
   if (call.services.readEvents.areWanted) notifyRead("ObjectAccessed:Get", call, object.info);
   addExpiration(headers, call, object.info);
+  const replicating = addReplicationStatus(headers, call, object.info);
+  if (replicating !== undefined) await replicating;
   if (TAG_COUNT_HEADER in headers) await describeTags(call, object.info, headers);
   const body = object.body(range);
   const isWhole = body instanceof ReadableStream && length <= LIMITS.readWholeBytesMax;
@@ -57,6 +59,8 @@ export async function headObject(call: ReadCall): Promise<Reply> {
   const { status, headers } = planRead(call, info, wanted);
   if (call.services.readEvents.areWanted) notifyRead("ObjectAccessed:Head", call, info);
   addExpiration(headers, call, info);
+  const replicating = addReplicationStatus(headers, call, info);
+  if (replicating !== undefined) await replicating;
   if (TAG_COUNT_HEADER in headers) await describeTags(call, info, headers);
   return new Reply(null, { status, headers });
 }
@@ -65,6 +69,18 @@ export async function headObject(call: ReadCall): Promise<Reply> {
 function addExpiration(headers: ReplyHeaders, call: ReadCall, info: ObjectInfo): void {
   if (call.operation.versionId !== undefined) return;
   Object.assign(headers, expirationHeader(info, call.services));
+}
+
+/** Only current versions are replicated. Returns a promise only if the object has a status. */
+function addReplicationStatus(
+  headers: ReplyHeaders,
+  { operation, services }: ReadCall,
+  info: ObjectInfo,
+): Promise<void> | undefined {
+  if (operation.versionId !== undefined) return undefined;
+  return services.replicationStatuses?.find(info)?.then((status) => {
+    if (status !== undefined) headers["x-amz-replication-status"] = status;
+  });
 }
 
 function notifyRead(name: EventName, call: ReadCall, info: ObjectInfo): void {

@@ -48,6 +48,9 @@ const NAMES: Readonly<Record<string, string>> = {
   GetBucketNotificationConfiguration: "GetBucketNotification",
   PutBucketNotificationConfiguration: "PutBucketNotification",
   GetBucketReplication: "GetReplicationConfiguration",
+  GetBucketReplicationMetrics: "GetReplicationConfiguration",
+  PutBucketReplication: "PutReplicationConfiguration",
+  DeleteBucketReplication: "PutReplicationConfiguration",
   GetObjectLockConfiguration: "GetBucketObjectLockConfiguration",
   PutObjectLockConfiguration: "PutBucketObjectLockConfiguration",
 };

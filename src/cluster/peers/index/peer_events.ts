@@ -39,10 +39,18 @@ export class PeerEvents {
     this.#options = options;
   }
 
-  /** Indexes the events of newly applied records. */
+  /**
+   * Indexes the events of newly applied records. Delivered events are forgotten here, because most
+   * nodes never list the queue.
+   */
   note(records: readonly ClusterRecord[]): void {
     for (const record of records) {
-      if (record.kind !== "object" || !hasEvents(record)) continue;
+      if (record.kind !== "object") continue;
+      for (const queue of this.#queues.values()) {
+        if (queue.bucket !== record.bucket || !queue.names.has(nameKey(record))) continue;
+        this.#forget(queue, record);
+      }
+      if (!hasEvents(record)) continue;
       for (const { target } of eventsOf(record)) {
         this.#queueOf({ bucket: record.bucket, target }).names.set(nameKey(record), nameOf(record));
       }
@@ -62,11 +70,13 @@ export class PeerEvents {
     limit: number,
     after?: QueuedEvent,
   ): Promise<readonly QueuedEvent[]> {
-    const { names } = this.#queueOf(queue);
+    await (this.#initialScan ??= this.#scan());
+    const { names } = this.#queues.get(`${queue.bucket}/${queue.target}`) ?? {};
+    if (names === undefined) return [];
     // A batch contains all events of a key, so the next batch starts at the following key.
     const last = after && nameKey(objectName(after.bucket, after.key));
-    const from = last === undefined ? 0 : 1 + Array.from(names.keys()).indexOf(last);
-    const asked = Array.from(names.values()).slice(from, from + limit);
+    const from = last !== undefined && names.has(last) ? 1 + [...names.keys()].indexOf(last) : 0;
+    const asked = names.values().drop(from).take(limit).toArray();
     // A local record may come from a proposal that is later lost. A quorum read returns only chosen
     // records.
     const found = await this.#options.quorum.read(asked);
@@ -107,7 +117,7 @@ export class PeerEvents {
   }
 
   /** Removes a record from the queue, unless it has received new events in the meantime. */
-  #forget(queue: EventQueue, name: RecordName): void {
+  #forget(queue: Pick<EventQueue, "bucket" | "target">, name: RecordName): void {
     const local = eventsOf(this.#options.records.find(name));
     if (local.some(({ target }) => target === queue.target)) return;
     const { names } = this.#queueOf(queue);

@@ -56,12 +56,12 @@ export function single(text: string, values: number): Statement {
 
 /**
  * Wraps a statement so that it inserts a receipt, and fails with a Conflict unless it changes the
- * expected number of rows. `values` is the number of parameters in `text`. The expected row count
- * is passed as one more parameter.
+ * expected number of rows. `also` is a second statement that commits with the first. `values` is
+ * the number of parameters in both. The expected row count is passed as one more parameter.
  */
-export function allOrNone(text: string, values: number): Statement {
+export function allOrNone(text: string, values: number, also?: string): Statement {
   return statement(
-    `WITH done AS (${text} RETURNING 1)
+    `WITH done AS (${text} RETURNING 1)${also === undefined ? "" : `, also AS (${also})`}
       INSERT INTO receipts SELECT $${values + 2}::bigint, CASE WHEN count(*) = $${
       values + 1
     } THEN false END FROM done`,

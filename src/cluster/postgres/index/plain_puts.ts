@@ -9,7 +9,8 @@ import type { Timers } from "../../../base/async/timers.ts";
 import { S3Error } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import type { BlockBlob } from "../../blocks/block_blobs.ts";
-import type { Change, KeyState, Rule, Stamp } from "../../../store/model.ts";
+import type { Change, KeyState, NewEvent, Rule, Stamp } from "../../../store/model.ts";
+import { isReplicationQueue } from "../../../store/replication/queue_entries.ts";
 import type { BucketInfo } from "../../../store/object_store.ts";
 import type { ObjectRow } from "../../../store/rows/catalog_rows.ts";
 import { objectRow } from "../../../store/rows/object_row.ts";
@@ -23,8 +24,7 @@ import { bindQuery } from "./statement.ts";
  * Upserts a batch in key order, to avoid deadlocks. It does not replace an object that has blocks,
  * because their references would have to be released too.
  */
-const PUT = allOrNone(
-  `INSERT INTO objects(bucket, key, revision, modified, size, etag, meta, inline)
+const UPSERT = `INSERT INTO objects(bucket, key, revision, modified, size, etag, meta, inline)
     SELECT bucket, key, revision, modified, size, etag, meta, inline
     FROM unnest($1::bigint[], $2::bigint[], $3::bytea[], $4::bigint[], $5::bigint[], $6::bigint[], $7::text[], $8::text[], $9::bytea[])
       AS new(bucket, judged_by, key, revision, modified, size, etag, meta, inline)
@@ -32,8 +32,13 @@ const PUT = allOrNone(
     ORDER BY bucket, key
     ON CONFLICT (bucket, key) DO UPDATE SET (revision, modified, size, etag, part_count, meta, parts, inline) =
       (excluded.revision, excluded.modified, excluded.size, excluded.etag, NULL, excluded.meta, NULL, excluded.inline)
-      WHERE objects.body IS NULL`,
-  9,
+      WHERE objects.body IS NULL`;
+const PUT = allOrNone(UPSERT, 9);
+const PUT_AND_QUEUE = allOrNone(
+  UPSERT,
+  13,
+  `INSERT INTO events(bucket, key, target, text)
+    SELECT * FROM unnest($10::text[], $11::bytea[], $12::text[], $13::text[])`,
 );
 
 export interface PlainPutsOptions {
@@ -47,6 +52,7 @@ interface PlainPut {
   readonly bucket: CachedBucket;
   readonly row: ObjectRow;
   readonly inline: Uint8Array | null;
+  readonly events: readonly NewEvent[];
 }
 
 export class PlainPuts {
@@ -95,8 +101,17 @@ export class PlainPuts {
   async #write(puts: readonly PlainPut[]): Promise<void[]> {
     const places = new Map(puts.map((put) => [`${put.bucket.id}/${put.row.key}`, put]));
     const last = [...places.values()];
+    const events = last.flatMap(({ bucket, row, events }) =>
+      events.map((event) => ({ ...event, bucket: bucket.info.name, key: row.key }))
+    );
+    const queued = events.length === 0 ? [] : [
+      binaryArray(events.map(({ bucket }) => bucket)),
+      binaryArray(events.map(({ key }) => encodeKey(key))),
+      binaryArray(events.map(({ target }) => target)),
+      binaryArray(events.map(({ text }) => text)),
+    ];
     await this.#options.database.write(bindQuery(
-      PUT,
+      events.length === 0 ? PUT : PUT_AND_QUEUE,
       numberArray(last.map(({ bucket }) => bucket.id)),
       numberArray(last.map(({ bucket }) => bucket.revision)),
       binaryArray(last.map(({ row }) => encodeKey(row.key))),
@@ -106,6 +121,7 @@ export class PlainPuts {
       binaryArray(last.map(({ row }) => row.etag)),
       binaryArray(last.map(({ row }) => row.meta)),
       binaryArray(last.map(({ inline }) => inline)),
+      ...queued,
       last.length,
     ));
     return puts.map(() => {});
@@ -137,12 +153,18 @@ class UnreadKey implements KeyState, Stamp {
 
 const UNREAD = new Error("the key hasn't been read");
 
-/** Returns the row to write, or undefined unless the change is a single row without blocks. */
-function plainPut(bucket: CachedBucket, { add, events }: Change<BlockBlob>): PlainPut | undefined {
+/**
+ * Returns the row to write, or undefined unless the change is a single row without blocks. A batch
+ * merges the PUTs of one key, which suits replication but would lose event notifications.
+ */
+function plainPut(
+  bucket: CachedBucket,
+  { add, events = [] }: Change<BlockBlob>,
+): PlainPut | undefined {
   const isPlain = add?.kind === "object" && add.parts === undefined &&
-    add.blob.blocks.length === 0 && events === undefined;
+    add.blob.blocks.length === 0 && events.every(isReplicationQueue);
   if (!isPlain) return undefined;
   const row = objectRow(add.info, 0);
   if (row.version !== null || row.part_count !== null) return undefined;
-  return { bucket, row, inline: add.blob.inline ?? null };
+  return { bucket, row, inline: add.blob.inline ?? null, events };
 }

@@ -32,6 +32,7 @@ import {
   parseWebhookTokens,
   parseWebhookUrls,
 } from "./values.ts";
+import { parseReplicate } from "../replication.ts";
 
 const WITHOUT_EFFECT = {
   group: "Server",
@@ -271,6 +272,14 @@ export const FLAGS = {
       "Buckets to create at startup, as a list of NAME[:public][:size=10G[:evict]]. Anonymous clients can read a public bucket. A full bucket refuses writes, or with evict deletes its least recently read objects.",
     placeholder: "LIST",
     parse: parseBuckets,
+  },
+  "replicate": {
+    group: "Storage",
+    help:
+      "Buckets to copy continuously to other S3 servers, as a list of BUCKET=https://ACCESS_KEY:SECRET_KEY@HOST/BUCKET[;prefix=PREFIX][;deletions][;bandwidth=10M][;region=NAME].",
+    placeholder: "LIST",
+    parse: parseReplicate,
+    isSecret: true,
   },
   "webhooks": {
     group: "Storage",

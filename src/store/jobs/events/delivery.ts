@@ -24,6 +24,7 @@ import type { Pass } from "../scheduler.ts";
 import type { ObjectMeta } from "../../object_store.ts";
 import { minioWebhookMessage, webhookMessage } from "./message.ts";
 import { findWebhook, type Webhook } from "./webhook.ts";
+import { isReplicationQueue } from "../../replication/queue_entries.ts";
 
 type Queues = "listEventQueues" | "listEvents" | "removeEvents";
 
@@ -155,7 +156,7 @@ export class EventDelivery implements ReadEvents, AsyncDisposable {
     const mayHaveEvents = webhooks.length > 0 ||
       (await listBuckets()).some(({ settings }) => settings?.notification !== undefined);
     const queues = mayHaveEvents ? await index.listEventQueues() : [];
-    this.#waiting = queues.filter(({ bucket }) => isOwn(bucket));
+    this.#waiting = queues.filter((queue) => isOwn(queue.bucket) && !isReplicationQueue(queue));
     for (const queue of this.#waiting) this.#work(queue, report);
   }
 

@@ -43,7 +43,7 @@ for (const [who, status] of DELETERS) {
   });
 }
 
-const SUB_RESOURCES = ["replication", "inventory", "unheard-of"];
+const SUB_RESOURCES = ["analytics", "inventory", "unheard-of"];
 
 for (const name of SUB_RESOURCES) {
   Deno.test(`DELETE ?${name} doesn't delete the bucket`, async () => {

@@ -1,0 +1,77 @@
+/** Validates a new replication target, tests it, and stores it. */
+
+import { S3Error } from "../../base/errors.ts";
+import { LIMITS } from "../../base/limits.ts";
+import { originOf } from "../../store/remote/marker.ts";
+import { type Capabilities, RemoteBucket } from "../../store/remote/remote_bucket.ts";
+import { RemoteError } from "../../store/remote/remote_error.ts";
+import type { Replication } from "../../store/replication/replication.ts";
+import { normalizeUrl, type TargetSpec } from "../../store/replication/target_store.ts";
+import { requireBucket } from "../s3/buckets/bucket.ts";
+import type { Services } from "../s3/call.ts";
+
+export interface AddedTarget {
+  readonly id: string;
+  readonly capabilities: Capabilities;
+}
+
+/** Throws InvalidArgument, and changes nothing, unless the target accepts writes. */
+export async function addTarget(
+  services: Pick<Services, "replication" | "store">,
+  bucket: string,
+  spec: TargetSpec,
+): Promise<AddedTarget> {
+  requireValid(spec);
+  const replication = requireReplication(services);
+  const source = await requireBucket(services.store, bucket);
+  using remote = new RemoteBucket(spec);
+  const capabilities = await explainRemoteError(remote.check());
+  if ((await explainRemoteError(remote.features())).origin === originOf(source)) {
+    throw invalid("A bucket cannot be replicated to itself.");
+  }
+  const id = await replication.targets.add(bucket, spec);
+  await replication.refresh();
+  return { id, capabilities };
+}
+
+export function requireReplication({ replication }: Pick<Services, "replication">): Replication {
+  if (replication === undefined) throw new S3Error("NotImplemented");
+  return replication;
+}
+
+/** Converts an error of the target to one that the client sees. */
+export async function explainRemoteError<T>(work: Promise<T>): Promise<T> {
+  try {
+    return await work;
+  } catch (error) {
+    if (!(error instanceof RemoteError)) throw error;
+    throw invalid(`The target cannot be used: ${error.message}`);
+  }
+}
+
+export function requirePrefix(prefix: string): string {
+  const { length } = new TextEncoder().encode(prefix);
+  if (prefix.isWellFormed() && length <= LIMITS.keyBytesMax) return prefix;
+  throw invalid(`The prefix must be valid Unicode of at most ${LIMITS.keyBytesMax} bytes.`);
+}
+
+function requireValid({ url, accessKeyId, secretKey, region, bytesPerSecond, rules }: TargetSpec) {
+  normalizeUrl(url);
+  if (!/^[!-~]{1,256}$/.test(accessKeyId) || secretKey === "" || secretKey.length > 256) {
+    throw invalid("The target needs an access key and a secret key of up to 256 characters each.");
+  }
+  if (region !== undefined && !/^[\w-]{1,64}$/.test(region)) {
+    throw invalid("The region must be a name such as us-east-1.");
+  }
+  const min = LIMITS.replicationBytesPerSecondMin;
+  if (
+    bytesPerSecond !== undefined && !(Number.isSafeInteger(bytesPerSecond) && bytesPerSecond >= min)
+  ) {
+    throw invalid(`The bandwidth limit must be at least ${min} bytes per second.`);
+  }
+  for (const { prefix } of rules) requirePrefix(prefix);
+}
+
+function invalid(message: string): S3Error {
+  return new S3Error("InvalidArgument", { message });
+}

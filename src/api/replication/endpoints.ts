@@ -1,0 +1,120 @@
+/** The endpoints under `/_zs3/replication`, for administrators. Replies and errors are JSON. */
+
+import { S3Error } from "../../base/errors.ts";
+import { openIncomingRequest } from "../../base/http/incoming_request.ts";
+import { LIMITS } from "../../base/limits.ts";
+import { isOperatorBucketName } from "../../store/names.ts";
+import { compareBucket } from "../../store/remote/compare_bucket.ts";
+import { requireTarget, type TargetSpec } from "../../store/replication/target_store.ts";
+import { commonPrefix, findRule } from "../../store/replication/targets.ts";
+import {
+  type AdminRequest,
+  COMMAND_HEADER,
+  jsonReply,
+  requireAdmin,
+  requireGetOrHead,
+} from "../admin/admin_request.ts";
+import { openPayload, readSmallBody } from "../auth/body/payload.ts";
+import { parseFields } from "../minio/json_body.ts";
+import type { Services } from "../s3/call.ts";
+import { errorMessage, headersOf, statusOf, toS3Error } from "../s3/error_reply.ts";
+import type { Reply } from "../s3/reply.ts";
+import { Fields, invalid } from "../testing/fields.ts";
+import { addTarget, explainRemoteError, requireReplication } from "./add_target.ts";
+
+export const REPLICATION_PATH = /^\/_zs3\/replication(?:\/(add|remove|verify))?$/;
+
+/** Answers a request whose path matches REPLICATION_PATH. Never rejects. */
+export async function answerReplication(services: Services, request: AdminRequest): Promise<Reply> {
+  const { raw, requestId, progress } = request;
+  progress.operation = "Replication";
+  try {
+    return jsonReply(raw, await answer(services, request));
+  } catch (cause) {
+    const error = progress.error = toS3Error(cause, requestId, services.log);
+    const init = { status: statusOf(error), headers: headersOf(error) };
+    return jsonReply(raw, { error: errorMessage(error) }, init);
+  }
+}
+
+async function answer(services: Services, request: AdminRequest): Promise<unknown> {
+  const { raw, rawPath, requestId } = request;
+  const command = REPLICATION_PATH.exec(rawPath)?.[1];
+  if (command === "add" || command === "remove") requireCommand(raw);
+  else requireGetOrHead(raw);
+  const authentication = requireAdmin(request);
+  const replication = requireReplication(services);
+  const { bucket, id, after, ...others } = Object.fromEntries(new URL(raw.url).searchParams);
+  // A misspelled `id` would otherwise remove all targets.
+  const unknown = Object.keys(others).find((name) => !/^x-amz-/i.test(name));
+  if (unknown !== undefined) throw invalid(`There is no parameter ${JSON.stringify(unknown)}.`);
+  if (command === undefined && bucket === undefined) return { targets: await replication.report() };
+  if (bucket === undefined || !isOperatorBucketName(bucket)) throw new S3Error("InvalidBucketName");
+  switch (command) {
+    case "add": {
+      const payload = openPayload(openIncomingRequest(raw, requestId), authentication);
+      const spec = parseSpec(await readSmallBody(payload, LIMITS.actionBytesMax));
+      const { id, capabilities } = await addTarget(services, bucket, spec);
+      const target = (await replication.report(bucket)).find((report) => report.id === id);
+      return { target, capabilities };
+    }
+    case "remove": {
+      const removed = await replication.targets.remove(bucket, id);
+      await replication.refresh();
+      return { removed };
+    }
+    case "verify":
+      return await explainRemoteError(verifyBatch(services, bucket, id, after));
+    default:
+      return { targets: await replication.report(bucket) };
+  }
+}
+
+function requireCommand({ method, headers }: Request): void {
+  if (method !== "POST") throw new S3Error("MethodNotAllowed", { headers: { allow: "POST" } });
+  // A page on another site can make a browser send a POST, but cannot add a custom header.
+  if (!headers.has(COMMAND_HEADER)) throw new S3Error("AccessDenied");
+}
+
+function parseSpec(body: Uint8Array): TargetSpec {
+  const fields = new Fields(parseFields(body), "the body");
+  const copiesDeletions = fields.take("copiesDeletions") ?? false;
+  if (typeof copiesDeletions !== "boolean") throw invalid("copiesDeletions must be true or false.");
+  const spec = {
+    url: fields.string("url") ?? "",
+    accessKeyId: fields.string("accessKeyId") ?? "",
+    secretKey: fields.string("secretKey") ?? "",
+    region: fields.string("region"),
+    bytesPerSecond: fields.integer("bytesPerSecond", LIMITS.replicationBytesPerSecondMin),
+    rules: [{ prefix: fields.string("prefix") ?? "", copiesDeletions }],
+  };
+  fields.refuseOthers();
+  return spec;
+}
+
+/**
+ * Compares the next batch of keys. An object that exists only on the target is a difference only if
+ * its rule copies deletions.
+ */
+async function verifyBatch(
+  services: Services,
+  bucket: string,
+  id: string | undefined,
+  after: string | undefined,
+): Promise<unknown> {
+  const { targets } = requireReplication(services);
+  const target = requireTarget(await targets.list(bucket), id);
+  const rules = target.rules.filter(({ isEnabled }) => isEnabled);
+  if (rules.length === 0) throw invalid("The target has no enabled rule.");
+  const deletes = rules.some(({ copiesDeletions }) => copiesDeletions);
+  using remote = await targets.openRemote(target);
+  const range = { prefix: commonPrefix(target), after };
+  for await (const batch of compareBucket(services.store, bucket, remote, range)) {
+    const differences = batch.differences.filter(({ key, kind }) => {
+      const rule = findRule(target, key);
+      return rule !== undefined && (kind !== "extra" || rule.copiesDeletions);
+    });
+    return { differences, compared: batch.compared, next: batch.last, deletes };
+  }
+  return { differences: [], compared: 0, deletes };
+}

@@ -1,0 +1,82 @@
+/** Parses --replicate. Errors give an entry's number but never its content, which has a secret. */
+
+import { S3Error } from "../../base/errors.ts";
+import { LIMITS } from "../../base/limits.ts";
+import { isOperatorBucketName } from "../../store/names.ts";
+import { type DeclaredTarget, normalizeUrl } from "../../store/replication/target_store.ts";
+import { type Parser, parseRegion, splitList } from "./flags/values.ts";
+import { ValueError } from "./usage_error.ts";
+
+/** A secret key may contain `/` and `@` without escaping, so the last `@` ends it. */
+const ENTRY = /^([^=]+)=(https?:\/\/)([^:;]+):([^;]+)@([^;@]+)((?:;[^;]*)*)$/;
+const FORM = "must be BUCKET=https://ACCESS_KEY:SECRET_KEY@HOST/BUCKET, optionally followed by " +
+  ";prefix=PREFIX, ;deletions, ;bandwidth=10M and ;region=NAME";
+
+export const parseReplicate: Parser<readonly DeclaredTarget[]> = Object.assign((text: string) => {
+  const targets: DeclaredTarget[] = [];
+  for (const [index, entry] of splitList(text).entries()) {
+    try {
+      addEntry(targets, parseEntry(entry.trim()));
+    } catch (error) {
+      if (!(error instanceof ValueError)) throw error;
+      throw new ValueError(`entry ${index + 1} ${error.message}`);
+    }
+  }
+  return targets;
+}, { json: { kind: "list" } } as const);
+
+/** Merges the entries that differ only in their rule. */
+function addEntry(targets: DeclaredTarget[], entry: DeclaredTarget): void {
+  const index = targets.findIndex(({ bucket, url }) =>
+    bucket === entry.bucket && url === entry.url
+  );
+  const earlier = targets[index];
+  if (earlier === undefined) return void targets.push(entry);
+  const rules = [...earlier.rules, ...entry.rules];
+  const merged = { ...earlier, rules };
+  const isDistinct = new Set(rules.map(({ prefix }) => prefix)).size === rules.length;
+  if (!isDistinct || JSON.stringify(merged) !== JSON.stringify({ ...entry, rules })) {
+    throw new ValueError(
+      "repeats a target, so it must differ in its prefix and in no other setting",
+    );
+  }
+  targets[index] = merged;
+}
+
+function parseEntry(entry: string): DeclaredTarget {
+  const [, bucket = "", scheme, accessKey = "", secretKey = "", address, rest = ""] =
+    ENTRY.exec(entry) ?? [];
+  const words = rest.split(";").slice(1);
+  const options = new Map(words.map((word) => {
+    const [name = "", ...value] = word.split("=");
+    return [value.length === 0 ? name : `${name}=`, value.join("=")];
+  }));
+  const isKnown = options.size === words.length && options.keys()
+    .every((name) => ["prefix=", "deletions", "bandwidth=", "region="].includes(name));
+  if (!isOperatorBucketName(bucket) || !isKnown) throw new ValueError(FORM);
+  const [region, bandwidth] = [options.get("region="), options.get("bandwidth=")];
+  try {
+    const prefix = decodeURIComponent(options.get("prefix=") ?? "");
+    return {
+      bucket,
+      url: normalizeUrl(`${scheme}${address}`),
+      accessKeyId: decodeURIComponent(accessKey),
+      secretKey: decodeURIComponent(secretKey),
+      ...(region !== undefined && { region: parseRegion(region) }),
+      bytesPerSecond: bandwidth === undefined ? undefined : parseBandwidth(bandwidth),
+      rules: [{ prefix, copiesDeletions: options.has("deletions") }],
+    };
+  } catch (error) {
+    if (error instanceof URIError) throw new ValueError("must write a percent sign as %25");
+    throw error instanceof S3Error ? new ValueError(FORM) : error;
+  }
+}
+
+/** Parses bytes per second. Unlike a size, a bandwidth can be less than 1M. */
+function parseBandwidth(text: string): number {
+  const [, number, unit] = /^(\d+(?:\.\d+)?)(?:([KMG])i?)?B?$/i.exec(text) ?? [];
+  const power = unit === undefined ? 0 : "KMG".indexOf(unit.toUpperCase()) + 1;
+  const bytes = Math.round(Number(number) * 1024 ** power);
+  if (Number.isSafeInteger(bytes) && bytes >= LIMITS.replicationBytesPerSecondMin) return bytes;
+  throw new ValueError("must have a bandwidth of at least 1K bytes per second, such as 10M");
+}

@@ -1,0 +1,137 @@
+/**
+ * Stores the progress of a target as an object in the system bucket. The node that does the work
+ * writes it. It is read after a restart or a takeover, and by other nodes and workers for reports.
+ */
+
+import { S3Error } from "../../base/errors.ts";
+import { SYSTEM_BUCKET } from "../names.ts";
+import type { ObjectStore, Target } from "../object_store.ts";
+import type { ChangeKind } from "./queue_entries.ts";
+import type { ReplicationTarget } from "./targets.ts";
+
+/** The components of one `Replicator` share and update a single instance. */
+export interface Progress {
+  /** The target's `addedMs` and `changedMs` that this progress refers to. */
+  addedMs: number;
+  changedMs: number;
+  /** Whether changes were not queued, and no comparison has caught up with them yet. */
+  isBehind: boolean;
+  /** Whether files were changed by hand, and the bucket has not been searched for more yet. */
+  hasFoundFiles: boolean;
+  /** The comparison that is running or was interrupted. */
+  comparison?: Comparison | undefined;
+  /** The time at which the last comparison ended. */
+  comparedMs: number;
+  /** The time up to which all queued changes have been processed. */
+  syncedMs: number;
+  /** The reason why nothing can be copied at the moment. */
+  outage?: string | undefined;
+  /** The objects that could not be copied, and are retried individually. */
+  failures: Failure[];
+  /** The number of failures that did not fit into `failures`. A comparison retries them. */
+  unlistedFailures: number;
+  /** The number of deletions and metadata changes that were dropped and will not be retried. */
+  lostDeletions: number;
+  copiedObjects: number;
+  copiedBytes: number;
+}
+
+export interface Comparison {
+  readonly startedMs: number;
+  /** The last key that was compared and copied. */
+  after?: string;
+  /** The number of unlisted failures before this comparison began to count them again. */
+  readonly unlistedBefore: number;
+  /** The reason why the comparison is not advancing. */
+  error?: string | undefined;
+}
+
+export interface Failure {
+  readonly key: string;
+  readonly kind: ChangeKind;
+  readonly reason: string;
+  readonly attempts: number;
+  readonly retryAtMs: number;
+}
+
+/** Returns the stored progress, or that of a new target if there is none. */
+export async function loadProgress(
+  store: Pick<ObjectStore, "open">,
+  bucket: string,
+  { id, addedMs, changedMs }: ReplicationTarget,
+): Promise<Progress> {
+  const stored = await findStored(store, placeOf(bucket, id));
+  if (stored?.addedMs === addedMs) {
+    if (stored.changedMs === changedMs) return stored;
+    return { ...stored, changedMs, isBehind: true, comparison: undefined };
+  }
+  return {
+    addedMs,
+    changedMs,
+    isBehind: true,
+    hasFoundFiles: false,
+    comparedMs: 0,
+    syncedMs: 0,
+    failures: [],
+    unlistedFailures: 0,
+    lostDeletions: 0,
+    copiedObjects: 0,
+    copiedBytes: 0,
+  };
+}
+
+/** Stores a serialized `Progress`. */
+export async function saveProgress(
+  store: ObjectStore,
+  bucket: string,
+  targetId: string,
+  text: string,
+): Promise<void> {
+  if (await store.findBucket(SYSTEM_BUCKET) === undefined) {
+    await store.createBucket(SYSTEM_BUCKET, { owner: undefined, acl: "private" })
+      .catch((error) => ignore(error, "BucketAlreadyExists"));
+  }
+  const bytes = new TextEncoder().encode(text);
+  const headers = { "content-type": "application/json" };
+  await store.put({
+    ...placeOf(bucket, targetId),
+    body: ReadableStream.from([bytes]),
+    sizeHint: bytes.length,
+    seal: () => ({ headers, user: {}, tags: {}, acl: "private" }),
+  });
+}
+
+export async function deleteProgress(
+  store: ObjectStore,
+  bucket: string,
+  targetId: string,
+): Promise<void> {
+  await store.delete(placeOf(bucket, targetId)).catch((error) => ignore(error, "NoSuchBucket"));
+}
+
+/** Returns the number of objects that could not be copied. */
+export function countFailures({ failures, unlistedFailures, comparison }: Progress): number {
+  return failures.length + Math.max(unlistedFailures, comparison?.unlistedBefore ?? 0);
+}
+
+function placeOf(bucket: string, targetId: string): Target {
+  return { bucket: SYSTEM_BUCKET, key: `replication/${bucket}.${targetId}.json` };
+}
+
+/** Treats unreadable progress as missing, because a comparison rebuilds it. */
+async function findStored(
+  store: Pick<ObjectStore, "open">,
+  place: Target,
+): Promise<Progress | undefined> {
+  try {
+    using object = await store.open(place);
+    return JSON.parse(await new Response(object.body()).text());
+  } catch (error) {
+    if (!(error instanceof SyntaxError)) ignore(error, "NoSuchBucket", "NoSuchKey");
+    return undefined;
+  }
+}
+
+function ignore(error: unknown, ...codes: readonly S3Error["code"][]): void {
+  if (!(error instanceof S3Error && codes.includes(error.code))) throw error;
+}

@@ -1,0 +1,76 @@
+/** Defines the replication targets and rules that are stored in a bucket's settings. */
+
+import { LRUCache } from "lru-cache";
+import { LIMITS } from "../../base/limits.ts";
+import type { BucketSettings } from "../object_store.ts";
+
+/** A bucket on another S3 server, with the rules that select what is copied to it. */
+export interface ReplicationTarget {
+  /** A hash of `url`, so that a bucket has at most one target for each URL. */
+  readonly id: string;
+  /** The address as `https://host/bucket[/prefix]`, without credentials. */
+  readonly url: string;
+  readonly region?: string | undefined;
+  readonly bytesPerSecond?: number | undefined;
+  /** The credentials, as encrypted by a `CredentialCipher`. */
+  readonly sealed: string;
+  /** Whether the target comes from the server's configuration. */
+  readonly isDeclared: boolean;
+  /** The rules, by descending priority. A target without rules is unused. */
+  readonly rules: readonly ReplicationRule[];
+  /** The time at which the target was last added. A new value discards its progress. */
+  readonly addedMs: number;
+  /** The time of the last change that requires a comparison of both sides. It only increases. */
+  readonly changedMs: number;
+  /** Whether the queue is full. It then takes only deletions, which no comparison finds. */
+  readonly isOverflowed?: boolean;
+}
+
+export interface ReplicationRule {
+  readonly id: string;
+  /** The rank among the rules that match a key. The highest one applies. */
+  readonly priority: number;
+  readonly prefix: string;
+  readonly copiesDeletions: boolean;
+  readonly isEnabled: boolean;
+  /** The ARNs from PutBucketReplication, which only GetBucketReplication uses. */
+  readonly destination?: string;
+  readonly role?: string;
+}
+
+const NO_TARGETS: readonly ReplicationTarget[] = [];
+
+/** The parsed settings, cached because every write to a replicated bucket needs them. */
+const parsed = new LRUCache<string, readonly ReplicationTarget[]>({
+  max: LIMITS.replicationCachedMax,
+});
+
+export function targetsOf(settings: BucketSettings | undefined): readonly ReplicationTarget[] {
+  const text = settings?.replication;
+  if (text === undefined) return NO_TARGETS;
+  const cached = parsed.get(text);
+  if (cached !== undefined) return cached;
+  const targets: readonly ReplicationTarget[] = JSON.parse(text);
+  parsed.set(text, targets);
+  return targets;
+}
+
+/** Returns the rule that applies to the key, or undefined if the key is not replicated. */
+export function findRule({ rules }: ReplicationTarget, key: string): ReplicationRule | undefined {
+  return rules.find(({ isEnabled, prefix }) => isEnabled && key.startsWith(prefix));
+}
+
+export function isActive({ rules }: ReplicationTarget): boolean {
+  return rules.some(({ isEnabled }) => isEnabled);
+}
+
+/** Returns the longest prefix that all replicated keys have. */
+export function commonPrefix({ rules }: ReplicationTarget): string {
+  const [first = "", ...others] = rules.filter((rule) => rule.isEnabled).map((rule) => rule.prefix);
+  let common = "";
+  for (const character of first) {
+    if (!others.every((prefix) => prefix.startsWith(common + character))) break;
+    common += character;
+  }
+  return common;
+}
