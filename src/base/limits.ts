@@ -26,6 +26,10 @@ export const LIMITS = {
   partBytesMin: 5 * MiB,
   partBytesMax: 5 * GiB,
   partNumberMax: 10_000,
+  // A ZIP download holds its manifest and central directory in memory. client-zip writes a 16-bit
+  // entry count for files under 4 GiB. The console repeats both limits in api/downloads.ts.
+  zipEntriesMax: 65_000,
+  zipManifestBytesMax: 16 * MiB,
   xmlBytesMax: 2 * MiB,
   xmlDepthMax: 16,
   xmlMarkupMax: 200_000, // a list of 10,000 parts with checksums needs 100,000
