@@ -27,6 +27,8 @@ interface Candidate {
 }
 
 const MINUTE_MS = 60_000;
+/** Bounds the memory. A minute with more keys than this is evicted in batches, by key. */
+const SORTED_KEYS_MAX = 10_000;
 const CAUSE = { by: "lifecycle" } as const;
 
 /**
@@ -35,23 +37,33 @@ const CAUSE = { by: "lifecycle" } as const;
  */
 export async function evict(options: EvictionOptions, bytes: number): Promise<Evicted> {
   const evicted = { objects: 0, bytes: 0 };
-  const lastMinute = await findLastMinute(options, bytes);
+  const cutoff = await findCutoff(options, bytes);
   const last: Candidate[] = [];
+  const removeOldest = async (isEnough: () => boolean) => {
+    for (const candidate of last.splice(0).sort((a, b) => a.usedMs - b.usedMs)) {
+      if (isEnough()) break;
+      cutoff.bytes -= candidate.bytes;
+      await remove(options, candidate, evicted);
+    }
+  };
   for await (const candidate of candidates(options)) {
     const minute = Math.floor(candidate.usedMs / MINUTE_MS);
-    if (minute < lastMinute) await remove(options, candidate, evicted);
-    else if (minute === lastMinute) last.push(candidate);
+    if (minute < cutoff.minute) await remove(options, candidate, evicted);
+    else if (minute === cutoff.minute) last.push(candidate);
+    if (last.length >= SORTED_KEYS_MAX) await removeOldest(() => cutoff.bytes <= 0);
   }
-  last.sort((a, b) => a.usedMs - b.usedMs);
-  for (const candidate of last) {
-    if (evicted.bytes >= bytes) break;
-    await remove(options, candidate, evicted);
-  }
+  await removeOldest(() => evicted.bytes >= bytes);
   return evicted;
 }
 
-/** Returns the cutoff, which is the minute in which the newest object to evict was last used. */
-async function findLastMinute(options: EvictionOptions, bytes: number): Promise<number> {
+/**
+ * Returns the minute in which the newest object to evict was last used, and the number of bytes to
+ * evict from that minute.
+ */
+async function findCutoff(
+  options: EvictionOptions,
+  bytes: number,
+): Promise<{ readonly minute: number; bytes: number }> {
   const byMinute = new Map<number, number>();
   for await (const { usedMs, bytes } of candidates(options)) {
     const minute = Math.floor(usedMs / MINUTE_MS);
@@ -59,10 +71,11 @@ async function findLastMinute(options: EvictionOptions, bytes: number): Promise<
   }
   let sum = 0;
   for (const minute of [...byMinute.keys()].sort((a, b) => a - b)) {
-    sum += byMinute.get(minute) ?? 0;
-    if (sum >= bytes) return minute;
+    const inMinute = byMinute.get(minute) ?? 0;
+    if (sum + inMinute >= bytes) return { minute, bytes: bytes - sum };
+    sum += inMinute;
   }
-  return Infinity;
+  return { minute: Infinity, bytes: 0 };
 }
 
 async function* candidates(options: EvictionOptions): AsyncGenerator<Candidate> {
