@@ -63,17 +63,17 @@ export class Subject implements Endpoint, AsyncDisposable {
    */
   async rest(): Promise<void> {
     const end = performance.now() + REST_MS_MAX;
-    for (let before = -1, now = this.#ticks(); now !== before && performance.now() < end;) {
+    for (let before = -1, now = this.cpuMs(); now !== before && performance.now() < end;) {
       await delay(REST_MS);
-      [before, now] = [now, this.#ticks()];
+      [before, now] = [now, this.cpuMs()];
     }
   }
 
-  /** Returns the total CPU time of all processes in hundredths of a second. */
-  #ticks(): number {
+  /** Returns the total CPU time of all processes, in steps of 10 ms. */
+  cpuMs(): number {
     return this.#children.reduce((sum, { pid }) => {
       const fields = Deno.readTextFileSync(`/proc/${pid}/stat`).replace(/^.*\) /s, "").split(" ");
-      return sum + Number(fields[11]) + Number(fields[12]);
+      return sum + 10 * (Number(fields[11]) + Number(fields[12]));
     }, 0);
   }
 
@@ -127,11 +127,15 @@ export async function startTls(words: readonly string[], dir: string): Promise<S
 }
 
 /** Starts a cluster and resolves when all nodes have joined. Requests go to the first node. */
-export async function startCluster(words: readonly string[], dir: string): Promise<Subject> {
+export async function startCluster(
+  words: readonly string[],
+  dir: string,
+  size = CLUSTER_NODES,
+): Promise<Subject> {
   await using started = new AsyncDisposableStack();
   const environment = { ZS3_CLUSTER_SECRET: crypto.randomUUID() };
   const nodes: { readonly child: Child; readonly port: number }[] = [];
-  for (let number = 1; number <= CLUSTER_NODES; number++) {
+  for (let number = 1; number <= size; number++) {
     const nodeDir = `${dir}/${number}`;
     await Deno.mkdir(nodeDir);
     const bootstrap = nodes.slice(0, 1).map(({ port }) => `--bootstrap=127.0.0.1:${port}`);

@@ -1,0 +1,180 @@
+/** The scenarios of the growth benchmark. Each reports the same figures at each of its sizes. */
+
+import { AwsClient } from "aws4fetch";
+import { eachLimited } from "../../src/base/async/concurrency.ts";
+import { delay } from "../speed/delay.ts";
+import { memoryMb } from "../speed/processes.ts";
+import { startCluster, startScale, startZs3, type Subject } from "../speed/subject.ts";
+
+export interface Run {
+  readonly size: number;
+  /** An empty directory. */
+  readonly dir: string;
+  readonly command: readonly string[];
+  report(figure: string, value: number): void;
+}
+
+export interface Scenario {
+  readonly name: string;
+  readonly unit: string;
+  readonly sizes: readonly number[];
+  run(run: Run): Promise<void>;
+}
+
+type Start = (run: Run) => Promise<Subject>;
+
+const startAlone: Start = ({ command, dir }) => startZs3("zs3", command, dir);
+const DEPLOYMENTS: Readonly<Record<string, Start>> = {
+  standalone: startAlone,
+  peers: ({ command, dir }) => startCluster(command, dir),
+  postgres: ({ command, dir }) => startScale("postgres", 1, command, dir),
+};
+const FILES = { unit: "files", sizes: [30_000, 300_000] };
+const CONCURRENCY = 16;
+
+export const SCENARIOS: readonly Scenario[] = [
+  ...Object.entries(DEPLOYMENTS).map(([name, start]) => ({
+    name: `buckets, ${name}`,
+    unit: "buckets",
+    sizes: [500, 5000],
+    run: (run: Run) => createBuckets(run, start),
+  })),
+  { name: "users", unit: "users", sizes: [100, 1000], run: addUsers },
+  { name: "flat folder", ...FILES, run: listFlatFolder },
+  { name: "tree", ...FILES, run: serveTree },
+  { name: "peer cluster", unit: "nodes", sizes: [3, 12], run: useCluster },
+];
+
+async function createBuckets(run: Run, start: Start): Promise<void> {
+  await using server = await start(run);
+  const send = clientOf(server);
+  await time(run, "create all", () => repeat(run.size, (n) => send("PUT", `/bucket-${n}`)));
+  await time(run, "first metrics scrape", () => send("GET", "/_zs3/metrics"));
+  await time(run, "list", () => send("GET", "/"));
+}
+
+async function addUsers(run: Run): Promise<void> {
+  await using server = await startAlone(run);
+  const send = clientOf(server, "iam");
+  const call = (Action: string, fields: Record<string, string>) =>
+    send("POST", "/", new URLSearchParams({ Action, Version: "2010-05-08", ...fields }));
+  const add = async (number: number) => {
+    const UserName = `user${number}`;
+    const Statement = [{ Effect: "Allow", Action: "s3:*", Resource: `arn:aws:s3:::${UserName}/*` }];
+    const PolicyDocument = JSON.stringify({ Version: "2012-10-17", Statement });
+    await call("CreateUser", { UserName });
+    await call("PutUserPolicy", { UserName, PolicyName: "own", PolicyDocument });
+    await call("CreateAccessKey", { UserName });
+  };
+  const sample = Math.min(50, run.size);
+  await repeat(run.size - sample, (number) => add(sample + number));
+  await server.rest();
+  const beforeMs = server.cpuMs();
+  for (let number = 0; number < sample; number++) await add(number);
+  run.report("add a user, a policy and a key (ms of CPU)", (server.cpuMs() - beforeMs) / sample);
+}
+
+async function listFlatFolder(run: Run): Promise<void> {
+  const bucket = createFiles(run, () => "");
+  {
+    await using server = await startAlone(run);
+    await time(run, "first page", () => clientOf(server)("GET", "/files?list-type=2"));
+    await time(run, "rest of the indexing", () => untilIndexed(server));
+    await server.stop();
+  }
+  await using server = await startAlone(run);
+  await Deno.writeTextFile(`${bucket}/0-added`, "");
+  await time(run, "10 keys after adding a file", async () => {
+    const page = await clientOf(server)("GET", "/files?list-type=2&max-keys=10");
+    if (!page.includes("0-added")) throw new Error("the added file is not listed");
+  });
+  await untilIndexed(server);
+  run.report("peak memory of that and the rescan (MB)", memoryMb(server.pid, "VmHWM"));
+}
+
+async function serveTree(run: Run): Promise<void> {
+  createFiles(run, (number) => `${number % 100}/${Math.floor(number / 10_000)}`);
+  {
+    await using server = await startAlone(run);
+    const send = clientOf(server);
+    await time(
+      run,
+      "first list of subfolders",
+      () => send("GET", "/files?list-type=2&delimiter=/"),
+    );
+    await time(run, "rest of the indexing", () => untilIndexed(server));
+    await server.stop();
+  }
+  await time(run, "start and stop", async () => {
+    await using server = await startAlone(run);
+    await server.stop();
+  });
+  await time(run, "check", () => runCommand(run, "check"));
+  await time(run, "backup", () => runCommand(run, "backup", `--to=${run.dir}/backup`));
+}
+
+async function useCluster(run: Run): Promise<void> {
+  const requests = 1000;
+  await using cluster = await startCluster(run.command, run.dir, run.size);
+  const send = clientOf(cluster);
+  await send("PUT", "/bucket");
+  const measure = async (what: string, count: number, work: (n: number) => Promise<unknown>) => {
+    const beforeMs = cluster.cpuMs();
+    await repeat(count, work);
+    await delay(1000);
+    run.report(`${what} (ms of CPU on all nodes)`, (cluster.cpuMs() - beforeMs) / count);
+  };
+  const put = (number: number) => send("PUT", `/bucket/${number}`, "x".repeat(1024));
+  await repeat(requests, put); // Warms up the compiler.
+  await measure("PUT of 1 KiB", requests, put);
+  await measure("GET of 1 KiB", requests, (number) => send("GET", `/bucket/${number}`));
+  await measure("10 idle seconds", 1, () => delay(9000));
+}
+
+/** Creates the bucket `files` with empty files, and returns its directory. */
+function createFiles({ dir, size }: Run, folderOf: (number: number) => string): string {
+  const bucket = `${dir}/data/files`;
+  for (let number = 0; number < size; number++) {
+    const folder = `${bucket}/${folderOf(number)}`;
+    if (number % 10_000 < 100) Deno.mkdirSync(folder, { recursive: true });
+    Deno.writeTextFileSync(`${folder}/file-${number}.txt`, "");
+  }
+  return bucket;
+}
+
+async function untilIndexed(server: Subject): Promise<void> {
+  const send = clientOf(server);
+  while ("indexing" in JSON.parse(await send("GET", "/_zs3/status"))) await delay(500);
+}
+
+async function runCommand({ command: [program = "", ...args], dir }: Run, ...words: string[]) {
+  args.push(...words, `--data-dir=${dir}/data`);
+  const { success, stderr } = await new Deno.Command(program, { args }).output();
+  if (!success) throw new Error(new TextDecoder().decode(stderr));
+}
+
+function clientOf({ port, credentials }: Subject, service = "s3") {
+  const { accessKey: accessKeyId, secretKey: secretAccessKey, region } = credentials;
+  const client = new AwsClient({ accessKeyId, secretAccessKey, region, service });
+  return async (method: string, path: string, body?: string | URLSearchParams): Promise<string> => {
+    const headers = body instanceof URLSearchParams
+      ? { "content-type": "application/x-www-form-urlencoded" }
+      : {};
+    const init = { method, headers, body: body?.toString() ?? null };
+    const response = await client.fetch(`http://127.0.0.1:${port}${path}`, init);
+    const text = await response.text();
+    if (!response.ok) throw new Error(`${method} ${path}: ${text}`);
+    return text;
+  };
+}
+
+async function time(run: Run, figure: string, work: () => Promise<unknown>): Promise<void> {
+  const startMs = performance.now();
+  await work();
+  run.report(`${figure} (s)`, (performance.now() - startMs) / 1000);
+}
+
+function repeat(count: number, work: (number: number) => Promise<unknown>): Promise<void> {
+  const numbers = Array.from({ length: count }, (_, number) => number);
+  return eachLimited(numbers, CONCURRENCY, async (number) => void await work(number));
+}
