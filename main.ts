@@ -7,6 +7,7 @@
 
 import { systemReason } from "./src/base/start_error.ts";
 import { announce } from "./src/cli/announce.ts";
+import { openVolume, withVolumeFolder } from "./src/cli/open_volume.ts";
 import { printLine, printOut } from "./src/cli/print.ts";
 import { runCommand } from "./src/cli/run_command.ts";
 import { checkRuntime } from "./src/cli/runtime.ts";
@@ -26,7 +27,8 @@ async function main(args: readonly string[]): Promise<number> {
     const load = () => loadConfig(args, readEnvironment());
     const loaded = await applyRunAs(await load());
     const { command } = loaded.config;
-    return command === "serve" ? await serve(loaded, load) : await runCommand(command, loaded);
+    if (command === "serve") return await serve(loaded, load);
+    return await runCommand(command, { ...loaded, config: await withVolumeFolder(loaded.config) });
   } catch (error) {
     if (error instanceof Deno.errors.BrokenPipe) return 0; // For example, `zs3 index | head`.
     printLine(Deno.stderr, `zs3: ${systemReason(error)}`);
@@ -42,11 +44,13 @@ async function applyRunAs(loaded: Loaded): Promise<Loaded> {
 
 /** Serves until SIGTERM or SIGINT. A second signal exits without draining the requests. */
 async function serve(loaded: Loaded, load: () => Promise<Loaded>): Promise<number> {
-  const { config } = loaded;
   await using stderr = new LineWriter(Deno.stderr);
-  const log = createServerLog(config, (line) => stderr.line(line));
+  const log = createServerLog(loaded.config, (line) => stderr.line(line));
   using _strayErrors = catchStrayErrors(log);
   using stop = openStopSignal(() => Deno.exit(1));
+  // A signal abandons an import of MinIO's data, which the next start resumes.
+  const config = await Promise.race([openVolume(loaded.config, log), stop.received]);
+  if (config === undefined) return 0;
   await using server = await openServer(config, { serve: Deno.serve, log });
   const reloader = new Reloader({ ...server.reloadable, loaded, load, log });
   // If there is nothing to reload, closing the terminal ends the server, as SIGHUP usually does.

@@ -100,6 +100,8 @@ export interface Config {
   readonly importFrom: string | undefined;
   /** Whether `import` deletes the objects that are not in the source. */
   readonly importDeletes: boolean;
+  /** Whether `minio server` serves a MinIO volume that it could not import completely. */
+  readonly acceptsIncompleteImport: boolean;
   readonly check: CheckConfig;
   /**
    * The command's action and its arguments, for example "remove" and a node's address or id prefix.
@@ -183,6 +185,7 @@ export function parseConfig(
     cluster: ignoresCluster(command, settings) ? undefined : parseCluster(settings, keys.keyPairs),
     importFrom: parseSecondDirectory("import", command, settings),
     importDeletes: parseDeletes(command, settings),
+    acceptsIncompleteImport: settings.value("accept-incomplete-import") ?? false,
     check: parseCheck(command, settings),
     operands,
     isForced: settings.value("force") ?? false,

@@ -148,7 +148,7 @@ function readLifecycle(xml: Uint8Array, note: (text: string) => void): BucketSet
 }
 
 function readNotifications(xml: Uint8Array, note: (text: string) => void): BucketSettings {
-  const parse = (bytes: Uint8Array) => parseNotificationXml(bytes, isWebhookArn);
+  const parse = (bytes: Uint8Array) => parseNotificationXml(bytes, isWebhookArn, isWebhookArn);
   const onDropped = (why: string) => note(`an event notification ${why}`);
   const body = keepValid(decodeUtf8(xml), "QueueConfiguration", parse, onDropped);
   return body === undefined ? {} : { notification: JSON.stringify(parse(body)) };

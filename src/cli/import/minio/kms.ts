@@ -154,7 +154,7 @@ export function encodeContext(context: Context): Uint8Array {
     return `"${characters.join("")}"`;
   };
   const pairs = Object.entries(context).sort(([a], [b]) => compareUtf8(a, b));
-  return Buffer.from(`{${pairs.map((pair) => pair.map(quote).join(":")).join(",")}}`);
+  return new TextEncoder().encode(`{${pairs.map((pair) => pair.map(quote).join(":")).join(",")}}`);
 }
 
 /**
@@ -162,7 +162,8 @@ export function encodeContext(context: Context): Uint8Array {
  * and last rows of a ChaCha20 block before the initial state is added, so that state is subtracted.
  */
 export function hChaCha20(key: Uint8Array, input: Uint8Array): Uint8Array {
-  const block = createCipheriv("chacha20", key, input).update(new Uint8Array(64));
+  const cipher = createCipheriv("chacha20", key, input);
+  const block = Buffer.concat([cipher.update(new Uint8Array(64)), cipher.final()]);
   const result = Buffer.concat([block.subarray(0, 16), block.subarray(48)]);
   const initial = Buffer.concat([Buffer.from("expand 32-byte k"), input]);
   for (let at = 0; at < result.length; at += 4) {

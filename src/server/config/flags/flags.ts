@@ -358,6 +358,11 @@ export const FLAGS = {
       "Verify every download of a whole object against its hash. Objects up to 64 KiB, and all objects in a cluster, are always verified.",
     parse: parseSwitch,
   },
+  "accept-incomplete-import": {
+    group: "Storage",
+    help: "Serve a MinIO volume even if some of its objects, users or settings cannot be imported.",
+    parse: parseSwitch,
+  },
   "testing": {
     group: "Storage",
     help:
@@ -376,7 +381,7 @@ export const FLAGS = {
   },
   "force": {
     group: "Other",
-    help: "Remove the node even if it is reachable.",
+    help: "Remove a node even if it is reachable, or MinIO's files even if zs3 lacks some objects.",
     parse: parseSwitch,
     isCommandLineOnly: true,
   },

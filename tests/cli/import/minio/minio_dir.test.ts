@@ -7,6 +7,9 @@
 import { assertEquals, assertThrows } from "@std/assert";
 import { decode, decodeMulti, encode } from "@msgpack/msgpack";
 import { parseXlMeta, sumOf, UnknownFormat } from "../../../../src/cli/import/minio/xl_meta.ts";
+import { infoOf } from "../../../../src/store/all_versions.ts";
+import { withoutUuid } from "../../../../src/store/version_id.ts";
+import { openMemoryStore } from "../../../support/memory_store.ts";
 import { TempDir } from "../../../support/temp_dir.ts";
 import { pattern, read, run, writeFiles } from "./support.ts";
 import files from "./data_dir.json" with { type: "json" };
@@ -157,4 +160,23 @@ Deno.test("a random ETag is preserved, and MinIO's hashes verify the content", a
   const { info, bytes } = await read(store, "bkt", "a");
   assertEquals([info.etag, info.partCount], [etag, undefined]);
   assertEquals(new TextDecoder().decode(bytes), "hello");
+});
+
+Deno.test("versions that an earlier release imported are not imported again", async () => {
+  await using temp = await TempDir.make();
+  await writeFiles(temp.path, FILES);
+  const query = { prefix: "", delimiter: "", after: undefined, limit: 100 };
+  const idsIn = async (store) =>
+    (await store.listVersions("kept", query)).entries.map((entry) => infoOf(entry).versionId);
+  const { store: current } = await run(temp.path, "xl");
+  const earlier = await openMemoryStore();
+  await earlier.createBucket("kept", { owner: undefined, acl: "private", versioning: "Enabled" });
+  const [{ marker }] = (await current.listVersions("kept", query)).entries;
+  await earlier.restoreMarker({ ...marker, versionId: withoutUuid(marker.versionId) });
+
+  await run(temp.path, "xl", earlier);
+  const short = (await idsIn(current)).map(withoutUuid);
+  // The object below the marker is refused, because it would hide the marker.
+  assertEquals(await idsIn(earlier), short.toSpliced(1, 1));
+  assertEquals(earlier.knownSettings("kept")?.fromMinio, undefined);
 });

@@ -42,6 +42,7 @@ export async function run(
   const lines: string[] = [];
   const print = (line: string) => void lines.push(line);
   const source = openSource(root, format, print);
+  await source.adaptTo(store);
   using bar = new ProgressBar({ isTerminal: () => false, writeSync: () => 0 });
   const code = await importStore(source, storeSink(store), bar, print);
   return { store, lines, code, source };

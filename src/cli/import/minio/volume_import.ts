@@ -1,0 +1,148 @@
+/**
+ * Imports a MinIO volume into zs3's own folder of that volume before the server starts. MinIO's
+ * files are only read. An interrupted import resumes at the next start.
+ */
+
+import { errorReply } from "../../../api/s3/error_reply.ts";
+import { DiskReserve } from "../../../base/disk/disk_reserve.ts";
+import { diskFiles } from "../../../base/disk/files.ts";
+import { S3Error } from "../../../base/errors.ts";
+import type { Log } from "../../../base/log.ts";
+import { count, formatBytes } from "../../../base/quantities.ts";
+import { StartError } from "../../../base/start_error.ts";
+import type { Config } from "../../../server/config/config.ts";
+import { findMinioFormat, prepareDataDir } from "../../../server/data_dir.ts";
+import { STANDALONE } from "../../../server/deployments/standalone.ts";
+import { listen } from "../../../server/listen.ts";
+import { allVersions } from "../../../store/all_versions.ts";
+import { type ImportSink, importStore } from "../../commands/import_command.ts";
+import { importUsers } from "../../commands/import_users.ts";
+import type { Progress } from "../../commands/progress_bar.ts";
+import { storeSink } from "../../commands/store_sink.ts";
+import { MinioDir } from "./minio_dir.ts";
+import { openLayout } from "./open_minio.ts";
+import { findLostSettings } from "./server_settings.ts";
+import { findMinioStart, findState, saveState, STATE_FILE } from "./volume_state.ts";
+
+/** The estimated space for an object's catalog row and for the unused end of its last block. */
+const OVERHEAD_BYTES = 4096;
+const PROGRESS_INTERVAL_MS = 5000;
+
+/**
+ * Resolves when `config.dataDir`, which is the folder inside `volume`, can be served. Throws
+ * StartError if the copy would be incomplete or out of date.
+ */
+export async function prepareVolume(volume: string, config: Config, log: Log): Promise<void> {
+  const folder = await prepareDataDir(config.dataDir);
+  const state = await findState(folder);
+  const hasMinio = await findMinioFormat(volume) !== undefined;
+  const isNew = state === undefined && hasMinio &&
+    Deno.readDirSync(folder).every(({ name }) => name.startsWith(STATE_FILE));
+  if (isNew || state?.phase === "importing") await importVolume(volume, config, log);
+  const { phase, minioStart } = await findState(folder) ?? {};
+  if (phase !== "imported" || !hasMinio || minioStart === await findMinioStart(volume)) return;
+  throw new StartError(
+    `MinIO has used ${volume} since zs3 imported it, so the two copies may differ. ` +
+      `Stop MinIO, and either delete ${folder} to import again, which discards all changes made through zs3, ` +
+      `or delete ${folder}/${STATE_FILE} to serve zs3's copy as it is`,
+  );
+}
+
+async function importVolume(volume: string, config: Config, log: Log): Promise<void> {
+  const folder = config.dataDir;
+  const layout = await openLayout([volume], config, log.notice);
+  await using _port = await listenNotReady(config, log);
+  const minioStart = await findMinioStart(volume);
+  await saveState(folder, { phase: "importing", minioStart });
+  log.notice(`importing MinIO's data from ${volume} into ${folder}`);
+  const problems = new Set<string>();
+  const onProblem = (text: string) => void problems.add(text);
+  const refuseProblems = () => {
+    if (problems.size > 0 && !config.acceptsIncompleteImport) throw incomplete(problems, log);
+  };
+  {
+    // The record of completion is durable, so the data must be durable too.
+    await using target = await STANDALONE.openOffline({ ...config, durability: "strict" }, log);
+    const source = new MinioDir(layout, onProblem);
+    const sink = storeSink(target.store);
+    (await findLostSettings(layout, config)).forEach(onProblem);
+    const neededBytes = await measure(source, sink);
+    await importUsers(source, target.store, { ...config, importDeletes: true }, log, log.notice);
+    // Fails before anything is copied. An import that continues reports these objects itself.
+    if (!config.acceptsIncompleteImport) source.obstacles.forEach(onProblem);
+    refuseProblems();
+    requireSpace(folder, neededBytes);
+    const lines: string[] = [];
+    const print = (line: string) => void lines.push(line);
+    await importStore(source, sink, progressLog(log), print, { deletes: true });
+    const summary = lines.pop() ?? "";
+    lines.forEach(onProblem);
+    refuseProblems();
+    for (const problem of problems) log.fault("-", problem);
+    log.notice(summary);
+  }
+  await saveState(folder, { phase: "imported", minioStart });
+  log.notice(
+    `MinIO's files are unchanged: to free their space, run zs3 rm-minio --data-dir=${volume}`,
+  );
+}
+
+/** Returns the space that the versions which are not yet imported will take. */
+async function measure(source: MinioDir, sink: ImportSink): Promise<number> {
+  const existing = new Set((await sink.listBuckets()).map(({ name }) => name));
+  let bytes = 0;
+  for (const { name } of await source.listBuckets()) {
+    for await (const versions of allVersions(source, name)) {
+      for (const version of versions) {
+        if (existing.has(name) && await sink.compare(version) !== "missing") continue;
+        bytes += OVERHEAD_BYTES + (version.kind === "object" ? version.object.size : 0);
+      }
+    }
+  }
+  return bytes;
+}
+
+function requireSpace(folder: string, neededBytes: number): void {
+  const usable = diskFiles.space(folder).freeBytes - new DiskReserve(diskFiles, folder).bytes;
+  if (neededBytes <= usable) return;
+  throw new StartError(
+    `importing MinIO's data needs ${formatBytes(neededBytes)}, but only ${
+      formatBytes(Math.max(0, usable))
+    } are available in ${folder}: enlarge the volume, or import into another one with zs3 import`,
+  );
+}
+
+function incomplete(problems: ReadonlySet<string>, log: Log): StartError {
+  for (const problem of problems) log.fault("-", problem);
+  const [first] = problems;
+  return new StartError(
+    `the import of MinIO's data has ${count(problems.size, "problem")} (the first: ${first}). ` +
+      "MinIO's files are unchanged. Solve the problems and start again, " +
+      "or set ZS3_ACCEPT_INCOMPLETE_IMPORT=true to serve everything else",
+  );
+}
+
+function progressLog(log: Log) {
+  let loggedAt = -Infinity;
+  return {
+    erase: () => {},
+    show({ done, total }: Progress): void {
+      if (performance.now() - loggedAt < PROGRESS_INTERVAL_MS) return;
+      loggedAt = performance.now();
+      log.notice(`importing MinIO's data: ${formatBytes(done)} of ${formatBytes(total)}`);
+    },
+  };
+}
+
+/** Opens the S3 port, so that liveness probes pass while every other request gets 503. */
+async function listenNotReady(config: Config, log: Log): Promise<AsyncDisposable> {
+  const message = "The server is not ready, because it is importing MinIO's data.";
+  const answer = ({ method, url }: Request) => {
+    const resource = URL.parse(url)?.pathname ?? "/";
+    if (resource === "/minio/health/live") return Promise.resolve(new Response(null));
+    const error = new S3Error("ServiceUnavailable", { message });
+    return Promise.resolve(errorReply(error, { id: "-", method, resource }).toResponse());
+  };
+  const port = await listen(config, Deno.serve, answer, (error) => log.fault("-", error));
+  return { [Symbol.asyncDispose]: () => port.http.shutdown() };
+}

@@ -1,0 +1,152 @@
+/** `zs3 rm-minio`: deletes MinIO's files from a volume after verifying zs3's copy of them. */
+
+import { createHash } from "node:crypto";
+import { dirname } from "node:path";
+import { openIdentities } from "../../../api/iam/identity_services.ts";
+import { count } from "../../../base/quantities.ts";
+import { StartError, systemReason } from "../../../base/start_error.ts";
+import { exists, findDataDir, findMinioFormat } from "../../../server/data_dir.ts";
+import { openSnapshot } from "../../../server/deployments/standalone.ts";
+import { MINIO_VOLUME_FOLDER } from "../../../server/minio_volume.ts";
+import { oneLine } from "../../../server/one_line.ts";
+import { allVersions, infoOf } from "../../../store/all_versions.ts";
+import { isOperatorBucketName } from "../../../store/names.ts";
+import type { ListedVersionEntry, OpenObject } from "../../../store/object_store.ts";
+import type { Store } from "../../../store/store.ts";
+import type { Transfer } from "../transfer.ts";
+import { orMissing, readBucketFolders } from "./layout.ts";
+import { MinioDir } from "./minio_dir.ts";
+import { openLayout } from "./open_minio.ts";
+import { findMinioStart, findState, saveState, STATE_FILE } from "./volume_state.ts";
+
+interface Findings {
+  verified: number;
+  /** The items that only MinIO has. Clients may have deleted or overwritten them on purpose. */
+  missing: number;
+  /** The versions whose copy has other content or cannot be read. */
+  damaged: number;
+}
+
+/** Returns the exit code. `config.dataDir` is zs3's folder inside the volume. */
+export async function removeMinioFiles(transfer: Transfer): Promise<number> {
+  const { config, print } = transfer;
+  const { dataDir: folder } = config;
+  const volume = dirname(folder);
+  if (!folder.endsWith(`/${MINIO_VOLUME_FOLDER}`) || !await exists(`${volume}/.minio.sys`)) {
+    throw new StartError(`${folder} is not a MinIO volume that zs3 has imported: check --data-dir`);
+  }
+  const state = await findState(folder);
+  if (state?.phase === "importing") {
+    throw new StartError(`the import of ${volume} is not complete: start the server to finish it`);
+  }
+  await findDataDir(folder);
+  // The snapshot holds the folder's lock, so no server can start during the removal.
+  await using copy = await openSnapshot(config);
+  const minioStart = await findMinioStart(volume);
+  const isResumed = state?.phase === "removing" &&
+    (state.minioStart === minioStart || await findMinioFormat(volume) === undefined);
+  if (!isResumed) {
+    const { verified, missing, damaged } = await verify(volume, copy.store, transfer);
+    print(`verified ${count(verified, "version")}`);
+    if (damaged > 0) {
+      throw new StartError(
+        `the copy of ${count(damaged, "version")} is damaged: nothing was deleted`,
+      );
+    }
+    if (missing > 0 && !config.isForced) {
+      throw new StartError(
+        `only MinIO has ${
+          count(missing, "item")
+        }: nothing was deleted. If they are no longer needed, add --force`,
+      );
+    }
+    if (minioStart !== await findMinioStart(volume)) {
+      throw new StartError(`MinIO is using ${volume}: stop it first. Nothing was deleted`);
+    }
+    await saveState(folder, { phase: "removing", minioStart });
+  }
+  for (const name of (await readBucketFolders(volume, () => {})).keys()) {
+    if (isOperatorBucketName(name)) await Deno.remove(`${volume}/${name}`, { recursive: true });
+  }
+  await orMissing(Deno.remove(`${volume}/.minio.sys/format.json`));
+  await Deno.remove(`${volume}/.minio.sys`, { recursive: true });
+  await Deno.remove(`${folder}/${STATE_FILE}`);
+  print(`removed MinIO's files from ${volume}`);
+  return 0;
+}
+
+/** Compares MinIO's identities and the content of all its versions with the copy. */
+async function verify<Blob>(
+  volume: string,
+  store: Store<Blob>,
+  { config, log, print }: Transfer,
+): Promise<Findings> {
+  const findings = { verified: 0, missing: 0, damaged: 0 };
+  const report = (kind: "missing" | "damaged", text: string) => {
+    findings[kind]++;
+    print(oneLine(text));
+  };
+  const layout = await openLayout([volume], config, print);
+  const source = new MinioDir(layout, (note) => report("missing", note));
+  const { users, accounts } = await source.readUsers(config);
+  const identities = openIdentities({
+    store,
+    pairs: config.keyPairs,
+    clusterSecret: undefined,
+    log,
+  });
+  const { identities: own } = await identities.current();
+  const keys = [...own.users.flatMap(({ keys }) => keys), ...own.serviceAccounts ?? []];
+  for (const { id } of [...users.map(({ key }) => key), ...accounts]) {
+    if (!keys.some((key) => key.id === id)) {
+      report("missing", `access key ${id}: zs3 does not have it`);
+    }
+  }
+  for (const { name } of await source.listBuckets()) {
+    if (await store.findBucket(name) === undefined) {
+      report("missing", `${name}: zs3 does not have this bucket`);
+      continue;
+    }
+    for await (const versions of allVersions(source, name)) {
+      for (const version of versions) {
+        const problem = await compare(source, store, version);
+        if (problem === undefined) findings.verified++;
+        else report(problem.kind, `${name}/${infoOf(version).key}: ${problem.text}`);
+      }
+    }
+  }
+  return findings;
+}
+
+async function compare<Blob>(
+  source: MinioDir,
+  store: Store<Blob>,
+  version: ListedVersionEntry,
+): Promise<{ readonly kind: "missing" | "damaged"; readonly text: string } | undefined> {
+  const wanted = infoOf(version);
+  const found = await store.index.find(wanted);
+  if (found?.kind !== version.kind || found.info.modifiedMs !== wanted.modifiedMs) {
+    const text = "zs3 does not have this version: it was deleted, overwritten or never imported";
+    return { kind: "missing", text };
+  }
+  if (version.kind === "marker") return undefined;
+  const [original, copy] = await Promise.allSettled([
+    source.open(wanted).then(hashOf),
+    store.open(wanted).then(hashOf),
+  ]);
+  if (copy.status === "rejected") {
+    return { kind: "damaged", text: `the copy cannot be read: ${systemReason(copy.reason)}` };
+  }
+  if (original.status === "rejected") {
+    return { kind: "missing", text: `it cannot be compared: ${systemReason(original.reason)}` };
+  }
+  return original.value === copy.value ? undefined : { kind: "damaged", text: "the copy differs" };
+}
+
+async function hashOf(opened: OpenObject): Promise<string> {
+  using object = opened;
+  const hash = createHash("sha256");
+  const body = object.body();
+  for await (const chunk of body instanceof Uint8Array ? [body] : body) hash.update(chunk);
+  return hash.digest("hex");
+}
