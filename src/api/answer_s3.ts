@@ -4,7 +4,6 @@ import type { Caller } from "./auth/keyring.ts";
 import { openPayload } from "./auth/body/payload.ts";
 import { authenticate, type Authentication, withKeyringRefresh } from "./auth/authenticate.ts";
 import { type IncomingRequest, openIncomingRequest } from "../base/http/incoming_request.ts";
-import { S3Error } from "../base/errors.ts";
 import { LIMITS } from "../base/limits.ts";
 import { needMainThread } from "../base/main_thread_needed.ts";
 import { withStoredKey } from "../store/minio_origin.ts";
@@ -103,16 +102,9 @@ export async function answerS3(
  */
 const STREAMED: readonly string[] = ["PutObject", "UploadPart"];
 
-const MINIO_METRICS_PATH = /^\/minio\/(?:v2\/metrics|metrics|prometheus)\//;
-
 /** Translates a request for S3 Control into the equivalent bucket request. */
 function findBucketRequest(sent: IncomingRequest): IncomingRequest | undefined {
-  if (sent.rawPath.startsWith("/v20180820/")) return findTagsRequest(sent);
-  if (!MINIO_METRICS_PATH.test(sent.rawPath)) return undefined;
-  throw new S3Error("NotImplemented", {
-    message: "zs3 serves its metrics at /_zs3/metrics, under different names than MinIO.",
-    details: { Operation: "MinioAdmin" },
-  });
+  return sent.rawPath.startsWith("/v20180820/") ? findTagsRequest(sent) : undefined;
 }
 
 /**

@@ -22,7 +22,7 @@ import { LIMITS } from "../base/limits.ts";
 import { MainThreadNeeded, needMainThread } from "../base/main_thread_needed.ts";
 import { UnsignedForms } from "./admission/unsigned_forms.ts";
 import { UserRequests } from "./admission/user_shares.ts";
-import { ADMIN_PREFIX } from "./minio/admin_path.ts";
+import { ADMIN_PREFIX, METRICS_PATH } from "./minio/admin_path.ts";
 import { createRequestIds } from "./request_ids.ts";
 import { addCorsHeaders, findConsoleDecision } from "./s3/cors.ts";
 import { errorReply, toS3Error } from "./s3/error_reply.ts";
@@ -133,6 +133,10 @@ async function answerSharedPath(state: ServerState, exchange: Exchange): Promise
     // The module is imported on first use, because most servers never get such a request.
     const { answerAdmin } = await import("./minio/answer_admin.ts");
     return await answerAdmin(state, exchange);
+  }
+  if (!isObject && METRICS_PATH.test(splitUrl(raw.url).rawPath)) {
+    const { answerMetrics } = await import("./minio/answer_metrics.ts");
+    return await answerMetrics(state, exchange);
   }
   return await answerS3(state, exchange, !isObject);
 }

@@ -67,7 +67,7 @@ const REFUSED: readonly [
   headers: Record<string, string>,
   told: readonly [operation: string | undefined, target: string, status: number, reason?: string],
 ][] = [
-  ["PUT /bkt?replication", {}, ["PutBucketReplication", "bkt", 501]],
+  ["PUT /bkt?inventory", {}, ["PutBucketInventoryConfiguration", "bkt", 501]],
   ["POST /bkt/a?restore", {}, ["RestoreObject", "bkt/a", 501]],
   ["PUT /bkt/a?newFeature", {}, ["PutObject", "bkt/a", 501, "newFeature"]],
   ["PUT /bkt/a?5f3a9c", {}, ["PutObject", "bkt/a", 501]],
@@ -135,7 +135,7 @@ Deno.test("unsupported parts of MinIO's APIs name an alternative", async () => {
   assertEquals([reply.status, reply.code], [501, "NotImplemented"]);
   assertMatch(reply.text, /Use `zs3 check`/);
   assertEquals(server.records[0]?.operation, "MinioAdmin");
-  const metrics = await server.as("anonymous")("GET", "/minio/v2/metrics/cluster");
+  const metrics = await server.as("anonymous")("GET", "/minio/metrics/v3/system");
   assertEquals(metrics.status, 501);
   assertMatch(metrics.text, /serves its metrics at \/_zs3\/metrics/);
 });

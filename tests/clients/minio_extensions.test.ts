@@ -64,6 +64,28 @@ Deno.test("MinIO's extensions", { ignore: !canRunSideBySide }, async (t) => {
     assertEquals(records[1]?.object.userMetadata?.["X-Amz-Meta-My-Key"], "café");
   });
 
+  await t.step("metrics have MinIO's names, types and labels, and need mc's token", async () => {
+    const scrapes = new Map<string, Map<string, string>>();
+    const outcome = await same(async (side) => {
+      const { statuses, series } = await scrape(side);
+      scrapes.set(side.name, series);
+      const requests = (api: string) => series.has(`minio_s3_requests_total counter api=${api}`);
+      return {
+        statuses,
+        apis: ["putbucket", "putobject", "getobject", "deletemultipleobjects"].filter(requests),
+        values: ["nodes_online_total", "nodes_offline_total", "health_status", "drive_total"]
+          .map((name) => series.get(`minio_cluster_${name} gauge `)),
+      };
+    });
+    assertEquals(outcome.statuses, [403, 200, 403, 200, 403, 200]);
+    assertEquals([outcome.apis.length, outcome.values], [4, ["1", "0", "1", "1"]]);
+    const families = (name: string) =>
+      new Set([...scrapes.get(name)?.keys() ?? []].map((series) => series.split(" ", 2).join(" ")));
+    // MinIO reports usage only after its scanner has run, and 5xx errors only after the first.
+    const unknown = [...families("zs3").difference(families("minio"))];
+    assertEquals(unknown.filter((name) => !/_usage_|cluster_bucket_total|_5xx_/.test(name)), []);
+  });
+
   await t.step("mc rm --purge and mc ls --zip fail with an alternative", async () => {
     const purge = await zs3.mc.try("rm", "--force", "--purge", "s/find/plain");
     assertMatch(purge.stderr, /x-minio-force-delete is not implemented\. Use `mc rm/);
@@ -173,4 +195,28 @@ async function collectRecords({ mc }: Side, messages: readonly Message[]) {
       object: { ...s3.object, sequencer: typeof s3.object.sequencer },
     };
   });
+}
+
+/** Scrapes each endpoint without and with its token. A series is named by metric, type and API. */
+async function scrape({ mc, url }: Side) {
+  const [{ bearerToken }] = await mc.json("admin", "prometheus", "generate", "s");
+  const statuses = [];
+  let text = "";
+  for (const group of ["cluster", "node", "bucket"]) {
+    for (const headers of [{}, { authorization: `Bearer ${bearerToken}` }]) {
+      const response = await fetch(`${url}/minio/v2/metrics/${group}`, { headers });
+      statuses.push(response.status);
+      text += await response.text() + "\n";
+    }
+  }
+  const types = new Map(
+    text.matchAll(/^# TYPE (\S+) (\S+)/gm).map(([, name, type]) => [name, type]),
+  );
+  const samples = text.matchAll(/^(minio_\w+)\{(api="\w+")?.*server=.*\} (\S+)$/gm);
+  const series = new Map(
+    samples.map((
+      [, name, api = "", value = ""],
+    ) => [`${name} ${types.get(name)} ${api.replaceAll('"', "")}`, value]),
+  );
+  return { statuses, series };
 }

@@ -62,12 +62,20 @@ function answerScrub(view: OperatorView, request: AdminRequest): Reply {
 
 async function answerMetrics(view: OperatorView, request: AdminRequest): Promise<Reply> {
   const { raw } = request;
-  const sent = raw.headers.get("authorization") ?? "";
-  const hasToken = view.metricsToken !== undefined &&
-    isSameString(`Bearer ${view.metricsToken}`, sent);
-  if (!view.areMetricsPublic && !hasToken) requireLocalOrAdmin(request);
+  if (!mayScrape(view, raw)) requireLocalOrAdmin(request);
   const metrics = new Exposition();
   await view.exposeMetrics(metrics);
+  return metricsReply(raw, metrics);
+}
+
+/** Returns whether the metrics are public or the request has the configured token. */
+export function mayScrape({ areMetricsPublic, metricsToken }: OperatorView, raw: Request): boolean {
+  const sent = raw.headers.get("authorization") ?? "";
+  return areMetricsPublic ||
+    (metricsToken !== undefined && isSameString(`Bearer ${metricsToken}`, sent));
+}
+
+export function metricsReply(raw: Request, metrics: Exposition): Reply {
   const headers = { "content-type": CONTENT_TYPE, "cache-control": "no-store" };
   return new Reply(raw.method === "HEAD" ? null : metrics.text, { headers });
 }

@@ -16,10 +16,22 @@ export type Sample = readonly [labels: Labels, value: number];
 
 /** Builds a metrics exposition, one metric family at a time. */
 export class Exposition {
+  readonly #commonLabels: Labels;
+  readonly #samples = new Map<string, Sample[]>();
   #text = "";
+
+  /** `commonLabels` are written with every sample. */
+  constructor(commonLabels: Labels = {}) {
+    this.#commonLabels = commonLabels;
+  }
 
   get text(): string {
     return this.#text;
+  }
+
+  /** Returns the samples that were added under a name, such as `NAME_bucket` of a histogram. */
+  samplesOf(name: string): readonly Sample[] {
+    return this.#samples.get(name) ?? [];
   }
 
   counter(name: string, help: string, samples: Iterable<Sample>): void {
@@ -54,7 +66,12 @@ export class Exposition {
   }
 
   #sample(name: string, labels: Labels, value: number): void {
-    const pairs = Object.entries(labels).map(([label, text]) => `${label}="${escapeLabel(text)}"`);
+    const samples = this.#samples.get(name) ?? [];
+    samples.push([labels, value]);
+    this.#samples.set(name, samples);
+    const pairs = Object.entries({ ...labels, ...this.#commonLabels }).map(([label, text]) =>
+      `${label}="${escapeLabel(text)}"`
+    );
     const all = pairs.length === 0 ? "" : `{${pairs.join(",")}}`;
     this.#text += `${name}${all} ${formatValue(value)}\n`;
   }

@@ -135,6 +135,8 @@ Deno.test("the honored settings equal the flags of zs3 that the table names", ()
       { MINIO_API_REQUESTS_MAX: "0", MINIO_API_STALE_UPLOADS_EXPIRY: "24h" },
       "--upload-max-age=1d",
     ],
+    ["--compat", { MINIO_PROMETHEUS_AUTH_TYPE: '"PUBLIC"' }, "--metrics=public"],
+    ["--compat", { MINIO_PROMETHEUS_AUTH_TYPE: "jwt" }, "--metrics=private"],
     [
       "--compat",
       { MINIO_KMS_AUTO_ENCRYPTION: "enabled", MINIO_KMS_SECRET_KEY: KEY },

@@ -58,7 +58,7 @@ export const MINIO_SETTINGS: readonly Row[] = [
   honored("SERVER_URL", "Sets `--server-url`."),
   honored("DOMAIN", "Sets `--domain`."),
   honored("SITE_REGION REGION REGION_NAME", "Sets `--region`."),
-  honored("PROMETHEUS_AUTH_TYPE", "Selects whether MinIO's metrics endpoints need a token."),
+  honored("PROMETHEUS_AUTH_TYPE", "With `public`, sets `--metrics=public`."),
   honored(
     "NOTIFY_WEBHOOK_ENABLE* NOTIFY_WEBHOOK_ENDPOINT* NOTIFY_WEBHOOK_AUTH_TOKEN*",
     "Defines a webhook for bucket notifications.",

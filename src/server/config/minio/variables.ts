@@ -25,6 +25,7 @@ const TRANSLATIONS: Partial<Record<FlagName, readonly Translation[]>> = {
   "idle-timeout": [["MINIO_IDLE_TIMEOUT"]],
   "header-timeout": [["MINIO_READ_HEADER_TIMEOUT"]],
   "max-requests": [["MINIO_API_REQUESTS_MAX", (text) => text === "0" ? "" : text]],
+  "metrics": [["MINIO_PROMETHEUS_AUTH_TYPE", (text) => /^public$/i.test(text) ? text : "private"]],
   "upload-max-age": [["MINIO_API_STALE_UPLOADS_EXPIRY"]],
   "auto-encryption": [["MINIO_KMS_AUTO_ENCRYPTION", translateSwitch]],
 };
