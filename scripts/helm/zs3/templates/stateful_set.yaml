@@ -1,0 +1,120 @@
+{{- $name := include "zs3.name" . }}
+{{- $suffix := include "zs3.nodeSuffix" . }}
+{{- $isCluster := ne .Values.mode "single" }}
+{{- if and (eq .Values.mode "peers") (lt (int .Values.nodes) 3) }}
+{{- fail "A cluster of peers needs at least 3 nodes." }}
+{{- end }}
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: {{ $name }}
+  labels: {{- include "zs3.labels" . | nindent 4 }}
+spec:
+  serviceName: {{ $name }}-nodes
+  replicas: {{ ternary (int .Values.nodes) 1 $isCluster }}
+  # No node of a new cluster becomes ready before the others have started.
+  podManagementPolicy: Parallel
+  selector:
+    matchLabels: {{- include "zs3.selector" . | nindent 6 }}
+  template:
+    metadata:
+      labels: {{- include "zs3.labels" . | nindent 8 }}
+      annotations:
+        # Restarts the pods when the configuration or the chart's own Secret changes.
+        checksum/config: {{ print (include (print .Template.BasePath "/config_map.yaml") .) (toJson .Values.secrets) | sha256sum | quote }}
+        {{- with .Values.podAnnotations }}{{ toYaml . | nindent 8 }}{{ end }}
+    spec:
+      # A Service named zs3 would otherwise set ZS3_PORT to a URL.
+      enableServiceLinks: false
+      automountServiceAccountToken: false
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 65532
+        runAsGroup: 65532
+        fsGroup: 65532
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: { type: RuntimeDefault }
+      imagePullSecrets: {{ toJson .Values.imagePullSecrets }}
+      nodeSelector: {{ toJson .Values.nodeSelector }}
+      tolerations: {{ toJson .Values.tolerations }}
+      {{- if .Values.affinity }}
+      affinity: {{ toJson .Values.affinity }}
+      {{- else if $isCluster }}
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: kubernetes.io/hostname
+                labelSelector:
+                  matchLabels: {{- include "zs3.selector" . | nindent 20 }}
+      {{- end }}
+      containers:
+        - name: zs3
+          image: "{{ .Values.image.repository }}:{{ .Values.image.tag }}"
+          imagePullPolicy: {{ .Values.image.pullPolicy }}
+          args:
+            - serve
+            - --config=/etc/zs3/zs3.json
+            - --data-dir=/data
+            - --host=0.0.0.0
+            - --port=9000
+            {{- if $isCluster }}
+            - --distributed
+            - --discovery=off
+            - --advertise=$(POD_NAME){{ $suffix }}
+            {{- end }}
+            {{- if eq .Values.mode "peers" }}
+            - --bootstrap={{ $name }}-0{{ $suffix }},{{ $name }}-1{{ $suffix }},{{ $name }}-2{{ $suffix }}
+            {{- end }}
+          env:
+            - name: POD_NAME
+              valueFrom:
+                fieldRef: { fieldPath: metadata.name }
+            {{- range $variable, $key := include "zs3.secretKeys" . | fromYaml }}
+            - name: {{ $variable }}
+              valueFrom:
+                secretKeyRef: { name: {{ include "zs3.secretName" $ | quote }}, key: {{ $key }} }
+            {{- end }}
+            {{- with .Values.extraEnv }}{{ toYaml . | nindent 12 }}{{ end }}
+          ports:
+            - { name: s3, containerPort: 9000 }
+            - { name: console, containerPort: 9001 }
+          # Recovery after a crash can delay the listener. A restart would not shorten it.
+          startupProbe:
+            httpGet: { path: /minio/health/live, port: s3 }
+            periodSeconds: 2
+            timeoutSeconds: 2
+            failureThreshold: 900
+          livenessProbe:
+            httpGet: { path: /minio/health/live, port: s3 }
+            timeoutSeconds: 5
+            failureThreshold: 6
+          # Checks only reads, because clients must still be able to read from and delete on a
+          # server whose disk is full.
+          readinessProbe:
+            httpGet: { path: /minio/health/cluster/read, port: s3 }
+            periodSeconds: 5
+            timeoutSeconds: 5
+          resources: {{ toJson .Values.resources }}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: { drop: [ALL] }
+          volumeMounts:
+            - { name: data, mountPath: /data }
+            - { name: config, mountPath: /etc/zs3, readOnly: true }
+            - { name: tmp, mountPath: /tmp }
+      volumes:
+        - { name: config, configMap: { name: {{ $name }} } }
+        - { name: tmp, emptyDir: {} }
+  volumeClaimTemplates:
+    - metadata:
+        name: data
+      spec:
+        accessModes: [ReadWriteOnce]
+        {{- with .Values.persistence.storageClass }}
+        storageClassName: {{ quote . }}
+        {{- end }}
+        resources:
+          requests: { storage: {{ quote .Values.persistence.size }} }
