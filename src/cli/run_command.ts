@@ -50,6 +50,11 @@ export async function runCommand(
       );
       return 0;
     }
+    case "health": {
+      const { checkHealth } = await import("./commands/health_command.ts");
+      await checkHealth(config.operands[0] ?? "", print);
+      return 0;
+    }
     case "nodes": {
       const { operands: [, node = ""], isForced } = config;
       const query = new URLSearchParams({ node, ...(isForced && { force: "1" }) });

@@ -4,14 +4,12 @@ import { assertEquals, assertMatch, assertRejects, assertStringIncludes } from "
 import { makeCertificate } from "../support/certificate.ts";
 import { buildImage, type Container, findContainerTools, type Image } from "../support/image.ts";
 import { findMc, Mc } from "../support/mc.ts";
-import { findMinio } from "../support/other_servers.ts";
 import { TempDir } from "../support/temp_dir.ts";
 import { findTool } from "../support/tools.ts";
 
-const [tools, mcTool, minio, curl] = [
+const [tools, mcTool, curl] = [
   findContainerTools(),
   findMc(),
-  findMinio(),
   findTool("curl"),
 ];
 const ROOT = { MINIO_ROOT_USER: "someone", MINIO_ROOT_PASSWORD: "a-long-secret" };
@@ -39,13 +37,18 @@ function mcOf(container: Container, dir: string, aliases = {}) {
   };
 }
 
+async function assertHealthy(container: Container): Promise<void> {
+  const { code, stderr } = await container.checkHealth();
+  assertEquals(code, 0, stderr);
+}
+
 async function statusOf(container: Container, ...words: string[]): Promise<number> {
   const options = ["--disable", "-sk", "-o", "/dev/null", "-w", "%{http_code}"];
   return Number((await container.runClient([curl.path, ...options, ...words])).stdout);
 }
 
 Deno.test(
-  { name: "the image in MinIO's place", ignore: !tools || !mcTool || !minio || !curl },
+  { name: "the image in MinIO's place", ignore: !tools || !mcTool || !curl },
   async (t) => {
     await using image = await buildImage(tools);
     for (const [name, setUp] of Object.entries(SET_UPS)) {
@@ -64,6 +67,8 @@ const SET_UPS: Record<string, (t: Deno.TestContext, image: Image, dir: string) =
       volumes: { "/data": await makeVolume(dir, "data") },
     });
     const mc = mcOf(container, dir);
+    const readAs = (accessKey: string, secretKey: string) =>
+      mcOf(container, dir, { user: { url: URL, accessKey, secretKey } })("cat user/bucket/file");
     await Deno.writeTextFile(`${dir}/file`, "content");
 
     await t.step("a log line contains API:", () => {
@@ -93,6 +98,33 @@ const SET_UPS: Record<string, (t: Deno.TestContext, image: Image, dir: string) =
       await mc("anonymous set download s3/made");
       assertEquals(await statusOf(container, `${URL}/made/file`), 200);
     });
+    await t.step(
+      "mc admin user add, policy create and attach, and their info and list",
+      async () => {
+        const Statement = [{
+          Effect: "Allow",
+          Action: ["s3:GetObject"],
+          Resource: ["arn:aws:s3:::bucket/*"],
+        }];
+        await Deno.writeTextFile(
+          `${dir}/policy.json`,
+          JSON.stringify({ Version: "2012-10-17", Statement }),
+        );
+        await mc(`cp ${dir}/file s3/bucket/file`);
+        await mc("admin user add s3 app app-secret");
+        await mc(`admin policy create s3 reader ${dir}/policy.json`);
+        await mc("admin policy attach s3 reader --user app");
+        assertStringIncludes(await mc("admin policy info s3 reader"), "s3:GetObject");
+        assertStringIncludes(await mc("admin user info s3 app"), "PolicyName: reader");
+        assertMatch(await mc("admin user list s3"), /enabled +app +reader/);
+        assertEquals(await readAs("app", "app-secret"), "content");
+      },
+    );
+    await t.step("mc admin user svcacct add and info", async () => {
+      await mc("admin user svcacct add s3 app --access-key job --secret-key job-secret");
+      assertStringIncludes(await mc("admin user svcacct info s3 job"), "ParentUser: app");
+      assertEquals(await readAs("job", "job-secret"), "content");
+    });
     await t.step("curl and mc ready as health checks inside the container", async () => {
       const live = "http://localhost:9000/minio/health/live";
       const cases = [
@@ -116,7 +148,7 @@ const SET_UPS: Record<string, (t: Deno.TestContext, image: Image, dir: string) =
         assertEquals(run.code, code, `${line}: ${run.stderr}`);
         assertMatch(run.stdout + run.stderr, output);
       }
-      assertEquals((await container.checkHealth()).code, 0);
+      await assertHealthy(container);
     });
   },
 
@@ -148,6 +180,10 @@ const SET_UPS: Record<string, (t: Deno.TestContext, image: Image, dir: string) =
       await mc("--insecure mb s3/bucket");
       assertMatch(await mc("--insecure --json stat s3/bucket"), /"location":"eu-west-1"/);
     });
+    await t.step("health checks over HTTPS", async () => {
+      await assertHealthy(container);
+      assertEquals((await container.exec("curl", "-fk", "https://localhost:9443/bucket")).code, 22);
+    });
     await t.step("--quiet and MINIO_BROWSER", async () => {
       assertEquals(container.output.stdout + container.output.stderr, `zs3 ready ${url}\n`);
       assertEquals(await statusOf(container, "https://127.0.0.1:9001/"), 0);
@@ -178,7 +214,7 @@ const SET_UPS: Record<string, (t: Deno.TestContext, image: Image, dir: string) =
   async "no command and no variables, on a new volume under --user"(_t, image) {
     await using container = await image.run({ user: 1234 });
     assertEquals(container.credentials(), unprivileged(1234));
-    assertEquals((await container.checkHealth()).code, 0);
+    await assertHealthy(container);
   },
 
   async "a root that cannot switch users does not serve"(_t, image, dir) {

@@ -18,6 +18,7 @@ export const COMMANDS = [
   "config",
   "doctor",
   "status",
+  "health",
   "scrub",
   "nodes",
   "user",
@@ -84,6 +85,7 @@ export function parseArguments(given: readonly string[], environment: Environmen
   if (command === "server") {
     return { command: "serve", ...translateMinioCommand(rest, flags, minioFlags, environment) };
   }
+  if (command === "health" && rest.length <= 1) return { command, operands: rest, flags };
   if (command === "nodes") {
     const [action, operand, ...others] = rest;
     if (action === "remove" && operand !== undefined && others.length === 0) {

@@ -89,6 +89,12 @@ export const COMMAND_HELP: Readonly<Record<Command, CommandHelp>> = {
     example: "zs3 scrub --port=9000",
     flags: CLIENT,
   },
+  health: {
+    summary: "Request a health check, and exit with status 1 if it fails.",
+    forms: ["URL"],
+    example: "zs3 health https://127.0.0.1:9000/_zs3/health",
+    flags: [],
+  },
   nodes: {
     summary: "Evict a node from its cluster immediately, through any other node.",
     forms: ["remove ADDRESS"],
@@ -159,6 +165,7 @@ export function overviewText(): string {
     "Commands:",
     ...COMMANDS.map((command) => `  ${command.padEnd(10)}${COMMAND_HELP[command].summary}`),
     "",
+    "`zs3 minio server DIR` accepts MinIO's flags. See `zs3 help minio`.",
     "`zs3 COMMAND --help` shows the flags of a command, and `zs3 help TOPIC` a page of the manual.",
   ].join("\n");
 }

@@ -26,6 +26,10 @@ export async function loadConfig(
   variables: Environment,
 ): Promise<Loaded> {
   const { command, flags: typed } = parseArguments(words);
+  // A health check uses no settings, and must work even if it cannot read the server's secrets.
+  if (command === "health") {
+    return { config: parseConfig(words, {}), settings: new Settings(typed, {}) };
+  }
   const bare = new Settings(typed, variables);
   const isHelpOrVersion = command === "help" || command === "version" || bare.value("version");
   const environment = isHelpOrVersion ? variables : readVariableFiles(variables);
