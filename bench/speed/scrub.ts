@@ -39,6 +39,7 @@ export function duringScrub(measure: Measure): Measure {
 /** Returns the bytes that the running pass has read, or undefined if none is running. */
 async function findScrubbedBytes(subject: Endpoint): Promise<number | undefined> {
   using connection = await Connection.open(subject);
-  const status: Status = JSON.parse(await connection.ask({ method: "GET", path: "/_zs3/status" }));
+  const reply = await connection.ask({ method: "GET", path: "/_zs3/status" });
+  const status: Status = JSON.parse(reply.slice(reply.indexOf("\r\n\r\n")));
   return status.scrub?.running?.bytes;
 }

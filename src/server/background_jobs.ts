@@ -66,8 +66,8 @@ export function openJobs(
     }),
   );
   const lifecycle = new Lifecycle({ ...common, dayMs, isOwn: ownsLifecycle });
-  const findCopies = () => Promise.resolve([]);
-  const integrity = createIntegrityJobs({ config, deployment, load, log, findCopies });
+  const { targets } = replication;
+  const integrity = createIntegrityJobs({ config, deployment, load, log, targets });
 
   const jobs: Job[] = [
     {

@@ -14,7 +14,8 @@ import type { Config } from "./config/config.ts";
 import type { Deployment } from "./deployments/deployment.ts";
 import { exposeScrub } from "./metrics/scrub_metrics.ts";
 
-export interface IntegrityJobsOptions extends Pick<RepairOptions, "findCopies"> {
+export interface IntegrityJobsOptions {
+  readonly targets: RepairOptions["targets"];
   readonly config: Config;
   readonly deployment: Deployment;
   readonly load: SharedLoad;
@@ -31,13 +32,13 @@ export interface IntegrityJobs {
 }
 
 export function createIntegrityJobs(
-  { config, deployment: { store, integrity }, load, log, findCopies }: IntegrityJobsOptions,
+  { config, deployment: { store, integrity }, load, log, targets }: IntegrityJobsOptions,
 ): IntegrityJobs {
   const { dataDir, scrub: { intervalMs, bytesPerSecondMax } } = config;
   const pacing = { timers, bytesPerSecondMax, wasBusy: () => takeActivity(load) };
   const common = { integrity, dataDir, timers, log, createPace: createPace.bind(null, pacing) };
   const scrub = new Scrub({ ...common, intervalMs });
-  const repair = new Repair({ ...common, store, findCopies });
+  const repair = new Repair({ ...common, store, targets });
   const status = () => ({ ...scrub.status(), ...repair.status() });
   return {
     jobs: [

@@ -1,17 +1,21 @@
 /** Repairs of damaged objects from peers and from replication targets, on all three deployments. */
 
-import { assertEquals, assertMatch } from "@std/assert";
+import { assertArrayIncludes, assertEquals, assertMatch } from "@std/assert";
 import { openDatabase } from "../../src/base/disk/database.ts";
 import { blake3Hex } from "../../src/base/hashes/blake3.ts";
-import { patternBytes } from "../support/bytes.ts";
+import type { ScrubStatus } from "../../src/store/maintenance/integrity.ts";
+import { md5, patternBytes } from "../support/bytes.ts";
 import { openTestDatabase, sql } from "../support/postgres.ts";
 import { ScrubbedServer } from "../support/scrubbed_server.ts";
 import { TempDir } from "../support/temp_dir.ts";
 import { until } from "../support/until.ts";
+import { PART_BYTES_MIN } from "../support/uploads.ts";
 
 const SMALL = patternBytes(1000);
 const LARGE = patternBytes(300_000);
 const NODE = ["--distributed", "--discovery=off"];
+const DAMAGE_ROWS = `UPDATE objects SET inline = set_byte(inline, 10, get_byte(inline, 10) # 255)
+  WHERE size = ${SMALL.length}`;
 
 function blockPath(bytes: Uint8Array): string {
   const hash = blake3Hex(bytes);
@@ -38,6 +42,10 @@ function queryRecords({ dataDir }: ScrubbedServer, text: string, ...values: Uint
   }
 }
 
+function damageRecords(node: ScrubbedServer): void {
+  queryRecords(node, "UPDATE bodies SET inline = ? WHERE inline = ?", flipped(SMALL), SMALL);
+}
+
 Deno.test("a peer's scrub repairs blocks and records from another node, and names what is lost", async () => {
   await using dir = await TempDir.make();
   await using first = await ScrubbedServer.start(`${dir.path}/a`, ...NODE);
@@ -54,9 +62,7 @@ Deno.test("a peer's scrub repairs blocks and records from another node, and name
   await until(() => countInline(first) === 2 && countInline(second) === 2, "all records");
   for (const node of [first, second]) await node.flip(blockPath(lost));
   await second.flip(blockPath(LARGE));
-  await second.restart(() =>
-    queryRecords(second, "UPDATE bodies SET inline = ? WHERE inline = ?", flipped(SMALL), SMALL)
-  );
+  await second.restart(() => damageRecords(second));
 
   assertEquals((await second.scrub())?.found, 4);
   await second.untilDamaged("lost");
@@ -89,10 +95,7 @@ Deno.test("with PostgreSQL, the scrub repairs blocks from another node and names
   await first.put("/bkt/lost", lost);
   for (const node of [first, second]) await node.flip(blockPath(lost));
   await second.flip(blockPath(LARGE));
-  await sql(
-    index,
-    "UPDATE objects SET inline = set_byte(inline, 10, get_byte(inline, 10) # 255) WHERE size = 1000",
-  );
+  await sql(index, DAMAGE_ROWS);
 
   await Promise.all([first.scrub(), second.scrub()]);
   for (const node of [first, second]) {
@@ -108,3 +111,121 @@ Deno.test("with PostgreSQL, the scrub repairs blocks from another node and names
   assertEquals(Deno.readFileSync(`${second.dataDir}/${blockPath(LARGE)}`), LARGE);
   assertEquals(listAside(second).length, 2);
 });
+
+/** Starts a target, and returns it with the flag that replicates `bkt` to it. */
+async function startTarget(dir: TempDir): Promise<[ScrubbedServer, string]> {
+  const target = await ScrubbedServer.start(`${dir.path}/target`);
+  const url = target.url.replace("//", "//minioadmin:minioadmin@");
+  return [target, `--replicate=bkt=${url}/bkt`];
+}
+
+async function untilCopied(target: ScrubbedServer, ...keys: string[]): Promise<void> {
+  for (const key of keys) {
+    await until(async () => (await target.send("HEAD", `/bkt/${key}`)).status === 200, key);
+  }
+}
+
+async function untilRepaired(server: ScrubbedServer, count: number): Promise<void> {
+  let scrub: ScrubStatus | undefined;
+  await until(
+    async () => (scrub = (await server.status()).scrub).repairedCount === count,
+    () => `${count} repairs in ${JSON.stringify(scrub)}`,
+  );
+}
+
+/** Returns the response headers that describe an object. */
+async function describe(server: ScrubbedServer, key: string) {
+  const { headers } = await server.send("HEAD", `/bkt/${key}`);
+  return [...headers].filter(([name]) => !/^(date|x-amz-(id|request|replication)-.*)$/.test(name));
+}
+
+Deno.test("a single server repairs from a target whose copy has the recorded hash", async () => {
+  await using dir = await TempDir.make();
+  const [started, flag] = await startTarget(dir);
+  await using target = started;
+  await using server = await ScrubbedServer.start(`${dir.path}/source`, flag);
+  await server.enableVersioning();
+  const encrypted = { "x-amz-server-side-encryption": "AES256" };
+  const multipart = patternBytes(PART_BYTES_MIN + 1000);
+  const parts = [multipart.slice(0, PART_BYTES_MIN), multipart.slice(PART_BYTES_MIN)];
+  await server.put("/bkt/small", SMALL, { "x-amz-meta-a": "b", "x-amz-tagging": "c=d" });
+  await server.put("/bkt/secret", LARGE, encrypted);
+  await server.putInParts("/bkt/parts", parts);
+  await server.putInParts("/bkt/secret-parts", parts, encrypted);
+  await server.put("/bkt/both", LARGE);
+  const bodies = { small: SMALL, secret: LARGE, parts: multipart, "secret-parts": multipart };
+  const keys = Object.keys(bodies);
+  await untilCopied(target, ...keys, "both");
+  const before = await Promise.all(keys.map((key) => describe(server, key)));
+  await target.flip("bkt/both", 20);
+  await server.restart(async () => {
+    for (const key of [...keys, "both"]) await server.flip(`bkt/${key}`);
+  });
+
+  await server.scrub();
+  await untilRepaired(server, keys.length);
+  await server.restart();
+  for (const [key, body] of Object.entries(bodies)) {
+    assertEquals(md5((await server.send("GET", `/bkt/${key}`)).bytes), md5(body), key);
+  }
+  assertEquals(await Promise.all(keys.map((key) => describe(server, key))), before);
+  assertEquals((await server.send("GET", "/bkt?versions")).text.split("<Version>").length - 1, 5);
+  const aside = listAside(server, "bkt").map(md5);
+  assertEquals(aside.length, keys.length);
+  assertArrayIncludes(aside, [md5(flipped(SMALL)), md5(flipped(multipart))]);
+
+  // A copy that is damaged too is not used.
+  const problems = async () => (await server.status()).problems.join("\n");
+  await until(
+    async () => /bkt\/both.*not have the recorded hash\)/.test(await problems()),
+    "the reason",
+  );
+  assertEquals((await server.send("GET", "/bkt/both")).status, 500);
+  await target.flip("bkt/both", 20);
+  await server.scrub();
+  await server.untilDamaged();
+  assertEquals((await server.send("GET", "/bkt/both")).bytes, LARGE);
+});
+
+Deno.test("damage that only replication has read is not copied, and becomes known", async () => {
+  await using dir = await TempDir.make();
+  const [started, flag] = await startTarget(dir);
+  await using target = started;
+  await using server = await ScrubbedServer.start(`${dir.path}/source`);
+  const bodies = { small: SMALL, large: LARGE, streamed: patternBytes(2_000_000) };
+  for (const [key, body] of Object.entries(bodies)) await server.put(`/bkt/${key}`, body);
+  await server.restart(async () => {
+    for (const key of Object.keys(bodies)) await server.flip(`bkt/${key}`);
+  }, [flag]);
+  await server.untilDamaged(...Object.keys(bodies));
+  assertEquals((await target.send("GET", "/bkt?list-type=2")).text.includes("<Key>"), false);
+});
+
+for (const kind of ["peers", "PostgreSQL"]) {
+  Deno.test(`a cluster with ${kind} repairs from a target when no replica is left`, async () => {
+    const index = kind === "peers" ? "" : await openTestDatabase();
+    if (index === undefined) return;
+    await using dir = await TempDir.make();
+    const [started, flag] = await startTarget(dir);
+    await using target = started;
+    const flags = [...NODE, flag, ...(index === "" ? [] : [`--index=${index}`])];
+    await using node = await ScrubbedServer.start(`${dir.path}/node`, ...flags);
+    await node.enableVersioning();
+    await node.put("/bkt/small", SMALL);
+    await node.put("/bkt/large", LARGE);
+    await untilCopied(target, "small", "large");
+    const before = [await describe(node, "small"), await describe(node, "large")];
+    await node.flip(blockPath(LARGE));
+    if (index === "") await node.restart(() => damageRecords(node));
+    else await sql(index, DAMAGE_ROWS);
+
+    // Reads find the damage, without a scrub.
+    assertEquals((await node.send("GET", "/bkt/small")).status, 500);
+    assertEquals((await node.send("GET", "/bkt/large")).status, 503);
+    await untilRepaired(node, 2);
+    assertEquals((await node.send("GET", "/bkt/small")).bytes, SMALL);
+    assertEquals((await node.send("GET", "/bkt/large")).bytes, LARGE);
+    assertEquals([await describe(node, "small"), await describe(node, "large")], before);
+    assertEquals([listAside(node), listAside(node, "bkt")], [[flipped(LARGE)], [flipped(SMALL)]]);
+  });
+}

@@ -5,7 +5,7 @@ import { MAINTENANCE } from "../../src/cli/maintenance.ts";
 import { silentLog } from "../../src/base/log.ts";
 import { showStatus } from "../../src/cli/commands/status_command.ts";
 import { parseConfig } from "../../src/server/config/config.ts";
-import { md5, patternBytes } from "../support/bytes.ts";
+import { patternBytes } from "../support/bytes.ts";
 import { ScrubbedServer } from "../support/scrubbed_server.ts";
 import { TempDir } from "../support/temp_dir.ts";
 import { until } from "../support/until.ts";
@@ -128,13 +128,7 @@ Deno.test("--verify-reads cuts a damaged download short, and all threads then re
     await server.put(`/bkt/${index}`, LARGE);
     await server.put(`/bkt/small${index}`, SMALL);
   }
-  const { text } = await server.send("POST", "/bkt/parts?uploads");
-  const upload = `/bkt/parts?uploadId=${/<UploadId>(.*)<\/UploadId>/.exec(text)?.[1]}`;
-  await server.put(`${upload}&partNumber=1`, LARGE);
-  const part = `<Part><PartNumber>1</PartNumber><ETag>${md5(LARGE)}</ETag></Part>`;
-  await server.send("POST", upload, {
-    body: `<CompleteMultipartUpload>${part}</CompleteMultipartUpload>`,
-  });
+  await server.putInParts("/bkt/parts", [LARGE]);
   const threads = await connectToEachThread();
   for (const [index, client] of threads.entries()) {
     assertEquals((await server.send("GET", "/bkt/parts", { client })).bytes, LARGE);

@@ -5,6 +5,7 @@ import { AwsClient } from "aws4fetch";
 import type { Status } from "../../src/api/admin/status.ts";
 import { parseConfig } from "../../src/server/config/config.ts";
 import { type RunningServer, startServer } from "../../src/server/start_server.ts";
+import { md5 } from "./bytes.ts";
 import { flipByte } from "./flip_byte.ts";
 import { until } from "./until.ts";
 
@@ -59,6 +60,18 @@ export class ScrubbedServer implements AsyncDisposable {
     const reply = await this.send("PUT", path, { body, headers });
     assertEquals(reply.status, 200, reply.text);
     return reply.headers.get("x-amz-version-id");
+  }
+
+  async putInParts(path: string, bodies: Uint8Array<ArrayBuffer>[], headers = {}): Promise<void> {
+    const { text } = await this.send("POST", `${path}?uploads`, { headers });
+    const upload = `${path}?uploadId=${/<UploadId>(.*)<\/UploadId>/.exec(text)?.[1]}`;
+    const parts = bodies.map(async (body, index) => {
+      await this.put(`${upload}&partNumber=${index + 1}`, body);
+      return `<Part><PartNumber>${index + 1}</PartNumber><ETag>${md5(body)}</ETag></Part>`;
+    });
+    const list = (await Promise.all(parts)).join("");
+    const body = `<CompleteMultipartUpload>${list}</CompleteMultipartUpload>`;
+    assertEquals((await this.send("POST", upload, { body })).status, 200);
   }
 
   async enableVersioning(): Promise<void> {

@@ -1,6 +1,6 @@
 /**
- * The background job that repairs damaged objects from peers or from remote copies, and that forgets
- * the damage of objects which were replaced or deleted.
+ * The background job that repairs damaged objects from peers or from replication targets, and that
+ * forgets the damage of objects which were replaced or deleted.
  */
 
 import type { Timers } from "../../base/async/timers.ts";
@@ -11,24 +11,18 @@ import type { Log } from "../../base/log.ts";
 import { count } from "../../base/quantities.ts";
 import type { Pass } from "../jobs/scheduler.ts";
 import type { StoredObject } from "../model.ts";
-import type { Body, ObjectInfo, Target } from "../object_store.ts";
+import type { ObjectInfo, Target } from "../object_store.ts";
+import { openCopy } from "../remote/read_copy.ts";
+import type { TargetStore } from "../replication/target_store.ts";
 import type { Store } from "../store.ts";
 import type { CheckWatch } from "./check.ts";
 import { type DamagedObject, describeObject, identify } from "./damaged_objects.ts";
 import type { Integrity, ScrubStatus } from "./integrity.ts";
 
-/** Another server's copy of an object. Disposing of it aborts its requests. */
-export interface RemoteCopy extends Disposable {
-  /** The location for messages, which must contain no secret. */
-  readonly name: string;
-  /** Returns undefined if the server does not have the object. */
-  open(): Promise<({ readonly size: number; readonly body: Body } & Disposable) | undefined>;
-}
-
 export interface RepairOptions {
   readonly store: Store<unknown>;
   readonly integrity: Integrity;
-  readonly findCopies: (object: Target) => Promise<readonly RemoteCopy[]>;
+  readonly targets: Pick<TargetStore, "openRemotes">;
   readonly dataDir: string;
   readonly createPace: (signal: AbortSignal) => CheckWatch["pace"];
   readonly timers: Timers;
@@ -148,29 +142,30 @@ export class Repair {
     }
   }
 
-  /** Returns the name of the copy that had the recorded hash. Throws if there is none. */
+  /** Returns the address of the target whose copy had the recorded hash. Throws if there is none. */
   async #repairFromCopy(object: StoredObject<unknown>, signal: AbortSignal): Promise<string> {
-    const { store, integrity, findCopies } = this.#options;
+    const { store, integrity, targets } = this.#options;
     const { info } = object;
-    const copies = await findCopies(info);
-    if (copies.length === 0) throw new Error("it has no replication target");
+    const remotes = await targets.openRemotes(info);
+    if (remotes.length === 0) throw new Error("it has no replication target");
     using cleanup = new DisposableStack();
-    for (const copy of copies) cleanup.use(copy);
+    for (const remote of remotes) cleanup.use(remote);
     const abort = () => cleanup.dispose();
     signal.addEventListener("abort", abort);
     cleanup.defer(() => signal.removeEventListener("abort", abort));
     await this.#requireRepairable(info);
     const keepAside = () => integrity.keepAside(object, () => this.#createAsidePath(info));
     const failures: string[] = [];
-    for (const copy of copies) {
+    for (const remote of remotes) {
+      const name = `${remote.client.origin}/${remote.bucket}`;
       try {
-        using opened = await copy.open();
+        using opened = await openCopy(remote, info.key);
         if (opened === undefined) throw new Error("it does not exist");
         if (opened.size !== info.size) throw new Error("it does not have the recorded size");
         await store.replaceBytes(info, opened.body, keepAside);
-        return copy.name;
+        return name;
       } catch (error) {
-        failures.push(`the copy at ${copy.name} cannot be used (${messageOf(error)})`);
+        failures.push(`the copy at ${name} cannot be used (${messageOf(error)})`);
       }
     }
     throw new Error(failures.join(", and "));

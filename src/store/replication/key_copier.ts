@@ -9,6 +9,7 @@ import { sleep, type Timers } from "../../base/async/timers.ts";
 import { S3Error } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
 import type { Log } from "../../base/log.ts";
+import { DamagedBytes } from "../encryption/decrypt_range.ts";
 import { copyObject, deleteCopy } from "../remote/copy_object.ts";
 import type { RemoteBucket } from "../remote/remote_bucket.ts";
 import { RemoteError } from "../remote/remote_error.ts";
@@ -106,7 +107,11 @@ export class KeyCopier {
   }
 
   async #noteError({ key, kind }: DirtyKey, error: unknown, attempts: number): Promise<boolean> {
-    const { progress, timers, signal } = this.#context;
+    const { store, bucket, progress, timers, signal } = this.#context;
+    const isDamaged = error instanceof DamagedBytes ||
+      (error instanceof RemoteError && error.code === "SourceDamaged");
+    // The store records the damage when it sees it, and then stops serving the object.
+    if (isDamaged) await store.verify({ bucket, key }).catch(() => {});
     const isPermanent = error instanceof RemoteError && !error.isTemporary;
     if ((!isPermanent && await this.pauseIfDown()) || signal.aborted) return false;
     const reason = reasonOf(error);
