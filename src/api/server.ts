@@ -83,9 +83,10 @@ function dispatch(state: ServerState, exchange: Exchange): Response | Promise<Re
     const { rawPath } = splitUrl(raw.url);
     const { method } = raw;
 
-    // 2. Health checks and admin endpoints.
+    // 2. Health checks, ZIP downloads and admin endpoints.
     if (!rawPath.startsWith("/_zs3/")) return answerSharedPath(state, exchange);
     if (isHealthCheck({ method, rawPath })) return answerHealth(state, exchange);
+    if (rawPath === "/_zs3/zip") return answerZipRequest(state, exchange);
     if (admin !== undefined) {
       const auth = { keyring: admin.keyring, clock: services.clock, region: services.signedRegion };
       const request = { raw, rawPath, requestId, progress, auth, remote: info.remoteAddr };
@@ -139,6 +140,13 @@ async function answerSharedPath(state: ServerState, exchange: Exchange): Promise
     return await answerMetrics(state, exchange);
   }
   return await answerS3(state, exchange, !isObject);
+}
+
+async function answerZipRequest(state: ServerState, exchange: Exchange): Promise<Reply> {
+  state.admin?.cluster?.requireReady();
+  const { answerZip } = await import("./zip/answer_zip.ts");
+  const nextId = createRequestIds(state.services.random);
+  return await answerZip(state, exchange, (raw, info) => respond(state, raw, info, nextId()));
 }
 
 function answerHealth({ health }: ServerState, { raw, progress }: Exchange): Promise<Reply> {

@@ -99,7 +99,8 @@ export function PublicDialog({ selection: { bucket, prefix }, onClose }: Selecti
         : (
           <p>
             Anyone who knows an object's URL {isPublic ? "can" : "will be able to"}{" "}
-            read the objects in this folder and its subfolders, but not list or change them.
+            read the objects in this folder and its subfolders. This does not allow listing or
+            changing them.
           </p>
         )}
       {isPublic && <CopyText label="Folder URL" text={`${SERVER.url}/${bucket}/${path}`} />}

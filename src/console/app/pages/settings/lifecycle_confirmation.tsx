@@ -42,7 +42,7 @@ export function LifecycleConfirmation(props: LifecycleConfirmationProps) {
     >
       <p>
         This rule deletes{" "}
-        <strong class="key">
+        <strong>
           every {noun}{" "}
           {prefix === "" ? `in the whole bucket ${bucket}` : `whose key starts with “${prefix}”`}
         </strong>, {counted(days, "day")} after {event}. It also applies to existing {noun}s.

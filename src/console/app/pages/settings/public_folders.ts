@@ -16,8 +16,8 @@ export function listPublicFolders(policy: string | undefined, bucket: string): r
 }
 
 /**
- * Returns the policy with public access for a folder added or removed, and all other permissions
- * unchanged. Returns undefined if no statement remains.
+ * Returns the policy with public access for a folder added or removed, and access to all other
+ * resources unchanged. Returns undefined if no statement remains.
  */
 export function withPublicFolder(
   policy: string | undefined,

@@ -1,0 +1,124 @@
+/**
+ * Streams objects as a ZIP file, for the console. The server builds the file, because a page that
+ * was loaded over plain HTTP cannot stream to disk.
+ *
+ * The browser submits a form with a presigned URL for each object. Each URL is then handled as an
+ * ordinary GET from the same client, so it is authenticated, authorized and logged like one.
+ */
+
+import { makeZip } from "client-zip";
+import { S3Error } from "../../base/errors.ts";
+import type { Handler } from "../../base/http/http_port.ts";
+import { openIncomingRequest } from "../../base/http/incoming_request.ts";
+import { LIMITS } from "../../base/limits.ts";
+import { authenticate, withKeyringRefresh } from "../auth/authenticate.ts";
+import { openPayload, readSmallBody } from "../auth/body/payload.ts";
+import { canonicalQueryText } from "../auth/uri_encoding.ts";
+import { Reply } from "../s3/reply.ts";
+import type { Exchange, ServerState } from "../server_state.ts";
+import { claimEntryName, type Manifest, parseManifest } from "./manifest.ts";
+
+interface ZipEntry {
+  readonly name: string;
+  /** The content, which a folder does not have. */
+  readonly input?: string | AsyncIterable<Uint8Array>;
+  readonly lastModified?: string | undefined;
+}
+
+/** The entry that lists the objects that could not be read. */
+const ERRORS_NAME = "_MISSING_FILES.txt";
+
+/** The headers that describe the form. The other headers describe the client and its proxies. */
+const FORM_HEADERS = ["content-length", "content-type", "expect", "origin", "transfer-encoding"];
+
+/** Answers a signed POST with a manifest. `handle` is the server's own request handler. */
+export async function answerZip(
+  { services, memory, users }: ServerState,
+  exchange: Exchange,
+  handle: Handler,
+): Promise<Reply> {
+  const { raw, info, requestId, progress } = exchange;
+  const { keyring, clock, signedRegion: region } = services;
+  progress.operation = "DownloadZip";
+  if (raw.method !== "POST") throw new S3Error("MethodNotAllowed", { headers: { allow: "POST" } });
+  const request = openIncomingRequest(raw, requestId, progress.sender);
+  const identify = () => authenticate(request, { keyring, clock, region });
+  const authentication = await withKeyringRefresh(keyring, identify);
+  const caller = progress.caller = authentication.caller;
+  if (caller.kind === "anonymous") throw new S3Error("AccessDenied");
+  users.admit(caller, info.completed);
+
+  const payload = openPayload(request, authentication);
+  using reservation = await memory.take(payload.length, caller, LIMITS.zipManifestBytesMax);
+  const form = await readSmallBody(payload, LIMITS.zipManifestBytesMax);
+  const manifest = parseManifest(new TextDecoder().decode(form));
+
+  const entries = readEntries(manifest, exchange, handle);
+  const held = reservation.move();
+  const release = () => {
+    held.dispose();
+    entries.return().catch((error) => services.log.fault(requestId, error));
+  };
+  info.completed.then(release, release);
+  // client-zip ends its input only on some failures, so `release` does that in all cases.
+  const input = { [Symbol.asyncIterator]: () => ({ next: () => entries.next() }) };
+  return new Reply(makeZip(input as Parameters<typeof makeZip>[0]) as Reply["body"], {
+    headers: {
+      "content-type": "application/zip",
+      "content-disposition": `attachment; filename*=UTF-8''${encode(manifest.name)}`,
+      "cache-control": "no-store",
+    },
+  });
+}
+
+/**
+ * Opens one object at a time. The status of the download has already been sent, so refused objects
+ * are listed in a last entry. An object that fails in the middle of its body aborts the download.
+ */
+async function* readEntries(
+  { bucket, prefix, query, objects }: Manifest,
+  { raw, info }: Exchange,
+  handle: Handler,
+): AsyncGenerator<ZipEntry, void> {
+  const headers = new Headers(raw.headers);
+  for (const name of FORM_HEADERS) headers.delete(name);
+  const origin = raw.url.slice(0, raw.url.indexOf("/_zs3/"));
+  const taken = new Set([ERRORS_NAME]);
+  const errors: string[] = [];
+  for (const [key, ownQuery] of objects) {
+    // A URL parser would drop the segment and address another key.
+    if (key.split("/").includes(".")) {
+      errors.push(`${JSON.stringify(key)}: a URL cannot contain the segment "."`);
+      continue;
+    }
+    const url = `${origin}/${bucket}/${key.split("/").map(encode).join("/")}?${query}&${ownQuery}`;
+    const { promise: completed, resolve: complete } = Promise.withResolvers<void>();
+    const { remoteAddr, tlsVersion, listener } = info;
+    const connection = { remoteAddr, tlsVersion, listener, completed };
+    await using cleanup = new AsyncDisposableStack();
+    cleanup.defer(complete);
+    const response = await handle(new Request(url, { headers }), connection);
+    if (response.status !== 200) {
+      const code = /<Code>(\w+)</.exec(await response.text())?.[1] ?? response.status;
+      errors.push(`${JSON.stringify(key)}: ${code}`);
+      continue;
+    }
+    const reader = (response.body ?? new Blob().stream()).getReader();
+    cleanup.defer(() => reader.cancel().catch(() => {})); // A failed read was already reported.
+    const name = claimEntryName(key.slice(prefix.length), taken);
+    const lastModified = response.headers.get("last-modified") ?? undefined;
+    yield { name, lastModified, ...(!key.endsWith("/") && { input: chunksOf(reader) }) };
+  }
+  if (errors.length === 0) return;
+  const input = `These objects could not be read, and are missing:\n\n${errors.join("\n")}\n`;
+  yield { name: ERRORS_NAME, input };
+}
+
+async function* chunksOf(reader: ReadableStreamDefaultReader<Uint8Array>) {
+  for (let next = await reader.read(); !next.done; next = await reader.read()) yield next.value;
+}
+
+/** Percent-encodes all but the unreserved characters, as URL paths and RFC 8187 allow. */
+function encode(text: string): string {
+  return canonicalQueryText(encodeURIComponent(text));
+}

@@ -1,0 +1,64 @@
+import { assertEquals, assertStringIncludes } from "@std/assert";
+import { claimEntryName } from "../../src/api/zip/manifest.ts";
+import { LIMITS } from "../../src/base/limits.ts";
+import { openTestServer } from "../support/s3_client.ts";
+
+const MANIFEST = { name: "a.zip", bucket: "bucket", prefix: "", query: "", objects: [["a", ""]] };
+
+function form(changes = {}) {
+  return { body: `manifest=${JSON.stringify({ ...MANIFEST, ...changes })}\r\n` };
+}
+
+Deno.test("entry names stay inside the target folder, and are unique", () => {
+  const taken = new Set<string>();
+  const names = ["/a", "../a", "a\\..\\b", "C:x.txt", "C_x.txt", "a//./b/", "a\nb", ".hidden"];
+  assertEquals(
+    names.map((name) => claimEntryName(name, taken)),
+    ["_/a", "_/a (1)", "a_.._b", "C_x.txt", "C_x (4).txt", "a/_/_/b/", "a_b", ".hidden"],
+  );
+});
+
+Deno.test("a ZIP download needs a signature and a valid manifest", async () => {
+  const { as } = await openTestServer();
+  assertEquals((await as("anonymous")("POST", "/_zs3/zip", form())).code, "AccessDenied");
+  assertEquals((await as("admin")("GET", "/_zs3/zip")).code, "MethodNotAllowed");
+  const invalid = [
+    { body: "manifest={" },
+    { body: "manifest=null" },
+    form({ bucket: "_zs3" }),
+    form({ prefix: "b/" }),
+    form({ objects: [] }),
+    form({ objects: [[1, 2]] }),
+    form({ objects: [["../other/a", ""]] }),
+    form({ objects: Array(LIMITS.zipEntriesMax + 1).fill(["a", ""]) }),
+  ];
+  for (const message of invalid) {
+    assertEquals((await as("admin")("POST", "/_zs3/zip", message)).status, 400);
+  }
+});
+
+Deno.test("each entry is authorized by its own URL, and logged as a GET", async () => {
+  const { promise: completed, resolve: complete } = Promise.withResolvers<void>();
+  const { as, presign, records, faults } = await openTestServer({ completed });
+  await as("admin")("PUT", "/bucket");
+  for (const key of ["a", "b", "c", "d"]) {
+    await as("admin")("PUT", `/bucket/${key}`, { body: `content of ${key}` });
+  }
+  const signed = (who, key) => presign(who, "GET", `/bucket/${key}`).split("?")[1];
+  const objects = [
+    ["a", signed("reader", "a")],
+    ["b", signed("alice", "b")],
+    ["c", signed("reader", "a")],
+    ["d", ""],
+    ["./a", signed("reader", "a")],
+  ];
+  const { text } = await as("admin")("POST", "/_zs3/zip", form({ objects }));
+  complete();
+  assertEquals(text.match(/content of ./g), ["content of a"]);
+  assertStringIncludes(
+    text,
+    '"b": AccessDenied\n"c": SignatureDoesNotMatch\n"d": AccessDenied\n"./a"',
+  );
+  const reads = records.filter(({ operation }) => operation === "GetObject");
+  assertEquals([reads.map(({ status }) => status), faults], [[200, 403, 403, 403], []]);
+});
