@@ -61,7 +61,9 @@ for (const [name, text] of Object.entries(describeReferences())) {
 }
 
 Deno.test("the page on metrics lists every metric that the source declares", () => {
-  const declarations = listFiles(".ts").filter((path) => path.startsWith("src/"))
+  // minio.md lists the metrics that are derived from these under MinIO's names.
+  const declarations = listFiles(".ts")
+    .filter((path) => path.startsWith("src/") && path !== "src/api/minio/metrics.ts")
     .flatMap((path) => read(path).match(/\.(?:counter|gauge|histogram)\(/g) ?? []);
   assertEquals(
     read("src/manual/metrics.md").match(/^\| `/gm).length,

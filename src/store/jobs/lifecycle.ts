@@ -115,6 +115,7 @@ export class Lifecycle {
       if (removal.what === "all") {
         // Oldest first, so that an interruption never makes a noncurrent version current.
         for (const entry of [version, ...removal.noncurrent].reverse()) {
+          if (run.signal.aborted) return false;
           const target = { bucket, key: infoOf(entry).key, versionId: versionIdOf(infoOf(entry)) };
           await store.delete(target, { ifCurrent: infoOf(version) }, CAUSE);
         }
