@@ -210,7 +210,8 @@ export function findByArn(
   identities: Identities,
   arn: string,
 ): Pick<Holder, "tags" | "boundary"> | undefined {
-  return identities.users.find((user) => arnOf("user", user) === arn) ??
+  // The first test avoids building an ARN for each of thousands of users.
+  return identities.users.find((user) => arn.endsWith(user.name) && arnOf("user", user) === arn) ??
     identities.roles.find((role) => arnOf("role", role) === arn) ??
     identities.providers.find((provider) => providerArn(provider) === arn) ??
     findManagedPolicy(identities, arn);

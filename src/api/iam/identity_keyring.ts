@@ -48,10 +48,8 @@ export class IdentityKeyring implements Keyring {
   >({ max: LIMITS.sessionsCachedMax });
   /** The access keys that have been used since the snapshot was read, by access key ID. */
   #keys: { readonly of: Snapshot; readonly found: Map<string, UsableKey> } | undefined;
-  /**
-   * A cache of each holder's policy list. Reusing the array lets the merged policy be cached too.
-   */
-  #policies = new WeakMap<Holder, readonly string[]>();
+  /** A cache of each holder's policy list, by snapshot, because snapshots share their holders. */
+  readonly #policies = new WeakMap<Snapshot["identities"], Map<Holder, readonly string[]>>();
 
   constructor(configured: Keyring, identities: IdentityStore, clock: Clock) {
     this.#configured = configured;
@@ -220,8 +218,10 @@ export class IdentityKeyring implements Keyring {
   }
 
   #policiesOf(identities: Snapshot["identities"], holder: Holder): readonly string[] {
-    let texts = this.#policies.get(holder);
-    if (texts === undefined) this.#policies.set(holder, texts = policiesOf(identities, holder));
+    let cache = this.#policies.get(identities);
+    if (cache === undefined) this.#policies.set(identities, cache = new Map());
+    let texts = cache.get(holder);
+    if (texts === undefined) cache.set(holder, texts = policiesOf(identities, holder));
     return texts;
   }
 }

@@ -4,6 +4,7 @@
  * that is revoked on one node is immediately rejected by the others.
  */
 
+import { Buffer } from "node:buffer";
 import { KeyedQueue } from "../../base/async/keyed_queue.ts";
 import { S3Error } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
@@ -12,6 +13,7 @@ import { SYSTEM_BUCKET } from "../../store/names.ts";
 import type { ObjectStore, OpenObject } from "../../store/object_store.ts";
 import { type AccessKey, type Identities, noIdentities } from "./identities.ts";
 import { newDataKey, seal, unseal, unwrapKey, wrapKey, type WrappedKey } from "./secret_box.ts";
+import { WorkingCopy } from "./working_copy.ts";
 
 const TARGET = { bucket: SYSTEM_BUCKET, key: "identities.json" };
 
@@ -19,7 +21,8 @@ const TARGET = { bucket: SYSTEM_BUCKET, key: "identities.json" };
 export interface Snapshot {
   /** The ETag of the stored object, or undefined before the first change. */
   readonly etag: string | undefined;
-  readonly text: string;
+  /** The stored object. */
+  readonly json: Uint8Array;
   readonly identities: Identities;
   /** The plaintext data key, or undefined if there is none or no configured secret decrypts it. */
   readonly dataKey: Uint8Array | undefined;
@@ -27,7 +30,7 @@ export interface Snapshot {
 
 const EMPTY: Snapshot = {
   etag: undefined,
-  text: JSON.stringify(noIdentities()),
+  json: new TextEncoder().encode(JSON.stringify(noIdentities())),
   identities: noIdentities(),
   dataKey: undefined,
 };
@@ -43,6 +46,8 @@ export class IdentityStore {
   #known = EMPTY;
   /** The ETag of the last snapshot whose data key `refresh` has checked. */
   #checkedEtag: string | undefined;
+  /** The working copy of the last change, which equals the snapshot `of`. */
+  #spare: { readonly of: Snapshot; readonly copy: WorkingCopy } | undefined;
   #reading: Promise<Snapshot> | undefined;
   #nextReading: Promise<Snapshot> | undefined;
 
@@ -96,11 +101,14 @@ export class IdentityStore {
       const before = await this.current();
       const { dataKey, identities } = before;
       await confirm?.(identities);
-      const draft = copyOf(identities);
+      const copy = this.#spare?.of === before ? this.#spare.copy : new WorkingCopy(identities);
+      // A change that fails may leave the copy partly modified.
+      this.#spare = undefined;
+      const draft = copy.identities;
       const key = dataKey ?? await this.#renewDataKey(identities, draft);
       const answer = change(draft, key);
       try {
-        await this.#write(draft, before);
+        await this.#write(copy, before);
         return answer;
       } catch (error) {
         const isConflict = error instanceof S3Error &&
@@ -160,10 +168,15 @@ export class IdentityStore {
       ? undefined
       : await undefinedIfMissing(this.#store.open(TARGET));
     if (object === undefined) return this.#known = EMPTY;
-    const text = await textOf(object);
-    const identities: Identities = JSON.parse(text);
+    const json = await bytesOf(object);
+    const identities: Identities = JSON.parse(new TextDecoder().decode(json));
     const dataKey = await this.#openDataKey(identities.dataKey);
-    return this.#known = { etag: object.info.etag, text, identities, dataKey };
+    return this.#known = {
+      etag: object.info.etag,
+      json,
+      identities,
+      dataKey,
+    };
   }
 
   async #openDataKey(wrapped: WrappedKey | undefined): Promise<Uint8Array | undefined> {
@@ -206,21 +219,21 @@ export class IdentityStore {
     return dataKey;
   }
 
-  async #write(identities: Identities, before: Snapshot): Promise<void> {
+  async #write(copy: WorkingCopy, before: Snapshot): Promise<void> {
     const { etag, dataKey } = before;
-    const text = JSON.stringify(identities);
-    if (text === before.text) return;
-    const bytes = new TextEncoder().encode(text);
+    const { identities, json: bytes } = copy.freeze();
+    if (Buffer.compare(bytes, before.json) === 0) return;
+    const sizeBytes = bytes.length;
     // Deactivating an access key adds a byte, and must succeed even at the size limit.
-    const isGrowing = text.length > before.text.length + "false".length;
-    if (isGrowing && bytes.length > LIMITS.identitiesBytesMax) {
+    const isGrowing = sizeBytes > before.json.length + "false".length;
+    if (isGrowing && sizeBytes > LIMITS.identitiesBytesMax) {
       throw new S3Error("LimitExceeded", { message: "There are too many users and policies." });
     }
     const put = () =>
       this.#store.put({
         ...TARGET,
         body: bodyOf(bytes),
-        sizeHint: bytes.length,
+        sizeHint: sizeBytes,
         seal: () => ({
           headers: { "content-type": "application/json" },
           user: {},
@@ -238,18 +251,10 @@ export class IdentityStore {
     if (
       this.#known === before && identities.dataKey?.sealed === before.identities.dataKey?.sealed
     ) {
-      this.#known = { etag: written.etag, text, identities, dataKey };
+      this.#known = { etag: written.etag, json: bytes, identities, dataKey };
+      this.#spare = { of: this.#known, copy };
     }
   }
-}
-
-/** Copies JSON data. It shares the strings, and is therefore much faster than parsing. */
-function copyOf<T>(value: T): T {
-  if (typeof value !== "object" || value === null) return value;
-  if (Array.isArray(value)) return value.map(copyOf) as T;
-  const copy = { ...value };
-  for (const name in copy) if (typeof copy[name] === "object") copy[name] = copyOf(copy[name]);
-  return copy;
 }
 
 function allKeys({ users, serviceAccounts = [] }: Identities): AccessKey[] {
@@ -261,12 +266,13 @@ function hasKeys(identities: Identities): boolean {
 }
 
 async function* bodyOf(bytes: Uint8Array): AsyncGenerator<Uint8Array> {
-  yield bytes;
+  // The store may take over the buffer of a chunk, and the snapshot still needs it.
+  yield bytes.slice();
 }
 
-async function textOf(object: OpenObject): Promise<string> {
+async function bytesOf(object: OpenObject): Promise<Uint8Array> {
   using _open = object;
-  return await new Response(object.body()).text();
+  return await new Response(object.body()).bytes();
 }
 
 async function undefinedIfMissing<T>(found: Promise<T>): Promise<T | undefined> {

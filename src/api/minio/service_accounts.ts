@@ -188,7 +188,7 @@ function update({ dataKey, nowMs }: Draft, account: ServiceAccount, fields: Fiel
 function checkSize({ serviceAccounts = [] }: Identities, { parent }: ServiceAccount): void {
   if (parent.kind === "key") return;
   const own = serviceAccounts.filter((each) => each.parent.id === parent.id);
-  if (JSON.stringify(own).length <= LIMITS.identitiesBytesMax / 16) return;
+  if (JSON.stringify(own).length <= LIMITS.userServiceAccountsBytesMax) return;
   throw new S3Error("LimitExceeded", {
     message: "The user has too many service accounts, or their policies are too long.",
   });
