@@ -4,12 +4,14 @@ import { assertEquals, assertMatch, assertRejects, assertStringIncludes } from "
 import { makeCertificate } from "../support/certificate.ts";
 import { buildImage, type Container, findContainerTools, type Image } from "../support/image.ts";
 import { findMc, Mc } from "../support/mc.ts";
+import { findMinio, startMinio } from "../support/other_servers.ts";
 import { TempDir } from "../support/temp_dir.ts";
 import { findTool } from "../support/tools.ts";
 
-const [tools, mcTool, curl] = [
+const [tools, mcTool, minio, curl] = [
   findContainerTools(),
   findMc(),
+  findMinio(),
   findTool("curl"),
 ];
 const ROOT = { MINIO_ROOT_USER: "someone", MINIO_ROOT_PASSWORD: "a-long-secret" };
@@ -48,7 +50,7 @@ async function statusOf(container: Container, ...words: string[]): Promise<numbe
 }
 
 Deno.test(
-  { name: "the image in MinIO's place", ignore: !tools || !mcTool || !curl },
+  { name: "the image in MinIO's place", ignore: !tools || !mcTool || !minio || !curl },
   async (t) => {
     await using image = await buildImage(tools);
     for (const [name, setUp] of Object.entries(SET_UPS)) {
@@ -63,7 +65,7 @@ const SET_UPS: Record<string, (t: Deno.TestContext, image: Image, dir: string) =
     await using container = await image.run({
       entrypoint: ["sh", "-c"],
       command: ['mkdir -p /data/made && minio server /data --console-address ":9090"'],
-      environment: { ...ROOT, MINIO_UPDATE: "off" },
+      environment: { ...ROOT, MINIO_UPDATE: "off", MINIO_PROMETHEUS_AUTH_TYPE: "public" },
       volumes: { "/data": await makeVolume(dir, "data") },
     });
     const mc = mcOf(container, dir);
@@ -125,6 +127,15 @@ const SET_UPS: Record<string, (t: Deno.TestContext, image: Image, dir: string) =
       assertStringIncludes(await mc("admin user svcacct info s3 job"), "ParentUser: app");
       assertEquals(await readAs("job", "job-secret"), "content");
     });
+    await t.step(
+      "/minio/v2/metrics/cluster and /node with MINIO_PROMETHEUS_AUTH_TYPE",
+      async () => {
+        for (const group of ["cluster", "node"]) {
+          const { stdout } = await container.exec("curl", "-f", `${URL}/minio/v2/metrics/${group}`);
+          assertMatch(stdout, new RegExp(`^minio_${group}_\\w+`, "m"));
+        }
+      },
+    );
     await t.step("curl and mc ready as health checks inside the container", async () => {
       const live = "http://localhost:9000/minio/health/live";
       const cases = [
@@ -214,6 +225,33 @@ const SET_UPS: Record<string, (t: Deno.TestContext, image: Image, dir: string) =
   async "no command and no variables, on a new volume under --user"(_t, image) {
     await using container = await image.run({ user: 1234 });
     assertEquals(container.credentials(), unprivileged(1234));
+    await assertHealthy(container);
+  },
+
+  async "server DIR on a volume that MinIO wrote as root"(_t, image, dir) {
+    const data = await makeVolume(dir, "data");
+    {
+      await using server = await startMinio(minio, { drives: [data], environment: ROOT });
+      const mc = new Mc(mcTool, dir, { s3: server });
+      await mc.run("mb", "s3/kept");
+      await mc.pipe("content", "pipe", "s3/kept/file");
+    }
+    const list = async () =>
+      (await new Deno.Command("find", {
+        args: [data, "-name", ".zs3-data", "-prune", "-o", "-printf", "%p %U:%G %m\n"],
+      }).output()).stdout;
+    const before = await list();
+    await using container = await image.run({
+      command: ["server", "/data"],
+      environment: ROOT,
+      volumes: { "/data": data },
+    });
+    const mc = mcOf(container, dir, {
+      s3: { url: URL, accessKey: "someone", secretKey: "a-long-secret" },
+    });
+    assertEquals(await mc("cat s3/kept/file"), "content");
+    assertEquals(container.credentials(), unprivileged(65532));
+    assertEquals(await list(), before);
     await assertHealthy(container);
   },
 
