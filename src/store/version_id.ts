@@ -11,9 +11,13 @@ export const NULL_VERSION = "null";
 
 const TIME_LENGTH = "2026-12-17T110743.123Z".length;
 const ID_LENGTH = TIME_LENGTH + "-0123456789ab".length;
-const UUID = "[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}";
-const UUID_FORM = new RegExp(`^${UUID}$`);
-const FORM = new RegExp(`^\\d{4}-\\d\\d-\\d\\dT\\d{6}\\.\\d{3}Z-[0-9a-f]{12}(?:-${UUID})?$`);
+const UUID_FORM = /^[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}$/;
+const FORM = /^\d{4}-\d\d-\d\dT\d{6}\.\d{3}Z-[0-9a-f]{12}(?:-[0-9a-f]{25})?$/;
+/**
+ * The number of a UUID's digits that end the suffix of an imported id. The other 25 follow it, so
+ * that the id fits into the 64 characters that the peer protocol allows.
+ */
+const SHARED_DIGITS = 7;
 
 /** Returns the id by which requests name a version. */
 export function versionIdOf(info: { readonly versionId?: string | undefined }): string {
@@ -35,18 +39,25 @@ export function isUuid(text: string): boolean {
  * timestamp, whose sub-millisecond part is `moreNs`.
  */
 export function importedVersionId(modifiedMs: number, moreNs: number, uuid: string): string {
-  const suffix = moreNs.toString(16).padStart(5, "0") + uuid.slice(0, 7);
-  return `${idAfter(modifiedMs, undefined, suffix)}-${uuid}`;
+  const digits = uuid.replaceAll("-", "");
+  const suffix = moreNs.toString(16).padStart(5, "0") + digits.slice(0, SHARED_DIGITS);
+  return `${idAfter(modifiedMs, undefined, suffix)}-${digits.slice(SHARED_DIGITS)}`;
 }
 
-/** Returns an imported version's id without the UUID, as earlier releases stored it. */
+/** Returns an imported version's id without the rest of its UUID, as earlier releases stored it. */
 export function withoutUuid(versionId: string): string {
   return versionId.slice(0, ID_LENGTH);
 }
 
 /** Returns the id that clients see: MinIO's UUID for an imported version, and otherwise the id. */
 export function publicVersionId(versionId: string): string {
-  return versionId.length > ID_LENGTH ? versionId.slice(ID_LENGTH + 1) : versionId;
+  if (versionId.length <= ID_LENGTH) return versionId;
+  return toUuid(versionId.slice(ID_LENGTH - SHARED_DIGITS).replace("-", ""));
+}
+
+/** Formats 32 hex digits as a UUID. */
+export function toUuid(hex: string): string {
+  return hex.replace(/^(.{8})(.{4})(.{4})(.{4})/, "$1-$2-$3-$4-");
 }
 
 /** Returns an id that sorts after the key's newest id, `last`, even if the clock went backward. */

@@ -9,6 +9,7 @@ import { completionTests } from "./object_store/completions.ts";
 import { largeTests } from "./object_store/large.ts";
 import { modelTests } from "./object_store/model.ts";
 import { conditionTests } from "./object_store/conditions.ts";
+import { importedTests } from "./object_store/imported.ts";
 import { keyTests } from "./object_store/keys.ts";
 import { listTests } from "./object_store/lists.ts";
 import { lockTests } from "./object_store/locks.ts";
@@ -41,6 +42,7 @@ export function objectStoreSuite(
   lockTests(suite);
   encryptionTests(suite);
   markerTests(suite);
+  importedTests(suite);
   largeTests(suite);
   modelTests(suite);
 }

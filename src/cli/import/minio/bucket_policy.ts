@@ -17,9 +17,7 @@ export function translateBucketPolicy(source: string, bucket: string): string | 
     [isFields(Principal) ? Principal["AWS"] : Principal].flat().includes("*")
   ).map((statement) => ({ ...statement, Principal: undefined }));
   if (own.length === 0) return undefined;
-  const translated: Fields[] = JSON.parse(translatePolicy(JSON.stringify({ Statement: own })))
-    .Statement;
-  const Statement = translated.map(({ Condition = {}, ...statement }) => {
+  const Statement = own.flatMap(translateActions).map(({ Condition = {}, ...statement }) => {
     const { StringEquals = {}, ...others } = Object(Condition);
     const field = statement["Action"] === undefined ? "NotAction" : "Action";
     const actions = [statement[field]].flat().map(String);
@@ -33,4 +31,14 @@ export function translateBucketPolicy(source: string, bucket: string): string | 
   const document = JSON.stringify({ Version: VERSION, Statement });
   parsePolicy(document, { kind: "bucket", bucket });
   return document;
+}
+
+/**
+ * Translates a statement like one of an identity policy, but keeps its resources. In MinIO's bucket
+ * policies, `bucket/*` does not cover the bucket itself.
+ */
+function translateActions(statement: Fields): Fields[] {
+  const { Resource, NotResource } = statement;
+  const { Statement } = JSON.parse(translatePolicy(JSON.stringify({ Statement: [statement] })));
+  return Statement.map((translated: Fields) => ({ ...translated, Resource, NotResource }));
 }

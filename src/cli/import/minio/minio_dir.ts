@@ -25,13 +25,13 @@ import type {
   VersionQuery,
   VersionTarget,
 } from "../../../store/object_store.ts";
-import { importedVersionId, NULL_VERSION, withoutUuid } from "../../../store/version_id.ts";
+import { importedVersionId, NULL_VERSION, toUuid, withoutUuid } from "../../../store/version_id.ts";
 import { readBucket } from "./bucket_settings.ts";
 import { findChecksum } from "./checksum.ts";
 import type { FoundObject, Layout, OnSkipped } from "./layout.ts";
 import type { Secrets } from "./system_json.ts";
 import { type MinioUsers, readUsers } from "./users.ts";
-import { type MinioMarker, type ObjectMetadata, toUuid, UnknownFormat } from "./xl_meta.ts";
+import { type MinioMarker, type ObjectMetadata, UnknownFormat } from "./xl_meta.ts";
 
 interface Found {
   readonly entry: ListedVersionEntry;

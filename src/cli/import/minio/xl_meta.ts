@@ -8,6 +8,7 @@
 import { Buffer, isUtf8 } from "node:buffer";
 import { decode, decodeMulti } from "@msgpack/msgpack";
 import { openXxhash64 } from "../../../base/hashes/digests.ts";
+import { toUuid } from "../../../store/version_id.ts";
 
 export type MinioVersion = MinioObject | MinioMarker;
 
@@ -195,10 +196,6 @@ function decodeValue(bytes: Uint8Array): string {
 
 function hexOf(value: unknown): string {
   return value instanceof Uint8Array ? value.toHex() : "";
-}
-
-export function toUuid(hex: string): string {
-  return hex.replace(/^(.{8})(.{4})(.{4})(.{4})/, "$1-$2-$3-$4-");
 }
 
 export function asList(value: unknown): readonly unknown[] {
