@@ -43,6 +43,8 @@ const ONLY_SOAK = [
   "network/kill.test.ts",
   "network/lost_disk.test.ts",
   "network/read_your_writes.test.ts",
+  // A takeover on real nodes: e2e/replication_job, on clusters in one process.
+  "faults/replication_takeover.test.ts",
   // Memory under very large transfers: the tests of body memory and of block intake.
   "faults/memory.test.ts",
   "network/memory.test.ts",

@@ -1,15 +1,17 @@
 /** Tests the replication job on each kind of store, with an in-process zs3 as the target. */
 
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
+import { hash } from "node:crypto";
 import { SecretCipher } from "../../src/api/replication/secret_cipher.ts";
 import { systemTimers, type Timers } from "../../src/base/async/timers.ts";
 import { LIMITS } from "../../src/base/limits.ts";
 import { silentLog } from "../../src/base/log.ts";
 import { ObjectStatuses } from "../../src/store/replication/object_status.ts";
-import { loadProgress, saveProgress } from "../../src/store/replication/progress.ts";
+import { loadProgress, ProgressWriter } from "../../src/store/replication/progress.ts";
 import { Replication, type ReplicationOptions } from "../../src/store/replication/replication.ts";
 import type { TargetReport } from "../../src/store/replication/target_report.ts";
 import type { Store } from "../../src/store/store.ts";
+import { flipByte } from "../support/flip_byte.ts";
 import { openLocalBucket } from "../support/local_bucket.ts";
 import { openMemoryCluster } from "../support/memory_cluster.ts";
 import { openTestDatabase } from "../support/postgres.ts";
@@ -304,9 +306,56 @@ test("a comparison resumes after the last key that it had finished", async () =>
   assert(stored);
   const progress = await loadProgress(local.store, bucket, stored);
   progress.comparison = { startedMs: Date.now(), after: "a", unlistedBefore: 0 };
-  await saveProgress(local.store, bucket, id, JSON.stringify(progress));
+  await new ProgressWriter(local.store, bucket, id).save(progress);
   await source.awaitCurrent();
   assertEquals(await readTarget(), { b: "b", c: "c" });
+});
+
+test("a failure that another node recorded during a takeover is retried", async () => {
+  await using local = await openLocalBucket();
+  await using source = openJob(local.store);
+  const id = await source.add();
+  await put(local.store, "k");
+  await source.awaitCurrent();
+  await target.reset();
+  const [stored] = await source.job.targets.list(bucket);
+  assert(stored);
+  const progress = await loadProgress(local.store, bucket, stored);
+  progress.failures.push({ key: "k", kind: "write", reason: "refused", attempts: 1, retryAtMs: 0 });
+  const writer = new ProgressWriter(local.store, bucket, id);
+  await until(() => writer.save(progress).then(() => true, () => false), "a save without conflict");
+  await until(async () => "k" in await readTarget(), "the retry");
+});
+
+test("a refused deletion is retried after the target is added again", async () => {
+  await using local = await openLocalBucket();
+  await using source = openJob(local.store);
+  await source.add({ copiesDeletions: true });
+  await put(local.store, "k");
+  await source.awaitCurrent();
+  await target.inject({ operation: "DeleteObject", times: 3, fault: "InvalidRequest" });
+  await local.store.delete({ bucket, key: "k" });
+  await source.awaitReport(({ backlog, failedObjects }) => backlog === 0 && failedObjects === 1);
+  await source.add({ copiesDeletions: true });
+  await source.awaitCurrent();
+  assertEquals(await readTarget(), {});
+});
+
+test("a damaged object and an SSE-C object are reported, and are not copied", async () => {
+  await using local = await openLocalBucket();
+  await using source = openJob(local.store);
+  const bytes = new Uint8Array(32).fill(1);
+  const key = { bytes, md5: hash("md5", bytes, "base64") };
+  await local.put("secret", "1", {}, { kind: "customer", key });
+  await local.put("damaged", new Uint8Array(200_000));
+  await put(local.store, "good");
+  const path = `${local.dataDir}/${bucket}/damaged`;
+  await until(() => Deno.stat(path).then(() => true, () => false), "the file");
+  await flipByte(path, 100_000);
+  await source.add();
+  const { failures } = await source.awaitReport(({ state }) => state === "current");
+  assertEquals(failures.map(({ key }) => key).sort(), ["damaged", "secret"]);
+  assertEquals(await readTarget(), { good: "good" });
 });
 
 test("credentials are stored encrypted, and follow a change of the server's secret", async () => {

@@ -26,7 +26,8 @@ import {
 export const getBucketReplication: Handler<BucketOperation> = async ({ operation, services }) => {
   const targets = targetsOf((await requireBucket(services.store, operation.bucket)).settings);
   if (targets.some(({ rules }) => rules.length > 0)) return xmlReply(replicationDocument(targets));
-  throw new S3Error("ReplicationConfigurationNotFoundError");
+  const details = { BucketName: operation.bucket };
+  throw new S3Error("ReplicationConfigurationNotFoundError", { details });
 };
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_PutBucketReplication.html */

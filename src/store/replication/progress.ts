@@ -3,7 +3,9 @@
  * writes it. It is read after a restart or a takeover, and by other nodes and workers for reports.
  */
 
+import { KeyedQueue } from "../../base/async/keyed_queue.ts";
 import { S3Error } from "../../base/errors.ts";
+import { ObjectDamaged } from "../maintenance/damaged_objects.ts";
 import { SYSTEM_BUCKET } from "../names.ts";
 import type { ObjectStore, Target } from "../object_store.ts";
 import type { ChangeKind } from "./queue_entries.ts";
@@ -72,7 +74,8 @@ export async function loadProgress(
     hasFoundFiles: false,
     comparedMs: 0,
     syncedMs: 0,
-    failures: [],
+    // The comparison finds all other failures again.
+    failures: stored?.failures.filter(({ kind }) => kind === "delete") ?? [],
     unlistedFailures: 0,
     lostDeletions: 0,
     copiedObjects: 0,
@@ -80,25 +83,44 @@ export async function loadProgress(
   };
 }
 
-/** Stores a serialized `Progress`. */
-export async function saveProgress(
-  store: ObjectStore,
-  bucket: string,
-  targetId: string,
-  text: string,
-): Promise<void> {
-  if (await store.findBucket(SYSTEM_BUCKET) === undefined) {
-    await store.createBucket(SYSTEM_BUCKET, { owner: undefined, acl: "private" })
-      .catch((error) => ignore(error, "BucketAlreadyExists"));
+/** Stores the progress of one target whenever it has changed. */
+export class ProgressWriter {
+  readonly #store: ObjectStore;
+  readonly #place: Target;
+  readonly #saves = new KeyedQueue();
+  #saved: { readonly text: string; readonly etag: string } | undefined;
+
+  constructor(store: ObjectStore, bucket: string, targetId: string) {
+    this.#store = store;
+    this.#place = placeOf(bucket, targetId);
   }
-  const bytes = new TextEncoder().encode(text);
-  const headers = { "content-type": "application/json" };
-  await store.put({
-    ...placeOf(bucket, targetId),
-    body: ReadableStream.from([bytes]),
-    sizeHint: bytes.length,
-    seal: () => ({ headers, user: {}, tags: {}, acl: "private" }),
-  });
+
+  /**
+   * Two nodes can briefly work on the same target. Each takes on the failures that the other has
+   * stored, because their queue entries are gone. Throws PreconditionFailed if both save at once.
+   */
+  save(progress: Progress): Promise<void> {
+    return this.#saves.run("", async () => {
+      const store = this.#store;
+      const current = await store.head(this.#place)
+        .catch((error) => ignore(error, "NoSuchBucket", "NoSuchKey"));
+      if (current === undefined) await createSystemBucket(store);
+      const isOwn = current !== undefined && current.etag === this.#saved?.etag;
+      if (!isOwn) adoptFailures(progress, await findStored(store, this.#place));
+      const text = JSON.stringify(progress);
+      if (isOwn && text === this.#saved?.text) return;
+      const bytes = new TextEncoder().encode(text);
+      const headers = { "content-type": "application/json" };
+      const { etag } = await store.put({
+        ...this.#place,
+        body: ReadableStream.from([bytes]),
+        sizeHint: bytes.length,
+        seal: () => ({ headers, user: {}, tags: {}, acl: "private" }),
+        condition: current === undefined ? { ifAbsent: true } : { ifMatch: current.etag },
+      });
+      this.#saved = { text, etag };
+    });
+  }
 }
 
 export async function deleteProgress(
@@ -114,11 +136,27 @@ export function countFailures({ failures, unlistedFailures, comparison }: Progre
   return failures.length + Math.max(unlistedFailures, comparison?.unlistedBefore ?? 0);
 }
 
+function adoptFailures(progress: Progress, other: Progress | undefined): void {
+  if (other?.addedMs !== progress.addedMs) return;
+  const known = new Set(progress.failures.map(({ key }) => key));
+  progress.failures.push(...other.failures.filter(({ key }) => !known.has(key)));
+  progress.lostDeletions = Math.max(progress.lostDeletions, other.lostDeletions);
+  if (other.unlistedFailures > countFailures(progress) - progress.failures.length) {
+    progress.unlistedFailures = other.unlistedFailures;
+  }
+}
+
+async function createSystemBucket(store: ObjectStore): Promise<void> {
+  if (await store.findBucket(SYSTEM_BUCKET) !== undefined) return;
+  await store.createBucket(SYSTEM_BUCKET, { owner: undefined, acl: "private" })
+    .catch((error) => ignore(error, "BucketAlreadyExists"));
+}
+
 function placeOf(bucket: string, targetId: string): Target {
   return { bucket: SYSTEM_BUCKET, key: `replication/${bucket}.${targetId}.json` };
 }
 
-/** Treats unreadable progress as missing, because a comparison rebuilds it. */
+/** Treats damaged progress as missing, because a comparison rebuilds it. */
 async function findStored(
   store: Pick<ObjectStore, "open">,
   place: Target,
@@ -127,11 +165,12 @@ async function findStored(
     using object = await store.open(place);
     return JSON.parse(await new Response(object.body()).text());
   } catch (error) {
-    if (!(error instanceof SyntaxError)) ignore(error, "NoSuchBucket", "NoSuchKey");
+    const isDamaged = error instanceof SyntaxError || error instanceof ObjectDamaged;
+    if (!isDamaged) ignore(error, "NoSuchBucket", "NoSuchKey");
     return undefined;
   }
 }
 
-function ignore(error: unknown, ...codes: readonly S3Error["code"][]): void {
+function ignore(error: unknown, ...codes: readonly S3Error["code"][]): undefined {
   if (!(error instanceof S3Error && codes.includes(error.code))) throw error;
 }

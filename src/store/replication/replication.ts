@@ -91,9 +91,11 @@ export class Replication implements AsyncDisposable {
     return this.#updates.run("", async () => {
       if (this.#isDisposed) return;
       const { store, isOwn } = this.#options;
-      const all = listTargets(await store.listBuckets());
-      const own = all.filter(({ bucket, target }) => isOwn(bucket) && isActive(target));
-      await this.#stopOutdated(own, all);
+      const active = listTargets(await store.listBuckets()).filter(({ target }) =>
+        isActive(target)
+      );
+      const own = active.filter(({ bucket }) => isOwn(bucket));
+      await this.#stopOutdated(own, active);
       this.#startErrors.clear();
       for (const each of own) await this.#start(each);
       await this.#limitQueues(own);
@@ -158,18 +160,24 @@ export class Replication implements AsyncDisposable {
       (targetsOf(settings).some(({ isDeclared }) => isDeclared) && this.#options.isOwn(name));
     const isApplied = this.#declared.get(name) === createdMs && settings?.replication !== undefined;
     if (!isAffected || isApplied) return;
-    await this.targets.declare(name, specs);
+    for (const url of await this.targets.declare(name, specs)) {
+      this.#options.log.notice(`replication of ${name} to ${url} is no longer configured`);
+    }
     this.#declared.set(name, createdMs);
   }
 
-  async #stopOutdated(own: readonly BucketTarget[], all: readonly BucketTarget[]): Promise<void> {
+  async #stopOutdated(
+    own: readonly BucketTarget[],
+    active: readonly BucketTarget[],
+  ): Promise<void> {
     for (const [name, { bucket, target, replicator }] of this.#running) {
       const wanted = own.find((each) => nameOf(each) === name);
       if (wanted?.target.changedMs === target.changedMs) continue;
       await replicator[Symbol.asyncDispose]();
       this.#running.delete(name);
-      const isRemoved = !all.some((each) => nameOf(each) === name);
-      if (isRemoved) await deleteProgress(this.#options.store, bucket, target.id);
+      if (active.some((each) => nameOf(each) === name)) continue;
+      this.#options.log.notice(`replication of ${bucket} to ${target.url} has ended`);
+      await deleteProgress(this.#options.store, bucket, target.id);
     }
   }
 

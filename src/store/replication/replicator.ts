@@ -1,14 +1,12 @@
 /** Runs the background tasks that keep one target of one bucket up to date. */
 
 import { type Background, storeBackground } from "../../base/async/background.ts";
-import { KeyedQueue } from "../../base/async/keyed_queue.ts";
 import { LIMITS } from "../../base/limits.ts";
 import { CatchUp } from "./catch_up.ts";
 import { KeyCopier, type TargetContext } from "./key_copier.ts";
-import { type Progress, saveProgress } from "./progress.ts";
+import { type Progress, ProgressWriter } from "./progress.ts";
 import { QueueDrain } from "./queue_drain.ts";
 import { parseEntry, queueOf } from "./queue_entries.ts";
-import type { ReplicationTarget } from "./targets.ts";
 
 export interface ReplicatorOptions extends Omit<TargetContext, "signal"> {
   /** Whether this is a single server, whose objects are files that other programs can change. */
@@ -18,16 +16,17 @@ export interface ReplicatorOptions extends Omit<TargetContext, "signal"> {
 export class Replicator implements AsyncDisposable {
   readonly #options: ReplicatorOptions;
   readonly #background: Background;
-  readonly #saves = new KeyedQueue();
-  #savedText = "";
+  readonly #save: () => Promise<void>;
 
   /** Starts the work, and takes ownership of `options.remote`. */
   constructor(options: ReplicatorOptions) {
     this.#options = options;
+    const writer = new ProgressWriter(options.store, options.bucket, options.target.id);
+    this.#save = () => writer.save(options.progress);
     const background = this.#background = storeBackground(options.timers, options.log);
     const context = { ...options, signal: background.signal };
     const copier = new KeyCopier(context);
-    const drain = new QueueDrain({ ...context, copier, background, save: () => this.#save() });
+    const drain = new QueueDrain({ ...context, copier, background, save: this.#save });
     const settleMs = options.isAlone ? 0 : LIMITS.replicationSettleMs;
     const catchUp = new CatchUp({ ...context, copier, settleMs });
     const every = (ms: number, work: () => Promise<void>) =>
@@ -37,11 +36,7 @@ export class Replicator implements AsyncDisposable {
     every(LIMITS.replicationPollMs, () => copier.retryFailures());
     every(LIMITS.replicationPollMs, () => catchUp.compare());
     if (options.isAlone) every(LIMITS.replicationSaveMs, () => catchUp.scanFiles());
-    every(LIMITS.replicationSaveMs, () => drain.updateSyncedTime().then(() => this.#save()));
-  }
-
-  get target(): ReplicationTarget {
-    return this.#options.target;
+    every(LIMITS.replicationSaveMs, () => drain.updateSyncedTime().then(this.#save));
   }
 
   get progress(): Readonly<Progress> {
@@ -67,15 +62,5 @@ export class Replicator implements AsyncDisposable {
     const stopped = this.#background[Symbol.asyncDispose]();
     this.#options.remote[Symbol.dispose]();
     await stopped;
-  }
-
-  #save(): Promise<void> {
-    const { store, bucket, target, progress } = this.#options;
-    return this.#saves.run("", async () => {
-      const text = JSON.stringify(progress);
-      if (text === this.#savedText) return;
-      await saveProgress(store, bucket, target.id, text);
-      this.#savedText = text;
-    });
   }
 }

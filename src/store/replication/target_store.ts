@@ -97,8 +97,11 @@ export class TargetStore {
     });
   }
 
-  /** Makes the bucket's declared targets match `specs`. An unchanged target keeps its progress. */
-  async declare(bucket: string, specs: readonly TargetSpec[]): Promise<void> {
+  /**
+   * Makes the bucket's declared targets match `specs`, and returns the URLs that it removed. An
+   * unchanged target keeps its progress.
+   */
+  async declare(bucket: string, specs: readonly TargetSpec[]): Promise<string[]> {
     const targets = await this.list(bucket);
     const ids = specs.map(({ url }) => idOf(normalizeUrl(url)));
     const isWanted = ({ id, isDeclared }: ReplicationTarget) => !isDeclared || ids.includes(id);
@@ -107,6 +110,7 @@ export class TargetStore {
       const old = targets.find(({ id }) => id === ids[index]);
       if (old === undefined || !await this.#matches(old, spec)) await this.add(bucket, spec, true);
     }
+    return targets.filter((target) => !isWanted(target)).map(({ url }) => url);
   }
 
   /** Atomically replaces the bucket's targets. `edit` may be called more than once. */
