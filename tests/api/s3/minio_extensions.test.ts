@@ -36,6 +36,8 @@ Deno.test("an extension that is not implemented is refused and changes nothing",
     const { status } = await send(method, target, { headers: header ? { [header]: "true" } : {} });
     assertEquals(status, 501, `${method} ${target} ${header}`);
   }
+  const replica = { headers: { "x-amz-replication-status": "REPLICA" }, body: "new" };
+  assertEquals((await send("PUT", "/bucket/k", replica)).status, 501);
   assertEquals((await send("PUT", "/bucket/k?versionId=null")).status, 400);
   assertEquals((await send("GET", "/bucket/k")).text, "old");
   assertEquals((await send("HEAD", "/other")).status, 404);

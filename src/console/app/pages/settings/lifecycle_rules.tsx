@@ -14,6 +14,12 @@ const ACTIONS = {
   AbortIncompleteMultipartUpload: { days: "DaysAfterInitiation", text: "Incomplete uploads" },
 } as const;
 
+/** Adds MinIO's extension, which the form does not offer. */
+const DESCRIBED_ACTIONS = {
+  ...ACTIONS,
+  DelMarkerExpiration: { days: "Days", text: "Deleted objects with all versions" },
+} as const;
+
 type Action = keyof typeof ACTIONS;
 
 function LifecycleForm({ bucket, onAdd }: RuleFormProps) {
@@ -76,15 +82,19 @@ function LifecycleForm({ bucket, onAdd }: RuleFormProps) {
 function describe(rule: Element): string {
   const filter = childOf(rule, "Filter");
   const terms = childOf(filter, "And") ?? filter ?? rule;
-  const prefix = textOf(terms, "Prefix");
+  const prefix = textOf(terms, "Prefix") || textOf(rule, "Prefix");
   const isNarrow = Array.from(terms.children).some(({ localName }) =>
     /^Tag$|^ObjectSize/.test(localName)
   );
-  const actions = Object.entries(ACTIONS).flatMap(([name, { days, text }]) => {
+  const actions = Object.entries(DESCRIBED_ACTIONS).flatMap(([name, { days, text }]) => {
     const action = childOf(rule, name);
     if (action === undefined) return [];
     const count = textOf(action, days);
-    return [`${text.toLowerCase()} ${count === "" ? "as configured" : `after ${count} days`}`];
+    const extent = textOf(action, "ExpiredObjectAllVersions") === "true"
+      ? " with all versions"
+      : "";
+    const when = count === "" ? "as configured" : `after ${count} days`;
+    return [`${text.toLowerCase()}${extent} ${when}`];
   });
   const where = `${prefix && ` in ${prefix}`}${isNarrow ? " (filtered)" : ""}`;
   const text = `${actions.join(", ")}${where}`;
