@@ -141,7 +141,9 @@ export class IdentityKeyring implements Keyring {
     const { known: { identities } } = this.#identities;
     const holder = findHolder(session, identities);
     const attributes = origin.kind === "key" ? { name: origin.keyId, path: "/", tags: {} } : holder;
-    if (attributes === undefined || origin.kind === "provider") throw new S3Error("InvalidToken");
+    if (origin.kind === "provider") throw new S3Error("InvalidToken");
+    // A deleted user or role gets the same error whether or not the snapshot was up to date.
+    if (attributes === undefined) throw unknownKey(accessKeyId);
     const id = holder?.id ?? attributes.name;
     const tagged = ({ name, path, tags: own }: Attributes) => ({
       name,
@@ -189,9 +191,7 @@ export class IdentityKeyring implements Keyring {
     let found: { readonly atMs: number; readonly policies: Promise<IdentityPolicies> } | undefined;
     const read = async () => {
       const policies = find(await this.#identities.current());
-      if (policies === undefined) {
-        throw new S3Error("InvalidAccessKeyId", { details: { AWSAccessKeyId: accessKeyId } });
-      }
+      if (policies === undefined) throw unknownKey(accessKeyId);
       attributes = policies.attributes;
       return policies;
     };
@@ -235,6 +235,10 @@ interface UsableKey {
   readonly user: User | undefined;
   readonly account?: ServiceAccount;
   readonly secretKey: string;
+}
+
+function unknownKey(accessKeyId: string): S3Error {
+  return new S3Error("InvalidAccessKeyId", { details: { AWSAccessKeyId: accessKeyId } });
 }
 
 function findActiveKey({ identities, dataKey }: Snapshot, id: string): UsableKey | undefined {

@@ -4,7 +4,6 @@
  * that is revoked on one node is immediately rejected by the others.
  */
 
-import { Buffer } from "node:buffer";
 import { KeyedQueue } from "../../base/async/keyed_queue.ts";
 import { S3Error } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
@@ -21,8 +20,8 @@ const TARGET = { bucket: SYSTEM_BUCKET, key: "identities.json" };
 export interface Snapshot {
   /** The ETag of the stored object, or undefined before the first change. */
   readonly etag: string | undefined;
-  /** The stored object. */
-  readonly json: Uint8Array;
+  /** The size of the stored object. */
+  readonly sizeBytes: number;
   readonly identities: Identities;
   /** The plaintext data key, or undefined if there is none or no configured secret decrypts it. */
   readonly dataKey: Uint8Array | undefined;
@@ -30,7 +29,7 @@ export interface Snapshot {
 
 const EMPTY: Snapshot = {
   etag: undefined,
-  json: new TextEncoder().encode(JSON.stringify(noIdentities())),
+  sizeBytes: 0,
   identities: noIdentities(),
   dataKey: undefined,
 };
@@ -168,12 +167,11 @@ export class IdentityStore {
       ? undefined
       : await undefinedIfMissing(this.#store.open(TARGET));
     if (object === undefined) return this.#known = EMPTY;
-    const json = await bytesOf(object);
-    const identities: Identities = JSON.parse(new TextDecoder().decode(json));
+    const identities: Identities = JSON.parse(await textOf(object));
     const dataKey = await this.#openDataKey(identities.dataKey);
     return this.#known = {
       etag: object.info.etag,
-      json,
+      sizeBytes: object.info.size,
       identities,
       dataKey,
     };
@@ -222,10 +220,12 @@ export class IdentityStore {
   async #write(copy: WorkingCopy, before: Snapshot): Promise<void> {
     const { etag, dataKey } = before;
     const { identities, json: bytes } = copy.freeze();
-    if (Buffer.compare(bytes, before.json) === 0) return;
     const sizeBytes = bytes.length;
+    const isUnchanged = sizeBytes === before.sizeBytes &&
+      JSON.stringify(identities) === JSON.stringify(before.identities);
+    if (isUnchanged) return;
     // Deactivating an access key adds a byte, and must succeed even at the size limit.
-    const isGrowing = sizeBytes > before.json.length + "false".length;
+    const isGrowing = sizeBytes > before.sizeBytes + "false".length;
     if (isGrowing && sizeBytes > LIMITS.identitiesBytesMax) {
       throw new S3Error("LimitExceeded", { message: "There are too many users and policies." });
     }
@@ -251,7 +251,7 @@ export class IdentityStore {
     if (
       this.#known === before && identities.dataKey?.sealed === before.identities.dataKey?.sealed
     ) {
-      this.#known = { etag: written.etag, json: bytes, identities, dataKey };
+      this.#known = { etag: written.etag, sizeBytes, identities, dataKey };
       this.#spare = { of: this.#known, copy };
     }
   }
@@ -266,13 +266,12 @@ function hasKeys(identities: Identities): boolean {
 }
 
 async function* bodyOf(bytes: Uint8Array): AsyncGenerator<Uint8Array> {
-  // The store may take over the buffer of a chunk, and the snapshot still needs it.
-  yield bytes.slice();
+  yield bytes;
 }
 
-async function bytesOf(object: OpenObject): Promise<Uint8Array> {
+async function textOf(object: OpenObject): Promise<string> {
   using _open = object;
-  return await new Response(object.body()).bytes();
+  return await new Response(object.body()).text();
 }
 
 async function undefinedIfMissing<T>(found: Promise<T>): Promise<T | undefined> {

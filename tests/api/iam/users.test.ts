@@ -289,8 +289,8 @@ Deno.test("filling the identity store with tags cannot block revoking access key
   // Fill the identities document up to its size limit.
   const log = { notice: () => {}, request: () => {}, fault: () => {} };
   const identities = new IdentityStore(server.store, [KEY_PAIRS.admin.secretKey], log);
-  const { text } = await identities.current();
-  const path = "/".padEnd(LIMITS.identitiesBytesMax - text.length + 1, "x");
+  const { sizeBytes } = await identities.current();
+  const path = "/".padEnd(LIMITS.identitiesBytesMax - sizeBytes + 1, "x");
   await identities.change(({ users: [user] }) => void (user && (user.path = path)));
   assertEquals((await admin.act("CreateUser", { UserName: "bob" })).code, "LimitExceeded");
   const key = { UserName: "ann", AccessKeyId: ann.keys?.accessKeyId ?? "" };
