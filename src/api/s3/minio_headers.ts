@@ -4,7 +4,7 @@
  */
 
 import { S3Error } from "../../base/errors.ts";
-import { MINIO_HEADER_PREFIX } from "../../base/http/incoming_request.ts";
+import { isMinioHeader } from "../../base/http/incoming_request.ts";
 
 const FORCE_DELETE = "x-minio-force-delete";
 
@@ -21,7 +21,7 @@ const ALTERNATIVES = [
 /** Throws NotImplemented for the first extension of MinIO among the headers or form fields. */
 export function refuseMinioHeaders(headers: ReadonlyMap<string, string>, operation: string): void {
   for (const [name, value] of headers) {
-    if (!name.startsWith(MINIO_HEADER_PREFIX) || value === "false") continue;
+    if (!isMinioHeader(name, value) || value === "false") continue;
     // Forcing makes no difference to an empty bucket, and any other is refused as BucketNotEmpty.
     if (name === FORCE_DELETE && operation === "DeleteBucket") continue;
     const [, alternative = "Omit it."] = ALTERNATIVES.find(([start]) => name.startsWith(start)) ??

@@ -49,13 +49,20 @@ export interface IncomingRequest {
    * bytes as Latin-1 code units.
    */
   readonly headers: ReadonlyMap<string, string>;
-  /** Whether a header name starts with `x-minio-`. It saves ordinary requests a second scan. */
+  /** Whether any header satisfies `isMinioHeader`. It saves ordinary requests a second scan. */
   readonly hasMinioHeaders?: boolean;
   /** The body, or null if the request has neither Content-Length nor chunked encoding. */
   readonly body: ReadableStream<Uint8Array<ArrayBuffer>> | null;
 }
 
-export const MINIO_HEADER_PREFIX = "x-minio-";
+/**
+ * Returns whether a header is one of MinIO's extensions. A replication status other than REPLICA
+ * means nothing in a request, and comes from clients that copy all the headers of an object.
+ */
+export function isMinioHeader(name: string, value: string): boolean {
+  return name.startsWith("x-minio-") ||
+    (name === "x-amz-replication-status" && value === "REPLICA");
+}
 
 /**
  * Parses a request. Throws InvalidURI for invalid percent-encoding or too many parameters, and
@@ -74,7 +81,7 @@ export function openIncomingRequest(
   request.headers.forEach((value, name) => {
     headers.set(name, value);
     headerBytes += name.length + value.length + 4;
-    hasMinioHeaders ||= name.startsWith(MINIO_HEADER_PREFIX);
+    hasMinioHeaders ||= isMinioHeader(name, value);
   });
   if (headerBytes > LIMITS.headerSectionBytesMax) throw new S3Error("RequestHeaderSectionTooLarge");
   // HTTP/2 replaces Host with `:authority`, but clients sign it as `host`.

@@ -30,9 +30,6 @@ const STORED_HEADERS = [
   REDIRECT_HEADER,
 ] as const;
 
-/** The header with which MinIO's replication marks the objects that it writes. */
-const REPLICATION_STATUS = "x-amz-replication-status";
-
 /** Headers that request guarantees that zs3 does not provide. They are rejected, not ignored. */
 const REFUSED: readonly (readonly [name: string, exceptValue?: string])[] = [
   ["x-amz-write-offset-bytes"],
@@ -52,8 +49,6 @@ export function readObjectMeta(
   contentEncoding: string | undefined,
 ): Omit<ObjectMeta, "checksum"> {
   refuseUnsupported(headers);
-  // Other values mean nothing in a request. Clients that copy all headers of an object send them.
-  if (headers.get(REPLICATION_STATUS) === "REPLICA") throw unsupportedHeader(REPLICATION_STATUS);
   const lock = readLock(headers);
   return {
     headers: readStoredHeaders(headers, contentEncoding),
@@ -88,15 +83,12 @@ export function readTags(headers: Headers): Tags {
 export function refuseUnsupported(headers: Headers): void {
   for (const [name, exceptValue] of REFUSED) {
     const value = headers.get(name);
-    if (value !== undefined && value !== exceptValue) throw unsupportedHeader(name);
+    if (value === undefined || value === exceptValue) continue;
+    throw new S3Error("NotImplemented", {
+      message: `The header ${name} asks for a feature that this server does not have. Omit it.`,
+      details: { Header: name },
+    });
   }
-}
-
-function unsupportedHeader(name: string): S3Error {
-  return new S3Error("NotImplemented", {
-    message: `The header ${name} asks for a feature that this server does not have. Omit it.`,
-    details: { Header: name },
-  });
 }
 
 function readStoredHeaders(
