@@ -28,8 +28,8 @@ interface ZipEntry {
 /** The entry that lists the objects that could not be read. */
 const ERRORS_NAME = "_MISSING_FILES.txt";
 
-/** The headers that describe the form. The other headers describe the client and its proxies. */
-const FORM_HEADERS = ["content-length", "content-type", "expect", "origin", "transfer-encoding"];
+/** Matches the headers of the form itself. The others describe the client and its proxies. */
+const FORM_HEADER = /^(?:authorization|content-.*|expect|origin|transfer-encoding|x-amz-.*)$/;
 
 /** Answers a signed POST with a manifest. `handle` is the server's own request handler. */
 export async function answerZip(
@@ -80,8 +80,7 @@ async function* readEntries(
   { raw, info }: Exchange,
   handle: Handler,
 ): AsyncGenerator<ZipEntry, void> {
-  const headers = new Headers(raw.headers);
-  for (const name of FORM_HEADERS) headers.delete(name);
+  const headers = [...raw.headers].filter(([name]) => !FORM_HEADER.test(name));
   const origin = raw.url.slice(0, raw.url.indexOf("/_zs3/"));
   const taken = new Set([ERRORS_NAME]);
   const errors: string[] = [];

@@ -1,0 +1,109 @@
+/** Tests ZIP downloads, and reads the files with Python's `zipfile`. */
+
+import { HeadObjectCommand, PutBucketPolicyCommand } from "@aws-sdk/client-s3";
+import { assertEquals, assertStringIncludes } from "@std/assert";
+import { existsSync } from "node:fs";
+import { findTool, runTool } from "../../support/tools.ts";
+import { until } from "../../support/until.ts";
+import { type FileVisit, MARKUP } from "./file_visit.ts";
+
+const python = findTool("python3");
+/** Verifies all checksums, and prints each entry's text, or its size if it is large. */
+const READ_ZIP = `import json, sys, zipfile
+z = zipfile.ZipFile(sys.argv[1])
+assert z.testzip() is None
+print(json.dumps({i.filename: z.read(i).decode() if i.file_size < 1e6 else i.file_size for i in z.infolist()}))`;
+/** More than both the 32-bit fields of ZIP and one CopyObject request allow. */
+const HUGE_BYTES = 5 * 2 ** 30 + 1;
+
+export async function testZips(files: FileVisit): Promise<void> {
+  if (python === undefined) return;
+  const { step, visit, page, temp, client } = files;
+  const session = await page.createCDPSession();
+  await session.send("Browser.setDownloadBehavior", { behavior: "allow", downloadPath: temp.path });
+  const downloaded = async (name: string) => {
+    const path = `${temp.path}/${name}`;
+    await until(() => existsSync(path), `the download of ${name}`);
+    const { stdout } = await runTool(python, ["-c", READ_ZIP, path]);
+    await Deno.remove(path);
+    return JSON.parse(stdout);
+  };
+  const Bucket = "zips";
+  const objects = { "empty/": "", "sub/a b+ü%.txt": "a", [MARKUP]: "markup", "none": "" };
+  const inFolder = Object.entries(objects).map(([key, body]) => [`trip's/${key}`, body]);
+  await files.fill(Bucket, { ...Object.fromEntries(inFolder), "secret": "s", "top": "t" });
+
+  await step("a folder is downloaded as a ZIP file", async () => {
+    await files.open(`objects/${Bucket}/trip's/`, "trip");
+    assertEquals(await page.evaluate("isSecureContext"), false);
+    await visit.press("More actions");
+    await visit.press("Download as ZIP");
+    assertEquals(await downloaded("trip's.zip"), objects);
+  });
+
+  await step("no entry of a ZIP file can leave its folder", async () => {
+    await files.fill("names", { "/root": "1", "..\\..\\up": "2", "C:/drive": "3", ".. /up": "4" });
+    await files.open("objects/names/", "names");
+    await visit.toggle("Select all");
+    await visit.press("Download ZIP");
+    const expected = { "_/root": "1", ".._.._up": "2", "C_/drive": "3", "_/up": "4" };
+    assertEquals(await downloaded("names.zip"), expected);
+  });
+
+  if (Deno.env.get("ZS3_TEST_EXHAUSTIVE") === "1") await testHugeObject(files, downloaded);
+
+  await step("a ZIP file omits and names the objects that the user may not read", async () => {
+    const allow = (Action: string, path: string) => ({
+      Effect: "Allow",
+      Principal: "*",
+      Action,
+      Resource: `arn:aws:s3:::${Bucket}${path}`,
+    });
+    const Statement = [allow("s3:ListBucket", ""), allow("s3:GetObject", "/top")];
+    const Policy = JSON.stringify({ Version: "2012-10-17", Statement });
+    await client.send(new PutBucketPolicyCommand({ Bucket, Policy }));
+    await visit.press("Sign out");
+    await visit.sees("Sign in to zs3");
+    await visit.signIn("guest", "guest-secret", files.url);
+    await files.open(`objects/${Bucket}/`, Bucket);
+    await visit.toggle("Select secret");
+    await visit.toggle("Select top");
+    await visit.press("Download ZIP");
+    const { "_MISSING_FILES.txt": missing, ...rest } = await downloaded("zips.zip");
+    assertEquals(rest, { top: "t" });
+    assertStringIncludes(missing, '"secret": AccessDenied');
+  });
+}
+
+async function testHugeObject(files: FileVisit, downloaded: (name: string) => Promise<unknown>) {
+  const { step, visit, client } = files;
+  const Bucket = "huge";
+  await files.fill(Bucket, { "z.txt": "after the large entry" });
+  const path = `${visit.program.dataDir}/${Bucket}/huge.bin`;
+  await Deno.writeTextFile(path, "");
+  await Deno.truncate(path, HUGE_BYTES);
+  await client.send(new HeadObjectCommand({ Bucket, Key: "huge.bin" }));
+  await files.open(`objects/${Bucket}/`, Bucket);
+
+  await step("a ZIP file of 5 GiB is streamed with bounded memory", async () => {
+    await visit.toggle("Select all");
+    await visit.press("Download ZIP");
+    const expected = { "huge.bin": HUGE_BYTES, "z.txt": "after the large entry" };
+    assertEquals(await downloaded("huge.zip"), expected);
+    const status = await Deno.readTextFile(`/proc/${visit.program.pid}/status`);
+    const peakKib = Number(/VmHWM:\s*(\d+)/.exec(status)[1]);
+    assertEquals(peakKib < 600 * 1024, true, `the server used ${peakKib} KiB`);
+  });
+
+  await step("an object of more than 5 GiB is renamed in parts", async () => {
+    await visit.toggle("Select z.txt");
+    await visit.press("Rename");
+    await visit.fill("New name", "renamed.bin");
+    await files.confirm("Rename");
+    await files.seesRows("renamed.bin", "z.txt");
+    const { ContentLength } = await client.send(
+      new HeadObjectCommand({ Bucket, Key: "renamed.bin" }),
+    );
+    assertEquals(ContentLength, HUGE_BYTES);
+  });
+}
