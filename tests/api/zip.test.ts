@@ -1,4 +1,4 @@
-import { assertEquals, assertStringIncludes } from "@std/assert";
+import { assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
 import { claimEntryName } from "../../src/api/zip/manifest.ts";
 import { LIMITS } from "../../src/base/limits.ts";
 import { openTestServer } from "../support/s3_client.ts";
@@ -61,4 +61,15 @@ Deno.test("each entry is authorized by its own URL, and logged as a GET", async 
   );
   const reads = records.filter(({ operation }) => operation === "GetObject");
   assertEquals([reads.map(({ status }) => status), faults], [[200, 403, 403, 403], []]);
+});
+
+Deno.test("an object that ends early fails the download", async () => {
+  const { as, presign, store } = await openTestServer({ completed: new Promise(() => {}) });
+  await as("admin")("PUT", "/bucket");
+  await as("admin")("PUT", "/bucket/a", { body: "truncated by another program" });
+  const open = store.open.bind(store);
+  store.open = async (...target) =>
+    Object.assign(await open(...target), { body: () => new Blob(["trunc"]).stream() });
+  const objects = [["a", presign("admin", "GET", "/bucket/a").split("?")[1]]];
+  await assertRejects(() => as("admin")("POST", "/_zs3/zip", form({ objects })), Error, "5 of 28");
 });

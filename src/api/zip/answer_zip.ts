@@ -106,15 +106,23 @@ async function* readEntries(
     cleanup.defer(() => reader.cancel().catch(() => {})); // A failed read was already reported.
     const name = claimEntryName(key.slice(prefix.length), taken);
     const lastModified = response.headers.get("last-modified") ?? undefined;
-    yield { name, lastModified, ...(!key.endsWith("/") && { input: chunksOf(reader) }) };
+    const input = chunksOf(reader, Number(response.headers.get("content-length")));
+    yield { name, lastModified, ...(!key.endsWith("/") && { input }) };
   }
   if (errors.length === 0) return;
   const input = `These objects could not be read, and are missing:\n\n${errors.join("\n")}\n`;
   yield { name: ERRORS_NAME, input };
 }
 
-async function* chunksOf(reader: ReadableStreamDefaultReader<Uint8Array>) {
-  for (let next = await reader.read(); !next.done; next = await reader.read()) yield next.value;
+/** Yields a body. Throws if it ends early, as it does if another program truncates the file. */
+async function* chunksOf(reader: ReadableStreamDefaultReader<Uint8Array>, sizeBytes: number) {
+  let readBytes = 0;
+  for (let next = await reader.read(); !next.done; next = await reader.read()) {
+    readBytes += next.value.length;
+    yield next.value;
+  }
+  if (readBytes === sizeBytes) return;
+  throw new Error(`an object in a ZIP download ended after ${readBytes} of ${sizeBytes} bytes`);
 }
 
 /** Percent-encodes all but the unreserved characters, as URL paths and RFC 8187 allow. */
