@@ -61,7 +61,7 @@ async function startOn(bench: Bench, name: string, dir: string): Promise<Figure>
   return { value };
 }
 
-export function memoryMb(pid: number, field: "VmRSS" | "VmHWM"): number {
+export function memoryMb(pid: number, field: "VmRSS" | "VmHWM" | "RssAnon"): number {
   const status = Deno.readTextFileSync(`/proc/${pid}/status`);
   const kib = new RegExp(`^${field}:\\s+(\\d+) kB$`, "m").exec(status)?.[1];
   if (kib === undefined) throw new Error(`/proc/${pid}/status has no ${field}`);

@@ -33,6 +33,13 @@ export async function runCommand(
       return await (await import("./maintenance.ts")).MAINTENANCE[command](config, log, print);
     case "import":
       return await (await import("./import/transfer.ts")).importData({ config, log, print });
+    case "replication":
+      return await (await import("./commands/replication_command.ts"))
+        .runReplicationCommand({ config, log, print });
+    case "rm-minio": {
+      const { removeMinioFiles } = await import("./import/minio/volume_removal.ts");
+      return await removeMinioFiles({ config, log, print });
+    }
     case "doctor":
       return await (await import("./commands/doctor_command.ts")).examine(loaded, print);
     case "status":

@@ -14,9 +14,11 @@ const PLAIN: ObjectMeta = {
   acl: "private",
 };
 
-export async function openLocalBucket(init: Partial<BucketInit> = {}) {
+/** Opens the store in `directory`, or else in a temporary one. */
+export async function openLocalBucket(init: Partial<BucketInit> = {}, directory?: string) {
   const stack = new AsyncDisposableStack();
-  const dataDir = stack.use(await TempDir.make()).path;
+  const dataDir = directory ?? stack.use(await TempDir.make()).path;
+  await Deno.mkdir(dataDir, { recursive: true });
   const store = stack.use(await openFileStore({ dataDir, durability: "relaxed", onFault() {} }));
   const bucket = "photos";
   await store.createBucket(bucket, { owner: undefined, acl: "private", ...init });

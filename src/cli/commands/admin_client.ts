@@ -5,6 +5,7 @@ import type { IncomingMessage } from "node:http";
 import { COMMAND_HEADER } from "../../api/admin/admin_request.ts";
 import { type Config, DEFAULT_REGION } from "../../server/config/config.ts";
 import type { JsonObject } from "../../base/json.ts";
+import { toHeaderText } from "../../base/http/header_text.ts";
 import { isThisMachine } from "../../base/http/this_machine.ts";
 import { baseUrl } from "../../server/banner.ts";
 import { StartError, systemReason } from "../../base/start_error.ts";
@@ -25,8 +26,9 @@ export async function callAdminEndpoint(
   config: Config,
   method: "GET" | "POST",
   path: string,
+  body?: string,
 ): Promise<JsonObject> {
-  return JSON.parse(await ask(config, method, path));
+  return JSON.parse(await ask(config, method, path, body));
 }
 
 /**
@@ -45,7 +47,7 @@ async function ask(
   config: Config,
   method: "GET" | "POST",
   path: string,
-  action?: string,
+  body?: string,
 ): Promise<string> {
   const { host, port, keyPairs, region } = config;
   const base = baseUrl(config, port);
@@ -57,11 +59,11 @@ async function ask(
   for (const url of bases.map((origin) => new URL(path, origin))) {
     const headers = {
       [COMMAND_HEADER]: "1",
-      ...(administrator && await signHeaders(administrator, region, method, url, action)),
+      ...(administrator && await signHeaders(administrator, region, method, url, body)),
     };
     try {
       const isLocal = isThisMachine(host) || host === "0.0.0.0";
-      answer = await send({ url, method, headers, isLocal, body: action });
+      answer = await send({ url, method, headers, isLocal, body });
       break;
     } catch (cause) {
       if (isCertificateError(cause)) {
@@ -92,21 +94,20 @@ async function ask(
   throw new StartError(`the server at ${base} rejected the request: ${message}${advice}`);
 }
 
-/** Signs an IAM action if there is one, and otherwise an admin request without a body. */
+/** Signs an IAM action, which is sent to the root path, or an admin request. */
 async function signHeaders(
   { accessKeyId, secretKey }: KeyPair,
   region: string | undefined,
   method: string,
   url: URL,
-  action: string | undefined,
+  body = "",
 ): Promise<Record<string, string>> {
   const { AwsV4Signer } = await import("aws4fetch");
-  const body = action ?? "";
   const { headers } = await new AwsV4Signer({
-    accessKeyId,
+    accessKeyId: toHeaderText(accessKeyId),
     secretAccessKey: secretKey,
     region: region ?? DEFAULT_REGION,
-    service: action === undefined ? "s3" : "iam",
+    service: url.pathname === "/" ? "iam" : "s3",
     method,
     url: url.href,
     // Without this header, aws4fetch leaves the payload of an S3 request unsigned.

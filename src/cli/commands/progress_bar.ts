@@ -27,9 +27,14 @@ export class ProgressBar implements Disposable {
   }
 
   show(progress: Progress, note: string): void {
+    if (this.#isShown) this.showText(barText(progress, note));
+  }
+
+  /** Shows a line in place of the bar, for work whose total is unknown. */
+  showText(text: string): void {
     if (!this.#isShown || performance.now() - this.#drawnAt < REDRAW_MS) return;
     this.#drawnAt = performance.now();
-    this.#write(`\r${barText(progress, note)}\x1b[K`);
+    this.#write(`\r${text}\x1b[K`);
   }
 
   /** Erases the bar until the next `show`, so that a line can be printed in its place. */

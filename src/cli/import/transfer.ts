@@ -49,6 +49,9 @@ export async function exportStore(transfer: Transfer): Promise<number> {
  */
 export async function importData(transfer: Transfer): Promise<number> {
   const { config, log, print } = transfer;
+  if (config.remote !== undefined) {
+    return await (await import("./remote/import_remote.ts")).importRemote(transfer, config.remote);
+  }
   const hasIndex = config.cluster?.index !== undefined;
   const target = hasIndex ? undefined : await prepareDataDir(config.dataDir);
   const kind = await findDeploymentKind(config);

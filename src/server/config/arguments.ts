@@ -15,6 +15,7 @@ export const COMMANDS = [
   "backup",
   "index",
   "import",
+  "rm-minio",
   "config",
   "doctor",
   "status",
@@ -24,6 +25,7 @@ export const COMMANDS = [
   "user",
   "key",
   "policy",
+  "replication",
   "help",
   "version",
 ] as const;
@@ -93,7 +95,9 @@ export function parseArguments(given: readonly string[], environment: Environmen
     }
     throw new UsageError("usage: zs3 nodes remove ADDRESS (`zs3 status` lists the nodes)");
   }
-  if (command === "user" || command === "key" || command === "policy") {
+  if (
+    command === "user" || command === "key" || command === "policy" || command === "replication"
+  ) {
     return { command, operands: requireAction(command, rest), flags };
   }
   const known = command === undefined ? "serve" : parseCommand(command);
@@ -103,13 +107,17 @@ export function parseArguments(given: readonly string[], environment: Environmen
   return { command: known, flags };
 }
 
-/** The actions of the IAM commands, each with its operands. */
+/** The actions of the commands that have several, each with its operands. */
 export const ACTIONS = {
   user: ["list", "add NAME", "remove NAME"],
   key: ["list USER", "add USER", "disable USER KEY", "enable USER KEY", "remove USER KEY"],
   policy: [
     ...["list", "show NAME", "put NAME FILE", "remove NAME"],
     ...["attach NAME USER", "detach NAME USER"],
+  ],
+  replication: [
+    ...["add BUCKET", "list [BUCKET]", "status [BUCKET]"],
+    ...["verify BUCKET", "restore BUCKET", "remove BUCKET"],
   ],
 } as const;
 
@@ -120,7 +128,8 @@ function requireAction(
   if (words.length === 0 && command !== "key") return ["list"];
   const matches = (usage: string) => {
     const [action, ...names] = usage.split(" ");
-    return action === words[0] && names.length === words.length - 1;
+    const required = names.filter((name) => !name.startsWith("["));
+    return action === words[0] && [names.length, required.length].includes(words.length - 1);
   };
   if (ACTIONS[command].some(matches)) return words;
   throw new UsageError(

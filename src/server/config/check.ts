@@ -32,7 +32,7 @@ const CHECK_FLAGS: readonly FlagName[] = [
 ];
 
 /** The other commands that accept `--json`. */
-const JSON_COMMANDS: readonly Command[] = ["status", "user", "key", "policy"];
+const JSON_COMMANDS: readonly Command[] = ["status", "user", "key", "policy", "replication"];
 
 const MB = 1_000_000;
 

@@ -12,6 +12,7 @@ import { type ClusterConfig, parseCluster } from "./cluster.ts";
 import { DEFAULT_KEY_PAIR } from "../../api/auth/default_keys.ts";
 import { type HttpConfig, parseHttp } from "./http.ts";
 import { REMOVED_FLAG_NAMES } from "./flags/flags.ts";
+import { parseRemote, type RemoteConfig } from "./remote.ts";
 import { parseDeletes, parseSecondDirectory } from "./second_directory.ts";
 import { type Environment, Settings } from "./settings.ts";
 import { UsageError } from "./usage_error.ts";
@@ -102,6 +103,10 @@ export interface Config {
   readonly importDeletes: boolean;
   /** Whether `minio server` serves a MinIO volume that it could not import completely. */
   readonly acceptsIncompleteImport: boolean;
+  /** The other server of `replication add`, `replication restore` and `import --from=URL`. */
+  readonly remote: RemoteConfig | undefined;
+  /** The URL or id with which a `replication` command selects one of a bucket's targets. */
+  readonly replicationTarget: string | undefined;
   readonly check: CheckConfig;
   /**
    * The command's action and its arguments, for example "remove" and a node's address or id prefix.
@@ -182,10 +187,14 @@ export function parseConfig(
     allowsKeysOverHttp: settings.value("customer-keys-over-http") ?? false,
     autoEncrypts: parseAutoEncryption(command, settings),
     corsOrigins: settings.value("cors-origins"),
-    cluster: ignoresCluster(command, settings) ? undefined : parseCluster(settings, keys.keyPairs),
+    cluster: ignoresCluster(command, operands, settings)
+      ? undefined
+      : parseCluster(settings, keys.keyPairs),
     importFrom: parseSecondDirectory("import", command, settings),
     importDeletes: parseDeletes(command, settings),
     acceptsIncompleteImport: settings.value("accept-incomplete-import") ?? false,
+    remote: parseRemote(command, operands, settings),
+    replicationTarget: command === "replication" ? settings.find("to")?.text : undefined,
     check: parseCheck(command, settings),
     operands,
     isForced: settings.value("force") ?? false,
@@ -287,7 +296,12 @@ function parseKeyPairs(settings: Settings): Pick<Config, "keyPairs" | "usesDefau
 }
 
 /** Lets an operator run commands in a shell that has a node's variables, such as its secret. */
-function ignoresCluster(command: Command, settings: Settings): boolean {
+function ignoresCluster(
+  command: Command,
+  [action]: readonly string[],
+  settings: Settings,
+): boolean {
+  if (command === "replication") return action !== "restore";
   if (CLIENT_COMMANDS.includes(command)) return true;
   return DATA_COMMANDS.includes(command) && settings.value("distributed") !== true &&
     settings.findOrigin("index") === undefined;

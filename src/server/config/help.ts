@@ -28,11 +28,16 @@ const CLIENT: readonly FlagName[] = [
 const CLIENT_HELP: Partial<Record<FlagName, string>> = {
   host: "Address of the running server. The default is this machine.",
   port: "Port of the server's S3 API.",
+  to: "Target to add, verify or remove, as https://HOST/BUCKET[/PREFIX].",
+  from: "Target to restore from, as https://HOST/BUCKET[/PREFIX].",
+  "data-dir": "Directory to restore into. Its server must not be running.",
 };
 /** The flags with which a command opens stored data. */
 const DATA: readonly FlagName[] = ["data-dir", "encryption-keys", "distributed", "index", "config"];
 /** The flags with which a command fetches blocks from the running nodes of a database cluster. */
 const PEERS: readonly FlagName[] = ["access-key", "secret-key", "cluster-secret", "tls-ca"];
+/** The flags with which a command signs its requests to another S3 server. */
+const REMOTE: readonly FlagName[] = ["remote-access-key", "remote-secret-key", "remote-region"];
 
 export const COMMAND_HELP: Readonly<Record<Command, CommandHelp>> = {
   serve: {
@@ -60,10 +65,16 @@ export const COMMAND_HELP: Readonly<Record<Command, CommandHelp>> = {
     flags: DATA,
   },
   import: {
-    summary: "Copy the data of MinIO, a standalone server or a cluster's remaining nodes.",
-    forms: ["--from=DIR --data-dir=NEW"],
+    summary: "Copy the data of any S3 server, or the directories of MinIO or zs3.",
+    forms: ["--from=DIR --data-dir=NEW", "--from=URL --data-dir=NEW"],
     example: "zs3 import --from=/mnt/minio --data-dir=/srv/s3",
-    flags: [...DATA, ...PEERS, ...flagsIn("Import")],
+    flags: [...DATA, ...PEERS, ...flagsIn("Import"), ...REMOTE],
+  },
+  "rm-minio": {
+    summary: "Verify the copy of an imported MinIO volume, and delete MinIO's files.",
+    forms: [""],
+    example: "zs3 rm-minio --data-dir=/data",
+    flags: ["data-dir", "encryption-keys", "access-key", "secret-key", "config", "force"],
   },
   config: {
     summary: "Print the effective settings and the source of each, without secrets.",
@@ -119,6 +130,15 @@ export const COMMAND_HELP: Readonly<Record<Command, CommandHelp>> = {
     example: "zs3 policy attach AmazonS3ReadOnlyAccess alice",
     flags: [...CLIENT, "json"],
   },
+  replication: {
+    summary: "Keep a copy of a bucket on another S3 server, verify it, or restore from it.",
+    forms: ACTIONS.replication,
+    example: "zs3 replication add photos --to=https://s3.example.com/photos-copy",
+    flags: [
+      ...["to", "prefix", "deletions", "bandwidth", "from", "data-dir"] as const,
+      ...[...REMOTE, ...CLIENT, "json"] as const,
+    ],
+  },
   help: {
     summary: "List the topics of the manual, or print one.",
     forms: ["[TOPIC]"],
@@ -163,7 +183,7 @@ export function overviewText(): string {
     "Usage: zs3 [COMMAND] [flags]",
     "",
     "Commands:",
-    ...COMMANDS.map((command) => `  ${command.padEnd(10)}${COMMAND_HELP[command].summary}`),
+    ...COMMANDS.map((command) => `  ${command.padEnd(13)}${COMMAND_HELP[command].summary}`),
     "",
     "`zs3 minio server DIR` accepts MinIO's flags. See `zs3 help minio`.",
     "`zs3 COMMAND --help` shows the flags of a command, and `zs3 help TOPIC` a page of the manual.",
@@ -188,8 +208,9 @@ function flagLines(name: FlagName, isClient: boolean): string {
     ...(fallback === undefined ? [] : [`Default: ${fallback}.`]),
     ...(aliases === undefined ? [] : [`Also read from ${aliases.join(", ")}.`]),
   ].join(" ");
+  const shown = isClient && (name === "to" || name === "from") ? "URL" : placeholder;
   const prefix = short === undefined ? "" : `-${short}, `;
-  const left = `  ${prefix}--${name}${placeholder === undefined ? "" : `=${placeholder}`} `;
+  const left = `  ${prefix}--${name}${shown === undefined ? "" : `=${shown}`} `;
   return wrap(description, COLUMNS - LEFT_COLUMNS)
     .map((line, index) => (index === 0 ? left : "").padEnd(LEFT_COLUMNS) + line).join("\n");
 }

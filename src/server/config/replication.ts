@@ -1,10 +1,9 @@
 /** Parses --replicate. Errors give an entry's number but never its content, which has a secret. */
 
 import { S3Error } from "../../base/errors.ts";
-import { LIMITS } from "../../base/limits.ts";
 import { isOperatorBucketName } from "../../store/names.ts";
 import { type DeclaredTarget, normalizeUrl } from "../../store/replication/target_store.ts";
-import { type Parser, parseRegion, splitList } from "./flags/values.ts";
+import { parseBandwidth, type Parser, parseRegion, splitList } from "./flags/values.ts";
 import { ValueError } from "./usage_error.ts";
 
 /** A secret key may contain `/` and `@` without escaping, so the last `@` ends it. */
@@ -70,13 +69,4 @@ function parseEntry(entry: string): DeclaredTarget {
     if (error instanceof URIError) throw new ValueError("must write a percent sign as %25");
     throw error instanceof S3Error ? new ValueError(FORM) : error;
   }
-}
-
-/** Parses bytes per second. Unlike a size, a bandwidth can be less than 1M. */
-function parseBandwidth(text: string): number {
-  const [, number, unit] = /^(\d+(?:\.\d+)?)(?:([KMG])i?)?B?$/i.exec(text) ?? [];
-  const power = unit === undefined ? 0 : "KMG".indexOf(unit.toUpperCase()) + 1;
-  const bytes = Math.round(Number(number) * 1024 ** power);
-  if (Number.isSafeInteger(bytes) && bytes >= LIMITS.replicationBytesPerSecondMin) return bytes;
-  throw new ValueError("must have a bandwidth of at least 1K bytes per second, such as 10M");
 }

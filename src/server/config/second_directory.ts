@@ -1,10 +1,11 @@
 import type { Command } from "./arguments.ts";
+import { isUrl } from "./remote.ts";
 import type { Settings } from "./settings.ts";
 import { UsageError } from "./usage_error.ts";
 
 /** Parses the source directory of `import` and the target directory of `backup`. */
 const PURPOSES = {
-  import: { flag: "from", purpose: "a data directory of MinIO or zs3" },
+  import: { flag: "from", purpose: "a data directory of MinIO or zs3, or the URL of an S3 server" },
   backup: { flag: "to", purpose: "the directory for the backup" },
 } as const;
 
@@ -27,6 +28,10 @@ export function parseSecondDirectory(
   settings: Settings,
 ): string | undefined {
   const { flag, purpose } = PURPOSES[owner];
+  // remote.ts parses the flags of `replication`, and the URL of an import.
+  const hasUrl = command === owner && isUrl(settings.find(flag)?.text);
+  if (command === "replication" || (hasUrl && owner === "import")) return undefined;
+  if (hasUrl) throw new UsageError("backup needs a directory: for a URL, use zs3 replication");
   const folder = settings.value(flag);
   if (command !== owner && folder !== undefined) {
     throw new UsageError(`--${flag} is a flag of ${owner}, not of ${command}`);

@@ -126,6 +126,8 @@ export class RemoteBucket implements Disposable {
 
   /** Sends a request for an object. Bytes in its body count towards the bandwidth limit. */
   async call(key: string, request: RemoteRequest): Promise<RemoteResponse> {
+    // The response to a HEAD has no body that could correct the region.
+    await this.features();
     const { body } = request;
     const isLimited = this.#throttle !== undefined && typeof body === "object";
     using _slot = isLimited ? await this.#throttle.slots.acquire(1, this.signal) : undefined;

@@ -85,7 +85,14 @@ export const getPublicAccessBlock: Handler<BucketOperation> = async ({ operation
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_PutPublicAccessBlock.html */
 export const putPublicAccessBlock: Handler<BucketOperation> = async (call) => {
   const { operation, payload, services } = call;
-  const root = parseXml(await readSmallBody(payload, LIMITS.xmlBytesMax), ROOT);
+  const publicAccess = parsePublicAccessXml(await readSmallBody(payload, LIMITS.xmlBytesMax));
+  await services.store.updateBucket(operation.bucket, { settings: { publicAccess } });
+  return new Reply(null);
+};
+
+/** Returns the value of the bucket setting `publicAccess`. Throws MalformedXML. */
+export function parsePublicAccessXml(bytes: Uint8Array): string {
+  const root = parseXml(bytes, ROOT);
   allowChildren(root, Object.values(ELEMENTS));
   const flags = FLAGS.map((flag) => {
     const text = findText(root, ELEMENTS[flag])?.trim().toLowerCase() ?? "false";
@@ -94,10 +101,8 @@ export const putPublicAccessBlock: Handler<BucketOperation> = async (call) => {
     }
     return [flag, text === "true"];
   });
-  const publicAccess = JSON.stringify(Object.fromEntries(flags));
-  await services.store.updateBucket(operation.bucket, { settings: { publicAccess } });
-  return new Reply(null);
-};
+  return JSON.stringify(Object.fromEntries(flags));
+}
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_DeletePublicAccessBlock.html */
 export const deletePublicAccessBlock: Handler<BucketOperation> = async (call) => {

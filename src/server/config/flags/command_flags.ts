@@ -1,7 +1,7 @@
-/** The section of the flag table in flags.ts for `zs3 check`, `backup` and `import`. */
+/** The section of the flag table in flags.ts for `zs3 check`, `backup`, `import` and `replication`. */
 
 import type { Flag } from "./flag.ts";
-import { integer, parseSwitch, parseText } from "./values.ts";
+import { integer, parseBandwidth, parseRegion, parseSwitch, parseText } from "./values.ts";
 
 export const COMMAND_FLAGS = {
   "check-rate": {
@@ -63,7 +63,7 @@ export const COMMAND_FLAGS = {
   "from": {
     group: "Import",
     help:
-      "Data directory to copy into --data-dir: that of MinIO or of a standalone server, or those of a cluster's remaining nodes.",
+      "Data directory to copy into --data-dir: that of MinIO or of a standalone server, or those of a cluster's remaining nodes. Or the URL of a running S3 server, as https://HOST[/BUCKET].",
     placeholder: "DIR,…",
     parse: parseText,
     path: "list",
@@ -74,5 +74,46 @@ export const COMMAND_FLAGS = {
     help: "Also delete the objects that are not in the source.",
     parse: parseSwitch,
     isCommandLineOnly: true,
+  },
+  "prefix": {
+    group: "Replication",
+    help: "With add, copy only the keys that start with this prefix.",
+    placeholder: "PREFIX",
+    parse: parseText,
+    isCommandLineOnly: true,
+  },
+  "deletions": {
+    group: "Replication",
+    help: "With add, also delete the copy of an object that is deleted.",
+    parse: parseSwitch,
+    isCommandLineOnly: true,
+  },
+  "bandwidth": {
+    group: "Replication",
+    help: "With add, the maximum number of bytes to send per second, such as 10M.",
+    placeholder: "SIZE",
+    parse: parseBandwidth,
+    isCommandLineOnly: true,
+  },
+  "remote-region": {
+    group: "Replication",
+    help: "Region of the other server. By default it is discovered.",
+    placeholder: "NAME",
+    parse: parseRegion,
+    isCommandLineOnly: true,
+  },
+  "remote-access-key": {
+    group: "Replication",
+    help: "Access key for the other server in zs3 replication and zs3 import.",
+    placeholder: "KEY",
+    parse: parseText,
+  },
+  "remote-secret-key": {
+    group: "Replication",
+    help:
+      "Secret key for the other server. Prefer the environment variable, because other users can see a command line.",
+    placeholder: "SECRET",
+    parse: parseText,
+    isSecret: true,
   },
 } satisfies Record<string, Flag>;

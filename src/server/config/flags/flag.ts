@@ -12,6 +12,7 @@ export interface Flag {
     | "Check"
     | "Backup"
     | "Import"
+    | "Replication"
     | "Other";
   readonly help: string;
   /** The name of the value in `--help`. A flag without a placeholder is a switch. */

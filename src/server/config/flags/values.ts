@@ -1,5 +1,6 @@
 /** One parser for each kind of setting. Each throws a ValueError that states the expected form. */
 
+import { LIMITS } from "../../../base/limits.ts";
 import { parsePostgresUrl, type PostgresAddress } from "../../../cluster/postgres/index/address.ts";
 import { isIP, isIPv6 } from "node:net";
 import type { KeyPair, Role } from "../../../api/auth/keyring.ts";
@@ -192,6 +193,15 @@ export function parseBytes(text: string): number {
   const bytes = Math.round(Number(number) * 1024 ** power);
   if (bytes >= BYTES_MIN && Number.isSafeInteger(bytes)) return bytes;
   throw new ValueError("must be a size of at least 1M, such as 64M, 1.5G or 1T");
+}
+
+/** Parses bytes per second. Unlike a size, a bandwidth can be less than 1M. */
+export function parseBandwidth(text: string): number {
+  const [, number, unit] = /^(\d+(?:\.\d+)?)(?:([KMG])i?)?B?$/i.exec(text) ?? [];
+  const power = unit === undefined ? 0 : "KMG".indexOf(unit.toUpperCase()) + 1;
+  const bytes = Math.round(Number(number) * 1024 ** power);
+  if (Number.isSafeInteger(bytes) && bytes >= LIMITS.replicationBytesPerSecondMin) return bytes;
+  throw new ValueError("must have a bandwidth of at least 1K bytes per second, such as 10M");
 }
 
 /** Parses decimal digits. Signs, exponents and whitespace are rejected. */

@@ -1,0 +1,164 @@
+/** `zs3 replication`: manages the replication targets of a running server, and restores from one. */
+
+import { count, formatBytes, formatDuration } from "../../base/quantities.ts";
+import { alignColumns } from "../../server/align_columns.ts";
+import type { Config } from "../../server/config/config.ts";
+import type { RemoteConfig } from "../../server/config/remote.ts";
+import { oneLine } from "../../server/one_line.ts";
+import type { Difference } from "../../store/remote/compare_bucket.ts";
+import type { Capabilities } from "../../store/remote/remote_bucket.ts";
+import type { TargetReport } from "../../store/replication/target_report.ts";
+import type { Transfer } from "../import/transfer.ts";
+import { callAdminEndpoint } from "./admin_client.ts";
+import { ProgressBar } from "./progress_bar.ts";
+
+type Print = (line: string) => void;
+
+interface VerifiedBatch {
+  readonly differences: readonly Difference[];
+  readonly compared: number;
+  readonly next?: string;
+}
+
+const MISSING_CAPABILITIES: Readonly<Record<keyof Capabilities, string>> = {
+  hasTags: "the target does not support tags, so objects are copied without them",
+  hasLock: "the target has no Object Lock, so retention and legal holds are not copied",
+  hasEncryption: "the target does not support SSE-S3, so encrypted objects are not copied",
+};
+
+/** Runs the action that `config.operands` names, and returns the exit code. */
+export async function runReplicationCommand(transfer: Transfer): Promise<number> {
+  const { config } = transfer;
+  const { operands: [action, bucket], remote } = config;
+  const print: Print = (line) => transfer.print(config.check.isJson ? line : oneLine(line));
+  if (remote !== undefined && action === "restore") {
+    return await (await import("../import/remote/import_remote.ts"))
+      .importRemote(transfer, remote, bucket);
+  }
+  if (remote !== undefined) return await add(config, remote, print);
+  if (action === "verify") return await verify(config, print);
+  if (action === "remove") return await remove(config, print);
+  const targets = await listTargets(config);
+  if (config.check.isJson) print(JSON.stringify(targets));
+  else if (targets.length === 0) print("there is no replication target");
+  else {for (const line of action === "list" ? listLines(targets) : statusLines(targets)) {
+      print(line);
+    }}
+  return action === "status" && targets.some(({ problems }) => problems.length > 0) ? 1 : 0;
+}
+
+async function add(config: Config, { target, ...rule }: RemoteConfig, print: Print) {
+  const added = await call<{ target: TargetReport; capabilities: Capabilities }>(
+    config,
+    "POST",
+    "/add",
+    {},
+    JSON.stringify({ ...target, ...rule }),
+  );
+  if (config.check.isJson) {
+    print(JSON.stringify(added));
+    return 0;
+  }
+  const { bucket, url } = added.target;
+  print(`${bucket} is being copied to ${url}: zs3 replication status shows the progress`);
+  if (!rule.copiesDeletions) print("deletions are not copied: add --deletions to copy them");
+  for (const [name, warning] of Object.entries(MISSING_CAPABILITIES)) {
+    if (!added.capabilities[name as keyof Capabilities]) print(warning);
+  }
+  return 0;
+}
+
+async function remove(config: Config, print: Print): Promise<number> {
+  const query = { id: config.replicationTarget };
+  const { removed } = await call<{ removed: string[] }>(config, "POST", "/remove", query);
+  if (config.check.isJson) print(JSON.stringify({ removed }));
+  else for (const url of removed) print(`removed ${url}; the objects there were not deleted`);
+  return 0;
+}
+
+/** Compares every target of the bucket, or the one that --to names. Prints as it goes. */
+async function verify(config: Config, print: Print): Promise<number> {
+  const { replicationTarget: named, check: { isJson } } = config;
+  const urls = named === undefined ? (await listTargets(config)).map(({ url }) => url) : [named];
+  let code = 0;
+  // Without any target, the server's refusal is the message for the operator.
+  for (const url of urls.length === 0 ? [undefined] : urls) {
+    using bar = new ProgressBar(isJson ? Deno.stderr : Deno.stdout);
+    let compared = 0;
+    let differences = 0;
+    let after: string | undefined;
+    do {
+      const batch = await call<VerifiedBatch>(config, "GET", "/verify", { id: url, after });
+      bar.erase();
+      for (const difference of batch.differences) {
+        const { kind, key, reason } = difference;
+        print(isJson ? JSON.stringify({ url, ...difference }) : `${kind}: ${key}: ${reason}`);
+      }
+      compared += batch.compared;
+      differences += batch.differences.length;
+      after = batch.next;
+      bar.showText(`compared ${count(compared, "key")}`);
+    } while (after !== undefined);
+    bar.erase();
+    const verdict = differences === 0 ? "no difference" : count(differences, "difference");
+    print(
+      isJson
+        ? JSON.stringify({ url, compared, differences })
+        : `compared ${count(compared, "key")} with ${url}: ${verdict}`,
+    );
+    if (differences > 0) code = 1;
+  }
+  return code;
+}
+
+function listLines(targets: readonly TargetReport[]): string[] {
+  const rows = targets.flatMap(({ bucket, url, rules, bytesPerSecond, isDeclared }) =>
+    rules.map(({ prefix, copiesDeletions, isEnabled }) => [
+      bucket,
+      url,
+      prefix || "(all)",
+      copiesDeletions ? "copied" : "not copied",
+      bytesPerSecond ? `${formatBytes(bytesPerSecond)}/s` : "unlimited",
+      [isDeclared && "from the configuration", !isEnabled && "disabled"].filter(Boolean).join(", "),
+    ])
+  );
+  return alignColumns([["bucket", "target", "prefix", "deletions", "bandwidth", ""], ...rows]);
+}
+
+function statusLines(targets: readonly TargetReport[]): string[] {
+  const rows = targets.map((target) => [
+    target.bucket,
+    target.url,
+    target.state,
+    String(target.backlog),
+    formatDuration(target.lagSeconds * 1000),
+    `${count(target.copiedObjects, "object")} of ${formatBytes(target.copiedBytes)}`,
+    String(target.failedObjects),
+  ]);
+  const problems = targets.flatMap(({ bucket, problems, failures }) => [
+    ...problems.map((problem) => `! ${problem}`),
+    ...failures.map(({ key, reason }) => `  ${bucket}/${key}: ${reason}`),
+  ]);
+  return [
+    ...alignColumns([["bucket", "target", "state", "waiting", "lag", "copied", "failed"], ...rows]),
+    ...(problems.length === 0 ? ["nothing needs attention"] : problems),
+  ];
+}
+
+async function listTargets(config: Config): Promise<readonly TargetReport[]> {
+  return (await call<{ targets: TargetReport[] }>(config, "GET", "", {})).targets;
+}
+
+/** Calls an endpoint for the bucket that the command names, if it names one. */
+async function call<Response>(
+  config: Config,
+  method: "GET" | "POST",
+  path: string,
+  parameters: Readonly<Record<string, string | undefined>>,
+  body?: string,
+): Promise<Response> {
+  const query = Object.entries({ bucket: config.operands[1], ...parameters })
+    .flatMap(([name, value]) => value === undefined ? [] : `${name}=${encodeURIComponent(value)}`);
+  const target = `/_zs3/replication${path}?${query.join("&")}`;
+  return await callAdminEndpoint(config, method, target, body) as Response;
+}

@@ -1,0 +1,108 @@
+/** `zs3 import --from=URL` and `zs3 replication restore`: copy from a running S3 server. */
+
+import { StartError } from "../../../base/start_error.ts";
+import { LIMITS } from "../../../base/limits.ts";
+import type { RemoteConfig } from "../../../server/config/remote.ts";
+import { prepareDataDir } from "../../../server/data_dir.ts";
+import { findDeploymentKind } from "../../../server/deployments/deployment.ts";
+import { oneLine } from "../../../server/one_line.ts";
+import { infoOf } from "../../../store/all_versions.ts";
+import { findObject } from "../../../store/find_object.ts";
+import { isOperatorBucketName } from "../../../store/names.ts";
+import type { ObjectStore } from "../../../store/object_store.ts";
+import { RemoteBucket, type RemoteTarget } from "../../../store/remote/remote_bucket.ts";
+import { childrenOf, textOf } from "../../../store/remote/response_xml.ts";
+import { S3Client } from "../../../store/remote/s3_client.ts";
+import { withRetries } from "../../../store/remote/with_retries.ts";
+import { type ImportSink, importStore } from "../../commands/import_command.ts";
+import { ProgressBar } from "../../commands/progress_bar.ts";
+import { storeSink } from "../../commands/store_sink.ts";
+import type { Transfer } from "../transfer.ts";
+import { readAllSettings, readStorageSettings } from "./remote_settings.ts";
+import { RemoteSource, type SourceBucket } from "./remote_source.ts";
+
+/**
+ * Imports the bucket that the URL names, or all buckets if it names none. With `restoredBucket`,
+ * restores that bucket from its replication target instead. Returns the exit code.
+ */
+export async function importRemote(
+  { config, log, print }: Transfer,
+  { target }: RemoteConfig,
+  restoredBucket?: string,
+): Promise<number> {
+  using remotes = new DisposableStack();
+  let problems = 0;
+  const report = (message: string) => {
+    problems++;
+    print(oneLine(message));
+  };
+  const buckets: SourceBucket[] = [];
+  for (const url of await listBucketUrls(target)) {
+    const remote = remotes.use(new RemoteBucket({ ...target, url }));
+    const name = restoredBucket ?? remote.bucket;
+    if (!isOperatorBucketName(name)) {
+      report(`${name}: the bucket cannot be imported, because its name is not valid`);
+      continue;
+    }
+    await withRetries(LIMITS.remotePartAttemptsMax, () => remote.ping());
+    // The policy and the lifecycle rules of a replication target are meant for the copy.
+    const settings = restoredBucket === undefined
+      ? await readAllSettings(remote, report)
+      : await readStorageSettings(remote);
+    const fresh = { name, createdMs: Date.now(), owner: undefined, region: undefined };
+    buckets.push({ remote, info: { ...fresh, acl: "private", ...settings } });
+  }
+  if (config.cluster?.index === undefined) await prepareDataDir(config.dataDir);
+  await using opened = await (await findDeploymentKind(config)).openOffline(config, log);
+  using bar = new ProgressBar(Deno.stdout);
+  const plain = storeSink(opened.store);
+  const sink = restoredBucket === undefined ? plain : restoreSink(plain, opened.store, (line) => {
+    bar.erase();
+    print(oneLine(line));
+  });
+  const source = new RemoteSource(buckets, problems);
+  return await importStore(source, sink, bar, print, { deletes: config.importDeletes });
+}
+
+async function listBucketUrls(target: RemoteTarget): Promise<string[]> {
+  const { origin, pathname } = new URL(target.url);
+  if (pathname !== "/") return [target.url];
+  using client = new S3Client({ ...target, origin });
+  const list = () => client.callXml({ method: "GET" }, "ListAllMyBucketsResult");
+  const [buckets] = childrenOf(await withRetries(LIMITS.remotePartAttemptsMax, list), "Buckets");
+  const names = childrenOf(buckets, "Bucket").map((bucket) => textOf(bucket, "Name") ?? "");
+  if (names.length > 0) return names.map((name) => `${origin}/${encodeURIComponent(name)}`);
+  throw new StartError(`${origin} lists no bucket for these credentials: add a bucket to the URL`);
+}
+
+/** Protects what is already in the store: a bucket's settings, and objects that are newer. */
+function restoreSink(
+  sink: ImportSink,
+  store: ObjectStore,
+  print: (line: string) => void,
+): ImportSink {
+  return {
+    ...sink,
+    listBuckets: () => Promise.resolve([]),
+    listVersions: () => Promise.resolve({ entries: [], next: undefined }),
+    async createBucket(info) {
+      const old = await store.findBucket(info.name);
+      await sink.createBucket(
+        old === undefined ? info : {
+          ...old,
+          versioning: info.versioning === "Enabled" ? "Enabled" : old.versioning ?? info.versioning,
+          settings: { ...info.settings, ...old.settings },
+        },
+      );
+    },
+    async compare(version) {
+      const state = await sink.compare(version);
+      if (state !== "missing") return state;
+      const { bucket, key, modifiedMs } = infoOf(version);
+      const current = await findObject(store, { bucket, key });
+      if (current === undefined || current.modifiedMs <= modifiedMs) return state;
+      if (version.isLatest) print(`${bucket}/${key}: kept, because it is newer than the copy`);
+      return "same";
+    },
+  };
+}

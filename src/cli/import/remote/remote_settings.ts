@@ -1,0 +1,105 @@
+/** Reads the settings of a bucket on another S3 server. */
+
+import { parseEncryptionXml } from "../../../api/s3/buckets/bucket_encryption.ts";
+import { parseVersioningXml } from "../../../api/s3/buckets/bucket_versioning.ts";
+import { formatStoredRules, parseCorsXml } from "../../../api/s3/buckets/cors_rules.ts";
+import { formatLifecycle, parseLifecycleXml } from "../../../api/s3/buckets/lifecycle_rules.ts";
+import { parsePublicAccessXml } from "../../../api/s3/buckets/public_access.ts";
+import { parseLockXml } from "../../../api/s3/lock/bucket_lock.ts";
+import { parseNotificationXml } from "../../../api/s3/notification/notification_rules.ts";
+import { parseTaggingXml } from "../../../api/s3/objects/tags.ts";
+import { parsePolicy } from "../../../api/s3/policy/policy.ts";
+import { formatStoredWebsite, parseWebsiteXml } from "../../../api/s3/website/website_document.ts";
+import { S3Error } from "../../../base/errors.ts";
+import { LIMITS } from "../../../base/limits.ts";
+import { decodeUtf8 } from "../../../base/text.ts";
+import { isWebhookArn } from "../../../store/jobs/events/webhook.ts";
+import type { BucketInfo } from "../../../store/object_store.ts";
+import type { RemoteBucket } from "../../../store/remote/remote_bucket.ts";
+import { RemoteError, unlessStatus } from "../../../store/remote/remote_error.ts";
+import { withRetries } from "../../../store/remote/with_retries.ts";
+
+export type RemoteSettings = Pick<
+  BucketInfo,
+  "versioning" | "policy" | "cors" | "tags" | "settings"
+>;
+
+/** The statuses of a setting that is unset, or that the server does not have. */
+const ABSENT = [400, 404, 405, 501];
+
+/**
+ * Reads the settings that decide how objects are stored. Throws if they cannot be read, because an
+ * import without them would lose versions and locks.
+ */
+export async function readStorageSettings(remote: RemoteBucket): Promise<RemoteSettings> {
+  const states = await findDocument(remote, "versioning");
+  // A bucket that was never versioned has a document without a status.
+  const { versioning, exclusions } = states && decodeUtf8(states).includes("<Status>")
+    ? parseVersioningXml(states)
+    : { versioning: undefined, exclusions: undefined };
+  const lockXml = versioning && await findDocument(remote, "object-lock");
+  const settings = {
+    ...(lockXml && { lock: parseLockXml(lockXml) }),
+    ...(exclusions && { versioningExclusions: exclusions }),
+  };
+  return { versioning, policy: undefined, cors: undefined, tags: undefined, settings };
+}
+
+/** Reads all settings, and passes a message to `report` for each one that cannot be imported. */
+export async function readAllSettings(
+  remote: RemoteBucket,
+  report: (message: string) => void,
+): Promise<RemoteSettings> {
+  const { bucket } = remote;
+  const { versioning, settings } = await readStorageSettings(remote);
+  const take = async <T>(resource: string, parse: (document: Uint8Array) => T) => {
+    try {
+      const document = await findDocument(remote, resource);
+      return document && parse(document);
+    } catch (error) {
+      const isLocal = error instanceof S3Error ||
+        (error instanceof RemoteError && !error.isTemporary);
+      if (!isLocal) throw error;
+      report(`${bucket}: its ${resource} setting cannot be imported: ${error.message}`);
+      return undefined;
+    }
+  };
+  const json = (value: unknown) => JSON.stringify(value);
+  const found = {
+    lifecycle: await take("lifecycle", (xml) => formatLifecycle(parseLifecycleXml(xml))),
+    encryption: await take("encryption", (xml) => json(parseEncryptionXml(xml))),
+    website: await take("website", (xml) => formatStoredWebsite(parseWebsiteXml(xml))),
+    publicAccess: await take("publicAccessBlock", parsePublicAccessXml),
+    notification: await take("notification", (xml) => {
+      const rules = parseNotificationXml(xml, isWebhookArn);
+      return rules.length === 0 ? undefined : json(rules);
+    }),
+  };
+  return {
+    versioning,
+    settings: {
+      ...settings,
+      ...Object.fromEntries(Object.entries(found).filter(([, set]) => set)),
+    },
+    cors: await take("cors", (xml) => formatStoredRules(parseCorsXml(xml))),
+    tags: await take("tagging", (xml) => parseTaggingXml(xml, LIMITS.bucketTagsMax)),
+    policy: await take("policy", (document) => {
+      const text = decodeUtf8(document);
+      parsePolicy(text, { kind: "bucket", bucket });
+      return text;
+    }),
+  };
+}
+
+async function findDocument(
+  { client, bucket }: RemoteBucket,
+  resource: string,
+): Promise<Uint8Array | undefined> {
+  const read = () => client.call({ method: "GET", bucket, query: { [resource]: "" } });
+  const { text = "" } =
+    await unlessStatus(ABSENT, withRetries(LIMITS.remoteReadAttemptsMax, read)) ??
+      {};
+  // A server that does not know the resource may ignore it, and list the bucket instead.
+  const isListing = /^[^]{0,100}<ListBucketResult/.test(text);
+  return text === "" || isListing ? undefined : new TextEncoder().encode(text);
+}

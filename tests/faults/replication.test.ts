@@ -1,0 +1,141 @@
+/**
+ * Kills a replicating server at random moments under a random workload, while its target is
+ * stopped, restarted and made to return errors. Afterwards both must hold the same objects.
+ * `ZS3_TEST_KILLS` sets the number of kills.
+ */
+
+import { assert, assertEquals } from "@std/assert";
+import { openCopy } from "../../src/store/remote/read_copy.ts";
+import { RemoteBucket } from "../../src/store/remote/remote_bucket.ts";
+import { RemoteError } from "../../src/store/remote/remote_error.ts";
+import { md5, patternBytes } from "../support/bytes.ts";
+import { findFreePorts } from "../support/free_ports.ts";
+import { readAll } from "../support/local_bucket.ts";
+import { Program } from "../support/program.ts";
+import { openRemote, remoteCredentials, startZs3 } from "../support/remote_targets.ts";
+import { runInProcess } from "../support/run_in_process.ts";
+import { environmentNumber, type SeededRandom, withSeed } from "../support/seed.ts";
+import { TempDir } from "../support/temp_dir.ts";
+import { until } from "../support/until.ts";
+
+const KILLS = environmentNumber("ZS3_TEST_KILLS", 3);
+const WRITERS = 4;
+const FAULTS = ["InternalError", "SlowDown", { kind: "errorAfterWrite" }] as const;
+
+/**
+ * Makes one random change. Most keys belong to one round, so that a later write does not hide a
+ * change that replication lost.
+ */
+async function change(source: RemoteBucket, round: number, random: SeededRandom): Promise<void> {
+  const key = `${random.oneIn(4) ? random.below(round + 1) : round}/${random.below(16)}`;
+  const note = String(random.below(1000));
+  const headers = { "x-amz-meta-note": note };
+  const size = random.oneIn(20) ? 1_100_000 : random.below(3000);
+  const tagging =
+    `<Tagging><TagSet><Tag><Key>k</Key><Value>${note}</Value></Tag></TagSet></Tagging>`;
+  const selfCopy = { "x-amz-copy-source": `photos/${key}`, "x-amz-metadata-directive": "REPLACE" };
+  const put = { method: "PUT", headers, body: patternBytes(size, random.below(1e6)) } as const;
+  const request = random.pick(
+    [
+      ...[put, put, put, put],
+      { method: "DELETE" },
+      { method: "PUT", query: { tagging: "" }, body: tagging },
+      { method: "PUT", headers: { ...headers, ...selfCopy } },
+    ] as const,
+  );
+  await source.call(key, request).catch((error) => {
+    if (!(error instanceof RemoteError && error.code === "NoSuchKey")) throw error;
+  });
+}
+
+/** Reads a bucket in full, independently of the comparison that `verify` uses. */
+async function contentOf(remote: RemoteBucket) {
+  const objects = [];
+  for await (const { key } of remote.list("")) {
+    using copy = await openCopy(remote, key);
+    const hash = copy && md5(await readAll(copy.body));
+    const user = (await remote.head(key))?.meta.user;
+    objects.push({ key, hash, user, tags: await remote.findTags(key) });
+  }
+  return objects;
+}
+
+Deno.test("replication converges after kills of the source and outages of the target", async () => {
+  await withSeed(import.meta.url, async (random) => {
+    await using temp = await TempDir.make();
+    const options = { port: findFreePorts(1), dataDir: `${temp.path}/target`, buckets: ["copy"] };
+    let target = await startZs3(options);
+    let isUp = true;
+    await using _stop = { [Symbol.asyncDispose]: () => target.close() };
+    const restartTarget = async (staysDown: boolean) => {
+      if (isUp) await target.close();
+      isUp = !staysDown;
+      if (isUp) target = await startZs3(options);
+    };
+    const flags = ["--buckets=photos", "--log=off"];
+    const startSource = () => Program.start({ dataDir: `${temp.path}/source`, flags });
+    const open = ({ url }: Program) =>
+      new RemoteBucket({
+        url: `${url}/photos`,
+        accessKeyId: "minioadmin",
+        secretKey: "minioadmin",
+      });
+    const run = ({ url }: Program, ...words: string[]) =>
+      runInProcess(
+        ["replication", ...words, `--port=${new URL(url).port}`],
+        remoteCredentials(target),
+      );
+
+    for (let round = 0; round < KILLS; round++) {
+      await using program = await startSource();
+      using source = open(program);
+      if (round === 0) {
+        await run(program, "add", "photos", `--to=${target.url}/copy`, "--deletions");
+      }
+      // The rounds cycle through a target that returns errors, one that stops, and one that returns.
+      if (round % 3 === 0) {
+        await target.inject({
+          probability: 0.2,
+          seed: random.below(1e6),
+          fault: random.pick(FAULTS),
+        });
+      }
+      const steps = 20 + random.below(100);
+      const outageAt = round % 3 === 0 ? -1 : random.below(steps);
+      let done = 0;
+      let isKilled = false;
+      const write = async () => {
+        while (!isKilled) {
+          await change(source, round, random).catch((error) => assert(isKilled, String(error)));
+          if (done++ === outageAt) await restartTarget(round % 3 === 1);
+        }
+      };
+      const writers = Promise.all(Array.from({ length: WRITERS }, write));
+      // While the target is up, the kill waits for a copy, so that it interrupts the replication.
+      const isCopying = async () =>
+        round % 3 === 1 ||
+        (isUp && (await target.requests()).some(({ method }) => method === "PUT"));
+      await Promise.race([writers, until(async () => done > steps && await isCopying(), "writes")]);
+      isKilled = true;
+      await program.stop("SIGKILL");
+      await writers;
+      if (round % 3 !== 1) await restartTarget(false);
+    }
+
+    await restartTarget(false);
+    await using program = await startSource();
+    let status = "";
+    await until(async () => {
+      status = (await run(program, "status", "--json")).output;
+      const [{ state, problems }] = JSON.parse(status);
+      return state === "current" && problems.length === 0;
+    }, () => `replication to catch up: ${status}`);
+    const { code, output } = await run(program, "verify", "photos");
+    assertEquals(code, 0, output);
+    using source = open(program);
+    using copy = openRemote(target, "copy");
+    const expected = await contentOf(source);
+    assert(expected.length > 0);
+    assertEquals(await contentOf(copy), expected);
+  });
+});
