@@ -4,7 +4,7 @@
  */
 
 import { AwsV4Signer } from "aws4fetch";
-import { decodeHeader } from "./header_text.ts";
+import { decodeHeader, encodeHeader } from "./header_text.ts";
 import { SERVER } from "./server.ts";
 import { errorOf, toServerError } from "./server_error.ts";
 import type { Session } from "./session.ts";
@@ -112,6 +112,8 @@ export class Client {
       service: "s3",
       ...options,
       ...this.session,
+      // An access key may have characters that a header can carry only as UTF-8 bytes.
+      ...(!options.signQuery && { accessKeyId: encodeHeader(this.session.accessKeyId) }),
       region,
       cache: this.#signingKeys,
     });
