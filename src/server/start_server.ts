@@ -8,6 +8,7 @@ import { RequestGate } from "../api/admission/request_gate.ts";
 import type { OperatorView } from "../api/admin/operator_endpoints.ts";
 import { createKeyring } from "../api/auth/keyring.ts";
 import { ConsoleAddress } from "../api/console_address.ts";
+import { systemClock } from "../base/async/clock.ts";
 import { sleep, systemTimers } from "../base/async/timers.ts";
 import { diskFiles } from "../base/disk/files.ts";
 import { splitUrl } from "../base/http/incoming_request.ts";
@@ -128,7 +129,15 @@ export async function openServer(
   keyring.onReplace(jobs.replaceKeys);
   const console = new ConsoleAddress(config.console?.url);
   const { accessLogs, events: readEvents } = jobs;
-  const refreshUsers = (): Promise<void> | undefined => api.keyring.refresh?.();
+  const declareUsers = async (): Promise<void> => {
+    if (config.declared === undefined) return;
+    const { applyDeclared } = await import("../api/iam/declared_identities.ts");
+    await applyDeclared(config.declared, api.identities.store, clock ?? systemClock);
+  };
+  const refreshUsers = async (): Promise<void> => {
+    await api.keyring.refresh?.().catch((error) => log.fault("-", error));
+    await declareUsers();
+  };
   const testing = testingMode?.createApi({ store, scheduler: jobs.scheduler, refreshUsers });
   const api = createConfiguredServer({
     config,
@@ -148,6 +157,9 @@ export async function openServer(
       webhooks: config.webhooks,
     },
   });
+
+  // A single server is healthy as soon as it listens, so its users must exist by then.
+  if (cluster === undefined) await declareUsers();
 
   const gate = new RequestGate(api.handle, config.requestsMax, load.requests);
   const onFault = (error: unknown) => log.fault("-", error);
@@ -186,7 +198,7 @@ export async function openServer(
   };
 
   const ready = deployment.start(port).then(async () => {
-    await refreshUsers()?.catch(onFault);
+    await refreshUsers();
     jobs.scheduler.start();
   });
   ready.catch(() => {}); // A server that is closed before it is ready may have no caller waiting.

@@ -18,12 +18,15 @@ const ROOT = { accessKeyId: "root", secretKey: "first-secret" };
 const FLAGS = [`--access-key=${ROOT.accessKeyId}`, `--secret-key=${ROOT.secretKey}`];
 
 Deno.test("a user change on one node is immediately enforced on all nodes", async () => {
-  await using cluster = await LocalCluster.start({ nodes: 3, flags: FLAGS });
+  const declared = { accessKeyId: "declared", secretKey: "its-secret" };
+  const users = { declared: { secretKey: declared.secretKey, policies: ["readwrite"] } };
+  const flags = [...FLAGS, `--users=${JSON.stringify(users)}`];
+  await using cluster = await LocalCluster.start({ nodes: 3, flags });
   const nodes = cluster.programs.map(endpointOf);
   const [first = endpointOf({ url: "" })] = nodes;
   const admins = nodes.map((node) => administrator(node, ROOT));
   const [admin = administrator(first, ROOT)] = admins;
-  assertEquals((await admin.s3("PUT", "/bkt")).status, 200);
+  assertEquals((await new TestUser(first, declared).s3("PUT", "/bkt")).status, 200);
   const ann = await makeUserAs(admin, first, "ann", allow("s3:*"));
   const session = sessionOf(first, await ann.do("GetSessionToken"));
   const key = { UserName: "ann", AccessKeyId: ann.keys?.accessKeyId ?? "" };
@@ -100,6 +103,9 @@ Deno.test("zs3 user, key and policy manage the users of a running server", async
   assertEquals((await ann.s3("GET", "/")).status, 200);
   assertMatch(await run(`key disable ann ${accessKeyId}`), /is disabled/);
   assertEquals((await ann.s3("GET", "/")).status, 403);
+  assertMatch(await run("key add ann chosen its-secret"), /\nchosen +its-secret\n/);
+  const chosen = new TestUser(server, { accessKeyId: "chosen", secretKey: "its-secret" });
+  assertEquals((await chosen.s3("GET", "/")).status, 200);
   assertMatch(await run("policy remove buckets"), /^1 zs3: .*attached/);
   assertMatch(await run("user remove ann"), /^removed user ann/);
   assertMatch(await run("policy remove buckets"), /^policy buckets is removed/);

@@ -1,10 +1,11 @@
 /** Applies the users and policies that the server's configuration declares. */
 
+import { type Clock, systemRandom } from "../../base/async/clock.ts";
 import { S3Error } from "../../base/errors.ts";
 import { StartError } from "../../base/start_error.ts";
 import { findAttachableArn, putPolicy } from "../minio/named_policies.ts";
-import type { Services } from "../s3/call.ts";
 import { type Draft, putUserKey } from "./access_keys.ts";
+import type { IdentityStore } from "./identity_store.ts";
 
 export interface DeclaredIdentities {
   readonly policies: readonly { readonly name: string; readonly document: string }[];
@@ -26,11 +27,12 @@ export interface DeclaredUser {
  */
 export async function applyDeclared(
   declared: DeclaredIdentities,
-  { identities: { store }, clock, random }: Pick<Services, "identities" | "clock" | "random">,
+  store: IdentityStore,
+  clock: Clock,
 ): Promise<void> {
   try {
     await store.change((identities, dataKey) =>
-      declare({ identities, dataKey, nowMs: clock.now(), random }, declared)
+      declare({ identities, dataKey, nowMs: clock.now(), random: systemRandom }, declared)
     );
   } catch (cause) {
     if (!(cause instanceof S3Error)) throw cause;

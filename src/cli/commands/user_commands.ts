@@ -113,22 +113,25 @@ async function listKeys(ask: Ask, UserName: string): Promise<readonly Row[]> {
   }));
 }
 
-/** Creates an access key. The server generates whatever is not given, and "-" stands for stdin. */
+/** Creates an access key. A chosen access key without a secret key takes that from stdin. */
 async function addKey(
   ask: Ask,
   UserName: string,
   id: string,
   secret: string,
 ): Promise<readonly Row[]> {
-  const SecretAccessKey = secret === "-"
-    ? dropLineEnd(await new Response(Deno.stdin.readable).text())
-    : secret;
-  const key = await ask("CreateAccessKey", {
-    UserName,
-    ...(id !== "" && { AccessKeyId: id }),
-    ...(secret !== "" && { SecretAccessKey }),
-  });
+  const chosen = id === ""
+    ? {}
+    : { AccessKeyId: id, SecretAccessKey: secret || await readSecretKey() };
+  const key = await ask("CreateAccessKey", { UserName, ...chosen });
   return [{ key: textOf(key, "AccessKeyId"), secret: textOf(key, "SecretAccessKey") }];
+}
+
+async function readSecretKey(): Promise<string> {
+  if (Deno.stdin.isTerminal()) {
+    throw new StartError("give the secret key after the access key, or pipe it to standard input");
+  }
+  return dropLineEnd(await new Response(Deno.stdin.readable).text());
 }
 
 async function changeKey(

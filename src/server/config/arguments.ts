@@ -110,7 +110,15 @@ export function parseArguments(given: readonly string[], environment: Environmen
 /** The actions of the commands that have several, each with its operands. */
 export const ACTIONS = {
   user: ["list", "add NAME", "remove NAME"],
-  key: ["list USER", "add USER", "disable USER KEY", "enable USER KEY", "remove USER KEY"],
+  key: [
+    "list USER",
+    "add USER",
+    "add USER KEY",
+    "add USER KEY SECRET",
+    "disable USER KEY",
+    "enable USER KEY",
+    "remove USER KEY",
+  ],
   policy: [
     ...["list", "show NAME", "put NAME FILE", "remove NAME"],
     ...["attach NAME USER", "detach NAME USER"],

@@ -10,6 +10,8 @@ import type { ConfigFile } from "./config_file.ts";
 import { type ConsoleConfig, parseConsole } from "./console.ts";
 import { type ClusterConfig, parseCluster } from "./cluster.ts";
 import { DEFAULT_KEY_PAIR } from "../../api/auth/default_keys.ts";
+import type { DeclaredIdentities } from "../../api/iam/declared_identities.ts";
+import { parseDeclaredIdentities } from "./declared_identities.ts";
 import { type HttpConfig, parseHttp } from "./http.ts";
 import { REMOVED_FLAG_NAMES } from "./flags/flags.ts";
 import { parseRemote, type RemoteConfig } from "./remote.ts";
@@ -52,6 +54,8 @@ export interface Config {
    * operator configures the same values explicitly.
    */
   readonly usesDefaultKeys: boolean;
+  /** The users and policies to apply at startup, if any. Secret keys must never be printed. */
+  readonly declared: DeclaredIdentities | undefined;
   readonly buckets: readonly BucketSpec[];
   /** The endpoints for event notifications. Their URLs and tokens must never be printed. */
   readonly webhooks: readonly Webhook[];
@@ -160,6 +164,10 @@ export function parseConfig(
     console: parseConsole(settings, environment),
     dataDir: parseDataDir(settings),
     ...keys,
+    // Other commands must work without the files and variables that hold the secret keys.
+    declared: command === "serve" || command === "config"
+      ? parseDeclaredIdentities(settings, environment, keys.keyPairs)
+      : undefined,
     buckets: parseAllBuckets(settings, environment),
     replicate: settings.value("replicate") ?? [],
     webhooks: parseWebhooks(settings, environment),

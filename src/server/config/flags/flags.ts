@@ -20,6 +20,7 @@ import {
   parseDurationMs,
   parseEncryptionKeys,
   parseHost,
+  parseObject,
   parseOrigin,
   parsePort,
   parseRegion,
@@ -256,6 +257,20 @@ export const FLAGS = {
     placeholder: "LIST",
     parse: parseAcl,
     isSecret: true,
+  },
+  "users": {
+    group: "Access",
+    help:
+      "Users to create or update at startup, as a JSON object by name. Each has one of secretKey, secretKeyFile and secretKeyVariable, and optionally accessKey and policies.",
+    placeholder: "JSON",
+    parse: parseObject,
+    isSecret: true,
+  },
+  "policies": {
+    group: "Access",
+    help: "Policies to create or update at startup, as a JSON object of policy documents by name.",
+    placeholder: "JSON",
+    parse: parseObject,
   },
   "data-dir": {
     group: "Storage",
