@@ -1,6 +1,6 @@
 /** Tests that uploads replace nothing without consent, and that the upload panel counts correctly. */
 
-import { ListMultipartUploadsCommand } from "@aws-sdk/client-s3";
+import { HeadObjectCommand, ListMultipartUploadsCommand } from "@aws-sdk/client-s3";
 import { assert, assertEquals } from "@std/assert";
 import type { FileVisit } from "./file_visit.ts";
 
@@ -58,6 +58,8 @@ export async function testUploads(files: FileVisit): Promise<void> {
     await finished("3 files uploaded");
     const { "a.txt": a, "b.txt": b, "c.txt": c } = await files.contents(Bucket);
     assertEquals([a, b, c], ["1", "2", "3"]);
+    const head = await files.client.send(new HeadObjectCommand({ Bucket, Key: "a.txt" }));
+    assertEquals([head.ContentType, head.CacheControl], ["text/plain", undefined]);
   });
 
   await step("a multipart upload does not replace an object that appears meanwhile", async () => {

@@ -25,7 +25,7 @@ export interface RequestOptions {
 }
 
 /** A signed request that is ready to send. */
-export interface SignedRequest {
+interface SignedRequest {
   readonly method: string;
   readonly url: string;
   readonly headers: Headers;
@@ -50,7 +50,7 @@ export class Client {
     const isSimple = isRead && options.headers === undefined;
     const request = isSimple
       ? { url: await this.link(options), method, headers: new Headers() }
-      : await this.sign(options);
+      : await this.#sign(options);
     const init = { ...request, ...(signal && { signal }), ...(body !== undefined && { body }) };
     // "no-store" adds `Cache-Control: no-cache`, which a write would store with the object.
     const cache = isRead ? "no-store" : "default";
@@ -83,8 +83,8 @@ export class Client {
     return signed.url.href;
   }
 
-  /** Signs a request in its headers without sending it, for example for XMLHttpRequest. */
-  async sign(
+  /** Signs a request in its headers. */
+  async #sign(
     { method = "GET", path, query, headers, body, service }: RequestOptions,
   ): Promise<SignedRequest> {
     const signed = await this.#signer({

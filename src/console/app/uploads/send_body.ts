@@ -4,24 +4,24 @@ import type { Client, RequestOptions } from "../api/client.ts";
 import { errorOf, toServerError } from "../api/server_error.ts";
 
 /**
- * Sends `body` in a PUT and returns the ETag. Throws ServerError, or AbortError if `signal` aborts.
+ * Sends `body` to a presigned URL and returns the ETag. The browser sends the type of `body` as the
+ * Content-Type. Throws ServerError, or AbortError if `signal` aborts.
  */
 export async function sendBody(
   client: Client,
-  options: RequestOptions,
+  options: Pick<RequestOptions, "path" | "query">,
   body: Blob,
   signal: AbortSignal,
   onSent: (bytes: number) => void,
 ): Promise<string> {
-  const { method, url, headers } = await client.sign({ ...options, method: "PUT" });
+  const url = await client.link({ ...options, method: "PUT" });
   signal.throwIfAborted();
   const request = new XMLHttpRequest();
   const stop = () => request.abort();
   signal.addEventListener("abort", stop);
   try {
     await new Promise<void>((resolve, reject) => {
-      request.open(method, url);
-      headers.forEach((value, name) => request.setRequestHeader(name, value));
+      request.open("PUT", url);
       request.upload.onprogress = ({ loaded }) => onSent(Math.min(loaded, body.size));
       request.onload = () => resolve();
       request.onerror = () => reject(new TypeError("no response"));

@@ -53,13 +53,9 @@ export class Transfer {
     const isWritten = await destination.write(signal, async (key, condition) => {
       const path = pathOf(destination.bucket, key);
       if (file.size <= WHOLE_BYTES_MAX) {
-        return await this.#send(
-          0,
-          { path, headers: { ...type, ...condition } },
-          file,
-          signal,
-          onProgress,
-        );
+        // The condition goes into the query. With a conditional header, the browser would add a
+        // Cache-Control header, which would be stored with the object.
+        return await this.#send(0, { path, query: condition }, file, signal, onProgress);
       }
       if (this.#upload?.path !== path) await this.discard();
       const upload = this.#upload ??= await beginUpload(this.#client, path, type, condition);
