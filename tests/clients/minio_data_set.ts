@@ -56,6 +56,17 @@ export async function fill(url: string, mc: Mc): Promise<void> {
   await mc.run("ilm", "rule", "add", "old/history", "--prefix=logs/", "--expire-days=300");
   await mc.run("event", "add", "old/plain", "arn:minio:sqs::hook:webhook", "--suffix=.jpg");
   await mc.run("retention", "set", "--default", "governance", "30d", "old/locked");
+  for (const bucket of ["origin", "replica"]) {
+    await mc.run("mb", "--with-versioning", `old/${bucket}`);
+  }
+  const target = url.replace("://", "://minioadmin:minioadmin@");
+  await mc.run(
+    "replicate",
+    "add",
+    "old/origin/docs",
+    `--remote-bucket=${target}/replica`,
+    "--priority=7",
+  );
   await fillIdentities(mc);
 }
 
@@ -201,6 +212,9 @@ export async function readObjects(url: string): Promise<Record<string, unknown>>
       const values = VALUES.flatMap((name) => valuesOf(text, name)).filter(Boolean);
       answers[`/${bucket}?${setting}`] = status === 200 ? values : status;
     }
+    const { text: rules } = await send(url, "GET", `/${bucket}?replication`);
+    answers[`/${bucket}?replication`] = ["ID", "Priority", "Prefix"]
+      .flatMap((name) => valuesOf(rules, name)).filter(Boolean);
     const listing = (await must(url, "GET", `/${bucket}?versions`)).text;
     for (const [entry, kind] of listing.matchAll(/<(Version|DeleteMarker)>.*?<\/\1>/g)) {
       const [key, id, ...facts] = ["Key", "VersionId", "IsLatest", "LastModified"]
@@ -252,14 +266,8 @@ export async function readWithMc(mc: Mc, alias: string) {
   return {
     users: await pick(["accessKey", "userStatus"], "admin", "user", "list", alias),
     policies: await pick(["policy"], "admin", "policy", "list", alias),
-    group: await pick(
-      ["members", "groupStatus", "groupPolicy"],
-      "admin",
-      "group",
-      "info",
-      alias,
-      "paused",
-    ),
+    team: await pick(["members", "groupPolicy"], "admin", "group", "info", alias, "team"),
+    paused: await pick(["members", "groupStatus"], "admin", "group", "info", alias, "paused"),
     account: await pick(account, "admin", "user", "svcacct", "info", alias, "writer-all"),
     expiry: await pick(["expiration"], "admin", "user", "svcacct", "info", alias, "expiring"),
     anonymous: await pick(["permission"], "anonymous", "get", `${alias}/history/public`),

@@ -22,7 +22,6 @@ import { openSnapshot, STANDALONE } from "../../server/deployments/standalone.ts
 import type { Config } from "../../server/config/config.ts";
 import type { Log } from "../../base/log.ts";
 import { diskFiles } from "../../base/disk/files.ts";
-import type { ObjectStore } from "../../store/object_store.ts";
 import { keyFilePath } from "../../store/encryption/key_file.ts";
 import { openStandaloneSource } from "./standalone_source.ts";
 
@@ -31,9 +30,6 @@ export interface Transfer {
   readonly log: Log;
   readonly print: (line: string) => void;
 }
-
-/** A step that runs on the destination before any object is copied. */
-type Prepare = (store: ObjectStore) => Promise<void>;
 
 /** Copies the whole store into a standalone data directory. Returns the exit code. */
 export async function exportStore(transfer: Transfer): Promise<number> {
@@ -60,6 +56,7 @@ export async function importData(transfer: Transfer): Promise<number> {
     // A failed drive may be empty or gone, so the directories need not all be MinIO's.
     const drives = await Promise.all(paths.map((path) => Deno.realPath(path).catch(() => path)));
     for (const drive of drives) refuseOverlap(drive, target);
+    const { importMinio } = await import("./minio/minio_import.ts");
     return await importMinio(drives, kind, transfer);
   }
   const sources = await Promise.all(paths.map((from) => findImportSource(from, target)));
@@ -86,35 +83,13 @@ export async function importData(transfer: Transfer): Promise<number> {
   return code;
 }
 
-async function importMinio(
-  drives: readonly string[],
-  kind: DeploymentKind,
-  transfer: Transfer,
-): Promise<number> {
-  const { config, log, print } = transfer;
-  const { MinioDir } = await import("./minio/minio_dir.ts");
-  const { openLayout } = await import("./minio/open_minio.ts");
-  const { findLostSettings } = await import("./minio/server_settings.ts");
-  const { importUsers } = await import("../commands/import_users.ts");
-  const layout = await openLayout(drives, config, print);
-  // These notes are not failures, because the settings can still be given to the server.
-  for (const note of await findLostSettings(layout, config)) print(note);
-  const source = new MinioDir(layout, print);
-  return await copy(source, kind, transfer, async (store) => {
-    await source.adaptTo(store);
-    await importUsers(source, store, config, log, print);
-  });
-}
-
 async function copy(
   source: ImportSource,
   kind: DeploymentKind,
   { config, log, print }: Transfer,
-  prepare?: Prepare,
 ): Promise<number> {
   await using target = await kind.openOffline(config, log);
   const { store } = target;
-  await prepare?.(store);
   using bar = new ProgressBar(Deno.stdout);
   return await importStore(source, storeSink(store), bar, print, { deletes: config.importDeletes });
 }

@@ -27,10 +27,6 @@ import { decodeUtf8 } from "../../../base/text.ts";
 /** The size of the format and version numbers that precede the MessagePack value. */
 const HEAD_BYTES = 4;
 
-const UNSUPPORTED = {
-  ReplicationConfigXML: "replication",
-} as const;
-
 /**
  * Reads a bucket's settings, and reports those that cannot be imported to `onNote`. `createdMs` is
  * undefined if MinIO did not record it.
@@ -43,9 +39,6 @@ export async function readBucket(
   const found = await readFields(layout, name);
   const fields = found ?? {};
   const has = (field: string) => bytesOf(fields, field).length > 0;
-  for (const [field, what] of Object.entries(UNSUPPORTED)) {
-    if (has(field)) onNote(`${name}: its ${what} is not imported`);
-  }
   /** Parses one setting. Returns undefined if it is unset or invalid. */
   const take = <T>(field: string, what: string, read: (bytes: Uint8Array) => T): T | undefined => {
     if (!has(field)) return undefined;
@@ -108,7 +101,7 @@ export async function readBucket(
  * Returns undefined if the bucket has no metadata file. Throws if the file is unreadable, because
  * importing without the settings could lose versions and locks.
  */
-async function readFields(layout: Layout, name: string): Promise<Fields | undefined> {
+export async function readFields(layout: Layout, name: string): Promise<Fields | undefined> {
   try {
     const bytes = await layout.findSystem(`buckets/${name}/.metadata.bin`);
     if (bytes === undefined) return undefined;
@@ -180,7 +173,7 @@ function keepValid(
   return valid.size === 0 ? undefined : keeping((entry) => valid.has(entry));
 }
 
-function bytesOf(fields: Fields, name: string): Uint8Array {
+export function bytesOf(fields: Fields, name: string): Uint8Array {
   const value = fields[name];
   return value instanceof Uint8Array ? value : new Uint8Array();
 }

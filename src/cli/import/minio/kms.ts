@@ -46,19 +46,11 @@ export function unsealObject(
   if (notes.has(`${SSE}-sealed-key`)) {
     throw new MissingKey("it is encrypted with a key that only its client has (SSE-C)");
   }
-  const note = (name: string) => notes.get(`${SSE}-${name}`);
-  const bytesOf = (name: string) => Buffer.from(note(name) ?? "", "base64");
-  const isKms = note("kms-sealed-key") !== undefined;
-  const [keyId = "", context] = [note("s3-kms-key-id"), note("context")];
+  const isKms = notes.has(`${SSE}-kms-sealed-key`);
+  const [keyId = "", context] = [notes.get(`${SSE}-s3-kms-key-id`), notes.get(`${SSE}-context`)];
   const path = posix.join(bucket, key).replace(/\/$/, "");
-  const given = context === undefined ? {} : JSON.parse(decodeUtf8(bytesOf("context")));
-  const dataKey = unsealDataKey(masterKeys, keyId, bytesOf("s3-kms-sealed-key"), {
-    [bucket]: path,
-    ...given,
-  });
-  const domain = isKms ? "SSE-KMS" : "SSE-S3";
-  const sealingKey = hmac(dataKey, bytesOf("iv"), domain, note("seal-algorithm") ?? "", path);
-  const objectKey = decryptDare(bytesOf(isKms ? "kms-sealed-key" : "s3-sealed-key"), sealingKey);
+  const given = context === undefined ? {} : JSON.parse(decodeUtf8(Uint8Array.fromBase64(context)));
+  const objectKey = unsealObjectKey(notes, path, { [bucket]: path, ...given }, masterKeys);
   const etag = unsealEtag(headers.get("etag") ?? "", isKms ? undefined : objectKey);
   return {
     objectKey,
@@ -94,6 +86,34 @@ export function findDecryptedConfig(
   const key = unsealDataKey(masterKeys, keyid, Buffer.from(kmskey, "base64"), context);
   const cipher = /^AES/.test(algorithm) ? "aes-256-gcm" : "chacha20-poly1305";
   return decryptFragments(file.subarray(end), cipher, key, Buffer.from(nonce, "base64"));
+}
+
+/** Returns a bucket's list of replication targets as plaintext. Throws MissingKey. */
+export function decryptTargets(
+  stored: Uint8Array,
+  meta: Pick<ObjectMetadata, "notes">,
+  bucket: string,
+  masterKeys: readonly MasterKey[],
+): Uint8Array {
+  if (!isEncrypted(meta)) return stored;
+  const context = { [bucket]: bucket, "bucket-targets.json": "bucket-targets.json" };
+  return decryptDare(stored, unsealObjectKey(meta.notes, bucket, context, masterKeys));
+}
+
+function unsealObjectKey(
+  notes: ObjectMetadata["notes"],
+  path: string,
+  context: Context,
+  masterKeys: readonly MasterKey[],
+): Uint8Array {
+  const note = (name: string) => notes.get(`${SSE}-${name}`) ?? "";
+  const bytesOf = (name: string) => Uint8Array.fromBase64(note(name));
+  const keyId = note("s3-kms-key-id");
+  const dataKey = unsealDataKey(masterKeys, keyId, bytesOf("s3-kms-sealed-key"), context);
+  const isKms = note("kms-sealed-key") !== "";
+  const domain = isKms ? "SSE-KMS" : "SSE-S3";
+  const sealingKey = hmac(dataKey, bytesOf("iv"), domain, note("seal-algorithm"), path);
+  return decryptDare(bytesOf(isKms ? "kms-sealed-key" : "s3-sealed-key"), sealingKey);
 }
 
 /** With SSE-S3, clients see the decrypted ETag. Otherwise they see the end of the ciphertext. */

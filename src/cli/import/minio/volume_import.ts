@@ -21,6 +21,7 @@ import type { Progress } from "../../commands/progress_bar.ts";
 import { storeSink } from "../../commands/store_sink.ts";
 import { MinioDir } from "./minio_dir.ts";
 import { openLayout } from "./open_minio.ts";
+import { importReplication } from "./replication.ts";
 import { findLostSettings } from "./server_settings.ts";
 import { findMinioStart, findState, saveState, STATE_FILE } from "./volume_state.ts";
 
@@ -77,6 +78,7 @@ async function importVolume(volume: string, config: Config, log: Log): Promise<v
     await importStore(source, sink, progressLog(log), print, { deletes: true });
     const summary = lines.pop() ?? "";
     lines.forEach(onProblem);
+    (await importReplication(layout, target.store, config)).forEach(onProblem);
     refuseProblems();
     for (const problem of problems) log.fault("-", problem);
     log.notice(summary);
