@@ -67,6 +67,7 @@ const SOAK = [
   "e2e/thread_workload.test.ts",
   "faults/fuzz.test.ts",
   "faults/kill.test.ts",
+  "faults/replication.test.ts",
   "sim/cluster_sim.test.ts",
   "sim/scenarios.test.ts",
   "sim/shared_index.test.ts",

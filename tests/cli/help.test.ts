@@ -27,7 +27,8 @@ Deno.test("zs3 COMMAND --help shows only that command's flags", async () => {
 Deno.test("every command has an example that parses, and help that fits 100 columns", async () => {
   for (const command of COMMANDS) {
     const { example } = COMMAND_HELP[command];
-    assertEquals(parseConfig(example.split(" ").slice(1), {}).command, command);
+    const environment = { ZS3_REMOTE_ACCESS_KEY: "access", ZS3_REMOTE_SECRET_KEY: "secret" };
+    assertEquals(parseConfig(example.split(" ").slice(1), environment).command, command);
     const text = await help(command, "--help");
     assertStringIncludes(text, `Example:\n  ${example}`);
     for (const line of text.split("\n")) assert(line.length <= 100, line);

@@ -8,10 +8,8 @@ import { closestString, levenshteinDistance } from "@std/text";
 export function findNearest(typed: string, words: readonly string[]): string | undefined {
   if (typed === "") return undefined;
   const prefixMatches = words.filter((word) => word.startsWith(typed) || typed.startsWith(word));
-  if (prefixMatches.length === 1) return prefixMatches[0];
+  if (prefixMatches.length > 0) return closestString(typed, prefixMatches);
   const nearest: string = closestString(typed, words);
   const distanceMax = Math.max(2, Math.floor(nearest.length / 3));
-  const isNear = prefixMatches.includes(nearest) ||
-    levenshteinDistance(typed, nearest) <= distanceMax;
-  return isNear ? nearest : undefined;
+  return levenshteinDistance(typed, nearest) <= distanceMax ? nearest : undefined;
 }
