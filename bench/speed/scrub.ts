@@ -37,9 +37,7 @@ export function duringScrub(measure: Measure): Measure {
 }
 
 /** Returns the bytes that the running pass has read, or undefined if none is running. */
-async function findScrubbedBytes(subject: Endpoint): Promise<number | undefined> {
-  using connection = await Connection.open(subject);
-  const reply = await connection.ask({ method: "GET", path: "/_zs3/status" });
-  const status: Status = JSON.parse(reply.slice(reply.indexOf("\r\n\r\n")));
+async function findScrubbedBytes({ port }: Endpoint): Promise<number | undefined> {
+  const status: Status = await (await fetch(`http://127.0.0.1:${port}/_zs3/status`)).json();
   return status.scrub?.running?.bytes;
 }
