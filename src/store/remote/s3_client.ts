@@ -54,6 +54,8 @@ export class S3Client implements Disposable {
   readonly #signer: RequestSigner;
   readonly #agent: http.Agent;
   readonly #idleMs: number;
+  /** Aborts each running request. In Deno 2.9, destroying the agent misses reused connections. */
+  readonly #running = new Set<(reason: Error) => void>();
   #region: string;
   #isClosed = false;
 
@@ -75,6 +77,7 @@ export class S3Client implements Disposable {
   /** Aborts the running requests and refuses further ones. */
   [Symbol.dispose](): void {
     this.#isClosed = true;
+    for (const abort of this.#running) abort(new Error("the client was closed"));
     this.#agent.destroy();
   }
 
@@ -144,7 +147,13 @@ export class S3Client implements Disposable {
     const { promise, resolve, reject } = Promise.withResolvers<StreamedResponse | "stale">();
     const { request: send } = this.#agent instanceof https.Agent ? https : http;
     const request = send(this.origin, { ...options, agent: this.#agent, timeout: this.#idleMs });
-    request.on("timeout", () => request.destroy(new Error("the request timed out")));
+    const abort = (reason: Error) => {
+      reject(this.#unreachable(reason));
+      request.destroy(reason);
+    };
+    this.#running.add(abort);
+    request.on("close", () => this.#running.delete(abort));
+    request.on("timeout", () => abort(new Error("the request timed out")));
     request.on("error", (error: NodeJS.ErrnoException) => {
       if (request.reusedSocket && error.code === "ECONNRESET") resolve("stale");
       else reject(this.#unreachable(error));
