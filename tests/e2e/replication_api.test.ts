@@ -3,6 +3,7 @@
 import * as s3 from "@aws-sdk/client-s3";
 import { assert, assertEquals, assertMatch, assertObjectMatch, assertRejects } from "@std/assert";
 import { AwsClient as Signer } from "aws4fetch";
+import { showStatus } from "../../src/cli/commands/status_command.ts";
 import { startServer } from "../../src/mod.ts";
 import { AwsClient, DEFAULT_KEYS } from "../support/aws_client.ts";
 import { findMc, Mc } from "../support/mc.ts";
@@ -71,7 +72,10 @@ test("the endpoints add, report, verify and remove a target", async () => {
   const labels = `{bucket="photos",target="${added.json().target.id}"}`;
   await until(async () => await readMetric(source, `zs3_replication_down${labels}`) === 1, "down");
   assertEquals(await readMetric(source, `zs3_replication_backlog${labels}`), 1);
-  assertMatch((await call(source, "GET /_zs3/status")).json().problems[0], /is interrupted/);
+  const lines: string[] = [];
+  const during = (await call(source, "GET /_zs3/status")).json();
+  assertEquals(showStatus(during, false, (line) => lines.push(line)), 1);
+  assertMatch(lines.join("\n"), /copy +down +1 waiting +lag \d+ seconds? [^]*! .* is interrupted/);
   await awaitStatus(source, "/photos/c", "PENDING");
 
   const removed = await call(source, "POST /_zs3/replication/remove?bucket=photos");

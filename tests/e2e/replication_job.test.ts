@@ -226,6 +226,19 @@ test("finds and copies files that were added or edited by hand", async () => {
   assertEquals(await readTarget(), { "edited": "after the edit", "new/file": "dropped in" });
 });
 
+test("large objects that are still being sent do not delay small ones", async () => {
+  await using local = await openLocalBucket();
+  await using source = openJob(local.store);
+  await source.add();
+  await source.awaitCurrent();
+  await target.inject({ keyPrefix: "large", fault: { kind: "delay", ms: 600_000 } });
+  const bytes = new Uint8Array(LIMITS.replicationLargeBytesMin + 1);
+  for (let n = 0; n <= LIMITS.replicationConcurrency; n++) await local.put(`large-${n}`, bytes);
+  await put(local.store, "small");
+  const report = await source.awaitReport(({ copiedObjects }) => copiedObjects === 1);
+  assertEquals([report.failedObjects, await readTarget()], [0, { small: "small" }]);
+});
+
 test("an outage is reported, and a full queue is caught up by a comparison", async () => {
   await using local = await openLocalBucket();
   await using source = openJob(local.store, { queueMax: 10 });
@@ -327,18 +340,18 @@ test("a failure that another node recorded during a takeover is retried", async 
   await until(async () => "k" in await readTarget(), "the retry");
 });
 
-test("a refused deletion is retried after the target is added again", async () => {
+test("a refused deletion is not forgotten when the target is added again", async () => {
   await using local = await openLocalBucket();
   await using source = openJob(local.store);
   await source.add({ copiesDeletions: true });
   await put(local.store, "k");
   await source.awaitCurrent();
-  await target.inject({ operation: "DeleteObject", times: 3, fault: "InvalidRequest" });
+  await target.inject({ operation: "DeleteObject", fault: "InvalidRequest" });
   await local.store.delete({ bucket, key: "k" });
   await source.awaitReport(({ backlog, failedObjects }) => backlog === 0 && failedObjects === 1);
   await source.add({ copiesDeletions: true });
-  await source.awaitCurrent();
-  assertEquals(await readTarget(), {});
+  const { failures } = await source.awaitReport(({ state }) => state === "current");
+  assertEquals(failures.map(({ key }) => key), ["k"]);
 });
 
 test("a damaged object and an SSE-C object are reported, and are not copied", async () => {

@@ -175,9 +175,11 @@ export class Replication implements AsyncDisposable {
       if (wanted?.target.changedMs === target.changedMs) continue;
       await replicator[Symbol.asyncDispose]();
       this.#running.delete(name);
-      if (active.some((each) => nameOf(each) === name)) continue;
-      this.#options.log.notice(`replication of ${bucket} to ${target.url} has ended`);
-      await deleteProgress(this.#options.store, bucket, target.id);
+      if (wanted !== undefined) await replicator.save();
+      else if (!active.some((each) => nameOf(each) === name)) {
+        this.#options.log.notice(`replication of ${bucket} to ${target.url} has ended`);
+        await deleteProgress(this.#options.store, bucket, target.id);
+      }
     }
   }
 

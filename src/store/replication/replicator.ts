@@ -16,17 +16,18 @@ export interface ReplicatorOptions extends Omit<TargetContext, "signal"> {
 export class Replicator implements AsyncDisposable {
   readonly #options: ReplicatorOptions;
   readonly #background: Background;
-  readonly #save: () => Promise<void>;
+  /** Stores the progress now. It also works after disposal. */
+  readonly save: () => Promise<void>;
 
   /** Starts the work, and takes ownership of `options.remote`. */
   constructor(options: ReplicatorOptions) {
     this.#options = options;
     const writer = new ProgressWriter(options.store, options.bucket, options.target.id);
-    this.#save = () => writer.save(options.progress);
+    this.save = () => writer.save(options.progress);
     const background = this.#background = storeBackground(options.timers, options.log);
     const context = { ...options, signal: background.signal };
     const copier = new KeyCopier(context);
-    const drain = new QueueDrain({ ...context, copier, background, save: this.#save });
+    const drain = new QueueDrain({ ...context, copier, background, save: this.save });
     const settleMs = options.isAlone ? 0 : LIMITS.replicationSettleMs;
     const catchUp = new CatchUp({ ...context, copier, settleMs });
     const every = (ms: number, work: () => Promise<void>) =>
@@ -36,7 +37,7 @@ export class Replicator implements AsyncDisposable {
     every(LIMITS.replicationPollMs, () => copier.retryFailures());
     every(LIMITS.replicationPollMs, () => catchUp.compare());
     if (options.isAlone) every(LIMITS.replicationSaveMs, () => catchUp.scanFiles());
-    every(LIMITS.replicationSaveMs, () => drain.updateSyncedTime().then(this.#save));
+    every(LIMITS.replicationSaveMs, () => drain.updateSyncedTime().then(this.save));
   }
 
   get progress(): Readonly<Progress> {
@@ -51,7 +52,7 @@ export class Replicator implements AsyncDisposable {
       const events = await index.listEvents(queue, Math.min(left, LIMITS.replicationBatchMax));
       if (events.length === 0) return;
       progress.lostDeletions += events.filter((each) => parseEntry(each).kind === "delete").length;
-      await this.#save();
+      await this.save();
       await index.removeEvents(events);
       left -= events.length;
     }
