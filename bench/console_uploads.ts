@@ -32,7 +32,10 @@ async function main(count: number, rounds: number): Promise<void> {
     const bytes = crypto.getRandomValues(new Uint8Array(FILE_BYTES));
     await Deno.writeFile(`${folder.path}/${at}.bin`, bytes);
   }
-  await using visit = await ConsoleVisit.start({ flags: ["--buckets=bench", "--log-level=error"] });
+  await using visit = await ConsoleVisit.start({
+    flags: ["--buckets=bench", "--log-level=error"],
+    watchesNetwork: false,
+  });
   await visit.signIn();
   const s3 = (...words: string[]) =>
     runTool(aws, [`--endpoint-url=${visit.program.url}`, "s3", ...words], {

@@ -62,6 +62,7 @@ const SOAK = [
   "clients/restic.test.ts",
   "clients/s3cmd.test.ts",
   "e2e/cluster_store_http.test.ts",
+  "e2e/console_files.test.ts",
   "e2e/object_store_http.test.ts",
   "e2e/postgres_http.test.ts",
   "e2e/thread_workload.test.ts",

@@ -21,6 +21,8 @@ export function stepsOf(t: Deno.TestContext) {
 
 export interface ConsoleOptions extends ProgramOptions {
   readonly browserFlags?: readonly string[];
+  /** Whether Puppeteer receives an event for each request, which slows the page. Defaults to true. */
+  readonly watchesNetwork?: boolean;
 }
 
 /** A server and a browser. Disposing stops both. */
@@ -39,6 +41,7 @@ export class ConsoleVisit implements AsyncDisposable {
     const browser = await puppeteer.launch({
       executablePath: chromium?.path ?? "",
       args: ["--no-sandbox", "--disable-gpu", ...(options.browserFlags ?? [])],
+      networkEnabled: options.watchesNetwork ?? true,
       defaultViewport: DESKTOP,
       timeout: WAIT_MS_MAX,
     });
