@@ -133,7 +133,7 @@ Deno.test("unsupported parts of MinIO's APIs name an alternative", async () => {
   const server = await openTestServer();
   const reply = await server.as("anonymous")("GET", "/minio/admin/v3/heal/");
   assertEquals([reply.status, reply.code], [501, "NotImplemented"]);
-  assertMatch(reply.text, /Use `zs3 check`/);
+  assertMatch(reply.text, /Use `zs3 scrub`/);
   assertEquals(server.records[0]?.operation, "MinioAdmin");
   const metrics = await server.as("anonymous")("GET", "/minio/metrics/v3/system");
   assertEquals(metrics.status, 501);

@@ -167,7 +167,7 @@ const ALTERNATIVES: readonly (readonly [RegExp, string])[] = [
   [/^idp|^revoke-tokens/, "Use `aws iam` for OpenID Connect providers and roles (`zs3 help sts`)."],
   [/config/, "Use flags, variables or the configuration file (`zs3 help settings`)."],
   [/^(?:service|update)$/, "Use your service manager to stop, restart or update the server."],
-  [/heal/, "Use `zs3 check` to verify and repair data, and `zs3 doctor` to check the machine."],
+  [/heal/, "Use `zs3 scrub` to verify and repair data, and `zs3 doctor` to check the machine."],
   [/^(?:trace|log)$/, "Use the server's request log, or the console's status page."],
   [/^kms/, "Use the server's own encryption keys (`zs3 help encryption`)."],
   [/^(?:pools|rebalance)/, "Add or remove cluster nodes instead (`zs3 help clusters`)."],
