@@ -117,10 +117,7 @@ for (const name of ["zs3", "MinIO", "Garage"] as const) {
       const [one, multi] = [await remote.head("large/one"), await remote.head("large/parts")];
       assert(one?.etag.endsWith("-2"));
       assertEquals(one?.meta.checksum, checksum);
-      assertEquals(
-        multi?.meta.checksum?.value.replace(/-2$/, ""),
-        joined.meta.checksum?.value.slice(0, -2),
-      );
+      assertEquals(multi?.meta.checksum, joined.meta.checksum);
       if (isFull) assertEquals(multi?.etag, joined.etag);
     });
 

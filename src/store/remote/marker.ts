@@ -24,6 +24,8 @@ export interface Marker {
   readonly etag: string;
   /** Whether the original is encrypted. Some servers encrypt every object. */
   readonly isEncrypted: boolean;
+  /** Whether the original has a composite checksum. Garage does not return the type. */
+  readonly isComposite: boolean;
 }
 
 type Place = Pick<ObjectInfo, "bucket" | "key" | "size">;
@@ -31,7 +33,7 @@ type Marked = Place & Pick<ObjectInfo, "etag"> & {
   readonly meta: Pick<ObjectInfo["meta"], "user">;
 };
 
-const FORMAT = /^(\w+) (\d{1,15}) ([\w-]+) (plain|encrypted) (\w+)$/;
+const FORMAT = /^(\w+) (\d{1,15}) ([\w-]+) (plain|encrypted)(,composite)? (\w+)$/;
 
 /** Identifies a bucket among the buckets of all servers. */
 export function originOf({ name, createdMs }: Pick<BucketInfo, "name" | "createdMs">): string {
@@ -40,8 +42,8 @@ export function originOf({ name, createdMs }: Pick<BucketInfo, "name" | "created
 
 /** Formats the marker for a replica that is stored at `place`. */
 export function formatMarker(marker: Marker, place: Place): string {
-  const { origin, modifiedMs, etag, isEncrypted } = marker;
-  const kind = isEncrypted ? "encrypted" : "plain";
+  const { origin, modifiedMs, etag, isEncrypted, isComposite } = marker;
+  const kind = (isEncrypted ? "encrypted" : "plain") + (isComposite ? ",composite" : "");
   return `${origin} ${modifiedMs} ${etag} ${kind} ${placeHash(place)}`;
 }
 
@@ -53,11 +55,12 @@ export function formatMarker(marker: Marker, place: Place): string {
 export function findMarker(object: Marked, hasOpaqueEtag = false): Marker | undefined {
   const text = object.meta.user[MARKER_NAME];
   if (text === undefined) return undefined;
-  const [, origin = "", time, etag = "", kind, place] = FORMAT.exec(text) ?? [];
+  const [, origin = "", time, etag = "", kind, composite, place] = FORMAT.exec(text) ?? [];
   if (place !== placeHash(object)) return undefined;
   const areComparable = !hasOpaqueEtag && !etag.includes("-") && !object.etag.includes("-");
   if (areComparable && etag !== object.etag) return undefined;
-  return { origin, modifiedMs: Number(time), etag, isEncrypted: kind === "encrypted" };
+  const [isEncrypted, isComposite] = [kind === "encrypted", composite !== undefined];
+  return { origin, modifiedMs: Number(time), etag, isEncrypted, isComposite };
 }
 
 /** Returns whether replication wrote the object. */
@@ -67,9 +70,13 @@ export function isReplica(info: ObjectInfo): boolean {
 
 /** Returns the original write of a local object in the bucket `origin`. */
 export function originalOf(info: ObjectInfo, origin: string): Marker {
-  const { etag, meta: { encryption } } = info;
-  const modifiedMs = Math.max(0, Math.floor(info.modifiedMs));
-  return findMarker(info) ?? { origin, modifiedMs, etag, isEncrypted: encryption !== undefined };
+  return findMarker(info) ?? {
+    origin,
+    modifiedMs: Math.max(0, Math.floor(info.modifiedMs)),
+    etag: info.etag,
+    isEncrypted: info.meta.encryption !== undefined,
+    isComposite: info.meta.checksum?.type === "COMPOSITE",
+  };
 }
 
 export function withoutMarker(user: Marked["meta"]["user"]): Record<string, string> {

@@ -46,7 +46,8 @@ export function parseRemoteObject(target: Target, headers: ResponseHeaders): Rem
   const hasOpaqueEtag = headers[ENCRYPTION_HEADER]?.startsWith("aws:kms") === true ||
     !/^[0-9a-f]{32}(?:-\d+)?$/.test(etag);
   const lock = findLock(headers);
-  const checksum = findChecksum(headers);
+  const marker = findMarker({ ...target, size, etag, meta: { user } }, hasOpaqueEtag);
+  const checksum = findChecksum(headers, marker);
   return {
     size,
     etag,
@@ -60,7 +61,7 @@ export function parseRemoteObject(target: Target, headers: ResponseHeaders): Rem
     },
     hasTags: Number(headers["x-amz-tagging-count"] ?? 0) > 0,
     isEncrypted: headers[ENCRYPTION_HEADER] !== undefined,
-    marker: findMarker({ ...target, size, etag, meta: { user } }, hasOpaqueEtag),
+    marker,
   };
 }
 
@@ -128,12 +129,16 @@ function findLock(headers: ResponseHeaders): ObjectLock | undefined {
   };
 }
 
-export function findChecksum(headers: ResponseHeaders): Checksum | undefined {
-  for (const algorithm of CHECKSUM_ALGORITHMS) {
-    const value = headers[checksumHeaderName(algorithm)];
-    if (value === undefined) continue;
-    const isComposite = value.includes("-") || headers["x-amz-checksum-type"] === "COMPOSITE";
-    return { algorithm, value, type: isComposite ? "COMPOSITE" : "FULL_OBJECT" };
-  }
-  return undefined;
+/** Omits a checksum of unknown type, because clients reject an object whose checksum is wrong. */
+function findChecksum(headers: ResponseHeaders, marker: Marker | undefined): Checksum | undefined {
+  const algorithm = CHECKSUM_ALGORITHMS.find((name) => checksumHeaderName(name) in headers);
+  if (algorithm === undefined) return undefined;
+  const [digest = "", suffix] = headers[checksumHeaderName(algorithm)]?.split("-") ?? [];
+  const partCount = suffix ?? unquote(headers.etag).split("-")[1];
+  const stated = suffix === undefined ? headers["x-amz-checksum-type"] : "COMPOSITE";
+  if (partCount !== undefined && stated === undefined && marker === undefined) return undefined;
+  const isComposite = stated === undefined ? marker?.isComposite : stated === "COMPOSITE";
+  return isComposite && partCount !== undefined
+    ? { algorithm, value: `${digest}-${partCount}`, type: "COMPOSITE" }
+    : { algorithm, value: digest, type: "FULL_OBJECT" };
 }

@@ -1,6 +1,7 @@
 /** Presents buckets on a running S3 server as the source of an import. */
 
 import { hash } from "node:crypto";
+import { checksumHeaderName, compositeChecksum } from "../../../base/hashes/checksum.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import { EtagHash, isContentHash } from "../../../store/etag_hash.ts";
 import { checkKey } from "../../../store/names.ts";
@@ -8,11 +9,7 @@ import type * as api from "../../../store/object_store.ts";
 import { isSecureOrigin } from "../../../store/remote/copy_object.ts";
 import { DESCRIBE_HEADERS, type RemoteBucket } from "../../../store/remote/remote_bucket.ts";
 import { RemoteError, unlessStatus } from "../../../store/remote/remote_error.ts";
-import {
-  findChecksum,
-  parseRemoteObject,
-  type RemoteObject,
-} from "../../../store/remote/remote_object.ts";
+import { parseRemoteObject, type RemoteObject } from "../../../store/remote/remote_object.ts";
 import type { ResponseHeaders } from "../../../store/remote/s3_client.ts";
 import { withRetries } from "../../../store/remote/with_retries.ts";
 import { NULL_VERSION } from "../../../store/version_id.ts";
@@ -87,10 +84,10 @@ export class RemoteSource implements ImportSource {
       throw new Error("an encrypted object is not read over plain http: use an https URL");
     }
     const etag = originalEtag(object);
-    const parts = await readParts(etag, object.size, head);
+    const parts = await readParts(etag, object, head);
     const tags = object.hasTags ? await read(() => remote.findTags(key, remoteId)) : undefined;
     const { checksum, ...meta } = object.meta;
-    const kept = checksum && checksumFor(checksum, parts);
+    const kept = checksum?.type === "COMPOSITE" && parts === undefined ? undefined : checksum;
     const info: api.ObjectInfo = {
       ...listed,
       size: object.size,
@@ -217,7 +214,7 @@ function originalEtag({ etag, marker, hasOpaqueEtag, isEncrypted }: RemoteObject
 /** Returns undefined if the object is not multipart, or if the server does not tell its parts. */
 async function readParts(
   etag: string,
-  size: number,
+  { size, meta: { checksum: whole } }: RemoteObject,
   head: (partNumber: string) => Promise<ResponseHeaders>,
 ): Promise<api.ObjectPart[] | undefined> {
   const count = Number(etag.split("-")[1] ?? 0);
@@ -226,22 +223,17 @@ async function readParts(
   for (let number = 1; number <= count; number++) {
     const headers = await unlessStatus([400, 416, 501], head(String(number)));
     if (Number(headers?.["x-amz-mp-parts-count"]) !== count) return undefined;
-    const checksum = findChecksum(headers ?? {})?.value;
-    const isOfPart = checksum !== undefined && !checksum.includes("-");
+    const checksum = whole && headers?.[checksumHeaderName(whole.algorithm)];
     parts.push({
       number,
       size: Number(headers?.["content-length"]),
-      ...(isOfPart && { checksum }),
+      ...(checksum && { checksum }),
     });
   }
-  return parts.reduce((sum, part) => sum + part.size, 0) === size ? parts : undefined;
-}
-
-/** A composite checksum is meaningful only with its parts. Garage omits their count. */
-function checksumFor(
-  checksum: api.Checksum,
-  parts: readonly api.ObjectPart[] | undefined,
-): api.Checksum | undefined {
-  if (checksum.type === "FULL_OBJECT") return checksum;
-  return parts && { ...checksum, value: `${checksum.value.split("-")[0]}-${parts.length}` };
+  if (parts.reduce((sum, part) => sum + part.size, 0) !== size) return undefined;
+  // Garage returns the object's checksum for every part, so only proven checksums are kept.
+  const checksums = parts.map(({ checksum = "" }) => checksum);
+  const areProven = whole !== undefined &&
+    compositeChecksum(whole.algorithm, checksums) === whole.value;
+  return areProven ? parts : parts.map(({ number, size }) => ({ number, size }));
 }
