@@ -17,6 +17,12 @@ const CHART = new URL("../../scripts/helm/zs3", import.meta.url).pathname;
 const helm = findTool("helm", ["version"], /BuildInfo/);
 const database = helm && await openTestDatabase();
 
+/** The variables that the image sets for MinIO's command line, and that the pods inherit. */
+const IMAGE_VARIABLES = Object.fromEntries(
+  Deno.readTextFileSync(`${CHART}/../../appliance/Dockerfile`).replace(/^#.*/gm, "")
+    .matchAll(/(MINIO_\w+)=(\S+)/g).map(([, name, value]) => [name, value]),
+);
+
 const ADMIN = { accessKeyId: "operator", secretKey: "a: 'secret' with $(POD_NAME)" };
 const LOKI = { accessKeyId: "loki", secretKey: "12345678" };
 const CREDENTIALS = { "access-key": ADMIN.accessKeyId, "secret-key": ADMIN.secretKey };
@@ -183,7 +189,9 @@ async function startPods(
         .replace("=0.0.0.0", "=127.0.0.1").replace("=9000", `=${firstPort + index}`)
     );
     flags.push(`--console-port=${firstPort + replicas + index}`);
-    return stack.use(await Program.start({ flags, environment, dataDir }));
+    return stack.use(
+      await Program.start({ flags, environment: { ...IMAGE_VARIABLES, ...environment }, dataDir }),
+    );
   });
   await Promise.allSettled(starts);
   return await Promise.all(starts);
