@@ -97,7 +97,7 @@ export class ProgressWriter {
 
   /**
    * Two nodes can briefly work on the same target. Each takes on the failures that the other has
-   * stored, because their queue entries are gone. Throws PreconditionFailed if both save at once.
+   * stored, because their queue entries are gone. Concurrent saves throw PreconditionFailed.
    */
   save(progress: Progress): Promise<void> {
     return this.#saves.run("", async () => {
