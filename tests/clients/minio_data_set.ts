@@ -2,6 +2,7 @@
 
 import { createHash } from "node:crypto";
 import { AwsClient } from "aws4fetch";
+import { encryptBody } from "../../src/api/minio/encrypted_body.ts";
 import { patternBytes, sha256 } from "../support/bytes.ts";
 import type { Mc } from "../support/mc.ts";
 
@@ -67,7 +68,7 @@ export async function fill(url: string, mc: Mc): Promise<void> {
     `--remote-bucket=${target}/replica`,
     "--priority=7",
   );
-  await fillIdentities(mc);
+  await fillIdentities(url, mc);
 }
 
 async function fillBuckets(url: string): Promise<void> {
@@ -143,7 +144,14 @@ async function fillBuckets(url: string): Promise<void> {
   await put("/plain?policy", JSON.stringify({ Version: "2012-10-17", Statement }));
 }
 
-async function fillIdentities(mc: Mc): Promise<void> {
+async function fillIdentities(url: string, mc: Mc): Promise<void> {
+  // Calls the admin API directly where possible, because mc spends half a second on Argon2id.
+  const call = async (target, fields?) => {
+    const json = new TextEncoder().encode(JSON.stringify(fields));
+    const body = fields && await encryptBody(json, "minioadmin");
+    const headers = { "x-amz-content-sha256": sha256(body ?? new Uint8Array()) };
+    await must(url, "PUT", `/minio/admin/v3/${target}`, { body, headers });
+  };
   const admin = (...words) => mc.run("admin", ...words);
   const writePolicy = async (name, Effect, Action, Resource) => {
     const policy = { Version: "2012-10-17", Statement: [{ Effect, Action, Resource }] };
@@ -161,16 +169,18 @@ async function fillIdentities(mc: Mc): Promise<void> {
     member: [],
     idle: [],
   };
+  const attach = (name, policies, isGroup) =>
+    call(`set-user-or-group-policy?userOrGroup=${name}&policyName=${policies}&isGroup=${isGroup}`);
   for (const [name, policies] of Object.entries(users)) {
-    await admin("user", "add", "old", name, `${name}-secret`);
-    if (policies.length > 0) await admin("policy", "attach", "old", ...policies, "--user", name);
+    await call(`add-user?accessKey=${name}`, { secretKey: `${name}-secret`, status: "enabled" });
+    if (policies.length > 0) await attach(name, policies, false);
   }
-  await admin("user", "disable", "old", "disabled");
+  await call("set-user-status?accessKey=disabled&status=disabled");
   for (const [group, user] of [["team", "member"], ["paused", "idle"]]) {
     await admin("group", "add", "old", group, user);
-    await admin("policy", "attach", "old", narrow, "--group", group);
+    await attach(group, narrow, true);
   }
-  await admin("group", "disable", "old", "paused");
+  await call("set-group-status?group=paused&status=disabled");
   const tomorrow = new Date(Date.now() + 86_400_000).toISOString().replace(/\.\d+/, "");
   const accounts = [
     ["writer", "writer-all", "--name=all", "--description=Everything"],
