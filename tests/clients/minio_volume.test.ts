@@ -165,7 +165,9 @@ Deno.test("zs3 takes over MinIO's volume", { ignore: !minio || !mcTool }, async 
     await flipByte(`${folder}/plain/packed.log`, 10);
     await assertRejects(() => remove("--force"), StartError, "the copy of 1 version is damaged");
     await flipByte(`${folder}/plain/packed.log`, 10);
-    await assertRejects(() => remove(), StartError, "only MinIO has 1 item");
+    await Deno.writeTextFile(`${volume}/history/notes.txt`, "copied in by hand");
+    await assertRejects(() => remove(), StartError, "only MinIO has 2 items");
+    assertStringIncludes(printed.at(-3), "history/notes.txt: this file is not part of an object");
     assertStringIncludes(printed.at(-2), "history/gone: zs3 does not have this version");
 
     const { code } = await runProgram(["rm-minio", `--data-dir=${volume}`, "--force"], environment);

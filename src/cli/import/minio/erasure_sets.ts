@@ -45,7 +45,13 @@ export async function findErasureSets(
     else if (!formats.some(({ id }) => id === format.id)) formats.push(format);
   }
   const [first] = formats;
-  if (first === undefined) throw new StartError("no directory is a readable drive of MinIO");
+  if (first === undefined) {
+    throw new StartError(
+      `${
+        paths[0]
+      }/.minio.sys/format.json is missing, damaged or not readable by this user: nothing was imported`,
+    );
+  }
   const foreign = formats.find(({ deployment }) => deployment !== first.deployment);
   if (foreign !== undefined) {
     throw new StartError(

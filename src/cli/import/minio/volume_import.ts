@@ -11,7 +11,7 @@ import type { Log } from "../../../base/log.ts";
 import { count, formatBytes } from "../../../base/quantities.ts";
 import { StartError } from "../../../base/start_error.ts";
 import type { Config } from "../../../server/config/config.ts";
-import { findMinioFormat, prepareDataDir } from "../../../server/data_dir.ts";
+import { exists, prepareDataDir } from "../../../server/data_dir.ts";
 import { STANDALONE } from "../../../server/deployments/standalone.ts";
 import { listen } from "../../../server/listen.ts";
 import { allVersions } from "../../../store/all_versions.ts";
@@ -36,7 +36,7 @@ const PROGRESS_INTERVAL_MS = 5000;
 export async function prepareVolume(volume: string, config: Config, log: Log): Promise<void> {
   const folder = await prepareDataDir(config.dataDir);
   const state = await findState(folder);
-  const hasMinio = await findMinioFormat(volume) !== undefined;
+  const hasMinio = await exists(`${volume}/.minio.sys`);
   const isNew = state === undefined && hasMinio &&
     Deno.readDirSync(folder).every(({ name }) => name.startsWith(STATE_FILE));
   if (isNew || state?.phase === "importing") await importVolume(volume, config, log);

@@ -103,6 +103,9 @@ async function verify<Blob>(
     }
   }
   for (const { name } of await source.listBuckets()) {
+    for await (const path of layout.isVersioned ? foreignFiles(volume, name) : []) {
+      report("missing", `${path}: this file is not part of an object, and was not imported`);
+    }
     if (await store.findBucket(name) === undefined) {
       report("missing", `${name}: zs3 does not have this bucket`);
       continue;
@@ -116,6 +119,14 @@ async function verify<Blob>(
     }
   }
   return findings;
+}
+
+/** Yields the files that another program has put into a bucket of the "xl" format. */
+async function* foreignFiles(volume: string, path: string): AsyncGenerator<string> {
+  for await (const { name, isDirectory } of Deno.readDir(`${volume}/${path}`)) {
+    if (isDirectory) yield* foreignFiles(volume, `${path}/${name}`);
+    else if (!/^(?:xl\.meta(?:\.bkp)?|part\.\d+)$/.test(name)) yield `${path}/${name}`;
+  }
 }
 
 async function compare<Blob>(

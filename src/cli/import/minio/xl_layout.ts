@@ -107,7 +107,10 @@ async function* walk(
   onSkipped: OnSkipped,
 ): AsyncGenerator<string> {
   const folders: string[] = [];
-  for (const { name, isDirectory, isFile } of await readEntries(root, path, onSkipped) ?? []) {
+  const entries = await readEntries(root, path, onSkipped) ?? [];
+  const hasFile = (wanted: string) => entries.some(({ name, isFile }) => isFile && name === wanted);
+  if (hasFile("xl.json") && !hasFile(META)) onSkipped(path, "a MinIO from before 2021 wrote it");
+  for (const { name, isDirectory, isFile } of entries) {
     if (isDirectory) folders.push(name);
     if (!isFile || name !== META || path === "") continue;
     const key = path.slice(0, -1);

@@ -104,3 +104,11 @@ Deno.test("symbolic links are not followed", async () => {
     assertEquals((await store.listVersions("bkt", query)).entries, []);
   }
 });
+
+Deno.test("an object in the format of 2020 is reported", async () => {
+  await using temp = await TempDir.make();
+  await Deno.mkdir(`${temp.path}/bkt/old`, { recursive: true });
+  await Deno.writeTextFile(`${temp.path}/bkt/old/xl.json`, "{}");
+  const { lines, code } = await run(temp.path, "xl");
+  assertEquals([lines[0], code], ["bkt/old/: a MinIO from before 2021 wrote it", 1]);
+});

@@ -47,3 +47,11 @@ Deno.test("an incomplete import is served only on request, and is then never rep
   await open(temp.path);
   assertEquals([...Deno.readDirSync(`${dataDir}/bkt`)].map(({ name }) => name), ["b"]);
 });
+
+Deno.test("a volume whose format cannot be read is not served as an empty one", async () => {
+  await using temp = await TempDir.make();
+  await writeFiles(temp.path, { ".minio.sys/format.json": btoa("damaged") });
+  for (const _attempt of [1, 2]) {
+    await assertRejects(() => open(temp.path), StartError, "format.json is missing, damaged");
+  }
+});
