@@ -83,7 +83,8 @@ export async function answerS3(
     : await memory.take(payload.length, caller, bufferedBytesMax);
   const call = { request, caller, payload, services, admit };
   const reply = await (testing?.handle({ exchange, recognized, call }) ?? handle(call));
-  if (services.usesDefaultKeys && operation.name === "GetObject") sandboxObject(reply.headers);
+  const isSandboxed = services.usesDefaultKeys || services.sharesConsoleOrigin;
+  if (isSandboxed && operation.name === "GetObject") sandboxObject(reply.headers);
   const { heldBytes } = reply;
   if (heldBytes !== undefined) {
     // DeleteObjects has already taken effect and must not fail now. Its response is about as long

@@ -34,6 +34,7 @@ import { serveWebsite } from "./s3/website/website.ts";
 import { findWebsite } from "./s3/website/website_host.ts";
 import { isObjectRequest } from "./shared_paths.ts";
 import type { Exchange, ServerOptions, ServerState } from "./server_state.ts";
+import { answerFolders } from "./folders.ts";
 import { answerS3 } from "./answer_s3.ts";
 import { answerReplication, REPLICATION_PATH } from "./replication/endpoints.ts";
 
@@ -87,6 +88,10 @@ function dispatch(state: ServerState, exchange: Exchange): Response | Promise<Re
     if (!rawPath.startsWith("/_zs3/")) return answerSharedPath(state, exchange);
     if (isHealthCheck({ method, rawPath })) return answerHealth(state, exchange);
     if (rawPath === "/_zs3/zip") return answerZipRequest(state, exchange);
+    if (rawPath === "/_zs3/folders" && !isBucketHost(raw, state.domains)) {
+      cluster?.requireReady();
+      return answerFolders(state, exchange);
+    }
     if (admin !== undefined) {
       const auth = { keyring: admin.keyring, clock: services.clock, region: services.signedRegion };
       const request = { raw, rawPath, requestId, progress, auth, remote: info.remoteAddr };

@@ -60,6 +60,8 @@ export const LIMITS = {
   identityFetchMsMax: 5000,
   identityKeysBytesMax: 256 * KiB, // a document fetched from an identity provider
   discoveryMsMax: 3_600_000, // the cache lifetime of OpenID discovery results
+  signOnFormCharsMax: 32 * KiB, // holds the query of a redirect, whose code may be a long token
+  foldersListedMax: 1000, // the permitted folders that the console offers on one screen
   policiesCachedMax: 1000, // cached parsed policies
   policyStepsMax: 5_000_000, // the work budget for evaluating policies
   listedMetadataConcurrency: 32, // objects authorized at a time, which may each look up the bucket

@@ -8,6 +8,7 @@ export type EndpointName =
   | "RecentLog"
   | "Scrub"
   | "Testing"
+  | "ListFolders"
   | "Replication"
   | ClusterEndpointName;
 /** The endpoints that load balancers, Prometheus and the console poll every few seconds. */

@@ -1,6 +1,6 @@
 /**
- * Serves the console's HTML page and static files. This port handles no credentials or objects: the
- * browser calls the S3 API directly, as the signed-in user.
+ * Serves the console's HTML page and static files, and the endpoints of single sign-on. The browser
+ * calls the S3 API directly, as the signed-in user.
  */
 
 import { ifNoneMatch } from "@std/http/etag";
@@ -9,10 +9,12 @@ import { STATUS_CODE } from "@std/http/status";
 import { gzipSync } from "node:zlib";
 import { S3Error } from "../base/errors.ts";
 import { splitUrl } from "../base/http/incoming_request.ts";
+import { CALLBACK_PATH } from "../api/iam/openid_config.ts";
 import { errorReply } from "../api/s3/error_reply.ts";
 import { hostOf } from "../base/http/this_machine.ts";
 import { VERSION } from "../base/version.ts";
 import { consoleFiles } from "./files.ts";
+import type { SignOn } from "./sign_on.ts";
 
 /** The S3 endpoint that the console connects to. */
 export interface S3Address {
@@ -46,18 +48,24 @@ export async function answerConsole(
   request: Request,
   s3: S3Address,
   basePath = "",
+  signOn?: SignOn,
 ): Promise<Response> {
   const { method, url } = request;
   if (isSigned(request)) return wrongPort(request, s3);
+  const { rawPath, authority } = splitUrl(url);
+  const name = rawPath.slice(`${rawPath}/`.startsWith(`${basePath}/`) ? basePath.length + 1 : 1);
+  if (signOn !== undefined && method === "POST" && /^openid\/(?:start|finish)$/.test(name)) {
+    const { answerSignOn } = await import("./sign_on.ts");
+    return await answerSignOn(request, name === "openid/start" ? "start" : "finish", signOn);
+  }
   if (method !== "GET" && method !== "HEAD") {
     return plain(405, "This is the web console: S3 has another port.\n", { allow: "GET, HEAD" });
   }
-  const { rawPath, authority } = splitUrl(url);
   try {
     packedFiles ??= packFiles();
     const files = await packedFiles;
-    const name = rawPath.slice(`${rawPath}/`.startsWith(`${basePath}/`) ? basePath.length + 1 : 1);
-    const file = name === "" ? await pack("html", pageText(s3, basePath)) : files.get(name);
+    const isPage = name === "" || (signOn !== undefined && `/${name}` === CALLBACK_PATH);
+    const file = isPage ? await pack("html", pageText(s3, basePath, signOn)) : files.get(name);
     if (file === undefined) return plain(404, "There is no such page.\n");
     return fileReply(request, file, securityPolicy(s3, authority));
   } catch (error) {
@@ -87,9 +95,14 @@ function wrongPort({ method, url }: Request, s3: S3Address): Response {
 /**
  * Renders the HTML page. Settings are passed as attributes, because inline scripts are forbidden.
  */
-function pageText({ port, url = "", region }: S3Address, basePath: string): string {
+function pageText(
+  { port, url = "", region }: S3Address,
+  basePath: string,
+  signOn?: SignOn,
+): string {
+  const provider = (signOn?.config.name ?? "").replace(/[&"<>]/g, (c) => `&#${c.charCodeAt(0)};`);
   return `<!doctype html>
-<html lang="en" data-port="${port}" data-url="${url}" data-region="${region}" data-version="${VERSION}">
+<html lang="en" data-port="${port}" data-url="${url}" data-region="${region}" data-version="${VERSION}" data-base="${basePath}" data-provider="${provider}">
 <meta charset="utf-8">
 <meta name="viewport" content="width=device-width, initial-scale=1">
 <meta name="color-scheme" content="light dark">
@@ -116,7 +129,7 @@ function securityPolicy({ port, url }: S3Address, authority: string): string {
     `img-src 'self' blob: ${s3}`,
     `media-src ${s3}`,
     `frame-src ${s3}`,
-    `connect-src ${s3}`,
+    `connect-src 'self' ${s3}`,
     "base-uri 'none'",
     `form-action ${s3}`, // A form starts the download of a ZIP file.
     "frame-ancestors 'none'",

@@ -6,6 +6,7 @@ import { type Clock, systemClock, systemRandom } from "../base/async/clock.ts";
 import type { ReplaceableKeyring } from "../api/auth/keyring.ts";
 import { type Config, DEFAULT_REGION } from "./config/config.ts";
 import type { Handler } from "../base/http/http_port.ts";
+import type { ServiceCall } from "../api/iam/actions/action.ts";
 import { openIdentityServices } from "../api/iam/identity_services.ts";
 import type { Services } from "../api/s3/call.ts";
 import { Expirations } from "../api/s3/expirations.ts";
@@ -39,6 +40,7 @@ export interface ConfiguredServer {
   /** The configured credentials together with those of IAM users. */
   readonly keyring: Services["keyring"];
   readonly identities: Services["identities"];
+  readonly findDocuments: ServiceCall["findDocuments"];
 }
 
 export function createConfiguredServer(
@@ -46,11 +48,12 @@ export function createConfiguredServer(
 ): ConfiguredServer {
   const { store, log } = services;
   const { region = DEFAULT_REGION } = config;
-  const identity = openIdentityServices({
+  const { findDocuments, ...identity } = openIdentityServices({
     store,
     configured,
     pairs: config.keyPairs,
     clusterSecret: config.cluster?.clusterSecret,
+    openId: config.openId,
     clock,
     log,
   });
@@ -65,6 +68,7 @@ export function createConfiguredServer(
       expirations: new Expirations(store, config.lifecycleDayMs),
       replicationStatuses: new ObjectStatuses(store),
       usesDefaultKeys: config.usesDefaultKeys,
+      sharesConsoleOrigin: sharesConsoleOrigin(config),
       allowsKeysOverHttp: config.allowsKeysOverHttp,
       autoEncrypts: config.autoEncrypts,
       corsOrigins: config.corsOrigins,
@@ -79,5 +83,10 @@ export function createConfiguredServer(
     trustedProxies: config.trustedProxies,
     isTls: config.tls !== undefined,
   });
-  return { handle, keyring: identity.keyring, identities: identity.identities };
+  return { handle, keyring: identity.keyring, identities: identity.identities, findDocuments };
+}
+
+function sharesConsoleOrigin({ openId, console }: Config): boolean {
+  if (openId === undefined || console?.url === undefined) return false;
+  return new URL(console.url).origin === console.serverUrl;
 }

@@ -183,7 +183,7 @@ export async function openServer(
     );
   });
   const consolePort = config.console &&
-    await openConsole(config, config.console, port, serve, onFault);
+    await openConsole(config, config.console, port, api.findDocuments, serve, onFault);
   if (consolePort !== undefined) console.port = consolePort.http.addr.port;
   opened.defer(async () => {
     deployment.endStreams();

@@ -36,7 +36,9 @@ export class ConsoleVisit implements AsyncDisposable {
   readonly #browser: Browser;
 
   static async start(options: ConsoleOptions = {}): Promise<ConsoleVisit> {
-    const flags = ["--console-port=0", ...(options.flags ?? [])];
+    const { flags: given = [] } = options;
+    const hasPort = given.some((flag) => flag.startsWith("--console-port="));
+    const flags = hasPort ? given : ["--console-port=0", ...given];
     const program = await Program.start({ ...options, flags });
     const browser = await puppeteer.launch({
       executablePath: chromium?.path ?? "",

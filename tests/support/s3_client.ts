@@ -8,6 +8,7 @@ import { tmpdir } from "node:os";
 import { createKeyring, type KeyPair } from "../../src/api/auth/keyring.ts";
 import { type Random, systemRandom } from "../../src/base/async/clock.ts";
 import { openIdentityServices } from "../../src/api/iam/identity_services.ts";
+import type { OpenIdConfig } from "../../src/api/iam/openid_config.ts";
 import { Lifecycle } from "../../src/store/jobs/lifecycle.ts";
 import { systemTimers } from "../../src/base/async/timers.ts";
 import { EventDelivery } from "../../src/store/jobs/events/delivery.ts";
@@ -79,6 +80,7 @@ export interface TestServer {
 }
 
 export interface TestServerOptions {
+  readonly openId?: OpenIdConfig;
   readonly region?: string;
   readonly signedRegion?: string;
   readonly usesDefaultKeys?: boolean;
@@ -127,6 +129,7 @@ export async function openTestServer(options: TestServerOptions = {}): Promise<T
     configured: createKeyring(pairs),
     pairs,
     clusterSecret: undefined,
+    openId: options.openId,
     clock,
     log,
   });

@@ -26,7 +26,7 @@ import { IAM_ACTIONS, runAction } from "./run_action.ts";
 import { assumeRoleWithWebIdentity, STS_ACTIONS } from "./sts.ts";
 
 export async function answerAction(
-  parts: Pick<ServiceCall, "store" | "configured">,
+  parts: Pick<ServiceCall, "store" | "configured" | "openId" | "findDocuments">,
   { request, payload, services: { keyring, clock, random, region, log }, admit }: Call<
     ServiceOperation
   >,

@@ -205,6 +205,12 @@ export function documentOf(identities: Identities, arn: string): string {
   return version.document;
 }
 
+/** Returns the documents of those managed policies that still exist. */
+export function documentsOf(identities: Identities, arns: readonly string[]): string[] {
+  return arns.filter((arn) => findManagedPolicy(identities, arn) !== undefined)
+    .map((arn) => documentOf(identities, arn));
+}
+
 /** Finds the user, role, policy or provider that has this ARN. */
 export function findByArn(
   identities: Identities,

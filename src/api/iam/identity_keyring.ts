@@ -19,6 +19,7 @@ import { mergeTags } from "./actions/input.ts";
 import {
   type AccessKey,
   boundaryOf,
+  documentsOf,
   type Holder,
   idsOf,
   isDisabled,
@@ -27,6 +28,7 @@ import {
   type User,
 } from "./identities.ts";
 import type { IdentityStore, Snapshot } from "./identity_store.ts";
+import type { OpenIdConfig } from "./openid_config.ts";
 import { unseal } from "./secret_box.ts";
 import { findRole, isOriginValid, openSession, type Session } from "./session_token.ts";
 
@@ -40,6 +42,7 @@ export class IdentityKeyring implements Keyring {
   readonly #configured: Keyring;
   readonly #identities: IdentityStore;
   readonly #clock: Clock;
+  readonly #openId: OpenIdConfig | undefined;
   readonly #signingKeys = new SigningKeys();
   /** A cache of decrypted sessions, by session token. */
   readonly #sessions = new LRUCache<
@@ -51,10 +54,11 @@ export class IdentityKeyring implements Keyring {
   /** A cache of each holder's policy list, by snapshot, because snapshots share their holders. */
   readonly #policies = new WeakMap<Snapshot["identities"], Map<Holder, readonly string[]>>();
 
-  constructor(configured: Keyring, identities: IdentityStore, clock: Clock) {
+  constructor(configured: Keyring, identities: IdentityStore, clock: Clock, openId?: OpenIdConfig) {
     this.#configured = configured;
     this.#identities = identities;
     this.#clock = clock;
+    this.#openId = openId;
   }
 
   /** Looks up credentials. Throws InvalidToken or ExpiredToken for a bad session token. */
@@ -140,11 +144,15 @@ export class IdentityKeyring implements Keyring {
       session;
     const { known: { identities } } = this.#identities;
     const holder = findHolder(session, identities);
-    const attributes = origin.kind === "key" ? { name: origin.keyId, path: "/", tags: {} } : holder;
+    const webUser = origin.kind === "openid" ? origin : undefined;
+    const unstoredName = origin.kind === "key" ? origin.keyId : webUser?.name;
+    const attributes = unstoredName === undefined
+      ? holder
+      : { name: unstoredName, path: "/", tags: {} };
     if (origin.kind === "provider") throw new S3Error("InvalidToken");
     // A deleted user or role gets the same error whether or not the snapshot was up to date.
     if (attributes === undefined) throw unknownKey(accessKeyId);
-    const id = holder?.id ?? attributes.name;
+    const id = holder?.id ?? webUser?.id ?? attributes.name;
     const tagged = ({ name, path, tags: own }: Attributes) => ({
       name,
       path,
@@ -153,7 +161,7 @@ export class IdentityKeyring implements Keyring {
     const by = origin.kind === "role" ? origin.by : undefined;
     const identity = this.#identityOf(
       {
-        kind: origin.kind,
+        kind: origin.kind === "openid" ? "role" : origin.kind,
         id: origin.kind === "role" ? `${id}:${origin.sessionName}` : id,
         issuedMs,
         claims: by?.kind === "provider" ? { ...claims, "aws:federatedprovider": [by.arn] } : claims,
@@ -166,12 +174,14 @@ export class IdentityKeyring implements Keyring {
       tagged(attributes),
       ({ identities, dataKey }) => {
         const isValid = dataKey !== undefined &&
-          isOriginValid(origin, identities, this.#configured, dataKey);
+          isOriginValid(origin, identities, this.#configured, dataKey, this.#openId);
         if (!isValid) return undefined;
         const holder = findHolder(session, identities);
         return {
           attributes: tagged(holder ?? attributes),
-          own: holder === undefined ? [] : this.#policiesOf(identities, holder),
+          own: holder === undefined
+            ? documentsOf(identities, webUser?.attached ?? [])
+            : this.#policiesOf(identities, holder),
           session: session.policies,
           boundary: holder && boundaryOf(identities, holder),
         };
@@ -259,7 +269,7 @@ function findActiveKey({ identities, dataKey }: Snapshot, id: string): UsableKey
 
 /**
  * Returns the user or role whose policies apply to a session, or undefined if the session was
- * created with configured credentials.
+ * created with configured credentials or through single sign-on.
  */
 function findHolder({ origin }: Session, identities: Snapshot["identities"]): Holder | undefined {
   if (origin.kind === "user") return identities.users.find(({ id }) => id === origin.userId);

@@ -8,8 +8,11 @@ import { DEFAULT_KEY_PAIR } from "../auth/default_keys.ts";
 import type { Log } from "../../base/log.ts";
 import type { Services } from "../s3/call.ts";
 import type { ObjectStore } from "../../store/object_store.ts";
+import type { ServiceCall } from "./actions/action.ts";
 import { IdentityKeyring } from "./identity_keyring.ts";
 import { IdentityStore } from "./identity_store.ts";
+import type { OpenIdConfig } from "./openid_config.ts";
+import type { ProviderDocuments } from "./provider_documents.ts";
 
 export interface IdentityOptions {
   readonly store: ObjectStore;
@@ -17,26 +20,32 @@ export interface IdentityOptions {
   readonly configured: ReplaceableKeyring;
   readonly pairs: readonly KeyPair[];
   readonly clusterSecret: string | undefined;
+  readonly openId?: OpenIdConfig | undefined;
   readonly clock: Clock;
   readonly log: Log;
 }
 
 export function openIdentityServices(
-  { store, configured, pairs, clusterSecret, clock, log }: IdentityOptions,
-): Pick<Services, "keyring" | "identities" | "answerAction"> {
+  { store, configured, pairs, clusterSecret, openId, clock, log }: IdentityOptions,
+): Pick<Services, "keyring" | "identities" | "answerAction"> & Pick<ServiceCall, "findDocuments"> {
   const identities = openIdentities({ store, pairs, clusterSecret, log });
   configured.onReplace((next) => {
     identities.replaceSecrets(secretsOf(next, clusterSecret))
       .catch((error) => log.fault("-", error));
   });
   const parts = { store: identities, configured };
+  let documents: Promise<ProviderDocuments> | undefined;
+  const findDocuments = () =>
+    documents ??= import("./provider_documents.ts")
+      .then(({ ProviderDocuments }) => new ProviderDocuments(log));
   return {
-    keyring: new IdentityKeyring(configured, identities, clock),
+    findDocuments,
+    keyring: new IdentityKeyring(configured, identities, clock, openId),
     identities: parts,
     // The handler is imported on first use, because most servers have no users.
     answerAction: async (call) => {
       const { answerAction } = await import("./answer_action.ts");
-      return await answerAction(parts, call);
+      return await answerAction({ ...parts, openId, findDocuments }, call);
     },
   };
 }

@@ -10,6 +10,7 @@ import type { Claims, Keyring } from "../auth/keyring.ts";
 import type { AccessKey, Identities, Role } from "./identities.ts";
 import { providerArn } from "./identities.ts";
 import { newId, newSecret } from "./ids.ts";
+import type { OpenIdConfig } from "./openid_config.ts";
 import { seal, unseal } from "./secret_box.ts";
 
 export interface Session {
@@ -46,7 +47,20 @@ export type Origin =
     readonly sessionName: string;
     readonly by: Origin;
   }
-  | { readonly kind: "provider"; readonly arn: string };
+  | { readonly kind: "provider"; readonly arn: string }
+  | OpenIdOrigin;
+
+/** A user of the configured OpenID Connect provider. Earlier versions reject such a session. */
+export interface OpenIdOrigin {
+  readonly kind: "openid";
+  /** An ID that is derived from the issuer and the subject. */
+  readonly id: string;
+  readonly name: string;
+  /** The ARNs of the user's policies. */
+  readonly attached: readonly string[];
+  /** A fingerprint of the provider's settings, so that changing them ends the session. */
+  readonly proof: string;
+}
 
 const PURPOSE = "session token";
 
@@ -75,12 +89,17 @@ export function proofOf(secretKey: string, dataKey: Uint8Array): string {
   return createHmac("sha256", dataKey).update(secretKey).digest("base64url").slice(0, 22);
 }
 
+export function proofOfOpenId(config: OpenIdConfig, dataKey: Uint8Array): string {
+  return proofOf(JSON.stringify([config.discoveryUrl, config.clientId, config.grant]), dataKey);
+}
+
 /** Returns whether the credentials, roles and provider behind a session are all still valid. */
 export function isOriginValid(
   origin: Origin,
   identities: Identities,
   configured: Keyring,
   dataKey: Uint8Array,
+  openId: OpenIdConfig | undefined,
 ): boolean {
   switch (origin.kind) {
     case "user": {
@@ -93,9 +112,11 @@ export function isOriginValid(
     }
     case "role":
       return findRole(identities, origin.roleId) !== undefined &&
-        isOriginValid(origin.by, identities, configured, dataKey);
+        isOriginValid(origin.by, identities, configured, dataKey, openId);
     case "provider":
       return identities.providers.some((provider) => providerArn(provider) === origin.arn);
+    case "openid":
+      return openId !== undefined && proofOfOpenId(openId, dataKey) === origin.proof;
   }
 }
 

@@ -18,6 +18,7 @@ import {
   arnOf,
   boundaryOf,
   documentOf,
+  documentsOf,
   type Identities,
   policiesOf,
   policyArn,
@@ -25,6 +26,8 @@ import {
   providerName,
   type Role,
 } from "./identities.ts";
+import type { OpenIdConfig } from "./openid_config.ts";
+import { originOfUser } from "./openid_session.ts";
 import {
   parseRequestAttributes,
   parseTokenAttributes,
@@ -38,13 +41,11 @@ import {
   proofOfStored,
   type Session,
 } from "./session_token.ts";
-import { WebIdentities } from "./web_identity.ts";
+import { verifyConfigured, verifyRegistered } from "./web_identity.ts";
 
 const HOUR = 3600;
 const SESSION_SECONDS: readonly [number, number] = [900, 36 * HOUR];
 const POLICY_CHARS_MAX = 2048;
-
-const webIdentities = new WebIdentities();
 
 type StsAction = (call: ServiceCall, caller: SignedCaller) => Promise<Result>;
 
@@ -58,9 +59,9 @@ async function getCallerIdentity(_call: ServiceCall, caller: SignedCaller): Prom
   const { identity, accessKeyId } = caller;
   await identity?.findPolicies(); // Throws if the access key was revoked.
   const id = identity?.id ?? accessKeyId;
-  const [, sessionName] = id.split(":");
+  const [, sessionName = id] = id.split(":");
   const arn = identity?.kind === "role"
-    ? sessionArn(identity.name, sessionName ?? "")
+    ? sessionArn(identity.name, sessionName)
     : arnOf("user", identity ?? { path: "/", name: accessKeyId });
   return { Arn: arn, UserId: id, Account: ACCOUNT };
 }
@@ -106,13 +107,21 @@ async function assumeRole(call: ServiceCall, caller: SignedCaller): Promise<Resu
  * Assumes a role with an OpenID Connect token. The request is unsigned; the token authenticates it.
  */
 export async function assumeRoleWithWebIdentity(call: ServiceCall): Promise<Result> {
-  const { input, store, nowMs, log } = call;
+  const { input, store, nowMs, openId } = call;
+  const { identities } = await store.current();
+  const hasOwnPolicies = openId !== undefined && openId.grant.kind !== "role";
+  if (hasOwnPolicies && isPlaceholder(input.get("RoleArn") ?? "", identities)) {
+    return await issueForOpenIdUser(call, openId);
+  }
   const roleArn = requireString(input, "RoleArn");
   const token = requireString(input, "WebIdentityToken");
   const sessionName = input.has("RoleSessionName") ? requireName(input, "RoleSessionName") : "web";
-  const { identities } = await store.current();
-  const { provider, subject, audience, claims, payload } = await webIdentities
-    .verify(token, identities.providers, nowMs, log);
+  const verification = { token, nowMs, documents: await call.findDocuments() };
+  const { issuer, subject, audience, claims, payload } = await verifyRegistered(
+    verification,
+    identities.providers,
+  );
+  const provider = { url: issuer };
   const attributes = parseTokenAttributes(payload);
   const role = identities.roles.find((role) => arnOf("role", role) === roleArn);
   const arn = providerArn(provider);
@@ -134,9 +143,41 @@ export async function assumeRoleWithWebIdentity(call: ServiceCall): Promise<Resu
     by: { kind: "provider", arn },
     policies,
     secondsMax: role.sessionSecondsMax,
+    // The console cannot know the role's limit, so it leaves the duration to the server.
+    defaultSeconds: openId?.grant.kind === "role" && openId.grant.arn === roleArn
+      ? Math.min(openId.sessionSeconds, role.sessionSecondsMax)
+      : HOUR,
     claims: claimsNamedIn(documents.flat(), providerName(provider), claims),
   });
   return { ...result, SubjectFromWebIdentityToken: subject, Audience: audience, Provider: arn };
+}
+
+/** Issues credentials with the policies that a claim or the configuration selects, as MinIO does. */
+async function issueForOpenIdUser(call: ServiceCall, config: OpenIdConfig): Promise<Result> {
+  const { input, store, nowMs } = call;
+  input.ignore("RoleSessionName");
+  const token = requireString(input, "WebIdentityToken");
+  const { sessionSeconds } = config;
+  const seconds = secondsOf(input, "DurationSeconds", sessionSeconds, [900, sessionSeconds]);
+  const verification = { token, nowMs, documents: await call.findDocuments() };
+  const user = await verifyConfigured(verification, config, input.get("WebIdentityAccessToken"));
+  const origin = await originOfUser(call, config, user);
+  const { identities } = await store.current();
+  const policies = sessionPolicies(input, identities);
+  const documents = [...documentsOf(identities, origin.attached), ...policies ?? []];
+  const provider = { url: user.issuer };
+  const claims = {
+    ...claimsNamedIn(documents, providerName(provider), user.claims),
+    ...claimsNamedIn(documents, "jwt", user.claims),
+    "aws:federatedprovider": [providerArn(provider)],
+  };
+  return {
+    Credentials: await issue(call, { origin, seconds, policies, claims }),
+    AssumedRoleUser: { AssumedRoleId: origin.id, Arn: sessionArn(origin.name, origin.id) },
+    SubjectFromWebIdentityToken: user.subject,
+    Audience: user.audience,
+    Provider: providerArn(provider),
+  };
 }
 
 /**
@@ -255,13 +296,14 @@ interface RoleTerms {
   readonly by: Origin;
   readonly policies: readonly string[] | undefined;
   readonly secondsMax: number;
+  readonly defaultSeconds?: number;
   readonly claims?: Claims;
 }
 
 async function issueForRole(call: ServiceCall, terms: RoleTerms): Promise<Result> {
-  const { role, sessionName, by, policies, secondsMax, claims } = terms;
+  const { role, sessionName, by, policies, secondsMax, defaultSeconds = HOUR, claims } = terms;
   const { sourceIdentity, ...tagging } = terms.attributes;
-  const seconds = secondsOf(call.input, "DurationSeconds", HOUR, [900, secondsMax]);
+  const seconds = secondsOf(call.input, "DurationSeconds", defaultSeconds, [900, secondsMax]);
   const origin = { kind: "role", roleId: role.id, sessionName, by } as const;
   const source = sourceIdentity === undefined ? {} : { "aws:sourceidentity": [sourceIdentity] };
   const Arn = sessionArn(role.name, sessionName);

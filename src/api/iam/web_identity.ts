@@ -1,27 +1,21 @@
 /**
  * Validates OpenID Connect tokens:
  * https://openid.net/specs/openid-connect-core-1_0.html#IDTokenValidation
- *
- * A provider's signing keys are located through its discovery document. Requests to the provider
- * have size and time limits, and do not follow redirects.
  */
 
-import {
-  createRemoteJWKSet,
-  customFetch,
-  decodeJwt,
-  errors,
-  type JWTPayload,
-  jwtVerify,
-} from "jose";
+import { decodeJwt, errors, type JWTPayload, jwtVerify } from "jose";
 import type { Claims } from "../auth/keyring.ts";
 import { S3Error } from "../../base/errors.ts";
-import { openTrustingClient } from "../../base/http/trusting_client.ts";
 import { LIMITS } from "../../base/limits.ts";
-import type { Log } from "../../base/log.ts";
 import { normalised } from "../s3/policy/facts.ts";
-import { isProviderUrl } from "./actions/providers.ts";
 import { type Provider, providerName } from "./identities.ts";
+import type { OpenIdConfig } from "./openid_config.ts";
+import {
+  type Discovery,
+  fetchFromProvider,
+  type ProviderDocuments,
+  requireEndpoint,
+} from "./provider_documents.ts";
 
 /** The accepted signature algorithms, all of which are asymmetric. */
 const ALGORITHMS = [
@@ -29,135 +23,132 @@ const ALGORITHMS = [
   ...["ES256", "ES384", "ES512", "EdDSA"],
 ];
 
-/** How long a failed discovery is cached, and how often a provider's failures are logged. */
-const RETRY_MS = 5000;
 /** The depth to which nested claims are flattened. Kubernetes needs three levels. */
 const CLAIM_DEPTH_MAX = 4;
 
-type KeySet = ReturnType<typeof createRemoteJWKSet>;
-
 export interface WebIdentity {
-  readonly provider: Provider;
+  readonly issuer: string;
   readonly subject: string;
   readonly audience: string;
   readonly claims: Claims;
   readonly payload: JWTPayload;
 }
 
-export class WebIdentities {
-  readonly #keySets = new Map<string, { readonly atMs: number; readonly keys: Promise<KeySet> }>();
-  /** The time of the last logged failure, by issuer. Anonymous clients must not flood the log. */
-  readonly #loggedMs = new Map<string, number>();
+export interface Verification {
+  readonly token: string;
+  readonly documents: ProviderDocuments;
+  readonly nowMs: number;
+}
 
-  /**
-   * Verifies a token. Throws InvalidIdentityToken, ExpiredTokenException or IDPCommunicationError.
-   */
-  async verify(
-    token: string,
-    providers: readonly Provider[],
-    nowMs: number,
-    log: Log,
-  ): Promise<WebIdentity> {
-    const issuer = issuerOf(token);
-    const provider = providers.find(({ url }) => url === issuer);
-    if (provider === undefined) {
-      throw invalidToken("No OpenIDConnect provider found in your account for the token's issuer");
-    }
-    const { payload } = await this.#keysOf(provider.url).then((keys) =>
-      jwtVerify(token, keys, {
-        issuer: provider.url,
-        algorithms: ALGORITHMS,
-        requiredClaims: ["aud", "exp", "sub"],
-        currentDate: new Date(nowMs),
-        clockTolerance: LIMITS.tokenSkewSecondsMax,
-      })
-    ).catch((cause) => {
-      const refusal = refusalOf(cause);
-      if (refusal.code === "IDPCommunicationError") this.#logFailure(provider.url, cause, log);
-      throw refusal;
+/**
+ * Verifies a token of a provider that is registered with IAM. Throws InvalidIdentityToken,
+ * ExpiredTokenException or IDPCommunicationError.
+ */
+export async function verifyRegistered(
+  verification: Verification,
+  providers: readonly Provider[],
+): Promise<WebIdentity> {
+  const issuer = issuerOf(verification.token);
+  const provider = providers.find(({ url }) => url === issuer);
+  if (provider === undefined) {
+    throw invalidToken("No OpenIDConnect provider found in your account for the token's issuer");
+  }
+  const { url, audiences } = provider;
+  const payload = await verify(verification, url, verification.documents.ofIssuer(url));
+  const { aud, azp } = payload;
+  const audience = audiences.find((each) => [azp ?? aud].flat().includes(each));
+  if (audience === undefined) {
+    throw invalidToken(
+      azp === undefined
+        ? "Incorrect token audience"
+        : "Incorrect token audience. The azp claim must be one of the provider's client IDs.",
+    );
+  }
+  return identityOf(payload, audience, [providerName(provider)]);
+}
+
+/**
+ * Verifies a token of the configured provider, and throws like `verifyRegistered`. Its claims are
+ * also available under MinIO's prefix `jwt:`.
+ */
+export async function verifyConfigured(
+  verification: Verification,
+  { discoveryUrl, clientId, usesUserInfo }: OpenIdConfig,
+  accessToken: string | undefined,
+): Promise<WebIdentity> {
+  const { documents } = verification;
+  const payload = await verify(verification, discoveryUrl, documents.at(discoveryUrl));
+  // As in MinIO, either claim may name the client.
+  if (![payload.aud, payload["azp"]].flat().includes(clientId)) {
+    throw invalidToken("Incorrect token audience");
+  }
+  const more = usesUserInfo ? await readUserInfo(documents, discoveryUrl, accessToken) : payload;
+  if (more.sub !== payload.sub) throw invalidToken("The access token belongs to another user");
+  const prefixes = [providerName({ url: payload.iss ?? "" }), "jwt"];
+  return identityOf({ ...more, ...payload }, clientId, prefixes);
+}
+
+async function verify(
+  { token, documents, nowMs }: Verification,
+  url: string,
+  discovery: Promise<Discovery>,
+): Promise<JWTPayload> {
+  try {
+    const { metadata: { issuer }, keys } = await discovery;
+    const { payload } = await jwtVerify(token, keys, {
+      issuer,
+      algorithms: ALGORITHMS,
+      requiredClaims: ["aud", "exp", "sub"],
+      currentDate: new Date(nowMs),
+      clockTolerance: LIMITS.tokenSkewSecondsMax,
     });
-    // As on AWS, the authorized party takes the place of the audience, which becomes `oaud`.
-    const { sub = "", aud: oaud, azp } = payload;
-    const aud = azp ?? oaud;
-    const audience = provider.audiences.find((each) => [aud].flat().includes(each));
-    if (audience === undefined) {
-      throw invalidToken(
-        azp === undefined
-          ? "Incorrect token audience"
-          : "Incorrect token audience. The azp claim must be one of the provider's client IDs.",
-      );
+    return payload;
+  } catch (cause) {
+    const refusal = refusalOf(cause);
+    if (refusal.code === "IDPCommunicationError") {
+      documents.logFailure(`cannot fetch the public keys of identity provider ${url}`, cause);
     }
-    const prefix = `${providerName(provider)}:`;
-    // The standard claims come last, so that no claim that differs only in case replaces them.
-    const claims = [payload, { sub, aud, oaud }].flatMap((each) => flattenClaims(each, prefix));
-    return { provider, subject: sub, audience, claims: Object.fromEntries(claims), payload };
-  }
-
-  #logFailure(issuer: string, cause: unknown, log: Log): void {
-    const nowMs = performance.now();
-    if (nowMs - (this.#loggedMs.get(issuer) ?? -Infinity) < RETRY_MS) return;
-    this.#loggedMs.set(issuer, nowMs);
-    const reasons: string[] = [];
-    for (let each = cause; each instanceof Error; each = each.cause) reasons.push(each.message);
-    log.fault(
-      "-",
-      `cannot fetch the public keys of identity provider ${issuer}: ${reasons.join(": ")}`,
-    );
-  }
-
-  /**
-   * Returns an issuer's key set. It is cached, so that invalid tokens cannot make this server flood
-   * the provider with requests.
-   */
-  async #keysOf(issuer: string): Promise<KeySet> {
-    const known = this.#keySets.get(issuer);
-    const nowMs = performance.now();
-    if (known !== undefined && nowMs - known.atMs < LIMITS.discoveryMsMax) return await known.keys;
-    const keys = discover(issuer);
-    this.#keySets.set(issuer, { atMs: nowMs, keys });
-    // Backdate a failed discovery, so that it expires after RETRY_MS.
-    keys.catch(() =>
-      this.#keySets.set(issuer, { atMs: nowMs - LIMITS.discoveryMsMax + RETRY_MS, keys })
-    );
-    return await keys;
+    throw refusal;
   }
 }
 
-async function discover(issuer: string): Promise<KeySet> {
-  const url = `${issuer.replace(/\/$/, "")}/.well-known/openid-configuration`;
-  const reply = await fetchLimited(url, { signal: AbortSignal.timeout(LIMITS.identityFetchMsMax) });
-  const { issuer: named, jwks_uri: keysUrl } = await reply.json().catch(() => null) ?? {};
-  if (named !== issuer) {
-    const found = typeof named === "string" ? JSON.stringify(named.slice(0, 200)) : "missing";
-    throw new Error(`the issuer in ${url} is ${found}, and must equal the provider's URL`);
+async function readUserInfo(
+  documents: ProviderDocuments,
+  discoveryUrl: string,
+  accessToken = "",
+): Promise<JWTPayload> {
+  if (!/^[\x21-\x7e]+$/.test(accessToken)) {
+    throw invalidToken("WebIdentityAccessToken is required, because claims are read from UserInfo");
   }
-  // Microsoft's key URLs can have a query.
-  const isSafe = typeof keysUrl === "string" && isProviderUrl(keysUrl.replace(/\?.*/, "")) &&
-    (keysUrl.startsWith("https:") || issuer.startsWith("http:"));
-  if (!isSafe) throw new Error(`the jwks_uri in ${url} is not an https URL`);
-  return createRemoteJWKSet(new URL(keysUrl), {
-    timeoutDuration: LIMITS.identityFetchMsMax,
-    [customFetch]: fetchLimited,
-  });
+  try {
+    const { metadata } = await documents.at(discoveryUrl);
+    const url = requireEndpoint(metadata, "userinfo_endpoint", discoveryUrl);
+    const headers = { authorization: `Bearer ${accessToken}` };
+    const response = await fetchFromProvider(url, { headers });
+    if (response.status === 401) throw invalidToken("The provider rejected the access token");
+    const claims = response.ok ? await response.json().catch(() => null) : null;
+    if (claims !== null) return claims;
+    throw new Error(`${url} returned status ${response.status} and no claims`);
+  } catch (cause) {
+    if (cause instanceof S3Error) throw cause;
+    documents.logFailure(`cannot read UserInfo of identity provider ${discoveryUrl}`, cause);
+    const message = "The user's claims could not be fetched from the identity provider";
+    throw new S3Error("IDPCommunicationError", { message, cause });
+  }
 }
 
-async function fetchLimited(url: string, options: RequestInit): Promise<Response> {
-  using client = openTrustingClient();
-  const response = await fetch(url, { ...options, client, redirect: "manual" });
-  if (response.status !== 200) {
-    await response.body?.cancel();
-    throw new Error(`${url} returned status ${response.status}`);
-  }
-  let bytes = 0;
-  const limit = new TransformStream<Uint8Array<ArrayBuffer>, Uint8Array<ArrayBuffer>>({
-    transform(chunk, controller) {
-      bytes += chunk.length;
-      if (bytes > LIMITS.identityKeysBytesMax) controller.error(new Error(`${url} is too large`));
-      else controller.enqueue(chunk);
-    },
-  });
-  const text = await new Response(response.body?.pipeThrough(limit) ?? null).text();
-  return new Response(text);
+function identityOf(
+  payload: JWTPayload,
+  audience: string,
+  prefixes: readonly string[],
+): WebIdentity {
+  // As on AWS, the authorized party takes the place of the audience, which becomes `oaud`.
+  const { iss: issuer = "", sub = "", aud: oaud, azp } = payload;
+  // The standard claims come last, so that no claim that differs only in case replaces them.
+  const claims = prefixes.flatMap((prefix) =>
+    [payload, { sub, aud: azp ?? oaud, oaud }].flatMap((each) => flattenClaims(each, `${prefix}:`))
+  );
+  return { issuer, subject: sub, audience, claims: Object.fromEntries(claims), payload };
 }
 
 /** Returns the token's issuer claim without verifying the token. */

@@ -33,6 +33,8 @@ export interface Services {
    * remote web pages are refused by default, because such pages could sign requests too.
    */
   readonly usesDefaultKeys: boolean;
+  /** Whether objects have the origin in which the console stores single sign-on sessions. */
+  readonly sharesConsoleOrigin?: boolean;
   /** Whether other machines may send SSE-C keys without TLS. */
   readonly allowsKeysOverHttp: boolean;
   /** Whether uploads are encrypted even if neither the request nor the bucket asks for it. */

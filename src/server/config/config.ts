@@ -14,6 +14,8 @@ import type { DeclaredIdentities } from "../../api/iam/declared_identities.ts";
 import { parseDeclaredIdentities } from "./declared_identities.ts";
 import { type HttpConfig, parseHttp } from "./http.ts";
 import { REMOVED_FLAG_NAMES } from "./flags/flags.ts";
+import type { OpenIdConfig } from "../../api/iam/openid_config.ts";
+import { parseOpenId } from "./openid.ts";
 import { parseRemote, type RemoteConfig } from "./remote.ts";
 import { parseDeletes, parseSecondDirectory } from "./second_directory.ts";
 import { type Environment, Settings } from "./settings.ts";
@@ -56,6 +58,8 @@ export interface Config {
   readonly usesDefaultKeys: boolean;
   /** The users and policies to apply at startup, if any. Secret keys must never be printed. */
   readonly declared: DeclaredIdentities | undefined;
+  /** The provider for single sign-on, if any. Its client secret must never be printed. */
+  readonly openId: OpenIdConfig | undefined;
   readonly buckets: readonly BucketSpec[];
   /** The endpoints for event notifications. Their URLs and tokens must never be printed. */
   readonly webhooks: readonly Webhook[];
@@ -168,6 +172,7 @@ export function parseConfig(
     declared: command === "serve" || command === "config"
       ? parseDeclaredIdentities(settings, environment, keys.keyPairs)
       : undefined,
+    openId: command === "serve" || command === "config" ? parseOpenId(settings) : undefined,
     buckets: parseAllBuckets(settings, environment),
     replicate: settings.value("replicate") ?? [],
     webhooks: parseWebhooks(settings, environment),

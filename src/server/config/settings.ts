@@ -16,7 +16,7 @@ import {
 } from "./flags/flags.ts";
 import { UsageError, ValueError } from "./usage_error.ts";
 import { type Parser, splitList } from "./flags/values.ts";
-import { findTranslated, listHarmlessVariables } from "./minio/variables.ts";
+import { findTranslated, isDisabledOpenId, listHarmlessVariables } from "./minio/variables.ts";
 import { resolvePath } from "./paths.ts";
 
 export type Environment = Readonly<Record<string, string | undefined>>;
@@ -64,7 +64,9 @@ export class Settings {
     if (text !== undefined) return { text: dropLineEnd(text), origin: `--${name}` };
     for (const variable of variablesOf(name)) {
       const value = dropLineEnd(this.#environment[variable] ?? "");
-      if (isSetByOperator(value)) return { text: value, origin: variable };
+      if (isSetByOperator(value) && !isDisabledOpenId(variable, this.#environment)) {
+        return { text: value, origin: variable };
+      }
     }
     const translated = findTranslated(name, this.#environment);
     if (translated !== undefined) return translated;

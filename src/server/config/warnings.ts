@@ -21,6 +21,7 @@ export function findWarnings(settings: Settings, environment: Environment): read
     ),
     ...FLAG_NAMES.flatMap((name) => tildeWarning(settings, name)),
     ...credentialsWarning(settings, environment),
+    ...providerWarning(settings),
   ];
 }
 
@@ -28,7 +29,13 @@ export function findWarnings(settings: Settings, environment: Environment): read
 function verbatimValues(
   settings: Settings,
 ): readonly (readonly [subject: string, value: string | undefined])[] {
-  const names = ["secret-key", "cluster-secret", "metrics-token", "zone"] as const;
+  const names = [
+    "secret-key",
+    "cluster-secret",
+    "metrics-token",
+    "openid-client-secret",
+    "zone",
+  ] as const;
   return [
     ...names.map((name) => [settings.findOrigin(name) ?? name, settings.value(name)] as const),
     ...(settings.value("acl") ?? []).map(({ accessKeyId, secretKey }) =>
@@ -46,6 +53,17 @@ function tildeWarning(settings: Settings, name: FlagName): readonly string[] {
   return [
     `${given.origin} refers to ${resolve(given.text)}, because that exists. To use the home ` +
     "directory instead, stop the server and move it there",
+  ];
+}
+
+function providerWarning(settings: Settings): readonly string[] {
+  const url = settings.value("openid-url");
+  if (url === undefined || /^https:|^http:\/\/(?:localhost|127[.\d]+|\[::1\])[:/]/.test(url)) {
+    return [];
+  }
+  return [
+    `${settings.findOrigin("openid-url")} uses plain HTTP, so anyone who can alter the traffic ` +
+    "to the provider can sign in as any user. Use HTTPS unless that network is private",
   ];
 }
 

@@ -11,8 +11,7 @@ import { openTestServer, textOf } from "../../support/s3_client.ts";
  */
 async function openWorld() {
   const server = await openTestServer();
-  // Key sets are cached per process by issuer, and the kernel may reuse an earlier provider's port.
-  const provider = await openProvider(server.clock.nowMs, { path: `/${crypto.randomUUID()}` });
+  const provider = await openProvider(server.clock.nowMs);
   const admin = administrator(server);
   await admin.s3("PUT", "/jobs");
   const name = provider.url.replace("http://", "");
@@ -119,8 +118,7 @@ for (const [why, [path, answer]] of Object.entries(PROVIDERS)) {
   Deno.test(`sign-in fails with a provider that ${why}`, async () => {
     const { provider, signIn } = await openWorld();
     await using _provider = provider;
-    const issuerPath = new URL(provider.url).pathname;
-    provider.instead.set(path === DISCOVERY ? issuerPath + path : path, answer);
+    provider.instead.set(path, answer);
     assertEquals((await signIn(await provider.sign({}))).code, "IDPCommunicationError");
   });
 }

@@ -45,6 +45,7 @@ const DEFAULTS: Config = {
   autoEncrypts: false,
   acceptsIncompleteImport: false,
   declared: undefined,
+  openId: undefined,
   replicationTarget: undefined,
   replicate: [],
   remote: undefined,

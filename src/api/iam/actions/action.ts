@@ -9,6 +9,8 @@ import type { Log } from "../../../base/log.ts";
 import type { Keyring, SignedCaller } from "../../auth/keyring.ts";
 import type { Identities } from "../identities.ts";
 import type { IdentityStore } from "../identity_store.ts";
+import type { OpenIdConfig } from "../openid_config.ts";
+import type { ProviderDocuments } from "../provider_documents.ts";
 import type { Input } from "./input.ts";
 
 /** The output of an operation as plain data, with AWS's member names. */
@@ -26,6 +28,10 @@ export interface ServiceCall {
   readonly store: IdentityStore;
   /** The credentials from the server's configuration. */
   readonly configured: Keyring;
+  /** The provider for single sign-on, if one is configured. */
+  readonly openId: OpenIdConfig | undefined;
+  /** Returns this server's cache of the documents of identity providers. */
+  readonly findDocuments: () => Promise<ProviderDocuments>;
 }
 
 export interface ActionCall {

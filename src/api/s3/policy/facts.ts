@@ -287,7 +287,8 @@ function claim(sources: FactSources, name: string): Fact {
   const found = findIgnoringCase(sources.claims, name) ?? findIgnoringCase(sessionClaims, name);
   const provider = sessionClaims?.["aws:federatedprovider"]?.[0]?.replace(/^[^/]*\//, "");
   if (found !== undefined || provider === undefined) return found;
-  return name.toLowerCase().startsWith(`${provider.toLowerCase()}:`) ? UNKNOWN : undefined;
+  const prefixes = [provider.toLowerCase(), ...(sessionClaims?.["jwt:sub"] ? ["jwt"] : [])];
+  return prefixes.some((each) => name.toLowerCase().startsWith(`${each}:`)) ? UNKNOWN : undefined;
 }
 
 /**

@@ -6,8 +6,8 @@
 import { AwsV4Signer } from "aws4fetch";
 import { decodeHeader, encodeHeader } from "./header_text.ts";
 import { SERVER } from "./server.ts";
-import { errorOf, toServerError } from "./server_error.ts";
-import type { Session } from "./session.ts";
+import { errorOf, hasCode, toServerError } from "./server_error.ts";
+import { endSession, type Session } from "./session.ts";
 import { parseXml } from "./xml.ts";
 
 export interface RequestOptions {
@@ -34,6 +34,9 @@ interface SignedRequest {
 /** The default lifetime of a presigned URL, which is long enough to watch a video. */
 const READ_SECONDS = 6 * 3600;
 
+/** The errors that a session gets after it has expired or has been revoked. */
+const ENDED = ["ExpiredToken", "InvalidToken", "InvalidAccessKeyId"];
+
 export class Client {
   readonly session: Session;
   readonly #signingKeys = new Map<string, ArrayBuffer>();
@@ -59,6 +62,9 @@ export class Client {
       if (response.ok) return response;
       throw await toServerError(response);
     } catch (error) {
+      // The admin endpoints report any credentials as unknown that are not in the configuration.
+      const isEnded = hasCode(error, ...ENDED) && !options.path?.startsWith("/_zs3/");
+      if (isEnded && this.session.signOn) endSession(this.session, "expired");
       throw await toServerError(error);
     }
   }

@@ -1,9 +1,15 @@
-/** The S3 endpoint's address, region and version, which the server embeds in the HTML page. */
+/** The settings that the server embeds in the HTML page. */
 
-const { port, url, region = "us-east-1", version = "" } = document.documentElement.dataset;
+const { port, url, region = "us-east-1", version = "", base = "", provider } =
+  document.documentElement.dataset;
 
 export const SERVER = {
+  /** The S3 endpoint. */
   url: url || `${location.protocol}//${location.hostname}:${port}`,
   region,
   version,
+  /** The path under which the console is served, without a trailing slash. */
+  basePath: base,
+  /** The name of the identity provider, or undefined without single sign-on. */
+  provider: provider || undefined,
 } as const;

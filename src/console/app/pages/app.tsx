@@ -3,7 +3,14 @@
 import { useEffect, useState } from "preact/hooks";
 import { Client } from "../api/client.ts";
 import { SERVER } from "../api/server.ts";
-import { clearSession, findSession, saveSession, type Session } from "../api/session.ts";
+import {
+  endSession,
+  findSession,
+  saveSession,
+  type Session,
+  watchSession,
+} from "../api/session.ts";
+import { isCallback } from "../api/sign_on.ts";
 import { Button } from "../parts/button.tsx";
 import { ClientContext } from "../parts/client_context.ts";
 import { Icon, type IconName } from "../parts/icon.tsx";
@@ -20,23 +27,22 @@ import { UsersPage } from "./users/users_page.tsx";
 
 export function App() {
   const [client, setClient] = useState(() => {
-    const session = findSession();
+    const session = isCallback() ? undefined : findSession();
     return session && new Client(session);
   });
   const signIn = (session: Session) => {
     saveSession(session);
     setClient(new Client(session));
   };
-  const signOut = () => {
-    clearSession();
-    // Reload the page, so that no data from the session stays in memory.
-    location.replace("/");
-  };
+  useEffect(() => client && watchSession(client.session), [client]);
   return (
     <>
       {client === undefined ? <SignIn onSignIn={signIn} /> : (
         <ClientContext.Provider value={client}>
-          <Frame user={client.session.accessKeyId} onSignOut={signOut} />
+          <Frame
+            user={client.session.signOn?.user ?? client.session.accessKeyId}
+            onSignOut={() => endSession(client.session, "signedOut")}
+          />
           <UploadPanel />
           <ConflictDialog />
         </ClientContext.Provider>
@@ -63,7 +69,7 @@ function Frame(
         <NavLink page="status" icon="status" text="Status" route={route} />
         <NavLink page="users" icon="users" text="Users" route={route} />
         <span class="user">
-          <span title="Signed in with this access key">{user}</span>
+          <span title={`Signed in as ${user}`}>{user}</span>
           <Button kind="quiet" icon="signOut" label="Sign out" onPress={onSignOut} />
         </span>
       </nav>

@@ -20,6 +20,7 @@ import { Icon } from "../parts/icon.tsx";
 import { goTo, linkTo } from "../parts/route.ts";
 import { Empty, Failure, Loading } from "../parts/states.tsx";
 import { useLoad } from "../parts/use_load.ts";
+import { findFolders, FolderList } from "./folder_list.tsx";
 
 /** The number of buckets above which a search field is shown. */
 const SEARCH_THRESHOLD = 8;
@@ -33,8 +34,13 @@ export function BucketsPage() {
   const { value: buckets, error, reload } = useLoad((signal) => listBuckets(client, signal), []);
   const names = buckets?.map(({ name }) => name).join() ?? "";
   const totals = useLoad((signal) => findTotals(client, buckets ?? [], signal), [names]).value;
+  const named = useLoad((signal) => findFolders(client, signal), []).value;
   if (error !== undefined) return <Failure error={error} onRetry={reload} />;
-  if (buckets === undefined) return <Loading />;
+  if (buckets === undefined || (buckets.length === 0 && named === undefined)) return <Loading />;
+  const folders = (named ?? []).filter(({ bucket, prefix }) =>
+    prefix !== "" || !buckets.some(({ name }) => name === bucket)
+  );
+  const isEmpty = buckets.length + folders.length === 0;
   const shown = buckets.filter(({ name }) => name.includes(search.trim().toLowerCase()));
   const create = (
     <Button kind="main" icon="plus" onPress={() => setCreating(true)}>Create bucket</Button>
@@ -52,16 +58,16 @@ export function BucketsPage() {
             onInput={(event) => setSearch(event.currentTarget.value)}
           />
         )}
-        {buckets.length > 0 && create}
+        {!isEmpty && create}
       </header>
-      {buckets.length === 0
-        ? (
-          <Empty icon="bucket" title="No buckets yet">
-            <p>A bucket holds your files. Create one, then drop files into it.</p>
-            {create}
-          </Empty>
-        )
-        : <BucketTable buckets={shown} totals={totals} />}
+      {isEmpty && (
+        <Empty icon="bucket" title="No buckets yet">
+          <p>A bucket holds your files. Create one, then drop files into it.</p>
+          {create}
+        </Empty>
+      )}
+      {buckets.length > 0 && <BucketTable buckets={shown} totals={totals} />}
+      {folders.length > 0 && <FolderList folders={folders} />}
       {isCreating && <CreateBucket onClose={() => setCreating(false)} />}
     </>
   );

@@ -1,4 +1,4 @@
-/** The sign-in form. It verifies the user's S3 credentials with a ListBuckets request. */
+/** The sign-in screen. It verifies typed credentials with a ListBuckets request. */
 
 import { useState } from "preact/hooks";
 import { listBuckets } from "../api/buckets.ts";
@@ -7,12 +7,14 @@ import { SERVER } from "../api/server.ts";
 import { hasCode, messageOf } from "../api/server_error.ts";
 import type { Session } from "../api/session.ts";
 import { Field } from "../parts/field.tsx";
+import { SignOn } from "./sign_on.tsx";
 
 export function SignIn({ onSignIn }: { readonly onSignIn: (session: Session) => void }) {
   const [accessKeyId, setAccessKeyId] = useState("");
   const [secretAccessKey, setSecretAccessKey] = useState("");
   const [sessionToken, setSessionToken] = useState<string>();
   const [state, setState] = useState<{ isBusy: boolean; fault?: string }>({ isBusy: false });
+  const [usesKeys, setUsesKeys] = useState(SERVER.provider === undefined);
   const submit = async (event: Event) => {
     event.preventDefault();
     setState({ isBusy: true });
@@ -32,6 +34,46 @@ export function SignIn({ onSignIn }: { readonly onSignIn: (session: Session) => 
     }
     onSignIn(session);
   };
+  const keyFields = (
+    <>
+      <Field
+        label="Access key"
+        value={accessKeyId}
+        onChange={setAccessKeyId}
+        autoComplete="username"
+        isFocused
+      />
+      <Field
+        label="Secret key"
+        type="password"
+        value={secretAccessKey}
+        onChange={setSecretAccessKey}
+        autoComplete="current-password"
+        fault={state.fault}
+      />
+      {sessionToken === undefined
+        ? (
+          <button type="button" class="as-link" onClick={() => setSessionToken("")}>
+            Use temporary credentials
+          </button>
+        )
+        : <Field label="Session token" value={sessionToken} onChange={setSessionToken} />}
+      <button
+        type="submit"
+        class={SERVER.provider ? "button plain" : "button main"}
+        disabled={state.isBusy || accessKeyId === "" || secretAccessKey === ""}
+      >
+        {state.isBusy ? "Signing in…" : "Sign in"}
+      </button>
+      <p class="hint">
+        Use your S3 credentials. The default is <code>minioadmin</code>{" "}
+        for both keys. They are stored only in this tab.
+      </p>
+      <p class="hint">
+        S3 endpoint: <code>{SERVER.url}</code>
+      </p>
+    </>
+  );
   return (
     <main class="sign-in">
       <form onSubmit={submit}>
@@ -39,42 +81,14 @@ export function SignIn({ onSignIn }: { readonly onSignIn: (session: Session) => 
           <img src={import.meta.resolve("./icon.svg")} alt="" />
           Sign in to zs3
         </h1>
-        <Field
-          label="Access key"
-          value={accessKeyId}
-          onChange={setAccessKeyId}
-          autoComplete="username"
-          isFocused
-        />
-        <Field
-          label="Secret key"
-          type="password"
-          value={secretAccessKey}
-          onChange={setSecretAccessKey}
-          autoComplete="current-password"
-          fault={state.fault}
-        />
-        {sessionToken === undefined
-          ? (
-            <button type="button" class="as-link" onClick={() => setSessionToken("")}>
-              Use temporary credentials
+        {SERVER.provider && <SignOn provider={SERVER.provider} onSignIn={onSignIn} />}
+        {usesKeys
+          ? keyFields
+          : (
+            <button type="button" class="as-link" onClick={() => setUsesKeys(true)}>
+              Use an access key
             </button>
-          )
-          : <Field label="Session token" value={sessionToken} onChange={setSessionToken} />}
-        <button
-          type="submit"
-          class="button main"
-          disabled={state.isBusy || accessKeyId === "" || secretAccessKey === ""}
-        >
-          {state.isBusy ? "Signing in…" : "Sign in"}
-        </button>
-        <p class="hint">
-          Use your S3 credentials. The default is <code>minioadmin</code>{" "}
-          for both keys. They are stored only in this tab.
-        </p>
-        <p class="hint">
-          S3 endpoint: <code>{SERVER.url}</code>
-        </p>
+          )}
       </form>
     </main>
   );

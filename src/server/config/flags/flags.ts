@@ -4,6 +4,7 @@ import { LIMITS } from "../../../base/limits.ts";
 import { CLUSTER_FLAGS } from "./cluster_flags.ts";
 import { COMMAND_FLAGS } from "./command_flags.ts";
 import type { Flag } from "./flag.ts";
+import { OPENID_FLAGS } from "./openid_flags.ts";
 import {
   integer,
   oneOf,
@@ -272,6 +273,7 @@ export const FLAGS = {
     placeholder: "JSON",
     parse: parseObject,
   },
+  ...OPENID_FLAGS,
   "data-dir": {
     group: "Storage",
     help: "Directory that holds all objects and metadata.",

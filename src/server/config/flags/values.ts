@@ -161,7 +161,7 @@ export function integer(min: number, max: number): Parser<number> {
 }
 
 /** Marks the parser of a list, so that a configuration file may give it as an array. */
-function list<Value>(parse: (text: string) => Value): Parser<Value> {
+export function list<Value>(parse: (text: string) => Value): Parser<Value> {
   return Object.assign(parse, { json: { kind: "list" } } as const);
 }
 

@@ -63,6 +63,22 @@ export const MINIO_SETTINGS: readonly Row[] = [
     "NOTIFY_WEBHOOK_ENABLE* NOTIFY_WEBHOOK_ENDPOINT* NOTIFY_WEBHOOK_AUTH_TOKEN*",
     "Defines a webhook for bucket notifications.",
   ),
+  honored("IDENTITY_OPENID_CONFIG_URL", "Sets `--openid-url`."),
+  honored("IDENTITY_OPENID_CLIENT_ID", "Sets `--openid-client-id`."),
+  honored(
+    "IDENTITY_OPENID_CLIENT_SECRET IDENTITY_OPENID_CLIENT_SECRET_FILE",
+    "Sets `--openid-client-secret`.",
+  ),
+  honored("IDENTITY_OPENID_DISPLAY_NAME", "Sets `--openid-name`."),
+  honored("IDENTITY_OPENID_CLAIM_NAME", "Sets `--openid-claim`."),
+  honored("IDENTITY_OPENID_ROLE_POLICY", "Sets `--openid-policies`."),
+  honored("IDENTITY_OPENID_CLAIM_USERINFO", "Sets `--openid-userinfo`."),
+  honored("IDENTITY_OPENID_REDIRECT_URI", "Sets `--openid-redirect-uri`."),
+  honored(
+    "IDENTITY_OPENID_SCOPES",
+    "Sets `--openid-scopes`. The default is every scope that the provider advertises.",
+  ),
+  honored("IDENTITY_OPENID_ENABLE", "With `off`, disables the other variables of its family."),
   honored(
     "DEFAULT_BUCKETS",
     "Creates missing buckets, from a list of `NAME[:none|download|upload|public]`.",
@@ -82,6 +98,10 @@ export const MINIO_SETTINGS: readonly Row[] = [
   harmless(
     "--log-dir= --log-size= --log-prefix= --log-compress LOG_* LOGGER_* SERVER_DEBUG DSYNC_TRACE CONSOLE_DEBUG_LOGLEVEL HTTP_TRACE",
     "zs3 writes its log to stderr.",
+  ),
+  harmless(
+    "IDENTITY_OPENID_COMMENT IDENTITY_OPENID_REDIRECT_URI_DYNAMIC",
+    "zs3 keeps no comment, and redirects to the browser's address unless the console has a URL.",
   ),
   harmless("FS_OSYNC", "By default, zs3 flushes every write before it acknowledges it."),
   harmless("API_SECURE_CIPHERS", "zs3 offers only the secure ciphers of TLS 1.2 and 1.3."),
@@ -140,6 +160,10 @@ export const MINIO_SETTINGS: readonly Row[] = [
     OFF,
   ),
   refused("KMS_*", "zs3 uses no external key server. Give it a key in `MINIO_KMS_SECRET_KEY`."),
+  refused(
+    "IDENTITY_OPENID_*",
+    "zs3 supports one OpenID provider, whose variables have no name suffix, and no claim prefix or vendor API.",
+  ),
   refused("IDENTITY_*", "zs3 does not support this identity provider."),
   refused("POLICY_* IAM_*", "zs3 evaluates policies itself and calls no plugin."),
   refused("AUDIT_*", "zs3 sends no audit events. Collect its log, which has every request."),

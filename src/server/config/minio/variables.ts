@@ -54,9 +54,19 @@ export function findMinioValue(variable: string, environment: Environment): stri
 
 /** Returns whether MINIO_BROWSER disables the console. Throws UsageError for an invalid value. */
 export function isBrowserOff(environment: Environment): boolean {
-  const text = translateSwitch(findMinioValue("MINIO_BROWSER", environment) ?? "on");
+  return isOff("MINIO_BROWSER", environment);
+}
+
+/** Returns whether MINIO_IDENTITY_OPENID_ENABLE turns the variable off. Throws UsageError. */
+export function isDisabledOpenId(variable: string, environment: Environment): boolean {
+  if (!variable.startsWith("MINIO_IDENTITY_OPENID_")) return false;
+  return isOff("MINIO_IDENTITY_OPENID_ENABLE", environment);
+}
+
+function isOff(variable: string, environment: Environment): boolean {
+  const text = translateSwitch(findMinioValue(variable, environment) ?? "on");
   if (text === "true" || text === "false") return text === "false";
-  throw new UsageError(`MINIO_BROWSER must be on or off, not ${JSON.stringify(text)}`);
+  throw new UsageError(`${variable} must be on or off, not ${JSON.stringify(text)}`);
 }
 
 /** Splits `HOST:PORT`. The host may be empty. */

@@ -9,10 +9,11 @@ import { formatDateTime } from "../../parts/format.ts";
 import { Icon } from "../../parts/icon.tsx";
 import { notifyError } from "../../parts/notices.tsx";
 import { goTo, linkTo } from "../../parts/route.ts";
-import { Empty, Failure, Loading } from "../../parts/states.tsx";
+import { Empty, Loading } from "../../parts/states.tsx";
 import { useStore } from "../../parts/store.ts";
 import { droppedFiles } from "../../uploads/dropped_files.ts";
 import { addUploads, arrivals } from "../../uploads/uploads.ts";
+import { ListingFailure } from "../folder_list.tsx";
 import { type Action, ActionDialog } from "./action_dialog.tsx";
 import { type EntryOrder, nextOrder, sortEntries } from "./entry_order.ts";
 import { FolderActions, SelectionActions, UploadButtons } from "./object_actions.tsx";
@@ -110,7 +111,7 @@ export function ObjectsPage({ bucket, prefix, at, openKey }: ObjectsPageProps) {
             )}
         </div>
         {list.error !== undefined
-          ? <Failure error={list.error} onRetry={refresh} />
+          ? <ListingFailure {...{ bucket, prefix }} error={list.error} onRetry={refresh} />
           : list.isLoading
           ? <Loading />
           : isEmpty

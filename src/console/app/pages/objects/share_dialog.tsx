@@ -24,14 +24,18 @@ export function ShareDialog({ bucket, objectKey, onClose }: ShareDialogProps) {
     () => client.link({ path: pathOf(bucket, objectKey) }, Number(seconds)),
     [seconds],
   );
-  const end = new Date(Date.now() + 1000 * Number(seconds));
+  const { signOn } = client.session;
+  const end = new Date(
+    Math.min(Date.now() + 1000 * Number(seconds), signOn?.expiresMs ?? Infinity),
+  );
   return (
     <Dialog title="Share a link" onClose={onClose}>
       <Choice label="Expires after" value={seconds} options={TIMES} onChange={setSeconds} />
       <CopyText label="Link" text={link} />
       <p class="hint">
-        Anyone with the link can read this object until{" "}
-        {formatDateTime(end)}. The link expires early if your access key is deleted.
+        Anyone with the link can read this object until {formatDateTime(end)}. {signOn
+          ? "A link cannot outlast your session."
+          : "The link expires early if your access key is deleted."}
       </p>
     </Dialog>
   );

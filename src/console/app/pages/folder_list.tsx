@@ -1,0 +1,74 @@
+/** Links to the folders that a user may open without being allowed to list their parents. */
+
+import type { Client } from "../api/client.ts";
+import { hasCode } from "../api/server_error.ts";
+import { useClient } from "../parts/client_context.ts";
+import { Icon } from "../parts/icon.tsx";
+import { linkTo } from "../parts/route.ts";
+import { Failure, Loading } from "../parts/states.tsx";
+import { useLoad } from "../parts/use_load.ts";
+
+interface Folder {
+  readonly bucket: string;
+  readonly prefix: string;
+}
+
+/** Returns the folders that the user's policies name, or none if the server cannot report them. */
+export async function findFolders(client: Client, signal: AbortSignal): Promise<readonly Folder[]> {
+  try {
+    return (await (await client.send({ path: "/_zs3/folders", signal })).json()).folders;
+  } catch {
+    return [];
+  }
+}
+
+export function FolderList({ folders }: { readonly folders: readonly Folder[] }) {
+  return (
+    <table class="list">
+      <thead>
+        <tr>
+          <th>Folders that you can open</th>
+        </tr>
+      </thead>
+      <tbody>
+        {folders.map(({ bucket, prefix }) => (
+          <tr key={`${bucket}/${prefix}`}>
+            <td class="name">
+              <a href={linkTo({ page: "objects", bucket, prefix })}>
+                <Icon name="folder" />
+                <span>{`${bucket}/${prefix}`}</span>
+              </a>
+            </td>
+          </tr>
+        ))}
+      </tbody>
+    </table>
+  );
+}
+
+interface ListingFailureProps extends Folder {
+  readonly error: unknown;
+  readonly onRetry: () => void;
+}
+
+/** Reports a failed listing. If access was denied, it offers the bucket's permitted folders. */
+export function ListingFailure({ bucket, prefix, error, onRetry }: ListingFailureProps) {
+  const client = useClient();
+  const isDenied = hasCode(error, "AccessDenied");
+  const { value } = useLoad(
+    (signal) => isDenied ? findFolders(client, signal) : Promise.resolve([]),
+    [isDenied],
+  );
+  if (value === undefined) return <Loading />;
+  const folders = value.filter((folder) => folder.bucket === bucket);
+  // If this folder is permitted, something else was denied, such as listing its versions.
+  if (folders.length === 0 || folders.some((folder) => prefix === folder.prefix)) {
+    return <Failure error={error} onRetry={onRetry} />;
+  }
+  return (
+    <>
+      <p class="toolbar hint">Your access to this bucket is limited to some of its folders.</p>
+      <FolderList folders={folders} />
+    </>
+  );
+}
