@@ -177,7 +177,7 @@ Deno.test({ name: "console: single sign-on", ignore: chromium === undefined }, a
     const admin = adminOf(other);
     await admin.s3("PUT", "/pages");
     await admin.s3("PUT", "/pages/a.html", "<p>", { "content-type": "text/html" });
-    const response = await fetch(await admin.presign("/pages/a.html"));
+    const response = await fetch(other.url + await admin.presign("/pages/a.html"));
     await response.body.cancel();
     assertStringIncludes(response.headers.get("content-security-policy"), "sandbox");
   });
