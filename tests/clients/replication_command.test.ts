@@ -4,6 +4,8 @@ import { assert, assertEquals, assertMatch, assertRejects, assertThrows } from "
 import { checksumOf } from "../../src/base/hashes/checksum.ts";
 import { parseConfig } from "../../src/server/config/config.ts";
 import { UsageError } from "../../src/server/config/usage_error.ts";
+import { openOfflineNode } from "../../src/server/deployments/peers.ts";
+import { lineLog } from "../../src/server/log.ts";
 import { openFileStore } from "../../src/standalone/file_store.ts";
 import { allVersions } from "../../src/store/all_versions.ts";
 import type { ObjectStore } from "../../src/store/object_store.ts";
@@ -231,6 +233,22 @@ Deno.test("a restore survives faults, resumes, and keeps newer objects", async (
   const refused = runInProcess([...words, `--data-dir=${temp.path}/unused`], wrong);
   await assertRejects(() => refused, Error, "SignatureDoesNotMatch");
   assertThrows(() => Deno.statSync(`${temp.path}/unused`), Deno.errors.NotFound);
+});
+
+Deno.test("a restore into a cluster node encrypts with the cluster's key", async () => {
+  await using target = await startZs3({ buckets: ["copy"] });
+  await using temp = await TempDir.make();
+  using remote = openRemote(target, "copy");
+  const headers = { "x-amz-server-side-encryption": "AES256" };
+  await remote.call("secret", { method: "PUT", headers, body: bytesOf("classified") });
+  const keys = { ZS3_ENCRYPTION_KEYS: `key:${patternBytes(32).toBase64()}` };
+  const node = ["--distributed", `--data-dir=${temp.path}`];
+  const words = ["replication", "restore", "photos", `--from=${target.url}/copy`, ...node];
+  const { code, output } = await runInProcess(words, { ...remoteCredentials(target), ...keys });
+  assertEquals(code, 0, output);
+  await using opened = await openOfflineNode(parseConfig(node, keys), lineLog("off", () => {}));
+  const [restored] = await dump(opened.store, "photos");
+  assertEquals([restored?.hash, restored?.isEncrypted], [md5(bytesOf("classified")), true]);
 });
 
 Deno.test("an import trusts the system's CA store", async () => {

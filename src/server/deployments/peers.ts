@@ -204,7 +204,8 @@ export async function openOfflineNode(
   const dataDir = await prepareDataDir(config.dataDir);
   await using opened = new AsyncDisposableStack();
   const content = opened.use(await openContent(config, log));
-  const node = opened.use(await openAlone(content, await openNodeId({ dataDir }), log));
+  const id = await openNodeId({ dataDir });
+  const node = opened.use(await openAlone(content, id, log, config.encryptionKeys));
   if (node.members().length > 1) {
     throw new StartError(
       `${dataDir} belongs to a cluster of several nodes: start the cluster and copy the data through the S3 API`,
@@ -220,10 +221,12 @@ export function openAlone(
   content: ClusterNodeOptions["content"],
   id: string,
   log: Log,
+  encryptionKeys: Config["encryptionKeys"] = [],
 ): Promise<ClusterNode> {
   const refuse = () => Promise.reject(new PeerError("unreachable", "this node is offline"));
   return ClusterNode.open({
     self: { id, address: "" },
+    encryptionKeys,
     content,
     transport: { identify: refuse, call: refuse },
     timers: systemTimers,
