@@ -67,7 +67,7 @@ export async function answerConsole(
     const isPage = name === "" || (signOn !== undefined && `/${name}` === CALLBACK_PATH);
     const file = isPage ? await pack("html", pageText(s3, basePath, signOn)) : files.get(name);
     if (file === undefined) return plain(404, "There is no such page.\n");
-    return fileReply(request, file, securityPolicy(s3, authority));
+    return fileReply(request, file, securityPolicy(s3, authority, signOn !== undefined));
   } catch (error) {
     packedFiles = undefined;
     return plain(500, `Cannot bundle the console from its sources: ${error}\n`);
@@ -119,7 +119,7 @@ function pageText(
  * Builds the Content Security Policy. It allows only the console's own files and responses from the
  * S3 endpoint, so that a previewed object cannot run scripts in the console's origin.
  */
-function securityPolicy({ port, url }: S3Address, authority: string): string {
+function securityPolicy({ port, url }: S3Address, authority: string, hasSignOn: boolean): string {
   const host = /^[\w.[\]:-]+$/.test(authority) ? `${hostOf(authority)}:${port}` : "";
   const s3 = url ?? (host === "" ? "" : `http://${host} https://${host}`);
   return [
@@ -129,7 +129,7 @@ function securityPolicy({ port, url }: S3Address, authority: string): string {
     `img-src 'self' blob: ${s3}`,
     `media-src ${s3}`,
     `frame-src ${s3}`,
-    `connect-src 'self' ${s3}`,
+    `connect-src ${hasSignOn ? "'self' " : ""}${s3}`,
     "base-uri 'none'",
     `form-action ${s3}`, // A form starts the download of a ZIP file.
     "frame-ancestors 'none'",

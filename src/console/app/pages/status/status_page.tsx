@@ -17,7 +17,7 @@ const EVERY_MS = 10_000;
 export function StatusPage() {
   const client = useClient();
   const { value: first, error, reload } = useLoad((signal) => readStatus(client, signal), []);
-  if (hasCode(error, "AccessDenied")) {
+  if (hasCode(error, "AccessDenied", "InvalidAccessKeyId")) {
     return (
       <Empty icon="lock" title="For administrators">
         <p>Sign in as an administrator to see the server's status.</p>
