@@ -1,7 +1,7 @@
 /** Every header and query parameter that minio-go adds to S3 either works or is refused. */
 
 import { assertEquals } from "@std/assert";
-import { texts } from "../../support/s3_client.ts";
+import { openTestServer, texts } from "../../support/s3_client.ts";
 import { openBucketServer } from "../../support/uploads.ts";
 
 const REFUSED: readonly (readonly [method: string, target: string, header?: string])[] = [
@@ -112,4 +112,15 @@ Deno.test("an invalid versioning exclusion is refused", async () => {
     assertEquals((await put("Enabled", rest)).code, "MalformedXML");
   }
   assertEquals(texts((await send("GET", "/bucket?versioning")).text, "Status"), []);
+});
+
+Deno.test("recreating an imported bucket is BucketAlreadyOwnedByYou, as in MinIO", async () => {
+  const server = await openTestServer();
+  const settings = { fromMinio: "{}" };
+  await server.store.createBucket("imported", { owner: undefined, acl: "private", settings });
+  for (const who of ["admin", "alice"] as const) {
+    const reply = await server.as(who)("PUT", "/imported");
+    assertEquals([reply.status, reply.code], [409, "BucketAlreadyOwnedByYou"]);
+  }
+  assertEquals((await server.as("reader")("PUT", "/imported")).code, "AccessDenied");
 });

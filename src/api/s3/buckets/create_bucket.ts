@@ -99,7 +99,8 @@ async function findOrCreate(
 
 /**
  * Throws BucketAlreadyExists if the bucket has another owner. Otherwise throws
- * BucketAlreadyOwnedByYou, except in us-east-1.
+ * BucketAlreadyOwnedByYou, except in us-east-1. A bucket that was imported from MinIO has no owner,
+ * and its clients expect BucketAlreadyOwnedByYou, which MinIO returns to every caller.
  */
 function checkExisting(
   existing: BucketInfo,
@@ -107,6 +108,9 @@ function checkExisting(
   services: Services,
 ): void {
   const details = { BucketName: existing.name };
+  if (existing.settings?.fromMinio !== undefined) {
+    throw new S3Error("BucketAlreadyOwnedByYou", { details });
+  }
   if (existing.owner !== owner) throw new S3Error("BucketAlreadyExists", { details });
   const mayRepeat = region === LENIENT_REGION && regionOf(existing, services) === LENIENT_REGION;
   if (!mayRepeat) throw new S3Error("BucketAlreadyOwnedByYou", { details });
