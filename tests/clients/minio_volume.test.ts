@@ -154,6 +154,7 @@ Deno.test("zs3 takes over MinIO's volume", { ignore: !minio || !mcTool }, async 
       {
         await using server = await openMinio();
         assertEquals(await readObjects(server.url), expected.objects);
+        await assertRejects(() => remove(), StartError, "MinIO has used");
       }
       await assertRejects(() => open(environment), StartError, "MinIO has used");
       await Deno.remove(`${folder}/.minio-import`);

@@ -46,6 +46,13 @@ export async function removeMinioFiles(transfer: Transfer): Promise<number> {
   const isResumed = state?.phase === "removing" &&
     (state.minioStart === minioStart || await findMinioFormat(volume) === undefined);
   if (!isResumed) {
+    // Verification detects neither an idle MinIO nor changes to tags, locks and policies.
+    if (state !== undefined && state.minioStart !== minioStart && !config.isForced) {
+      throw new StartError(
+        `MinIO has used ${volume} since zs3 imported it, and may still be running: nothing was ` +
+          "deleted. To discard the changes made through MinIO, stop it and add --force",
+      );
+    }
     const { verified, missing, damaged } = await verify(volume, copy.store, transfer);
     print(`verified ${count(verified, "version")}`);
     if (damaged > 0) {
