@@ -113,11 +113,12 @@ function treatmentOf(variable: string, environment: Environment): string {
 
 /**
  * Returns whether the variable belongs to a target that `…_ENABLE[_NAME]=off` disables. The switch
- * with the variable's own suffix takes precedence over the one without a suffix.
+ * with the variable's own suffix takes precedence over the one without a suffix. A target has at
+ * least two words, such as NOTIFY_KAFKA, so an application's own MINIO_ENABLE disables nothing.
  */
 function isSwitchedOff(variable: string, environment: Environment): boolean {
   const [own] = listSet(environment).filter((name) => {
-    const [, family, suffix = ""] = /^(.+_)ENABLE(_.+)?$/.exec(name) ?? [];
+    const [, family, suffix = ""] = /^(MINIO_.+_.+_)ENABLE(_.+)?$/.exec(name) ?? [];
     return family !== undefined && variable.startsWith(family) && variable.endsWith(suffix);
   }).sort((a, b) => b.length - a.length);
   return own !== undefined && OFF.includes(findMinioValue(own, environment)?.toLowerCase() ?? "");
