@@ -98,12 +98,9 @@ Deno.test("losing a race to create a bucket behaves like recreating it", async (
   for (const [region, who, status, code] of AGAIN) {
     const own = await openMemoryStore();
     const store = changedStore(own, {
-      listBuckets: async () => {
-        const buckets = await own.listBuckets();
-        if (buckets.length === 0) {
-          await own.createBucket("bkt", { owner: "ALICEKEY", acl: "private" });
-        }
-        return buckets;
+      createBucket: async (name, init) => {
+        await own.createBucket(name, { owner: "ALICEKEY", acl: "private" });
+        await own.createBucket(name, init);
       },
     });
     const server = await openTestServer({ region, store });
