@@ -45,6 +45,7 @@ import { Registers } from "./consensus/registers.ts";
 import { Replica } from "./consensus/replica.ts";
 import { CLUSTER_RULES, type ClusterRules } from "./rules.ts";
 import { Placement, placeOf } from "./placement.ts";
+import { findReplacedAt } from "./replacement.ts";
 import { STAGE } from "./stages.ts";
 import { isMemberKey, type MemberKey, nodeOf } from "../members/member.ts";
 import { Sync } from "./consensus/sync.ts";
@@ -305,6 +306,8 @@ export class ClusterNode implements AsyncDisposable {
    * rejoin. Throws InvalidArgument or InvalidRequest.
    */
   async remove(name: string, isForced: boolean): Promise<NodeId> {
+    const replaced = findReplacedAt(name, this.members(), this.#options.goneAfterMs);
+    if (replaced !== undefined && !isForced) return nodeOf(replaced.member);
     const staying = new Set(this.#membership.staying());
     const others = this.members().filter(({ member }) => staying.has(member)).map((info) => ({
       member: info.member,

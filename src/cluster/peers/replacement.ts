@@ -1,7 +1,7 @@
 /**
  * Recognizes a member whose machine has returned with an empty disk, and therefore with a new node
  * id. The new node cannot join until the old member is evicted, and the old member will not return,
- * so the others evict it without waiting for `--gone-after`. Both functions are pure.
+ * so the others evict it without waiting for `--gone-after`. All functions are pure.
  */
 
 import { LIMITS } from "../../base/limits.ts";
@@ -27,6 +27,24 @@ export function isReplaced(old: MemberInfo, members: readonly MemberInfo[]): boo
   if (successor === undefined || successor.stage === STAGE.settled) return false;
   return old.stage === STAGE.known ||
     members.every((other) => other.member === old.member || !isMissing(other));
+}
+
+/**
+ * Returns the member that a reachable node has replaced at the address within `withinMs`. A script
+ * that starts the new node and then removes the old one by its address means that member.
+ */
+export function findReplacedAt(
+  address: string,
+  members: readonly MemberInfo[],
+  withinMs: number,
+): MemberInfo | undefined {
+  const here = members.filter((member) => member.address === address);
+  const isLost = ({ stage, heardAgoMs = Infinity }: MemberInfo) =>
+    isStaying(stage) && heardAgoMs >= LIMITS.watchIntervalMs;
+  if (here.some(isLost)) return undefined;
+  return here.find(({ stage, isDisplaced, heardAgoMs = Infinity }) =>
+    isDisplaced && !isStaying(stage) && heardAgoMs < withinMs
+  );
 }
 
 function findSuccessor(old: MemberInfo, members: readonly MemberInfo[]): MemberInfo | undefined {

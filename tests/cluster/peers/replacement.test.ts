@@ -23,6 +23,10 @@ for (const [how, bootstrap] of [["with", [contactOf(0).address]], ["without", []
       assertEquals(members.map(({ member, stage }) => [member, stage]).sort(), expected);
     }
     assertEquals(bench.content(3).blocks.stats().blocks, 1);
+    assertEquals(
+      await bench.drive(bench.node(0).remove(contactOf(2).address, false)),
+      contactOf(2).id,
+    );
     bench.isolate(0);
     assertEquals(await bench.get(3, "key"), TEXT);
   });
