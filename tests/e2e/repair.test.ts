@@ -185,6 +185,14 @@ Deno.test("a single server repairs from a target whose copy has the recorded has
   await server.scrub();
   await server.untilDamaged();
   assertEquals((await server.send("GET", "/bkt/both")).bytes, LARGE);
+
+  // An intact body in the cache must not pass for an intact file.
+  await server.restart(undefined, [flag, "--threads=1"]);
+  assertEquals((await server.send("GET", "/bkt/small")).bytes, SMALL);
+  await server.flip("bkt/small");
+  await server.scrub();
+  await untilRepaired(server, 1);
+  assertEquals(Deno.readFileSync(`${server.dataDir}/bkt/small`), SMALL);
 });
 
 Deno.test("damage that only replication has read is not copied, and becomes known", async () => {

@@ -13,6 +13,7 @@ export function fileIntegrity(
   return {
     damaged,
     check: (watch, from) => new StoreCheck(store, watch).run(from),
+    uncache: ({ bucket, key }) => catalog.read.hot.forget(bucket, key),
     async keepAside({ blob }, aside) {
       if (blob.kind === "bytes") return await Deno.writeFile(aside(), blob.bytes);
       if (blob.kind !== "file") return;

@@ -1,7 +1,7 @@
 /** Defines what the scrub and the repair job need from a running engine, and what they report. */
 
 import type { StoredObject } from "../model.ts";
-import type { ObjectInfo } from "../object_store.ts";
+import type { ObjectInfo, Target } from "../object_store.ts";
 import type { CheckPoint, CheckWatch } from "./check.ts";
 import type { DamagedObjects } from "./damaged_objects.ts";
 
@@ -14,6 +14,8 @@ export interface Integrity<Blob = unknown> {
    * since the last call.
    */
   traceLostBlocks?(pace: CheckWatch["pace"]): Promise<boolean>;
+  /** Drops a cached body, which would hide the state of the bytes on disk. */
+  uncache?(target: Target): void;
   /** Restores this node's copy of the object from its peers. `aside` receives the damaged bytes. */
   repairFromPeers?(object: ObjectInfo, aside: () => string): Promise<void>;
   /** Preserves the damaged bytes of an object at the path that `aside` creates. */

@@ -118,6 +118,7 @@ export class Repair {
   /** Removes the entry, or throws the reason why the object is still damaged. */
   async #repair(entry: DamagedObject, signal: AbortSignal): Promise<void> {
     const { integrity, log } = this.#options;
+    integrity.uncache?.(entry);
     const found = await this.#find(entry);
     if (found === undefined) return integrity.damaged.remove(entry);
     await integrity.repairFromPeers?.(found.info, () => this.#createAsidePath(entry));
