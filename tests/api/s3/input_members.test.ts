@@ -86,7 +86,7 @@ const HARMLESS_HEADERS = [
     "It waives a safeguard. The owner can always replace or delete the policy.",
   ],
   [
-    "PutObjectLockConfiguration",
+    "PutObjectLockConfiguration PutBucketReplication",
     "x-amz-bucket-object-lock-token",
     "AWS no longer requires the token to enable object lock on an existing bucket.",
   ],
@@ -112,6 +112,7 @@ const PARSERS = {
   ObjectLockConfiguration: "lock/bucket_lock.ts",
   OwnershipControls: "buckets/public_access.ts",
   PublicAccessBlockConfiguration: "buckets/public_access.ts",
+  ReplicationConfiguration: "../replication/replication_document.ts",
   RequestPaymentConfiguration: "buckets/idle_settings.ts",
   Retention: "lock/object_lock.ts",
   ServerSideEncryptionConfiguration: "buckets/bucket_encryption.ts",
@@ -128,6 +129,18 @@ const REFUSED_ELEMENTS = [
   ["PutBucketLifecycleConfiguration", "LifecycleConfiguration/Rule/NoncurrentVersionTransition"],
   ["PutBucketLogging", "BucketLoggingStatus/LoggingEnabled/TargetGrants/Grant"],
   ["PutBucketNotificationConfiguration", "NotificationConfiguration/EventBridgeConfiguration"],
+  ...[
+    ...["Filter/Tag/Key", "Filter/Tag/Value", "Filter/And/Tag/Key", "Filter/And/Tag/Value"],
+    ...["Filter/Not", "Filter/Or", "Filter/And/Not", "Filter/And/Or"],
+    ...[
+      "Account",
+      "AccessControlTranslation",
+      "EncryptionConfiguration",
+      "Metrics",
+      "ReplicationTime",
+    ]
+      .map((name) => `Destination/${name}`),
+  ].map((path) => ["PutBucketReplication", `ReplicationConfiguration/Rule/${path}`]),
   ["PutObjectLockConfiguration", "ObjectLockConfiguration/Rule/DefaultRetention/DefaultEventHold"],
   ["PutObjectRetention", "Retention/EventHold"],
   ["PutObjectRetention", "Retention/EventHoldDuration"],
@@ -217,10 +230,13 @@ Deno.test("the members that are listed as refused are refused", async () => {
   }
   for (const [operation, path] of REFUSED_ELEMENTS) {
     const elements = path.split("/");
-    const enabled = (name: string) =>
-      name === "ObjectLockConfiguration" ? "<ObjectLockEnabled>Enabled</ObjectLockEnabled>" : "";
+    const required = {
+      ObjectLockConfiguration: "<ObjectLockEnabled>Enabled</ObjectLockEnabled>",
+      ...(operation === "PutBucketReplication" &&
+        { Rule: "<Status>Enabled</Status>", Destination: "<Bucket>arn:aws:s3:::b</Bucket>" }),
+    };
     const body = elements.reduceRight(
-      (xml, name) => `<${name}>${enabled(name)}${xml}</${name}>`,
+      (xml, name) => `<${name}>${required[name] ?? ""}${xml}</${name}>`,
       "",
     );
     const { status, text } = await call(operation, {}, body);
