@@ -80,6 +80,7 @@ Deno.test("a refused feature that is switched off does not stop the server", () 
   for (const environment of accepted) assertEquals(parse("serve", environment).command, "serve");
   const refused = [
     { MINIO_API_ROOT_ACCESS: "off" },
+    { MINIO_SSE_AUTO_ENCRYPTION: "on" },
     { MINIO_API_ROOT_ACCESS: "off", MINIO_ENABLE: "false" },
     { MINIO_AUDIT_WEBHOOK_ENABLE: "off", MINIO_AUDIT_WEBHOOK_ENABLE_A: "on" },
     { MINIO_NOTIFY_KAFKA_ENABLE_A: "off", MINIO_NOTIFY_KAFKA_BROKERS_B: "x" },

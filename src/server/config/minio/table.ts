@@ -160,6 +160,7 @@ export const MINIO_SETTINGS: readonly Row[] = [
     OFF,
   ),
   refused("KMS_*", "zs3 uses no external key server. Give it a key in `MINIO_KMS_SECRET_KEY`."),
+  refused("SSE_*", "Use `MINIO_KMS_SECRET_KEY` and `MINIO_KMS_AUTO_ENCRYPTION`."),
   refused(
     "IDENTITY_OPENID_*",
     "zs3 supports one OpenID provider, whose variables have no name suffix, and no claim prefix or vendor API.",
