@@ -27,8 +27,8 @@ export async function lintImageScripts(): Promise<void> {
 }
 
 /**
- * Checks what a linter cannot: a server that drops root, data in a volume, an externally reachable address,
- * and existing COPY sources.
+ * Checks what a linter cannot: a server that drops root, data in a volume, an externally reachable
+ * address, and existing COPY sources.
  */
 export async function checkDockerfile(): Promise<void> {
   const lines = await readInstructions();

@@ -32,7 +32,9 @@ export function withStoredKey<T extends Target>(store: Settings, target: T): T {
   return key === "" ? target : { ...target, key };
 }
 
-/** Returns the bucket's policy as its author wrote it, which for an imported one is MinIO's text. */
+/**
+ * Returns the bucket's policy as its author wrote it, which for an imported one is MinIO's text.
+ */
 export function findPolicySource({ policy, settings }: BucketInfo): string | undefined {
   const origin: MinioOrigin = JSON.parse(settings?.fromMinio ?? "{}");
   return origin.policy?.document === policy ? origin.policy?.source : policy;

@@ -131,8 +131,8 @@ export class Store<Blob, Index extends KeyIndex<Blob> = KeyIndex<Blob>> implemen
 
   /**
    * Replaces the bytes of a current version with `copy`, which must have the recorded ETag. The
-   * version keeps its id, time and metadata, and no event is sent. Throws BlobGone if the version is
-   * no longer current.
+   * version keeps its id, time and metadata, and no event is sent. Throws BlobGone if the version
+   * is no longer current.
    */
   async replaceBytes(
     damaged: api.ObjectInfo,

@@ -1,4 +1,6 @@
-/** Fills a real MinIO with data that uses its features, and records how a server answers about it. */
+/**
+ * Fills a real MinIO with data that uses its features, and records how a server answers about it.
+ */
 
 import { createHash } from "node:crypto";
 import { AwsClient } from "aws4fetch";

@@ -1,4 +1,6 @@
-/** Tests `zs3 replication` and `zs3 import --from=URL` against real zs3, MinIO and Garage servers. */
+/**
+ * Tests `zs3 replication` and `zs3 import --from=URL` against real zs3, MinIO and Garage servers.
+ */
 
 import { assert, assertEquals, assertMatch, assertRejects, assertThrows } from "@std/assert";
 import { checksumOf } from "../../src/base/hashes/checksum.ts";

@@ -1,4 +1,6 @@
-/** Tests the console's file operations in one browser and on one server. Skipped without Chromium. */
+/**
+ * Tests the console's file operations in one browser and on one server. Skipped without Chromium.
+ */
 
 import { assert, assertEquals } from "@std/assert";
 import { testAccess } from "../console/files/access.ts";

@@ -92,7 +92,8 @@ Deno.test("replication converges after kills of the source and outages of the ta
       if (round === 0) {
         await run(program, "add", "photos", `--to=${target.url}/copy`, "--deletions");
       }
-      // The rounds cycle through a target that returns errors, one that stops, and one that returns.
+      // The rounds cycle through a target that returns errors, one that stops, and one that
+      // returns.
       if (round % 3 === 0) {
         await target.inject({
           probability: 0.2,

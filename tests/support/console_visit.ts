@@ -21,7 +21,9 @@ export function stepsOf(t: Deno.TestContext) {
 
 export interface ConsoleOptions extends ProgramOptions {
   readonly browserFlags?: readonly string[];
-  /** Whether Puppeteer receives an event for each request, which slows the page. Defaults to true. */
+  /**
+   * Whether Puppeteer receives an event for each request, which slows the page. Defaults to true.
+   */
   readonly watchesNetwork?: boolean;
 }
 

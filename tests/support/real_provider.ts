@@ -5,7 +5,9 @@ import { once } from "node:events";
 import { createServer } from "node:http";
 import Provider from "oidc-provider";
 
-/** `accounts` holds the claims of each account. Call `register` once the redirect URIs are known. */
+/**
+ * `accounts` holds the claims of each account. Call `register` once the redirect URIs are known.
+ */
 export async function openRealProvider(accounts: Readonly<Record<string, object>>) {
   const { privateKey } = await generateKeyPair("RS256", { extractable: true });
   const jwks = { keys: [await exportJWK(privateKey)] };

@@ -135,7 +135,9 @@ export function arnOf(kind: EntityKind, { path, name }: Pick<Entity, "path" | "n
   return `arn:aws:iam::${ACCOUNT}:${kind}${path}${name}`;
 }
 
-/** Returns whether all of a user's access keys are inactive, which disables its service accounts. */
+/**
+ * Returns whether all of a user's access keys are inactive, which disables its service accounts.
+ */
 export function isDisabled({ keys }: User): boolean {
   return keys.length > 0 && keys.every(({ isActive }) => !isActive);
 }

@@ -28,7 +28,7 @@ export interface OpenIdConfig {
 export type Grant =
   /** The policies that a claim of the user's token names. */
   | { readonly kind: "claim"; readonly claim: string }
-  /** The same policies for all users. */
+  /** A fixed list of policies, which every user gets. */
   | { readonly kind: "policies"; readonly names: readonly string[] }
   /** An IAM role, whose trust policy decides who may sign in. */
   | { readonly kind: "role"; readonly arn: string };

@@ -114,7 +114,8 @@ async function discover(url: string, issuer: string | undefined): Promise<Discov
     throw new Error(`the issuer in ${url} is ${found}, and must equal the provider's URL`);
   }
   const keysUrl = requireEndpoint(metadata, "jwks_uri", url);
-  // Only the operator may choose plain HTTP across a network. Microsoft's key URLs can have a query.
+  // Only the operator may choose plain HTTP across a network. Microsoft's key URLs can have a
+  // query.
   if (issuer !== undefined && !isProviderUrl(keysUrl.replace(/\?.*/, ""))) {
     throw new Error(`the jwks_uri in ${url} is not an https URL`);
   }

@@ -152,7 +152,9 @@ export async function assumeRoleWithWebIdentity(call: ServiceCall): Promise<Resu
   return { ...result, SubjectFromWebIdentityToken: subject, Audience: audience, Provider: arn };
 }
 
-/** Issues credentials with the policies that a claim or the configuration selects, as MinIO does. */
+/**
+ * Issues credentials with the policies that a claim or the configuration selects, as MinIO does.
+ */
 async function issueForOpenIdUser(call: ServiceCall, config: OpenIdConfig): Promise<Result> {
   const { input, store, nowMs } = call;
   input.ignore("RoleSessionName");
@@ -182,8 +184,9 @@ async function issueForOpenIdUser(call: ServiceCall, config: OpenIdConfig): Prom
 
 /**
  * Returns whether the ARN stands for no role of this server. MinIO ignores the ARN, so its clients
- * send none or an invented one, and expect the caller's own permissions. An ARN is not a placeholder
- * if only its account is wrong, because the caller would get more permissions than it asked for.
+ * send none or an invented one, and expect the caller's own permissions. An ARN is not a
+ * placeholder if only its account is wrong, because the caller would get more permissions than it
+ * asked for.
  */
 function isPlaceholder(roleArn: string, { roles }: Identities): boolean {
   const [, account, resource = ""] = /^arn:aws[\w-]*:iam::([^:]*):?(.*)/s.exec(roleArn) ?? [];

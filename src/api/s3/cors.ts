@@ -132,8 +132,8 @@ function readQuestion(request: IncomingRequest): CorsRequest {
 
 /**
  * Returns the rules that apply to `origin`. The console is always allowed. Other origins are
- * subject to `--cors-origins` and to the bucket's rules. Without either, every origin is allowed, or
- * only local origins while the default credentials are in use.
+ * subject to `--cors-origins` and to the bucket's rules. Without either, every origin is allowed,
+ * or only local origins while the default credentials are in use.
  */
 async function findRules(
   operation: Operation,

@@ -8,7 +8,7 @@ import { isMinioHeader } from "../../base/http/incoming_request.ts";
 
 const FORCE_DELETE = "x-minio-force-delete";
 
-/** What to do instead, by the start of the name. */
+/** The advice for each refused header, by the prefix of the header's name. */
 const ALTERNATIVES = [
   [FORCE_DELETE, "Use `mc rm --recursive --versions --force` instead."],
   ["x-minio-force-create", "Create the bucket without it, and change its settings separately."],

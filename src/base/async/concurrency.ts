@@ -36,8 +36,8 @@ export class TimeSlice {
 }
 
 /**
- * Passes each page to `take`, yielding to the event loop whenever `turn` is over. Returns the milliseconds
- * spent reading and processing pages, excluding the pauses.
+ * Passes each page to `take`, yielding to the event loop whenever `turn` is over. Returns the
+ * milliseconds spent reading and processing pages, excluding the pauses.
  */
 export async function forEachBatch<Page>(
   pages: Iterable<Page>,

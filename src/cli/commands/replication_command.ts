@@ -1,4 +1,6 @@
-/** `zs3 replication`: manages the replication targets of a running server, and restores from one. */
+/**
+ * `zs3 replication`: manages the replication targets of a running server, and restores from one.
+ */
 
 import { count, formatBytes, formatDuration } from "../../base/quantities.ts";
 import { alignColumns } from "../../server/align_columns.ts";

@@ -9,7 +9,9 @@ import type { Settings } from "./settings.ts";
 import { UsageError } from "./usage_error.ts";
 
 export interface RemoteConfig {
-  /** The server and its credentials, which must never be printed. Only `import` may omit a bucket. */
+  /**
+   * The server and its credentials, which must never be printed. Only `import` may omit a bucket.
+   */
   readonly target: RemoteTarget;
   readonly prefix: string;
   readonly copiesDeletions: boolean;

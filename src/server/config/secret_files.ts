@@ -8,7 +8,9 @@ import { UsageError, ValueError } from "./usage_error.ts";
 
 const DOCKER_SECRETS = "/run/secrets";
 
-/** The values that MinIO's image and zs3's image give to these variables. The files are optional. */
+/**
+ * The values that MinIO's image and zs3's image give to these variables. The files are optional.
+ */
 const IMAGE_DEFAULTS: Environment = {
   MINIO_ACCESS_KEY_FILE: "access_key",
   MINIO_SECRET_KEY_FILE: "secret_key",

@@ -77,8 +77,8 @@ export class Settings {
   }
 
   /**
-   * Lists the environment variables that are silently ignored. These are MinIO's harmless variables,
-   * such as MINIO_UPDATE, and misspelled `ZS3_…` variables, which get a suggestion.
+   * Lists the environment variables that are silently ignored. These are MinIO's harmless
+   * variables, such as MINIO_UPDATE, and misspelled `ZS3_…` variables, which get a suggestion.
    */
   findIgnored(): string[] {
     const known = FLAG_NAMES.flatMap(variablesOf).filter((name) => name.startsWith("ZS3_"));

@@ -11,7 +11,9 @@ import { contains, type KeyRange } from "./key_ranges.ts";
 
 export interface WindowQuery {
   readonly from: string;
-  /** The least number of entries to return, unless fewer follow `from`. At most twice as many are. */
+  /**
+   * The least number of entries to return, unless fewer follow `from`. At most twice as many are.
+   */
   readonly size: number;
   readonly signal?: AbortSignal | undefined;
 }

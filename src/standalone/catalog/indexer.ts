@@ -1,6 +1,7 @@
 /**
  * Scans in the background the directories that have never been scanned completely, such as those of
- * a folder that already had files. Listings do not depend on this, because they scan what they need.
+ * a folder that already had files. Listings do not depend on this, because they scan what they
+ * need.
  */
 
 import { allSettled } from "../../base/async/concurrency.ts";

@@ -40,7 +40,9 @@ export interface CheckedStore {
   readonly tree: FileTree;
   readonly files: Files;
   readonly repair: StoreRepair | undefined;
-  /** Whether to verify only the recorded objects, and to ignore files that were added or removed. */
+  /**
+   * Whether to verify only the recorded objects, and to ignore files that were added or removed.
+   */
   readonly isScrub?: boolean;
 }
 
@@ -84,8 +86,8 @@ interface Fault {
 type Counts = { buckets: number; objects: number; bytes: number; unrecorded: number };
 
 /**
- * The phase of a bucket's check. A checkpoint's `place` is `[bucket, stage, key]`, where the key is the
- * last checked one in "rows", and the next one with noncurrent versions in "files".
+ * The phase of a bucket's check. A checkpoint's `place` is `[bucket, stage, key]`, where the key is
+ * the last checked one in "rows", and the next one with noncurrent versions in "files".
  */
 type Stage = "rows" | "files" | "done";
 

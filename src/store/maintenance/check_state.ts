@@ -31,8 +31,8 @@ export function checkStatePath(dataDir: string): string {
 }
 
 /**
- * Returns a message for the operator about the problems that the last check did not repair. It omits
- * damaged objects, which the server reports itself until they are repaired.
+ * Returns a message for the operator about the problems that the last check did not repair. It
+ * omits damaged objects, which the server reports itself until they are repaired.
  */
 export function findUnrepairedProblems(dataDir: string): string | undefined {
   const { endedMs, problemCount = 0, repairedCount = 0, problems = [], tracked = [] } =

@@ -175,7 +175,9 @@ export class DamagedObjects {
   }
 }
 
-/** Returns the id of a version. It omits the version id, which changes if a missing file returns. */
+/**
+ * Returns the id of a version. It omits the version id, which changes if a missing file returns.
+ */
 export function identify({ bucket, key, etag, modifiedMs }: ObjectIdentity): string {
   return hash("sha256", `${bucket}/${key}\0${etag}\0${modifiedMs}`);
 }

@@ -143,7 +143,9 @@ export class Repair {
     }
   }
 
-  /** Returns the address of the target whose copy had the recorded hash. Throws if there is none. */
+  /**
+   * Returns the address of the target whose copy had the recorded hash. Throws if there is none.
+   */
   async #repairFromCopy(object: StoredObject<unknown>, signal: AbortSignal): Promise<string> {
     const { store, integrity, targets } = this.#options;
     const { info } = object;

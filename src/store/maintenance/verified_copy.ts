@@ -3,7 +3,9 @@
 import { EtagHash } from "../etag_hash.ts";
 import type { Body, ObjectInfo, ObjectPart } from "../object_store.ts";
 
-/** Yields the object's bytes from `copy`. Throws before the last chunk unless they have its ETag. */
+/**
+ * Yields the object's bytes from `copy`. Throws before the last chunk unless they have its ETag.
+ */
 export async function* verifiedCopy(
   copy: Body,
   { size, etag }: ObjectInfo,

@@ -41,7 +41,9 @@ export interface RemoteResponse {
   readonly text: string;
 }
 
-/** A response whose body is unread. Disposing of it closes the connection if the body remains so. */
+/**
+ * A response whose body is unread. Disposing of it closes the connection if the body remains so.
+ */
 export interface StreamedResponse extends Disposable {
   readonly status: number;
   readonly headers: ResponseHeaders;

@@ -52,7 +52,8 @@ export class RequestSigner {
       await signer.signature();
       key = this.#key = { scope, bytes: new Uint8Array([...cache.values()][0] ?? []) };
     }
-    // With WebCrypto, which aws4fetch uses for these two hashes, signing takes 110 µs instead of 40.
+    // With WebCrypto, which aws4fetch uses for these two hashes, signing takes 110 µs instead of
+    // 40.
     const digest = hash("sha256", await signer.canonicalString());
     const signature = createHmac("sha256", key.bytes)
       .update(`AWS4-HMAC-SHA256\n${datetime}\n${scope}\n${digest}`).digest("hex");

@@ -80,8 +80,8 @@ async function readBuffered(object: OpenObject): Promise<SourceBytes> {
 }
 
 /**
- * Returns whether the bytes must match the ETag. Decryption authenticates an encrypted object, whose
- * ETag may come from another server and not be a hash.
+ * Returns whether the bytes must match the ETag. Decryption authenticates an encrypted object,
+ * whose ETag may come from another server and not be a hash.
  */
 function isVerifiable({ etag, partCount, meta }: ObjectInfo): boolean {
   return meta.encryption === undefined && isContentHash(etag, partCount);

@@ -15,8 +15,8 @@ const WRITES = {
 };
 
 /**
- * Returns the exact statements that mc recognizes as this kind of access, so that mc can also remove
- * them to make the bucket private.
+ * Returns the exact statements that mc recognizes as this kind of access, so that mc can also
+ * remove them to make the bucket private.
  */
 export function publicPolicy(bucket: string, access: AnonymousAccess = "download"): string {
   const [Effect, Principal, arn] = ["Allow", { AWS: ["*"] }, `arn:aws:s3:::${bucket}`];

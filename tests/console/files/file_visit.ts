@@ -86,7 +86,9 @@ export async function startFileVisit(t: Deno.TestContext, resources: AsyncDispos
       }, () => `the rows ${names}, but saw ${shown}`);
     },
 
-    /** Lets `handle` answer or delay the page's requests until disposal. It returns true for those. */
+    /**
+     * Lets `handle` answer or delay the page's requests until disposal. It returns true for those.
+     */
     async intercept(handle: (request: HTTPRequest) => unknown) {
       const listener = async (request: HTTPRequest) => {
         if (await handle(request) !== true) await request.continue();

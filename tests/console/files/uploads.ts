@@ -1,4 +1,6 @@
-/** Tests that uploads replace nothing without consent, and that the upload panel counts correctly. */
+/**
+ * Tests that uploads replace nothing without consent, and that the upload panel counts correctly.
+ */
 
 import { HeadObjectCommand, ListMultipartUploadsCommand } from "@aws-sdk/client-s3";
 import { assert, assertEquals } from "@std/assert";

@@ -77,7 +77,8 @@ export class Quorum {
 
   /**
    * Probes the members and describes the outage if too few can serve reads or writes. Returns
-   * undefined as soon as a quorum has responded. The caller checks this node's own disk for faults, and passes whether it is full.
+   * undefined as soon as a quorum has responded. The caller checks this node's own disk for faults,
+   * and passes whether it is full.
    */
   async findOutage(of: "reads" | "writes", isFull = false): Promise<string | undefined> {
     const { membership, placement, peers } = this.#options;

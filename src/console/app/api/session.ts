@@ -43,7 +43,9 @@ export function saveSession(session: Session): void {
     .setItem(NAME, JSON.stringify(session));
 }
 
-/** Discards the credentials and reloads the page, so that no data of the session stays in memory. */
+/**
+ * Discards the credentials and reloads the page, so that no data of the session stays in memory.
+ */
 export function endSession(session: Session, kind: Ending["kind"]): void {
   if (isEnding) return;
   isEnding = true;

@@ -3,9 +3,9 @@
 const FIELDS = "input:not([hidden], :disabled), select, textarea";
 
 /**
- * Starts watching the page. When the focused element is removed, the focus moves to the open dialog,
- * or to the heading of the panel or screen that contained the element. A button that is disabled
- * while it is busy gets the focus back afterwards.
+ * Starts watching the page. When the focused element is removed, the focus moves to the open
+ * dialog, or to the heading of the panel or screen that contained the element. A button that is
+ * disabled while it is busy gets the focus back afterwards.
  */
 export function keepFocus(): void {
   let last: { element: HTMLElement; panel: Element | null } | undefined;

@@ -1,4 +1,6 @@
-/** A button that opens a list of actions. The browser closes the list on Escape or a click outside. */
+/**
+ * A button that opens a list of actions. The browser closes the list on Escape or a click outside.
+ */
 
 import { useId, useRef } from "preact/hooks";
 import { Icon, type IconName } from "./icon.tsx";

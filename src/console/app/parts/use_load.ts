@@ -10,8 +10,8 @@ export interface Loaded<Value> {
 }
 
 /**
- * Calls `load` on mount and whenever one of `inputs` or `revision` changes. A new revision keeps the
- * previous value until the new one has been loaded.
+ * Calls `load` on mount and whenever one of `inputs` or `revision` changes. A new revision keeps
+ * the previous value until the new one has been loaded.
  */
 export function useLoad<Value>(
   load: (signal: AbortSignal) => Promise<Value>,

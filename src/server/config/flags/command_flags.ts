@@ -1,4 +1,6 @@
-/** The section of the flag table in flags.ts for `zs3 check`, `backup`, `import` and `replication`. */
+/**
+ * The section of the flag table in flags.ts for `zs3 check`, `backup`, `import` and `replication`.
+ */
 
 import type { Flag } from "./flag.ts";
 import { integer, parseBandwidth, parseRegion, parseSwitch, parseText } from "./values.ts";

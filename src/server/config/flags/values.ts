@@ -130,7 +130,8 @@ export function parseOrigin(text: string): string {
 /** Parses an origin with an optional path, and returns it without a trailing slash. */
 export function parseConsoleUrl(text: string): string {
   const url = URL.canParse(text) ? new URL(text) : undefined;
-  // The path is written into the console's page, so it is limited to characters that are safe there.
+  // The path is written into the console's page, so it is limited to characters that are safe
+  // there.
   const isValid = url !== undefined && url.href === url.origin + url.pathname &&
     /^https?:$/.test(url.protocol) && /^(?:\/[\w.~%-]+)*\/?$/.test(url.pathname);
   if (isValid) return url.href.replace(/\/$/, "");
@@ -244,8 +245,9 @@ export function parseAccessKey(text: string): string {
 }
 
 /**
- * Allows every access key with which a client can sign in to MinIO. A comma would end the credential
- * in the Authorization header. Surrounding blanks and quotes are left for `Settings` to remove.
+ * Allows every access key with which a client can sign in to MinIO. A comma would end the
+ * credential in the Authorization header. Surrounding blanks and quotes are left for `Settings` to
+ * remove.
  */
 export function parseRootAccessKey(text: string): string {
   if (text.length <= SECRET_CHARS_MAX && !/,|^\s|\s$|^(["']).*\1$/.test(text)) {

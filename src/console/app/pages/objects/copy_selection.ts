@@ -18,8 +18,9 @@ export interface CopyPlan {
 const SOURCE_CHANGED = "The object was changed by another client, and stays where it is.";
 
 /**
- * Carries out a plan, and returns the numbers of written and skipped objects. An invalid plan throws
- * before anything is written. Otherwise `onChange` is called at the end, also after a failure.
+ * Carries out a plan, and returns the numbers of written and skipped objects. An invalid plan
+ * throws before anything is written. Otherwise `onChange` is called at the end, also after a
+ * failure.
  */
 export async function copySelection(
   client: Client,

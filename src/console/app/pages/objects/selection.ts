@@ -72,8 +72,8 @@ export function tooMany(countMax: number): Error {
 
 /**
  * Runs `work` on each object, and reports the progress with the past participle `verb`. A failure
- * does not stop the other objects, and is thrown at the end. After an abort, the objects in progress
- * are finished.
+ * does not stop the other objects, and is thrown at the end. After an abort, the objects in
+ * progress are finished.
  */
 export async function forEachObject<Item extends { readonly key: string }>(
   objects: readonly Item[],

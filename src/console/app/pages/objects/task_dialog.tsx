@@ -1,4 +1,6 @@
-/** A dialog whose action is a long operation. It shows the progress, and Cancel stops the operation. */
+/**
+ * A dialog whose action is a long operation. It shows the progress, and Cancel stops the operation.
+ */
 
 import { Dialog, type DialogProps } from "../../parts/dialog.tsx";
 import { notifyError } from "../../parts/notices.tsx";

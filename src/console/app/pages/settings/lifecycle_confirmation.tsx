@@ -8,7 +8,7 @@ import { Dialog } from "../../parts/dialog.tsx";
 import { counted, formatBytes } from "../../parts/format.ts";
 import { useLoad } from "../../parts/use_load.ts";
 
-/** What each lifecycle action deletes, and the event from which it counts the days. */
+/** The data that each lifecycle action deletes, and the event from which it counts the days. */
 const EFFECTS = {
   Expiration: ["object", "it was written"],
   NoncurrentVersionExpiration: ["noncurrent version", "it was replaced or deleted"],

@@ -1,4 +1,6 @@
-/** Reads and edits the statements of a bucket policy that let anyone read the objects in a folder. */
+/**
+ * Reads and edits the statements of a bucket policy that let anyone read the objects in a folder.
+ */
 
 interface Statement {
   readonly [name: string]: unknown;
