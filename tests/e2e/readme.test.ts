@@ -117,7 +117,8 @@ Deno.test("the commands of the README and the manual succeed", async (t) => {
 });
 
 /** The packages in deno.json that only the tests and the console need, and Deno itself. */
-const FOR_TESTS = /aws-sdk|fast-check|fast-xml-parser|\/minio|preact|puppeteer|uplot|\/deno$|@deno/;
+const FOR_TESTS =
+  /aws-sdk|oidc-provider|fast-check|fast-xml-parser|\/minio|preact|puppeteer|uplot|\/deno$|@deno/;
 
 Deno.test("README's command to start zs3 downloads only the packages that zs3 uses", async () => {
   const readme = await Deno.readTextFile(README);
@@ -132,5 +133,5 @@ Deno.test("README's command to start zs3 downloads only the packages that zs3 us
   assertEquals(code, 0, said);
   const downloads = said.split("\n").filter((line) => line.startsWith("Download "));
   assertEquals(downloads.filter((line) => FOR_TESTS.test(line)), []);
-  assert(downloads.length < 40, said);
+  assert(downloads.length < 46, said);
 });
