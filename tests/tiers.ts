@@ -48,8 +48,11 @@ const ONLY_SOAK = [
   // Memory under very large transfers: the tests of body memory and of block intake.
   "faults/memory.test.ts",
   "network/memory.test.ts",
-  // Real clients on three nodes: e2e/cluster_store_http, and minio-py on three nodes.
+  // HTTP to three nodes: contract/cluster_store, e2e/cluster_smoke, and minio-py on three nodes.
   "clients/cluster.test.ts",
+  "e2e/cluster_store_http.test.ts",
+  // A check of the simulator, not of the program.
+  "sim/mutations.test.ts",
 ];
 
 /** `ONLY_SOAK`, and the files that run longer when the variables below are set. */
@@ -61,9 +64,12 @@ const SOAK = [
   "clients/rclone.test.ts",
   "clients/restic.test.ts",
   "clients/s3cmd.test.ts",
-  "e2e/cluster_store_http.test.ts",
+  "clients/sessions.test.ts",
+  "contract/other_disks_store.test.ts",
+  "contract/postgres_store.test.ts",
   "e2e/console_files.test.ts",
   "e2e/object_store_http.test.ts",
+  "e2e/package.test.ts",
   "e2e/postgres_http.test.ts",
   "e2e/thread_workload.test.ts",
   "faults/fuzz.test.ts",

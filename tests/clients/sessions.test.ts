@@ -9,17 +9,22 @@ import { findTool, runTool } from "../support/tools.ts";
 const PROGRAMS = [
   { library: "the AWS SDK for Go", command: "go-sdk-session", flags: [] },
   { library: "the AWS SDK for Java", command: "java-sdk-session", flags: [] },
-  { library: "MinIO's client for Java", command: "minio-java-session", flags: [] },
-  { library: "Hadoop's S3A", command: "hadoop-session", flags: ["--buckets=hadoop"] },
+  { library: "MinIO's client for Java", command: "minio-java-session", flags: [], usual: "http" },
+  {
+    library: "Hadoop's S3A",
+    command: "hadoop-session",
+    flags: ["--buckets=hadoop"],
+    usual: "https",
+  },
 ];
 
-for (const { library, command, flags } of PROGRAMS) {
+for (const { library, command, flags, usual } of PROGRAMS) {
   const tool = findTool(command, []);
   testOverBothSchemes(library, async ({ program }) => {
     if (tool === undefined) return;
     const authority = program.authorityFile === undefined ? [] : [program.authorityFile];
     await runTool(tool, [program.url, ...authority]);
-  }, { ignore: tool === undefined, flags });
+  }, { ignore: tool === undefined, flags, usual });
 }
 
 const obstore = findTool("python3", [

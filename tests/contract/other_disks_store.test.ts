@@ -7,7 +7,9 @@ import { otherDisk, type OtherSystem } from "../support/other_disk.ts";
 import { openTemporaryStore } from "../support/temporary_store.ts";
 import { objectStoreSuite } from "./object_store_suite.ts";
 
-for (const system of ["hfs", "windows"] as const satisfies OtherSystem[]) {
+const SYSTEMS: OtherSystem[] = Deno.env.has("ZS3_TEST_EXHAUSTIVE") ? ["hfs", "windows"] : ["hfs"];
+
+for (const system of SYSTEMS) {
   objectStoreSuite(`FileStore, ${system}`, () =>
     openTemporaryStore((dataDir) => ({
       files: otherDisk(dataDir, system),

@@ -1,6 +1,6 @@
 /**
  * Runs the ObjectStore contract on a PostgreSQL index, with calls alternating between two servers.
- * A second run interrupts every change once.
+ * In the soak tier, a second run interrupts every change once.
  */
 
 import { assertEquals } from "@std/assert";
@@ -13,7 +13,7 @@ import { objectStoreSuite } from "./object_store_suite.ts";
 const url = await openTestDatabase();
 
 if (url !== undefined) {
-  for (const isInterrupted of [false, true]) {
+  for (const isInterrupted of Deno.env.has("ZS3_TEST_EXHAUSTIVE") ? [false, true] : [false]) {
     // The skipped tests make thousands of changes, or add no new kind of change.
     const skips = isInterrupted
       ? { skips: /any sequence|come and go|in any order|side by side|composite|full-object|while / }

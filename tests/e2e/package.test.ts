@@ -168,7 +168,7 @@ Deno.test("the package", { ignore: TOOLS.includes(undefined) }, async (t) => {
     });
   }
 
-  for (const flags of [[], ["--ignore-scripts"]]) {
+  for (const flags of Deno.env.has("ZS3_TEST_EXHAUSTIVE") ? [[], ["--ignore-scripts"]] : [[]]) {
     await t.step(`npm install ${[...flags, "git+file://"].join(" ")} works`, async () => {
       const fromGit = await install(`git${flags.length}`, ...flags, `git+file://${clone}`);
       assertEquals(existsSync(`${fromGit.cwd}/node_modules/zs3/dist/npm`), flags.length === 0);
