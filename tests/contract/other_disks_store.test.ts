@@ -3,11 +3,12 @@
  * names. HFS+ also covers APFS, because it folds the same names and also normalizes them.
  */
 
+import { IS_EXHAUSTIVE } from "../support/exhaustive.ts";
 import { otherDisk, type OtherSystem } from "../support/other_disk.ts";
 import { openTemporaryStore } from "../support/temporary_store.ts";
 import { objectStoreSuite } from "./object_store_suite.ts";
 
-const SYSTEMS: OtherSystem[] = Deno.env.has("ZS3_TEST_EXHAUSTIVE") ? ["hfs", "windows"] : ["hfs"];
+const SYSTEMS: OtherSystem[] = IS_EXHAUSTIVE ? ["hfs", "windows"] : ["hfs"];
 
 for (const system of SYSTEMS) {
   objectStoreSuite(`FileStore, ${system}`, () =>

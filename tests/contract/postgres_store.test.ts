@@ -3,6 +3,7 @@
  * In the soak tier, a second run interrupts every change once.
  */
 
+import { IS_EXHAUSTIVE } from "../support/exhaustive.ts";
 import { assertEquals } from "@std/assert";
 import { openInterruptedPool } from "../support/interrupting_pool.ts";
 import { openTestDatabase } from "../support/postgres.ts";
@@ -13,7 +14,7 @@ import { objectStoreSuite } from "./object_store_suite.ts";
 const url = await openTestDatabase();
 
 if (url !== undefined) {
-  for (const isInterrupted of Deno.env.has("ZS3_TEST_EXHAUSTIVE") ? [false, true] : [false]) {
+  for (const isInterrupted of IS_EXHAUSTIVE ? [false, true] : [false]) {
     // The skipped tests make thousands of changes, or add no new kind of change.
     const skips = isInterrupted
       ? { skips: /any sequence|come and go|in any order|side by side|composite|full-object|while / }

@@ -3,6 +3,7 @@
  * and uses the command, the library and the examples as a user would.
  */
 
+import { IS_EXHAUSTIVE } from "../support/exhaustive.ts";
 import { existsSync, readdirSync, readFileSync, readlinkSync } from "node:fs";
 import { dirname } from "node:path";
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
@@ -168,7 +169,7 @@ Deno.test("the package", { ignore: TOOLS.includes(undefined) }, async (t) => {
     });
   }
 
-  for (const flags of Deno.env.has("ZS3_TEST_EXHAUSTIVE") ? [[], ["--ignore-scripts"]] : [[]]) {
+  for (const flags of IS_EXHAUSTIVE ? [[], ["--ignore-scripts"]] : [[]]) {
     await t.step(`npm install ${[...flags, "git+file://"].join(" ")} works`, async () => {
       const fromGit = await install(`git${flags.length}`, ...flags, `git+file://${clone}`);
       assertEquals(existsSync(`${fromGit.cwd}/node_modules/zs3/dist/npm`), flags.length === 0);

@@ -3,6 +3,7 @@
  * for each.
  */
 
+import { IS_EXHAUSTIVE } from "./exhaustive.ts";
 import { Program } from "./program.ts";
 
 export interface Running {
@@ -27,7 +28,7 @@ export function testOverBothSchemes(
   run: (running: Running) => Promise<void>,
   options: SchemeOptions = {},
 ): void {
-  const isReduced = options.usual !== undefined && !Deno.env.has("ZS3_TEST_EXHAUSTIVE");
+  const isReduced = options.usual !== undefined && !IS_EXHAUSTIVE;
   for (const scheme of isReduced ? [options.usual] : ["http", "https"]) {
     const isTls = scheme === "https";
     Deno.test({

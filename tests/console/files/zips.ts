@@ -1,5 +1,6 @@
 /** Tests ZIP downloads, and reads the files with Python's `zipfile`. */
 
+import { IS_EXHAUSTIVE } from "../../support/exhaustive.ts";
 import { HeadObjectCommand, PutBucketPolicyCommand } from "@aws-sdk/client-s3";
 import { assertEquals, assertStringIncludes } from "@std/assert";
 import { existsSync } from "node:fs";
@@ -50,7 +51,7 @@ export async function testZips(files: FileVisit): Promise<void> {
     assertEquals(await downloaded("names.zip"), expected);
   });
 
-  if (Deno.env.get("ZS3_TEST_EXHAUSTIVE") === "1") await testHugeObject(files, downloaded);
+  if (IS_EXHAUSTIVE) await testHugeObject(files, downloaded);
 
   await step("a ZIP file omits and names the objects that the user may not read", async () => {
     const allow = (Action: string, path: string) => ({

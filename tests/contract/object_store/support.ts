@@ -1,5 +1,6 @@
 /** Provides the fixture type, bodies and request helpers of the ObjectStore suite. */
 
+import { IS_EXHAUSTIVE } from "../../support/exhaustive.ts";
 import { Buffer } from "node:buffer";
 import { createHash } from "node:crypto";
 import { assert, assertEquals, AssertionError, assertRejects } from "@std/assert";
@@ -68,7 +69,6 @@ export interface SuiteOptions {
  * directly, so they run through a server process only with `ZS3_TEST_EXHAUSTIVE`.
  */
 const EXHAUSTIVE = /in any order|any sequence of operations|a large bucket|however many versions/;
-const IS_EXHAUSTIVE = Deno.env.has("ZS3_TEST_EXHAUSTIVE");
 
 export class Suite {
   readonly #name: string;
