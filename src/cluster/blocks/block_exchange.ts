@@ -26,9 +26,9 @@ import { type MemberKey, type Members, nodeOf } from "../members/member.ts";
 import {
   ignoreUnavailable,
   isStorageFull,
+  missedWriteQuorum,
   succeeds,
   unavailable,
-  unwritten,
 } from "../members/unavailable.ts";
 
 export interface BlockExchangeOptions {
@@ -89,7 +89,7 @@ export class BlockExchange {
     const shipment = this.#shipment(holders, hash, bytes);
     const pushes = this.#storeOnAll(holders, needed, shipment);
     const missed = (stored: number) =>
-      unwritten(
+      missedWriteQuorum(
         shipment.full.map((member) => peers.describe(member)),
         stored,
         holders.length,

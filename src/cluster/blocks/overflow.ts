@@ -38,8 +38,8 @@ export async function findUncovered(
   const uncovered = new Map<string, MemberKey[]>();
   for (const { hash, homes, spares } of placed) {
     const lacks = (member: MemberKey) => missing.get(member)?.has(hash) === true;
-    const standIns = spares.filter((spare) => missing.has(spare) && !lacks(spare));
-    if (standIns.length < homes.filter(lacks).length) uncovered.set(hash, spares.filter(lacks));
+    const holding = spares.filter((spare) => missing.has(spare) && !lacks(spare));
+    if (holding.length < homes.filter(lacks).length) uncovered.set(hash, spares.filter(lacks));
   }
   return uncovered;
 }

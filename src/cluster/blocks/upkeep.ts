@@ -285,17 +285,27 @@ export class Upkeep {
     ]);
     for (const { hash, homes } of [...own, ...surplus]) {
       const lacking = homes.filter((home) => home !== self && !held.has(copyKey(hash, home)));
-      // Only the first home that has the block sends it, or this node if no home has it.
-      const sender = homes.find((home) => !lacking.includes(home)) ?? self;
-      for (const home of this.#isIndexShared ? homes : []) {
-        const unverified = unreachable.get(home);
-        if (sender !== self || !lacking.includes(home)) this.#queue.delete(copyKey(hash, home));
-        else if (unverified === undefined) this.#enqueue(hash, home);
-        else if (!this.#queue.has(copyKey(hash, home))) unreachable.set(home, unverified + 1);
-      }
+      if (this.#isIndexShared) this.#queuePushes(hash, homes, lacking, unreachable);
       const isRedundant = homes.length > 0 && lacking.length === 0 && !homes.includes(self);
       const isSafe = placement.isSettled && placement.epoch === epoch && !leases.isLeased(hash);
       if (isRedundant && isSafe) await this.#remove(hash, "blocks_handed_over");
+    }
+  }
+
+  /** Only the first home that has the block sends it, or this node if no home has it. */
+  #queuePushes(
+    hash: string,
+    homes: readonly MemberKey[],
+    lacking: readonly MemberKey[],
+    unreachable: Unreachable,
+  ): void {
+    const { self } = this.#options.membership;
+    const sender = homes.find((home) => !lacking.includes(home)) ?? self;
+    for (const home of homes) {
+      const unverified = unreachable.get(home);
+      if (sender !== self || !lacking.includes(home)) this.#queue.delete(copyKey(hash, home));
+      else if (unverified === undefined) this.#enqueue(hash, home);
+      else if (!this.#queue.has(copyKey(hash, home))) unreachable.set(home, unverified + 1);
     }
   }
 

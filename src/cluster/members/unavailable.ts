@@ -19,7 +19,7 @@ export function unavailable(what: string, answered: number, of: number, needed: 
  * Returns the error for a write that missed its quorum. It names the addresses in `full`, and is
  * StorageFull if those nodes alone prevent a quorum.
  */
-export function unwritten(
+export function missedWriteQuorum(
   full: readonly string[],
   stored: number,
   of: number,

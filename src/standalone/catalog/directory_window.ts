@@ -12,7 +12,7 @@ import { contains, type KeyRange } from "./key_ranges.ts";
 export interface WindowQuery {
   readonly from: string;
   /**
-   * The least number of entries to return, unless fewer follow `from`. At most twice as many are.
+   * The window has between `size` and twice `size` entries, unless fewer follow `from`.
    */
   readonly size: number;
   readonly signal?: AbortSignal | undefined;

@@ -27,7 +27,7 @@ import {
   BucketClosing,
   ignoreUnavailable,
   isStorageFull,
-  unwritten,
+  missedWriteQuorum,
 } from "../../members/unavailable.ts";
 import { LIVENESS_PROBE } from "../failure_detector.ts";
 import { backOff, busy, Preempted } from "./contention.ts";
@@ -251,7 +251,9 @@ export class Quorum {
           const named = members.filter((member) => full.has(member)).map((one) =>
             peers.describe(one)
           );
-          reject(findDecisiveFault(faults) ?? unwritten(named, count, members.length, needed));
+          reject(
+            findDecisiveFault(faults) ?? missedWriteQuorum(named, count, members.length, needed),
+          );
         }
       };
       for (const member of pending) {
