@@ -132,19 +132,19 @@ async function answerSharedPath(state: ServerState, exchange: Exchange): Promise
   const { raw } = exchange;
   const isObject = state.admin?.cluster?.isReady() !== false &&
     await isObjectRequest(raw, state.domains, state.services.store);
-  if (!isObject && isHealthCheck({ method: raw.method, ...splitUrl(raw.url) })) {
-    return await answerHealth(state, exchange);
-  }
-  if (!isObject && splitUrl(raw.url).rawPath.startsWith(ADMIN_PREFIX)) {
+  if (isObject) return await answerS3(state, exchange, false);
+  const url = splitUrl(raw.url);
+  if (isHealthCheck({ method: raw.method, ...url })) return await answerHealth(state, exchange);
+  if (url.rawPath.startsWith(ADMIN_PREFIX)) {
     // The module is imported on first use, because most servers never get such a request.
     const { answerAdmin } = await import("./minio/answer_admin.ts");
     return await answerAdmin(state, exchange);
   }
-  if (!isObject && METRICS_PATH.test(splitUrl(raw.url).rawPath)) {
+  if (METRICS_PATH.test(url.rawPath)) {
     const { answerMetrics } = await import("./minio/answer_metrics.ts");
     return await answerMetrics(state, exchange);
   }
-  return await answerS3(state, exchange, !isObject);
+  return await answerS3(state, exchange, true);
 }
 
 async function answerZipRequest(state: ServerState, exchange: Exchange): Promise<Reply> {

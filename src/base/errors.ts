@@ -151,3 +151,9 @@ export class S3Error extends Error {
     this.status = options.status;
   }
 }
+
+/** Returns an error's message, or the code of an S3Error that has none. */
+export function messageOf(error: unknown): string {
+  if (error instanceof S3Error) return error.message || error.code;
+  return error instanceof Error ? error.message : String(error);
+}

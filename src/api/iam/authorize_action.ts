@@ -4,6 +4,7 @@ import { S3Error } from "../../base/errors.ts";
 import type { Caller, SignedCaller } from "../auth/keyring.ts";
 import { type FactSources, RequestFacts } from "../s3/policy/facts.ts";
 import { evaluateIdentity, evaluatePolicy, type Verdict } from "../s3/policy/evaluate.ts";
+import type { Policy } from "../s3/policy/policy.ts";
 import { mergeOwnPolicies } from "../s3/policy/policy_cache.ts";
 import type { ServiceCall } from "./actions/action.ts";
 import { listOf, tagsOf } from "./actions/input.ts";
@@ -57,17 +58,25 @@ export async function authorizeAction(
 /**
  * Evaluates the caller's policies. An administrator is allowed unless a policy denies the action.
  */
-export async function evaluateCaller(
+export function evaluateCaller(
   caller: SignedCaller,
   right: Right,
   call: ServiceCall,
 ): Promise<Verdict> {
   const question = { ...right, caller, facts: factsOf(caller, right, call) };
+  return evaluateOwnPolicies(caller, (policy) => evaluatePolicy(policy, question));
+}
+
+/** Applies `evaluate` to the caller's policies, and allows an administrator if they are silent. */
+export async function evaluateOwnPolicies(
+  caller: SignedCaller,
+  evaluate: (policy: Policy) => Verdict | Promise<Verdict>,
+): Promise<Verdict> {
   const verdict = caller.identity === undefined
     ? "silent"
     : await evaluateIdentity(caller.identity, (texts) => {
       const policy = mergeOwnPolicies(texts);
-      return policy === undefined ? "deny" : evaluatePolicy(policy, question);
+      return policy === undefined ? "deny" : evaluate(policy);
     });
   return verdict === "silent" && caller.role === "admin" ? "allow" : verdict;
 }

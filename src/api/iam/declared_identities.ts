@@ -1,7 +1,7 @@
 /** Applies the users and policies that the server's configuration declares. */
 
 import { type Clock, systemRandom } from "../../base/async/clock.ts";
-import { S3Error } from "../../base/errors.ts";
+import { messageOf, S3Error } from "../../base/errors.ts";
 import { StartError } from "../../base/start_error.ts";
 import { findAttachableArn, putPolicy } from "../minio/named_policies.ts";
 import { type Draft, putUserKey } from "./access_keys.ts";
@@ -38,7 +38,7 @@ export async function applyDeclared(
     if (!(cause instanceof S3Error)) throw cause;
     // The status reports a lockout, and the administrator can still use the server.
     if (store.findProblem() !== undefined) return;
-    const reason = cause.message || cause.code;
+    const reason = messageOf(cause);
     throw new StartError(`cannot apply the users and policies settings: ${reason}`, { cause });
   }
 }

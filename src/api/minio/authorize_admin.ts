@@ -1,10 +1,10 @@
 /** Authorizes admin calls by the `admin:` actions of the caller's policies. */
 
 import { S3Error } from "../../base/errors.ts";
-import { evaluateIdentity, evaluatePolicy, type Verdict } from "../s3/policy/evaluate.ts";
+import { evaluateOwnPolicies } from "../iam/authorize_action.ts";
+import { evaluatePolicy, type Verdict } from "../s3/policy/evaluate.ts";
 import { RequestFacts } from "../s3/policy/facts.ts";
 import { S3_ARN, type Statement } from "../s3/policy/policy.ts";
-import { mergeOwnPolicies } from "../s3/policy/policy_cache.ts";
 import type { AdminContext } from "./call.ts";
 
 /** Throws AccessDenied unless the caller may perform `admin:NAME`. */
@@ -21,22 +21,17 @@ export function anyAction(first: string, ...others: readonly string[]) {
 }
 
 /** Evaluates `admin:NAME`. An administrator is allowed unless a policy denies the action. */
-export async function evaluateAction(
+export function evaluateAction(
   { caller, request, services: { clock, region } }: AdminContext,
   name: string,
 ): Promise<Verdict> {
   const facts = new RequestFacts({ request, caller, nowMs: clock.now(), region });
   // Policies for MinIO give admin actions either this resource or "*", and both patterns match it.
   const question = { action: `admin:${name}`, resource: `${S3_ARN}*`, caller, facts };
-  const verdict = caller.identity === undefined
-    ? "silent"
-    : await evaluateIdentity(caller.identity, (documents) => {
-      const policy = mergeOwnPolicies(documents);
-      if (policy === undefined) return "deny";
-      const statements = policy.statements.map(withoutImplicitGrants);
-      return evaluatePolicy({ ...policy, statements }, question);
-    });
-  return verdict === "silent" && caller.role === "admin" ? "allow" : verdict;
+  return evaluateOwnPolicies(caller, (policy) => {
+    const statements = policy.statements.map(withoutImplicitGrants);
+    return evaluatePolicy({ ...policy, statements }, question);
+  });
 }
 
 export function notAuthorized({ caller }: AdminContext, name: string): S3Error {

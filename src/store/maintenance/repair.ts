@@ -5,7 +5,7 @@
 
 import type { Timers } from "../../base/async/timers.ts";
 import { diskFiles, isUnreadable } from "../../base/disk/files.ts";
-import { S3Error } from "../../base/errors.ts";
+import { messageOf, S3Error } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
 import type { Log } from "../../base/log.ts";
 import { count } from "../../base/quantities.ts";
@@ -217,9 +217,4 @@ export class Repair {
     const name = key.replace(/[^\w.-]/g, "_").slice(-ASIDE_NAME_LENGTH_MAX);
     return `${root}/${bucket}/${time}-${name}`;
   }
-}
-
-function messageOf(error: unknown): string {
-  if (error instanceof S3Error) return error.message || error.code;
-  return error instanceof Error ? error.message : String(error);
 }

@@ -1,5 +1,6 @@
 /** Uploads a verified object to a target, with one PUT or in parts. */
 
+import { mapValues } from "../../base/map_values.ts";
 import { checksumHeaderName, isChecksumTypeAllowed } from "../../base/hashes/checksum.ts";
 import { LIMITS } from "../../base/limits.ts";
 import type { Checksum, ObjectInfo } from "../object_store.ts";
@@ -64,10 +65,6 @@ function findSimpler(upload: Upload, { code, message }: RemoteError): Upload | u
   };
   const isSame = JSON.stringify(meta) === JSON.stringify(info.meta);
   return isSame ? undefined : { ...upload, info: { ...info, meta } };
-}
-
-function mapValues(values: Readonly<Headers>, map: (value: string) => string): Headers {
-  return Object.fromEntries(Object.entries(values).map(([name, value]) => [name, map(value)]));
 }
 
 async function send(remote: RemoteBucket, upload: Upload, isConditional: boolean): Promise<void> {

@@ -6,7 +6,7 @@
 import { eachLimited } from "../../base/async/concurrency.ts";
 import { KeyedQueue } from "../../base/async/keyed_queue.ts";
 import { sleep, type Timers } from "../../base/async/timers.ts";
-import { S3Error } from "../../base/errors.ts";
+import { messageOf } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
 import type { Log } from "../../base/log.ts";
 import { DamagedBytes } from "../encryption/decrypt_range.ts";
@@ -175,7 +175,5 @@ export function backoffMs(retries: number, msMax: number): number {
 }
 
 export function reasonOf(error: unknown): string {
-  const message = error instanceof Error ? error.message : String(error);
-  const reason = message === "" && error instanceof S3Error ? error.code : message;
-  return reason.slice(0, LIMITS.replicationReasonCharsMax);
+  return messageOf(error).slice(0, LIMITS.replicationReasonCharsMax);
 }

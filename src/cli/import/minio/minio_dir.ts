@@ -3,12 +3,13 @@
  * be installed.
  */
 
+import { mapValues } from "../../../base/map_values.ts";
 import { LRUCache } from "lru-cache";
 import { LIMITS } from "../../../base/limits.ts";
 import { isUnreadable } from "../../../base/disk/files.ts";
 import { systemReason } from "../../../base/start_error.ts";
 import type { ImportSource } from "../../commands/import_command.ts";
-import { S3Error } from "../../../base/errors.ts";
+import { messageOf, S3Error } from "../../../base/errors.ts";
 import { readObjectMeta } from "../../../api/s3/objects/object_meta.ts";
 import { isHeaderValue, toHeaderText } from "../../../base/http/header_text.ts";
 import { compareUtf8, isOperatorBucketName, objectId } from "../../../store/names.ts";
@@ -246,7 +247,7 @@ export class MinioDir implements ImportSource {
       return isReleased ? { ...meta, lock: { ...meta.lock, isHeld: false } } : meta;
     } catch (error) {
       if (!(error instanceof S3Error)) throw error;
-      this.#note(`${name}: its metadata cannot be imported: ${error.message || error.code}`);
+      this.#note(`${name}: its metadata cannot be imported: ${messageOf(error)}`);
       const type = toHeaderText(headers.get("content-type") ?? "");
       const bare = read(isHeaderValue(type) ? { "content-type": type } : {});
       return { ...bare, ...(checksum && { checksum }) };
@@ -291,13 +292,6 @@ function infoOf(
 
 function idOf({ id, modifiedMs, moreNs }: Omit<MinioMarker, "kind">): string {
   return id === "null" ? NULL_VERSION : importedVersionId(modifiedMs, moreNs, toUuid(id));
-}
-
-function mapValues(
-  fields: Readonly<Record<string, string>>,
-  map: (value: string) => string,
-): Record<string, string> {
-  return Object.fromEntries(Object.entries(fields).map(([name, value]) => [name, map(value)]));
 }
 
 function firstAfter(keys: readonly string[], key: string): number {
