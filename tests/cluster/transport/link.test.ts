@@ -244,9 +244,25 @@ Deno.test("disposal aborts the calls in flight", async () => {
     () => pair.call({ kind: "test", data: { slow: true } }),
   );
   while (pair.received.length === 0) await new Promise((resolve) => setTimeout(resolve, 1));
+  // The next test runs this one with `gc` exposed.
+  for (let round = 0; round < 2; round++) {
+    globalThis.gc?.();
+    await new Promise((resolve) => setTimeout(resolve, 20));
+  }
   await pair.links[Symbol.asyncDispose]();
   await ended;
   never.reject(new PeerFault("late", ""));
+});
+
+Deno.test("disposal aborts the calls in flight, also after a garbage collection", async () => {
+  const { success } = await new Deno.Command(Deno.execPath(), {
+    args: [
+      ...["test", "-A", "--no-check", "--v8-flags=--expose-gc"],
+      ...["--filter=/^disposal aborts the calls in flight$/", import.meta.url],
+    ],
+    signal: AbortSignal.timeout(LONG_TIMEOUT_MS),
+  }).output();
+  assert(success);
 });
 
 Deno.test("opening a link requires the cluster key and an unused ticket", async () => {

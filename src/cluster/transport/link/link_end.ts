@@ -61,14 +61,27 @@ export class LinkEnd {
   }
 
   /**
-   * Passes incoming messages to `onMessages` until the stream ends. Throws LinkBroken or the
-   * stream's error.
+   * Passes incoming messages to `onMessages` until the stream ends or `signal` is aborted. Throws
+   * LinkBroken or the stream's error.
    */
   async receive(
     incoming: ReadableStream<Uint8Array>,
     onMessages: (messages: readonly LinkMessage[]) => void,
+    signal?: AbortSignal,
   ): Promise<void> {
-    for await (const chunk of incoming) onMessages(this.#reader.read(chunk));
+    // In Deno 2.9, the signal of a `fetch` no longer aborts its body after a garbage collection.
+    const chunks = incoming.getReader();
+    const cancel = () => chunks.cancel().catch(() => {});
+    signal?.addEventListener("abort", cancel);
+    try {
+      while (!signal?.aborted) {
+        const { done, value } = await chunks.read();
+        if (done) return;
+        onMessages(this.#reader.read(value));
+      }
+    } finally {
+      await cancel();
+    }
   }
 
   #woken(): Promise<void> {

@@ -204,7 +204,7 @@ class Link {
   async serve(): Promise<void> {
     try {
       if (this.incoming !== undefined) {
-        await this.end.receive(this.incoming, (messages) => this.#take(messages));
+        await this.end.receive(this.incoming, (messages) => this.#take(messages), this.signal);
       }
     } catch {
       // Closing the link rejects the calls in flight, whose outcome is unknown.
