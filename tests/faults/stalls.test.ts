@@ -46,7 +46,7 @@ Deno.test("two thousand stalled clients do not affect other clients and leak not
   }
   await untilReceiving(program.dataDir, 0);
   await assertServes(program, []);
-  assertEquals((await program.stop()).code, 0);
+  await assertStops(program);
 });
 
 Deno.test({
@@ -65,7 +65,7 @@ Deno.test({
       await until(() => faults() >= round, `fault ${round} in the log`);
       await untilServes(program);
     }
-    assertEquals((await program.stop()).code, 0);
+    await assertStops(program);
   },
 });
 
@@ -81,7 +81,7 @@ Deno.test({
     await limitFiles(program, inUse + 1);
     await untilServes(program);
     assertMatch(program.stderr, /Too many open files/);
-    assertEquals((await program.stop()).code, 0);
+    await assertStops(program);
   },
 });
 
@@ -113,6 +113,11 @@ async function untilServes(program: Program): Promise<void> {
       return false;
     });
   await until(serves, "answers to every kind of request");
+}
+
+async function assertStops(program: Program): Promise<void> {
+  const { code, stderr } = await program.stop();
+  assertEquals(code, 0, stderr.slice(-2000));
 }
 
 async function limitFiles(program: Program, count: number): Promise<void> {

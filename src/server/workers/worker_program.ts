@@ -13,6 +13,7 @@ import { catchStrayErrors } from "../stray_errors.ts";
 import type { TlsPem } from "../tls_files.ts";
 import type { Config } from "../config/config.ts";
 import { RequestGate } from "../../api/admission/request_gate.ts";
+import { systemReason } from "../../base/start_error.ts";
 import { LIMITS } from "../../base/limits.ts";
 import type { ServerMetrics, WorkerMeasurements } from "../metrics/server_metrics.ts";
 import type { KeyPair } from "../../api/auth/keyring.ts";
@@ -42,6 +43,8 @@ export interface MainThread extends AnsweringThread, StoreWriter {
   writeLog(lines: string): void;
   /** Reports a shortage of file descriptors, which all threads share. */
   noteShortage(): void;
+  /** Terminates this worker, which cannot serve, and starts another one after a delay. */
+  restart(reason: string): void;
 }
 
 export interface WorkerStart {
@@ -160,6 +163,7 @@ class WorkerServer {
       (error) => log.fault("-", error),
       load.connections,
     );
+    this.#port.catch((error) => channel.notify("restart", systemReason(error)));
   }
 
   async cutConnections(): Promise<void> {

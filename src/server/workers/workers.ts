@@ -80,8 +80,15 @@ export class Workers implements Disposable {
     for (const worker of this.#workers) worker.terminate();
   }
 
+  /** Omits the workers that fail meanwhile, because their replacements get the current settings. */
   async #all<T>(ask: (thread: Channel<WorkerMethods>) => Promise<T>): Promise<T[]> {
-    return await Promise.all([...this.#threads].map(ask));
+    const answers = [...this.#threads].map((thread) =>
+      ask(thread).then((answer) => [answer], (error) => {
+        if (this.#threads.has(thread)) throw error;
+        return [];
+      })
+    );
+    return (await Promise.all(answers)).flatMap((answer) => answer);
   }
 
   #add(): void {
@@ -99,11 +106,21 @@ export class Workers implements Disposable {
 
   #run(worker: Worker): void {
     const { start, handle, writer, log } = this.#options;
+    const restart = (reason: string): void => {
+      if (!this.#workers.delete(worker)) return;
+      const error = new Error(`a worker failed and will be restarted: ${reason}`);
+      log.fault("-", error);
+      this.#threads.delete(channel);
+      worker.terminate();
+      channel.close(error);
+      this.#addLater();
+    };
     const main: Omit<MainThread, keyof StoreWriter> = {
       ...answeringThread(handle, () => channel),
       ...writer,
       writeLog: log.write,
       noteShortage: () => log.shortage.note(),
+      restart,
       prepare: () => start,
       start: () => {
         if (this.#isStopping) return new Promise(() => {}); // Starting now would reopen the port.
@@ -116,13 +133,7 @@ export class Workers implements Disposable {
     this.#workers.add(worker);
     worker.onerror = (event) => {
       event.preventDefault();
-      const error = new Error(`a worker failed and will be restarted: ${event.message}`);
-      log.fault("-", error);
-      this.#threads.delete(channel);
-      this.#workers.delete(worker);
-      worker.terminate();
-      channel.close(error);
-      this.#addLater();
+      restart(event.message);
     };
   }
 }
