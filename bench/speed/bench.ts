@@ -9,7 +9,6 @@ import type { Peer } from "./peers.ts";
 import {
   startCeiling,
   startCluster,
-  startPeer,
   startScale,
   startTls,
   startZs3,
@@ -114,6 +113,6 @@ export class Bench implements AsyncDisposable {
     if (name === "scale-2") return await startScale(name, 2, zs3, dir);
     const peer = this.peers.find((peer) => peer.name === name);
     if (peer === undefined) throw new RangeError(`there is no subject ${name}`);
-    return await startPeer(peer, dir);
+    return await peer.start(dir);
   }
 }

@@ -69,7 +69,7 @@ export function parseOptions(words: readonly string[]): Options {
   };
 }
 
-function parseOnly(text: string): RegExp {
+export function parseOnly(text: string): RegExp {
   try {
     return new RegExp(`^(?:${text})`);
   } catch {
@@ -77,7 +77,7 @@ function parseOnly(text: string): RegExp {
   }
 }
 
-function parseCount(name: string, text: string): number {
+export function parseCount(name: string, text: string): number {
   const count = Number(text);
   if (Number.isInteger(count) && count > 0) return count;
   throw new UsageError(`--${name} must be a positive integer, not ${JSON.stringify(text)}`);
@@ -88,6 +88,6 @@ function parsePeers(text: string): "auto" | readonly string[] {
   return text === "none" ? [] : text.split(",");
 }
 
-function toWords(text: string): string[] {
+export function toWords(text: string): string[] {
   return text.split(" ").filter((word) => word !== "");
 }

@@ -6,12 +6,10 @@
 import type { Credentials } from "../../tests/contract/http_store/signer.ts";
 import { makeCertificate, writeCertificate } from "../../tests/support/certificate.ts";
 import { CREDENTIALS } from "../../tests/support/raw_request.ts";
-import { findFreePort } from "../../scripts/free_port.ts";
 import { LocalPostgres } from "../../scripts/local_postgres.ts";
 import { Child } from "./child.ts";
 import { Connection } from "./connection.ts";
 import { delay } from "./delay.ts";
-import type { Peer } from "./peers.ts";
 import type { Endpoint } from "./requests.ts";
 
 export const BUCKET = "bench";
@@ -19,7 +17,11 @@ export const BUCKET = "bench";
 const CEILING = `${import.meta.dirname}/ceiling.ts`;
 const CLUSTER_NODES = 3;
 const BUCKET_MS_MAX = 20_000;
-const REST_MS = 700;
+/** The length of a rest. It exceeds the second for which zs3 defers syncing new files. */
+const REST_MS = 1500;
+/** The CPU time that an idle server may use during a rest. */
+const IDLE_CPU_MS = 20;
+const REST_POLL_MS = 250;
 const REST_MS_MAX = 60_000;
 
 export class Subject implements Endpoint, AsyncDisposable {
@@ -61,11 +63,13 @@ export class Subject implements Endpoint, AsyncDisposable {
    * Waits until the server stops using CPU time, so that deferred work does not affect the next
    * measurement.
    */
-  async rest(): Promise<void> {
+  async rest(restMs = REST_MS): Promise<void> {
     const end = performance.now() + REST_MS_MAX;
-    for (let before = -1, now = this.cpuMs(); now !== before && performance.now() < end;) {
-      await delay(REST_MS);
-      [before, now] = [now, this.cpuMs()];
+    let quiet = { sinceMs: performance.now(), cpuMs: this.cpuMs() };
+    while (performance.now() < Math.min(quiet.sinceMs + restMs, end)) {
+      await delay(REST_POLL_MS);
+      const cpuMs = this.cpuMs();
+      if (cpuMs > quiet.cpuMs + IDLE_CPU_MS) quiet = { sinceMs: performance.now(), cpuMs };
     }
   }
 
@@ -176,18 +180,6 @@ export async function startScale(
   return new Subject(name, port, CREDENTIALS, children, postgres, otherPorts);
 }
 
-export async function startPeer(peer: Peer, dir: string): Promise<Subject> {
-  const dataDir = `${dir}/data`;
-  await Deno.mkdir(dataDir);
-  const port = findFreePort();
-  const words = [peer.program, ...peer.flags(port, dataDir)];
-  await using started = new AsyncDisposableStack();
-  const child = started.use(new Child({ words, environment: peer.environment, dir }));
-  await child.waitFor(() => isListening(port));
-  started.move();
-  return new Subject(peer.name, port, peer.credentials, [child]);
-}
-
 function zs3Child(
   words: readonly string[],
   dir: string,
@@ -205,14 +197,4 @@ async function ready(name: string, child: Child): Promise<Subject> {
   const port = await child.waitFor(() => child.findReadyPort());
   started.move();
   return new Subject(name, port, CREDENTIALS, [child]);
-}
-
-async function isListening(port: number): Promise<true | undefined> {
-  try {
-    using _conn = await Deno.connect({ hostname: "127.0.0.1", port });
-    return true;
-  } catch (error) {
-    if (error instanceof Deno.errors.ConnectionRefused) return undefined;
-    throw error;
-  }
 }

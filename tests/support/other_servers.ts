@@ -9,6 +9,8 @@ import { until } from "./until.ts";
 export const findMinio = (): Tool | undefined => findTool("minio", ["--version"], /^minio version/);
 export const findGarage = (): Tool | undefined => findTool("garage", ["--version"], /^garage /);
 
+type Environment = Readonly<Record<string, string>>;
+
 /** A running server. Disposing stops it and removes its temporary directory. */
 export interface OtherServer extends AsyncDisposable {
   readonly url: string;
@@ -20,7 +22,7 @@ export interface OtherServer extends AsyncDisposable {
 export interface MinioOptions {
   /** Directories that outlive the server. The default is one temporary directory. */
   readonly drives?: readonly string[];
-  readonly environment?: Readonly<Record<string, string>>;
+  readonly environment?: Environment;
   readonly port?: number;
 }
 
@@ -51,6 +53,17 @@ export async function startMinio(tool: Tool, options: MinioOptions = {}): Promis
 export async function startGarage(tool: Tool, region = "garage"): Promise<OtherServer> {
   await using stack = new AsyncDisposableStack();
   const { path } = stack.use(await TempDir.make());
+  const { port, environment } = await configureGarage(path, region);
+  await spawn(stack, tool, ["server"], environment, /S3 API server listening/);
+  const credentials = await initializeGarage(tool, environment);
+  return serverOf(stack, { url: `http://127.0.0.1:${port}`, region, ...credentials });
+}
+
+/** Writes the configuration of a single node. The returned variables select that file. */
+export async function configureGarage(
+  path: string,
+  region: string,
+): Promise<{ readonly port: number; readonly environment: Environment }> {
   const port = findFreePorts(2);
   const environment = { GARAGE_CONFIG_FILE: `${path}/garage.toml` };
   await Deno.writeTextFile(
@@ -67,7 +80,14 @@ export async function startGarage(tool: Tool, region = "garage"): Promise<OtherS
       `api_bind_addr = "127.0.0.1:${port}"`,
     ].join("\n"),
   );
-  await spawn(stack, tool, ["server"], environment, /S3 API server listening/);
+  return { port, environment };
+}
+
+/** Assigns a role to a running node, and returns credentials that may create buckets. */
+export async function initializeGarage(
+  tool: Tool,
+  environment: Environment,
+): Promise<Pick<OtherServer, "accessKey" | "secretKey">> {
   const garage = async (...words: string[]) => (await runTool(tool, words, { environment })).stdout;
   const [node = ""] = (await garage("node", "id", "--quiet")).split("@");
   await garage("layout", "assign", "--zone=local", "--capacity=100G", node);
@@ -75,14 +95,14 @@ export async function startGarage(tool: Tool, region = "garage"): Promise<OtherS
   const [accessKey, secretKey] = [`GK${"1".repeat(24)}`, "2".repeat(64)];
   await garage("key", "import", "--yes", accessKey, secretKey);
   await garage("key", "allow", "--create-bucket", accessKey);
-  return serverOf(stack, { url: `http://127.0.0.1:${port}`, region, accessKey, secretKey });
+  return { accessKey, secretKey };
 }
 
 async function spawn(
   stack: AsyncDisposableStack,
   tool: Tool,
   args: string[],
-  environment: Readonly<Record<string, string>>,
+  environment: Environment,
   readyLine: RegExp,
 ): Promise<void> {
   const process = new Deno.Command(tool.path, {

@@ -1,0 +1,154 @@
+/**
+ * The least that a program on `Deno.serve` must do for the jobs, with one thread per core. It
+ * verifies signatures and payload hashes, computes ETags, and syncs each file and its directory
+ * before it responds. It has no metadata, no users, and no handling of errors or concurrent writes.
+ * Parts must have s5cmd's default size.
+ *
+ *     deno run -A --unstable-net bench/jobs/floor.ts --data-dir=DIR
+ */
+
+import { createHash, createHmac } from "node:crypto";
+import fs from "node:fs";
+import { dirname } from "node:path";
+import { printLine } from "../../src/cli/print.ts";
+
+const SECRET_KEY = "minioadmin";
+const PART_BYTES = 50 * 1024 * 1024;
+const CHUNK_BYTES = 1024 * 1024;
+const PAGE_KEYS = 1000;
+
+const isWorker = "DedicatedWorkerGlobalScope" in globalThis;
+const { port, root }: { port: number; root: string } = isWorker ? JSON.parse(globalThis.name) : {
+  port: 0,
+  root: Deno.args.find((word) => word.startsWith("--data-dir="))?.split("=")[1] ?? "data",
+};
+const signingKeys = new Map<string, Uint8Array>();
+/** The sorted paths of the latest listing, from which its later pages are served. */
+let listed = { prefix: "", keys: [] as string[] };
+
+const server = Deno.serve({ hostname: "127.0.0.1", port, reusePort: true, onListen() {} }, handle);
+if (!isWorker) {
+  const name = JSON.stringify({ port: server.addr.port, root });
+  for (let thread = 1; thread < navigator.hardwareConcurrency; thread++) {
+    new Worker(import.meta.url, { type: "module", name });
+  }
+  printLine(Deno.stdout, `floor ready http://127.0.0.1:${server.addr.port}`);
+}
+
+async function handle(request: Request): Promise<Response> {
+  const url = new URL(request.url);
+  if (!isSigned(request, url)) return new Response(null, { status: 403 });
+  const { pathname, searchParams: query } = url;
+  const path = root + pathname;
+  if (query.has("list-type")) return list(path, query);
+  if (query.has("delete")) return await remove(path, await request.text());
+  if (query.has("uploads")) return xml("<Result><UploadId>1</UploadId></Result>");
+  if (request.method === "POST") return xml("<Result><ETag>1</ETag></Result>");
+  if (request.method === "GET") return get(path, request.headers.get("range"));
+  if (pathname.lastIndexOf("/") === 0) return new Response();
+  return await put(path, request, (Number(query.get("partNumber") ?? 1) - 1) * PART_BYTES);
+}
+
+function isSigned({ method, headers }: Request, { pathname, search }: URL): boolean {
+  const [, scope = "", names = "", signature] =
+    /Credential=[^/]+\/([^,]+), ?SignedHeaders=([^,]+), ?Signature=(\w+)/
+      .exec(headers.get("authorization") ?? "") ?? [];
+  const canonical = [
+    method,
+    pathname,
+    search.slice(1).split("&").sort().join("&"),
+    names.split(";").map((name) => `${name}:${headers.get(name)}\n`).join(""),
+    names,
+    headers.get("x-amz-content-sha256"),
+  ].join("\n");
+  const digest = createHash("sha256").update(canonical).digest("hex");
+  const key = signingKeys.get(scope) ?? scope.split("/").reduce<Uint8Array>(
+    (key, part) => createHmac("sha256", key).update(part).digest(),
+    new TextEncoder().encode(`AWS4${SECRET_KEY}`),
+  );
+  signingKeys.set(scope, key);
+  const signed = `AWS4-HMAC-SHA256\n${headers.get("x-amz-date")}\n${scope}\n${digest}`;
+  return createHmac("sha256", key).update(signed).digest("hex") === signature;
+}
+
+async function put(path: string, request: Request, offset: number): Promise<Response> {
+  const [sha256, md5] = [createHash("sha256"), createHash("md5")];
+  Deno.mkdirSync(dirname(path), { recursive: true });
+  using file = Deno.openSync(path, { write: true, create: true });
+  file.seekSync(offset, Deno.SeekMode.Start);
+  for await (const chunk of request.body ?? []) {
+    sha256.update(chunk);
+    md5.update(chunk);
+    for (let at = 0; at < chunk.length;) at += file.writeSync(chunk.subarray(at));
+  }
+  const isIntact = sha256.digest("hex") === request.headers.get("x-amz-content-sha256");
+  await Promise.all([file.sync(), syncDirectory(dirname(path))]);
+  const headers = { etag: `"${md5.digest("hex")}"` };
+  return new Response(null, { status: isIntact ? 200 : 400, headers });
+}
+
+function get(path: string, range: string | null): Response {
+  const file = Deno.openSync(path);
+  const { size } = file.statSync();
+  const [first = 0, last = size] = range?.match(/\d+/g)?.map(Number) ?? [];
+  const end = Math.min(last + 1, size);
+  let left = end - first;
+  const headers = {
+    "content-range": `bytes ${first}-${end - 1}/${size}`,
+    "content-length": `${left}`,
+  };
+  file.seekSync(first, Deno.SeekMode.Start);
+  const read = () => {
+    const chunk = new Uint8Array(Math.min(left, CHUNK_BYTES));
+    for (let at = 0; at < chunk.length;) at += file.readSync(chunk.subarray(at)) ?? Infinity;
+    left -= chunk.length;
+    if (left === 0) file.close();
+    return chunk;
+  };
+  const body = left <= CHUNK_BYTES ? read() : new ReadableStream({
+    pull: (controller) => left > 0 ? controller.enqueue(read()) : controller.close(),
+  }, { highWaterMark: 0 });
+  return new Response(body, { status: 206, headers });
+}
+
+function list(bucket: string, query: URLSearchParams): Response {
+  const prefix = query.get("prefix") ?? "";
+  const after = query.get("continuation-token");
+  if (after === null || listed.prefix !== prefix) {
+    const keys = fs.readdirSync(`${bucket}/${prefix}`, { recursive: true, withFileTypes: true })
+      .filter((entry) => entry.isFile())
+      .map(({ parentPath, name }) => `${parentPath}/${name}`.slice(bucket.length + 1));
+    listed = { prefix, keys: keys.map((key) => key.replace(/^\/+|\/(?=\/)/g, "")).sort() };
+  }
+  const page = listed.keys.filter((key) => key > (after ?? "")).slice(0, PAGE_KEYS);
+  const contents = page.map((key) => {
+    const { size, mtime } = Deno.lstatSync(`${bucket}/${key}`);
+    return `<Contents><Key>${key}</Key><LastModified>${mtime?.toISOString()}</LastModified>` +
+      `<ETag>1</ETag><Size>${size}</Size><StorageClass>STANDARD</StorageClass></Contents>`;
+  });
+  const next = page.at(-1) === listed.keys.at(-1)
+    ? ""
+    : `<IsTruncated>true</IsTruncated><NextContinuationToken>${
+      page.at(-1)
+    }</NextContinuationToken>`;
+  return xml(`<ListBucketResult>${next}${contents.join("")}</ListBucketResult>`);
+}
+
+async function remove(bucket: string, document: string): Promise<Response> {
+  const keys = document.match(/(?<=<Key>)[^<]+/g) ?? [];
+  for (const key of keys) Deno.removeSync(`${bucket}/${key}`);
+  await Promise.all(
+    [...new Set(keys.map((key) => dirname(`${bucket}/${key}`)))].map(syncDirectory),
+  );
+  const deleted = keys.map((key) => `<Deleted><Key>${key}</Key></Deleted>`);
+  return xml(`<DeleteResult>${deleted.join("")}</DeleteResult>`);
+}
+
+async function syncDirectory(path: string): Promise<void> {
+  using directory = Deno.openSync(path);
+  await directory.sync();
+}
+
+function xml(document: string): Response {
+  return new Response(document, { headers: { "content-type": "application/xml" } });
+}

@@ -1,0 +1,83 @@
+/** Runs the jobs against one new server, and verifies their results. */
+
+import { runTool, type Tool } from "../../tests/support/tools.ts";
+import { syncDisks } from "../speed/disk.ts";
+import type { Peer } from "../speed/peers.ts";
+import { memoryMb } from "../speed/processes.ts";
+import type { Subject } from "../speed/subject.ts";
+import { commandOf, type Job } from "./jobs.ts";
+
+export interface Workload {
+  readonly jobs: readonly Job[];
+  readonly scale: number;
+  readonly s5cmd: Tool;
+  /** The directory with the input files, in which the servers also keep their data. */
+  readonly dir: string;
+}
+
+export interface Sample {
+  /** The running time of s5cmd. */
+  readonly seconds: number;
+  /** The server's CPU time from the start of the job until the server is idle again. */
+  readonly cpuSeconds: number;
+  /** The server's peak resident memory in the same period. */
+  readonly peakMb: number;
+}
+
+const WORKERS = 32;
+/** The quiet time that ends a job that writes nothing. */
+const READ_REST_MS = 250;
+
+/** Returns the sample of each job by name. Throws if a job fails or has a wrong result. */
+export async function runJobs(server: Peer, workload: Workload): Promise<Record<string, Sample>> {
+  await using stack = new AsyncDisposableStack();
+  const dir = await Deno.makeTempDir({ dir: workload.dir });
+  stack.defer(() => Deno.remove(dir, { recursive: true }));
+  const subject = stack.use(await server.start(dir));
+  await subject.makeBucket();
+  await subject.rest();
+  const samples: Record<string, Sample> = {};
+  let storedCount = 0;
+  for (const job of workload.jobs) {
+    const count = job.files.list(workload.scale).length;
+    if (job.action === "upload") storedCount += count;
+    const { sample, lineCount } = await measure(job, subject, workload);
+    const expected = job.action === "delete" ? storedCount : count;
+    if (lineCount !== expected) {
+      throw new Error(`${server.name} handled ${lineCount} of ${expected} files in ${job.name}`);
+    }
+    if (job.action === "download") await verifyDownload(job, workload);
+    samples[job.name] = sample;
+  }
+  return samples;
+}
+
+async function measure(
+  job: Job,
+  subject: Subject,
+  { s5cmd, dir }: Workload,
+): Promise<{ sample: Sample; lineCount: number }> {
+  const { accessKey, secretKey, region } = subject.credentials;
+  const environment = {
+    AWS_ACCESS_KEY_ID: accessKey,
+    AWS_SECRET_ACCESS_KEY: secretKey,
+    AWS_REGION: region,
+    AWS_EC2_METADATA_DISABLED: "true",
+  };
+  const flags = [`--endpoint-url=http://127.0.0.1:${subject.port}`, `--numworkers=${WORKERS}`];
+  await syncDisks();
+  // This value resets the peak to the current size. See proc_pid_clear_refs(5).
+  Deno.writeTextFileSync(`/proc/${subject.pid}/clear_refs`, "5");
+  const [cpuBeforeMs, startMs] = [subject.cpuMs(), performance.now()];
+  const { stdout } = await runTool(s5cmd, [...flags, ...commandOf(job)], { environment, cwd: dir });
+  const seconds = (performance.now() - startMs) / 1000;
+  await subject.rest(job.action === "download" || job.action === "list" ? READ_REST_MS : undefined);
+  const cpuSeconds = (subject.cpuMs() - cpuBeforeMs) / 1000;
+  const sample = { seconds, cpuSeconds, peakMb: memoryMb(subject.pid, "VmHWM") };
+  return { sample, lineCount: stdout.split("\n").length - 1 };
+}
+
+async function verifyDownload({ files: { name } }: Job, { dir }: Workload): Promise<void> {
+  await runTool({ path: "diff", version: "" }, ["-rq", `in/${name}`, `out/${name}`], { cwd: dir });
+  await Deno.remove(`${dir}/out`, { recursive: true });
+}

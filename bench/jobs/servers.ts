@@ -1,0 +1,41 @@
+/** The servers that the jobs run against. */
+
+import { UsageError } from "../../src/server/config/usage_error.ts";
+import { findPeers, type Peer, PEER_NAMES } from "../speed/peers.ts";
+import { startZs3 } from "../speed/subject.ts";
+
+/** The configurations of zs3, with their flags. */
+const VARIANTS: Readonly<Record<string, readonly string[]>> = {
+  zs3: [],
+  relaxed: ["--durability=relaxed"],
+  node: ["--http=node"],
+  small: ["--threads=1", "--max-body-memory=32M"],
+};
+
+const FLOOR = [Deno.execPath(), "run", "-A", "--unstable-net", `${import.meta.dirname}/floor.ts`];
+
+export const SERVER_NAMES: readonly string[] = [...Object.keys(VARIANTS), "floor", ...PEER_NAMES];
+
+/**
+ * Returns the named servers. `zs3` is the command that starts zs3, and `before` adds a second one.
+ * Throws UsageError if a server is unknown or not installed.
+ */
+export async function findServers(
+  names: readonly string[],
+  zs3: readonly string[],
+  before: readonly string[] | undefined,
+): Promise<Peer[]> {
+  const ofCommand = (name: string, words: readonly string[]): Peer => ({
+    name,
+    start: (dir) => startZs3(name, words, dir),
+  });
+  const servers = before === undefined ? [] : [ofCommand("before", before)];
+  for (const name of names) {
+    const flags = VARIANTS[name];
+    if (flags !== undefined) servers.push(ofCommand(name, [...zs3, ...flags]));
+    else if (name === "floor") servers.push(ofCommand(name, FLOOR));
+    else if (PEER_NAMES.includes(name)) servers.push(...await findPeers([name]));
+    else throw new UsageError(`unknown server ${name}: choose from ${SERVER_NAMES.join(", ")}`);
+  }
+  return servers;
+}
