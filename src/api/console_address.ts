@@ -3,6 +3,7 @@
  * cross-origin requests from it.
  */
 
+import { splitUrl } from "../base/http/incoming_request.ts";
 import { hostOf } from "../base/http/this_machine.ts";
 
 export class ConsoleAddress {
@@ -43,4 +44,14 @@ export class ConsoleAddress {
     if (this.#port === undefined) return undefined;
     return this.#url ?? `${scheme}://${hostOf(authority)}:${this.#port}`;
   }
+}
+
+/** Returns whether a request claims to come from the console. Never use this to authorize. */
+export function isFromConsole({ headers, url }: Request, console?: ConsoleAddress): boolean {
+  const host = headers.get("host") ?? splitUrl(url).authority;
+  // A browser omits the Origin of a same-origin GET. A reverse proxy may terminate TLS.
+  const origins = headers.get("sec-fetch-site") === "same-origin"
+    ? [`http://${host}`, `https://${host}`]
+    : [headers.get("origin") ?? ""];
+  return origins.some((origin) => console?.isOrigin(origin, host));
 }

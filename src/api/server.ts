@@ -9,7 +9,7 @@ import { findClaimedKey } from "./auth/claimed_key.ts";
 import { systemClock } from "../base/async/clock.ts";
 import { senderOf } from "../base/http/client_address.ts";
 import { BodyMemory } from "./admission/body_memory.ts";
-import type { ConsoleAddress } from "./console_address.ts";
+import { type ConsoleAddress, isFromConsole } from "./console_address.ts";
 import { HealthCheck, isHealthCheck } from "./admin/health.ts";
 import { answerNodeAdmin } from "./admin/node_endpoints.ts";
 import { answerOperator, OPERATOR_ENDPOINTS } from "./admin/operator_endpoints.ts";
@@ -105,7 +105,9 @@ function dispatch(state: ServerState, exchange: Exchange): Response | Promise<Re
       }
       if (OPERATOR_ENDPOINTS.has(rawPath)) {
         progress.cors = findConsoleDecision(raw, services.console);
-        return answerOperator(admin.operator, request);
+        // The identities of IAM are in the store, which a node cannot read until it has joined.
+        const keyring = cluster?.isReady() === false ? admin.keyring : services.keyring;
+        return answerOperator(admin.operator, { ...services, keyring }, request);
       }
 
       // 3. Requests from peers, and the admin endpoints that only a cluster has.
@@ -201,6 +203,8 @@ async function respond(
     durationMs: clock.now() - timeMs,
     method: raw.method,
     receivedBytes: findLength(sent),
+    isConsole: (sent.has("origin") || sent.has("sec-fetch-site")) &&
+      isFromConsole(raw, state.services.console),
   };
   const record = describeRequest(measured, progress, reply);
   log.request(record);

@@ -444,7 +444,9 @@ export const LIMITS = {
   drainMsMax: 10_000, // how long shutdown waits for requests in flight
   reloadedIdsLoggedMax: 20, // access keys named in the log line of a reload
   logBacklogBytesMax: 1 * MiB,
-  recentLinesMax: 200, // log lines retained for the console
+  recentLinesMax: 200, // log lines retained for the console, and as many of its own requests
+  historyMs: 3_600_000, // the period of the console's charts
+  historyIntervalMs: 10_000, // the resolution of those charts; 361 samples take about 100 KB
   logPauseMs: 20, // the delay for batching log writes
 
   // A configuration, policy, secret or PEM file. A bundle of all public CAs has about 250 KiB.

@@ -6,6 +6,7 @@ export type EndpointName =
   | "Metrics"
   | "Status"
   | "RecentLog"
+  | "History"
   | "Scrub"
   | "Testing"
   | "ListFolders"
@@ -17,6 +18,7 @@ export const POLLED_ENDPOINTS: readonly (string | undefined)[] = [
   "Metrics",
   "Status",
   "RecentLog",
+  "History",
 ] satisfies EndpointName[];
 export type ClusterEndpointName = "Ping" | "Peers" | "Providers" | "RemoveNode";
 
@@ -39,6 +41,8 @@ export interface RequestRecord {
   readonly claimedKeyId?: string;
   /** The remote IP address of the connection, which may belong to a proxy. */
   readonly clientAddress: string;
+  /** Whether the request's headers name the console as its origin. A client can forge them. */
+  readonly isConsole?: boolean;
   readonly status: number;
   /** The S3 error code, if the response is an error. */
   readonly errorCode: string | undefined;

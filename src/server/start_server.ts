@@ -23,6 +23,7 @@ import { openConsole } from "./console_port.ts";
 import { findDeploymentKind } from "./deployments/deployment.ts";
 import { drain } from "./drain.ts";
 import { listen, type Serve } from "./listen.ts";
+import { watchActivity } from "./metrics/activity.ts";
 import { exposeConnections } from "./metrics/connection_metrics.ts";
 import { exposeDisk } from "./metrics/store_metrics.ts";
 import type { Reloadable } from "./reload.ts";
@@ -86,11 +87,6 @@ export async function openServer(
   opened.use(keepBlockingThread());
 
   const { store, cooperation: { listening }, cluster, sharing, writer } = deployment;
-  const measureWorkers = async () => {
-    const measured = await workers.measure();
-    for (const line of measured.flatMap(({ recent }) => recent)) log.metrics.recent.add(line);
-    return measured.map(({ requests }) => requests);
-  };
   const operator: OperatorView = {
     areMetricsPublic: config.metrics === "public",
     metricsToken: config.metricsToken,
@@ -107,6 +103,7 @@ export async function openServer(
       const allJobs = [...jobs.scheduler.status(), ...status.jobs ?? []];
       return {
         version: VERSION,
+        ...(cluster && { nodeId: cluster.id }),
         ...status,
         ...replication,
         jobs: allJobs,
@@ -115,9 +112,10 @@ export async function openServer(
       };
     },
     startScrub: jobs.integrity.startScrub,
-    findRecent: () => measureWorkers().then(() => log.metrics.recent),
+    findRecent: () => activity.findRecent(),
+    findHistory: () => activity.findHistory(),
     async exposeMetrics(metrics) {
-      log.metrics.expose(metrics, gate.inFlight, await measureWorkers());
+      log.metrics.expose(metrics, gate.inFlight, await activity.count());
       if (config.http.listener === "node") exposeConnections(metrics, load.connections);
       exposeDisk(metrics, diskFiles.space(config.dataDir));
       jobs.exposeMetrics(metrics);
@@ -174,6 +172,8 @@ export async function openServer(
       log,
     }),
   );
+  const measure = async () => [...await workers.measure(), log.metrics.measure()];
+  const activity = opened.use(watchActivity(measure, systemTimers));
   opened.defer(async () => {
     if (await drain(main.http, gate, LIMITS.drainMsMax, workers)) return;
     onFault(

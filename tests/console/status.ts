@@ -1,40 +1,116 @@
-/** Tests the charts and log of the status screen, and that only administrators can see them. */
+/** Tests the status screen for one server and for a cluster, and who may see it. */
 
-import { CreateBucketCommand, GetObjectCommand } from "@aws-sdk/client-s3";
-import { assertEquals, assertRejects } from "@std/assert";
-import { AwsClient } from "../support/aws_client.ts";
+import { assert, assertEquals, assertMatch } from "@std/assert";
+import { allow, endpointOf, makeUserAs, TestUser } from "../support/actions.ts";
 import { ConsoleVisit, stepsOf } from "../support/console_visit.ts";
+import { flipByte } from "../support/flip_byte.ts";
+import { Program } from "../support/program.ts";
+import { ThreadConnections, THREADS } from "../support/thread_connections.ts";
+
+const ROOT = { accessKeyId: "root", secretKey: "root-secret" };
+const ROOT_FLAGS = ["--access-key=root", "--secret-key=root-secret"];
 
 export async function watchStatus(t: Deno.TestContext): Promise<void> {
   const step = stepsOf(t);
+  const hasWorkers = Deno.build.os === "linux";
   await using visit = await ConsoleVisit.start({
-    flags: ["--access-key=root", "--secret-key=root-secret", "--acl=reader:guest:guest-secret"],
+    flags: [
+      ...ROOT_FLAGS,
+      "--acl=reader:guest:guest-secret",
+      `--threads=${hasWorkers ? THREADS : 1}`,
+    ],
   });
-  const credentials = { accessKeyId: "root", secretAccessKey: "root-secret" };
-  using client = new AwsClient(visit.program, { credentials });
-  await client.send(new CreateBucketCommand({ Bucket: "photos" }));
+  const { page, program } = visit;
+  const root = new TestUser(endpointOf(program), ROOT);
+  const read = (selector, property = "innerText") =>
+    page.$$eval(selector, (all, name) => all.map((each) => each[name].trim()), property);
+  const switchTo = async ({ accessKeyId, secretKey: secretAccessKey }) => {
+    const session = JSON.stringify({ accessKeyId, secretAccessKey });
+    await page.evaluate((text) => sessionStorage.setItem("zs3-session", text), session);
+    await page.reload();
+  };
 
-  await step("an administrator sees requests live", async () => {
+  await step("the charts and the list show what happened before the screen opened", async () => {
+    using threads = hasWorkers ? await ThreadConnections.open(program) : undefined;
+    const endpoints = threads?.endpoints ?? [endpointOf(program)];
+    await root.s3("PUT", "/photos");
+    for (let n = 0; n < 9; n++) {
+      const client = new TestUser(endpoints[n % endpoints.length], ROOT);
+      await client.s3("PUT", `/photos/${n}.jpg`, "x".repeat(100_000));
+    }
     await visit.signIn("root", "root-secret");
     await visit.open("#/status");
     await visit.sees("Nothing needs attention");
     await visit.sees("CreateBucket photos");
-    const missing = new GetObjectCommand({ Bucket: "photos", Key: "missing.jpg" });
-    await assertRejects(() => client.send(missing));
-    await visit.sees("GetObject photos/missing.jpg");
+    await page.waitForSelector(".chart canvas");
+    await page.waitForSelector(`.chart [aria-label^="Traffic from"]`);
+    const [requests, , traffic] = await read(".chart [role=img]", "ariaLabel");
+    assertMatch(requests, /all: average [\d.]+\/s, peak [\d.]+\/s at \d\d:\d\d\..* 5xx: none/);
+    assertMatch(traffic, /in: average [^,]+, peak [\d.]+ [KM]B\/s/);
+
+    const uploads = (await read(".log .request")).filter((text) => text.startsWith("PutObject"));
+    assertEquals(uploads.length, 9);
+    const times = await read(".log time", "dateTime");
+    assertEquals(times, times.toSorted().reverse());
+  });
+
+  await step("the list is live, and shows the console's requests only on demand", async () => {
+    await root.s3("GET", "/photos/%3Cb%3Emissing.jpg");
+    await visit.sees("GetObject photos/<b>missing.jpg");
+    await visit.seesNo("ListBuckets");
+    await page.focus(`::-p-aria([name="Include the console"][role="checkbox"])`);
+    await page.keyboard.press("Space");
+    await visit.sees("ListBuckets");
     await visit.toggle("Only errors");
     await visit.seesNo("CreateBucket photos");
     await visit.sees("NoSuchKey");
-    await visit.page.waitForSelector(".chart canvas");
+  });
+
+  await step("the jobs are listed, and a scrub reports a damaged object", async () => {
+    assertMatch((await read(".jobs tbody tr"))[0], /^Lifecycle .*\s(just now|\d+ \w+ ago)\s+0$/s);
+    await flipByte(`${program.dataDir}/photos/4.jpg`, 7);
+    await page.focus(`::-p-aria([name="Start scrub"][role="button"])`);
+    await page.keyboard.press("Enter");
+    await page.waitForSelector(".scrub li ::-p-text(photos/4.jpg)");
+    await page.waitForSelector(".scrub dl > :first-child ::-p-text(1 problem found)");
+    await visit.seesNo("Nothing needs attention");
+  });
+
+  await step("an IAM user sees what the policy grants, and cannot start a scrub", async () => {
+    const server = endpointOf(program);
+    await switchTo((await makeUserAs(root, server, "ops", allow("admin:ServerInfo"))).keys);
+    await visit.sees("Background jobs");
+    await visit.sees("This list needs a policy");
+    await visit.press("Start scrub");
+    await visit.sees("Only an administrator from the server's configuration");
+    await switchTo((await makeUserAs(root, server, "boss", allow("*"))).keys);
+    await visit.sees("missing.jpg");
   });
 
   await step("other users cannot see the status, even on localhost", async () => {
-    const session = { accessKeyId: "guest", secretAccessKey: "guest-secret" };
-    const keep = `sessionStorage.setItem("zs3-session", '${JSON.stringify(session)}')`;
-    await visit.page.evaluate(keep);
-    await visit.page.reload();
+    await switchTo({ accessKeyId: "guest", secretKey: "guest-secret" });
     await visit.sees("For administrators");
     await visit.seesNo("missing.jpg");
+  });
+
+  await step("a cluster shows its nodes first, with explained states and local times", async () => {
+    const flags = [...ROOT_FLAGS, "--distributed", "--discovery=off", "--threads=1"];
+    const environment = { ZS3_CLUSTER_SECRET: crypto.randomUUID() };
+    await using first = await Program.start({ flags: [...flags, "--console-port=0"], environment });
+    const bootstrap = `--bootstrap=${new URL(first.url).host}`;
+    await using second = await Program.start({ flags: [...flags, bootstrap], environment });
+    await visit.signIn("root", "root-secret", /^ {2}console +(\S+)$/m.exec(first.stdout)[1]);
+    await visit.follow("Status");
+    await visit.sees("2 of 2 online");
+    await second.stop("SIGKILL");
+    await page.reload();
+    await visit.sees("1 of 2 online");
+    const [nodes, problems] = await read(".status-page > *");
+    assertMatch(nodes, /^Nodes\s.*this node\s+Online/s);
+    assertMatch(nodes, /Unreachable last seen (just now|\d+ \w+ ago)/);
+    assert(nodes.includes("Unreachable: The node does not answer."), nodes);
+    assertMatch(problems, /At \d+ \w+ \d{4}, \d\d:\d\d:\d\d the other nodes/);
+    await page.goto("about:blank");
   });
 
   assertEquals(visit.faults, []);

@@ -173,6 +173,21 @@ Deno.test({ name: "console: single sign-on", ignore: chromium === undefined }, a
     await visit.sees("reports");
   });
 
+  await step("the status screen opens once the role's policy grants it", async () => {
+    await visit.follow("Status");
+    await visit.sees("For administrators");
+    const PolicyDocument = policy(allow("admin:*"));
+    await adminOf(withRole).do("PutRolePolicy", {
+      RoleName: "staff",
+      PolicyName: "ops",
+      PolicyDocument,
+    });
+    await page.reload();
+    await visit.sees("Background jobs");
+    await visit.sees("CreateBucket reports");
+    await visit.seesNo("Start scrub");
+  });
+
   await step("an uploaded page on the console's origin is sandboxed", async () => {
     const admin = adminOf(other);
     await admin.s3("PUT", "/pages");

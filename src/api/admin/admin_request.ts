@@ -16,7 +16,7 @@ export interface AdminRequest {
   readonly requestId: string;
   readonly remote: Deno.NetAddr;
   readonly progress: Progress;
-  /** The credentials of the configuration. IAM users are never administrators here. */
+  /** The credentials of the configuration. Only `requirePermission` admits IAM users. */
   readonly auth: AuthContext;
 }
 
@@ -38,6 +38,14 @@ export function requireAdmin({ raw, requestId, auth, progress }: AdminRequest): 
   progress.caller = caller;
   if (caller.kind === "anonymous" || caller.role !== "admin") throw new S3Error("AccessDenied");
   return authentication;
+}
+
+/** Answers the console's CORS preflight for a command. Returns undefined for any other request. */
+export function answerConsolePreflight({ raw, progress }: AdminRequest): Reply | undefined {
+  // The dispatcher sets `cors` only for the console's origin, and adds the other CORS headers.
+  if (raw.method !== "OPTIONS" || progress.cors === undefined) return undefined;
+  const names = raw.headers.get("access-control-request-headers") ?? "";
+  return new Reply(null, { headers: { "access-control-allow-headers": names } });
 }
 
 export function jsonReply(

@@ -1,12 +1,15 @@
-/** The endpoints that every server offers its operator: metrics, status, recent log and scrub. */
+/** The endpoints that every server offers its operator: metrics, status, history, log and scrub. */
 
 import { S3Error } from "../../base/errors.ts";
 import { isSameString } from "../../base/hashes/constant_time.ts";
+import { isFromThisMachine } from "../../base/http/this_machine.ts";
 import type { EndpointName } from "../../base/log.ts";
 import { CONTENT_TYPE, Exposition } from "../../base/metrics/exposition.ts";
+import type { Services } from "../s3/call.ts";
 import { Reply } from "../s3/reply.ts";
 import {
   type AdminRequest,
+  answerConsolePreflight,
   COMMAND_HEADER,
   jsonReply,
   requireAdmin,
@@ -14,7 +17,8 @@ import {
   requireLocalOrAdmin,
 } from "./admin_request.ts";
 import type { RecentLog } from "./recent_log.ts";
-import type { Status } from "./status.ts";
+import { requirePermission } from "./require_permission.ts";
+import type { HistoryPoint, Status } from "./status.ts";
 
 export interface OperatorView {
   readonly areMetricsPublic: boolean;
@@ -23,6 +27,8 @@ export interface OperatorView {
   exposeMetrics(metrics: Exposition): Promise<void>;
   status(): Promise<Status>;
   findRecent(): Promise<RecentLog>;
+  /** Returns the request rates of the last hour, oldest first. */
+  findHistory(): Promise<readonly HistoryPoint[]>;
   /** Starts a scrub pass. Returns false if one is already running. */
   startScrub(): boolean;
 }
@@ -30,23 +36,30 @@ export interface OperatorView {
 export const OPERATOR_ENDPOINTS: ReadonlyMap<string, EndpointName> = new Map([
   ["/_zs3/metrics", "Metrics"],
   ["/_zs3/status", "Status"],
+  ["/_zs3/history", "History"],
   ["/_zs3/log", "RecentLog"],
   ["/_zs3/scrub", "Scrub"],
 ]);
 
-/** Answers a request for one of OPERATOR_ENDPOINTS. */
-export async function answerOperator(view: OperatorView, request: AdminRequest): Promise<Reply> {
-  const { raw, rawPath, progress } = request;
+/** Answers a request for one of OPERATOR_ENDPOINTS. Policies can grant only the three reports. */
+export async function answerOperator(
+  view: OperatorView,
+  services: Services,
+  request: AdminRequest,
+): Promise<Reply> {
+  const { raw, rawPath, remote, progress } = request;
   const name = progress.operation = OPERATOR_ENDPOINTS.get(rawPath);
-  if (name === "Scrub") return answerScrub(view, request);
+  if (name === "Scrub") return answerConsolePreflight(request) ?? answerScrub(view, request);
   requireGetOrHead(raw);
   if (name === "Metrics") return await answerMetrics(view, request);
-  if (name === "Status") {
-    requireLocalOrAdmin(request);
-    return jsonReply(raw, await view.status());
+  if (name === "Status" || name === "History") {
+    if (!isFromThisMachine(raw, remote)) await requirePermission(services, request, ["ServerInfo"]);
+    const report = name === "Status" ? await view.status() : { points: await view.findHistory() };
+    return jsonReply(raw, report);
   }
-  // The log names objects and users, so other users of this machine must not read it.
-  requireAdmin(request);
+  // The log names objects and users, so other users of this machine must not read it. It has both
+  // requests and server messages, which MinIO's policies grant separately.
+  await requirePermission(services, request, ["ServerTrace", "ConsoleLog"]);
   const seen = Number(new URL(raw.url).searchParams.get("after"));
   return jsonReply(raw, (await view.findRecent()).after(Number.isSafeInteger(seen) ? seen : 0));
 }

@@ -1,4 +1,4 @@
-/** A ring buffer of recent log entries for the console. Entries are formatted only on request. */
+/** Retains recent log entries for the console. Entries are formatted only on request. */
 
 import { LIMITS } from "../../base/limits.ts";
 import type { RequestRecord } from "../../base/log.ts";
@@ -9,40 +9,48 @@ export type RecentLine =
   | RequestRecord
   | { readonly timeMs: number; readonly text: string; readonly isFault: boolean };
 
-export class RecentLog {
-  readonly #lines: RecentLine[] = [];
-  /** The number of lines added since startup. */
+/** A ring buffer for the latest lines of one thread, until the main thread collects them. */
+export class LineBuffer {
+  #lines: RecentLine[] = [];
   #count = 0;
-  #taken = 0;
 
   add(line: RecentLine): void {
-    this.#lines[this.#count % LIMITS.recentLinesMax] = line;
-    this.#count++;
+    this.#lines[this.#count++ % LIMITS.recentLinesMax] = line;
   }
 
-  /** Returns the buffered lines that were added since the previous call, oldest first. */
+  /** Removes and returns all lines, in the order in which they were added. */
   take(): RecentLine[] {
-    const lines = this.#since(this.#taken);
-    this.#taken = this.#count;
-    return lines;
+    const [lines, oldest] = [this.#lines, this.#count % LIMITS.recentLinesMax];
+    [this.#lines, this.#count] = [[], 0];
+    return [...lines.slice(oldest), ...lines.slice(0, oldest)];
+  }
+}
+
+/**
+ * The latest lines of all threads, in time order. The console's own requests have a separate limit,
+ * so that they cannot evict those of other clients.
+ */
+export class RecentLog {
+  #entries: readonly { readonly number: number; readonly line: RecentLine }[] = [];
+  /** The number of lines added since startup. */
+  #count = 0;
+
+  add(lines: readonly RecentLine[]): void {
+    const all = [...this.#entries, ...lines.map((line) => ({ number: ++this.#count, line }))]
+      .sort((a, b) => a.line.timeMs - b.line.timeMs);
+    const groups = Map.groupBy(all, ({ line }) => "text" in line || !line.isConsole);
+    const retained = new Set([...groups.values()].flatMap((g) => g.slice(-LIMITS.recentLinesMax)));
+    this.#entries = all.filter((entry) => retained.has(entry));
   }
 
   /**
-   * Returns the buffered lines after the first `seen` lines since startup, oldest first. The caller
-   * passes the returned `count` as `seen` in its next call.
+   * Returns the retained lines after the first `seen` lines since startup, oldest first. The caller
+   * passes the returned `count` as `seen` in its next call. A request is added when it ends and has
+   * the time of its arrival, so it can be older than the lines of an earlier call.
    */
   after(seen: number): JsonObject {
-    return { count: this.#count, lines: this.#since(seen).map(lineJson) };
-  }
-
-  #since(seen: number): RecentLine[] {
-    const first = Math.max(seen, this.#count - LIMITS.recentLinesMax, 0);
-    const lines: RecentLine[] = [];
-    for (let at = first; at < this.#count; at++) {
-      const line = this.#lines[at % LIMITS.recentLinesMax];
-      if (line !== undefined) lines.push(line);
-    }
-    return lines;
+    const entries = this.#entries.filter(({ number }) => number > seen);
+    return { count: this.#count, lines: entries.map(({ line }) => lineJson(line)) };
   }
 }
 
@@ -60,5 +68,6 @@ function lineJson(line: RecentLine): JsonObject {
     address: line.clientAddress,
     error: line.errorCode ?? null,
     reason: line.reason ?? null,
+    isConsole: line.isConsole ?? false,
   };
 }

@@ -25,6 +25,8 @@ export interface Status extends Partial<Readonly<BucketTotal>> {
   readonly indexing?: { readonly filesAdded: number; readonly foldersLeft: number };
 
   // Clusters only.
+  /** The id of the node that answers. */
+  readonly nodeId?: string;
   readonly isReady?: boolean;
   readonly nodes?: readonly NodeStatus[];
   readonly underReplicatedBlocks?: number;
@@ -57,4 +59,19 @@ export interface MemberStatus {
   readonly address: string;
   readonly state: string;
   readonly heardAgoMs: number | null;
+}
+
+/** The requests of one interval, as `/_zs3/history` lists them. Counts and sizes are per second. */
+export interface HistoryPoint {
+  /** The end of the interval, in milliseconds since the Unix epoch. */
+  readonly timeMs: number;
+  readonly requests: number;
+  /** The rates of 4xx (`refused`) and 5xx (`failed`) responses. */
+  readonly refused: number;
+  readonly failed: number;
+  readonly receivedBytes: number;
+  readonly sentBytes: number;
+  /** The median and the 99th percentile of the latency, or null if there were no requests. */
+  readonly medianMs: number | null;
+  readonly slowMs: number | null;
 }

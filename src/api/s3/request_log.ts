@@ -30,7 +30,7 @@ export interface Progress {
 
 type Measured = Pick<
   RequestRecord,
-  "requestId" | "timeMs" | "durationMs" | "method" | "receivedBytes"
+  "requestId" | "timeMs" | "durationMs" | "method" | "receivedBytes" | "isConsole"
 >;
 
 export function describeRequest(

@@ -6,49 +6,62 @@ import { type Log, POLLED_ENDPOINTS, type RequestRecord } from "../../base/log.t
 import type { Exposition, Sample } from "../../base/metrics/exposition.ts";
 import { Histogram } from "../../base/metrics/histogram.ts";
 import { exposeProcess } from "./process_metrics.ts";
-import { type RecentLine, RecentLog } from "../../api/admin/recent_log.ts";
+import { LineBuffer, type RecentLine } from "../../api/admin/recent_log.ts";
 
-/** The measurements that a worker sends to the main thread. */
+/** The measurements of one thread, which the main thread collects. */
 export interface WorkerMeasurements {
+  /** The counts of all requests except those for POLLED_ENDPOINTS. */
   readonly requests: RequestCounts;
   /** The log entries since the previous measurement. */
   readonly recent: readonly RecentLine[];
 }
 
 export class ServerMetrics {
-  readonly recent = new RecentLog();
+  readonly #recent = new LineBuffer();
+  readonly #recentOfConsole = new LineBuffer();
   readonly #requests = new RequestMetrics();
+  /** The counts for POLLED_ENDPOINTS, which only the main thread answers. */
+  readonly #polls = new RequestMetrics();
   readonly #startedMs = Date.now();
 
   /** Wraps `log` to count requests and to retain recent entries. */
   counting(log: Log): Log {
     return {
       request: (record) => {
-        this.#requests.count(record);
-        if (!POLLED_ENDPOINTS.includes(record.operation)) this.recent.add(record);
+        if (POLLED_ENDPOINTS.includes(record.operation)) {
+          this.#polls.count(record);
+        } else {
+          this.#requests.count(record);
+          (record.isConsole ? this.#recentOfConsole : this.#recent).add(record);
+        }
         log.request(record);
       },
       notice: (text) => {
-        this.recent.add({ timeMs: Date.now(), text, isFault: false });
+        this.#recent.add({ timeMs: Date.now(), text, isFault: false });
         log.notice(text);
       },
       fault: (requestId, cause) => {
         const text = cause instanceof Error ? cause.message : String(cause);
-        this.recent.add({ timeMs: Date.now(), text, isFault: true });
+        this.#recent.add({ timeMs: Date.now(), text, isFault: true });
         log.fault(requestId, cause);
       },
     };
   }
 
   measure(): WorkerMeasurements {
-    return { requests: this.#requests.counts, recent: this.recent.take() };
+    const recent = [...this.#recent.take(), ...this.#recentOfConsole.take()];
+    return { requests: this.#requests.counts, recent };
   }
 
   /**
    * Adds the process and request metrics. `inFlight` is the number of requests whose response has
-   * not been sent completely. `others` holds the counts of the workers.
+   * not been sent completely. `threads` holds the counts that `measure` returned in each thread.
    */
-  expose(metrics: Exposition, inFlight: number, others: readonly RequestCounts[] = []): void {
+  expose(
+    metrics: Exposition,
+    inFlight: number,
+    threads: readonly RequestCounts[] = [this.#requests.counts],
+  ): void {
     exposeProcess(metrics, this.#startedMs);
     metrics.gauge(
       "zs3_requests_in_flight",
@@ -58,13 +71,27 @@ export class ServerMetrics {
       ],
     );
     const all = new RequestMetrics();
-    for (const counts of [this.#requests.counts, ...others]) all.add(counts);
+    for (const counts of [...threads, this.#polls.counts]) all.add(counts);
     all.expose(metrics);
   }
 }
 
 /** The latency buckets in seconds, which range from a cache hit to a heavily loaded disk. */
-const LATENCY_BOUNDS = [0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10];
+export const LATENCY_BOUNDS = [
+  0.001,
+  0.0025,
+  0.005,
+  0.01,
+  0.025,
+  0.05,
+  0.1,
+  0.25,
+  0.5,
+  1,
+  2.5,
+  5,
+  10,
+];
 
 /** The operation label of a request that failed before its operation was identified. */
 const UNKNOWN = "Unknown";

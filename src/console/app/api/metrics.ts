@@ -23,10 +23,6 @@ export function parseMetrics(text: string): Metrics {
   return (name) => byName.get(name) ?? [];
 }
 
-export function sumOf(samples: readonly Sample[]): number {
-  return samples.reduce((sum, { value }) => sum + value, 0);
-}
-
 function parseLabels(text: string): Record<string, string> {
   const pairs = text.matchAll(/(\w+)="((?:[^"\\]|\\.)*)"/g);
   return Object.fromEntries(

@@ -1,17 +1,58 @@
-/** Reads the server's admin endpoints. Each function throws ServerError for non-administrators. */
+/** Calls the server's admin endpoints. Each function throws ServerError if access is refused. */
 
-import type { Client, RequestOptions } from "./client.ts";
-import { type Metrics, parseMetrics } from "./metrics.ts";
+import type { Client } from "./client.ts";
 
 export interface NodeStatus {
   readonly id: string;
   readonly address: string;
+  readonly zone?: string;
   readonly state: string;
   readonly silentSeconds: number;
   /** The number of copies that the node lacks, or null while the node is unreachable. */
   readonly missingCopies: number | null;
   readonly rejection?: string;
   readonly freeBytes: number | null;
+}
+
+export interface JobStatus {
+  readonly name: string;
+  readonly lastRun: string | null;
+  readonly backlog: number;
+  readonly lastError: { readonly time: string; readonly message: string } | null;
+}
+
+export interface PassStatus {
+  readonly bytes: number;
+  readonly found: number;
+}
+
+export interface ScrubStatus {
+  readonly running: (PassStatus & { readonly percent: number }) | null;
+  readonly lastPass: (PassStatus & { readonly ended: string }) | null;
+  readonly nextPass: string | null;
+  readonly damagedCount: number;
+  readonly repairedCount: number;
+  /** The first of the damaged objects. */
+  readonly damaged: readonly {
+    readonly bucket: string;
+    readonly key: string;
+    readonly versionId: string | null;
+    readonly found: string;
+    readonly reason: string;
+    readonly repairError: string | null;
+  }[];
+}
+
+/** The request rates per second in the interval that ends at `timeMs`. */
+export interface HistoryPoint {
+  readonly timeMs: number;
+  readonly requests: number;
+  readonly refused: number;
+  readonly failed: number;
+  readonly receivedBytes: number;
+  readonly sentBytes: number;
+  readonly medianMs: number | null;
+  readonly slowMs: number | null;
 }
 
 export interface ServerStatus {
@@ -23,6 +64,12 @@ export interface ServerStatus {
   readonly olderBytes?: number;
   readonly freeBytes?: number;
   readonly totalBytes?: number;
+  readonly jobs?: readonly JobStatus[];
+  readonly scrub?: ScrubStatus;
+  /** Present while existing files are being indexed. */
+  readonly indexing?: { readonly filesAdded: number; readonly foldersLeft: number };
+  /** The id of the cluster node that answers. */
+  readonly nodeId?: string;
   /** The cluster's nodes. Absent on a standalone server. */
   readonly nodes?: readonly NodeStatus[];
   /** Descriptions of the problems that need the operator's attention. */
@@ -41,6 +88,7 @@ export type LogLine =
     readonly address: string;
     readonly error: string | null;
     readonly reason: string | null;
+    readonly isConsole: boolean;
   }
   | { readonly time: string; readonly text: string; readonly isFault: boolean };
 
@@ -50,13 +98,12 @@ export interface RecentLog {
   readonly lines: readonly LogLine[];
 }
 
-/**
- * The total size of the responses to this module's requests, which the server's metrics include.
- */
-let ownBytes = 0;
-
 export async function readStatus(client: Client, signal: AbortSignal): Promise<ServerStatus> {
-  return JSON.parse(await readText(client, { path: "/_zs3/status", signal }));
+  return await (await client.send({ path: "/_zs3/status", signal })).json();
+}
+
+export async function readHistory(client: Client, signal: AbortSignal): Promise<HistoryPoint[]> {
+  return (await (await client.send({ path: "/_zs3/history", signal })).json()).points;
 }
 
 export async function readLog(
@@ -64,23 +111,11 @@ export async function readLog(
   after: number,
   signal: AbortSignal,
 ): Promise<RecentLog> {
-  return JSON.parse(await readText(client, { path: "/_zs3/log", query: { after }, signal }));
+  return await (await client.send({ path: "/_zs3/log", query: { after }, signal })).json();
 }
 
-/**
- * Reads the metrics. `ownBytes` is the part of the sent bytes that the console's polling caused.
- */
-export async function readMetrics(
-  client: Client,
-  signal: AbortSignal,
-): Promise<{ readonly metrics: Metrics; readonly ownBytes: number }> {
-  const before = ownBytes;
-  const text = await readText(client, { path: "/_zs3/metrics", signal });
-  return { metrics: parseMetrics(text), ownBytes: before };
-}
-
-async function readText(client: Client, options: RequestOptions): Promise<string> {
-  const text = await (await client.send(options)).text();
-  ownBytes += text.length;
-  return text;
+/** Starts a scrub pass. Returns false if one is already running. */
+export async function startScrub(client: Client): Promise<boolean> {
+  const headers = { "x-zs3-command": "1" };
+  return (await (await client.send({ method: "POST", path: "/_zs3/scrub", headers })).json()).isNew;
 }

@@ -1,4 +1,4 @@
-/** A line chart of the last few minutes, with the latest values in its legend. */
+/** A line chart of up to an hour, with the latest values in its legend and a text alternative. */
 
 import { useEffect, useRef } from "preact/hooks";
 import type uPlot from "uplot";
@@ -7,7 +7,7 @@ export interface Line {
   readonly name: string;
   /** A CSS color variable from style/1_base.css. */
   readonly color: "--accent" | "--warn" | "--danger" | "--good";
-  readonly values: readonly (number | undefined)[];
+  readonly values: readonly (number | null)[];
 }
 
 export interface ChartProps {
@@ -22,11 +22,13 @@ export interface ChartProps {
 
 const HEIGHT = 150;
 const SHOWN_SECONDS_MIN = 60;
-const SHOWN_SECONDS_MAX = 300;
 
 export function Chart({ title, times, lines, format, topMin }: ChartProps) {
   const place = useRef<HTMLDivElement>(null);
   const plot = useRef<uPlot | undefined>(undefined);
+  // The library may load after newer data has arrived, and a change of theme draws the chart again.
+  const data = useRef<uPlot.AlignedData>([]);
+  data.current = [[...times], ...lines.map(({ values }) => [...values])];
   useEffect(() => {
     const element = place.current;
     if (element === null) return;
@@ -37,7 +39,7 @@ export function Chart({ title, times, lines, format, topMin }: ChartProps) {
       if (!element.isConnected) return;
       plot.current = new Plot(
         optionsOf(element, { lines, format, topMin }),
-        dataOf(times, lines),
+        data.current,
         element,
       );
     };
@@ -53,7 +55,7 @@ export function Chart({ title, times, lines, format, topMin }: ChartProps) {
       plot.current?.destroy();
     };
   }, []);
-  useEffect(() => plot.current?.setData(dataOf(times, lines)), [times]);
+  useEffect(() => plot.current?.setData(data.current), [times]);
   return (
     <figure class="chart">
       <figcaption>
@@ -61,17 +63,33 @@ export function Chart({ title, times, lines, format, topMin }: ChartProps) {
         {lines.map(({ name, color, values }) => (
           <span key={name}>
             <i style={{ background: `var(${color})` }} />
-            {name} <strong>{format(values.at(-1) ?? 0)}</strong>
+            {name} <strong>{formatLast(values, format)}</strong>
           </span>
         ))}
       </figcaption>
-      <div ref={place} aria-hidden="true" />
+      <div ref={place} role="img" aria-label={describe({ title, times, lines, format })} />
     </figure>
   );
 }
 
-function dataOf(times: readonly number[], lines: readonly Line[]): uPlot.AlignedData {
-  return [[...times], ...lines.map(({ values }) => values.map((value) => value ?? null))];
+function formatLast(values: Line["values"], format: ChartProps["format"]): string {
+  const last = values.at(-1) ?? null;
+  return last === null ? "–" : format(last);
+}
+
+/** Returns the text alternative: the period, and the average and peak of each line. */
+function describe({ title, times, lines, format }: Omit<ChartProps, "topMin">): string {
+  if (times.length === 0) return `${title}: no data yet.`;
+  const summaries = lines.map(({ name, values }) => {
+    const known = values.filter((value) => value !== null);
+    const peak = Math.max(0, ...known);
+    if (peak === 0) return `${name}: none.`;
+    const average = known.reduce((sum, value) => sum + value) / known.length;
+    const peakTime = clock(times[values.indexOf(peak)] ?? 0);
+    return `${name}: average ${format(average)}, peak ${format(peak)} at ${peakTime}.`;
+  });
+  const period = `from ${clock(times[0] ?? 0)} to ${clock(times.at(-1) ?? 0)}`;
+  return `${title} ${period}. ${summaries.join(" ")}`;
 }
 
 function optionsOf(
@@ -88,7 +106,7 @@ function optionsOf(
     cursor: { show: false },
     padding: [8, 8, 0, 0],
     scales: {
-      x: { range: (_plot, min, max) => shownTimes(min ?? 0, max ?? 0) },
+      x: { range: ({ data: [times] }) => shownTimes(times[0] ?? 0, times[times.length - 1] ?? 0) },
       y: { range: (_plot, _min, max) => [0, Math.max(topMin, 1.15 * (max ?? 0))] },
     },
     axes: [
@@ -97,11 +115,11 @@ function optionsOf(
         font,
         size: 26,
         space: 70,
-        incrs: [60],
+        incrs: [60, 120, 300, 600, 900, 1200, 1800],
         grid: { show: false },
         values: (plot, at) => plot.data[0].length === 0 ? [] : at.map(clock),
       },
-      { ...axis, font, size: 62, space: 36, values: (_, at) => at.map(format) },
+      { ...axis, font, size: 74, space: 36, values: (_, at) => at.map(format) },
     ],
     series: [
       {},
@@ -109,17 +127,21 @@ function optionsOf(
         label: name,
         stroke: colorOf(color),
         width: 1.5,
-        points: { show: false },
-        spanGaps: true,
+        points: { show: false, size: 4, fill: colorOf(color), filter: findIsolated },
       })),
     ],
   };
 }
 
+/** Returns the indexes of the values that have no neighbor, and are therefore not on a line. */
+function findIsolated(plot: uPlot, series: number): number[] {
+  const isKnown = Array.from(plot.data[series] ?? [], (value) => value !== null);
+  return [...isKnown.keys()].filter((at) => isKnown[at] && !isKnown[at - 1] && !isKnown[at + 1]);
+}
+
 /** Returns the x range. It spans at least a minute, so that a new chart is not a single point. */
 function shownTimes(first: number, last: number): [from: number, to: number] {
-  const seconds = Math.min(Math.max(last - first, SHOWN_SECONDS_MIN), SHOWN_SECONDS_MAX);
-  return [last - seconds, last];
+  return [Math.min(first, last - SHOWN_SECONDS_MIN), last];
 }
 
 function clock(seconds: number): string {

@@ -1,34 +1,46 @@
 /** A table of recent requests and server messages, newest first. */
 
 import { useState } from "preact/hooks";
-import { type LogLine, readLog } from "../../api/operator.ts";
+import type { Client } from "../../api/client.ts";
+import { type LogLine, readLog, type RecentLog } from "../../api/operator.ts";
 import { useClient } from "../../parts/client_context.ts";
 import { Switch } from "../../parts/field.tsx";
-import { usePolling } from "./use_rates.ts";
+import { formatDate, formatDateTime } from "../../parts/format.ts";
+import { isRefusal, usePolling } from "./use_polling.ts";
 
 const EVERY_MS = 3_000;
-const KEPT_MAX = 200;
+/** The number of lines that are retained for the console, and for all other clients together. */
+const RETAINED_MAX = 200;
 const SHOWN_MAX = 100;
 
 export function LogTable() {
   const client = useClient();
-  const [lines, setLines] = useState<readonly LogLine[]>([]);
   const [isFaultsOnly, setFaultsOnly] = useState(false);
-  const [seen] = useState({ count: 0 });
-  usePolling(async (signal) => {
-    const log = await readLog(client, seen.count, signal);
-    // The count decreases if the server has restarted.
-    seen.count = log.count;
-    if (log.lines.length > 0) {
-      setLines((before) => [...log.lines.toReversed(), ...before].slice(0, KEPT_MAX));
-    }
-  }, EVERY_MS);
-  const shown = lines.filter((line) => !isFaultsOnly || isFault(line)).slice(0, SHOWN_MAX);
+  const [showsConsole, setShowsConsole] = useState(false);
+  const { value: log, error } = usePolling<RecentLog>(
+    (signal, previous) => readMore(client, previous, signal),
+    EVERY_MS,
+  );
+  if (isRefusal(error)) {
+    return (
+      <section>
+        <h2>Latest requests</h2>
+        <p class="hint">
+          This list needs a policy that allows <code>admin:ServerTrace</code> and{" "}
+          <code>admin:ConsoleLog</code>.
+        </p>
+      </section>
+    );
+  }
+  const shown = (log?.lines ?? [])
+    .filter((line) => (!isFaultsOnly || isFault(line)) && (showsConsole || !isConsole(line)))
+    .slice(-SHOWN_MAX).reverse();
   return (
     <section class="log">
       <header class="section-head">
         <h2>Latest requests</h2>
         <Switch label="Only errors" isOn={isFaultsOnly} onChange={setFaultsOnly} />
+        <Switch label="Include the console" isOn={showsConsole} onChange={setShowsConsole} />
       </header>
       {shown.length === 0
         ? <p class="hint">{isFaultsOnly ? "No errors." : "None yet."}</p>
@@ -43,15 +55,40 @@ export function LogTable() {
                 <th class="wide-only">User</th>
               </tr>
             </thead>
-            <tbody>{shown.map((line, at) => <Line key={lines.length - at} line={line} />)}</tbody>
+            <tbody>{shown.map((line, at) => <Line key={at} line={line} />)}</tbody>
           </table>
         )}
     </section>
   );
 }
 
+/** Merges the server's new lines into `previous`, oldest first. */
+async function readMore(
+  client: Client,
+  previous: RecentLog | undefined,
+  signal: AbortSignal,
+): Promise<RecentLog> {
+  const { count, lines } = await readLog(client, previous?.count ?? 0, signal);
+  // The count decreases if the server has restarted.
+  if (count < (previous?.count ?? 0)) return await readLog(client, 0, signal);
+  // A slow request is reported after faster ones that arrived later.
+  const all = [...previous?.lines ?? [], ...lines]
+    .sort((a, b) => Date.parse(a.time) - Date.parse(b.time));
+  const retained = new Set([
+    ...all.filter(isConsole).slice(-RETAINED_MAX),
+    ...all.filter((line) => !isConsole(line)).slice(-RETAINED_MAX),
+  ]);
+  return { count, lines: all.filter((line) => retained.has(line)) };
+}
+
 function Line({ line }: { readonly line: LogLine }) {
-  const time = new Date(line.time).toLocaleTimeString("en-GB");
+  const date = new Date(line.time);
+  const isToday = date.toDateString() === new Date().toDateString();
+  const time = (
+    <time dateTime={line.time} title={formatDateTime(date)}>
+      {isToday ? date.toLocaleTimeString("en-GB") : formatDate(date)}
+    </time>
+  );
   if ("text" in line) {
     return (
       <tr>
@@ -74,6 +111,10 @@ function Line({ line }: { readonly line: LogLine }) {
       <td class="wide-only" title={address}>{user ?? "anonymous"}</td>
     </tr>
   );
+}
+
+function isConsole(line: LogLine): boolean {
+  return "isConsole" in line && line.isConsole;
 }
 
 function isFault(line: LogLine): boolean {

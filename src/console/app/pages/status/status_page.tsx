@@ -1,38 +1,45 @@
-/** The status screen: current problems, storage usage and live activity. */
+/** The status screen: nodes, problems, storage usage, activity and background jobs. */
 
-import { useState } from "preact/hooks";
-import { type NodeStatus, readStatus, type ServerStatus } from "../../api/operator.ts";
-import { hasCode } from "../../api/server_error.ts";
+import {
+  type HistoryPoint,
+  readHistory,
+  readStatus,
+  type ServerStatus,
+} from "../../api/operator.ts";
+import { messageOf } from "../../api/server_error.ts";
 import { useClient } from "../../parts/client_context.ts";
-import { counted, formatBytes, formatCount, formatSeconds } from "../../parts/format.ts";
+import { counted, formatBytes, formatCount } from "../../parts/format.ts";
 import { Icon } from "../../parts/icon.tsx";
 import { Empty, Failure, Loading } from "../../parts/states.tsx";
-import { useLoad } from "../../parts/use_load.ts";
 import { Chart } from "./chart.tsx";
+import { Jobs, Scrub } from "./jobs.tsx";
 import { LogTable } from "./log_table.tsx";
-import { usePolling, useRates } from "./use_rates.ts";
+import { Nodes } from "./nodes.tsx";
+import { withLocalTimes } from "./time.tsx";
+import { isRefusal, usePolling } from "./use_polling.ts";
 
-const EVERY_MS = 10_000;
+const EVERY_MS = 5_000;
 
 export function StatusPage() {
   const client = useClient();
-  const { value: first, error, reload } = useLoad((signal) => readStatus(client, signal), []);
-  if (hasCode(error, "AccessDenied", "InvalidAccessKeyId")) {
+  const { value: status, error, reload } = usePolling<ServerStatus>(
+    (signal) => readStatus(client, signal),
+    EVERY_MS,
+  );
+  if (isRefusal(error)) {
     return (
       <Empty icon="lock" title="For administrators">
-        <p>Sign in as an administrator to see the server's status.</p>
+        <p>
+          Sign in as an administrator, or ask for a policy that allows{" "}
+          <code>admin:ServerInfo</code>.
+        </p>
       </Empty>
     );
   }
-  if (error !== undefined) return <Failure error={error} onRetry={reload} />;
-  return first === undefined ? <Loading /> : <Status first={first} />;
-}
-
-function Status({ first }: { readonly first: ServerStatus }) {
-  const client = useClient();
-  const [status, setStatus] = useState(first);
-  usePolling(async (signal) => setStatus(await readStatus(client, signal)), EVERY_MS);
-  const { problems, nodes, version } = status;
+  if (status === undefined) {
+    return error === undefined ? <Loading /> : <Failure error={error} onRetry={reload} />;
+  }
+  const { problems, nodes, nodeId, version, indexing, scrub, jobs } = status;
   return (
     <>
       <header class="page-head">
@@ -40,25 +47,49 @@ function Status({ first }: { readonly first: ServerStatus }) {
         <span class="hint">zs3 {version}</span>
       </header>
       <div class="status-page">
-        {problems.length === 0
-          ? (
-            <p class="health good">
-              <Icon name="check" />Nothing needs attention
-            </p>
-          )
-          : <ul class="health">{problems.map((problem) => <li key={problem}>{problem}</li>)}</ul>}
+        {nodes !== undefined && <Nodes nodes={nodes} ownId={nodeId} />}
+        {error === undefined
+          ? <Problems problems={problems} />
+          : <p class="health bad" role="alert">This screen is out of date. {messageOf(error)}</p>}
+        {indexing !== undefined && (
+          <p class="hint">
+            Indexing existing files: {counted(indexing.filesAdded, "file")} added,{" "}
+            {counted(indexing.foldersLeft, "folder")} left. The totals are too low until then.
+          </p>
+        )}
         <Figures status={status} />
+        {nodes !== undefined && (
+          <p class="hint">The charts, scrub, jobs and requests below are those of this node.</p>
+        )}
         <Charts />
-        {nodes !== undefined && <Nodes nodes={nodes} />}
+        {scrub !== undefined && <Scrub scrub={scrub} onStart={reload} />}
+        {jobs !== undefined && <Jobs jobs={jobs} />}
         <LogTable />
       </div>
     </>
   );
 }
 
+function Problems({ problems }: { readonly problems: readonly string[] }) {
+  if (problems.length === 0) {
+    return (
+      <p class="health good">
+        <Icon name="check" />Nothing needs attention
+      </p>
+    );
+  }
+  return (
+    <ul class="health bad" aria-label="Problems">
+      {problems.map((problem) => <li key={problem}>{withLocalTimes(problem)}</li>)}
+    </ul>
+  );
+}
+
 function Figures({ status }: { readonly status: ServerStatus }) {
-  const { buckets = 0, objects = 0, bytes = 0, olderVersions = 0, olderBytes = 0 } = status;
+  const { buckets = 0, objects, bytes = 0, olderVersions = 0, olderBytes = 0 } = status;
   const { freeBytes, totalBytes } = status;
+  // With an index in PostgreSQL, the server does not count the objects.
+  if (objects === undefined) return null;
   return (
     <dl class="figures">
       <div>
@@ -94,8 +125,12 @@ function Figures({ status }: { readonly status: ServerStatus }) {
 }
 
 function Charts() {
-  const rates = useRates();
-  const times = rates.map(({ timeSeconds }) => timeSeconds);
+  const client = useClient();
+  const { value: rates = [] } = usePolling<HistoryPoint[]>(
+    (signal) => readHistory(client, signal),
+    EVERY_MS,
+  );
+  const times = rates.map(({ timeMs }) => timeMs / 1000);
   const perSecond = (value: number) => `${short(value)}/s`;
   const milliseconds = (value: number) => `${short(value)} ms`;
   return (
@@ -124,7 +159,7 @@ function Charts() {
       <Chart
         title="Traffic"
         times={times}
-        format={(value) => `${formatBytes(value)}/s`}
+        format={(value) => `${formatBytes(Math.round(value))}/s`}
         topMin={10_000}
         lines={[
           { name: "in", color: "--good", values: rates.map((each) => each.receivedBytes) },
@@ -138,40 +173,4 @@ function Charts() {
 /** Formats a number with one decimal place if it is below 10, and as an integer otherwise. */
 function short(value: number): string {
   return value > 0 && value < 10 ? value.toFixed(1) : formatCount(Math.round(value));
-}
-
-function Nodes({ nodes }: { readonly nodes: readonly NodeStatus[] }) {
-  return (
-    <section>
-      <h2>Nodes</h2>
-      <table class="list">
-        <thead>
-          <tr>
-            <th>Address</th>
-            <th>State</th>
-            <th class="number">Missing copies</th>
-            <th class="number">Free</th>
-          </tr>
-        </thead>
-        <tbody>
-          {nodes.map((
-            { id, address, state, silentSeconds, missingCopies, freeBytes, rejection },
-          ) => (
-            <tr key={id}>
-              <td title={id}>{address}</td>
-              <td class={missingCopies === null ? "fault" : ""}>
-                {rejection !== undefined
-                  ? "rejects this node"
-                  : missingCopies === null
-                  ? `unreachable for ${formatSeconds(silentSeconds)}`
-                  : state}
-              </td>
-              <td class="number">{missingCopies !== null && formatCount(missingCopies)}</td>
-              <td class="number">{freeBytes !== null && formatBytes(freeBytes)}</td>
-            </tr>
-          ))}
-        </tbody>
-      </table>
-    </section>
-  );
 }

@@ -1,0 +1,53 @@
+/** Authorizes the read-only admin endpoints by policy, for IAM users and temporary credentials. */
+
+import { S3Error } from "../../base/errors.ts";
+import { openIncomingRequest } from "../../base/http/incoming_request.ts";
+import { authenticate, withKeyringRefresh } from "../auth/authenticate.ts";
+import { ACCOUNT } from "../auth/keyring.ts";
+import { evaluateOwnPolicies } from "../iam/authorize_action.ts";
+import { evaluateAction, notAuthorized } from "../minio/authorize_admin.ts";
+import type { AdminContext } from "../minio/call.ts";
+import type { Services } from "../s3/call.ts";
+import { evaluatePolicy } from "../s3/policy/evaluate.ts";
+import { RequestFacts } from "../s3/policy/facts.ts";
+import { S3_ARN } from "../s3/policy/policy.ts";
+import type { AdminRequest } from "./admin_request.ts";
+
+/**
+ * Throws AccessDenied or an authentication error unless the caller is an administrator or has
+ * `admin:NAME` for every one of `names`. Endpoints that change anything must use `requireAdmin`.
+ */
+export async function requirePermission(
+  services: Services,
+  { raw, requestId, auth, progress }: AdminRequest,
+  names: readonly string[],
+): Promise<void> {
+  const { keyring } = services;
+  const request = openIncomingRequest(raw, requestId, progress.sender);
+  const verify = () => authenticate(request, { ...auth, keyring });
+  const caller = progress.caller = (await withKeyringRefresh(keyring, verify)).caller;
+  if (caller.kind === "anonymous") throw new S3Error("AccessDenied");
+  const context = { request, caller, services };
+  for (const name of names) {
+    if (await evaluateAction(context, name) === "allow") continue;
+    if (!await isAllowedByWildcard(context, name)) throw notAuthorized(context, name);
+  }
+}
+
+/**
+ * Returns whether a wildcard, as in AdministratorAccess, covers `admin:NAME`. The wildcard counts
+ * only for a caller that may write any user's policies, and could therefore obtain the action.
+ */
+async function isAllowedByWildcard(
+  { caller, request, services: { clock, region } }: AdminContext,
+  name: string,
+): Promise<boolean> {
+  const facts = new RequestFacts({ request, caller, nowMs: clock.now(), region });
+  const isAllowed = async (action: string, resource: string) => {
+    const question = { action, resource, caller, facts };
+    const verdict = await evaluateOwnPolicies(caller, (policy) => evaluatePolicy(policy, question));
+    return verdict === "allow";
+  };
+  return await isAllowed(`admin:${name}`, `${S3_ARN}*`) &&
+    await isAllowed("iam:PutUserPolicy", `arn:aws:iam::${ACCOUNT}:user/*`);
+}

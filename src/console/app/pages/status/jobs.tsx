@@ -1,0 +1,134 @@
+/** The scrub and the other background jobs of the server. */
+
+import {
+  type JobStatus,
+  type PassStatus,
+  type ScrubStatus,
+  startScrub,
+} from "../../api/operator.ts";
+import { Button } from "../../parts/button.tsx";
+import { useClient } from "../../parts/client_context.ts";
+import { counted, formatBytes, formatCount } from "../../parts/format.ts";
+import { notify } from "../../parts/notices.tsx";
+import { RelativeTime } from "./time.tsx";
+import { isRefusal } from "./use_polling.ts";
+
+const PURPOSES: Readonly<Record<string, string>> = {
+  "lifecycle": "Applies lifecycle rules",
+  "upload expiry": "Removes abandoned uploads",
+  "quotas": "Enforces bucket quotas",
+  "access logs": "Writes access logs to buckets",
+  "replication": "Copies changes to other servers",
+  "events": "Delivers event notifications",
+  "read events": "Finds the buckets that report reads",
+  "scrub": "Starts a scrub when one is due",
+  "object repair": "Restores damaged objects",
+  "indexing": "Adds existing files to the index",
+  "block scan": "Deletes unreferenced blocks",
+  "block repair": "Restores missing copies",
+};
+
+export function Scrub(
+  { scrub, onStart }: { readonly scrub: ScrubStatus; readonly onStart: () => void },
+) {
+  const client = useClient();
+  const { running, lastPass, nextPass, damaged, damagedCount, repairedCount } = scrub;
+  const start = async () => {
+    try {
+      notify(await startScrub(client) ? "The scrub has started." : "A scrub is already running.");
+      onStart();
+    } catch (error) {
+      if (!isRefusal(error)) throw error;
+      notify("Only an administrator from the server's configuration can start a scrub.", true);
+    }
+  };
+  return (
+    <section class="scrub">
+      <header class="section-head">
+        <h2>Scrub</h2>
+        {client.session.sessionToken === undefined && <Button onPress={start}>Start scrub</Button>}
+      </header>
+      <p class="hint">A scrub reads the stored data and verifies its checksums.</p>
+      <dl class="figures">
+        <div>
+          <dt>Last scrub</dt>
+          <dd>{lastPass === null ? "None yet" : <RelativeTime time={lastPass.ended} />}</dd>
+          {lastPass !== null && <dd class="hint">{resultOf(lastPass)}</dd>}
+        </div>
+        {running === null
+          ? (
+            <div>
+              <dt>Next scrub</dt>
+              <dd>{nextPass === null ? "Not scheduled" : <RelativeTime time={nextPass} />}</dd>
+            </div>
+          )
+          : (
+            <div>
+              <dt>Current scrub</dt>
+              <dd>{running.percent}%</dd>
+              <dd class="hint">{resultOf(running)}</dd>
+            </div>
+          )}
+        <div>
+          <dt>Damaged objects</dt>
+          <dd>{formatCount(damagedCount)}</dd>
+          <dd class="hint">{formatCount(repairedCount)} repaired since the server started</dd>
+        </div>
+      </dl>
+      {damaged.length > 0 && (
+        <ul aria-label="Damaged objects">
+          {damaged.map(({ bucket, key, versionId, found, reason, repairError }) => (
+            <li key={`${bucket}/${key}/${versionId}`}>
+              <strong>{bucket}/{key}</strong>
+              {versionId !== null && ` (version ${versionId})`}, found{" "}
+              <RelativeTime time={found} />: {reason}
+              {repairError !== null && <p class="fault">Repair failed: {repairError}</p>}
+            </li>
+          ))}
+          {damagedCount > damaged.length && (
+            <li class="hint">and {formatCount(damagedCount - damaged.length)} more</li>
+          )}
+        </ul>
+      )}
+    </section>
+  );
+}
+
+function resultOf({ bytes, found }: PassStatus): string {
+  return `${formatBytes(bytes)} read, ${counted(found, "problem")} found`;
+}
+
+export function Jobs({ jobs }: { readonly jobs: readonly JobStatus[] }) {
+  return (
+    <section class="jobs">
+      <h2>Background jobs</h2>
+      <table class="list">
+        <thead>
+          <tr>
+            <th>Job</th>
+            <th class="number">Last run</th>
+            <th class="number">Backlog</th>
+          </tr>
+        </thead>
+        <tbody>
+          {jobs.map(({ name, lastRun, backlog, lastError }) => (
+            <tr key={name}>
+              <td>
+                <span class="job">{name}</span> <small>{PURPOSES[name]}</small>
+                {lastError !== null && (
+                  <p class="fault">
+                    Last error <RelativeTime time={lastError.time} />: {lastError.message}
+                  </p>
+                )}
+              </td>
+              <td class="number">
+                {lastRun === null ? "not yet" : <RelativeTime time={lastRun} />}
+              </td>
+              <td class="number">{formatCount(backlog)}</td>
+            </tr>
+          ))}
+        </tbody>
+      </table>
+    </section>
+  );
+}

@@ -1,0 +1,88 @@
+/** The table of a cluster's nodes, with an explanation of each state that occurs in it. */
+
+import type { NodeStatus } from "../../api/operator.ts";
+import { formatBytes, formatCount } from "../../parts/format.ts";
+import { formatAge } from "./time.tsx";
+
+const MEANINGS = {
+  Online: "The node is a full member and serves requests.",
+  Joining: "The node is copying its share of the metadata. Keep all nodes running meanwhile.",
+  Leaving: "The node is being removed, and the other nodes are taking over its data.",
+  Unreachable:
+    "The node does not answer. Unless it returns in time, the other nodes replace its copies.",
+  Incompatible: "The node is running but rejects this node. The list of problems says why.",
+} as const;
+
+type State = keyof typeof MEANINGS;
+
+export interface NodesProps {
+  readonly nodes: readonly NodeStatus[];
+  /** The id of the node that the console is connected to. */
+  readonly ownId: string | undefined;
+}
+
+export function Nodes({ nodes, ownId }: NodesProps) {
+  const states = nodes.map(stateOf);
+  const online = states.filter((state) => state === "Online").length;
+  const sorted = nodes.toSorted((a, b) =>
+    a.address.localeCompare(b.address, "en", { numeric: true })
+  );
+  return (
+    <section class="nodes">
+      <header class="section-head">
+        <h2>Nodes</h2>
+        <span class="hint">{online} of {nodes.length} online</span>
+      </header>
+      <table class="list">
+        <thead>
+          <tr>
+            <th>Address</th>
+            <th>State</th>
+            <th class="number">Missing copies</th>
+            <th class="number">Free</th>
+          </tr>
+        </thead>
+        <tbody>
+          {sorted.map((node) => <Row key={node.id} node={node} isOwn={node.id === ownId} />)}
+        </tbody>
+      </table>
+      <ul class="hint">
+        {[...new Set(states)].map((state) => (
+          <li key={state}>
+            <strong>{state}:</strong> {MEANINGS[state]}
+          </li>
+        ))}
+        <li>
+          <strong>Missing copies:</strong> The number of blocks that the node still has to copy.
+        </li>
+      </ul>
+    </section>
+  );
+}
+
+function Row({ node, isOwn }: { readonly node: NodeStatus; readonly isOwn: boolean }) {
+  const { id, address, zone, silentSeconds, missingCopies, freeBytes } = node;
+  const state = stateOf(node);
+  const notes = [isOwn && "this node", zone && `zone ${zone}`].filter(Boolean).join(", ");
+  return (
+    <tr>
+      <td title={id}>
+        {address} <small>{notes}</small>
+      </td>
+      <td>
+        <span class={`node-state ${state.toLowerCase()}`}>{state}</span>{" "}
+        {state === "Unreachable" && <small>last seen {formatAge(silentSeconds)}</small>}
+      </td>
+      <td class="number">{missingCopies === null ? "–" : formatCount(missingCopies)}</td>
+      <td class="number">{freeBytes === null ? "–" : formatBytes(freeBytes)}</td>
+    </tr>
+  );
+}
+
+/** Groups the stages of the membership protocol into the states that matter to an operator. */
+function stateOf({ state, missingCopies, rejection }: NodeStatus): State {
+  if (rejection !== undefined) return "Incompatible";
+  if (["leaving", "unvoted", "cleared", "gone"].includes(state)) return "Leaving";
+  if (missingCopies === null) return "Unreachable";
+  return state === "settled" ? "Online" : "Joining";
+}

@@ -1,0 +1,44 @@
+/**
+ * Collects the request counters and log lines of all threads for the operator. It reads what the
+ * threads count anyway, so a request costs nothing extra.
+ */
+
+import type { OperatorView } from "../../api/admin/operator_endpoints.ts";
+import { RecentLog } from "../../api/admin/recent_log.ts";
+import { Background } from "../../base/async/background.ts";
+import type { Timers } from "../../base/async/timers.ts";
+import { LIMITS } from "../../base/limits.ts";
+import { RequestHistory } from "./request_history.ts";
+import type { RequestCounts, WorkerMeasurements } from "./server_metrics.ts";
+
+export interface Activity extends Pick<OperatorView, "findRecent" | "findHistory">, Disposable {
+  /** Returns the current counters of each thread. */
+  count(): Promise<RequestCounts[]>;
+}
+
+/** Samples the counters until it is disposed. `measure` returns one result for each thread. */
+export function watchActivity(
+  measure: () => Promise<readonly WorkerMeasurements[]>,
+  timers: Timers,
+): Activity {
+  const recent = new RecentLog();
+  const history = new RequestHistory();
+  const count = async () => {
+    const threads = await measure();
+    recent.add(threads.flatMap((thread) => thread.recent));
+    return threads.map(({ requests }) => requests);
+  };
+  // Sampling fails only when a worker fails, which is logged where the worker is restarted.
+  const background = new Background(timers, () => {});
+  background.every("sampling the request counters", LIMITS.historyIntervalMs, async () => {
+    const counts = await count();
+    history.add(timers.now(), counts);
+  });
+  return {
+    count,
+    findRecent: () => count().then(() => recent),
+    findHistory: () => count().then((counts) => history.read(timers.now(), counts)),
+    // Does not wait for a sample in progress, because a blocked worker must not delay the shutdown.
+    [Symbol.dispose]: () => void background[Symbol.asyncDispose](),
+  };
+}

@@ -1,0 +1,71 @@
+/** Tests which callers may use the operator's endpoints from another machine. */
+
+import { assertEquals } from "@std/assert";
+import { RecentLog } from "../../src/api/admin/recent_log.ts";
+import { createKeyring } from "../../src/api/auth/keyring.ts";
+import { administrator, allow, makeUser, policy, sessionOf, TestUser } from "../support/actions.ts";
+import { KEY_PAIRS, openTestServer } from "../support/s3_client.ts";
+
+const REPORTS = ["status", "history", "log"];
+const ALL = [...REPORTS, "metrics", "scrub"];
+
+Deno.test("policies grant the status, the history and the log, and nothing else", async () => {
+  const operator = {
+    status: () => Promise.resolve({ version: "1", problems: [] }),
+    findHistory: () => Promise.resolve([]),
+    findRecent: () => Promise.resolve(new RecentLog()),
+    exposeMetrics: () => Promise.resolve(),
+    startScrub: () => true,
+  };
+  const keyring = createKeyring(Object.values(KEY_PAIRS));
+  const server = await openTestServer({ admin: { keyring, operator, cluster: undefined } });
+  const listGranted = async (user) => {
+    const granted = [];
+    for (const name of ALL) {
+      const method = name === "scrub" ? "POST" : "GET";
+      const { status } = await user.s3(method, `/_zs3/${name}`, undefined, {
+        "x-zs3-command": "1",
+      });
+      if (status === 200) granted.push(name);
+      else assertEquals(status, 403, name);
+    }
+    return granted;
+  };
+  const deny = (action) => ({ ...allow(action), Effect: "Deny" });
+  const from = (ip) => ({ ...allow("admin:*"), Condition: { IpAddress: { "aws:SourceIp": ip } } });
+  const cases = [
+    [[], []],
+    [[allow("s3:*")], []],
+    [[allow("iam:*")], []],
+    [[allow("admin:ServerInfo")], ["status", "history"]],
+    [[allow("admin:ServerTrace")], []],
+    [[allow(["admin:ServerTrace", "admin:ConsoleLog"])], ["log"]],
+    [[allow("admin:*")], REPORTS],
+    [[allow("*")], REPORTS],
+    [[allow("*"), deny("admin:ServerTrace")], ["status", "history"]],
+    [[allow("*"), deny("iam:*")], []],
+    [[{ Effect: "Allow", NotAction: "iam:*", Resource: "*" }], []],
+    [[from("10.0.0.0/24")], REPORTS],
+    [[from("10.0.1.0/24")], []],
+  ];
+  for (const [at, [statements, expected]] of cases.entries()) {
+    const user = await makeUser(server, `user${at}`, ...statements);
+    assertEquals(await listGranted(user), expected, JSON.stringify(statements));
+  }
+
+  const root = administrator(server);
+  assertEquals(await listGranted(root), ALL);
+  const wrongSecret = { ...KEY_PAIRS.admin, secretKey: "wrong" };
+  for (const keys of [undefined, KEY_PAIRS.writer, wrongSecret]) {
+    assertEquals(await listGranted(new TestUser(server, keys)), []);
+  }
+  const session = await root.do("GetSessionToken");
+  assertEquals(await listGranted(sessionOf(server, session)), REPORTS);
+  const Policy = policy(allow("s3:*"));
+  const limited = await root.do("AssumeRole", { Policy });
+  assertEquals(await listGranted(sessionOf(server, limited)), []);
+
+  const revoked = await makeUser(server, "revoked", allow("admin:*"));
+  await root.do("DeleteUserPolicy", { UserName: "revoked", PolicyName: "own" });
+  assertEquals(await listGranted(revoked), []);
+});
