@@ -21,7 +21,6 @@ Deno.test("zs3 COMMAND --help shows only that command's flags", async () => {
   assertEquals([serve.includes("threads"), serve.includes("repair")], [true, false]);
   const check = flagsIn(await help("check", "--help"));
   assertEquals([check.includes("threads"), check.includes("repair")], [false, true]);
-  assertEquals(await help("server", "/data", "--help"), await help("serve", "--help"));
 });
 
 Deno.test("every command has an example that parses, and help that fits 100 columns", async () => {
@@ -71,4 +70,15 @@ Deno.test("client commands describe --host and --port as the server to contact",
     assertEquals(/listens|free port/.test(text), false, text);
   }
   assertStringIncludes(await help("serve", "--help"), "Address on which the server listens.");
+});
+
+Deno.test("zs3 minio server --help shows the flags of MinIO that take effect", async () => {
+  const text = await help("minio", "server", "--help");
+  assertEquals(await help("server", "/data", "-h"), text);
+  for (
+    const part of ["zs3 minio server [flags] DIR", "  --console-address VALUE\n", "  --quiet\n"]
+  ) {
+    assertStringIncludes(text, part);
+  }
+  assertEquals(["--ftp", "--memlimit"].filter((flag) => text.includes(flag)), []);
 });

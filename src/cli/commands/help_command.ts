@@ -2,13 +2,14 @@
 
 import { alignColumns } from "../../server/align_columns.ts";
 import { COMMANDS, type HelpRequest } from "../../server/config/arguments.ts";
-import { helpText, overviewText } from "../../server/config/help.ts";
+import { helpText, minioHelpText, overviewText } from "../../server/config/help.ts";
 import { findNearest } from "../../server/config/nearest.ts";
 import { UsageError } from "../../server/config/usage_error.ts";
 import { manualPages } from "../manual_pages.ts";
 
 /** Returns the requested help without a final line feed. Throws UsageError for an unknown topic. */
 export async function renderHelp(request: HelpRequest | undefined): Promise<string> {
+  if (request?.kind === "minio") return minioHelpText();
   if (request?.kind !== "manual") return helpText(request?.command);
   const pages = new Map(Object.entries(await manualPages()).sort(([a], [b]) => a < b ? -1 : 1));
   if (request.topic === undefined) return `${overviewText()}\n\n${topicList(pages)}`;

@@ -35,7 +35,9 @@ export type HelpRequest =
   /** `zs3 help` and `zs3 help TOPIC`. */
   | { readonly kind: "manual"; readonly topic: string | undefined }
   /** `zs3 --help` and `zs3 COMMAND --help`. */
-  | { readonly kind: "flags"; readonly command: Command | undefined };
+  | { readonly kind: "flags"; readonly command: Command | undefined }
+  /** `zs3 minio server --help`. */
+  | { readonly kind: "minio" };
 
 export interface Arguments {
   readonly command: Command;
@@ -81,7 +83,8 @@ export function parseArguments(given: readonly string[], environment: Environmen
     return { command, flags, help: { kind: "manual", topic: rest[0] } };
   }
   if (new Settings(flags, {}).value("help")) {
-    const named = command === "server" ? "serve" : command && parseCommand(command);
+    if (command === "server") return { command: "help", flags, help: { kind: "minio" } };
+    const named = command && parseCommand(command);
     return { command: "help", flags, help: { kind: "flags", command: named || undefined } };
   }
   if (command === "server") {

@@ -2,6 +2,7 @@
 
 import { ACTIONS, type Command, COMMANDS } from "./arguments.ts";
 import { FLAG_NAMES, type FlagName, flagOf, isFileFlag } from "./flags/flags.ts";
+import { MINIO_SETTINGS } from "./minio/table.ts";
 
 interface CommandHelp {
   readonly summary: string;
@@ -173,6 +174,26 @@ export function helpText(command?: Command): string {
     : [["Flags:", ...flags.map((name) => flagLines(name, isClient))].join("\n")];
   return [summary, `Usage:\n${usages.join("\n")}`, `Example:\n  ${example}`, ...sections]
     .join("\n\n");
+}
+
+/** Returns the help for `zs3 minio server`, with the flags of MinIO that take effect. */
+export function minioHelpText(): string {
+  const flags = MINIO_SETTINGS.flatMap(({ names, treatment, note }) => {
+    const own = names.split(" ").filter((name) => name.startsWith("-"));
+    if (treatment !== "honored" || own.length === 0) return [];
+    const shown = own.map((name) => name.replace(/=$/, " VALUE")).join(", ");
+    const lines = wrap(note.replaceAll("`", ""), COLUMNS - 6);
+    return [`  ${shown}`, ...lines.map((line) => `      ${line}`)];
+  });
+  return [
+    "Run the server with the command line and the environment variables of MinIO.",
+    "Usage:\n  zs3 minio server [flags] DIR",
+    "Example:\n  zs3 minio server /data --console-address :9001",
+    ["Flags:", ...flags].join("\n"),
+    "MINIO_ROOT_USER and MINIO_ROOT_PASSWORD set the administrator's credentials.\n" +
+    "`zs3 help minio-settings` lists all of MinIO's settings, and `zs3 help minio` the differences.\n" +
+    "The flags of `zs3 serve --help` work too.",
+  ].join("\n\n");
 }
 
 /** Returns the introduction and the list of commands. */

@@ -40,7 +40,7 @@ export const MINIO_SETTINGS: readonly Row[] = [
   honored("--quiet", "Prints only warnings, errors and the ready line."),
   honored("--json", "Prints the log and the startup messages as JSON."),
   honored("--anonymous", "Logs no requests, and only the type of each error."),
-  honored("--help -h", "Prints the flags of zs3."),
+  honored("--help -h", "Prints the supported flags."),
   honored("--idle-timeout= IDLE_TIMEOUT", "Sets `--idle-timeout`."),
   honored("--read-header-timeout= READ_HEADER_TIMEOUT", "Sets `--header-timeout`."),
   honored("CONFIG_ENV_FILE", "Names a file of `NAME=VALUE` lines that override the environment."),
