@@ -4,6 +4,7 @@ import { assertEquals } from "@std/assert";
 import { RecentLog } from "../../src/api/admin/recent_log.ts";
 import { createKeyring } from "../../src/api/auth/keyring.ts";
 import { administrator, allow, makeUser, policy, sessionOf, TestUser } from "../support/actions.ts";
+import { adminClient } from "../support/minio_admin.ts";
 import { KEY_PAIRS, openTestServer } from "../support/s3_client.ts";
 
 const REPORTS = ["status", "history", "log"];
@@ -64,6 +65,13 @@ Deno.test("policies grant the status, the history and the log, and nothing else"
   const Policy = policy(allow("s3:*"));
   const limited = await root.do("AssumeRole", { Policy });
   assertEquals(await listGranted(sessionOf(server, limited)), []);
+
+  for (const name of ["consoleAdmin", "diagnostics", "AdministratorAccess"]) {
+    const user = await makeUser(server, name);
+    const call = adminClient(server, KEY_PAIRS.admin);
+    await call(`PUT set-user-or-group-policy?policyName=${name}&userOrGroup=${name}&isGroup=false`);
+    assertEquals(await listGranted(user), REPORTS, name);
+  }
 
   const revoked = await makeUser(server, "revoked", allow("admin:*"));
   await root.do("DeleteUserPolicy", { UserName: "revoked", PolicyName: "own" });

@@ -93,7 +93,8 @@ function Line({ line }: { readonly line: LogLine }) {
     return (
       <tr>
         <td class="time">{time}</td>
-        <td colSpan={4} class={line.isFault ? "fault" : ""}>{line.text}</td>
+        <td colSpan={3} class={line.isFault ? "fault" : ""}>{line.text}</td>
+        <td class="wide-only" />
       </tr>
     );
   }
@@ -101,10 +102,11 @@ function Line({ line }: { readonly line: LogLine }) {
   return (
     <tr>
       <td class="time">{time}</td>
-      <td class="request" title={`${operation} ${target}`}>
+      <td class="request">
         {operation} <span>{target}</span>
+        {reason !== null && <p class="hint">{reason}</p>}
       </td>
-      <td class={`status${isFault(line) ? " fault" : ""}`} title={reason ?? ""}>
+      <td class={`status${isFault(line) ? " fault" : ""}`}>
         {error ?? status}
       </td>
       <td class="number">{durationMs < 1 ? "< 1" : Math.round(durationMs)} ms</td>
