@@ -12,6 +12,7 @@ export type SettingName =
   | "object-lock"
   | "policy"
   | "quota"
+  | "replication"
   | "versioning"
   | "website";
 

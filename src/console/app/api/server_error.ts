@@ -40,18 +40,19 @@ export async function toServerError(cause: unknown): Promise<unknown> {
 
 /** Parses an error response. `text` is XML from S3 or IAM, or JSON from an admin endpoint. */
 export function errorOf(text: string, status: number): ServerError {
-  // JSON errors and the empty response to a HEAD request are reported by status only.
-  if (!text.startsWith("<")) {
-    return new ServerError(String(status), `The server returned status ${status}.`);
-  }
+  // The code of a JSON error, and of the empty response to a HEAD request, is its status.
+  const fallback = `The server returned status ${status}.`;
   try {
+    if (!text.startsWith("<")) {
+      return new ServerError(String(status), JSON.parse(text).error ?? fallback);
+    }
     const document = parseXml(text);
     const root = document.getElementsByTagName("Error")[0] ?? document;
     const code = textOf(root, "Code");
     const message = ADVICE[code] ?? textOf(root, "Message");
-    return new ServerError(code, message || `The server returned status ${status}.`);
+    return new ServerError(code, message || fallback);
   } catch {
-    return new ServerError(String(status), `The server returned status ${status}.`);
+    return new ServerError(String(status), fallback);
   }
 }
 

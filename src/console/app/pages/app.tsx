@@ -14,16 +14,30 @@ import { isCallback } from "../api/sign_on.ts";
 import { Button } from "../parts/button.tsx";
 import { ClientContext } from "../parts/client_context.ts";
 import { Icon, type IconName } from "../parts/icon.tsx";
+import { lazy } from "../parts/lazy.tsx";
 import { Notices } from "../parts/notices.tsx";
-import { linkTo, type Route, useRoute } from "../parts/route.ts";
+import { linkTo, type PageName, type Route, useRoute } from "../parts/route.ts";
 import { ConflictDialog } from "../uploads/conflict_dialog.tsx";
 import { UploadPanel } from "../uploads/upload_panel.tsx";
 import { BucketsPage } from "./buckets_page.tsx";
 import { ObjectsPage } from "./objects/objects_page.tsx";
 import { SettingsPage } from "./settings/settings_page.tsx";
 import { SignIn } from "./sign_in.tsx";
-import { StatusPage } from "./status/status_page.tsx";
-import { UsersPage } from "./users/users_page.tsx";
+
+const StatusPage = lazy(async () => (await import("./status/status_page.tsx")).StatusPage);
+const IamPage = lazy(async () => (await import("./users/iam_page.tsx")).IamPage);
+const OwnKeysPage = lazy(async () => (await import("./users/own_keys_page.tsx")).OwnKeysPage);
+const ReplicationPage = lazy(async () =>
+  (await import("./replication/replication_page.tsx")).ReplicationPage
+);
+
+/** The navigation link that is current on each screen that has no link of its own. */
+const SECTIONS: Partial<Record<Route["page"], PageName>> = {
+  objects: "buckets",
+  settings: "buckets",
+  groups: "users",
+  policies: "users",
+};
 
 export function App() {
   const [client, setClient] = useState(() => {
@@ -68,6 +82,8 @@ function Frame(
         <NavLink page="buckets" icon="bucket" text="Buckets" route={route} />
         <NavLink page="status" icon="status" text="Status" route={route} />
         <NavLink page="users" icon="users" text="Users" route={route} />
+        <NavLink page="replication" icon="copy" text="Replication" route={route} />
+        <NavLink page="keys" icon="key" text="My keys" route={route} />
         <span class="user">
           <span title={`Signed in as ${user}`}>{user}</span>
           <Button kind="quiet" icon="signOut" label="Sign out" onPress={onSignOut} />
@@ -81,14 +97,14 @@ function Frame(
 }
 
 interface NavLinkProps {
-  readonly page: "buckets" | "status" | "users";
+  readonly page: PageName;
   readonly icon: IconName;
   readonly text: string;
   readonly route: Route;
 }
 
 function NavLink({ page, icon, text, route }: NavLinkProps) {
-  const isHere = page === (["objects", "settings"].includes(route.page) ? "buckets" : route.page);
+  const isHere = page === (SECTIONS[route.page] ?? route.page);
   return (
     <a href={linkTo({ page })} aria-current={isHere ? "page" : undefined}>
       <Icon name={icon} />
@@ -115,7 +131,13 @@ function Page({ route }: { readonly route: Route }) {
     case "status":
       return <StatusPage />;
     case "users":
-      return <UsersPage />;
+    case "groups":
+    case "policies":
+      return <IamPage page={route.page} />;
+    case "replication":
+      return <ReplicationPage />;
+    case "keys":
+      return <OwnKeysPage />;
   }
 }
 

@@ -4,8 +4,13 @@
 
 import { useLayoutEffect, useState } from "preact/hooks";
 
+/** The screens whose route has no parameters. */
+const PAGES = ["buckets", "status", "users", "groups", "policies", "replication", "keys"] as const;
+
+export type PageName = (typeof PAGES)[number];
+
 export type Route =
-  | { readonly page: "buckets" | "status" | "users" }
+  | { readonly page: PageName }
   /** A folder in a bucket. `key` is the object whose details panel is open. */
   | {
     readonly page: "objects";
@@ -42,7 +47,8 @@ export function goTo(route: Route): void {
 /** Parses a URL fragment. A fragment that cannot be parsed leads to the bucket list. */
 export function parseRoute(hash: string): Route {
   const [, page, bucket = "", rest = ""] = /^#\/(\w+)(?:\/([^/?]+))?(?:\/(.*))?$/.exec(hash) ?? [];
-  if (page === "status" || page === "users") return { page };
+  const name = PAGES.find((each) => each === page);
+  if (name !== undefined) return { page: name };
   if (bucket === "") return { page: "buckets" };
   if (page === "settings") return { page, bucket };
   const [path = "", query] = rest.split("?");

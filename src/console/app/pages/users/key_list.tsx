@@ -1,64 +1,114 @@
 /** Lists a user's access keys. The secret key of a new access key is shown once. */
 
 import { useState } from "preact/hooks";
-import { createKey, deleteKey, listKeys, type NewAccessKey, switchKey } from "../../api/iam.ts";
+import {
+  type AccessKey,
+  createKey,
+  deleteKey,
+  listKeys,
+  type NewAccessKey,
+  switchKey,
+} from "../../api/iam.ts";
+import { messageOf } from "../../api/server_error.ts";
+import { endSession } from "../../api/session.ts";
 import { Button } from "../../parts/button.tsx";
 import { useClient } from "../../parts/client_context.ts";
+import { ConfirmButton } from "../../parts/confirm_button.tsx";
 import { CopyText } from "../../parts/copy_text.tsx";
 import { formatDate } from "../../parts/format.ts";
 import { useLoad } from "../../parts/use_load.ts";
 
-export function KeyList({ user }: { readonly user: string }) {
+export interface KeyListProps {
+  readonly user: string;
+  /** Whether the list is a screen of its own. Otherwise it is a section of a dialog. */
+  readonly isScreen?: boolean;
+}
+
+export function KeyList({ user, isScreen = false }: KeyListProps) {
   const client = useClient();
   const [newKey, setNewKey] = useState<NewAccessKey>();
-  const { value: keys = [], reload } = useLoad(() => listKeys(client, user), [user]);
+  const { value: keys, error, reload } = useLoad(() => listKeys(client, user), [user]);
   const create = async () => {
     setNewKey(await createKey(client, user));
     reload();
   };
+  const forget = (id: string) => {
+    setNewKey((shown) => shown?.id === id ? undefined : shown);
+  };
+  const Heading = isScreen ? "h2" : "h3";
   return (
-    <section>
+    <section aria-busy={keys === undefined && error === undefined}>
       <header class="section-head">
-        <h3>Access keys</h3>
+        <Heading>{isScreen ? user : "Access keys"}</Heading>
         <Button icon="plus" onPress={create}>New access key</Button>
       </header>
       {newKey && (
         <div class="new-key" role="status">
           <p>Save the secret key now. It will not be shown again.</p>
+          <p class="hint">Access key</p>
           <CopyText label="Access key" text={newKey.id} />
+          <p class="hint">Secret key</p>
           <CopyText label="Secret key" text={newKey.secret} />
         </div>
       )}
-      {keys.length === 0 && <p class="hint">No access keys. This user cannot sign in yet.</p>}
-      <ul class="rules">
-        {keys.map((key) => (
-          <li key={key.id}>
-            <span>
-              <code>{key.id}</code> <small class="hint">created {formatDate(key.created)}</small>
-            </span>
-            <span class="buttons">
-              <Button
-                kind="quiet"
-                onPress={async () => {
-                  await switchKey(client, user, key);
-                  reload();
-                }}
-              >
-                {key.isActive ? "Deactivate" : "Activate"}
-              </Button>
-              <Button
-                kind="quiet"
-                icon="trash"
-                label={`Delete ${key.id}`}
-                onPress={async () => {
-                  await deleteKey(client, user, key.id);
-                  reload();
-                }}
-              />
-            </span>
-          </li>
+      {error !== undefined && <p class="fault" role="alert">{messageOf(error)}</p>}
+      {keys?.length === 0 && <p class="hint">No access keys. This user cannot sign in yet.</p>}
+      <ul class="rules keys">
+        {keys?.map((key) => (
+          <KeyRow key={key.id} user={user} accessKey={key} onChange={reload} onDelete={forget} />
         ))}
       </ul>
     </section>
+  );
+}
+
+interface KeyRowProps {
+  readonly user: string;
+  readonly accessKey: AccessKey;
+  readonly onChange: () => void;
+  readonly onDelete: (id: string) => void;
+}
+
+function KeyRow({ user, accessKey, onChange, onDelete }: KeyRowProps) {
+  const { id, created, isActive } = accessKey;
+  const client = useClient();
+  const isInUse = id === client.session.accessKeyId;
+  const toggle = async () => {
+    await switchKey(client, user, accessKey);
+    onChange();
+  };
+  const remove = async () => {
+    await deleteKey(client, user, id);
+    if (isInUse) return endSession(client.session, "signedOut");
+    onDelete(id);
+    onChange();
+  };
+  return (
+    <li>
+      <span>
+        <code>{id}</code> <small class="hint">created {formatDate(created)}</small>{" "}
+        {isInUse && <span class="badge">This session</span>}
+        {!isActive && <span class="badge">Inactive</span>}
+      </span>
+      <span class="buttons">
+        {/* Users who deactivated their own session's key could not activate it again. */}
+        {!isInUse && (
+          <Button kind="quiet" onPress={toggle}>
+            {isActive ? "Deactivate" : "Activate"} <span class="unseen">{id}</span>
+          </Button>
+        )}
+        <ConfirmButton
+          kind="quiet"
+          icon="trash"
+          label={`Delete ${id}`}
+          question="Delete the access key?"
+          action="Delete"
+          onConfirm={remove}
+        >
+          Applications that use <code>{id}</code> lose their access. This cannot be undone.
+          {isInUse && " You are signed in with this access key, and will be signed out."}
+        </ConfirmButton>
+      </span>
+    </li>
   );
 }

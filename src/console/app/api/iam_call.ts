@@ -1,0 +1,39 @@
+/** Calls the IAM API: https://docs.aws.amazon.com/IAM/latest/APIReference/ */
+
+import type { Client } from "./client.ts";
+import { childOf, childrenOf, textOf } from "./xml.ts";
+
+export type Parameters = Readonly<Record<string, string>>;
+
+/** Calls an operation. Returns the response's `…Result` element, or its root if it has none. */
+export async function call(
+  client: Client,
+  action: string,
+  parameters: Parameters,
+): Promise<Element> {
+  const root = await client.read({
+    method: "POST",
+    service: "iam",
+    headers: { "content-type": "application/x-www-form-urlencoded; charset=utf-8" },
+    body: new URLSearchParams({ Action: action, Version: "2010-05-08", ...parameters }).toString(),
+  });
+  return childOf(root, `${action}Result`) ?? root;
+}
+
+/** Calls a list operation and collects the members of all its pages. */
+export async function list(
+  client: Client,
+  action: string,
+  name: string,
+  parameters: Parameters,
+): Promise<readonly Element[]> {
+  const members: Element[] = [];
+  let marker = "";
+  do {
+    const more: Parameters = marker === "" ? parameters : { ...parameters, Marker: marker };
+    const result = await call(client, action, more);
+    members.push(...childrenOf(childOf(result, name), "member"));
+    marker = textOf(result, "Marker");
+  } while (marker !== "");
+  return members;
+}

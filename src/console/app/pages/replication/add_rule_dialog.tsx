@@ -1,0 +1,104 @@
+/** The dialog that adds a replication rule, together with its target. */
+
+import { useState } from "preact/hooks";
+import { listBuckets } from "../../api/buckets.ts";
+import { addRule, type Capabilities } from "../../api/replication.ts";
+import { useClient } from "../../parts/client_context.ts";
+import { Dialog } from "../../parts/dialog.tsx";
+import { Field, Switch } from "../../parts/field.tsx";
+import { notify } from "../../parts/notices.tsx";
+import { useLoad } from "../../parts/use_load.ts";
+
+const LIMITATIONS: readonly (readonly [keyof Capabilities, string])[] = [
+  ["hasTags", "The target does not support tags, so objects are copied without them."],
+  ["hasLock", "The target has no Object Lock, so retention and legal holds are not copied."],
+  ["hasEncryption", "The target does not support SSE-S3, so encrypted objects are not copied."],
+];
+
+const EMPTY = {
+  bucket: "",
+  url: "",
+  accessKeyId: "",
+  secretKey: "",
+  prefix: "",
+  region: "",
+  bandwidth: "",
+};
+
+export interface AddRuleDialogProps {
+  readonly onClose: () => void;
+  readonly onAdded: () => void;
+}
+
+export function AddRuleDialog({ onClose, onAdded }: AddRuleDialogProps) {
+  const client = useClient();
+  const { value: buckets = [] } = useLoad((signal) => listBuckets(client, signal), []);
+  const [form, setForm] = useState(EMPTY);
+  const [copiesDeletions, setCopiesDeletions] = useState(false);
+  const bind = (name: keyof typeof EMPTY) => ({
+    value: form[name],
+    onChange: (value: string) => setForm((old) => ({ ...old, [name]: value })),
+  });
+  const submit = async () => {
+    if (form.bucket.trim() === "") throw new Error("Choose the bucket to copy.");
+    const capabilities = await addRule(client, form.bucket.trim(), {
+      url: form.url.trim(),
+      accessKeyId: form.accessKeyId.trim(),
+      secretKey: form.secretKey,
+      region: form.region.trim() || undefined,
+      bytesPerSecond: parseBandwidth(form.bandwidth),
+      prefix: form.prefix || undefined,
+      copiesDeletions,
+    });
+    const notes = LIMITATIONS.filter(([name]) => !capabilities[name]).map(([, text]) => text);
+    notify(["Added the rule.", ...notes].join(" "));
+    onAdded();
+  };
+  return (
+    <Dialog title="Add a replication rule" action="Add" onClose={onClose} onSubmit={submit}>
+      <Field
+        label="Source bucket"
+        {...bind("bucket")}
+        suggestions={buckets.map(({ name }) => name)}
+        isFocused
+      />
+      <Field
+        label="Target URL"
+        {...bind("url")}
+        placeholder="https://s3.example.com/photos-copy"
+        hint="The bucket must exist. Adding a URL again replaces its credentials, region and limit."
+      />
+      <Field label="Target access key" {...bind("accessKeyId")} autoComplete="off" />
+      <Field
+        label="Target secret key"
+        {...bind("secretKey")}
+        type="password"
+        autoComplete="new-password"
+        hint="It is stored encrypted, and is never shown."
+      />
+      <Field
+        label="Key prefix"
+        {...bind("prefix")}
+        hint="If it is empty, a new target receives all objects, and an existing one keeps its prefixes."
+      />
+      <div class="field-pair">
+        <Field label="Region" {...bind("region")} placeholder="Automatic" />
+        <Field label="Limit in MB/s" {...bind("bandwidth")} placeholder="Unlimited" />
+      </div>
+      <Switch
+        label="Copy deletions"
+        hint="Deleting an object here then also deletes its copy."
+        isOn={copiesDeletions}
+        onChange={setCopiesDeletions}
+      />
+    </Dialog>
+  );
+}
+
+/** Converts megabytes per second to bytes per second. An empty string means no limit. */
+function parseBandwidth(text: string): number | undefined {
+  if (text.trim() === "") return undefined;
+  const bytes = Math.round(Number(text) * 1e6);
+  if (Number.isSafeInteger(bytes) && bytes > 0) return bytes;
+  throw new Error("The limit must be a positive number, such as 0.5 or 10.");
+}

@@ -1,0 +1,117 @@
+/** Shows one replication target with its state, rules and failures. */
+
+import { removeRule, removeTarget, type Rule, type Target } from "../../api/replication.ts";
+import { useClient } from "../../parts/client_context.ts";
+import { ConfirmButton } from "../../parts/confirm_button.tsx";
+import { counted, formatBytes, formatCount, formatSeconds } from "../../parts/format.ts";
+
+const STATES: Readonly<Record<Target["state"], string>> = {
+  current: "Up to date",
+  copying: "Copying",
+  behind: "Catching up",
+  down: "Interrupted",
+  off: "No enabled rule",
+};
+
+export interface TargetCardProps {
+  readonly target: Target;
+  readonly onChange: () => void;
+}
+
+export function TargetCard({ target, onChange }: TargetCardProps) {
+  const { bucket, url, state, problems, failures, failedObjects, bytesPerSecond } = target;
+  const client = useClient();
+  const remove = async () => {
+    await removeTarget(client, target);
+    onChange();
+  };
+  const hasFailed = state === "current" && failedObjects > 0;
+  const facts = Object.entries({
+    State: hasFailed ? "Incomplete" : STATES[state],
+    Lag: formatSeconds(target.lagSeconds),
+    Backlog: counted(target.backlog, "change"),
+    Failed: counted(failedObjects, "object"),
+    Copied: `${counted(target.copiedObjects, "object")}, ${formatBytes(target.copiedBytes)}`,
+    ...(bytesPerSecond && { Limit: `${formatBytes(bytesPerSecond)}/s` }),
+  });
+  return (
+    <article class="target">
+      <header class="section-head">
+        <h3>{url}</h3>
+        {!target.isDeclared && (
+          <ConfirmButton
+            kind="quiet"
+            icon="trash"
+            label={`Remove the target ${url} of ${bucket}`}
+            question="Remove the target?"
+            action="Remove"
+            onConfirm={remove}
+          >
+            Changes to {bucket} will no longer be copied to {url}. The objects there are kept.
+          </ConfirmButton>
+        )}
+      </header>
+      {target.isDeclared && <p class="hint">This target is set in the server's configuration.</p>}
+      <dl>
+        {facts.map(([name, text]) => (
+          <div key={name}>
+            <dt class="hint">{name}</dt>
+            <dd>{text}</dd>
+          </div>
+        ))}
+      </dl>
+      {problems.map((text, at) => <p key={at} class="problem">{text}</p>)}
+      {failures.length > 0 && (
+        <details>
+          <summary>
+            Failed objects
+            {failures.length < failedObjects && ` (the first ${formatCount(failures.length)})`}
+          </summary>
+          {failures.map(({ key, reason }) => (
+            <p key={key}>
+              <code>{key}</code> {reason}
+            </p>
+          ))}
+        </details>
+      )}
+      <RuleList target={target} onChange={onChange} />
+    </article>
+  );
+}
+
+/** Lists the rules. A target's only rule is removed together with the target. */
+function RuleList({ target: { bucket, url, rules, isDeclared }, onChange }: TargetCardProps) {
+  const client = useClient();
+  const remove = async (rule: Rule) => {
+    await removeRule(client, bucket, rule);
+    onChange();
+  };
+  return (
+    <ul class="rules">
+      {rules.map((rule) => (
+        <li key={rule.id}>
+          <span>{describe(rule)}</span>
+          {rules.length > 1 && !isDeclared && (
+            <ConfirmButton
+              kind="quiet"
+              icon="trash"
+              label={`Remove the rule: ${describe(rule)}`}
+              question="Remove the rule?"
+              action="Remove"
+              onConfirm={() => remove(rule)}
+            >
+              Objects that only this rule selects will no longer be copied to{" "}
+              {url}. The objects there are kept.
+            </ConfirmButton>
+          )}
+        </li>
+      ))}
+    </ul>
+  );
+}
+
+function describe({ prefix, copiesDeletions, isEnabled }: Rule): string {
+  const objects = prefix === "" ? "All objects" : `Keys that start with ${prefix}`;
+  const deletions = copiesDeletions ? "with deletions" : "without deletions";
+  return `${objects}, ${deletions}${isEnabled ? "" : " (disabled)"}`;
+}

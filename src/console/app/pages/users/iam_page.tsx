@@ -1,0 +1,206 @@
+/** The screen for users, groups and policies. Each tab has a list whose rows open dialogs. */
+
+import type { ComponentChildren, ComponentType } from "preact";
+import { useState } from "preact/hooks";
+import type { Client } from "../../api/client.ts";
+import { createEntity, type Entity, listEntities } from "../../api/iam.ts";
+import { listPolicies, type Policy } from "../../api/policies.ts";
+import { hasCode } from "../../api/server_error.ts";
+import { Button } from "../../parts/button.tsx";
+import { useClient } from "../../parts/client_context.ts";
+import { Dialog } from "../../parts/dialog.tsx";
+import { Field } from "../../parts/field.tsx";
+import { formatCount, formatDate } from "../../parts/format.ts";
+import { Icon, type IconName } from "../../parts/icon.tsx";
+import { linkTo } from "../../parts/route.ts";
+import { Empty, Failure, Loading } from "../../parts/states.tsx";
+import { useLoad } from "../../parts/use_load.ts";
+import { GroupDialog, UserDialog } from "./entity_dialogs.tsx";
+import { CreatePolicy, PolicyDialog } from "./policy_dialogs.tsx";
+
+interface CreateProps {
+  readonly onClose: () => void;
+  readonly onCreated: (name: string) => void;
+}
+
+/** The parts in which the three lists differ. */
+interface ListKind<Item> {
+  readonly title: string;
+  readonly noun: string;
+  readonly icon: IconName;
+  /** The explanation that an empty list shows. */
+  readonly purpose: string;
+  readonly load: (client: Client) => Promise<readonly Item[]>;
+  readonly columns: readonly (readonly [title: string, cell: (item: Item) => string])[];
+  readonly Create: ComponentType<CreateProps>;
+  readonly details: (item: Item, onClose: () => void) => ComponentChildren;
+}
+
+const USERS: ListKind<Entity> = {
+  title: "Users",
+  noun: "user",
+  icon: "key",
+  purpose: "Create a user for each person or application, with only the permissions it needs.",
+  load: (client) => listEntities(client, "User"),
+  columns: [["Created", ({ created }) => formatDate(created)]],
+  Create: (props) => <CreateEntity kind="User" {...props} />,
+  details: ({ name }, onClose) => <UserDialog name={name} onClose={onClose} />,
+};
+
+const GROUPS: ListKind<Entity> = {
+  ...USERS,
+  title: "Groups",
+  noun: "group",
+  icon: "users",
+  purpose: "The policies of a group apply to all of its members.",
+  load: (client) => listEntities(client, "Group"),
+  Create: (props) => <CreateEntity kind="Group" {...props} />,
+  details: ({ name }, onClose) => <GroupDialog name={name} onClose={onClose} />,
+};
+
+const POLICIES: ListKind<Policy> = {
+  title: "Policies",
+  noun: "policy",
+  icon: "lock",
+  purpose: "A policy grants permissions to the users and groups that it is attached to.",
+  load: listPolicies,
+  columns: [
+    ["Type", ({ isBuiltIn }) => isBuiltIn ? "Built-in" : "Custom"],
+    ["Attached", ({ attachments }) => formatCount(attachments)],
+  ],
+  Create: CreatePolicy,
+  details: (policy, onClose) => <PolicyDialog policy={policy} onClose={onClose} />,
+};
+
+const TABS = [["users", USERS], ["groups", GROUPS], ["policies", POLICIES]] as const;
+
+export function IamPage({ page }: { readonly page: (typeof TABS)[number][0] }) {
+  return (
+    <>
+      <nav class="tabs" aria-label="Users and permissions">
+        {TABS.map(([tab, { title }]) => (
+          <a
+            key={tab}
+            href={linkTo({ page: tab })}
+            aria-current={tab === page ? "page" : undefined}
+          >
+            {title}
+          </a>
+        ))}
+      </nav>
+      {page === "policies"
+        ? <List key={page} kind={POLICIES} />
+        : <List key={page} kind={page === "users" ? USERS : GROUPS} />}
+    </>
+  );
+}
+
+function List<Item extends { readonly name: string }>({ kind }: { readonly kind: ListKind<Item> }) {
+  const { title, noun, icon, purpose, load, Create, details } = kind;
+  const plural = title.toLowerCase();
+  const client = useClient();
+  const [open, setOpen] = useState<Item | string>();
+  const [isCreating, setCreating] = useState(false);
+  const { value: items, error, reload } = useLoad(() => load(client), []);
+  // A new item is known only by its name until the list has been loaded again.
+  const opened = typeof open === "string" ? items?.find(({ name }) => name === open) : open;
+  const close = () => {
+    setOpen(undefined);
+    reload();
+  };
+  const showCreated = (name: string) => {
+    setOpen(name);
+    reload();
+  };
+  return (
+    <>
+      <header class="page-head">
+        <h1>{title}</h1>
+        {items && (
+          <Button kind="main" icon="plus" onPress={() => setCreating(true)}>Create {noun}</Button>
+        )}
+      </header>
+      {hasCode(error, "AccessDenied")
+        ? (
+          <Empty icon="lock" title="For administrators">
+            <p>You do not have permission to list {plural}.</p>
+          </Empty>
+        )
+        : error !== undefined
+        ? <Failure error={error} onRetry={reload} />
+        : items === undefined
+        ? <Loading />
+        : items.length === 0
+        ? (
+          <Empty icon={icon} title={`No ${plural} yet`}>
+            <p>{purpose}</p>
+          </Empty>
+        )
+        : <Table kind={kind} items={items} onOpen={setOpen} />}
+      {isCreating && <Create onClose={() => setCreating(false)} onCreated={showCreated} />}
+      {opened && details(opened, close)}
+    </>
+  );
+}
+
+interface TableProps<Item> {
+  readonly kind: ListKind<Item>;
+  readonly items: readonly Item[];
+  readonly onOpen: (item: Item) => void;
+}
+
+function Table<Item extends { readonly name: string }>(
+  { kind: { icon, columns }, items, onOpen }: TableProps<Item>,
+) {
+  return (
+    <table class="list">
+      <thead>
+        <tr>
+          <th>Name</th>
+          {columns.map(([title]) => <th key={title} class="number">{title}</th>)}
+        </tr>
+      </thead>
+      <tbody>
+        {items.map((item) => (
+          <tr key={item.name}>
+            <td class="name">
+              <button type="button" onClick={() => onOpen(item)}>
+                <Icon name={icon} />
+                <span>{item.name}</span>
+              </button>
+            </td>
+            {columns.map(([title, cell]) => <td key={title} class="number">{cell(item)}</td>)}
+          </tr>
+        ))}
+      </tbody>
+    </table>
+  );
+}
+
+function CreateEntity(
+  { kind, onClose, onCreated }: CreateProps & { readonly kind: "User" | "Group" },
+) {
+  const client = useClient();
+  const [name, setName] = useState("");
+  const submit = async () => {
+    await createEntity(client, { kind, name: name.trim() });
+    onCreated(name.trim());
+  };
+  const parts = kind === "User" ? "access keys" : "members";
+  return (
+    <Dialog
+      title={`Create ${kind.toLowerCase()}`}
+      action="Create"
+      onClose={onClose}
+      onSubmit={submit}
+    >
+      <Field
+        label="Name"
+        value={name}
+        onChange={setName}
+        hint={`Use letters, digits and +=,.@-_. You can add ${parts} and policies next.`}
+        isFocused
+      />
+    </Dialog>
+  );
+}

@@ -1,0 +1,129 @@
+/** The dialogs that create a managed policy, and that show, edit and attach one. */
+
+import { useState } from "preact/hooks";
+import { listEntities } from "../../api/iam.ts";
+import {
+  createPolicy,
+  deletePolicy,
+  listHolders,
+  type Policy,
+  readPolicy,
+  setAttached,
+  writePolicy,
+} from "../../api/policies.ts";
+import { messageOf } from "../../api/server_error.ts";
+import { useClient } from "../../parts/client_context.ts";
+import { Dialog } from "../../parts/dialog.tsx";
+import { Choice, Field } from "../../parts/field.tsx";
+import { Loading } from "../../parts/states.tsx";
+import { useLoad } from "../../parts/use_load.ts";
+import { Checklist } from "./checklist.tsx";
+import { DeleteSection, DetailsDialog } from "./details_dialog.tsx";
+import {
+  FOLDER_TEMPLATE,
+  formatPolicy,
+  PolicyEditor,
+  requireCompleted,
+  TEMPLATES,
+} from "./policy_editor.tsx";
+
+export interface CreatePolicyProps {
+  readonly onClose: () => void;
+  readonly onCreated: (name: string) => void;
+}
+
+export function CreatePolicy({ onClose, onCreated }: CreatePolicyProps) {
+  const client = useClient();
+  const titles = Object.keys(TEMPLATES);
+  const [name, setName] = useState("");
+  const [description, setDescription] = useState("");
+  const [template, setTemplate] = useState(titles[0] ?? "");
+  const [document, setDocument] = useState(FOLDER_TEMPLATE);
+  const choose = (title: string) => {
+    setTemplate(title);
+    setDocument(TEMPLATES[title] ?? "");
+  };
+  const submit = async () => {
+    await createPolicy(client, name.trim(), description.trim(), requireCompleted(document));
+    onCreated(name.trim());
+  };
+  return (
+    <Dialog title="Create policy" action="Create" isWide onClose={onClose} onSubmit={submit}>
+      <Field label="Name" value={name} onChange={setName} isFocused />
+      <Field label="Description" value={description} onChange={setDescription} />
+      <Choice
+        label="Template"
+        value={template}
+        options={Object.fromEntries(titles.map((title) => [title, title]))}
+        onChange={choose}
+        hint="Choosing a template replaces the document. Replace BUCKET and FOLDER in it."
+      />
+      <Field label="Document" value={document} onChange={setDocument} rows={12} />
+    </Dialog>
+  );
+}
+
+export function PolicyDialog(
+  { policy, onClose }: { readonly policy: Policy; readonly onClose: () => void },
+) {
+  const { name, arn, description, isBuiltIn } = policy;
+  const client = useClient();
+  const { value, error } = useLoad(
+    () => Promise.all([readPolicy(client, arn), listHolders(client, arn)]),
+    [],
+  );
+  const [document, holders = []] = value ?? [];
+  const namesOf = (wanted: string) =>
+    holders.filter(({ kind }) => kind === wanted).map(({ name }) => name);
+  const roles = namesOf("Role");
+  return (
+    <DetailsDialog name={name} onClose={onClose}>
+      {value === undefined && error === undefined && <Loading />}
+      {description && <p class="hint">{description}</p>}
+      {error !== undefined && <p class="fault" role="alert">{messageOf(error)}</p>}
+      {document !== undefined && (
+        <>
+          {isBuiltIn
+            ? (
+              <section>
+                <p class="hint">This policy is built in and cannot be changed.</p>
+                <pre>{formatPolicy(document)}</pre>
+              </section>
+            )
+            : (
+              <PolicyEditor
+                label="Document"
+                document={document}
+                onSave={(document) => writePolicy(client, arn, document)}
+              />
+            )}
+          {(["User", "Group"] as const).map((kind) => (
+            <Checklist
+              key={kind}
+              title={`Attached ${kind.toLowerCase()}s`}
+              loadOptions={() => listEntities(client, kind)}
+              loadChecked={() => Promise.resolve(namesOf(kind))}
+              onChange={(name, isOn) => setAttached(client, { kind, name }, arn, isOn)}
+            />
+          ))}
+          {roles.length > 0 && (
+            <section>
+              <h3>Attached roles</h3>
+              <p>{roles.join(", ")}</p>
+            </section>
+          )}
+          {!isBuiltIn && (
+            <DeleteSection
+              noun="policy"
+              {...{ name, onClose }}
+              remove={() => deletePolicy(client, arn)}
+            >
+              The policy will be detached from all users, groups and roles, so that neither its
+              Allow nor its Deny statements apply. This cannot be undone.
+            </DeleteSection>
+          )}
+        </>
+      )}
+    </DetailsDialog>
+  );
+}

@@ -1,0 +1,69 @@
+/** Tests the screens as a user without administrator rights, who manages their own access keys. */
+
+import { assert, assertEquals } from "@std/assert";
+import { type AdminVisit, tryListing } from "./admin_visit.ts";
+
+export async function testOwnKeys(screens: AdminVisit): Promise<void> {
+  const { step, visit, page, admin, press, follow } = screens;
+  const bob = await screens.makeUser("bob");
+  const openKeys = () => follow("My keys", "My access keys");
+
+  await step("the administrator is told where its credentials come from", async () => {
+    await openKeys();
+    await visit.sees("These credentials come from the server's configuration");
+  });
+
+  await step("a template creates the policy for a user's own access keys", async () => {
+    await visit.open("#/policies");
+    await press("Create policy");
+    await screens.type("Name", "own-keys");
+    await screens.tabTo("combobox", "Template");
+    await page.keyboard.press("End");
+    await press("Create");
+    await visit.sees("Attached users");
+    await screens.close();
+  });
+
+  await step("a user without permissions is told so on each screen", async () => {
+    await press("Sign out");
+    await visit.sees("Secret key");
+    await visit.signIn(bob.keys.accessKeyId, bob.keys.secretKey);
+    await openKeys();
+    await visit.sees("You may not manage your access keys");
+    await follow("Users");
+    for (const tab of ["Groups", "Policies"]) {
+      await follow(tab);
+      await visit.sees(`You do not have permission to list ${tab.toLowerCase()}.`);
+    }
+    await follow("Replication");
+    await visit.sees("You do not have permission to see the state of replication.");
+  });
+
+  await step("a user creates, lists and deletes their own access keys", async () => {
+    const PolicyArn = "arn:aws:iam::000000000000:policy/own-keys";
+    await admin.do("AttachUserPolicy", { UserName: "bob", PolicyArn });
+    await openKeys();
+    await press("New access key");
+    const second = await screens.readNewKey();
+    const { accessKeyId, secretKey } = second.keys;
+    assertEquals(await tryListing(second), "AccessDenied");
+    assertEquals((await second.act("CreateAccessKey", { UserName: "ann" })).code, "AccessDenied");
+    await follow("Users");
+    await openKeys();
+    await visit.sees(accessKeyId);
+    assertEquals(await page.$(".new-key"), null);
+    assert(!(await page.content()).includes(secretKey));
+    await press(`Delete ${accessKeyId}`);
+    await press("Delete");
+    await visit.seesNo(accessKeyId);
+    assertEquals(await tryListing(second), "InvalidAccessKeyId");
+  });
+
+  await step("deleting the session's own access key warns, and signs out", async () => {
+    await press(`Delete ${bob.keys.accessKeyId}`);
+    await visit.sees("will be signed out");
+    await press("Delete");
+    await visit.sees("Secret key");
+    assertEquals(await tryListing(bob), "InvalidAccessKeyId");
+  });
+}

@@ -1,0 +1,63 @@
+/** Tests creating an IAM user, giving it access keys and policies, and deleting it. */
+
+import { assertEquals } from "@std/assert";
+import { type AdminVisit, tryListing } from "./admin_visit.ts";
+
+/** Clicks the Users link as soon as it is in the DOM, before the browser has painted it. */
+const CLICK_BEFORE_PAINT = `new MutationObserver((_, observer) => {
+  const link = document.querySelector('nav a[href="#/users"]');
+  if (link === null) return;
+  observer.disconnect();
+  link.click();
+}).observe(document, { childList: true, subtree: true })`;
+
+export async function testUsers(screens: AdminVisit): Promise<void> {
+  const { step, visit, page, admin, press, type, toggle } = screens;
+  let user;
+
+  await step("a link works as soon as it is rendered", async () => {
+    const { identifier } = await page.evaluateOnNewDocument(CLICK_BEFORE_PAINT);
+    await visit.signIn();
+    await visit.sees("No users yet");
+    await page.removeScriptToEvaluateOnNewDocument(identifier);
+  });
+
+  await step("a new access key shows its secret key once", async () => {
+    await press("Create user");
+    await type("Name", "ci");
+    await page.keyboard.press("Enter");
+    await visit.sees("No access keys. This user cannot sign in yet.");
+    await press("New access key");
+    user = await screens.readNewKey();
+  });
+
+  await step("an attached policy takes effect immediately", async () => {
+    assertEquals(await tryListing(user), "AccessDenied");
+    await toggle("AmazonS3ReadOnlyAccess");
+    assertEquals(await tryListing(user), "allowed");
+  });
+
+  await step("an inline policy is saved only without its placeholders", async () => {
+    await press("Add inline policy");
+    await press("Save policy");
+    await visit.sees("Replace the placeholder BUCKET");
+    const template = await visit.valueOf("Inline policy");
+    await type("Inline policy", template.replaceAll("BUCKET", "photos").replaceAll("FOLDER", "ci"));
+    await press("Save policy");
+    await visit.sees("Delete inline policy");
+    assertEquals((await user.s3("PUT", "/photos/ci/build", "x")).status, 200);
+  });
+
+  await step("the user is deleted with all access keys, after a confirmation", async () => {
+    await press("Delete user");
+    await screens.seesDialogs(2);
+    await page.keyboard.press("Escape");
+    await screens.seesDialogs(1);
+    assertEquals(await tryListing(user), "allowed");
+    await press("Delete user");
+    await press("Delete");
+    await visit.sees("No users yet");
+    assertEquals(await tryListing(user), "InvalidAccessKeyId");
+    assertEquals((await admin.act("GetUser", { UserName: "ci" })).code, "NoSuchEntity");
+  });
+}
