@@ -55,7 +55,7 @@ export class LocalPostgres implements AsyncDisposable {
     return postgres;
   }
 
-  /** Starts a server whose data is deleted on disposal. */
+  /** Starts a server that is stopped and deleted on disposal, or when this process ends. */
   static startTemporary(isDurable: boolean): Promise<LocalPostgres> {
     return LocalPostgres.#startInTempDir((dataDir) => LocalPostgres.start({ dataDir, isDurable }));
   }
@@ -78,7 +78,7 @@ export class LocalPostgres implements AsyncDisposable {
     const dir = await Deno.makeTempDir({ prefix: "zs3-postgres-" });
     // PostgreSQL may run as a different user than this process.
     await Deno.chmod(dir, 0o755);
-    const remove = () => Deno.remove(dir, { recursive: true });
+    const remove = removeAtExit(dir);
     const postgres = await start(`${dir}/data`)
       .catch(async (error) => {
         await remove();
@@ -130,6 +130,31 @@ export class LocalPostgres implements AsyncDisposable {
   async #control(words: readonly string[]): Promise<void> {
     await run(`${this.#binaries}/pg_ctl`, ["-D", this.#options.dataDir, "-w", ...words]);
   }
+}
+
+/** Waits for the end of stdin, then stops the server in `$1/data` and removes `$1`. */
+const REMOVE_SCRIPT = `read -r _
+read -r pid <"$1/data/postmaster.pid" && kill -QUIT "$pid"
+command -p rm -rf "$1"`;
+
+/**
+ * Removes a temporary server when this process ends, even by a signal. `pg_ctl` detaches the
+ * server, so it would otherwise keep running. Returns a function that removes it earlier.
+ */
+function removeAtExit(dir: string): () => Promise<void> {
+  const watchdog = new Deno.Command("/bin/sh", {
+    args: ["-c", REMOVE_SCRIPT, "sh", dir],
+    detached: true,
+    stdin: "piped",
+    stdout: "null",
+    stderr: "null",
+  }).spawn();
+  watchdog.unref();
+  return async () => {
+    watchdog.ref();
+    await watchdog.stdin.close();
+    await watchdog.status;
+  };
 }
 
 /** Lists Debian's PostgreSQL program directories, newest version first. */

@@ -1,11 +1,12 @@
 /** Repairs of damaged objects from peers and from replication targets, on all three deployments. */
 
 import { assertArrayIncludes, assertEquals, assertMatch } from "@std/assert";
+import { LocalPostgres } from "../../scripts/local_postgres.ts";
 import { openDatabase } from "../../src/base/disk/database.ts";
 import { blake3Hex } from "../../src/base/hashes/blake3.ts";
 import type { ScrubStatus } from "../../src/store/maintenance/integrity.ts";
 import { md5, patternBytes } from "../support/bytes.ts";
-import { openTestDatabase, sql } from "../support/postgres.ts";
+import { hasPostgres, sql } from "../support/postgres.ts";
 import { ScrubbedServer } from "../support/scrubbed_server.ts";
 import { TempDir } from "../support/temp_dir.ts";
 import { until } from "../support/until.ts";
@@ -82,8 +83,9 @@ Deno.test("a peer's scrub repairs blocks and records from another node, and name
 });
 
 Deno.test("with PostgreSQL, the scrub repairs blocks from another node and names other damage", async () => {
-  const index = await openTestDatabase();
-  if (index === undefined) return;
+  if (!hasPostgres()) return;
+  await using postgres = await LocalPostgres.startTemporary(false);
+  const index = postgres.url();
   await using dir = await TempDir.make();
   const flags = [...NODE, `--index=${index}`];
   await using first = await ScrubbedServer.start(`${dir.path}/a`, ...flags);
@@ -211,12 +213,12 @@ Deno.test("damage that only replication has read is not copied, and becomes know
 
 for (const kind of ["peers", "PostgreSQL"]) {
   Deno.test(`a cluster with ${kind} repairs from a target when no replica is left`, async () => {
-    const index = kind === "peers" ? "" : await openTestDatabase();
-    if (index === undefined) return;
+    if (kind === "PostgreSQL" && !hasPostgres()) return;
+    await using postgres = kind === "peers" ? undefined : await LocalPostgres.startTemporary(false);
     await using dir = await TempDir.make();
     const [started, flag] = await startTarget(dir);
     await using target = started;
-    const flags = [...NODE, flag, ...(index === "" ? [] : [`--index=${index}`])];
+    const flags = [...NODE, flag, ...(postgres ? [`--index=${postgres.url()}`] : [])];
     await using node = await ScrubbedServer.start(`${dir.path}/node`, ...flags);
     await node.enableVersioning();
     await node.put("/bkt/small", SMALL);
@@ -224,8 +226,8 @@ for (const kind of ["peers", "PostgreSQL"]) {
     await untilCopied(target, "small", "large");
     const before = [await describe(node, "small"), await describe(node, "large")];
     await node.flip(blockPath(LARGE));
-    if (index === "") await node.restart(() => damageRecords(node));
-    else await sql(index, DAMAGE_ROWS);
+    if (postgres === undefined) await node.restart(() => damageRecords(node));
+    else await sql(postgres.url(), DAMAGE_ROWS);
 
     // Reads find the damage, without a scrub.
     assertEquals((await node.send("GET", "/bkt/small")).status, 500);

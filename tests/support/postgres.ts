@@ -18,7 +18,7 @@ export function hasPostgres(): boolean {
 
 /**
  * Returns the database URL, or undefined without PostgreSQL. Call this before registering the
- * tests.
+ * tests, because Deno ignores an `afterAll` hook that a running test adds.
  */
 export async function openTestDatabase(): Promise<string | undefined> {
   const given = Deno.env.get("ZS3_TEST_POSTGRES");
