@@ -1,9 +1,9 @@
 /**
- * Runs one tier of the tests, each file in a process of its own, and prints a short report.
+ * Runs one tier of the tests in concurrent processes, and prints a short report.
  *
  *     deno run -A scripts/test.ts quick|all|node|soak [--times] [PATH_PREFIX...]
  *
- * The output of a file is shown only if it fails. `--times` lists the duration of every file.
+ * The output of a process is shown only if it fails. `--times` lists the duration of every process.
  */
 
 import { readdirSync } from "node:fs";
@@ -11,10 +11,17 @@ import { fileURLToPath } from "node:url";
 import { parseArgs } from "@std/cli/parse-args";
 import { eachLimited } from "../src/base/async/concurrency.ts";
 import { printLine, printOut } from "../src/cli/print.ts";
-import { type Tier, TIERS } from "../tests/tiers.ts";
+import { groupOf, rankOf, type Tier, TIERS } from "../tests/tiers.ts";
 
-interface FileResult {
-  readonly file: string;
+/** The test files that run in one process. */
+interface Group {
+  /** The path of the only file, or of the folder whose files share the process. */
+  readonly path: string;
+  readonly files: readonly string[];
+}
+
+interface GroupResult {
+  readonly path: string;
   readonly seconds: number;
   readonly output: string;
   readonly passed: number;
@@ -24,12 +31,10 @@ interface FileResult {
 
 const ROOT = fileURLToPath(new URL("..", import.meta.url));
 /**
- * The number of concurrent test files. The default is twice the core count, because many tests wait
+ * The number of concurrent processes. The default is twice the core count, because many tests wait
  * for a disk, a timer or another process.
  */
 const JOBS = Number(Deno.env.get("DENO_JOBS") ?? 2 * navigator.hardwareConcurrency);
-/** The folders with the longest files start first, so that no core is idle at the end. */
-const SLOW_FOLDERS = ["network", "console", "e2e", "contract", "faults", "sim", "clients"];
 
 async function main(words: string[]): Promise<number> {
   const { _: [name, ...prefixes], times } = parseArgs(words, { boolean: ["times"], string: ["_"] });
@@ -44,61 +49,72 @@ async function main(words: string[]): Promise<number> {
   const { success } = await new Deno.Command(Deno.execPath(), { args, cwd: ROOT }).spawn().status;
   if (!success) return 1;
 
-  printOut(`Running ${files.length} test files, ${JOBS} at a time.`);
+  const groups = groupFiles(files);
+  printOut(`Running ${files.length} test files in ${groups.length} processes, ${JOBS} at a time.`);
   const startMs = performance.now();
-  const results: FileResult[] = [];
-  await eachLimited(files, JOBS, async (file) => {
-    const result = await runFile(file, tier);
+  const results: GroupResult[] = [];
+  await eachLimited(groups, JOBS, async (group) => {
+    const { path } = group;
+    const result = await runGroup(group, tier);
     results.push(result);
-    if (result.failed > 0) printOut(`\nFAILED ${file}\n${result.output}`);
-    if (times) printOut(`${result.seconds.toFixed(1).padStart(6)} s  ${file}`);
-    const folder = results.filter((other) => folderOf(other.file) === folderOf(file));
-    if (folder.length < files.filter((other) => folderOf(other) === folderOf(file)).length) return;
-    printOut(`  ${folderOf(file).padEnd(12)}${formatCounts(folder)}`);
+    if (result.failed > 0) printOut(`\nFAILED ${path}\n${result.output}`);
+    if (times) printOut(`${result.seconds.toFixed(1).padStart(6)} s  ${path}`);
+    const isInFolder = (other: { path: string }) => folderOf(other.path) === folderOf(path);
+    const folder = results.filter(isInFolder);
+    if (folder.length < groups.filter(isInFolder).length) return;
+    printOut(`  ${folderOf(path).padEnd(12)}${formatCounts(folder)}`);
   });
 
   const skips = results.flatMap(({ output }) => output.match(/SKIPPED: .*/g) ?? []);
   for (const line of new Set(skips)) printOut(line);
   const failures = results.filter(({ failed }) => failed > 0);
-  for (const { file } of failures) printOut(`Failed: deno test -A --no-check ${file}`);
+  for (const { path } of failures) printOut(`Failed: deno run -A scripts/test.ts ${name} ${path}`);
   printOut(`Finished in ${Math.round((performance.now() - startMs) / 1000)} s.`);
   printOut(formatCounts(results));
   return failures.length === 0 ? 0 : 1;
 }
 
 function listFiles(tier: Tier, prefixes: readonly string[]): string[] {
-  const rank = (file: string) => SLOW_FOLDERS.toReversed().indexOf(folderOf(file));
   return readdirSync(`${ROOT}/tests`, { recursive: true, encoding: "utf8" })
     .map((file) => file.replaceAll("\\", "/"))
     .filter((file) => file.endsWith(".test.ts") && tier.includes(file))
     .map((file) => `tests/${file}`)
     .filter((file) => prefixes.length === 0 || prefixes.some((prefix) => file.startsWith(prefix)))
-    .sort((a, b) => rank(b) - rank(a) || a.localeCompare(b));
+    .sort();
 }
 
-async function runFile(file: string, tier: Tier): Promise<FileResult> {
+/** Returns the groups in the order in which they start. */
+function groupFiles(files: readonly string[]): Group[] {
+  return [...Map.groupBy(files, (file) => groupOf(file.replace("tests/", "")))]
+    .sort(([a], [b]) => rankOf(a) - rankOf(b))
+    .map(([path, files]) => ({ path: `tests/${path}`, files }));
+}
+
+async function runGroup({ path, files }: Group, tier: Tier): Promise<GroupResult> {
   const startMs = performance.now();
+  // `deno test` loads all modules again for each file argument, but not for a preloaded file.
+  const words = files.map((file, index) => index < files.length - 1 ? `--preload=./${file}` : file);
   const { success, signal, stdout, stderr } = await new Deno.Command(Deno.execPath(), {
-    args: ["test", "-A", "--no-check", file],
+    args: ["test", "-A", "--no-check", ...words],
     cwd: ROOT,
     env: { ...tier.environment, NO_COLOR: "1", DENO_NO_UPDATE_CHECK: "1" },
-    signal: AbortSignal.timeout(tier.fileTimeoutMinutes * 60_000),
+    signal: AbortSignal.timeout(tier.processTimeoutMinutes * 60_000),
   }).output();
   const output = [stdout, stderr].map((bytes) => new TextDecoder().decode(bytes)).join("");
   const summary = output.match(/^(?:ok|FAILED) \| \d+ passed.*/gm)?.at(-1) ?? "";
   const count = (word: string) => Number(summary.match(`(\\d+) ${word}`)?.[1] ?? 0);
   return {
-    file,
+    path,
     seconds: (performance.now() - startMs) / 1000,
     output: output.replace(/^.* \.\.\. ok \(.*\)\n/gm, "") + (signal ? `ended by ${signal}` : ""),
     passed: count("passed"),
-    // A file that crashes or hangs prints no summary.
+    // A process that crashes or hangs prints no summary.
     failed: Math.max(count("failed"), success ? 0 : 1),
     ignored: count("ignored"),
   };
 }
 
-function formatCounts(results: readonly FileResult[]): string {
+function formatCounts(results: readonly GroupResult[]): string {
   const sum = (name: "passed" | "failed" | "ignored") =>
     results.reduce((total, result) => total + result[name], 0);
   const skipped = sum("ignored") > 0 ? `, ${sum("ignored")} skipped` : "";

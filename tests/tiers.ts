@@ -94,12 +94,48 @@ const NODE_LISTENER = [
   "clients/minio_js.test.ts",
 ];
 
+/**
+ * Below these paths, the files of one folder run in one process, except those in `NOT_QUICK`.
+ * Loading and compiling the modules takes longer than the tests of most of these files.
+ */
+const SHARED_PROCESS = [
+  "api/",
+  "base/",
+  "cli/",
+  "cluster/",
+  "server/",
+  "standalone/",
+  "store/",
+  "clients/aws_sdk/",
+  "sim/self/",
+];
+
+/** The longest files and folders. They start first, so that no core is idle at the end. */
+const LONGEST = [
+  "e2e/package.test.ts",
+  "console/",
+  "contract/",
+  "faults/fault_loop.test.ts",
+  "e2e/object_store_http.test.ts",
+  "network/",
+  "standalone/",
+  "cluster/peers/",
+  "api/s3/",
+  "clients/",
+  "sim/",
+  "cluster/",
+  "faults/",
+  "e2e/",
+  "api/",
+  "server/",
+];
+
 export interface Tier {
   /** Decides by the path of a test file, relative to this folder. */
   includes(file: string): boolean;
   readonly environment: Readonly<Record<string, string>>;
-  /** The time after which one file counts as hung. */
-  readonly fileTimeoutMinutes: number;
+  /** The time after which one test process counts as hung. */
+  readonly processTimeoutMinutes: number;
 }
 
 const isIn = (paths: readonly string[], file: string): boolean =>
@@ -107,17 +143,29 @@ const isIn = (paths: readonly string[], file: string): boolean =>
 
 const isQuick = (file: string): boolean => isIn(QUICK, file) && !isIn(NOT_QUICK, file);
 
+/** Returns the folder whose files share a process with `file`, or else `file` itself. */
+export function groupOf(file: string): string {
+  const isShared = isIn(SHARED_PROCESS, file) && !isIn(NOT_QUICK, file);
+  return isShared ? file.replace(/[^/]+$/, "") : file;
+}
+
+/** Returns the position of a file or folder in the starting order. */
+export function rankOf(path: string): number {
+  const index = LONGEST.findIndex((prefix) => path.startsWith(prefix));
+  return index === -1 ? LONGEST.length : index;
+}
+
 export const TIERS: Readonly<Record<string, Tier>> = {
-  quick: { includes: isQuick, environment: {}, fileTimeoutMinutes: 5 },
+  quick: { includes: isQuick, environment: {}, processTimeoutMinutes: 5 },
   all: {
     includes: (file) => !isQuick(file) && !isIn(ONLY_SOAK, file),
     environment: {},
-    fileTimeoutMinutes: 10,
+    processTimeoutMinutes: 10,
   },
   node: {
     includes: (file) => isIn(NODE_LISTENER, file),
     environment: { ZS3_TEST_HTTP: "node" },
-    fileTimeoutMinutes: 10,
+    processTimeoutMinutes: 10,
   },
   soak: {
     includes: (file) => isIn(SOAK, file),
@@ -129,6 +177,6 @@ export const TIERS: Readonly<Record<string, Tier>> = {
       ZS3_TEST_SEEDS_FACTOR: "20",
       ZS3_TEST_STEPS: "400",
     },
-    fileTimeoutMinutes: 120,
+    processTimeoutMinutes: 120,
   },
 };
