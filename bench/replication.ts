@@ -14,6 +14,7 @@ import { Program } from "../tests/support/program.ts";
 import { runInProcess } from "../tests/support/run_in_process.ts";
 import { TempDir } from "../tests/support/temp_dir.ts";
 import { Connection } from "./speed/connection.ts";
+import { runOn } from "./speed/cores.ts";
 import { delay } from "./speed/delay.ts";
 import { checkWrk, runLoad } from "./speed/load.ts";
 import { median } from "./speed/median.ts";
@@ -23,7 +24,7 @@ import { type Draft, type Endpoint, signWhole, toPayload } from "./speed/request
 const flags = parseArgs(Deno.args, {
   string: ["only", "objects", "large", "seconds", "rounds"],
   default: {
-    only: "down,lag,copy,memory",
+    only: "down,lag,lag-shared,copy,memory",
     objects: "100000",
     large: "1000000",
     seconds: "10",
@@ -31,7 +32,9 @@ const flags = parseArgs(Deno.args, {
   },
 });
 const SECONDS = Number(flags.seconds);
+const ROUNDS = Number(flags.rounds);
 const CONNECTIONS = 16;
+const LOAD_KEYS = 2000;
 const LAG_SAMPLES_MAX = 3000;
 const KEY = "minioadmin";
 const PAYLOAD = toPayload(crypto.getRandomValues(new Uint8Array(1024)));
@@ -71,34 +74,68 @@ async function untilCurrent(source: Program, sample = () => {}): Promise<TargetR
   }
 }
 
-async function addTarget(source: Program, target: Program): Promise<void> {
+async function addTarget(source: Program, target: Pick<Program, "url">): Promise<void> {
   await command(source, "add", "bench", `--to=${target.url}/bench`);
 }
 
-/** Returns the PUTs per second of a new server, with or without a rule whose target is down. */
-async function putRate(hasRule: boolean): Promise<number> {
-  await using source = await start();
-  if (hasRule) {
-    await using target = await start();
-    await addTarget(source, target);
-    await untilCurrent(source);
-  }
-  const endpoint = endpointOf(source);
+/** Returns the PUTs per second at full load, and waits until the server has written the files. */
+async function putRate(server: Program): Promise<number> {
+  const endpoint = endpointOf(server);
   const { requests, seconds } = await runLoad({
     port: endpoint.port,
     connections: CONNECTIONS,
-    requests: Array.from({ length: 2000 }, (_, index) => signWhole(putOf(index), endpoint)),
-    pace: { kind: "timed", seconds: Math.ceil(SECONDS / 2) },
+    requests: Array.from({ length: LOAD_KEYS }, (_, index) => signWhole(putOf(index), endpoint)),
+    pace: { kind: "timed", seconds: Math.ceil(SECONDS / 5) },
     program: "wrk",
   });
+  for (let before = -Infinity; cpuMs(server) - before > 20; await delay(200)) {
+    before = cpuMs(server);
+  }
   return requests / seconds;
 }
 
-/** Writes new keys at a fixed rate. A copy's marker and its own time then give its lag exactly. */
-async function measureLag(perSecond: number): Promise<void> {
+function cpuMs({ pid }: Program): number {
+  const fields = Deno.readTextFileSync(`/proc/${pid}/stat`).replace(/^.*\) /s, "").split(" ");
+  return 10 * (Number(fields[11]) + Number(fields[12]));
+}
+
+/** Alternates between a server without a rule and one whose target has stopped. */
+async function measureDown(): Promise<void> {
+  await using plain = await start();
+  await using ruled = await start();
+  {
+    await using target = await start();
+    await addTarget(ruled, target);
+    await untilCurrent(ruled);
+  }
+  const rounds: { rate: number; ratio: number }[] = [];
+  for (let round = 0; round <= ROUNDS; round++) {
+    const rate = await putRate(plain);
+    const ratio = await putRate(ruled) / rate;
+    if (round > 0) rounds.push({ rate, ratio }); // The first round is the warm-up.
+  }
+  const peak = median(rounds.map(({ rate }) => rate));
+  const loss = 100 * (1 - median(rounds.map(({ ratio }) => ratio)));
+  print(
+    `PUT 1 KiB: ${peak.toFixed(0)}/s without a rule, and ${loss.toFixed(1)}% less with the ` +
+      "target down (target: at most 15%)",
+  );
+}
+
+/**
+ * Writes new keys at half of the source's peak rate. A copy's marker and its own time then give its
+ * lag exactly. Unless `isShared`, the source has one core to itself, as if on its own machine.
+ */
+async function measureLag(isShared: boolean): Promise<void> {
+  await runOn(isShared ? "all" : "one");
   await using source = await start();
+  await runOn(isShared ? "all" : "others");
   await using target = await start();
-  await addTarget(source, target);
+  await Promise.all([putRate(source), putRate(target)]);
+  const rates: number[] = [];
+  for (let round = 0; round < ROUNDS; round++) rates.push(await putRate(source));
+  const perSecond = median(rates) / 2;
+  await command(source, "add", "bench", `--to=${target.url}/bench/copy`);
   await untilCurrent(source);
   const total = Math.ceil(perSecond * SECONDS);
   const startMs = performance.now();
@@ -108,14 +145,19 @@ async function measureLag(perSecond: number): Promise<void> {
     for (let index; (index = next++) < total;) {
       const earlyMs = startMs + index / perSecond * 1000 - performance.now();
       if (earlyMs > 1) await delay(earlyMs);
-      await connection.ask(putOf(index));
+      await connection.ask(putOf(LOAD_KEYS + index));
     }
   }));
   const achieved = total / (performance.now() - startMs) * 1000;
   await untilCurrent(source);
-  using remote = new RemoteBucket({ url: `${target.url}/bench`, accessKeyId: KEY, secretKey: KEY });
+  await runOn("all");
+  const url = `${target.url}/bench/copy`;
+  using remote = new RemoteBucket({ url, accessKeyId: KEY, secretKey: KEY });
   const length = Math.min(total, LAG_SAMPLES_MAX);
-  const keys = Array.from({ length }, (_, index) => keyOf(Math.floor(index * total / length)));
+  const keys = Array.from(
+    { length },
+    (_, index) => keyOf(LOAD_KEYS + Math.floor(index * total / length)),
+  );
   const lags: number[] = [];
   await eachLimited(keys, CONNECTIONS, async (key) => {
     const copy = await remote.head(key);
@@ -124,7 +166,8 @@ async function measureLag(perSecond: number): Promise<void> {
   });
   const p99 = lags.sort((a, b) => a - b)[Math.floor(0.99 * length)];
   print(
-    `lag at ${achieved.toFixed(0)} PUT/s (half the peak is ${perSecond.toFixed(0)}): ` +
+    `lag on ${isShared ? "shared" : "separate"} cores at ${achieved.toFixed(0)} PUT/s ` +
+      `(half the peak is ${perSecond.toFixed(0)}): ` +
       `median ${median(lags)} ms, p99 ${p99} ms (target: under 2000)`,
   );
 }
@@ -146,10 +189,9 @@ async function fill(dataDir: string, from: number, to: number): Promise<void> {
   }));
 }
 
-/** Copies the bucket to a new server. The memory is the source's, without mapped files. */
-async function firstCopy(dataDir: string, objects: number) {
+/** Copies the bucket, and returns the time and the source's peak memory without mapped files. */
+async function firstCopy(dataDir: string, objects: number, target: Pick<Program, "url">) {
   await using source = await start(dataDir);
-  await using target = await start();
   const startMs = performance.now();
   await addTarget(source, target);
   let peakMb = 0;
@@ -160,8 +202,21 @@ async function firstCopy(dataDir: string, objects: number) {
     throw new Error(`${copiedObjects} of ${objects} objects were copied`);
   }
   await command(source, "remove", "bench");
-  print(`first copy of ${objects} objects: ${seconds.toFixed(1)} s, peak ${peakMb.toFixed(0)} MB`);
   await source.stop();
+  return { seconds, peakMb };
+}
+
+/** Copies to a target that discards the objects, which more than halves the duration. */
+async function measureMemory(dataDir: string, objects: number): Promise<void> {
+  const options = { hostname: "127.0.0.1", port: 0, onListen() {} };
+  await using sink = Deno.serve(options, async (request) => {
+    await request.arrayBuffer();
+    if (request.method === "GET") return new Response("<ListBucketResult/>");
+    return new Response(request.method === "POST" ? "<R><UploadId>1</UploadId></R>" : null);
+  });
+  const url = `http://127.0.0.1:${sink.addr.port}`;
+  const { seconds, peakMb } = await firstCopy(dataDir, objects, { url });
+  print(`memory for ${objects} objects: peak ${peakMb.toFixed(0)} MB in ${seconds.toFixed(1)} s`);
 }
 
 async function rcloneSync(dataDir: string, options: readonly string[]): Promise<void> {
@@ -179,31 +234,25 @@ async function rcloneSync(dataDir: string, options: readonly string[]): Promise<
   await source.stop();
 }
 
-if (wants("down") || wants("lag")) {
-  await checkWrk();
-  const [plain, down]: [number[], number[]] = [[], []];
-  for (let round = 0; round < Number(flags.rounds); round++) {
-    plain.push(await putRate(false));
-    if (wants("down")) down.push(await putRate(true));
-  }
-  const peak = median(plain);
-  print(`PUT 1 KiB without a rule: ${peak.toFixed(0)}/s`);
-  if (wants("down")) {
-    const loss = (100 * (1 - median(down) / peak)).toFixed(1);
-    print(
-      `with the target down: ${median(down).toFixed(0)}/s, ${loss}% less (target: at most 15%)`,
-    );
-  }
-  if (wants("lag")) await measureLag(peak / 2);
-}
+if (wants("down") || wants("lag") || wants("lag-shared")) await checkWrk();
+if (wants("down")) await measureDown();
+if (wants("lag")) await measureLag(false);
+if (wants("lag-shared")) await measureLag(true);
 if (wants("copy") || wants("memory")) {
   await using temp = await TempDir.make();
   const [objects, large] = [Number(flags.objects), Number(flags.large)];
   await fill(temp.path, 0, objects);
-  await firstCopy(temp.path, objects);
-  if (wants("copy")) await rcloneSync(temp.path, ["--transfers=32", "--checkers=32"]);
+  if (wants("copy")) {
+    {
+      await using target = await start();
+      const { seconds } = await firstCopy(temp.path, objects, target);
+      print(`first copy of ${objects} objects: ${seconds.toFixed(1)} s`);
+    }
+    await rcloneSync(temp.path, ["--transfers=32", "--checkers=32"]);
+  }
   if (wants("memory")) {
+    await measureMemory(temp.path, objects);
     await fill(temp.path, objects, large);
-    await firstCopy(temp.path, large);
+    await measureMemory(temp.path, large);
   }
 }
