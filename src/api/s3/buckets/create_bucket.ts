@@ -99,8 +99,9 @@ async function findOrCreate(
 
 /**
  * Throws BucketAlreadyExists if the bucket has another owner. Otherwise throws
- * BucketAlreadyOwnedByYou, except in us-east-1. A bucket that was imported from MinIO has no owner,
- * and its clients expect BucketAlreadyOwnedByYou, which MinIO returns to every caller.
+ * BucketAlreadyOwnedByYou, except in us-east-1. A bucket that was restored, imported or made by
+ * hand has no owner, and counts as the caller's. Clients of a bucket from MinIO expect
+ * BucketAlreadyOwnedByYou, which MinIO returns to every caller.
  */
 function checkExisting(
   existing: BucketInfo,
@@ -111,7 +112,7 @@ function checkExisting(
   if (existing.settings?.fromMinio !== undefined) {
     throw new S3Error("BucketAlreadyOwnedByYou", { details });
   }
-  if (existing.owner !== owner) throw new S3Error("BucketAlreadyExists", { details });
+  if ((existing.owner ?? owner) !== owner) throw new S3Error("BucketAlreadyExists", { details });
   const mayRepeat = region === LENIENT_REGION && regionOf(existing, services) === LENIENT_REGION;
   if (!mayRepeat) throw new S3Error("BucketAlreadyOwnedByYou", { details });
 }

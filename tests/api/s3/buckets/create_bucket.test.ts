@@ -38,6 +38,15 @@ for (const [region, who, status, code] of AGAIN) {
   });
 }
 
+Deno.test("recreating a bucket without an owner succeeds and changes nothing", async () => {
+  const server = await openTestServer();
+  await server.store.createBucket("bkt", { owner: undefined, acl: "private" });
+  const headers = { "x-amz-acl": "public-read" };
+  assertEquals((await server.as("alice")("PUT", "/bkt", { headers })).status, 200);
+  const { owner, acl } = await server.store.findBucket("bkt") ?? {};
+  assertEquals([owner, acl], [undefined, "private"]);
+});
+
 const CREATORS: readonly [who: Who, status: number][] = [
   ["admin", 200],
   ["alice", 200],
