@@ -42,6 +42,7 @@ import { Reaper } from "./reaper.ts";
 import { malformed } from "../transport/message_fields.ts";
 import { recordReferences } from "./record_references.ts";
 import { Registers } from "./consensus/registers.ts";
+import { repairReceived } from "./maintenance/inline_repair.ts";
 import { Replica } from "./consensus/replica.ts";
 import { CLUSTER_RULES, type ClusterRules } from "./rules.ts";
 import { Placement, placeOf } from "./placement.ts";
@@ -150,7 +151,9 @@ export class ClusterNode implements AsyncDisposable {
     this.#watch = new FailureDetector({ membership, peers, timers, goneAfterMs, onNotice });
     this.#discovery = new Discovery({ ...options, membership, dht: this.dht });
     const promises = new Promises(common);
-    const replica = new Replica({ ...common, promises, onRecords });
+    const copies = { records, fetchCopies: (name: RecordName) => this.fetchCopies(name) };
+    const repair = (taken: readonly ClusterRecord[]) => repairReceived(copies, taken);
+    const replica = new Replica({ ...common, promises, onRecords, repair });
     this.#quorum = new Quorum({ ...common, promises, random, replica });
     const renew = (name: RecordName) => this.#quorum.renew(name);
     this.#sync = new Sync({ ...common, replica, renew });

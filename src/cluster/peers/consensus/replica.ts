@@ -29,6 +29,13 @@ export interface ReplicaOptions {
   readonly rules: Pick<ClusterRules, "merge">;
   /** Called with the records that this node has applied. */
   readonly onRecords: (records: readonly ClusterRecord[]) => void;
+  /**
+   * Returns undefined if the inline bytes of all records are intact. Otherwise resolves to the
+   * records with repaired bytes, so that one node's damage does not spread to the others.
+   */
+  readonly repair?: (
+    records: readonly ClusterRecord[],
+  ) => Promise<readonly ClusterRecord[]> | undefined;
 }
 
 export interface ReplicaWrite {
@@ -71,7 +78,9 @@ export class Replica {
    * "bucketClosing", "clockAhead" or "overtaken".
    */
   async write({ records, bucket, isChecked }: ReplicaWrite): Promise<void> {
-    const { promises } = this.#options;
+    const { promises, repair } = this.#options;
+    const repairing = repair?.(records);
+    if (repairing !== undefined) records = await repairing;
     const canApplyBucket = bucket !== undefined && promises.allow(bucket);
     const all = canApplyBucket ? [bucket, ...records] : records;
     this.#observe(all);
@@ -89,7 +98,9 @@ export class Replica {
    * Throws PeerFault "clockAhead".
    */
   async copy(records: readonly ClusterRecord[]): Promise<readonly ClusterRecord[]> {
-    const { promises } = this.#options;
+    const { promises, repair } = this.#options;
+    const repairing = repair?.(records);
+    if (repairing !== undefined) records = await repairing;
     this.#observe(records);
     const { acceptable = [], withheld = [] } = Object.groupBy(
       records,
