@@ -12,7 +12,7 @@ import {
   findKindOfDataDir,
   type Listing,
 } from "../server/deployments/deployment.ts";
-import { BackupFiles } from "../store/maintenance/backup.ts";
+import { BackupFiles, carryDamage } from "../store/maintenance/backup.ts";
 import { CheckStateFile, checkStatePath } from "../store/maintenance/check_state.ts";
 import { DamagedObjects } from "../store/maintenance/damaged_objects.ts";
 import { makeBackup } from "./commands/backup_command.ts";
@@ -76,6 +76,7 @@ async function backup(config: Config, log: Log, print: Print): Promise<number> {
     return await makeBackup(async (watch) => {
       const placing = new BackupFiles(diskFiles, watch);
       const summary = await copy({ ...paths, files: diskFiles, placing, watch });
+      carryDamage(paths, watch);
       stop.signal.throwIfAborted();
       await folder.finish(source, summary.kind === "files" ? "catalog.db" : "cluster.db");
       return summary;

@@ -57,7 +57,8 @@ Deno.test("damage that the scrub finds is named and never served, but an edit is
   assertEquals((await server.status()).scrub.lastPass, null);
 
   assertEquals((await server.scrub())?.found, 3);
-  await server.restart();
+  // A new modification time does not turn known damage into an edit.
+  await server.restart(() => Deno.utime(`${dir.path}/bkt/rotten`, 1e9, 1e9));
   await server.untilDamaged("history", "rotten", "unversioned");
   for (const source of ["/bkt/rotten", "/bkt/unversioned", `/bkt/history?versionId=${old}`]) {
     await assertRefused(server, source);
@@ -166,6 +167,21 @@ Deno.test("a pass starts when it is due, obeys its rate, and resumes after a res
   await server.untilDamaged("39");
 });
 
+Deno.test("a backup names known damage, and a server on the backup still refuses it", async () => {
+  await using dir = await TempDir.make();
+  await using server = await ScrubbedServer.start(`${dir.path}/data`);
+  await server.put("/bkt/key", LARGE);
+  await server.flip("bkt/key");
+  await server.scrub();
+  const lines: string[] = [];
+  const to = `${dir.path}/backup`;
+  const config = parseConfig(["backup", `--data-dir=${server.dataDir}`, `--to=${to}`], {});
+  assertEquals(await MAINTENANCE.backup(config, silentLog, (line) => void lines.push(line)), 1);
+  assertMatch(lines.join("\n"), /^bkt\/key: it is damaged.*\n.*; 1 object is damaged$/);
+  await using restored = await ScrubbedServer.start(to);
+  await assertRefused(restored, "/bkt/key");
+});
+
 Deno.test("a running server learns of the damage that zs3 check finds", async () => {
   await using dir = await TempDir.make();
   await using server = await ScrubbedServer.start(dir.path);
@@ -176,6 +192,8 @@ Deno.test("a running server learns of the damage that zs3 check finds", async ()
   await assertRefused(server, "/bkt/key");
   assertEquals((await server.status()).problems.length, 1);
   await server.restart(async () => {
+    assertEquals(await check(dir.path, "--repair"), 1);
+    await Deno.utime(`${dir.path}/bkt/key`, 1e9, 1e9);
     assertEquals(await check(dir.path, "--repair"), 1);
     assertEquals(await check(dir.path, "--repair", "--accept-damaged"), 0);
   });

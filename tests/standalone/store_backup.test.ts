@@ -76,6 +76,7 @@ async function backUp(
       watch: {
         progress: () => {},
         problem: (subject) => problems.push(subject),
+        damage: () => {},
         pace: () => Promise.resolve(),
       },
     }).run();

@@ -16,19 +16,25 @@ export interface BackupCommandOptions {
 
 /**
  * Runs `make`, which must propagate any error that `watch` throws. Returns the exit code: 0 if the
- * backup is complete, or 1 if an object was left out.
+ * backup is complete, or 1 if an object was left out or is damaged.
  */
 export async function makeBackup(
   make: (watch: BackupWatch) => Promise<BackupSummary>,
   { bar, print, stop, to }: BackupCommandOptions,
 ): Promise<number> {
   let problems = 0;
+  let damaged = 0;
   const summary = await make({
     progress: (done, total, subject) => bar.show({ done, total }, oneLine(subject)),
     problem: (subject, what) => {
       problems++;
       bar.erase();
       print(oneLine(`${subject}: ${what}`));
+    },
+    damage: (subject) => {
+      damaged++;
+      bar.erase();
+      print(oneLine(`${subject}: it is damaged, so its copy in the backup may be damaged too`));
     },
     pace: () => {
       stop.throwIfAborted();
@@ -37,8 +43,9 @@ export async function makeBackup(
   });
   bar.erase();
   const outcome = problems === 0 ? "" : `, without ${count(problems, "object")}`;
-  print(`${to} has ${summaryText(summary)}${outcome}`);
-  return problems === 0 ? 0 : 1;
+  const damage = damaged === 0 ? "" : `; ${count(damaged, "object is", "objects are")} damaged`;
+  print(`${to} has ${summaryText(summary)}${outcome}${damage}`);
+  return problems + damaged === 0 ? 0 : 1;
 }
 
 function summaryText(summary: BackupSummary): string {

@@ -59,12 +59,14 @@ function* usageLines(status: Partial<Status>): Generator<string> {
   }
 }
 
-function* scrubLines({ running, lastPass, nextPass }: ScrubStatus): Generator<string> {
+function* scrubLines(scrub: ScrubStatus): Generator<string> {
+  const { running, lastPass, nextPass, repairedCount } = scrub;
   const result = ({ bytes, found }: { bytes: number; found: number }) =>
     `${formatBytes(bytes)} read, ${count(found, "problem")} found`;
   if (lastPass !== null) yield `last scrub ended ${lastPass.ended}: ${result(lastPass)}`;
   if (running !== null) yield `scrub at ${running.percent}%: ${result(running)}`;
   if (nextPass !== null) yield `next scrub at ${nextPass}`;
+  if (repairedCount > 0) yield `${count(repairedCount, "damaged object")} repaired since the start`;
 }
 
 function nodeRow(node: NodeStatus): string[] {

@@ -25,6 +25,7 @@ import {
   foundRow,
   guessedMeta,
   markerRow,
+  objectInfo,
 } from "../../store/rows/object_row.ts";
 import { newVersionId } from "../../store/version_id.ts";
 import { newEntries } from "../../store/replication/queue_entries.ts";
@@ -172,6 +173,7 @@ export class FileReconciler {
     stat: FileStat,
     facts?: FileFacts,
   ): void {
+    if (this.#keepDamaged(change, bucket, key, stat)) return;
     const version = this.#newVersion(change, bucket, key);
     if (change.isReturned(bucket, key, stat)) change.restoreObject(bucket, key, version);
     else {
@@ -184,6 +186,19 @@ export class FileReconciler {
     for (const event of newEntries(bucketInfo(home).settings, key, entry)) {
       change.events.add({ bucket, key, ...event }, entry.timeMs);
     }
+  }
+
+  /**
+   * Records only the new modification time if the object is known to be damaged and its size is
+   * unchanged. Otherwise `touch` or `cp` would give the damaged bytes a new hash, and they would
+   * replace the replicas. Returns whether it did.
+   */
+  #keepDamaged(change: CatalogChange, bucket: string, key: string, stat: FileStat): boolean {
+    const { damaged } = this.#context;
+    const old = damaged.size === 0 ? undefined : change.findObject(bucket, key);
+    if (old?.size !== stat.size || !damaged.has(objectInfo(old, null))) return false;
+    change.putObject({ ...old, mtime: stat.mtimeMs }, change.findObjectParts(bucket, key) ?? null);
+    return true;
   }
 
   /**

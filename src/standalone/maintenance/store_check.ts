@@ -277,7 +277,7 @@ export class StoreCheck {
    * Verifies an object, and reports a fault that is seen twice in a row. Returns the object's size,
    * or undefined if it has been deleted.
    */
-  async #verify(bucket: string, key: string): Promise<number | undefined> {
+  async #verify(bucket: string, key: string, isRepeat = false): Promise<number | undefined> {
     let last: { readonly snapshot: Snapshot; readonly fault: Fault } | undefined;
     for (let round = 0;; round++) {
       const snapshot = this.#takeSnapshot(bucket, key);
@@ -292,7 +292,9 @@ export class StoreCheck {
         // An object that differs on every attempt is being rewritten continuously and is not
         // damaged.
         if (isSame) await this.#repairAndReport(snapshot.row, fault);
-        return snapshot.row.size;
+        // Known damage survives the repair of a changed file, and must still be reported.
+        const isRefreshed = isSame && fault.kind === "changed" && this.#store.repair !== undefined;
+        return isRefreshed && !isRepeat ? await this.#verify(bucket, key, true) : snapshot.row.size;
       }
       last = { snapshot, fault };
       await pause();

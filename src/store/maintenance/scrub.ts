@@ -122,7 +122,9 @@ export class Scrub {
       },
       problem: (problem, object) => {
         if (object !== undefined) damaged.add(object, reasonOf(problem));
-        this.#note(pass, problem, object !== undefined || problem.isTracked === true);
+        // The advice that `zs3 check` gives for damage does not apply, because a repair follows.
+        const what = object === undefined ? problem.what : reasonOf(problem);
+        this.#note(pass, { ...problem, what }, object !== undefined || problem.isTracked === true);
       },
       pace: (bytes) => {
         pass.bytes += bytes;
