@@ -97,7 +97,9 @@ export async function fetchFromProvider(url: string, options: RequestInit): Prom
       else controller.enqueue(chunk);
     },
   });
-  return new Response(await new Response(response.body.pipeThrough(limit)).text(), response);
+  // In Deno 2.9, the signal of `fetch` no longer aborts the body after a garbage collection.
+  const body = response.body.pipeThrough(limit, { signal });
+  return new Response(await new Response(body).text(), response);
 }
 
 async function fetchDocument(url: string, options: RequestInit = {}): Promise<Response> {
