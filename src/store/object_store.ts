@@ -237,6 +237,8 @@ export interface Target {
 export interface VersionTarget extends Target {
   /** The version, which defaults to the current one. */
   readonly versionId?: string | undefined;
+  /** Whether a background job reads the object. An evicting quota does not count that as a use. */
+  readonly isBackground?: boolean;
 }
 
 /** A stream of chunks of any size. It throws instead of ending if it fails verification. */

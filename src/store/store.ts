@@ -97,13 +97,13 @@ export class Store<Blob, Index extends KeyIndex<Blob> = KeyIndex<Blob>> implemen
   }
 
   async head(target: api.VersionTarget): Promise<api.ObjectInfo> {
-    this.quotas?.noteRead(target);
+    if (!target.isBackground) this.quotas?.noteRead(target);
     const stored = hasUuid(target) ? await this.#resolve(target) : target;
     return rules.requireObject(await this.index.find(stored), target);
   }
 
   open(target: api.VersionTarget, customerKey?: CustomerKey): Promise<api.OpenObject> {
-    this.quotas?.noteRead(target);
+    if (!target.isBackground) this.quotas?.noteRead(target);
     return this.#withObject(
       target,
       ({ info, blob }) => this.#sealed.open(info, blob, customerKey),

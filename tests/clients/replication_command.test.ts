@@ -138,6 +138,8 @@ async function testLifeOfCopy(target: OtherServer, isFull: boolean) {
     `--from=${url}`,
     `--data-dir=${temp.path}/new`,
   ];
+  const mistyped = restore.with(3, `--from=${url}/typo`);
+  await assertRejects(() => runInProcess(mistyped, credentials), Error, "no objects to restore");
   assertMatch(
     (await runInProcess(restore, credentials)).output,
     /^imported \d objects .*: no problems$/,

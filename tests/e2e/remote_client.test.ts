@@ -1,7 +1,6 @@
 /** Tests the guards of the client for other S3 servers, against zs3 with injected faults. */
 
 import { assert, assertEquals, assertRejects } from "@std/assert";
-import { systemTimers } from "../../src/base/async/timers.ts";
 import { compareBucket } from "../../src/store/remote/compare_bucket.ts";
 import { copyObject, findObstacle } from "../../src/store/remote/copy_object.ts";
 import { openCopy } from "../../src/store/remote/read_copy.ts";
@@ -15,6 +14,8 @@ import { makeCertificate } from "../support/certificate.ts";
 import { openLocalBucket, readAll } from "../support/local_bucket.ts";
 import { changedStore } from "../support/memory_store.ts";
 import { openRemote, startZs3 } from "../support/remote_targets.ts";
+import { StepTimers } from "../support/step_timers.ts";
+import { until } from "../support/until.ts";
 
 const MiB = 1024 * 1024;
 const KEYS = { accessKeyId: "access", secretKey: "secret" };
@@ -110,18 +111,25 @@ Deno.test("copying to zs3", async ({ step }) => {
     assertEquals(await failureOf(() => copy("denied")), "temporary SlowDown");
   });
 
-  await step("the bandwidth limit delays the bytes", async () => {
-    using slow = openRemote(server, "copy", { bytesPerSecond: 500_000 });
-    await local.put("slow", patternBytes(100_000));
-    await slow.features();
-    const startMs = systemTimers.elapsed();
-    await copyObject(store, { bucket, key: "slow" }, slow);
-    // Load can only make the copy slower, so this lower bound cannot fail by chance.
-    assert(systemTimers.elapsed() - startMs > 150);
-    assertEquals(
-      md5(await readCopy(remote, "slow") ?? patternBytes(0)),
-      md5(patternBytes(100_000)),
+  await step("a bandwidth limit paces all uploads together", async () => {
+    const timers = new StepTimers();
+    const bytesPerSecond = 64 * 1024;
+    using limited = openRemote(server, "copy", { bytesPerSecond, timers });
+    const bytes = patternBytes(2 * bytesPerSecond);
+    const keys = ["paced/a", "paced/b"];
+    for (const key of keys) await local.put(key, bytes);
+    let running = keys.length;
+    const copies = Promise.all(
+      keys.map((key) => copyObject(store, { bucket, key }, limited).finally(() => running--)),
     );
+    while (running > 0) {
+      // The clock advances only while every running upload waits for it.
+      await until(() => timers.waiting === running, "the uploads to wait");
+      if (running > 0) await timers.pass(250);
+    }
+    await copies;
+    assertEquals(timers.now(), 4000);
+    assertEquals((await remote.head("paced/b"))?.etag, md5(bytes));
   });
 
   await step("a comparison spans list pages, resumes, and survives one failing key", async () => {
@@ -151,6 +159,14 @@ Deno.test("a server that does not respond times out, and disposing aborts a requ
   using _second = await listener.accept();
   patient[Symbol.dispose]();
   assertEquals(await failure, "temporary Unreachable");
+});
+
+Deno.test("a stalled body is aborted, also after a garbage collection", async () => {
+  const script = new URL("stalled_body_program.ts", import.meta.url).href;
+  const args = ["run", "-A", "--v8-flags=--expose-gc", script];
+  const signal = AbortSignal.timeout(120_000);
+  const { stdout } = await new Deno.Command(Deno.execPath(), { args, signal }).output();
+  assertEquals(new TextDecoder().decode(stdout), "rejected rejected rejected\n");
 });
 
 Deno.test("an untrusted certificate is refused before a request is sent", async () => {

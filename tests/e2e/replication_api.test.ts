@@ -152,6 +152,12 @@ test("S3's operations set the rules of a target", async () => {
   assertEquals((await call(target, "HEAD /copy/other", undefined, TARGET_KEYS)).status, 404);
 });
 
+test("adding a target again without a prefix keeps its prefixes", async () => {
+  await add({ prefix: "public/" });
+  const { rules } = (await add()).json().target;
+  assertEquals(rules.map(({ prefix }: { prefix: string }) => prefix), ["public/"]);
+});
+
 test("two servers that replicate to each other converge and stop", async () => {
   await add({ copiesDeletions: true });
   const back = { url: `${source.url}/photos`, accessKeyId: "minioadmin", secretKey: "minioadmin" };

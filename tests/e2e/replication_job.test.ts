@@ -6,8 +6,13 @@ import { SecretCipher } from "../../src/api/replication/secret_cipher.ts";
 import { systemTimers, type Timers } from "../../src/base/async/timers.ts";
 import { LIMITS } from "../../src/base/limits.ts";
 import { silentLog } from "../../src/base/log.ts";
+import { openFileStore } from "../../src/standalone/file_store.ts";
 import { ObjectStatuses } from "../../src/store/replication/object_status.ts";
-import { loadProgress, ProgressWriter } from "../../src/store/replication/progress.ts";
+import {
+  listProgress,
+  loadProgress,
+  ProgressWriter,
+} from "../../src/store/replication/progress.ts";
 import { Replication, type ReplicationOptions } from "../../src/store/replication/replication.ts";
 import type { TargetReport } from "../../src/store/replication/target_report.ts";
 import type { Store } from "../../src/store/store.ts";
@@ -18,6 +23,7 @@ import { openTestDatabase } from "../support/postgres.ts";
 import { openPostgresStores } from "../support/postgres_store.ts";
 import { openRemote, startZs3 } from "../support/remote_targets.ts";
 import { runJob } from "../support/run_job.ts";
+import { TempDir } from "../support/temp_dir.ts";
 import { until } from "../support/until.ts";
 
 const bucket = "photos";
@@ -181,6 +187,37 @@ test("follows the current version of a versioned bucket", async () => {
   await expect({ k: "two" });
   await local.store.delete({ ...key, versionId });
   await expect({ k: "one" });
+});
+
+test("a version that becomes current again is copied, also without deletions", async () => {
+  await using local = await openLocalBucket({ versioning: "Enabled" });
+  await using source = openJob(local.store);
+  await source.add();
+  for (const text of ["one", "two"]) await local.put("k", text);
+  await source.awaitCurrent();
+  for (let left = 2; left > 0; left--) {
+    await local.store.delete(await local.store.head({ bucket, key: "k" }));
+    await source.awaitCurrent();
+    assertEquals(await readTarget(), { k: "one" });
+  }
+});
+
+test("a deletion leaves the copy of another bucket with the same target", async () => {
+  await using local = await openLocalBucket();
+  await using source = openJob(local.store);
+  await source.add({ copiesDeletions: true });
+  const { modifiedMs } = await put(local.store, "k");
+  await source.awaitCurrent();
+  await until(() => Date.now() > modifiedMs, "a later time");
+  await local.store.createBucket("other", { owner: undefined, acl: "private" });
+  const body = ReadableStream.from([new TextEncoder().encode("theirs")]);
+  await local.store.put({ bucket: "other", key: "k", body, seal: () => META });
+  await source.job.targets.add("other", specOf());
+  await source.job.refresh();
+  await until(async () => (await readTarget())["k"] === "theirs", "the other copy");
+  await local.store.delete({ bucket, key: "k" });
+  await source.awaitCurrent();
+  assertEquals(await readTarget(), { k: "theirs" });
 });
 
 for (const versioning of [undefined, "Enabled"] as const) {
@@ -409,6 +446,72 @@ test("a declared target keeps its progress, and ends with its setting", async ()
   await put(local.store, "queued");
   assertEquals(await start({}), []);
   assertEquals(await local.store.index.listEventQueues(), []);
+});
+
+test("a lost catalog is reported, and hides no object that differs from its copy", async () => {
+  await using dir = await TempDir.make();
+  const rotten = `${dir.path}/${bucket}/rotten`;
+  {
+    await using local = await openLocalBucket({}, dir.path);
+    await using source = openJob(local.store);
+    for (const key of ["intact", "rotten"]) await put(local.store, key);
+    await source.add();
+    await source.awaitCurrent();
+    await until(async () => (await listProgress(local.store)).length > 0, "the progress");
+  }
+  await Deno.remove(`${dir.path}/.index`, { recursive: true });
+  await flipByte(rotten, 1);
+  await using store = await openFileStore({ dataDir: dir.path, durability: "relaxed" });
+  await using source = openJob(store);
+  await runJob(source.job, store);
+  assertMatch((await source.job.status()).problems.join(), /photos to http.* rules were lost/);
+  assertEquals(await source.job.targets.remove(bucket, specOf().url), [specOf().url]);
+  assertEquals(await source.job.status(), { problems: [] });
+  await source.add();
+  const { failures } = await source.awaitReport(({ state }) => state === "current");
+  assertEquals(failures.map(({ key }) => key), ["rotten"]);
+  assertEquals(await readTarget(), { intact: "intact", rotten: "rotten" });
+  await put(store, "rotten", "uploaded again");
+  await source.awaitCurrent();
+  await source.job.targets.remove(bucket, undefined);
+  await source.job.refresh();
+  assertEquals(await source.job.status(), { problems: [] });
+});
+
+test("the rules outlive the grace period of a missing folder", async () => {
+  await using dir = await TempDir.make();
+  const options = { dataDir: dir.path, durability: "relaxed", missingMsMax: 0 } as const;
+  {
+    await using local = await openLocalBucket({}, dir.path);
+    await openJob(local.store).add();
+  }
+  await Deno.rename(`${dir.path}/${bucket}`, `${dir.path}/.away`);
+  await using store = await openFileStore(options);
+  await using source = openJob(store);
+  await source.awaitReport(({ state }) => state === "down");
+  await Deno.rename(`${dir.path}/.away`, `${dir.path}/${bucket}`);
+  await put(store, "k");
+  await source.awaitCurrent();
+  assertEquals(await readTarget(), { k: "k" });
+});
+
+test("copying and comparing do not count as uses for an evicting quota", async () => {
+  await using local = await openLocalBucket();
+  await local.put("small", "1");
+  await local.putParts("parts", [new Uint8Array(9)], "CRC32");
+  const reads: string[] = [];
+  local.store.quotas = {
+    reserve: () => Promise.reject(new Error("the bucket has no quota")),
+    free() {},
+    noteRead: (read) => void (read.bucket === bucket && reads.push(read.key)),
+  };
+  await using source = openJob(local.store);
+  for (const copied of [2, 0]) {
+    await source.add();
+    assertEquals((await source.awaitCurrent()).copiedObjects, copied);
+  }
+  await local.store.head({ bucket, key: "small" });
+  assertEquals(reads, ["small"]);
 });
 
 Deno.test("the replication job", async (t) => {

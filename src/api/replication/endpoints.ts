@@ -5,8 +5,12 @@ import { openIncomingRequest } from "../../base/http/incoming_request.ts";
 import { LIMITS } from "../../base/limits.ts";
 import { isOperatorBucketName } from "../../store/names.ts";
 import { compareBucket } from "../../store/remote/compare_bucket.ts";
-import { requireTarget, type TargetSpec } from "../../store/replication/target_store.ts";
-import { commonPrefix, findRule } from "../../store/replication/targets.ts";
+import {
+  normalizeUrl,
+  requireTarget,
+  type TargetSpec,
+} from "../../store/replication/target_store.ts";
+import { commonPrefix, findRule, type ReplicationTarget } from "../../store/replication/targets.ts";
 import {
   type AdminRequest,
   COMMAND_HEADER,
@@ -53,7 +57,8 @@ async function answer(services: Services, request: AdminRequest): Promise<unknow
   switch (command) {
     case "add": {
       const payload = openPayload(openIncomingRequest(raw, requestId), authentication);
-      const spec = parseSpec(await readSmallBody(payload, LIMITS.actionBytesMax));
+      const body = await readSmallBody(payload, LIMITS.actionBytesMax);
+      const spec = parseSpec(body, await replication.targets.list(bucket));
       const { id, capabilities } = await addTarget(services, bucket, spec);
       const target = (await replication.report(bucket)).find((report) => report.id === id);
       return { target, capabilities };
@@ -76,17 +81,23 @@ function requireCommand({ method, headers }: Request): void {
   if (!headers.has(COMMAND_HEADER)) throw new S3Error("AccessDenied");
 }
 
-function parseSpec(body: Uint8Array): TargetSpec {
+/** Without a prefix, a known target keeps its prefixes, so that it never receives excluded keys. */
+function parseSpec(body: Uint8Array, known: readonly ReplicationTarget[]): TargetSpec {
   const fields = new Fields(parseFields(body), "the body");
   const copiesDeletions = fields.take("copiesDeletions") ?? false;
   if (typeof copiesDeletions !== "boolean") throw invalid("copiesDeletions must be true or false.");
+  const url = fields.string("url") ?? "";
+  const prefix = fields.string("prefix");
+  const old = known.find((target) => target.url === normalizeUrl(url))?.rules ?? [];
+  const kept = old.filter(({ isEnabled }) => isEnabled).map((rule) => rule.prefix);
+  const prefixes = prefix === undefined && kept.length > 0 ? kept : [prefix ?? ""];
   const spec = {
-    url: fields.string("url") ?? "",
+    url,
     accessKeyId: fields.string("accessKeyId") ?? "",
     secretKey: fields.string("secretKey") ?? "",
     region: fields.string("region"),
     bytesPerSecond: fields.integer("bytesPerSecond", LIMITS.replicationBytesPerSecondMin),
-    rules: [{ prefix: fields.string("prefix") ?? "", copiesDeletions }],
+    rules: prefixes.map((prefix) => ({ prefix, copiesDeletions })),
   };
   fields.refuseOthers();
   return spec;

@@ -13,7 +13,7 @@ export interface RemoteConfig {
    * The server and its credentials, which must never be printed. Only `import` may omit a bucket.
    */
   readonly target: RemoteTarget;
-  readonly prefix: string;
+  readonly prefix: string | undefined;
   readonly copiesDeletions: boolean;
   readonly bytesPerSecond: number | undefined;
 }
@@ -72,7 +72,7 @@ export function parseRemote(
   }
   return {
     target: { url, accessKeyId, secretKey, region: settings.value("remote-region") },
-    prefix: settings.value("prefix") ?? "",
+    prefix: settings.value("prefix"),
     copiesDeletions: settings.value("deletions") ?? false,
     bytesPerSecond: settings.value("bandwidth"),
   };

@@ -72,20 +72,22 @@ export class BucketFolders {
 
   /**
    * Records that the directory is missing. Returns true once the grace period has expired and the
-   * bucket should be removed from the catalog.
+   * bucket should be removed from the catalog, which never happens if `isRetained`.
    */
-  noteMissing(bucket: string): boolean {
+  noteMissing(bucket: string, isRetained: boolean): boolean {
     const { faults, outages, missingMsMax } = this.#options;
     const now = performance.now();
     const since = this.#missingSinceMs.get(bucket) ?? now;
     this.#missingSinceMs.set(bucket, since);
-    if (now - since < missingMsMax) {
+    if (isRetained || now - since < missingMsMax) {
       const what = this.isMountPoint(bucket) ? "isn't mounted" : "is missing";
       const minutes = Math.round(missingMsMax / 60_000);
+      const warning = `; unless it comes back within ${minutes} minutes, its owner, settings ` +
+        "and metadata will be deleted";
       outages.begin(
         bucket,
-        `the directory of the bucket ${bucket} ${what}: its requests get 503; unless it comes back within ${minutes} ` +
-          "minutes, its owner, settings and metadata will be deleted",
+        `the directory of the bucket ${bucket} ${what}: its requests get 503` +
+          (isRetained ? "" : warning),
       );
       return false;
     }

@@ -47,9 +47,10 @@ export class FileBuckets {
     }
     if (row === undefined) return undefined;
     // Noncurrent versions are stored outside the directory, so a bucket that has any is retained.
-    if (!folders.noteMissing(name) || catalog.read.hasVersions(name)) {
-      return { ...bucketInfo(row), isMissing: true };
-    }
+    // A replicated bucket is retained too, because its replication would otherwise end unnoticed.
+    const info = bucketInfo(row);
+    const isRetained = info.settings?.replication !== undefined || catalog.read.hasVersions(name);
+    if (!folders.noteMissing(name, isRetained)) return { ...info, isMissing: true };
     await this.forget(name);
     return undefined;
   }

@@ -145,7 +145,8 @@ export class Lifecycle {
     const tags = rules.find(({ id }) => id === rule)?.filter.tags;
     if (tags === undefined || version.kind === "marker") return true;
     const { key, versionId } = version.object;
-    return hasTags(await this.#options.store.head({ bucket, key, versionId }), tags);
+    const target = { bucket, key, versionId, isBackground: true };
+    return hasTags(await this.#options.store.head(target), tags);
   }
 
   async #abortUploads(

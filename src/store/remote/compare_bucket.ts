@@ -109,7 +109,7 @@ async function findDifference(
   // `findChange` requires the source to be read after the target.
   const info = copy === undefined
     ? listed
-    : await findObject(store, { bucket: listed.bucket, key });
+    : await findObject(store, { bucket: listed.bucket, key, isBackground: true });
   if (info === undefined || await cameFrom(remote, info)) return undefined;
   const obstacle = await findObstacle(info, remote);
   if (obstacle !== undefined) throw obstacle;

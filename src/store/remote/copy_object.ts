@@ -9,7 +9,7 @@ import { S3Error } from "../../base/errors.ts";
 import { isThisMachine } from "../../base/http/this_machine.ts";
 import { LIMITS } from "../../base/limits.ts";
 import { findObject } from "../find_object.ts";
-import type { ObjectInfo, Target } from "../object_store.ts";
+import type { ObjectInfo, Target, VersionTarget } from "../object_store.ts";
 import { findChange, type Updatable } from "./find_change.ts";
 import { findMarker, originalOf, originOf } from "./marker.ts";
 import type { RemoteBucket } from "./remote_bucket.ts";
@@ -44,7 +44,7 @@ export function copyObject(
     for (let attempt = 1;; attempt++) {
       try {
         const hint = attempt > 1 ? "present" : isMissing ? "missing" : "unknown";
-        return await attemptCopy(store, { bucket, key }, remote, hint);
+        return await attemptCopy(store, { bucket, key, isBackground: true }, remote, hint);
       } catch (error) {
         if (error instanceof S3Error && error.code === "NoSuchKey") return result("gone");
         if (!isConflict(error)) throw error;
@@ -59,12 +59,13 @@ export function copyObject(
 
 /**
  * Deletes the copy of a key that has no current version in the store. An object that replication
- * did not write is "kept". Throws RemoteError and the errors of the store.
+ * did not write is "kept", and so is one whose origin `isOthers`. Throws RemoteError and the errors of the store.
  */
 export function deleteCopy(
   store: SourceStore,
   { bucket, key }: Target,
   remote: RemoteBucket,
+  isOthers: (origin: string) => Promise<boolean> = () => Promise.resolve(false),
 ): Promise<"deleted" | "absent" | "kept"> {
   return remote.changes.run(key, async () => {
     const { origin } = await remote.features();
@@ -74,7 +75,8 @@ export function deleteCopy(
       await remote.ping();
       return "absent";
     }
-    if (copy.marker === undefined || await findObject(store, { bucket, key })) return "kept";
+    if (copy.marker === undefined || await isOthers(copy.marker.origin)) return "kept";
+    if (await findObject(store, { bucket, key, isBackground: true })) return "kept";
     const headers = origin === undefined ? {} : { "if-match": `"${copy.etag}"` };
     const response = await unlessStatus(
       [404, 412],
@@ -124,7 +126,7 @@ export async function findOrigin(store: SourceStore, bucket: string): Promise<st
 
 async function attemptCopy(
   store: SourceStore,
-  target: Target,
+  target: VersionTarget,
   remote: RemoteBucket,
   hint: "missing" | "present" | "unknown",
 ): Promise<CopyResult> {

@@ -39,9 +39,13 @@ export async function findChange(
     const isRewritten = theirs.modifiedMs !== original.modifiedMs;
     if (isRewritten) return { kind: "upload", reason: "the target has another write of this key" };
   } else if (reason !== undefined) {
-    // The ETag breaks a tie, so that two servers that replicate to each other agree.
+    // The ETag breaks a tie, so that two servers that replicate to each other agree. A replica
+    // wins a tie: it may be this write from before a loss of the catalog, which hides any damage.
+    const winsTie = copy.marker === undefined
+      ? theirs.etag > original.etag
+      : theirs.etag !== original.etag;
     const isNewer = theirs.modifiedMs > original.modifiedMs ||
-      (theirs.modifiedMs === original.modifiedMs && theirs.etag > original.etag);
+      (theirs.modifiedMs === original.modifiedMs && winsTie);
     if (!isNewer) return { kind: "upload", reason };
     return { kind: "newer", reason: `${reason}, and the target's object is a newer write` };
   }

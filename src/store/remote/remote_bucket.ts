@@ -1,9 +1,9 @@
 /** A bucket on another S3 server, or a prefix in it. Keys are relative to that prefix. */
 
-import { systemClock } from "../../base/async/clock.ts";
 import { KeyedQueue } from "../../base/async/keyed_queue.ts";
 import { ReadRateLimiter } from "../../base/async/read_rate_limiter.ts";
 import { Semaphore } from "../../base/async/semaphore.ts";
+import { sleep, systemTimers, type Timers } from "../../base/async/timers.ts";
 import { LIMITS } from "../../base/limits.ts";
 import type { Body, Tags, Target } from "../object_store.ts";
 import { REPLICATION_HEADER } from "./marker.ts";
@@ -24,6 +24,8 @@ export interface RemoteTarget extends Credentials {
 export interface RemoteOptions {
   /** The limit on the rate at which object bytes are sent. */
   readonly bytesPerSecond?: number | undefined;
+  /** The clock of that limit. */
+  readonly timers?: Timers;
   /** A signal that has the same effect as disposing. */
   readonly signal?: AbortSignal | undefined;
 }
@@ -70,13 +72,14 @@ export class RemoteBucket implements Disposable {
   #features: { readonly value: Promise<Features>; readonly expiresMs: number } | undefined;
   #hasEncryption = false;
 
-  constructor(target: RemoteTarget, { bytesPerSecond, signal }: RemoteOptions = {}) {
+  constructor(target: RemoteTarget, options: RemoteOptions = {}) {
+    const { bytesPerSecond, timers = systemTimers, signal } = options;
     const { origin, bucket, prefix } = parseTargetUrl(target.url);
     this.client = new S3Client({ ...target, origin });
     this.bucket = bucket;
     this.prefix = prefix;
     this.#throttle = bytesPerSecond === undefined ? undefined : {
-      rate: new ReadRateLimiter(bytesPerSecond, systemClock),
+      rate: new ReadRateLimiter(bytesPerSecond, timers, (ms, stop) => sleep(timers, ms, stop)),
       // Each running upload sends a slice per second, so that the server does not time it out.
       slots: new Semaphore(Math.ceil(bytesPerSecond / LIMITS.remoteSliceBytes)),
     };

@@ -43,10 +43,10 @@ export async function readSource(
 ): Promise<SourceBytes> {
   const { info } = object;
   if (isBuffered(info)) return await readBuffered(object);
-  const { bucket, key } = info;
-  const stored = info.partCount === undefined ? undefined : await store.findParts({ bucket, key });
+  const target = { bucket: info.bucket, key: info.key, isBackground: true };
+  const stored = info.partCount === undefined ? undefined : await store.findParts(target);
   if (stored !== undefined || info.partCount !== undefined) {
-    requireUnchanged(info, await store.head({ bucket, key }));
+    requireUnchanged(info, await store.head(target));
   }
   const sizes = stored?.map(({ size }) => size) ?? splitSizes(info);
   const isSplit = stored === undefined && sizes.length > 1;
@@ -134,7 +134,7 @@ async function hashParts(
 
 async function* readRange(store: SourceStore, info: ObjectInfo, start: number, size: number): Body {
   if (size === 0) return;
-  using object = await store.open({ bucket: info.bucket, key: info.key });
+  using object = await store.open({ bucket: info.bucket, key: info.key, isBackground: true });
   requireUnchanged(info, object.info);
   yield* chunksOf(object.body({ start, end: start + size - 1 }));
 }

@@ -90,7 +90,7 @@ export class CatchUp {
     const range = { prefix: commonPrefix(target), after };
     for await (const { differences, last } of compareBucket(store, bucket, remote, range)) {
       const outdated = differences.filter(({ key, kind }) =>
-        kind !== "extra" && kind !== "newer" && findRule(target, key) !== undefined
+        kind !== "extra" && findRule(target, key) !== undefined
       );
       await eachLimited(outdated, LIMITS.replicationConcurrency, async ({ key, kind }) => {
         let isMissing = kind === "missing";

@@ -10,13 +10,14 @@ import { messageOf } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
 import type { Log } from "../../base/log.ts";
 import { DamagedBytes } from "../encryption/decrypt_range.ts";
-import { copyObject, deleteCopy } from "../remote/copy_object.ts";
+import { copyObject, deleteCopy, findOrigin } from "../remote/copy_object.ts";
+import { originOf } from "../remote/marker.ts";
 import type { RemoteBucket } from "../remote/remote_bucket.ts";
 import { RemoteError } from "../remote/remote_error.ts";
 import type { Store } from "../store.ts";
 import type { Progress } from "./progress.ts";
 import type { ChangeKind } from "./queue_entries.ts";
-import { findRule, type ReplicationTarget } from "./targets.ts";
+import { findRule, type ReplicationTarget, targetsOf } from "./targets.ts";
 
 /** The state that the components of one `Replicator` share. */
 export interface TargetContext {
@@ -36,6 +37,9 @@ export interface DirtyKey {
   /** Whether a comparison has just shown that the target does not have the key. */
   readonly isMissing?: boolean;
 }
+
+const SUPERSEDED = "the target has another object that is not older, and it was left in place: " +
+  "upload the object again to replace that one, or restore it from the target";
 
 export class KeyCopier {
   readonly #context: TargetContext;
@@ -99,11 +103,20 @@ export class KeyCopier {
     const rule = findRule(target, key);
     if (rule === undefined) return;
     const { outcome, bytes } = await copyObject(store, { bucket, key }, remote, { isMissing });
+    if (outcome === "newer") throw new RemoteError("Superseded", SUPERSEDED);
     if (outcome === "copied") progress.copiedObjects++;
     progress.copiedBytes += bytes;
     if (outcome === "gone" && kind === "delete" && rule.copiesDeletions) {
-      await deleteCopy(store, { bucket, key }, remote);
+      await deleteCopy(store, { bucket, key }, remote, (origin) => this.#isSibling(origin));
     }
+  }
+
+  /** Returns whether `origin` is another bucket of this server that has the same target. */
+  async #isSibling(origin: string): Promise<boolean> {
+    const { store, bucket, target } = this.#context;
+    if (origin === await findOrigin(store, bucket)) return false;
+    const other = (await store.listBuckets()).find((each) => originOf(each) === origin);
+    return targetsOf(other?.settings).some(({ id }) => id === target.id);
   }
 
   async #noteError({ key, kind }: DirtyKey, error: unknown, attempts: number): Promise<boolean> {

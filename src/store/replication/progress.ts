@@ -5,14 +5,17 @@
 
 import { KeyedQueue } from "../../base/async/keyed_queue.ts";
 import { S3Error } from "../../base/errors.ts";
+import { LIMITS } from "../../base/limits.ts";
 import { ObjectDamaged } from "../maintenance/damaged_objects.ts";
 import { SYSTEM_BUCKET } from "../names.ts";
-import type { ObjectStore, Target } from "../object_store.ts";
+import type { ListPage, ListPosition, ObjectStore, Target } from "../object_store.ts";
 import type { ChangeKind } from "./queue_entries.ts";
 import type { ReplicationTarget } from "./targets.ts";
 
 /** The components of one `Replicator` share and update a single instance. */
 export interface Progress {
+  /** The target's address, which names the target if its rule is lost. */
+  readonly url: string;
   /** The target's `addedMs` and `changedMs` that this progress refers to. */
   addedMs: number;
   changedMs: number;
@@ -56,11 +59,19 @@ export interface Failure {
   readonly retryAtMs: number;
 }
 
+export interface StoredTarget {
+  readonly bucket: string;
+  readonly id: string;
+}
+
+const FOLDER = "replication/";
+const PLACE = /\/(.+)\.(\w+)\.json$/;
+
 /** Returns the stored progress, or that of a new target if there is none. */
 export async function loadProgress(
   store: Pick<ObjectStore, "open">,
   bucket: string,
-  { id, addedMs, changedMs }: ReplicationTarget,
+  { id, url, addedMs, changedMs }: ReplicationTarget,
 ): Promise<Progress> {
   const stored = await findStored(store, placeOf(bucket, id));
   if (stored?.addedMs === addedMs) {
@@ -68,6 +79,7 @@ export async function loadProgress(
     return { ...stored, changedMs, isBehind: true, comparison: undefined };
   }
   return {
+    url,
     addedMs,
     changedMs,
     isBehind: true,
@@ -131,6 +143,29 @@ export async function deleteProgress(
   await store.delete(placeOf(bucket, targetId)).catch((error) => ignore(error, "NoSuchBucket"));
 }
 
+/** Returns the targets that have a stored progress. On one server, it outlives the catalog. */
+export async function listProgress(store: ObjectStore): Promise<StoredTarget[]> {
+  const found: StoredTarget[] = [];
+  if (await store.findBucket(SYSTEM_BUCKET) === undefined) return found;
+  const query = { prefix: FOLDER, delimiter: "", limit: LIMITS.listKeysMax };
+  for (let after: ListPosition | undefined = { kind: "start" }; after !== undefined;) {
+    const page: ListPage = await store.list(SYSTEM_BUCKET, { ...query, after });
+    for (const entry of page.entries) {
+      const [, bucket, id] = entry.kind === "object" && PLACE.exec(entry.object.key) || [];
+      if (bucket !== undefined && id !== undefined) found.push({ bucket, id });
+    }
+    after = page.next;
+  }
+  return found;
+}
+
+export function findProgress(
+  store: Pick<ObjectStore, "open">,
+  { bucket, id }: StoredTarget,
+): Promise<Progress | undefined> {
+  return findStored(store, placeOf(bucket, id));
+}
+
 /** Returns the number of objects that could not be copied. */
 export function countFailures({ failures, unlistedFailures, comparison }: Progress): number {
   return failures.length + Math.max(unlistedFailures, comparison?.unlistedBefore ?? 0);
@@ -153,7 +188,7 @@ async function createSystemBucket(store: ObjectStore): Promise<void> {
 }
 
 function placeOf(bucket: string, targetId: string): Target {
-  return { bucket: SYSTEM_BUCKET, key: `replication/${bucket}.${targetId}.json` };
+  return { bucket: SYSTEM_BUCKET, key: `${FOLDER}${bucket}.${targetId}.json` };
 }
 
 /** Treats damaged progress as missing, because a comparison rebuilds it. */

@@ -45,7 +45,10 @@ export function withReplication<Blob, Answer>(
     const { change, answer } = decision;
     const kind = findKind(state, change);
     const size = change.add?.kind === "object" ? change.add.info.size : 0;
-    const entries = kind && newEntries(settings, key, { kind, timeMs: stamp.timeMs, size });
+    // Removing the current version can make a noncurrent version current.
+    const mayPromote = change.add === undefined && state.bucket.versioning !== undefined;
+    const entry = kind && { kind, timeMs: stamp.timeMs, size };
+    const entries = entry && newEntries(settings, key, entry, mayPromote);
     if (entries === undefined || entries.length === 0) return decision;
     return { answer, change: { ...change, events: change.events?.concat(entries) ?? entries } };
   };
@@ -56,14 +59,17 @@ export function newEntries(
   settings: BucketSettings | undefined,
   key: string,
   { kind, timeMs, size }: QueueEntry,
+  mayPromote = false,
 ): NewEvent[] {
-  return targetsOf(settings)
-    .filter((target) => {
-      const rule = findRule(target, key);
-      if (rule === undefined) return false;
-      return kind === "delete" ? rule.copiesDeletions : !target.isOverflowed;
-    })
-    .map(({ id }) => ({ target: QUEUE_PREFIX + id, text: `${kind} ${timeMs} ${size}` }));
+  const events: NewEvent[] = [];
+  for (const target of targetsOf(settings)) {
+    const rule = findRule(target, key);
+    if (rule === undefined) continue;
+    const queued = kind === "delete" && mayPromote && !rule.copiesDeletions ? "update" : kind;
+    if (queued === "delete" ? !rule.copiesDeletions : target.isOverflowed) continue;
+    events.push({ target: QUEUE_PREFIX + target.id, text: `${queued} ${timeMs} ${size}` });
+  }
+  return events;
 }
 
 export function parseEntry({ text }: NewEvent): QueueEntry {

@@ -10,10 +10,15 @@ import type { Pass } from "../jobs/scheduler.ts";
 import type { EventQueue } from "../model.ts";
 import type { BucketInfo } from "../object_store.ts";
 import { reasonOf } from "./key_copier.ts";
-import { deleteProgress, loadProgress } from "./progress.ts";
+import { deleteProgress, listProgress, loadProgress } from "./progress.ts";
 import { isReplicationQueue, parseEntry, queueOf } from "./queue_entries.ts";
 import { Replicator, type ReplicatorOptions } from "./replicator.ts";
-import { type Backlog, reportTarget, type TargetReport } from "./target_report.ts";
+import {
+  type Backlog,
+  reportLostTarget,
+  reportTarget,
+  type TargetReport,
+} from "./target_report.ts";
 import {
   type CredentialCipher,
   type DeclaredTarget,
@@ -67,13 +72,13 @@ export class Replication implements AsyncDisposable {
 
   /** Applies the configuration, and starts and stops replicators to match the bucket settings. */
   async run(pass: Pick<Pass, "listBuckets" | "eachBucket">): Promise<void> {
-    const { declared, isOwn, isAlone } = this.#options;
+    const { store, declared, isOwn, isAlone } = this.#options;
     // On a single server, targets appear only through calls that end in `refresh`.
     if (this.#isUsed === false && isAlone) return;
     const refreshes = this.#refreshes;
     const buckets = await pass.listBuckets();
     this.#isUsed = this.#running.size + declared.length > 0 || this.#refreshes > refreshes ||
-      listTargets(buckets).length > 0;
+      listTargets(buckets).length > 0 || (isAlone && (await listProgress(store)).length > 0);
     await pass.eachBucket(async (bucket) => {
       await this.#declare(bucket);
       if (!isOwn(bucket.name)) return;
@@ -120,7 +125,11 @@ export class Replication implements AsyncDisposable {
       const backlog = await this.#measure(queues.find((queue) => isQueueOf(queue, each)));
       reports.push(reportTarget(bucket, target, { ...progress, outage }, backlog));
     }
-    return reports;
+    if (!this.#options.isAlone) return reports;
+    // A replicator stores its progress until the job notices that its target was removed.
+    const lost = (await this.targets.listLost(bucket))
+      .filter(({ bucket, id }) => !this.#running.has(nameOf({ bucket, target: { id } })));
+    return [...reports, ...lost.map(reportLostTarget)];
   }
 
   /** Returns the fields for `zs3 status`, also while the store is unavailable. */
@@ -253,7 +262,7 @@ function listTargets(buckets: readonly BucketInfo[]): BucketTarget[] {
   );
 }
 
-function nameOf({ bucket, target }: BucketTarget): string {
+function nameOf({ bucket, target }: { bucket: string; target: { id: string } }): string {
   return `${bucket}/${target.id}`;
 }
 

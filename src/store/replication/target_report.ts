@@ -3,6 +3,7 @@
 import { LIMITS } from "../../base/limits.ts";
 import { count, formatDuration } from "../../base/quantities.ts";
 import { countFailures, type Progress } from "./progress.ts";
+import type { LostTarget } from "./target_store.ts";
 import { isActive, type ReplicationTarget } from "./targets.ts";
 
 /** Scripts depend on this type, so fields are added but never changed. */
@@ -59,6 +60,19 @@ export function reportTarget(
     failures: progress.failures.map(({ key, reason }) => ({ key, reason })),
   };
   return { ...report, problems: report.state === "off" ? [] : [...problemsOf(report, progress)] };
+}
+
+/** Reports a target whose rules and credentials were lost with the catalog. */
+export function reportLostTarget({ bucket, id, url }: LostTarget): TargetReport {
+  const reason = "its rules were lost with the bucket's settings";
+  const problem = `replication of ${bucket} to ${url} has stopped, because ${reason}: ` +
+    "use zs3 replication add to resume it, or zs3 replication remove to end it";
+  return {
+    ...{ bucket, id, url, isDeclared: false, rules: [], state: "down", reason, isBehind: true },
+    ...{ backlog: 0, lagSeconds: 0, copiedObjects: 0, copiedBytes: 0, failedObjects: 0 },
+    failures: [],
+    problems: [problem],
+  };
 }
 
 /** Returns why changes are missing from the queue, or undefined if none are. */

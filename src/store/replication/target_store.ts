@@ -8,6 +8,7 @@ import { parseTargetUrl, RemoteBucket, type RemoteTarget } from "../remote/remot
 import { RemoteError } from "../remote/remote_error.ts";
 import { updateBucket } from "../rules/changes.ts";
 import type { Store } from "../store.ts";
+import { deleteProgress, findProgress, listProgress, type StoredTarget } from "./progress.ts";
 import { findRule, type ReplicationRule, type ReplicationTarget, targetsOf } from "./targets.ts";
 
 /** Encrypts the credentials of targets with a secret from the server's configuration. */
@@ -30,6 +31,10 @@ export interface TargetSpec extends RemoteTarget {
 /** A target from the server's configuration. */
 export interface DeclaredTarget extends TargetSpec {
   readonly bucket: string;
+}
+
+export interface LostTarget extends StoredTarget {
+  readonly url: string;
 }
 
 type Targets = readonly ReplicationTarget[];
@@ -71,14 +76,33 @@ export class TargetStore {
 
   /** Removes the target with this id or URL, or all targets. Returns the URLs that it removed. */
   async remove(bucket: string, name: string | undefined): Promise<string[]> {
+    const lost = (await this.listLost(bucket))
+      .filter(({ id }) => name === undefined || id === idOfName(name));
     let removed: Targets = [];
     await this.change(bucket, (targets) => {
-      removed = name === undefined ? targets : [requireTarget(targets, name)];
+      if (name === undefined) removed = targets;
+      else if (lost.length === 0) removed = [requireTarget(targets, name)];
       const declared = removed.find(({ isDeclared }) => isDeclared);
       if (declared !== undefined) throw declaredError(declared);
       return targets.filter((target) => !removed.includes(target));
     });
-    return removed.map(({ url }) => url);
+    for (const { id } of lost) await deleteProgress(this.#store, bucket, id);
+    return [...removed, ...lost].map(({ url }) => url);
+  }
+
+  /** Returns the targets of existing buckets that have no settings, but were never removed. */
+  async listLost(only?: string): Promise<LostTarget[]> {
+    const lost: LostTarget[] = [];
+    for (const stored of await listProgress(this.#store)) {
+      if (only !== undefined && stored.bucket !== only) continue;
+      const bucket = await this.#store.findBucket(stored.bucket);
+      if (bucket === undefined || targetsOf(bucket.settings).some(({ id }) => id === stored.id)) {
+        continue;
+      }
+      const progress = await findProgress(this.#store, stored);
+      if (progress !== undefined) lost.push({ ...stored, url: progress.url });
+    }
+    return lost;
   }
 
   /** Replaces the rules of all targets. `assign` returns the rules by target id, or throws. */
@@ -115,13 +139,16 @@ export class TargetStore {
 
   /** Atomically replaces the bucket's targets. `edit` may be called more than once. */
   async change(bucket: string, edit: (targets: Targets, nowMs: number) => Targets): Promise<void> {
+    let removed: Targets = [];
     await this.#store.index.changeBucket(bucket, (found, nowMs) => {
       if (found === undefined) throw new S3Error("NoSuchBucket");
       const targets = edit(targetsOf(found.settings), nowMs);
       requireWithinLimits(targets);
+      removed = targetsOf(found.settings).filter((old) => !targets.some(({ id }) => id === old.id));
       const replication = targets.length === 0 ? null : JSON.stringify(targets);
       return updateBucket({ settings: { replication } })(found);
     });
+    for (const { id } of removed) await deleteProgress(this.#store, bucket, id);
   }
 
   /** Opens a client that the caller must dispose of. Throws if the credentials are unreadable. */
@@ -173,7 +200,7 @@ export function markChanged(target: ReplicationTarget, nowMs: number): Replicati
 
 /** Returns the target with this id or URL, or without a name the only target. */
 export function requireTarget(targets: Targets, name: string | undefined): ReplicationTarget {
-  const id = name?.includes("/") ? idOf(normalizeUrl(name)) : name;
+  const id = name === undefined ? undefined : idOfName(name);
   const [target, other] = targets.filter((each) => id === undefined || each.id === id);
   if (other !== undefined) {
     throw new S3Error("InvalidArgument", { message: "The bucket has several targets. Name one." });
@@ -193,6 +220,10 @@ export function normalizeUrl(url: string): string {
     if (!(error instanceof RemoteError)) throw error;
     throw new S3Error("InvalidArgument", { message: error.message });
   }
+}
+
+function idOfName(idOrUrl: string): string {
+  return idOrUrl.includes("/") ? idOf(normalizeUrl(idOrUrl)) : idOrUrl;
 }
 
 function idOf(normalizedUrl: string): string {

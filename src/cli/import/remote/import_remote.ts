@@ -45,6 +45,9 @@ export async function importRemote(
       continue;
     }
     await withRetries(LIMITS.remotePartAttemptsMax, () => remote.ping());
+    if (restoredBucket !== undefined && await isEmpty(remote)) {
+      throw new StartError(`${url} has no objects to restore: check the bucket and the prefix`);
+    }
     // The policy and the lifecycle rules of a replication target are meant for the copy.
     const settings = restoredBucket === undefined
       ? await readAllSettings(remote, report)
@@ -62,6 +65,11 @@ export async function importRemote(
   });
   const source = new RemoteSource(buckets, problems);
   return await importStore(source, sink, bar, print, { deletes: config.importDeletes });
+}
+
+async function isEmpty(remote: RemoteBucket): Promise<boolean> {
+  const first = await withRetries(LIMITS.remotePartAttemptsMax, () => remote.list("").next());
+  return first.done === true;
 }
 
 async function listBucketUrls(target: RemoteTarget): Promise<string[]> {
