@@ -13,11 +13,13 @@ import {
 import { commonPrefix, findRule, type ReplicationTarget } from "../../store/replication/targets.ts";
 import {
   type AdminRequest,
+  answerConsolePreflight,
   COMMAND_HEADER,
   jsonReply,
   requireAdmin,
   requireGetOrHead,
 } from "../admin/admin_request.ts";
+import { requirePermission } from "../admin/require_permission.ts";
 import { openPayload, readSmallBody } from "../auth/body/payload.ts";
 import { parseFields } from "../minio/json_body.ts";
 import type { Services } from "../s3/call.ts";
@@ -33,7 +35,7 @@ export async function answerReplication(services: Services, request: AdminReques
   const { raw, requestId, progress } = request;
   progress.operation = "Replication";
   try {
-    return jsonReply(raw, await answer(services, request));
+    return answerConsolePreflight(request) ?? jsonReply(raw, await answer(services, request));
   } catch (cause) {
     const error = progress.error = toS3Error(cause, requestId, services.log);
     const init = { status: statusOf(error), headers: headersOf(error) };
@@ -46,7 +48,9 @@ async function answer(services: Services, request: AdminRequest): Promise<unknow
   const command = REPLICATION_PATH.exec(rawPath)?.[1];
   if (command === "add" || command === "remove") requireCommand(raw);
   else requireGetOrHead(raw);
-  const authentication = requireAdmin(request);
+  // The server's status contains the same reports, so the same permission grants them.
+  if (command === undefined) await requirePermission(services, request, ["ServerInfo"]);
+  else requireAdmin(request);
   const replication = requireReplication(services);
   const { bucket, id, after, ...others } = Object.fromEntries(new URL(raw.url).searchParams);
   // A misspelled `id` would otherwise remove all targets.
@@ -56,7 +60,7 @@ async function answer(services: Services, request: AdminRequest): Promise<unknow
   if (bucket === undefined || !isOperatorBucketName(bucket)) throw new S3Error("InvalidBucketName");
   switch (command) {
     case "add": {
-      const payload = openPayload(openIncomingRequest(raw, requestId), authentication);
+      const payload = openPayload(openIncomingRequest(raw, requestId), requireAdmin(request));
       const body = await readSmallBody(payload, LIMITS.actionBytesMax);
       const spec = parseSpec(body, await replication.targets.list(bucket));
       const { id, capabilities } = await addTarget(services, bucket, spec);
