@@ -56,6 +56,9 @@ Deno.test("policies grant the status, the history and the log, and nothing else"
 
   const root = administrator(server);
   assertEquals(await listGranted(root), ALL);
+  // Only the console's origin gets an answer to the preflight of a command.
+  const foreign = { origin: "http://localhost:1234", "access-control-request-method": "POST" };
+  assertEquals((await root.s3("OPTIONS", "/_zs3/scrub", undefined, foreign)).status, 405);
   const wrongSecret = { ...KEY_PAIRS.admin, secretKey: "wrong" };
   for (const keys of [undefined, KEY_PAIRS.writer, wrongSecret]) {
     assertEquals(await listGranted(new TestUser(server, keys)), []);

@@ -1,6 +1,7 @@
 /** The history behind the console's charts, and the merged list of recent requests. */
 
 import { assertAlmostEquals, assertEquals } from "@std/assert";
+import { ConsoleAddress, isFromConsole } from "../../src/api/console_address.ts";
 import { LIMITS } from "../../src/base/limits.ts";
 import { silentLog } from "../../src/base/log.ts";
 import { watchActivity } from "../../src/server/metrics/activity.ts";
@@ -64,4 +65,16 @@ Deno.test("recent requests are in time order, and the console's evict no others"
   server.count(1, { timeMs: 5 }, max);
   assertEquals(timesOf((await read(count)).lines), Array(max - 3).fill(5));
   assertEquals(timesOf((await read(0)).lines).slice(max - 3, max), [1001, 1002, 1003]);
+});
+
+Deno.test("the console's requests are recognized, also if it shares the API's origin", () => {
+  const console = new ConsoleAddress("https://s3.test/ui");
+  console.port = 9001;
+  const isOwn = (host, headers) =>
+    isFromConsole(new Request(`http://${host}/`, { headers }), console);
+  assertEquals(isOwn("api.test", { origin: "https://s3.test" }), true);
+  assertEquals(isOwn("api.test", { origin: "https://app.test" }), false);
+  assertEquals(isOwn("s3.test", { "sec-fetch-site": "same-origin" }), true);
+  assertEquals(isOwn("s3.test", { "sec-fetch-site": "cross-site" }), false);
+  assertEquals(isOwn("api.test", { "sec-fetch-site": "same-origin" }), false);
 });
