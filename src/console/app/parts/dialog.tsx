@@ -6,8 +6,9 @@
 import type { ComponentChildren } from "preact";
 import { useId, useLayoutEffect, useRef, useState } from "preact/hooks";
 import { messageOf } from "../api/server_error.ts";
-import { focusDialog } from "./focus.ts";
+import { focusDialog, rememberFocus } from "./focus.ts";
 import { Icon } from "./icon.tsx";
+import { Notices } from "./notices.tsx";
 
 export interface DialogProps {
   readonly title: string;
@@ -33,7 +34,7 @@ export function Dialog(props: DialogProps) {
   const titleId = useId();
   const [closed] = useState(() => new AbortController());
   // The opener is read during the first render, before a field of the dialog can take the focus.
-  const [opener] = useState(document.activeElement);
+  const [focusOpener] = useState(rememberFocus);
   useLayoutEffect(() => {
     const dialog = element.current;
     if (dialog === null) return;
@@ -42,7 +43,7 @@ export function Dialog(props: DialogProps) {
     return () => {
       closed.abort();
       // The page is inert until the dialog has been removed.
-      queueMicrotask(() => opener instanceof HTMLElement && opener.focus());
+      queueMicrotask(focusOpener);
     };
   }, []);
   const submit = async (event: Event) => {
@@ -88,6 +89,8 @@ export function Dialog(props: DialogProps) {
           </footer>
         )}
       </form>
+      {/* The page's own notices are inert and dimmed behind a modal dialog. */}
+      <Notices />
     </dialog>
   );
 }

@@ -66,7 +66,9 @@ export function Field(props: FieldProps) {
           {suggestions.map((text) => <option key={text} value={text} />)}
         </datalist>
       )}
-      <p id={`${id}-hint`} class={fault === undefined ? "hint" : "fault"}>{fault ?? hint}</p>
+      <p id={`${id}-hint`} aria-live="polite" class={fault === undefined ? "hint" : "fault"}>
+        {fault ?? hint}
+      </p>
     </div>
   );
 }
@@ -85,12 +87,17 @@ export function Choice({ label, value, options, onChange, hint }: ChoiceProps) {
   return (
     <div class="field">
       <label for={id}>{label}</label>
-      <select id={id} value={value} onChange={(event) => onChange(event.currentTarget.value)}>
+      <select
+        id={id}
+        aria-describedby={hint && `${id}-hint`}
+        value={value}
+        onChange={(event) => onChange(event.currentTarget.value)}
+      >
         {Object.entries(options).map(([name, text]) => (
           <option key={name} value={name}>{text}</option>
         ))}
       </select>
-      {hint && <p class="hint">{hint}</p>}
+      {hint && <p id={`${id}-hint`} class="hint">{hint}</p>}
     </div>
   );
 }

@@ -49,7 +49,7 @@ export function UploadPanel() {
   return (
     <section class="uploads" aria-label="Uploads">
       <header>
-        <h2>
+        <h2 aria-live="polite" aria-busy={open.length > 0}>
           {open.length > 0 && `${formatCount(done.length)} of `}
           {counted(wanted.length, "file")} uploaded
         </h2>

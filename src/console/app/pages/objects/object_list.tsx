@@ -1,12 +1,13 @@
-/** The table of a folder's entries. The arrow keys move between rows. */
+/** The table of a folder's entries. */
 
-import { useEffect } from "preact/hooks";
+import { useEffect, useLayoutEffect, useRef } from "preact/hooks";
 import type { Entry } from "../../api/objects.ts";
 import { formatBytes, formatDate, formatDateTime } from "../../parts/format.ts";
 import { Icon } from "../../parts/icon.tsx";
 import { linkTo } from "../../parts/route.ts";
 import { useWindow } from "../../parts/use_window.ts";
 import type { EntryOrder, SortedBy } from "./entry_order.ts";
+import { ROW_INDEX_OFFSET, type RowFocus, useRowFocus } from "./use_row_focus.ts";
 
 export interface ObjectListProps {
   readonly bucket: string;
@@ -29,8 +30,18 @@ export interface ObjectListProps {
 const ROW_PIXELS = 40;
 
 export function ObjectList(props: ObjectListProps) {
-  const { entries, isComplete, selected, onSelect, onEnd } = props;
-  const { ref, first, end } = useWindow(entries.length, ROW_PIXELS);
+  const { entries, isComplete, selected, onSelect, onEnd, openKey } = props;
+  const list = useWindow(entries.length, ROW_PIXELS);
+  const { ref, first, end } = list;
+  const focus = useRowFocus(list, entries.length);
+  // The focus returns to an object's row when its details panel closes.
+  const lastKey = useRef(openKey);
+  useLayoutEffect(() => {
+    const closedKey = openKey === undefined ? lastKey.current : undefined;
+    const index = entries.findIndex(({ key }) => key === closedKey);
+    if (index >= 0) focus.moveTo(index, "a");
+    lastKey.current = openKey;
+  }, [openKey]);
   useEffect(() => {
     if (end >= entries.length && !isComplete) onEnd?.();
   }, [end, entries, isComplete, onEnd === undefined]);
@@ -42,7 +53,7 @@ export function ObjectList(props: ObjectListProps) {
   const isAll = selected.size === entries.length && entries.length > 0;
   const allKeys = () => new Set(isAll ? [] : entries.map(({ key }) => key));
   return (
-    <div class="scroll" ref={ref} onKeyDown={moveFocus}>
+    <div class="scroll" ref={ref}>
       <table class="list objects" aria-rowcount={isComplete ? entries.length + 1 : -1}>
         <thead>
           <tr>
@@ -66,7 +77,8 @@ export function ObjectList(props: ObjectListProps) {
               key={entry.key}
               {...props}
               entry={entry}
-              index={first + at + 2}
+              index={first + at}
+              focus={focus}
               isSelected={selected.has(entry.key)}
               onToggle={toggle}
             />
@@ -108,11 +120,13 @@ interface RowProps {
   readonly at: Date | undefined;
   readonly entry: Entry;
   readonly index: number;
+  readonly focus: RowFocus;
   readonly isSelected: boolean;
   readonly onToggle: (key: string) => void;
 }
 
-function Row({ bucket, prefix, at, openKey, entry, index, isSelected, onToggle }: RowProps) {
+function Row(props: RowProps) {
+  const { bucket, prefix, at, openKey, entry, index, focus, isSelected, onToggle } = props;
   const { key, isFolder, sizeBytes, modified, isDeleted } = entry;
   const name = key.slice(prefix.length);
   const href = linkTo(
@@ -120,18 +134,36 @@ function Row({ bucket, prefix, at, openKey, entry, index, isSelected, onToggle }
       ? { page: "objects", bucket, prefix: key, at }
       : { page: "objects", bucket, prefix, key, at },
   );
+  const tabIndex = index === focus.current ? 0 : -1;
+  const selectOnSpace = (event: KeyboardEvent) => {
+    if (event.key !== " ") return;
+    event.preventDefault();
+    onToggle(key);
+  };
   return (
-    <tr aria-rowindex={index} class={key === openKey ? "open" : isSelected ? "selected" : ""}>
+    <tr
+      aria-rowindex={index + ROW_INDEX_OFFSET}
+      class={key === openKey ? "open" : isSelected ? "selected" : ""}
+      onFocusIn={() => focus.setCurrent(index)}
+      onKeyDown={(event) => focus.onKeyDown(event, index)}
+    >
       <td class="check">
         <input
           type="checkbox"
           aria-label={`Select ${name}`}
           checked={isSelected}
+          tabIndex={tabIndex}
           onChange={() => onToggle(key)}
         />
       </td>
       <td class="name">
-        <a href={href} title={name} aria-current={key === openKey ? "true" : undefined}>
+        <a
+          href={href}
+          title={name}
+          aria-current={key === openKey ? "true" : undefined}
+          tabIndex={tabIndex}
+          onKeyDown={selectOnSpace}
+        >
           <Icon name={isFolder ? "folder" : "file"} />
           <span>{name}</span>
         </a>
@@ -142,17 +174,4 @@ function Row({ bucket, prefix, at, openKey, entry, index, isSelected, onToggle }
       </td>
     </tr>
   );
-}
-
-/** Moves the focus to the same column of the previous or next row on ArrowUp or ArrowDown. */
-function moveFocus(event: KeyboardEvent): void {
-  const step = { ArrowDown: 1, ArrowUp: -1 }[event.key];
-  const target = event.target as HTMLElement;
-  const row = target.closest("tbody tr");
-  if (step === undefined || row === null) return;
-  const next = step === 1 ? row.nextElementSibling : row.previousElementSibling;
-  const control = next?.querySelector<HTMLElement>(target.localName);
-  if (!control) return;
-  event.preventDefault();
-  control.focus();
 }

@@ -1,6 +1,6 @@
 /** The screen for one folder: its entries, its actions, and the details of the open object. */
 
-import { useEffect, useMemo, useRef, useState } from "preact/hooks";
+import { useEffect, useMemo, useState } from "preact/hooks";
 import type { Entry } from "../../api/objects.ts";
 import { Breadcrumbs, linksTo } from "../../parts/breadcrumbs.tsx";
 import { useClient } from "../../parts/client_context.ts";
@@ -70,7 +70,6 @@ export function ObjectsPage({ bucket, prefix, at, openKey }: ObjectsPageProps) {
   const self = { key: prefix, isFolder: true, sizeBytes: 0, modified: undefined };
   const links = linksTo(bucket, prefix, at);
   const isEmpty = entries.length === 0 && list.isComplete;
-  useFocusOnClose(openKey, folder);
   return (
     <div class={`folder${openKey === undefined ? "" : " with-panel"}`}>
       <section class={dropping ? "content dropping" : "content"} aria-label="Objects" {...drop}>
@@ -181,18 +180,6 @@ function useDebounced<Value>(value: Value, delayMs: number): Value {
     return () => clearTimeout(timer);
   }, [value]);
   return settled;
-}
-
-/** Returns the focus to an object's row when its details panel closes. */
-function useFocusOnClose(openKey: string | undefined, folder: Folder): void {
-  const lastKey = useRef(openKey);
-  useEffect(() => {
-    if (openKey === undefined && lastKey.current !== undefined) {
-      const link = linkTo({ page: "objects", ...folder, key: lastKey.current });
-      document.querySelector<HTMLElement>(`tbody a[href="${CSS.escape(link)}"]`)?.focus();
-    }
-    lastKey.current = openKey;
-  }, [openKey]);
 }
 
 function useDrop(onDrop: (data: DataTransfer) => void) {

@@ -68,7 +68,7 @@ function TextPreview({ bucket, objectKey, versionId, sizeBytes }: PreviewProps) 
   }, [objectKey, versionId]);
   return (
     <>
-      <pre tabIndex={0} aria-label="Object content">{text}</pre>
+      <pre tabIndex={0} role="region" aria-label="Object content">{text}</pre>
       {sizeBytes > TEXT_BYTES_MAX && (
         <p class="hint">The first {formatBytes(TEXT_BYTES_MAX)} of {formatBytes(sizeBytes)}</p>
       )}
