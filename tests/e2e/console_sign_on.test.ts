@@ -188,6 +188,18 @@ Deno.test({ name: "console: single sign-on", ignore: chromium === undefined }, a
     await visit.seesNo("Start scrub");
   });
 
+  await step("a session can watch replication, but has no access keys", async () => {
+    await visit.follow("Replication");
+    await visit.sees("No replication rules yet");
+    await visit.press("Add rule");
+    await visit.fill("Source bucket", "reports");
+    await visit.press("Add");
+    await visit.sees("Only the administrator's credentials");
+    await visit.press("Cancel");
+    await visit.follow("My keys");
+    await visit.sees("This session is temporary");
+  });
+
   await step("an uploaded page on the console's origin is sandboxed", async () => {
     const admin = adminOf(other);
     await admin.s3("PUT", "/pages");

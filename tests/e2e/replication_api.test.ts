@@ -5,6 +5,7 @@ import { assert, assertEquals, assertMatch, assertObjectMatch, assertRejects } f
 import { AwsClient as Signer } from "aws4fetch";
 import { showStatus } from "../../src/cli/commands/status_command.ts";
 import { startServer } from "../../src/mod.ts";
+import { allow, endpointOf, makeUserAs, TestUser } from "../support/actions.ts";
 import { AwsClient, DEFAULT_KEYS } from "../support/aws_client.ts";
 import { findMc, Mc } from "../support/mc.ts";
 import { readMetric } from "../support/metric.ts";
@@ -113,6 +114,25 @@ test("bad input and other users change nothing", async () => {
   }
   assertEquals((await call(source, "POST /_zs3/replication/remove?bucket=owned&to=x")).status, 400);
   assertEquals((await listTargets())[0].rules.length, 1);
+});
+
+test("a policy can grant the list of targets, but no other endpoint", async () => {
+  const endpoint = endpointOf(source);
+  const { accessKeyId, secretAccessKey: secretKey } = DEFAULT_KEYS;
+  const admin = new TestUser(endpoint, { accessKeyId, secretKey });
+  const requests = [["GET", ""], ["GET", "/verify"], ["POST", "/add"], ["POST", "/remove"]];
+  for (const [name, listing] of [["s3", 403], ["admin", 200]] as const) {
+    const user = await makeUserAs(admin, endpoint, `all-${name}`, allow(`${name}:*`));
+    const answers = requests.map(([method, path]) =>
+      user.s3(method, `/_zs3/replication${path}?bucket=photos`, undefined, { "x-zs3-command": "1" })
+    );
+    assertEquals((await Promise.all(answers)).map(({ status }) => status), [
+      listing,
+      403,
+      403,
+      403,
+    ]);
+  }
 });
 
 test("S3's operations set the rules of a target", async () => {

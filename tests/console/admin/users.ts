@@ -37,6 +37,14 @@ export async function testUsers(screens: AdminVisit): Promise<void> {
     assertEquals(await tryListing(user), "allowed");
   });
 
+  await step("an access key is deactivated and activated", async () => {
+    await press(`Deactivate ${user.keys.accessKeyId}`);
+    await visit.sees("Inactive");
+    assertEquals(await tryListing(user), "InvalidAccessKeyId");
+    await press(`Activate ${user.keys.accessKeyId}`);
+    await visit.seesNo("Inactive");
+  });
+
   await step("an inline policy is saved only without its placeholders", async () => {
     await press("Add inline policy");
     await press("Save policy");
