@@ -22,6 +22,7 @@ import { keyToAliasPath, keyToPath, keyToPortablePath } from "./key_path.ts";
 import { SkippedFiles } from "./skipped_files.ts";
 import { type BucketRoot, hasInvalidName } from "./tree_walk.ts";
 import { TempFiles } from "./temp_files.ts";
+import { VerifiedFolders } from "./verified_folders.ts";
 
 /** A regular file that holds an object's bytes. */
 export interface FoundFile {
@@ -81,10 +82,10 @@ export class FileTree {
   readonly folderSyncs: FolderSyncs;
   readonly skipped: SkippedFiles;
   readonly #files: Files;
-  readonly #clock: Clock;
   readonly #isShared: boolean;
-  /** When each directory's path was last verified to contain no symlink, keyed by absolute path. */
-  readonly #verifiedAtMs = new Map<string, number>();
+  /** The caches of `#isSymlinkFree` and of `isBehindLink`, which also accepts missing paths. */
+  readonly #readable: VerifiedFolders;
+  readonly #writable: VerifiedFolders;
   /** The cached results of `#diskNamesOf`. */
   readonly #bucketDiskNames = new Map<string, DiskNames>();
 
@@ -97,7 +98,8 @@ export class FileTree {
     this.diskNames = diskNames;
     this.dataDir = dataDir;
     this.#files = files;
-    this.#clock = clock;
+    this.#readable = new VerifiedFolders(clock);
+    this.#writable = new VerifiedFolders(clock);
     this.#isShared = isShared;
   }
 
@@ -255,10 +257,15 @@ export class FileTree {
 
   /**
    * Returns whether the bucket's directory or a parent of the key's file is a symlink. Such keys
-   * cannot be written.
+   * cannot be written. A negative result is cached briefly, and TreeWriter checks the path again.
    */
   isBehindLink(bucket: string, key: string): boolean {
-    return this.#follow(bucket, parentOf(keyToPath(key)))?.kind === "symlink";
+    const path = parentOf(keyToPath(key));
+    const folder = this.#absolute(bucket, path);
+    if (this.#writable.has(folder)) return false;
+    if (this.#follow(bucket, path)?.kind === "symlink") return true;
+    this.#writable.add(folder);
+    return false;
   }
 
   /**
@@ -344,14 +351,11 @@ export class FileTree {
    * small GET. Only the outer components of a very deep path are checked.
    */
   #isSymlinkFree(bucket: string, folder: string): boolean {
-    const now = this.#clock.now();
-    const age = now - (this.#verifiedAtMs.get(folder) ?? -Infinity);
-    if (age >= 0 && age < LIMITS.folderRecheckMs) return true;
+    if (this.#readable.has(folder)) return true;
     const names = folder.slice(this.bucketPath(bucket).length + 1).split("/");
     const outer = names.slice(0, LIMITS.recheckedDepthMax).join("/");
     if (this.findFolder(bucket, outer) === undefined) return false;
-    if (this.#verifiedAtMs.size >= LIMITS.recheckedFoldersMax) this.#verifiedAtMs.clear();
-    this.#verifiedAtMs.set(folder, now);
+    this.#readable.add(folder);
     return true;
   }
 
