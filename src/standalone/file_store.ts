@@ -24,7 +24,7 @@ import { diskFiles, type Files } from "../base/disk/files.ts";
 import { openMasterKeys } from "../store/encryption/key_file.ts";
 import type { MasterKey } from "../store/encryption/master_keys.ts";
 import { DamagedObjects } from "../store/maintenance/damaged_objects.ts";
-import { Journal } from "./files/journal.ts";
+import { Journal } from "./journal/journal.ts";
 import { Md5Thread } from "../base/hashes/md5_thread.ts";
 import { noteDataDir, type OutageLog, Outages } from "../base/disk/outages.ts";
 import { PartFiles } from "./files/part_files.ts";

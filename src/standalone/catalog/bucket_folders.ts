@@ -8,7 +8,7 @@ import { S3Error } from "../../base/errors.ts";
 import type { Catalog } from "./catalog.ts";
 import type { FileTree } from "../files/file_tree.ts";
 import type { Files, FileStat } from "../../base/disk/files.ts";
-import type { Journal } from "../files/journal.ts";
+import type { Journal } from "../journal/journal.ts";
 import { missingBucket } from "../../store/missing_bucket.ts";
 import type { Outages } from "../../base/disk/outages.ts";
 import { DiskReserve } from "../../base/disk/disk_reserve.ts";

@@ -16,7 +16,7 @@ import type { FileBlob } from "../files/file_blobs.ts";
 import type { FileBuckets } from "./file_buckets.ts";
 import type { FileStoreContext } from "../files/file_store_context.ts";
 import { backdatedMtime } from "../files/temp_files.ts";
-import type { JournalEntry } from "../files/journal_entry.ts";
+import type { JournalEntry } from "../journal/journal_entry.ts";
 import type {
   Change,
   KeyState,

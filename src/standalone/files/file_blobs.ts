@@ -204,7 +204,7 @@ export class FileBlobs implements Blobs<FileBlob> {
       throw new S3Error("AccessDenied", { message });
     }
     if (part === undefined) await journal.admit();
-    if (reserve.isShort) await journal.waitForDeletions();
+    if (reserve.isShort) await tree.temps.waitForDeletions();
   }
 
   async #writePart(

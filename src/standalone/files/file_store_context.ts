@@ -7,7 +7,7 @@ import type { BucketFolders } from "../catalog/bucket_folders.ts";
 import type { Catalog } from "../catalog/catalog.ts";
 import type { Files } from "../../base/disk/files.ts";
 import type { FileTree } from "./file_tree.ts";
-import type { Journal } from "./journal.ts";
+import type { Journal } from "../journal/journal.ts";
 import type { DiskReserve } from "../../base/disk/disk_reserve.ts";
 import type { PartFiles } from "./part_files.ts";
 import type { TempFiles } from "./temp_files.ts";

@@ -27,6 +27,8 @@ export class TempFiles {
   readonly mounts = new Set<string>();
   readonly #options: TempFilesOptions;
   readonly #folderSyncs: FolderSyncs;
+  readonly #trash: string[] = [];
+  #discarding: Promise<void> | undefined;
 
   constructor(options: TempFilesOptions) {
     this.#options = options;
@@ -97,6 +99,23 @@ export class TempFiles {
         // A leftover file only wastes space.
       }
     });
+  }
+
+  /** Removes temp files without waiting, because unlinking several gigabytes takes seconds. */
+  discardInBackground(names: readonly string[]): void {
+    if (names.length === 0) return;
+    this.#trash.push(...names);
+    this.#discarding ??= this.#discardTrash();
+  }
+
+  /** Resolves when the files that were passed to `discardInBackground` have been removed. */
+  async waitForDeletions(): Promise<void> {
+    await this.#discarding;
+  }
+
+  async #discardTrash(): Promise<void> {
+    while (this.#trash.length > 0) await this.discard(this.#trash.splice(0));
+    this.#discarding = undefined;
   }
 
   /** Removes a small temp file synchronously. */

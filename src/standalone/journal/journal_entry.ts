@@ -1,12 +1,13 @@
 /** A journal entry and its effect on the files. */
 
 import type { Files } from "../../base/disk/files.ts";
-import type { Catalog } from "../catalog/catalog.ts";
+import type { Catalog, CatalogChange } from "../catalog/catalog.ts";
 import type { JournalAction, JournalRow } from "../../store/rows/catalog_rows.ts";
 import { missingBucket } from "../../store/missing_bucket.ts";
-import type { FileTree } from "./file_tree.ts";
-import type { TreeChange, TreeWriter } from "./tree_writer.ts";
-import { parseVersionPlace, type VersionFiles } from "./version_files.ts";
+import { objectId } from "../../store/names.ts";
+import type { FileTree } from "../files/file_tree.ts";
+import type { TreeChange, TreeWriter } from "../files/tree_writer.ts";
+import { parseVersionPlace, type VersionFiles } from "../files/version_files.ts";
 
 export interface JournalEntry {
   readonly seq: number;
@@ -15,8 +16,8 @@ export interface JournalEntry {
   readonly key: string;
   readonly action: JournalAction;
   /**
-   * The body of a `write`, cached until it is materialized. Replayed entries have none. Use
-   * `Journal.bodyOf` to read it.
+   * The body of a `write`, until the entry is materialized or deferred. Use `Journal.bodyOf`, which
+   * also reads it from the catalog.
    */
   body: Uint8Array<ArrayBuffer> | undefined;
   readonly size: number;
@@ -42,6 +43,33 @@ export type PlannedAction =
     | { readonly action: "dropVersion" }
     | { readonly action: "remove" | "makeBucket" | "removeBucket" }
   );
+
+export function idOf({ bucket, key }: JournalEntry): string {
+  return objectId(bucket, key);
+}
+
+/** Stores the action in the catalog, in place of the key's older entry. */
+export function writeEntry(change: CatalogChange, planned: PlannedAction): JournalEntry {
+  const { bucket, key, action } = planned;
+  const body = "body" in planned ? planned.body : undefined;
+  const temp = "temp" in planned ? planned.temp : undefined;
+  const mtime = "mtime" in planned ? planned.mtime : 0;
+  const row = { bucket, key, action, body: body ?? null, temp: temp ?? null, mtime };
+  return {
+    seq: change.putJournal(row),
+    bucket,
+    key,
+    action,
+    body,
+    size: body?.length ?? 0,
+    temp,
+    mtime,
+    isMaterialized: false,
+    obsoleteTemps: [],
+    behindSinceMs: performance.now(),
+    written: undefined,
+  };
+}
 
 /** Converts a catalog row to an entry that has not been materialized. */
 export function journalEntry(row: JournalRow): JournalEntry {

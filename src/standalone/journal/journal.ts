@@ -1,0 +1,282 @@
+/**
+ * The journal holds the changes that are committed in the catalog but not yet durable in the files.
+ * A pending entry takes precedence over the key's file, so an object changes atomically when its
+ * transaction commits.
+ *
+ * An entry passes through four states:
+ * - committed: it is in the catalog, together with the body if that is small.
+ * - durable: the catalog has been synced.
+ * - materialized: the file has been written, renamed or removed.
+ * - settled: the file would survive a power cut, and the entry is deleted.
+ *
+ * The remaining entries are replayed at startup. A newer entry for a key supersedes the older one.
+ */
+
+import { S3Error } from "../../base/errors.ts";
+import { LIMITS } from "../../base/limits.ts";
+import { objectId } from "../../store/names.ts";
+import type { JournalAction, JournalRow } from "../../store/rows/catalog_rows.ts";
+import type { CatalogChange, Durability } from "../catalog/catalog.ts";
+import type { ChangedKeys } from "../catalog/changed_keys.ts";
+import { directoryToPrefix } from "../files/key_path.ts";
+import type { TreeChange } from "../files/tree_writer.ts";
+import type { WriteFaults } from "../files/write_faults.ts";
+import { JournalEntries } from "./journal_entries.ts";
+import {
+  type JournaledFiles,
+  type JournalEntry,
+  journalEntry,
+  type PlannedAction,
+  writeEntry,
+} from "./journal_entry.ts";
+import { Materializer } from "./materializer.ts";
+import { NewDirectories } from "./new_directories.ts";
+import { Settler } from "./settler.ts";
+
+export interface JournalOptions extends JournaledFiles {
+  /** Notifies workers which keys have files that lag behind the catalog. */
+  readonly movingFiles?: ChangedKeys | undefined;
+  readonly faults: WriteFaults;
+  readonly durability: Durability;
+  /** Reports background failures that will be retried. */
+  readonly onFault: (what: string, error: unknown) => void;
+}
+
+export class Journal {
+  readonly #options: JournalOptions;
+  readonly #entries: JournalEntries;
+  readonly #newDirectories: NewDirectories;
+  readonly #materializer: Materializer;
+  readonly #settler: Settler;
+  /**
+   * The keys with an entry in the open transaction or in one that failed. Their state must be read
+   * from the catalog.
+   */
+  readonly #planned = new Set<string>();
+  #settleTimer: ReturnType<typeof setTimeout> | undefined;
+  #isClosing = false;
+
+  constructor(options: JournalOptions) {
+    const { catalog, movingFiles, durability } = options;
+    this.#options = options;
+    this.#entries = new JournalEntries(catalog, movingFiles);
+    this.#newDirectories = new NewDirectories(catalog, movingFiles);
+    this.#materializer = new Materializer({
+      ...options,
+      entries: this.#entries,
+      onAttempt: (entry, change) => this.#noteAttempt(entry, change),
+    });
+    this.#settler = new Settler({
+      ...options,
+      entries: this.#entries,
+      newDirectories: this.#newDirectories,
+      isStrict: durability === "strict",
+      rewrite: (entry) => this.#materializer.materializeNow(entry),
+    });
+  }
+
+  /**
+   * Returns the key's entry if it is committed but not yet materialized. Such an entry takes
+   * precedence over the file.
+   */
+  findPending(bucket: string, key: string): JournalEntry | undefined {
+    const entry = this.#entries.find(bucket, key);
+    return entry === undefined || entry.isMaterialized ? undefined : entry;
+  }
+
+  /**
+   * Returns the key's pending action as the open transaction sees it, including its own uncommitted
+   * entry.
+   */
+  findPendingAction(change: CatalogChange, bucket: string, key: string): JournalAction | undefined {
+    const id = objectId(bucket, key);
+    if (!this.#planned.has(id)) return this.findPending(bucket, key)?.action;
+    const row = change.findJournal(bucket, key);
+    const entry = this.#entries.find(bucket, key);
+    const isMaterialized = entry !== undefined && entry.seq === row?.seq && entry.isMaterialized;
+    return isMaterialized ? undefined : row?.action;
+  }
+
+  /** Returns the names of the temp files that entries refer to. */
+  temps(): string[] {
+    return this.#entries.list().flatMap((entry) => entry.temp ?? []);
+  }
+
+  /** The number of unsettled entries and the total size of their bodies. */
+  get load(): { readonly entries: number; readonly bytes: number } {
+    return { entries: this.#entries.size, bytes: this.#entries.bytes };
+  }
+
+  /** Whether new writes must wait for entries to settle. */
+  get isFull(): boolean {
+    return this.#materializer.isLoaded(1);
+  }
+
+  /** Returns the reason why entries cannot be settled, or undefined if they can. */
+  findOutage(): string | undefined {
+    const { failure } = this.#settler;
+    return failure && `files cannot be synced to disk: ${failure}`;
+  }
+
+  /** Waits while the journal is full. Throws SlowDown if it stays full. */
+  async admit(): Promise<void> {
+    for (let round = 0; this.isFull; round++) {
+      if (round >= LIMITS.journalAdmitRoundsMax) throw new S3Error("SlowDown");
+      if (this.#settler.size === 0) {
+        this.#materializer.materializeWaiting(LIMITS.materializeSliceMs);
+      }
+      await this.#settler.settleBatch();
+    }
+  }
+
+  /**
+   * Adds an entry within a transaction. Pass the result to `scheduleFileChange` once the
+   * transaction is durable.
+   */
+  plan(change: CatalogChange, planned: PlannedAction): JournalEntry {
+    const id = objectId(planned.bucket, planned.key);
+    this.#planned.add(id);
+    const entry = writeEntry(change, planned);
+    change.onCommit(() => {
+      this.#planned.delete(id);
+      this.#entries.add(entry);
+    });
+    return entry;
+  }
+
+  /**
+   * Replaces the bucket's pending entries with removals within a transaction, so that their files
+   * cannot appear in a later bucket with the same name.
+   */
+  planCancellation(change: CatalogChange, bucket: string): JournalEntry[] {
+    const waiting = this.#entries.list().filter((entry) =>
+      entry.bucket === bucket && entry.key !== "" && entry.action !== "dropVersion" &&
+      !entry.isMaterialized
+    );
+    return waiting.map(({ key }) => this.plan(change, { bucket, key, action: "remove" }));
+  }
+
+  /** Hands a durable entry to the Materializer. Call this in commit order. */
+  scheduleFileChange(entry: JournalEntry): void {
+    this.#options.tree.temps.discardInBackground(entry.obsoleteTemps.splice(0));
+    this.#materializer.schedule(entry);
+  }
+
+  /**
+   * Materializes the key's pending entry, which must be durable. Throws ServiceUnavailable if that
+   * fails.
+   */
+  materializeKey(bucket: string, key: string): void {
+    const entry = this.findPending(bucket, key);
+    if (entry === undefined) return;
+    this.#materializer.materializeNow(entry);
+    if (!entry.isMaterialized) throw new S3Error("ServiceUnavailable");
+  }
+
+  /**
+   * Makes the bytes of the key's file durable, if only the journal has a durable copy so far. Call
+   * this before syncing a hard link to the file, because the kernel reports a failure only once.
+   */
+  async syncFile(bucket: string, key: string): Promise<void> {
+    const entry = this.#entries.find(bucket, key);
+    if (entry === undefined || this.#options.durability !== "strict") return;
+    await this.#settler.syncWritten(entry);
+  }
+
+  /** Records in the catalog the directories that materialization has created. */
+  recordNewDirectories(): Promise<void> {
+    return this.#newDirectories.record();
+  }
+
+  /** Returns the body of a pending `write`. */
+  bodyOf(entry: JournalEntry): Uint8Array<ArrayBuffer> {
+    return this.#entries.bodyOf(entry);
+  }
+
+  /**
+   * Loads the unfinished entries at startup. They are materialized in the background, and reads use
+   * the journal until then.
+   */
+  async replay(): Promise<void> {
+    const { catalog } = this.#options;
+    const rows = catalog.read.listJournal();
+    if (rows.length === 0) return;
+    await catalog.transact((change) => rows.forEach((row) => this.#addFolders(change, row)));
+    const entries = rows.map(journalEntry);
+    for (const entry of entries) this.#entries.add(entry);
+    this.#materializer.resume(entries);
+  }
+
+  /** Materializes and settles all entries. Entries that fail remain for a later retry. */
+  async flush(): Promise<void> {
+    this.#materializer.materializeWaiting(Infinity);
+    await this.#settler.idle();
+    while (this.#settler.size > 0) {
+      const before = this.#settler.size;
+      await this.#settler.settleBatch();
+      if (this.#settler.size >= before) return;
+    }
+  }
+
+  async close(): Promise<void> {
+    this.#isClosing = true;
+    clearTimeout(this.#settleTimer);
+    await Promise.all([this.#materializer.close(), this.flush()]);
+    await this.#settler.idle();
+    await this.#options.tree.temps.waitForDeletions();
+  }
+
+  /**
+   * Registers every directory that the entry may have created before a crash, so that the next
+   * listing scans it.
+   */
+  #addFolders(change: CatalogChange, { bucket, key, action }: JournalRow): void {
+    if (action === "removeBucket" || action === "dropVersion") return;
+    for (const path of this.#options.tree.foldersOf(bucket, key)) {
+      const prefix = directoryToPrefix(path);
+      if (prefix !== undefined) change.addDirectory(bucket, prefix, path);
+    }
+  }
+
+  #noteAttempt(entry: JournalEntry, change: TreeChange | undefined): void {
+    if (change !== undefined) {
+      this.#newDirectories.add(change.made);
+      this.#settler.add(entry, change.touched);
+      this.#options.tree.temps.discardInBackground(change.trash);
+    }
+    this.#settleSoon();
+  }
+
+  #settleSoon(): void {
+    if (this.#settleTimer !== undefined || this.#isClosing) return;
+    const delay = this.#hasSettleBacklog() && this.#settler.failure === undefined
+      ? 0
+      : this.#materializer.hasFailed
+      ? LIMITS.materializeRetryMs
+      : LIMITS.settleIntervalMs;
+    this.#settleTimer = setTimeout(() => {
+      this.#settleTimer = undefined;
+      void this.#settleAgain();
+    }, delay);
+  }
+
+  /**
+   * Retries failed entries, then settles if the journal is idle or has a large backlog. Syncing
+   * earlier would waste work on files that are about to be replaced, and would delay commits under
+   * load.
+   */
+  async #settleAgain(): Promise<void> {
+    const settler = this.#settler;
+    this.#materializer.retryFailed();
+    while (settler.size > 0 && (this.#hasSettleBacklog() || settler.isQuiet) && !this.#isClosing) {
+      const before = settler.size;
+      await settler.settleBatch();
+      if (settler.failure !== undefined && settler.size >= before) break;
+    }
+    if (settler.size > 0 || this.#materializer.hasFailed) this.#settleSoon();
+  }
+
+  #hasSettleBacklog(): boolean {
+    return this.#settler.size >= LIMITS.journalEntriesMax / 4 || this.#materializer.isLoaded(1 / 2);
+  }
+}

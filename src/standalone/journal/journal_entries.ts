@@ -1,0 +1,83 @@
+/** The unsettled entries of the journal in memory, at most one per key. */
+
+import { objectId } from "../../store/names.ts";
+import type { Catalog } from "../catalog/catalog.ts";
+import type { ChangedKeys } from "../catalog/changed_keys.ts";
+import { idOf, type JournalEntry } from "./journal_entry.ts";
+
+export class JournalEntries {
+  readonly #catalog: Catalog;
+  readonly #movingFiles: ChangedKeys | undefined;
+  readonly #entries = new Map<string, JournalEntry>();
+  #bytes = 0;
+
+  /** `movingFiles` notifies workers which keys have files that lag behind the catalog. */
+  constructor(catalog: Catalog, movingFiles: ChangedKeys | undefined) {
+    this.#catalog = catalog;
+    this.#movingFiles = movingFiles;
+  }
+
+  get size(): number {
+    return this.#entries.size;
+  }
+
+  /** The total size of the bodies. */
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  list(): JournalEntry[] {
+    return [...this.#entries.values()];
+  }
+
+  find(bucket: string, key: string): JournalEntry | undefined {
+    return this.#entries.size === 0 ? undefined : this.#entries.get(objectId(bucket, key));
+  }
+
+  /** Returns whether the entry has neither settled nor been superseded. */
+  isCurrent(entry: JournalEntry): boolean {
+    return this.#entries.get(idOf(entry)) === entry;
+  }
+
+  /** Returns the body of a pending `write`. */
+  bodyOf(entry: JournalEntry): Uint8Array<ArrayBuffer> {
+    return entry.body ?? this.#catalog.read.findJournalBody(entry.seq) ?? new Uint8Array();
+  }
+
+  /** Adds a committed entry, which supersedes the key's older one. */
+  add(entry: JournalEntry): void {
+    const id = idOf(entry);
+    const older = this.#entries.get(id);
+    if (older !== undefined) {
+      this.#bytes -= older.size;
+      older.body = undefined;
+      if (!older.isMaterialized) entry.behindSinceMs = older.behindSinceMs;
+      // The older temp file is retained until this entry is durable, because a power cut would
+      // restore the older entry.
+      entry.obsoleteTemps.push(...older.obsoleteTemps);
+      if (older.temp !== undefined && !older.isMaterialized) entry.obsoleteTemps.push(older.temp);
+    }
+    this.#entries.set(id, entry);
+    this.#bytes += entry.size;
+    this.#movingFiles?.begin(id);
+    if (older?.isMaterialized === false) this.#movingFiles?.end(id);
+  }
+
+  /** Removes a settled entry, unless it has been superseded. */
+  remove(entry: JournalEntry): void {
+    if (!this.isCurrent(entry)) return;
+    this.#entries.delete(idOf(entry));
+    this.#bytes -= entry.size;
+  }
+
+  markMaterialized(entry: JournalEntry): void {
+    entry.isMaterialized = true;
+    this.#movingFiles?.end(idOf(entry));
+  }
+
+  /** Makes a materialized entry take precedence over its file again. */
+  markPending(entry: JournalEntry): void {
+    entry.isMaterialized = false;
+    this.#movingFiles?.begin(idOf(entry));
+  }
+}

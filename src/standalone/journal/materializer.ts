@@ -1,0 +1,173 @@
+/**
+ * Applies durable journal entries to the files.
+ *
+ * Under light load a file is materialized before the response is sent. Under heavy load
+ * materialization gets only a small share of the thread until the server is idle, so a version that
+ * is overwritten in the meantime never becomes a file.
+ */
+
+import { yieldToEventLoop } from "../../base/async/concurrency.ts";
+import { TokenBucket } from "../../base/async/token_bucket.ts";
+import { LIMITS } from "../../base/limits.ts";
+import type { TreeChange } from "../files/tree_writer.ts";
+import type { WriteFaults } from "../files/write_faults.ts";
+import type { JournalEntries } from "./journal_entries.ts";
+import { idOf, type JournaledFiles, type JournalEntry, materialize } from "./journal_entry.ts";
+
+export interface MaterializerOptions extends JournaledFiles {
+  readonly entries: JournalEntries;
+  readonly faults: WriteFaults;
+  /** Called after each attempt, with the entry's effects if it succeeded. */
+  readonly onAttempt: (entry: JournalEntry, change: TreeChange | undefined) => void;
+}
+
+export class Materializer {
+  readonly #options: MaterializerOptions;
+  /** The entries that await materialization, by object id, with the longest-waiting key first. */
+  readonly #waiting = new Map<string, JournalEntry>();
+  /** The rate limit for materializing files before the response is sent. */
+  readonly #immediateBudget = new TokenBucket(
+    LIMITS.eagerMaterializeBurst,
+    LIMITS.eagerMaterializePerSecond,
+  );
+  /** The entries whose materialization failed, until `retryFailed` queues them again. */
+  readonly #failed: JournalEntry[] = [];
+  #waitTimer: ReturnType<typeof setTimeout> | undefined;
+  #scheduledAtMs = -Infinity;
+  #draining: Promise<void> | undefined;
+  #isClosing = false;
+
+  constructor(options: MaterializerOptions) {
+    this.#options = options;
+  }
+
+  get hasFailed(): boolean {
+    return this.#failed.length > 0;
+  }
+
+  /** Materializes an entry immediately under light load, and otherwise queues it. */
+  schedule(entry: JournalEntry): void {
+    this.#scheduledAtMs = performance.now();
+    this.#waiting.set(idOf(entry), entry);
+    if (this.#isImmediate(entry)) return this.materializeNow(entry);
+    // Retaining the bodies of a burst would cost up to LIMITS.journalBytesMax of memory.
+    entry.body = undefined;
+    if (this.isLoaded(1 / 2)) this.#draining ??= this.#drain();
+    else this.#waitForIdle();
+  }
+
+  /** Starts materializing the entries that an earlier process left. */
+  resume(entries: readonly JournalEntry[]): void {
+    for (const entry of entries) this.#waiting.set(idOf(entry), entry);
+    this.#draining ??= this.#drain();
+  }
+
+  /** Queues the failed entries whose backoff has elapsed, and materializes one slice. */
+  retryFailed(): void {
+    const { entries, faults } = this.#options;
+    for (const entry of this.#failed.splice(0)) {
+      if (!entries.isCurrent(entry)) continue;
+      if (faults.isDue(entry.bucket)) this.#waiting.set(idOf(entry), entry);
+      else this.#failed.push(entry);
+    }
+    if (this.#draining === undefined) this.materializeWaiting(LIMITS.materializeSliceMs);
+  }
+
+  /**
+   * Spends up to `budgetMs` materializing the entries whose files have been outdated since
+   * `sinceMs` or earlier.
+   */
+  materializeWaiting(budgetMs: number, sinceMs = Infinity): void {
+    const end = performance.now() + budgetMs;
+    for (const entry of this.#waiting.values()) {
+      if (entry.behindSinceMs > sinceMs) break;
+      this.materializeNow(entry);
+      if (performance.now() > end) break;
+    }
+  }
+
+  /** Materializes an entry. After a failure, the entry stays pending and is retried later. */
+  materializeNow(entry: JournalEntry): void {
+    const { entries, onAttempt } = this.#options;
+    this.#waiting.delete(idOf(entry));
+    if (entries.isCurrent(entry) && !entry.isMaterialized) onAttempt(entry, this.#attempt(entry));
+  }
+
+  /**
+   * Returns whether the journal has reached the given fraction of its limits. Entries that failed
+   * to materialize do not count, so that they cannot block other writes.
+   */
+  isLoaded(part: number): boolean {
+    const { entries } = this.#options;
+    const failedBytes = this.#failed.reduce((sum, entry) => sum + entry.size, 0);
+    return entries.size - this.#failed.length >= part * LIMITS.journalEntriesMax ||
+      entries.bytes - failedBytes >= part * LIMITS.journalBytesMax;
+  }
+
+  /** Stops deferring entries. Resolves when no background work remains. */
+  async close(): Promise<void> {
+    this.#isClosing = true;
+    clearTimeout(this.#waitTimer);
+    await this.#draining;
+  }
+
+  /** Returns whether the whole queue should be materialized now. */
+  #isDue(): boolean {
+    return this.isLoaded(1 / 2) ||
+      performance.now() - this.#scheduledAtMs >= LIMITS.materializeIdleMs;
+  }
+
+  /**
+   * Returns whether to materialize the entry immediately. Changes to a bucket's directory are never
+   * deferred, because the directory must exist before its files.
+   */
+  #isImmediate({ action }: JournalEntry): boolean {
+    if (action === "makeBucket" || action === "removeBucket" || this.#isClosing) return true;
+    return this.#waiting.size === 1 && this.#immediateBudget.take(this.#scheduledAtMs);
+  }
+
+  #waitForIdle(): void {
+    if (this.#waiting.size === 0 || this.#draining !== undefined || this.#isClosing) return;
+    this.#waitTimer ??= setTimeout(() => {
+      this.#waitTimer = undefined;
+      if (this.#isDue()) {
+        this.#draining ??= this.#drain();
+      } else {
+        this.materializeWaiting(
+          LIMITS.materializeBusySliceMs,
+          performance.now() - LIMITS.materializeBusyDelayMs,
+        );
+        this.#waitForIdle();
+      }
+    }, LIMITS.materializeIdleMs);
+  }
+
+  /** Materializes the queue in slices while it is due, yielding to requests in between. */
+  async #drain(): Promise<void> {
+    do {
+      this.materializeWaiting(LIMITS.materializeSliceMs);
+      await yieldToEventLoop();
+    } while (this.#waiting.size > 0 && this.#isDue());
+    this.#draining = undefined;
+    this.#waitForIdle();
+  }
+
+  #attempt(entry: JournalEntry): TreeChange | undefined {
+    const { catalog, entries, faults } = this.#options;
+    try {
+      const change = materialize(entry, this.#options, () => entries.bodyOf(entry));
+      entries.markMaterialized(entry);
+      faults.noteSuccess(entry.bucket, entry.key);
+      if (entry.action === "removeBucket") faults.forget(entry.bucket);
+      const path = entry.action === "write" ? change.file : undefined;
+      entry.written = path === undefined ? undefined : { path };
+      return change;
+    } catch (error) {
+      this.#failed.push(entry);
+      if (catalog.isInPlace()) faults.noteFailure(entry.bucket, entry.key, error);
+      return undefined;
+    } finally {
+      entry.body = undefined;
+    }
+  }
+}

@@ -1,0 +1,158 @@
+/** Syncs the files of materialized journal entries, and then deletes the entries. */
+
+import { eachLimited } from "../../base/async/concurrency.ts";
+import { S3Error } from "../../base/errors.ts";
+import { LIMITS } from "../../base/limits.ts";
+import { systemReason } from "../../base/start_error.ts";
+import type { JournalEntries } from "./journal_entries.ts";
+import { idOf, type JournaledFiles, type JournalEntry } from "./journal_entry.ts";
+import type { NewDirectories } from "./new_directories.ts";
+
+export interface SettlerOptions extends Pick<JournaledFiles, "catalog" | "tree" | "files"> {
+  readonly entries: JournalEntries;
+  readonly newDirectories: NewDirectories;
+  readonly isStrict: boolean;
+  /** Materializes an entry again, because the fsync of its file failed. */
+  readonly rewrite: (entry: JournalEntry) => void;
+  /** Reports background failures that will be retried. */
+  readonly onFault: (what: string, error: unknown) => void;
+}
+
+/**
+ * A materialized entry that has not settled, with the directories to sync for it and for the
+ * entries that it superseded.
+ */
+interface Materialized {
+  readonly entry: JournalEntry;
+  readonly touched: readonly string[];
+}
+
+export class Settler {
+  readonly #options: SettlerOptions;
+  /** The entries that await settling, by object id, oldest first. */
+  readonly #materialized = new Map<string, Materialized>();
+  /** The ids of the entries that remain in the journal because settling them failed. */
+  readonly #unsettled = new Set<string>();
+  #addedAtMs = 0;
+  #settling: Promise<void> | undefined;
+  #failure: string | undefined;
+
+  constructor(options: SettlerOptions) {
+    this.#options = options;
+  }
+
+  /** The number of entries that await settling. */
+  get size(): number {
+    return this.#materialized.size;
+  }
+
+  /** The reason why settling fails. It is cleared when the affected entries have settled. */
+  get failure(): string | undefined {
+    return this.#failure;
+  }
+
+  /** Whether no entry has been added recently. */
+  get isQuiet(): boolean {
+    return performance.now() - this.#addedAtMs >= LIMITS.settleIntervalMs;
+  }
+
+  /** Queues a materialized entry. `touched` lists the directories that it modified. */
+  add(entry: JournalEntry, touched: readonly string[]): void {
+    const id = idOf(entry);
+    const older = this.#materialized.get(id);
+    this.#materialized.delete(id);
+    this.#materialized.set(id, { entry, touched: union(touched, older?.touched) });
+    this.#addedAtMs = performance.now();
+  }
+
+  /** Settles the oldest entries, or joins the batch in flight. Never rejects. */
+  settleBatch(): Promise<void> {
+    return this.#settling ??= this.#settle().finally(() => this.#settling = undefined);
+  }
+
+  /** Resolves when no batch is in flight. */
+  async idle(): Promise<void> {
+    await this.#settling;
+  }
+
+  /**
+   * Syncs the file of a `write`. The file of a `move` was synced before its commit. After a failed
+   * fsync the kernel may drop the pages and let a second fsync succeed, so the file is rewritten
+   * from the journal instead.
+   */
+  async syncWritten(entry: JournalEntry): Promise<void> {
+    const { entries, files, rewrite } = this.#options;
+    if (entry.action !== "write" || !entries.isCurrent(entry)) return;
+    if (!entry.isMaterialized) throw new S3Error("ServiceUnavailable");
+    const { written } = entry;
+    if (written === undefined) return;
+    written.syncing ??= files.sync(written.path).catch((error) => {
+      if (entries.isCurrent(entry)) {
+        entries.markPending(entry);
+        rewrite(entry);
+      }
+      throw error;
+    });
+    await written.syncing;
+  }
+
+  async #settle(): Promise<void> {
+    const { catalog, entries, newDirectories, isStrict, onFault } = this.#options;
+    const batch = Array.from(this.#materialized.values().take(LIMITS.settleBatchMax));
+    for (const { entry } of batch) this.#materialized.delete(idOf(entry));
+    let failed = new Map<Materialized, unknown>();
+    try {
+      await newDirectories.record();
+      if (isStrict) failed = await this.#sync(batch);
+      const durable = batch.filter((materialized) => !failed.has(materialized));
+      await catalog.transact((change) => {
+        for (const { entry } of durable) change.deleteJournal(entry.seq);
+      });
+      for (const { entry } of durable) {
+        this.#unsettled.delete(idOf(entry));
+        entries.remove(entry);
+      }
+    } catch (error) {
+      failed = new Map(batch.map((materialized) => [materialized, error]));
+    }
+    for (const [materialized, error] of failed) {
+      this.#requeue(materialized);
+      if (this.#failure === undefined) onFault("syncing files to disk", error);
+      this.#failure = systemReason(error);
+    }
+    if (this.#unsettled.size === 0) this.#failure = undefined;
+  }
+
+  #requeue({ entry, touched }: Materialized): void {
+    const id = idOf(entry);
+    const newer = this.#materialized.get(id);
+    this.#materialized.set(id, {
+      entry: newer?.entry ?? entry,
+      touched: union(touched, newer?.touched),
+    });
+    this.#unsettled.add(id);
+  }
+
+  /**
+   * Syncs the files and directories of a batch. Returns the entries that failed, with the cause.
+   */
+  async #sync(batch: readonly Materialized[]): Promise<Map<Materialized, unknown>> {
+    const failed = new Map<Materialized, unknown>();
+    await eachLimited(batch, LIMITS.fsyncConcurrency, async (materialized) => {
+      await this.syncWritten(materialized.entry).catch((error) => failed.set(materialized, error));
+    });
+    const folders = new Set(batch.flatMap(({ touched }) => touched));
+    await eachLimited([...folders], LIMITS.fsyncConcurrency, async (path) => {
+      await this.#options.tree.folderSyncs.sync(path).catch((error) => {
+        for (const materialized of batch) {
+          if (materialized.touched.includes(path)) failed.set(materialized, error);
+        }
+      });
+    });
+    return failed;
+  }
+}
+
+function union(paths: readonly string[], others: readonly string[] | undefined): readonly string[] {
+  return others === undefined ? paths : [...new Set([...paths, ...others])];
+}
