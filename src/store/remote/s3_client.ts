@@ -8,6 +8,7 @@ import { hash } from "node:crypto";
 import http from "node:http";
 import https from "node:https";
 import { pipeline } from "node:stream/promises";
+import { urlToHttpOptions } from "node:url";
 import { checkPublicServer, listPublicRoots } from "../../base/http/certificate_chain.ts";
 import { LIMITS } from "../../base/limits.ts";
 import { systemReason } from "../../base/start_error.ts";
@@ -55,7 +56,8 @@ export class S3Client implements Disposable {
   readonly origin: string;
   readonly #signer: RequestSigner;
   readonly #agent: http.Agent;
-  readonly #idleMs: number;
+  /** The request options that never change. Parsing a URL for each request would cost more. */
+  readonly #common: http.RequestOptions;
   /** Aborts each running request. In Deno 2.9, destroying the agent misses reused connections. */
   readonly #running = new Set<(reason: Error) => void>();
   #region: string;
@@ -65,7 +67,6 @@ export class S3Client implements Disposable {
     this.origin = endpoint.origin;
     this.#signer = new RequestSigner(endpoint);
     this.#region = endpoint.region ?? "us-east-1";
-    this.#idleMs = idleMs;
     this.#agent = this.origin.startsWith("https:")
       ? new https.Agent({
         keepAlive: true,
@@ -74,6 +75,8 @@ export class S3Client implements Disposable {
         checkServerIdentity: checkPublicServer,
       })
       : new http.Agent({ keepAlive: true });
+    const { protocol, hostname, port } = urlToHttpOptions(new URL(this.origin));
+    this.#common = { protocol, hostname, port, agent: this.#agent, timeout: idleMs };
   }
 
   /** Aborts the running requests and refuses further ones. */
@@ -148,7 +151,7 @@ export class S3Client implements Disposable {
     if (this.#isClosed) throw this.#unreachable(new Error("the client was closed"));
     const { promise, resolve, reject } = Promise.withResolvers<StreamedResponse | "stale">();
     const { request: send } = this.#agent instanceof https.Agent ? https : http;
-    const request = send(this.origin, { ...options, agent: this.#agent, timeout: this.#idleMs });
+    const request = send({ ...this.#common, ...options });
     const abort = (reason: Error) => {
       reject(this.#unreachable(reason));
       request.destroy(reason);
@@ -160,15 +163,21 @@ export class S3Client implements Disposable {
       if (request.reusedSocket && error.code === "ECONNRESET") resolve("stale");
       else reject(this.#unreachable(error));
     });
-    request.on("response", (response) =>
-      resolve({
-        status: response.statusCode ?? 0,
-        headers: response.headers as ResponseHeaders,
-        body: this.#read(response),
-        [Symbol.dispose]() {
-          if (!response.readableEnded || !request.writableEnded) request.destroy();
-        },
-      }));
+    request.on("response", (response) => {
+      const isEmpty = options.method === "HEAD" || response.headers["content-length"] === "0";
+      const respond = () =>
+        resolve({
+          status: response.statusCode ?? 0,
+          headers: response.headers as ResponseHeaders,
+          body: isEmpty ? emptyBody() : this.#read(response),
+          [Symbol.dispose]() {
+            if (!response.readableEnded || !request.writableEnded) request.destroy();
+          },
+        });
+      // Most responses have no body, and a stream iterator would cost a fifth of the request.
+      if (isEmpty) response.on("end", respond).on("error", abort).resume();
+      else respond();
+    });
     if (body === undefined || body instanceof Uint8Array) request.end(body);
     // The "error" listener reports a failure of the connection, and `reportTo` one of the body.
     else pipeline(reportTo(reject, body.open()), request).catch(() => {});
@@ -199,6 +208,8 @@ export class S3Client implements Disposable {
     });
   }
 }
+
+async function* emptyBody(): Body {}
 
 async function* reportTo(report: (error: unknown) => void, body: Body): Body {
   const chunks = body[Symbol.asyncIterator]();

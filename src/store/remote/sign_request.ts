@@ -1,7 +1,12 @@
 /** Signs requests to another S3 server with Signature Version 4. */
 
-import { createHmac, hash } from "node:crypto";
 import { AwsV4Signer } from "aws4fetch";
+import {
+  type HmacKey,
+  prepareHmacKey,
+  shortHmacHex,
+  shortSha256Hex,
+} from "../../base/hashes/short_sha256.ts";
 
 export interface Credentials {
   readonly accessKeyId: string;
@@ -24,7 +29,7 @@ const SIGNED = /^(?:x-amz-|content-md5$)/;
 /** Signs with aws4fetch, and caches the signing key of the current day and region. */
 export class RequestSigner {
   readonly #credentials: Credentials;
-  #key: { readonly scope: string; readonly bytes: Uint8Array } | undefined;
+  #key: { readonly scope: string; readonly hmac: HmacKey } | undefined;
 
   constructor(credentials: Credentials) {
     this.#credentials = credentials;
@@ -50,13 +55,12 @@ export class RequestSigner {
     let key = this.#key;
     if (key?.scope !== scope) {
       await signer.signature();
-      key = this.#key = { scope, bytes: new Uint8Array([...cache.values()][0] ?? []) };
+      const bytes = new Uint8Array([...cache.values()][0] ?? []);
+      key = this.#key = { scope, hmac: prepareHmacKey(bytes) };
     }
-    // With WebCrypto, which aws4fetch uses for these two hashes, signing takes 110 µs instead of
-    // 40.
-    const digest = hash("sha256", await signer.canonicalString());
-    const signature = createHmac("sha256", key.bytes)
-      .update(`AWS4-HMAC-SHA256\n${datetime}\n${scope}\n${digest}`).digest("hex");
+    // WebCrypto, which aws4fetch uses for these two hashes, would triple the time of signing.
+    const digest = shortSha256Hex(await signer.canonicalString());
+    const signature = shortHmacHex(key.hmac, `AWS4-HMAC-SHA256\n${datetime}\n${scope}\n${digest}`);
     return {
       ...request.headers,
       "x-amz-content-sha256": "UNSIGNED-PAYLOAD",
