@@ -93,6 +93,9 @@ export const LIMITS = {
   parallelDeletesMax: 256,
   replyGraceMs: 4_000, // the wait before a slow operation starts to send keep-alive bytes
   replyKeepAliveMs: 4_000, // the interval between those keep-alive bytes
+  responseChunksBytes: 4 * MiB, // per thread: one chunk of each file that is being streamed
+  responseChunkBytesMin: 64 * KiB,
+  responseChunkBytesMax: 512 * KiB, // large, because each read from a file switches threads
 
   // Request bodies.
   bodyIdleMsMax: 60_000,
@@ -138,7 +141,8 @@ export const LIMITS = {
   md5BatchesSent: 2, // batches in flight to the MD5 worker
   readBufferBytes: 256 * KiB,
   readWholeBytesMax: 64 * KiB, // a response body up to this size is not streamed
-  hotBytesMax: 64 * MiB, // the cache of recently used objects
+  pageCacheBytesMax: 4 * MiB, // per SQLite connection; the kernel caches the file too
+  hotBytesMax: 8 * MiB, // per thread: the cache of recently used objects
   hotRowBytes: 2 * KiB, // the approximate memory of a cached row and its metadata
   commitGatherMsMax: 10, // the longest delay for collecting a group commit
   journalEntriesMax: 16_384,
@@ -456,6 +460,8 @@ export const LIMITS = {
   defaultThreadsMax: 8,
   // The memory limit per default thread, which leaves most of it to request bodies and caches.
   memoryBytesPerThread: 128 * MiB,
+  // With less memory than this, the caches shrink in proportion.
+  fullCachesMemoryBytes: 1 * GiB,
 
   // The distributed hash table. k and α are the values from the Kademlia paper.
   dhtBucketContactsMax: 20, // k

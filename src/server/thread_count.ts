@@ -1,7 +1,7 @@
 /** Decides how many threads answer requests. */
 
-import process from "node:process";
 import { LIMITS } from "../base/limits.ts";
+import { memoryLimit } from "../base/memory.ts";
 import type { Config } from "./config/config.ts";
 import { CAN_SHARE_PORT } from "./listen.ts";
 
@@ -22,15 +22,4 @@ export function countThreads({ threads, cluster, isTesting }: Config): number {
 export function defaultThreads(cores: number, memoryBytes: number): number {
   const affordable = Math.floor(memoryBytes / LIMITS.memoryBytesPerThread);
   return Math.max(1, Math.min(cores, affordable, LIMITS.defaultThreadsMax));
-}
-
-/**
- * Returns the bytes that this process may use: the machine's memory, or its cgroup's limit. The
- * executable cannot read /sys/fs/cgroup itself, because Deno requires --allow-all for that.
- */
-export function memoryLimit(): number {
-  return Math.min(
-    Deno.systemMemoryInfo().total || Infinity,
-    process.constrainedMemory() || Infinity,
-  );
 }

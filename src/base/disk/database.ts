@@ -1,6 +1,8 @@
 /** The subset of SQLite's API that zs3 uses, and schema migration. */
 
 import { backup, DatabaseSync } from "node:sqlite";
+import { LIMITS } from "../limits.ts";
+import { cacheBytes } from "../memory.ts";
 
 /** A connection: `DatabaseSync` of node:sqlite, or a fault-injecting replacement in tests. */
 export interface Database {
@@ -32,6 +34,11 @@ export function openDatabase(path: string): Database {
  */
 const BUSY_MS_MAX = 10_000;
 
+/** Returns the statement that sizes a connection's page cache. A negative size is in KiB. */
+export function pageCachePragma(): string {
+  return `PRAGMA cache_size = -${Math.ceil(cacheBytes(LIMITS.pageCacheBytesMax) / 1024)}`;
+}
+
 /**
  * Opens a database read-only, concurrently with its writer. Throws if the schema version differs,
  * unless the database is older and `migrations` are given. In that case views present the current
@@ -45,7 +52,7 @@ export function openDatabaseToRead(
 ): Database {
   const database = new DatabaseSync(path, { readOnly: true }) as unknown as Database;
   try {
-    database.exec(`PRAGMA busy_timeout = ${BUSY_MS_MAX}; PRAGMA cache_size = -32768`);
+    database.exec(`PRAGMA busy_timeout = ${BUSY_MS_MAX}; ${pageCachePragma()}`);
     const found = versionOf(database);
     if (found === version) return database;
     if (migrations !== undefined && found > 0 && found < version) {

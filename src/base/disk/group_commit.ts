@@ -13,7 +13,13 @@ import { S3Error } from "../errors.ts";
 import { LIMITS } from "../limits.ts";
 import { Histogram } from "../metrics/histogram.ts";
 import { systemReason } from "../start_error.ts";
-import { type Database, migrate, openDatabase, type RowUpgrade } from "./database.ts";
+import {
+  type Database,
+  migrate,
+  openDatabase,
+  pageCachePragma,
+  type RowUpgrade,
+} from "./database.ts";
 import { asStorageError, type Files, isDiskFull, type OpenFile } from "./files.ts";
 import { Statements } from "./statements.ts";
 
@@ -364,7 +370,7 @@ function prepare(database: Database, options: GroupCommitOptions): OpenFile | un
     Math.floor((options.logBytesMax ?? Infinity) / PAGE_BYTES),
   );
   database.exec(
-    `PRAGMA wal_autocheckpoint = ${logPages}; PRAGMA cache_size = -32768; PRAGMA temp_store = MEMORY`,
+    `PRAGMA wal_autocheckpoint = ${logPages}; ${pageCachePragma()}; PRAGMA temp_store = MEMORY`,
   );
   // SQLite opens a read-only file without an error. Detect that now instead of at the first PUT.
   database.exec("BEGIN IMMEDIATE; ROLLBACK");

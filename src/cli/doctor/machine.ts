@@ -10,7 +10,7 @@ import { isWellKnown } from "../../api/auth/default_keys.ts";
 import { VERSION } from "../../base/version.ts";
 import { readSystemFile } from "./file_system.ts";
 import type { Finding } from "./finding.ts";
-import { memoryLimit } from "../../server/thread_count.ts";
+import { memoryLimit } from "../../base/memory.ts";
 
 const MiB = 1024 ** 2;
 const DAY_MS = 86_400_000;

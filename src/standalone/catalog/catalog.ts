@@ -8,6 +8,7 @@ import {
   type Database,
   openDatabase,
   openDatabaseToRead,
+  pageCachePragma,
   readInSnapshot,
 } from "../../base/disk/database.ts";
 import { diskFiles } from "../../base/disk/files.ts";
@@ -271,7 +272,7 @@ export class Catalog {
       ...(changedKeys && { beforeCommit: () => catalog.#publishChanges(changedKeys) }),
     });
     const reader = (options.openDatabase ?? openDatabase)(options.path);
-    reader.exec("PRAGMA query_only = ON; PRAGMA cache_size = -32768");
+    reader.exec(`PRAGMA query_only = ON; ${pageCachePragma()}`);
     // This instance is the only writer, and `Change` invalidates its cache, so it needs no
     // revisions.
     const catalog = new Catalog(group, reader, () => 0);
@@ -282,7 +283,6 @@ export class Catalog {
   static openForWorker(path: string, changedKeys: ChangedKeys): Catalog {
     const database = openDatabaseToRead(path, CATALOG_MIGRATIONS.length, "the catalog");
     const findRevision: FindRevision = (id) => changedKeys.revisionOf(id);
-    database.exec("PRAGMA cache_size = -8192"); // Each worker has its own page cache.
     const isInPlace = watchFile(diskFiles, path);
     return new Catalog(readOnlyWriter(new Statements(database), isInPlace), database, findRevision);
   }
