@@ -34,7 +34,8 @@ export class AwsChunkedReader implements ByteSource {
     this.#framing = framing;
   }
 
-  async read(): Promise<Uint8Array | undefined> {
+  async read(spare?: Uint8Array): Promise<Uint8Array | undefined> {
+    if (spare !== undefined) this.#cursor.release(spare);
     if (this.#trailers !== undefined) return undefined;
     if (this.#chunk.left === 0) await this.#openChunk();
     const chunk = this.#chunk;

@@ -22,6 +22,8 @@ export class ByteCursor {
   readonly #source: ByteSource;
   #chunk: Uint8Array = NOTHING;
   #at = 0;
+  /** The number of views of the chunk that `some` has returned and that are still in use. */
+  #lent = 0;
 
   constructor(source: ByteSource) {
     this.#source = source;
@@ -44,7 +46,13 @@ export class ByteCursor {
   /** Returns a view of the next 1 to `bytesMax` bytes. */
   async some(bytesMax: number): Promise<Uint8Array> {
     if (this.#at === this.#chunk.length && !await this.#advance()) throw badFraming();
+    this.#lent++;
     return this.#takeTo(Math.min(this.#chunk.length, this.#at + bytesMax));
+  }
+
+  /** Takes back a view that `some` returned. A chunk is reused once all its views are back. */
+  release(view: Uint8Array): void {
+    if (view.buffer === this.#chunk.buffer) this.#lent--;
   }
 
   /** Consumes a required CRLF. */
@@ -70,7 +78,9 @@ export class ByteCursor {
   }
 
   async #advance(): Promise<boolean> {
-    const chunk = await this.#source.read();
+    const isSpare = this.#lent === 0 && this.#chunk !== NOTHING;
+    const chunk = await this.#source.read(isSpare ? this.#chunk : undefined);
+    this.#lent = 0;
     this.#chunk = chunk ?? NOTHING;
     this.#at = 0;
     return chunk !== undefined;

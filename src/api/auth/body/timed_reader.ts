@@ -34,9 +34,8 @@ export class TimedReader implements ByteSource, AsyncDisposable {
     idleMsMax: number,
     signal?: AbortSignal,
   ) {
-    // Creating a BYOB reader takes about 50 µs, which is a significant part of a small PUT.
-    const isSmall = length !== undefined && length <= LIMITS.inlineBodyBytesMax;
-    this.#reader = isSmall ? stream.getReader() : openReader(stream);
+    // A default reader would allocate 64 KiB for each read, including the one that finds the end.
+    this.#reader = openReader(stream);
     this.#length = length;
     this.#idleMsMax = idleMsMax;
     this.#cancelTick = this.#tickLater();
@@ -57,6 +56,9 @@ export class TimedReader implements ByteSource, AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     this.#cancelTick();
+    // Frees the buffer now, because it is probably too old for a minor garbage collection.
+    if (this.#memory?.byteLength === LIMITS.bodyReadBufferBytes) this.#memory.transfer(0);
+    this.#memory = undefined;
     await (this.#hasEnded ? this.#failure?.cancelled : this.#reader.cancel());
   }
 
@@ -76,23 +78,34 @@ export class TimedReader implements ByteSource, AsyncDisposable {
   }
 
   /**
-   * Reads with a constant buffer size. Deno 2.9.6 (denoland/deno#36869) always takes as many bytes
+   * Reads a large body with a constant buffer size. Deno 2.9.6 (denoland/deno#36869) always takes as many bytes
    * from a connection as its largest read so far. After a smaller read it buffers the excess
    * without limit, and moves that excess in memory on every later read.
    */
   async #readInto(spare: Uint8Array | undefined): Promise<ReadableStreamReadResult<Uint8Array>> {
     if (this.#reader instanceof ReadableStreamDefaultReader) return await this.#reader.read();
-    const size = LIMITS.bodyReadBufferBytes;
-    if (spare?.buffer instanceof ArrayBuffer && spare.buffer.byteLength === size) {
-      this.#memory = spare.buffer;
-    }
-    const memory = this.#memory ?? new ArrayBuffer(size);
+    if (spare?.buffer instanceof ArrayBuffer) this.#recycle(spare.buffer);
+    const memory = this.#memory ?? new ArrayBuffer(this.#bufferBytes());
+    const size = memory.byteLength;
     this.#memory = undefined;
     const result = await this.#reader.read(new Uint8Array(memory));
     if (result.value === undefined || result.value.byteLength > size / 2) return result;
     // Copies a short chunk, so that a caller that retains it does not pin a whole buffer.
     this.#memory = result.value.buffer;
     return { done: result.done, value: result.value.slice() };
+  }
+
+  /** Keeps a consumed buffer for the next read, or frees it if it is the copy of a short chunk. */
+  #recycle(buffer: ArrayBuffer): void {
+    if (buffer.byteLength === LIMITS.bodyReadBufferBytes) this.#memory = buffer;
+    else if (this.#memory !== undefined) buffer.transfer(0);
+  }
+
+  /** Returns the size of a new buffer. A small body gets one that it fills exactly. */
+  #bufferBytes(): number {
+    const length = this.#length ?? Infinity;
+    if (length > LIMITS.inlineBodyBytesMax) return LIMITS.bodyReadBufferBytes;
+    return Math.max(1, length - this.#received);
   }
 
   #checkLength(isEnd: boolean): void {
