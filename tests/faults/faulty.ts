@@ -155,7 +155,6 @@ export class FaultyDisk {
         await file.sync();
         this.#unsynced.delete(diskFiles.stat(path)?.ino);
       },
-      stream: () => (this.#step(`stream ${path}`), file.stream()),
       close: () => file.close(),
       [Symbol.dispose]: () => file.close(),
     };

@@ -1,6 +1,5 @@
 /** An in-memory file system for tests that do not depend on disk behavior. */
 
-import { Buffer } from "node:buffer";
 import type { Clock } from "../../src/base/async/clock.ts";
 import type { DirectoryEntry, Files, FileStat, OpenFile } from "../../src/base/disk/files.ts";
 
@@ -220,11 +219,6 @@ class MemoryFile implements OpenFile {
 
   sync(): Promise<void> {
     return Promise.resolve();
-  }
-
-  stream(): ReadableStream<Uint8Array<ArrayBuffer>> {
-    const bytes = new Uint8Array(Buffer.copyBytesFrom(this.#node.bytes, this.#at));
-    return ReadableStream.from(bytes.length === 0 ? [] : [bytes]);
   }
 
   close(): void {}

@@ -2,6 +2,7 @@
 
 import { Buffer } from "node:buffer";
 import type { S3Error } from "../../base/errors.ts";
+import { streamResponse } from "../../base/http/chunk_stream.ts";
 import { LIMITS } from "../../base/limits.ts";
 
 /**
@@ -60,6 +61,7 @@ export class Reply {
    */
   toResponse(): Response {
     const { body, status, headers } = this;
+    if (body instanceof ReadableStream) return streamResponse(body, { status, headers });
     const size = this.heldBytes;
     if (size === undefined) return new Response(body, { status, headers });
     const chunks = ReadableStream.from(chunksOf(Buffer.from(String(body))));

@@ -47,8 +47,6 @@ export interface OpenFile extends Disposable {
   setMtime(mtimeMs: number): void;
   /** Resolves when the bytes and the size are on stable storage. */
   sync(): Promise<void>;
-  /** Streams the file from the current position. The stream owns the file and closes it. */
-  stream(): ReadableStream<Uint8Array<ArrayBuffer>>;
   close(): void;
 }
 
@@ -294,11 +292,6 @@ class DiskFile implements OpenFile {
 
   async sync(): Promise<void> {
     await guardAsync(this.#file.syncData());
-  }
-
-  stream(): ReadableStream<Uint8Array<ArrayBuffer>> {
-    this.#isOpen = false;
-    return this.#file.readable;
   }
 
   close(): void {

@@ -6,6 +6,7 @@
 
 import { LIMITS } from "../limits.ts";
 import { sleep, type Timers } from "../async/timers.ts";
+import { recycleChunks } from "./chunk_stream.ts";
 
 /** The connection details that the listener supplies with a request. */
 export interface RequestInfo {
@@ -106,6 +107,12 @@ export class HttpPort {
   }
 }
 
+/** `Deno.serve` does not report when it has sent a buffer, so the buffer cannot be reused. */
+function freeSentChunks(response: Response): Response {
+  recycleChunks(response, "free");
+  return response;
+}
+
 /** One `Deno.serve` instance. */
 class ServerRun {
   readonly #options: HttpPortOptions;
@@ -122,7 +129,7 @@ class ServerRun {
     this.#server = options.serve(
       port,
       this.#cut.signal,
-      (request, info) => this.#answer(request, info),
+      (request, info) => this.#answer(request, info).then(freeSentChunks),
     );
   }
 

@@ -2,6 +2,7 @@
 
 import { LIMITS } from "../../base/limits.ts";
 import type { OpenFile } from "../../base/disk/files.ts";
+import { openChunkStream } from "../../base/http/chunk_stream.ts";
 import type { ByteRange, ObjectInfo, OpenObject } from "../../store/object_store.ts";
 
 /** Opens an object whose data is in memory. */
@@ -52,10 +53,8 @@ class FileObject implements OpenObject {
     const size = (range?.end ?? this.info.size - 1) - start + 1;
     if (size <= LIMITS.readWholeBytesMax) return readSlice(this.info, this.#file, start, size);
     if (start > 0) this.#file.seekSync(start);
-    // Deno streams the rest of a file natively, at half the CPU time of a JavaScript stream.
-    const isRest = start + size === this.info.size;
     const verify = size === this.info.size ? this.#verify : undefined;
-    const stream = isRest && !verify ? this.#file.stream() : readStream(this.#file, size, verify);
+    const stream = readStream(this.#file, size, verify);
     this.#isHandedOver = true;
     return stream;
   }
@@ -103,23 +102,15 @@ function readStream(
   verify: Verifier | undefined,
 ): ReadableStream<Uint8Array<ArrayBuffer>> {
   let left = size;
-  return new ReadableStream({
-    async pull(controller) {
-      const buffer = new Uint8Array(Math.min(left, LIMITS.readBufferBytes));
-      try {
-        const chunk = buffer.subarray(0, await file.read(buffer));
-        if (chunk.length === 0) throw new Error("the file was truncated while it was being read");
-        left -= chunk.length;
-        verify?.(chunk, left === 0);
-        controller.enqueue(chunk);
-      } catch (error) {
-        file.close();
-        throw error;
-      }
-      if (left > 0) return;
-      file.close();
-      controller.close();
+  return openChunkStream({
+    size,
+    async read(buffer) {
+      const count = await file.read(buffer);
+      if (count === 0) throw new Error("the file was truncated while it was being read");
+      left -= count;
+      verify?.(buffer.subarray(0, count), left === 0);
+      return count;
     },
-    cancel: () => file.close(),
-  }, { highWaterMark: 0 });
+    close: () => file.close(),
+  });
 }

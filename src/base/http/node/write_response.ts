@@ -2,6 +2,7 @@
 
 import type { ServerResponse } from "node:http";
 import { nextTurn } from "../../async/concurrency.ts";
+import { recycleChunks } from "../chunk_stream.ts";
 import { listHeaders } from "../response_headers.ts";
 
 export interface ResponseOptions {
@@ -35,6 +36,7 @@ export async function writeResponse(
   if (reader === undefined || outgoing.req.method === "HEAD") return end();
 
   const length = response.headers.get("content-length");
+  const isReused = length !== null && recycleChunks(response, "reuse");
   let next = reader.read();
   if (length === null) {
     // A body that is already in memory gets a Content-Length. Any other is sent chunked, and its
@@ -49,12 +51,18 @@ export async function writeResponse(
     } else outgoing.flushHeaders();
   } else onLength(Number(length));
 
-  outgoing.on("drain", () => onDrain());
+  if (!isReused) outgoing.on("drain", () => onDrain());
   let sentBytes = 0;
   for (let chunk = await next; !chunk.done && !isClosed; chunk = await reader.read()) {
     sentBytes += chunk.value.length;
     if (length !== null && sentBytes > Number(length)) break;
-    if (!outgoing.write(chunk.value)) await new Promise<void>((resolve) => onDrain = resolve);
+    const { value } = chunk;
+    await new Promise<void>((resolve) => {
+      onDrain = resolve;
+      // The callback of a write reports that its buffer may be filled again.
+      if (isReused) outgoing.write(value, () => resolve());
+      else if (outgoing.write(value)) resolve();
+    });
   }
   if (isClosed) return;
   if (length !== null && sentBytes !== Number(length)) {

@@ -1,0 +1,119 @@
+/**
+ * A response body whose buffers the listener can release as soon as they are sent. If they are left
+ * to the garbage collector, a download at full speed accumulates about 70 MB of them per thread.
+ */
+
+import { LIMITS } from "../limits.ts";
+
+/** A source of a known number of bytes. */
+export interface ChunkSource {
+  readonly size: number;
+  /** Reads into `buffer` and returns the number of bytes read, which is at least 1. */
+  read(buffer: Uint8Array): Promise<number>;
+  close(): void;
+}
+
+/**
+ * The fate of a chunk's buffer when the reader requests the next chunk or cancels the stream.
+ * `free` detaches the buffer. Native code that is still sending it holds its own reference to the
+ * memory, which is freed when that reference is dropped.
+ */
+type Recycling = "none" | "free" | "reuse";
+
+/** The readers of the streams that `openChunkStream` returned, and of their responses. */
+const readers = new WeakMap<object, ChunkReader>();
+/** Closes the source of a stream that was dropped without being cancelled. */
+const abandoned = new FinalizationRegistry<ChunkReader>((reader) => reader.close());
+let openReaders = 0;
+
+/** Streams `source`, and closes it when the stream ends, fails or is cancelled. */
+export function openChunkStream(source: ChunkSource): ReadableStream<Uint8Array<ArrayBuffer>> {
+  const reader = new ChunkReader(source);
+  const stream = new ReadableStream(reader, { highWaterMark: 0 });
+  readers.set(stream, reader);
+  abandoned.register(stream, reader);
+  return stream;
+}
+
+/**
+ * Creates a response that `recycleChunks` can recognize. Inspecting `Response.body` instead would
+ * turn every in-memory body into a stream.
+ */
+export function streamResponse(body: ReadableStream<Uint8Array>, init: ResponseInit): Response {
+  const response = new Response(body, init);
+  const reader = readers.get(body);
+  if (reader !== undefined) readers.set(response, reader);
+  return response;
+}
+
+/**
+ * Declares that the caller is the only reader of the response, and retains no chunk. Returns false,
+ * and does nothing, if the body is not a chunk stream.
+ */
+export function recycleChunks(response: Response, recycling: Recycling): boolean {
+  const reader = readers.get(response);
+  if (reader !== undefined) reader.recycling = recycling;
+  return reader !== undefined;
+}
+
+class ChunkReader implements UnderlyingDefaultSource<Uint8Array<ArrayBuffer>> {
+  recycling: Recycling = "none";
+  readonly #source: ChunkSource;
+  #left: number;
+  #isOpen = true;
+  /** The buffer of the chunk that was delivered last, if it may be recycled. */
+  #spent: ArrayBuffer | undefined;
+
+  constructor(source: ChunkSource) {
+    this.#source = source;
+    this.#left = source.size;
+    openReaders++;
+  }
+
+  async pull(controller: ReadableStreamDefaultController<Uint8Array<ArrayBuffer>>): Promise<void> {
+    const spare = this.#takeSpare();
+    if (this.#left === 0) {
+      this.close();
+      return controller.close();
+    }
+    try {
+      const buffer = spare ?? new ArrayBuffer(Math.min(this.#left, chunkBytes()));
+      const view = new Uint8Array(buffer, 0, Math.min(this.#left, buffer.byteLength));
+      const count = await this.#source.read(view);
+      this.#left -= count;
+      if (this.recycling !== "none") this.#spent = buffer;
+      controller.enqueue(view.subarray(0, count));
+    } catch (error) {
+      this.close();
+      throw error;
+    }
+    if (this.#left === 0) this.close();
+  }
+
+  cancel(): void {
+    this.#takeSpare();
+    this.close();
+  }
+
+  close(): void {
+    if (!this.#isOpen) return;
+    this.#isOpen = false;
+    openReaders--;
+    this.#source.close();
+  }
+
+  /** Recycles the last chunk's buffer, and returns it if it may be filled again. */
+  #takeSpare(): ArrayBuffer | undefined {
+    const spent = this.#spent;
+    this.#spent = undefined;
+    if (this.recycling === "reuse") return spent;
+    spent?.transfer(0);
+    return undefined;
+  }
+}
+
+/** Returns a power of two that divides the thread's budget among its open streams. */
+function chunkBytes(): number {
+  const share = 2 ** Math.floor(Math.log2(LIMITS.responseChunksBytes / openReaders));
+  return Math.max(LIMITS.responseChunkBytesMin, Math.min(share, LIMITS.responseChunkBytesMax));
+}
