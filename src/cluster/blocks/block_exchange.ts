@@ -4,25 +4,22 @@
  * local copy is fetched again.
  */
 
-import { blake3Hex } from "../../base/hashes/blake3.ts";
 import { isUnreadable } from "../../base/disk/files.ts";
 import { S3Error } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
 import { count } from "../../base/quantities.ts";
 import { type Message, PeerError, PeerFault, type Reply } from "../transport/transport.ts";
 import { type BlockRef, type BlockStore, findRefusal } from "./block.ts";
+import { searchBlock, type SearchOptions } from "./block_search.ts";
 import type { JsonObject } from "../../base/json.ts";
-import type { Timers } from "../../base/async/timers.ts";
 import type { Dht } from "../dht/dht.ts";
 import type { RunInBackground } from "../../base/async/background.ts";
-import type { Counters } from "../members/counters.ts";
 import type { Leases } from "./leases.ts";
 import { LostBlocks } from "./lost_blocks.ts";
-import type { Peers } from "../members/peers.ts";
 import { type BlockPlacement, placeOfBlock } from "./placement.ts";
 import { decodeHash, decodeHashes, malformed } from "../transport/message_fields.ts";
 import type { QuorumTerms, writesNeeded } from "../members/quorum_terms.ts";
-import { type MemberKey, type Members, nodeOf } from "../members/member.ts";
+import type { MemberKey } from "../members/member.ts";
 import {
   ignoreUnavailable,
   isStorageFull,
@@ -31,15 +28,11 @@ import {
   unavailable,
 } from "../members/unavailable.ts";
 
-export interface BlockExchangeOptions {
-  readonly membership: Pick<Members, "self" | "others">;
+export interface BlockExchangeOptions extends SearchOptions {
   readonly placement: Pick<BlockPlacement, "holders" | "spares">;
-  readonly peers: Peers;
   readonly blocks: BlockStore;
   readonly leases: Leases;
   readonly dht: Pick<Dht, "announce" | "findProviders">;
-  readonly timers: Timers;
-  readonly counters: Counters;
   readonly rules: { readonly writesNeeded: typeof writesNeeded };
   readonly terms: QuorumTerms;
   /** Runs work in the background. */
@@ -407,73 +400,14 @@ export class BlockExchange {
     }
   }
 
-  /** Asks the candidates in turn, and hedges with the next one when an answer is slow. */
-  #fetchFromPeers(hash: string): Promise<Uint8Array<ArrayBuffer>> {
-    const { timers, run } = this.#options;
-    const found = Promise.withResolvers<Uint8Array<ArrayBuffer>>();
-    let isFound = false;
-    const accept = (bytes: Uint8Array<ArrayBuffer>) => {
-      if (!isFound) run("storing a fetched block", () => this.#storeIfHolder(hash, bytes));
-      isFound = true;
-      found.resolve(bytes);
-    };
-    const search = async () => {
-      const attempts = new Map<MemberKey, Promise<void>>();
-      for await (const members of this.#candidates(hash)) {
-        for (const member of members) {
-          if (isFound || attempts.has(member)) continue;
-          const attempt = this.#getFrom(member, hash).then(accept, () => {});
-          attempts.set(member, attempt);
-          const slow = Promise.withResolvers<void>();
-          const cancel = timers.after(LIMITS.blockHedgeMs, slow.resolve);
-          await Promise.race([attempt, found.promise, slow.promise]).finally(cancel);
-        }
-        if (isFound) return;
-      }
-      await Promise.all(attempts.values());
-      if (isFound) return;
+  async #fetchFromPeers(hash: string): Promise<Uint8Array<ArrayBuffer>> {
+    const result = await searchBlock(this.#options, hash);
+    if ("asked" in result) {
       this.lost.add(hash);
-      throw unavailable("Reading a block of the object", 0, attempts.size, 1);
-    };
-    search().catch(found.reject);
-    return found.promise;
-  }
-
-  /**
-   * Yields the members to ask for a block: its expected holders, the DHT's providers, and the rest.
-   * Within each group, members that recently failed to answer come last.
-   */
-  async *#candidates(hash: string): AsyncGenerator<readonly MemberKey[]> {
-    const { membership, placement, peers, dht } = this.#options;
-    const ordered = (members: readonly MemberKey[]) =>
-      members.filter((member) => member !== membership.self)
-        .sort((a, b) => Number(peers.isSuspect(a)) - Number(peers.isSuspect(b)));
-    const place = placeOfBlock(hash);
-    const holders = placement.holders(place);
-    yield ordered(holders);
-    const rest = membership.others().filter((member) => !holders.includes(member));
-    // Each DHT lookup stops at the first provider that it finds, and is repeated if that provider
-    // cannot deliver the block.
-    const untried = new Set(rest.map(nodeOf));
-    for (let asked = 0; asked < LIMITS.providersAsked && untried.size > 0; asked++) {
-      const [provider] = await dht.findProviders(place, 1, ({ id }) => untried.has(id));
-      if (provider === undefined) break;
-      untried.delete(provider.id);
-      yield rest.filter((member) => nodeOf(member) === provider.id);
+      throw unavailable("Reading a block of the object", 0, result.asked, 1);
     }
-    yield ordered(rest);
-  }
-
-  async #getFrom(member: MemberKey, hash: string): Promise<Uint8Array<ArrayBuffer>> {
-    const { peers, counters } = this.#options;
-    const message = { kind: "block.get", data: { hash } };
-    const { body, bodyHash } = await peers.call(member, message, LIMITS.blockCallMs);
-    if (body === undefined || (bodyHash ?? blake3Hex(body)) !== hash) {
-      counters.add("blocks_refused");
-      throw new PeerError("failed", "the block that it sent is damaged");
-    }
-    counters.add("blocks_fetched");
-    return body;
+    this.#options.run("storing a fetched block", () => this.#storeIfHolder(hash, result.bytes));
+    return result.bytes;
   }
 
   async #storeIfHolder(hash: string, bytes: Uint8Array<ArrayBuffer>): Promise<void> {
