@@ -4,11 +4,18 @@
  */
 
 import { LIMITS } from "../base/limits.ts";
-import type { BucketInfo, ObjectStore, Target, VersionPosition } from "./object_store.ts";
-import { publicVersionId, versionIdOf } from "./version_id.ts";
+import type {
+  BucketInfo,
+  ObjectStore,
+  Target,
+  VersionPosition,
+  VersionTarget,
+} from "./object_store.ts";
+import { importedVersionId, isUuid, publicVersionId, versionIdOf } from "./version_id.ts";
 
 /** The size of the first list page of a search. Most keys have only a few versions. */
 const FIRST_PAGE = 16;
+const END_OF_TIME_MS = Date.UTC(9999, 0);
 
 /** The value of the setting `fromMinio`, as JSON. */
 export interface MinioOrigin {
@@ -40,8 +47,25 @@ export function findPolicySource({ policy, settings }: BucketInfo): string | und
   return origin.policy?.document === policy ? origin.policy?.source : policy;
 }
 
+/**
+ * Returns the target with MinIO's UUID replaced by the stored version id. An unknown UUID becomes an
+ * id that no version has and that sorts after all others, so that a listing which resumes there
+ * skips nothing.
+ */
+export function withStoredVersionId<T extends VersionTarget>(
+  index: Pick<ObjectStore, "listVersions">,
+  target: T,
+): T | Promise<T> {
+  const { versionId: uuid } = target;
+  if (uuid === undefined || !isUuid(uuid)) return target;
+  return findImportedVersion(index, target, uuid).then((found) => ({
+    ...target,
+    versionId: found ?? importedVersionId(END_OF_TIME_MS, 0, uuid),
+  }));
+}
+
 /** Returns the stored id of the key's version that has MinIO's `uuid`, if there is one. */
-export async function findImportedVersion(
+async function findImportedVersion(
   index: Pick<ObjectStore, "listVersions">,
   { bucket, key }: Target,
   uuid: string,

@@ -34,8 +34,7 @@ import {
   type Reservation,
 } from "./quota.ts";
 import * as rules from "./rules/changes.ts";
-import { findImportedVersion } from "./minio_origin.ts";
-import { importedVersionId, isUuid } from "./version_id.ts";
+import { withStoredVersionId } from "./minio_origin.ts";
 import { LIMITS } from "../base/limits.ts";
 import { withReplication } from "./replication/queue_entries.ts";
 
@@ -98,7 +97,7 @@ export class Store<Blob, Index extends KeyIndex<Blob> = KeyIndex<Blob>> implemen
 
   async head(target: api.VersionTarget): Promise<api.ObjectInfo> {
     if (!target.isBackground) this.quotas?.noteRead(target);
-    const stored = hasUuid(target) ? await this.#resolve(target) : target;
+    const stored = await withStoredVersionId(this.index, target);
     return rules.requireObject(await this.index.find(stored), target);
   }
 
@@ -160,7 +159,7 @@ export class Store<Blob, Index extends KeyIndex<Blob> = KeyIndex<Blob>> implemen
   }
 
   async findParts(target: api.VersionTarget): Promise<readonly api.ObjectPart[] | undefined> {
-    if (hasUuid(target)) target = await this.#resolve(target);
+    target = await withStoredVersionId(this.index, target);
     const { partCount } = await this.head(target);
     return partCount === undefined ? undefined : await this.index.findParts(target);
   }
@@ -217,7 +216,7 @@ export class Store<Blob, Index extends KeyIndex<Blob> = KeyIndex<Blob>> implemen
     condition?: api.WriteCondition,
     cause?: api.Cause,
   ): Promise<api.Deletion> {
-    if (hasUuid(target)) target = await this.#resolve(target);
+    target = await withStoredVersionId(this.index, target);
     const { versionId } = target;
     const rule = versionId === undefined
       ? rules.deleteObject<Blob>(target, condition)
@@ -261,7 +260,7 @@ export class Store<Blob, Index extends KeyIndex<Blob> = KeyIndex<Blob>> implemen
     patch: api.ObjectPatch,
     cause?: api.Cause,
   ): Promise<api.ObjectInfo> {
-    if (hasUuid(target)) target = await this.#resolve(target);
+    target = await withStoredVersionId(this.index, target);
     const rule = rules.updateObject<Blob>(target, patch);
     return await this.#change(target, rule, eventOfPatch(patch), cause);
   }
@@ -271,8 +270,7 @@ export class Store<Blob, Index extends KeyIndex<Blob> = KeyIndex<Blob>> implemen
   }
 
   async listVersions(bucket: string, query: api.VersionQuery): Promise<api.VersionPage> {
-    let { after } = query;
-    if (after !== undefined && hasUuid(after)) after = await this.#resolve({ ...after, bucket });
+    const after = query.after && await withStoredVersionId(this.index, { ...query.after, bucket });
     return await this.index.listVersions(bucket, { ...query, after });
   }
 
@@ -382,16 +380,6 @@ export class Store<Blob, Index extends KeyIndex<Blob> = KeyIndex<Blob>> implemen
     this.listeners.notify({ ...common, name, bucket, bucketOwner, timeMs: Date.now() });
   }
 
-  /**
-   * Replaces MinIO's UUID with the stored id. An unknown UUID becomes an id that no version has and
-   * that sorts after all others, so that a listing which resumes there skips nothing.
-   */
-  async #resolve(target: api.VersionTarget): Promise<api.Target & { versionId: string }> {
-    const { bucket, key, versionId: uuid = "" } = target;
-    const found = await findImportedVersion(this.index, target, uuid);
-    return { bucket, key, versionId: found ?? importedVersionId(END_OF_TIME_MS, 0, uuid) };
-  }
-
   /** Applies a rule to a key, and then notifies the listeners and the quota accounting. */
   async #change<Answer>(
     target: api.VersionTarget & { readonly uploadId?: string },
@@ -421,7 +409,7 @@ export class Store<Blob, Index extends KeyIndex<Blob> = KeyIndex<Blob>> implemen
     work: (object: StoredObject<Blob>) => Promise<T>,
   ): Promise<T> {
     return retryOnBlobGone(async () => {
-      const version = await this.index.find(hasUuid(target) ? await this.#resolve(target) : target);
+      const version = await this.index.find(await withStoredVersionId(this.index, target));
       if (version?.kind !== "object") throw rules.notFoundError(version, target.versionId);
       this.#blobs.requireSound?.(version.info, version.blob);
       return await work(version);
@@ -547,12 +535,6 @@ const OWN_KEY_MARK = "-encrypted\ud800";
 function unmarked(part: api.PartInfo): api.PartInfo {
   const at = part.etag.indexOf("-");
   return at < 0 ? part : { ...part, etag: part.etag.slice(0, at) };
-}
-
-const END_OF_TIME_MS = Date.UTC(9999, 0);
-
-function hasUuid({ versionId }: Pick<api.VersionTarget, "versionId">): boolean {
-  return versionId !== undefined && isUuid(versionId);
 }
 
 function eventOfPatch({ tags, acl }: api.ObjectPatch): EventName | undefined {
