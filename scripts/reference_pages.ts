@@ -5,6 +5,7 @@
 
 import { fileURLToPath } from "node:url";
 import { LIMITS } from "../src/base/limits.ts";
+import { OBJECTS_MAX } from "../src/console/app/api/limits.ts";
 import { MINIO_SETTINGS } from "../src/server/config/minio/table.ts";
 
 const MANUAL = new URL("../src/manual/", import.meta.url);
@@ -74,6 +75,12 @@ const USER_LIMITS: Readonly<Record<string, readonly (readonly [string, string])[
     ["All users, groups, roles and policies together", size(LIMITS.identitiesBytesMax)],
     ["Access keys per user", count(LIMITS.userKeysMax)],
     ["Session token", `${count(LIMITS.sessionTokenCharsMax)} characters`],
+  ],
+  "Console": [
+    ["Objects per ZIP download", count(LIMITS.zipEntriesMax)],
+    ["Keys and signatures of one ZIP download", size(LIMITS.zipManifestBytesMax)],
+    ["Size of a ZIP download", "None"],
+    ["Objects per move, rename, copy or restore", count(OBJECTS_MAX)],
   ],
 };
 

@@ -4,6 +4,7 @@ import { useState } from "preact/hooks";
 import type { Client } from "../../api/client.ts";
 import { restoreVersion } from "../../api/copy.ts";
 import { historyPages, type KeyHistory, readVersioning } from "../../api/history.ts";
+import { OBJECTS_MAX } from "../../api/limits.ts";
 import { deleteObjects } from "../../api/objects.ts";
 import { useClient } from "../../parts/client_context.ts";
 import { Dialog } from "../../parts/dialog.tsx";
@@ -13,7 +14,6 @@ import { notify } from "../../parts/notices.tsx";
 import { goTo } from "../../parts/route.ts";
 import {
   forEachObject,
-  OBJECTS_MAX,
   type Selection,
   type SelectionDialogProps,
   type Task,

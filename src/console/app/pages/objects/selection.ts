@@ -2,6 +2,7 @@
 
 import type { Client } from "../../api/client.ts";
 import { objectPagesAt } from "../../api/history.ts";
+import { OBJECTS_MAX } from "../../api/limits.ts";
 import { type Entry, entryPages } from "../../api/objects.ts";
 import { messageOf } from "../../api/server_error.ts";
 import { counted, formatCount } from "../../parts/format.ts";
@@ -31,8 +32,6 @@ export interface Task {
   readonly report: Report;
 }
 
-/** The limit on the objects of one operation, whose keys are all held in memory. */
-export const OBJECTS_MAX = 500_000;
 /** Browsers allow six connections per server. */
 const CONCURRENT_OBJECTS = 5;
 
