@@ -1,6 +1,6 @@
 /** The search field and its options, and the status line of a listing. */
 
-import { useEffect, useRef } from "preact/hooks";
+import { useLayoutEffect, useRef } from "preact/hooks";
 import { Button } from "../../parts/button.tsx";
 import { formatCount } from "../../parts/format.ts";
 import type { Entries } from "./use_entries.ts";
@@ -13,7 +13,7 @@ export interface SearchFieldProps {
 /** Renders the search field, which the "/" key focuses. */
 export function SearchField({ text, onChange }: SearchFieldProps) {
   const field = useRef<HTMLInputElement>(null);
-  useEffect(() => {
+  useLayoutEffect(() => {
     const focus = (event: KeyboardEvent) => {
       const isTyping = (event.target as HTMLElement).matches(
         "input:not([type=checkbox]), dialog *",
