@@ -11,19 +11,42 @@ import type { RemoteBucket } from "../../src/store/remote/remote_bucket.ts";
 import { RemoteError } from "../../src/store/remote/remote_error.ts";
 import { md5, patternBytes } from "../support/bytes.ts";
 import { openLocalBucket, readAll } from "../support/local_bucket.ts";
+import { findMc, Mc } from "../support/mc.ts";
+import type { OtherServer } from "../support/other_servers.ts";
 import { createRemoteBucket, findTarget, openRemote } from "../support/remote_targets.ts";
+import { TempDir } from "../support/temp_dir.ts";
+import type { Tool } from "../support/tools.ts";
 
 const MiB = 1024 * 1024;
+const mcTool = findMc();
 
 async function hashOfCopy(remote: RemoteBucket, key: string) {
   using copy = await openCopy(remote, key);
   return copy && md5(await readAll(copy.body));
 }
 
+/** Opens a bucket with credentials that may only list, read and write objects. */
+async function openLimited(mc: Tool, server: OtherServer, bucket: string) {
+  await using dir = await TempDir.make();
+  const keys = { accessKey: "limited-access", secretKey: "limited-secret" };
+  const Action = ["s3:ListBucket", "s3:GetObject", "s3:PutObject"];
+  const Statement = [{ Effect: "Allow", Action, Resource: ["arn:aws:s3:::*"] }];
+  await Deno.writeTextFile(
+    `${dir.path}/p.json`,
+    JSON.stringify({ Version: "2012-10-17", Statement }),
+  );
+  await new Mc(mc, dir.path, { it: server }).run(
+    ...["admin", "user", "svcacct", "add", "it", server.accessKey, "--policy=p.json"],
+    ...[`--access-key=${keys.accessKey}`, `--secret-key=${keys.secretKey}`],
+  );
+  return openRemote({ ...server, ...keys }, bucket);
+}
+
 for (const name of ["zs3", "MinIO", "Garage"] as const) {
   const start = findTarget(name);
   if (start === undefined) continue;
   const isFull = name !== "Garage";
+  const isMinio = name === "MinIO";
 
   Deno.test(`copies to ${name}`, async ({ step }) => {
     await using server = await start();
@@ -41,7 +64,7 @@ for (const name of ["zs3", "MinIO", "Garage"] as const) {
 
     await step("discovers the region and the features, and leaves nothing behind", async () => {
       const expected = { hasTags: isFull, hasLock: isFull, hasEncryption: isFull };
-      assertEquals(await remote.check(), expected);
+      assertEquals(await remote.check(), { ...expected, isLockDenied: false });
       assertEquals(await Array.fromAsync(remote.list("")), []);
     });
 
@@ -73,9 +96,35 @@ for (const name of ["zs3", "MinIO", "Garage"] as const) {
       assertEquals(await remote.findTags("dir/file"), isFull ? meta.tags : undefined);
       await local.put("empty", "");
       await local.put("folder/", "");
-      await local.put("full metadata", "x", { user: { a: "x".repeat(2020) } });
-      for (const key of ["empty", "folder/", "full metadata"]) await copy(key);
+      for (const key of ["empty", "folder/"]) await copy(key);
       assertEquals(await differences(), []);
+    });
+
+    await step("never stores a copy without its marker", async () => {
+      const key = "full metadata";
+      await local.put(key, "x", { user: { a: "x".repeat(1990) } });
+      if (isMinio) {
+        await assertRejects(() => copy(key), RemoteError, "x-amz-meta-zs3-source");
+        assertEquals(await remote.head(key), undefined);
+      } else {
+        await copy(key);
+        assert((await remote.head(key))?.marker);
+      }
+      await store.delete({ bucket, key });
+      assertEquals(
+        await deleteCopy(store, { bucket, key }, remote),
+        isMinio ? "absent" : "deleted",
+      );
+    });
+
+    await step("names a copy that the target's listing omits", async () => {
+      for (const key of ["nest/a", "nest/a/b"]) {
+        await local.put(key, key);
+        await copy(key);
+      }
+      assertEquals(await differences("nest/"), isMinio ? ["unlisted nest/a/b"] : []);
+      await store.delete({ bucket, key: "nest/a/b" });
+      await deleteCopy(store, { bucket, key: "nest/a/b" }, remote);
     });
 
     await step("sends a change of tags without the bytes", async () => {
@@ -101,6 +150,46 @@ for (const name of ["zs3", "MinIO", "Garage"] as const) {
       await copy("locked");
       assertEquals((await remote.head("locked"))?.meta.lock, isFull ? lock : undefined);
     });
+
+    if (isFull) {
+      await step("combines the stricter mode with the later date of a retention", async () => {
+        const soonMs = Math.ceil(Date.now() / 1000) * 1000 + 3_600_000;
+        const strict = { mode: "COMPLIANCE", untilMs: soonMs } as const;
+        const long = { mode: "GOVERNANCE", untilMs: soonMs + 5000 } as const;
+        for (const [ours, theirs] of [[strict, long], [long, strict]] as const) {
+          const key = `retained/${ours.mode}`;
+          await local.put(key, "x");
+          await copy(key);
+          const date = new Date(theirs.untilMs).toISOString();
+          const body = `<Retention><Mode>${theirs.mode}</Mode>` +
+            `<RetainUntilDate>${date}</RetainUntilDate></Retention>`;
+          await remote.call(key, { method: "PUT", query: { retention: "" }, body });
+          await store.update({ bucket, key }, { lock: { retention: ours } });
+          assertEquals([await copy(key), await copy(key)], ["updated", "unchanged"]);
+          const { retention } = (await remote.head(key))?.meta.lock ?? {};
+          assertEquals(retention, { mode: "COMPLIANCE", untilMs: long.untilMs });
+        }
+      });
+    }
+
+    if (isMinio && mcTool) {
+      await step("names the permissions that the credentials lack", async () => {
+        using limited = await openLimited(mcTool, server, "offsite");
+        const copyLimited = (key: string) => copyObject(store, { bucket, key }, limited);
+        assertEquals((await limited.check()).isLockDenied, true);
+        await local.put("limited/plain", "x");
+        assertEquals((await copyLimited("limited/plain")).outcome, "copied");
+        await local.put("limited/held", "x", { lock: { isHeld: true } });
+        const permission = "s3:GetBucketObjectLockConfiguration";
+        await assertRejects(() => copyLimited("limited/held"), RemoteError, permission);
+        const [batch] = await Array.fromAsync(
+          compareBucket(store, bucket, limited, { prefix: "limited/" }),
+        );
+        assertEquals(batch?.differences.map(({ reason }) => reason.includes(permission)), [true]);
+        await store.update({ bucket, key: "limited/plain" }, { tags: { a: "b" } });
+        await assertRejects(() => copyLimited("limited/plain"), RemoteError, "ObjectTagging");
+      });
+    }
 
     await step("sends large objects in parts, with their checksums", async () => {
       const large = patternBytes(LIMITS.remotePartBytes + 3);
@@ -132,7 +221,7 @@ for (const name of ["zs3", "MinIO", "Garage"] as const) {
         );
       } else {
         const error = await assertRejects(() => copy("secret"), RemoteError);
-        assertEquals([error.code, error.isTemporary], ["EncryptionUnsupported", false]);
+        assertEquals([error.code, error.isRetryable], ["EncryptionUnsupported", false]);
         assertEquals(await differences("secret"), ["uncopyable secret"]);
       }
     });
@@ -179,8 +268,8 @@ for (const name of ["zs3", "MinIO", "Garage"] as const) {
       using missing = openRemote(server, "no-such-bucket");
       for (const each of [denied, missing]) {
         const copying = () => copyObject(store, { bucket, key: "empty" }, each);
-        const { isTemporary, message } = await assertRejects(copying, RemoteError);
-        assert(isTemporary && !message.includes("wrong-secret"), message);
+        const { isRetryable, message } = await assertRejects(copying, RemoteError);
+        assert(isRetryable && !message.includes("wrong-secret"), message);
       }
     });
   });

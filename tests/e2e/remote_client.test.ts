@@ -1,6 +1,6 @@
 /** Tests the guards of the client for other S3 servers, against zs3 with injected faults. */
 
-import { assert, assertEquals, assertRejects } from "@std/assert";
+import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { compareBucket } from "../../src/store/remote/compare_bucket.ts";
 import { copyObject, findObstacle } from "../../src/store/remote/copy_object.ts";
 import { openCopy } from "../../src/store/remote/read_copy.ts";
@@ -26,8 +26,8 @@ async function readCopy(remote: RemoteBucket, key: string) {
 }
 
 async function failureOf(work: () => Promise<unknown>) {
-  const { code, isTemporary } = await assertRejects(work, RemoteError);
-  return `${isTemporary ? "temporary" : "permanent"} ${code}`;
+  const { code, isRetryable } = await assertRejects(work, RemoteError);
+  return `${isRetryable ? "temporary" : "permanent"} ${code}`;
 }
 
 Deno.test("copying to zs3", async ({ step }) => {
@@ -132,6 +132,21 @@ Deno.test("copying to zs3", async ({ step }) => {
     assertEquals((await remote.head("paced/b"))?.etag, md5(bytes));
   });
 
+  await step("a copy that arrives after the listing is not a difference", async () => {
+    await local.put("late/a", "x");
+    const list = remote.list.bind(remote);
+    using racing = openRemote(server, "copy");
+    racing.list = async function* (prefix, after) {
+      const listed = await Array.fromAsync(list(prefix, after));
+      await copy("late/a");
+      yield* listed;
+    };
+    const batches = await Array.fromAsync(
+      compareBucket(store, bucket, racing, { prefix: "late/" }),
+    );
+    assertEquals(batches.flatMap(({ differences }) => differences), []);
+  });
+
   await step("a comparison spans list pages, resumes, and survives one failing key", async () => {
     const keys = Array.from({ length: 1003 }, (_, index) => `many/${1000 + index}`);
     await Promise.all(keys.map((key) => local.put(key, "x")));
@@ -167,6 +182,17 @@ Deno.test("a stalled body is aborted, also after a garbage collection", async ()
   const signal = AbortSignal.timeout(120_000);
   const { stdout } = await new Deno.Command(Deno.execPath(), { args, signal }).output();
   assertEquals(new TextDecoder().decode(stdout), "rejected rejected rejected\n");
+});
+
+Deno.test("a redirect's error names the endpoint and the region", async () => {
+  const body = "<Error><Code>PermanentRedirect</Code><Message>Use the endpoint.</Message>" +
+    "<Endpoint>b.storage.test</Endpoint></Error>";
+  const init = { status: 301, headers: { "x-amz-bucket-region": "eu-west-1" } };
+  const options = { hostname: "127.0.0.1", port: 0, onListen() {} };
+  await using server = Deno.serve(options, () => new Response(body, init));
+  using client = new S3Client({ ...KEYS, origin: `http://127.0.0.1:${server.addr.port}` });
+  const { message } = await assertRejects(() => client.call({ method: "GET" }), RemoteError);
+  assertMatch(message, /PermanentRedirect.*endpoint b\.storage\.test, region eu-west-1/);
 });
 
 Deno.test("an untrusted certificate is refused before a request is sent", async () => {

@@ -178,6 +178,12 @@ test("adding a target again without a prefix keeps its prefixes", async () => {
   assertEquals(rules.map(({ prefix }: { prefix: string }) => prefix), ["public/"]);
 });
 
+test("adding another prefix keeps the bandwidth limit", async () => {
+  await add({ prefix: "a/", bytesPerSecond: 1_000_000 });
+  assertEquals((await add({ prefix: "b/" })).json().target.bytesPerSecond, 1_000_000);
+  assertEquals((await add()).json().target.bytesPerSecond, undefined);
+});
+
 test("two servers that replicate to each other converge and stop", async () => {
   await add({ copiesDeletions: true });
   const back = { url: `${source.url}/photos`, accessKeyId: "minioadmin", secretKey: "minioadmin" };
@@ -224,6 +230,29 @@ if (tool) {
     assertEquals((await listTargets())[0].rules.length, 1);
     await mc.run("replicate", "rm", "here/photos", "--all", "--force");
     assertEquals((await listTargets())[0].state, "off");
+  });
+
+  test("mc replicate add changes nothing when it is refused, and keeps the limit", async () => {
+    await using dir = await TempDir.make();
+    const mc = new Mc(tool, dir.path, { here: source, there: target });
+    const addRule = (...flags: string[]) =>
+      mc.try("replicate", "add", "here/photos/b", "--remote-bucket=there/copy", ...flags);
+    const settings = async () => {
+      const [{ rules, bytesPerSecond }] = await listTargets();
+      return [rules.length, bytesPerSecond];
+    };
+    await add({ prefix: "a", bytesPerSecond: 1_000_000 });
+    const refused = [
+      ["--replicate=delete,existing-objects", /delete-marker/],
+      ["--replicate=delete-marker,existing-objects", /delete-marker/],
+      ["--bandwidth=2M", /zs3 replication add/],
+    ] as const;
+    for (const [flag, reason] of refused) {
+      assertMatch((await addRule("--priority=2", flag)).stderr, reason);
+      assertEquals(await settings(), [1, 1_000_000], flag);
+    }
+    await addRule("--priority=2");
+    assertEquals(await settings(), [2, 1_000_000]);
   });
 }
 

@@ -5,6 +5,7 @@ import { LIMITS } from "../../base/limits.ts";
 import { originOf } from "../../store/remote/marker.ts";
 import { type Capabilities, RemoteBucket } from "../../store/remote/remote_bucket.ts";
 import { RemoteError } from "../../store/remote/remote_error.ts";
+import { isRemoteRegion } from "../../store/remote/target_url.ts";
 import type { Replication } from "../../store/replication/replication.ts";
 import { normalizeUrl, type TargetSpec } from "../../store/replication/target_store.ts";
 import { requireBucket } from "../s3/buckets/bucket.ts";
@@ -60,7 +61,7 @@ function requireValid({ url, accessKeyId, secretKey, region, bytesPerSecond, rul
   if (!/^[!-~]{1,256}$/.test(accessKeyId) || secretKey === "" || secretKey.length > 256) {
     throw invalid("The target needs an access key and a secret key of up to 256 characters each.");
   }
-  if (region !== undefined && !/^[\w-]{1,64}$/.test(region)) {
+  if (region !== undefined && !isRemoteRegion(region)) {
     throw invalid("The region must be a name such as us-east-1.");
   }
   const min = LIMITS.replicationBytesPerSecondMin;

@@ -85,22 +85,27 @@ function requireCommand({ method, headers }: Request): void {
   if (!headers.has(COMMAND_HEADER)) throw new S3Error("AccessDenied");
 }
 
-/** Without a prefix, a known target keeps its prefixes, so that it never receives excluded keys. */
+/**
+ * Parses the body of `add`. Without a prefix, a known target keeps its prefixes, so that it never
+ * receives excluded keys. With a new prefix, it keeps its bandwidth limit unless another is given.
+ */
 function parseSpec(body: Uint8Array, known: readonly ReplicationTarget[]): TargetSpec {
   const fields = new Fields(parseFields(body), "the body");
   const copiesDeletions = fields.take("copiesDeletions") ?? false;
   if (typeof copiesDeletions !== "boolean") throw invalid("copiesDeletions must be true or false.");
   const url = fields.string("url") ?? "";
   const prefix = fields.string("prefix");
-  const old = known.find((target) => target.url === normalizeUrl(url))?.rules ?? [];
-  const kept = old.filter(({ isEnabled }) => isEnabled).map((rule) => rule.prefix);
+  const old = known.find((target) => target.url === normalizeUrl(url));
+  const kept = old?.rules.filter(({ isEnabled }) => isEnabled).map((rule) => rule.prefix) ?? [];
+  const isNewPrefix = prefix !== undefined && kept.length > 0 && !kept.includes(prefix);
   const prefixes = prefix === undefined && kept.length > 0 ? kept : [prefix ?? ""];
   const spec = {
     url,
     accessKeyId: fields.string("accessKeyId") ?? "",
     secretKey: fields.string("secretKey") ?? "",
     region: fields.string("region"),
-    bytesPerSecond: fields.integer("bytesPerSecond", LIMITS.replicationBytesPerSecondMin),
+    bytesPerSecond: fields.integer("bytesPerSecond", LIMITS.replicationBytesPerSecondMin) ??
+      (isNewPrefix ? old?.bytesPerSecond : undefined),
     rules: prefixes.map((prefix) => ({ prefix, copiesDeletions })),
   };
   fields.refuseOthers();

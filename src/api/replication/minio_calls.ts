@@ -61,7 +61,10 @@ export const getReplicationMetrics: Handler<BucketOperation> = async (call) => {
   });
 };
 
-/** Adds a target without rules, and returns the ARN by which PutBucketReplication names it. */
+/**
+ * Adds a target without rules, and returns the ARN by which PutBucketReplication names it. A target
+ * that has rules is never changed, because mc sends the new rule afterwards, which may be refused.
+ */
 async function setRemoteTarget(call: AdminCall): Promise<string> {
   const fields = parseFields(call.body);
   if (findQuery(call.request, "update") === "true") {
@@ -75,15 +78,30 @@ async function setRemoteTarget(call: AdminCall): Promise<string> {
   const [host = "", bucket = ""] = ["endpoint", "targetbucket"].map((n) => findString(fields, n));
   const url = normalizeUrl(`${scheme}://${host}/${bucket}`);
   await call.confirm();
-  const { id } = await addTarget(call.services, requireBucketName(call), {
+  const spec = {
     url,
     accessKeyId: findString(credentials, "accessKey") ?? "",
     secretKey: findString(credentials, "secretKey") ?? "",
     region: findString(fields, "region"),
     bytesPerSecond: fields["bandwidthlimit"] ? Number(fields["bandwidthlimit"]) : undefined,
     rules: [],
-  });
-  return arnOf({ id, url });
+  };
+  const source = requireBucketName(call);
+  const { targets } = requireReplication(call.services);
+  const used = (await targets.list(source)).find((each) =>
+    each.url === url && each.rules.length > 0
+  );
+  if (used === undefined) {
+    return arnOf({ id: (await addTarget(call.services, source, spec)).id, url });
+  }
+  const isSame = await targets.hasCredentials(used, spec) &&
+    (spec.bytesPerSecond ?? used.bytesPerSecond) === used.bytesPerSecond &&
+    (spec.region || used.region) === used.region;
+  if (isSame) return arnOf(used);
+  throw invalidArgument(
+    "The bucket already replicates to this target with other credentials, another region or " +
+      "another bandwidth limit. Change them with `zs3 replication add`.",
+  );
 }
 
 async function listRemoteTargets(call: AdminCall): Promise<unknown> {

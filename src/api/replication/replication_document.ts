@@ -97,15 +97,28 @@ function parseRule(rule: XmlElement, index: number): DocumentRule {
     throw unsupported("zs3 always copies existing objects. Enable ExistingObjectReplication.");
   }
   requireAllSources(findChild(rule, "SourceSelectionCriteria"));
-  const deletions = ["DeleteMarkerReplication", "DeleteReplication"];
   return {
     id,
     priority: Number(priority),
     prefix: requirePrefix(parsePrefix(rule)),
-    copiesDeletions: deletions.map((name) => findSwitch(rule, name)).includes(true),
+    copiesDeletions: parseDeletions(rule),
     isEnabled,
     destination: parseDestination(findChild(rule, "Destination")),
   };
+}
+
+/**
+ * Returns whether the rule copies deletions. MinIO's DeleteReplication is a separate switch for
+ * permanent deletions. zs3 copies only current versions and cannot honor one switch alone.
+ */
+function parseDeletions(rule: XmlElement): boolean {
+  const copiesMarkers = findSwitch(rule, "DeleteMarkerReplication") ?? false;
+  const copiesPermanent = findSwitch(rule, "DeleteReplication") ?? copiesMarkers;
+  if (copiesPermanent === copiesMarkers) return copiesMarkers;
+  throw unsupported(
+    "zs3 copies either all deletions or none. Give DeleteMarkerReplication and DeleteReplication " +
+      "the same status. With mc, name both delete-marker and delete, or neither.",
+  );
 }
 
 /** Reads the prefix from any of its three places. minio-go sends the unused elements empty. */

@@ -8,6 +8,7 @@ import type { Config } from "../../server/config/config.ts";
 import type { RemoteConfig } from "../../server/config/remote.ts";
 import { oneLine } from "../../server/one_line.ts";
 import type { Difference } from "../../store/remote/compare_bucket.ts";
+import { LOCK_PERMISSION } from "../../store/remote/probe_target.ts";
 import type { Capabilities } from "../../store/remote/remote_bucket.ts";
 import type { TargetReport } from "../../store/replication/target_report.ts";
 import type { Transfer } from "../import/transfer.ts";
@@ -22,11 +23,13 @@ interface VerifiedBatch {
   readonly next?: string;
 }
 
-const MISSING_CAPABILITIES: Readonly<Record<keyof Capabilities, string>> = {
+const MISSING_CAPABILITIES = {
   hasTags: "the target does not support tags, so objects are copied without them",
   hasLock: "the target has no Object Lock, so retention and legal holds are not copied",
   hasEncryption: "the target does not support SSE-S3, so encrypted objects are not copied",
 };
+const LOCK_DENIED = `the credentials lack the permission ${LOCK_PERMISSION}, so objects with ` +
+  "retention or a legal hold are not copied";
 
 /** Runs the action that `config.operands` names, and returns the exit code. */
 export async function runReplicationCommand(transfer: Transfer): Promise<number> {
@@ -64,7 +67,11 @@ async function add(config: Config, { target, ...rule }: RemoteConfig, print: Pri
   const { bucket, url } = added.target;
   print(`${bucket} is being copied to ${url}: zs3 replication status shows the progress`);
   if (!rule.copiesDeletions) print("deletions are not copied: add --deletions to copy them");
-  for (const [name, warning] of Object.entries(MISSING_CAPABILITIES)) {
+  const warnings = {
+    ...MISSING_CAPABILITIES,
+    ...(added.capabilities.isLockDenied && { hasLock: LOCK_DENIED }),
+  };
+  for (const [name, warning] of Object.entries(warnings)) {
     if (!added.capabilities[name as keyof Capabilities]) print(warning);
   }
   return 0;

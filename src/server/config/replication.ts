@@ -3,7 +3,7 @@
 import { S3Error } from "../../base/errors.ts";
 import { isOperatorBucketName } from "../../store/names.ts";
 import { type DeclaredTarget, normalizeUrl } from "../../store/replication/target_store.ts";
-import { parseBandwidth, type Parser, parseRegion, splitList } from "./flags/values.ts";
+import { parseBandwidth, type Parser, parseRemoteRegion, splitList } from "./flags/values.ts";
 import { ValueError } from "./usage_error.ts";
 
 /** A secret key may contain `/` and `@` without escaping, so the last `@` ends it. */
@@ -61,7 +61,7 @@ function parseEntry(entry: string): DeclaredTarget {
       url: normalizeUrl(`${scheme}${address}`),
       accessKeyId: decodeURIComponent(accessKey),
       secretKey: decodeURIComponent(secretKey),
-      ...(region !== undefined && { region: parseRegion(region) }),
+      ...(region !== undefined && { region: parseRemoteRegion(region) }),
       bytesPerSecond: bandwidth === undefined ? undefined : parseBandwidth(bandwidth),
       rules: [{ prefix, copiesDeletions: options.has("deletions") }],
     };

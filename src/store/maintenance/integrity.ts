@@ -16,8 +16,11 @@ export interface Integrity<Blob = unknown> {
   traceLostBlocks?(pace: CheckWatch["pace"]): Promise<boolean>;
   /** Drops a cached body, which would hide the state of the bytes on disk. */
   uncache?(target: Target): void;
-  /** Restores this node's copy of the object from its peers. `aside` receives the damaged bytes. */
-  repairFromPeers?(object: ObjectInfo, aside: () => string): Promise<void>;
+  /**
+   * Restores this node's copy of the object from its peers, and returns whether a peer's bytes were
+   * used. `aside` receives the damaged bytes.
+   */
+  repairFromPeers?(object: ObjectInfo, aside: () => string): Promise<boolean>;
   /** Preserves the damaged bytes of an object at the path that `aside` creates. */
   keepAside(object: StoredObject<Blob>, aside: () => string): Promise<void>;
 }

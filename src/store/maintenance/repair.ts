@@ -3,6 +3,7 @@
  * forgets the damage of objects which were replaced or deleted.
  */
 
+import { backoffMs } from "../../base/async/backoff.ts";
 import type { Timers } from "../../base/async/timers.ts";
 import { diskFiles, isUnreadable } from "../../base/disk/files.ts";
 import { messageOf, S3Error } from "../../base/errors.ts";
@@ -12,6 +13,7 @@ import { count } from "../../base/quantities.ts";
 import type { Pass } from "../jobs/scheduler.ts";
 import type { StoredObject } from "../model.ts";
 import type { ObjectInfo, Target } from "../object_store.ts";
+import { findTransportError } from "../remote/private_transport.ts";
 import { openCopy } from "../remote/read_copy.ts";
 import type { TargetStore } from "../replication/target_store.ts";
 import type { Store } from "../store.ts";
@@ -31,7 +33,7 @@ export interface RepairOptions {
 
 interface Failure {
   readonly message: string;
-  readonly delayMs: number;
+  readonly retries: number;
   retryMs: number;
 }
 
@@ -121,10 +123,14 @@ export class Repair {
     integrity.uncache?.(entry);
     const found = await this.#find(entry);
     if (found === undefined) return integrity.damaged.remove(entry);
-    await integrity.repairFromPeers?.(found.info, () => this.#createAsidePath(entry));
+    const usedPeer = await integrity.repairFromPeers?.(
+      found.info,
+      () => this.#createAsidePath(entry),
+    );
     const object = await this.#find(entry) ?? found;
+    const peer = usedPeer ? "another node" : undefined;
     const source = await this.#isIntact(object, signal)
-      ? undefined
+      ? peer
       : await this.#repairFromCopy(object, signal);
     integrity.damaged.remove(entry);
     this.#repairedCount++;
@@ -162,6 +168,8 @@ export class Repair {
     for (const remote of remotes) {
       const name = `${remote.client.origin}/${remote.bucket}`;
       try {
+        const insecure = info.meta.encryption && findTransportError(remote.client.origin);
+        if (insecure) throw insecure;
         using opened = await openCopy(remote, info.key);
         if (opened === undefined) throw new Error("it does not exist");
         if (opened.size !== info.size) throw new Error("it does not have the recorded size");
@@ -201,11 +209,9 @@ export class Repair {
   #noteFailure(entry: DamagedObject, message: string): void {
     const { timers, log } = this.#options;
     const last = this.#failures.get(entry);
-    const delayMs = Math.min(
-      2 * (last?.delayMs ?? 0) || LIMITS.damageRetryMs,
-      LIMITS.damageRetryMsMax,
-    );
-    this.#failures.set(entry, { message, delayMs, retryMs: timers.elapsed() + delayMs });
+    const retries = last === undefined ? 0 : last.retries + 1;
+    const delayMs = backoffMs(retries, LIMITS.damageRetryMs, LIMITS.damageRetryMsMax);
+    this.#failures.set(entry, { message, retries, retryMs: timers.elapsed() + delayMs });
     if (last?.message === message) return;
     log.notice(`${describeObject(entry)} is damaged and cannot be repaired, because ${message}`);
   }

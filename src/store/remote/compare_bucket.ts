@@ -19,9 +19,10 @@ export interface Difference {
   /**
    * - "newer": the target has a newer object from another writer.
    * - "extra": only the target has the key.
+   * - "unlisted": the target has the object but omits it from listings, so a restore misses it.
    * - "uncopyable": an error prevents the copy or the comparison of this key.
    */
-  readonly kind: "missing" | "different" | "newer" | "extra" | "uncopyable";
+  readonly kind: "missing" | "different" | "newer" | "extra" | "unlisted" | "uncopyable";
   readonly reason: string;
 }
 
@@ -37,17 +38,23 @@ export interface ComparedBatch {
 export interface CompareQuery {
   readonly prefix: string;
   readonly after?: string | undefined;
+  /** Whether a key that the target does not list counts as missing, which saves a HEAD request. */
+  readonly trustsListing?: boolean;
 }
 
 interface Pair {
   readonly key: string;
   readonly info: ObjectInfo | undefined;
-  readonly isOnTarget: boolean;
+  readonly isListed: boolean;
 }
 
+/** MinIO stores each object as a directory, and its listings do not descend into one. */
+const UNLISTED = "the target has this object but does not list it, so a restore would miss it. " +
+  "MinIO hides a/b if it also has a key a: rename one of them, or use another target";
+
 /**
- * Yields the differences in batches. A key that both sides have costs a HEAD request, because
- * listings show neither metadata nor tags. Throws RemoteError and the errors of the store.
+ * Yields the differences in batches. Each local key costs a HEAD request, because listings show
+ * neither metadata nor tags. Throws RemoteError and the errors of the store.
  */
 export async function* compareBucket(
   store: SourceStore,
@@ -56,13 +63,18 @@ export async function* compareBucket(
   query: CompareQuery,
 ): AsyncGenerator<ComparedBatch> {
   const origin = await findOrigin(store, bucket);
+  let { after } = query;
   const compare = async (pairs: readonly Pair[]): Promise<ComparedBatch> => {
     const differences: Difference[] = [];
     const failures: unknown[] = [];
     await eachLimited(pairs, LIMITS.remoteCompareConcurrency, async (pair) => {
       if (failures.length > 0) return;
       try {
-        const found = await compareKey(store, origin, remote, pair);
+        const sendsHead = pair.isListed || !query.trustsListing;
+        const found = await compareKey(
+          remote,
+          () => findDifference(store, origin, remote, pair, sendsHead),
+        );
         if (found !== undefined) differences.push({ key: pair.key, ...found });
       } catch (error) {
         failures.push(error);
@@ -70,7 +82,9 @@ export async function* compareBucket(
     });
     if (failures.length > 0) throw failures[0];
     differences.sort((a, b) => compareUtf8(a.key, b.key));
-    return { differences, compared: pairs.length, last: pairs.at(-1)?.key ?? "" };
+    const confirmed = await confirmUnlisted(differences, remote, { prefix: query.prefix, after });
+    after = pairs.at(-1)?.key ?? "";
+    return { differences: confirmed, compared: pairs.length, last: after };
   };
   let pairs: Pair[] = [];
   for await (const pair of merge(listLocal(store, bucket, query), remote, query)) {
@@ -81,19 +95,32 @@ export async function* compareBucket(
   if (pairs.length > 0) yield await compare(pairs);
 }
 
+/** Lists the batch's range again, and drops the "unlisted" keys that were merely copied late. */
+async function confirmUnlisted(
+  differences: readonly Difference[],
+  remote: RemoteBucket,
+  { prefix, after }: CompareQuery,
+): Promise<readonly Difference[]> {
+  const last = differences.findLast(({ kind }) => kind === "unlisted");
+  if (last === undefined) return differences;
+  const listed = new Set<string>();
+  for await (const { key } of remote.list(prefix, after)) {
+    if (compareUtf8(key, last.key) > 0) break;
+    listed.add(key);
+  }
+  return differences.filter(({ key, kind }) => kind !== "unlisted" || !listed.has(key));
+}
+
 /** Reports a failure as a difference of the key, unless it concerns the whole bucket or target. */
 async function compareKey(
-  store: SourceStore,
-  origin: string,
   remote: RemoteBucket,
-  pair: Pair,
+  attempt: () => Promise<Omit<Difference, "key"> | undefined>,
 ): Promise<Omit<Difference, "key"> | undefined> {
-  const attempt = () => findDifference(store, origin, remote, pair);
   try {
     return await withRetries(LIMITS.remotePartAttemptsMax, attempt, remote.signal);
   } catch (error) {
     if (error instanceof S3Error && error.code !== "InternalError") throw error;
-    if (!(error instanceof RemoteError) || error.isTemporary) await remote.ping();
+    if (!(error instanceof RemoteError) || error.isRetryable) await remote.ping();
     return { kind: "uncopyable", reason: systemReason(error) };
   }
 }
@@ -102,10 +129,11 @@ async function findDifference(
   store: SourceStore,
   origin: string,
   remote: RemoteBucket,
-  { key, info: listed, isOnTarget }: Pair,
+  { key, info: listed, isListed }: Pair,
+  sendsHead: boolean,
 ): Promise<Omit<Difference, "key"> | undefined> {
   if (listed === undefined) return { kind: "extra", reason: "only the target has this object" };
-  const copy = isOnTarget ? await remote.head(key) : undefined;
+  const copy = sendsHead ? await remote.head(key) : undefined;
   // `findChange` requires the source to be read after the target.
   const info = copy === undefined
     ? listed
@@ -117,7 +145,8 @@ async function findDifference(
     return { kind: "missing", reason: "the target does not have this object" };
   }
   const change = await findChange(info, origin, copy, remote);
-  return change && { kind: change.kind === "newer" ? "newer" : "different", reason: change.reason };
+  if (change === undefined) return isListed ? undefined : { kind: "unlisted", reason: UNLISTED };
+  return { kind: change.kind === "newer" ? "newer" : "different", reason: change.reason };
 }
 
 async function* merge(
@@ -129,14 +158,14 @@ async function* merge(
   let next = await theirs.next();
   for await (const info of local) {
     for (; !next.done && compareUtf8(next.value.key, info.key) < 0; next = await theirs.next()) {
-      yield { key: next.value.key, info: undefined, isOnTarget: true };
+      yield { key: next.value.key, info: undefined, isListed: true };
     }
-    const isOnTarget = !next.done && next.value.key === info.key;
-    yield { key: info.key, info, isOnTarget };
-    if (isOnTarget) next = await theirs.next();
+    const isListed = !next.done && next.value.key === info.key;
+    yield { key: info.key, info, isListed };
+    if (isListed) next = await theirs.next();
   }
   for (; !next.done; next = await theirs.next()) {
-    yield { key: next.value.key, info: undefined, isOnTarget: true };
+    yield { key: next.value.key, info: undefined, isListed: true };
   }
 }
 

@@ -2,18 +2,22 @@
  * Makes one key on a target match its current state in the store. Both operations are idempotent.
  *
  * An older write never overwrites a newer one, because the target is read before the source, and
- * the upload is conditional on what was read.
+ * the upload is conditional on what was read. Some servers ignore conditions, so the caller must
+ * also serialize the operations on each key.
  */
 
 import { S3Error } from "../../base/errors.ts";
-import { isThisMachine } from "../../base/http/this_machine.ts";
 import { LIMITS } from "../../base/limits.ts";
 import { findObject } from "../find_object.ts";
 import type { ObjectInfo, Target, VersionTarget } from "../object_store.ts";
-import { findChange, type Updatable } from "./find_change.ts";
+import { findChange, findNewRetention, type Updatable } from "./find_change.ts";
 import { findMarker, originalOf, originOf } from "./marker.ts";
+import { BYPASS_HEADER } from "./permissions.ts";
+import { findTransportError } from "./private_transport.ts";
+import { LOCK_PERMISSION } from "./probe_target.ts";
 import type { RemoteBucket } from "./remote_bucket.ts";
 import { RemoteError, unlessStatus } from "./remote_error.ts";
+import { activeLock, type RemoteObject } from "./remote_object.ts";
 import { textElement } from "./response_xml.ts";
 import { isBuffered, readSource, sourceChanged, type SourceStore } from "./source_bytes.ts";
 import { uploadObject } from "./upload_object.ts";
@@ -34,81 +38,75 @@ export interface CopyResult {
  * Copies the current version of a key. `isMissing` states that a listing has just shown the key to
  * be absent from the target. Throws RemoteError and the errors of the store.
  */
-export function copyObject(
+export async function copyObject(
   store: SourceStore,
   { bucket, key }: Target,
   remote: RemoteBucket,
   { isMissing = false }: { readonly isMissing?: boolean } = {},
 ): Promise<CopyResult> {
-  return remote.changes.run(key, async () => {
-    for (let attempt = 1;; attempt++) {
-      try {
-        const hint = attempt > 1 ? "present" : isMissing ? "missing" : "unknown";
-        return await attemptCopy(store, { bucket, key, isBackground: true }, remote, hint);
-      } catch (error) {
-        if (error instanceof S3Error && error.code === "NoSuchKey") return result("gone");
-        if (!isConflict(error)) throw error;
-        if (error.status === 412) remote.conditions = "enforced";
-        if (attempt < LIMITS.remoteConflictAttemptsMax) continue;
-        const message = "the object keeps changing during the copy";
-        throw new RemoteError("Conflict", message, { isTemporary: true, cause: error });
-      }
+  for (let attempt = 1;; attempt++) {
+    try {
+      const hint = attempt > 1 ? "present" : isMissing ? "missing" : "unknown";
+      return await attemptCopy(store, { bucket, key, isBackground: true }, remote, hint);
+    } catch (error) {
+      if (error instanceof S3Error && error.code === "NoSuchKey") return result("gone");
+      if (!isConflict(error)) throw error;
+      if (error.status === 412) remote.conditions = "enforced";
+      if (attempt < LIMITS.remoteConflictAttemptsMax) continue;
+      const message = "the object keeps changing during the copy";
+      throw new RemoteError("Conflict", message, { isRetryable: true, cause: error });
     }
-  });
+  }
 }
 
 /**
  * Deletes the copy of a key that has no current version in the store. An object that replication
- * did not write is "kept", and so is one whose origin `isOthers`. Throws RemoteError and the errors of the store.
+ * did not write is "kept", and so is one whose origin `isOthers`. Throws RemoteError and the errors
+ * of the store.
  */
-export function deleteCopy(
+export async function deleteCopy(
   store: SourceStore,
   { bucket, key }: Target,
   remote: RemoteBucket,
   isOthers: (origin: string) => Promise<boolean> = () => Promise.resolve(false),
 ): Promise<"deleted" | "absent" | "kept"> {
-  return remote.changes.run(key, async () => {
-    const { origin } = await remote.features();
-    const copy = await remote.head(key);
-    if (copy === undefined) {
-      // A response to HEAD does not tell a missing key from a missing bucket.
-      await remote.ping();
-      return "absent";
-    }
-    if (copy.marker === undefined || await isOthers(copy.marker.origin)) return "kept";
-    if (await findObject(store, { bucket, key, isBackground: true })) return "kept";
-    const headers = origin === undefined ? {} : { "if-match": `"${copy.etag}"` };
-    const response = await unlessStatus(
-      [404, 412],
-      remote.call(key, { method: "DELETE", headers }),
-    );
-    return response === undefined ? "kept" : "deleted";
-  });
+  const { origin } = await remote.features();
+  const copy = await remote.head(key);
+  if (copy === undefined) {
+    // A response to HEAD does not tell a missing key from a missing bucket.
+    await remote.ping();
+    return "absent";
+  }
+  if (copy.marker === undefined || await isOthers(copy.marker.origin)) return "kept";
+  if (await findObject(store, { bucket, key, isBackground: true })) return "kept";
+  const headers = origin === undefined ? {} : { "if-match": `"${copy.etag}"` };
+  const response = await unlessStatus(
+    [404, 412],
+    remote.call(key, { method: "DELETE", headers }),
+  );
+  return response === undefined ? "kept" : "deleted";
 }
 
 /** Returns the permanent error that forbids copying the object to this target, if there is one. */
 export async function findObstacle(
-  { meta: { encryption } }: ObjectInfo,
+  { meta: { encryption, lock } }: ObjectInfo,
   remote: RemoteBucket,
 ): Promise<RemoteError | undefined> {
+  const { retention, isHeld } = activeLock(lock);
+  if ((retention !== undefined || isHeld) && (await remote.features()).isLockDenied) {
+    const message = `the object is locked, and the target's credentials lack ${LOCK_PERMISSION}`;
+    return new RemoteError("LockDenied", message);
+  }
   if (encryption === undefined) return undefined;
   if (encryption.kind === "customer") {
     const message = "the object is encrypted with SSE-C, and the server does not have its key";
     return new RemoteError("CustomerKey", message);
   }
-  if (!isSecureOrigin(remote.client.origin)) {
-    const message = "an encrypted object is not sent over plain http: use an https target";
-    return new RemoteError("InsecureTransport", message);
-  }
+  const insecure = findTransportError(remote.client.origin);
+  if (insecure !== undefined) return insecure;
   if (await remote.hasEncryption()) return undefined;
   const message = "the object is encrypted, and the target does not support SSE-S3";
   return new RemoteError("EncryptionUnsupported", message);
-}
-
-/** Returns whether plaintext that is exchanged with `origin` stays private. */
-export function isSecureOrigin(origin: string): boolean {
-  const { protocol, hostname } = new URL(origin);
-  return protocol === "https:" || isThisMachine(hostname);
 }
 
 /** Returns whether the object is a replica whose original write was made on this target. */
@@ -155,7 +153,7 @@ async function attemptCopy(
     if (change === undefined) return result("unchanged");
     if (change.kind === "newer") return result("newer");
     if (change.kind === "update") {
-      for (const part of change.parts) await update(remote, info, part);
+      for (const part of change.parts) await update(remote, info, copy, part);
       return result("updated");
     }
   }
@@ -165,10 +163,16 @@ async function attemptCopy(
   return { outcome: "copied", bytes: info.size };
 }
 
-async function update(remote: RemoteBucket, info: ObjectInfo, part: Updatable): Promise<void> {
-  const { tags, lock: { retention, isHeld } = {} } = info.meta;
-  const put = (resource: string, body: string) =>
-    remote.call(info.key, { method: "PUT", query: { [resource]: "" }, body });
+async function update(
+  remote: RemoteBucket,
+  info: ObjectInfo,
+  copy: RemoteObject,
+  part: Updatable,
+): Promise<void> {
+  const { tags, lock } = info.meta;
+  const retention = findNewRetention(lock, copy);
+  const put = (resource: string, body: string, headers = {}) =>
+    remote.call(info.key, { method: "PUT", query: { [resource]: "" }, headers, body });
   if (part === "tags") {
     const list = Object.entries(tags)
       .map(([key, value]) => `<Tag>${textElement("Key", key)}${textElement("Value", value)}</Tag>`);
@@ -178,11 +182,14 @@ async function update(remote: RemoteBucket, info: ObjectInfo, part: Updatable): 
   } else if (part === "legal hold") {
     await put(
       "legal-hold",
-      `<LegalHold>${textElement("Status", isHeld ? "ON" : "OFF")}</LegalHold>`,
+      `<LegalHold>${textElement("Status", lock?.isHeld ? "ON" : "OFF")}</LegalHold>`,
     );
   } else if (retention !== undefined) {
     const until = textElement("RetainUntilDate", new Date(retention.untilMs).toISOString());
-    await put("retention", `<Retention>${textElement("Mode", retention.mode)}${until}</Retention>`);
+    const body = `<Retention>${textElement("Mode", retention.mode)}${until}</Retention>`;
+    // MinIO requires the bypass for any change of the mode, even to the stricter one.
+    const { mode = retention.mode } = activeLock(copy.meta.lock).retention ?? {};
+    await put("retention", body, mode === retention.mode ? {} : { [BYPASS_HEADER]: "true" });
   }
 }
 

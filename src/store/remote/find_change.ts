@@ -1,7 +1,7 @@
 /** Compares a local object with the object at its key on a target. */
 
 import { isDeepStrictEqual } from "node:util";
-import type { ObjectInfo, ObjectLock } from "../object_store.ts";
+import type { ObjectInfo, ObjectLock, Retention } from "../object_store.ts";
 import { originalOf } from "./marker.ts";
 import type { RemoteBucket } from "./remote_bucket.ts";
 import {
@@ -78,14 +78,27 @@ function findUploadReason(
   return name && `the header ${name} differs`;
 }
 
-/** Retention is only ever extended, because the target may have a longer default of its own. */
+/**
+ * Returns the retention that the copy must be given, or undefined if its own is sufficient. The
+ * result has the stricter mode and the later date of both sides, because the target may have a
+ * default retention of its own, which must not be weakened.
+ */
+export function findNewRetention(
+  lock: ObjectLock | undefined,
+  copy: RemoteObject,
+): Retention | undefined {
+  const [ours, theirs] = [activeLock(lock).retention, activeLock(copy.meta.lock).retention];
+  if (ours === undefined || theirs === undefined) return ours;
+  const mode = ours.mode === "COMPLIANCE" ? ours.mode : theirs.mode;
+  // Some servers store whole seconds.
+  const isLonger = Math.floor(ours.untilMs / 1000) > Math.floor(theirs.untilMs / 1000);
+  if (mode === theirs.mode && !isLonger) return undefined;
+  return { mode, untilMs: Math.max(ours.untilMs, theirs.untilMs) };
+}
+
 function lockChanges(lock: ObjectLock | undefined, copy: RemoteObject): Updatable[] {
   const [ours, theirs] = [activeLock(lock), activeLock(copy.meta.lock)];
-  // Some servers store whole seconds.
-  const seconds = ({ retention }: ObjectLock) => Math.floor((retention?.untilMs ?? 0) / 1000);
-  const isWeaker = seconds(theirs) < seconds(ours) ||
-    (ours.retention?.mode === "COMPLIANCE" && theirs.retention?.mode !== "COMPLIANCE");
-  const parts: Updatable[] = isWeaker ? ["retention"] : [];
+  const parts: Updatable[] = findNewRetention(lock, copy) === undefined ? [] : ["retention"];
   // A hold that the source never had was placed on the target, and is not released.
   const isHoldChanged = lock?.isHeld !== undefined && ours.isHeld !== theirs.isHeld;
   return isHoldChanged ? [...parts, "legal hold"] : parts;

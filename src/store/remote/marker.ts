@@ -33,7 +33,12 @@ type Marked = Place & Pick<ObjectInfo, "etag"> & {
   readonly meta: Pick<ObjectInfo["meta"], "user">;
 };
 
-const FORMAT = /^(\w+) (\d{1,15}) ([\w-]+) (plain|encrypted)(,composite)? (\w+)$/;
+const FORMAT = /^(\w{12}) (\d{1,15}) ([\w-]{1,128}) (plain|encrypted)(,composite)? (\w{12})$/;
+
+/** Returns whether a user metadata entry has the name and the format of a marker. */
+export function isMarkerEntry(name: string, value: string): boolean {
+  return name === MARKER_NAME && FORMAT.test(value);
+}
 
 /** Identifies a bucket among the buckets of all servers. */
 export function originOf({ name, createdMs }: Pick<BucketInfo, "name" | "createdMs">): string {

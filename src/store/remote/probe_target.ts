@@ -13,9 +13,13 @@ import type { S3Client } from "./s3_client.ts";
 export interface Features {
   readonly hasTags: boolean;
   readonly hasLock: boolean;
+  /** Whether the credentials lack LOCK_PERMISSION. The bucket may then have Object Lock anyway. */
+  readonly isLockDenied: boolean;
   /** The bucket's identity in markers, if the server is zs3. */
   readonly origin: string | undefined;
 }
+
+export const LOCK_PERMISSION = "s3:GetBucketObjectLockConfiguration";
 
 /** A key that is never written. */
 const PROBE_KEY = "zs3-replication-probe";
@@ -26,16 +30,18 @@ export async function probeFeatures(client: S3Client, root: Target): Promise<Fea
   const { bucket } = root;
   const headers = { [REPLICATION_HEADER]: "1" };
   const head = await unlessStatus([403], client.call({ method: "HEAD", bucket, headers }));
-  const lock = await unlessStatus(
-    [403, 404, ...UNSUPPORTED],
-    client.call({ method: "GET", bucket, query: { "object-lock": "" } }),
+  const lockRequest = client.call({ method: "GET", bucket, query: { "object-lock": "" } });
+  const lockXml = await unlessStatus(
+    [403],
+    unlessStatus([404, ...UNSUPPORTED], lockRequest).then((response) => response?.text ?? ""),
   );
   const key = root.key + PROBE_KEY;
   const tagging = client.call({ method: "GET", bucket, key, query: { tagging: "" } });
   return {
     hasTags: await unlessStatus(UNSUPPORTED, unlessStatus([403, 404], tagging).then(() => true)) ??
       false,
-    hasLock: textOf(findRoot(lock?.text ?? ""), "ObjectLockEnabled") === "Enabled",
+    hasLock: textOf(findRoot(lockXml ?? ""), "ObjectLockEnabled") === "Enabled",
+    isLockDenied: lockXml === undefined,
     origin: head?.headers[ORIGIN_HEADER],
   };
 }
@@ -54,7 +60,7 @@ export async function probeEncryption(client: S3Client, root: Target): Promise<b
   const uploadId = textOf(findRoot(text), "UploadId");
   if (!uploadId) {
     const message = `${client.origin} did not start a multipart upload: check the URL`;
-    throw new RemoteError("NotS3", message, { isTemporary: true });
+    throw new RemoteError("NotS3", message, { isRetryable: true });
   }
   try {
     // MinIO confirms the encryption only for a part.

@@ -1,6 +1,5 @@
 /** A bucket on another S3 server, or a prefix in it. Keys are relative to that prefix. */
 
-import { KeyedQueue } from "../../base/async/keyed_queue.ts";
 import { ReadRateLimiter } from "../../base/async/read_rate_limiter.ts";
 import { Semaphore } from "../../base/async/semaphore.ts";
 import { sleep, systemTimers, type Timers } from "../../base/async/timers.ts";
@@ -30,9 +29,7 @@ export interface RemoteOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
-export interface Capabilities {
-  readonly hasTags: boolean;
-  readonly hasLock: boolean;
+export interface Capabilities extends Omit<Features, "origin"> {
   readonly hasEncryption: boolean;
 }
 
@@ -61,8 +58,6 @@ export class RemoteBucket implements Disposable {
   readonly client: S3Client;
   readonly bucket: string;
   readonly prefix: string;
-  /** Serializes the changes of each key. */
-  readonly changes = new KeyedQueue();
   /** Limits the objects that are streamed concurrently, and with them the memory in use. */
   readonly streams = new Semaphore(LIMITS.remoteStreamConcurrency);
   /** The observed support for If-Match and If-None-Match on writes. Some servers ignore them. */
@@ -93,7 +88,7 @@ export class RemoteBucket implements Disposable {
   }
 
   [Symbol.dispose](): void {
-    this.#stop.abort(new RemoteError("Stopped", "the copy was stopped", { isTemporary: true }));
+    this.#stop.abort(new RemoteError("Stopped", "the copy was stopped", { isRetryable: true }));
     this.client[Symbol.dispose]();
   }
 
@@ -102,15 +97,15 @@ export class RemoteBucket implements Disposable {
     return { bucket: this.bucket, key: this.prefix + key };
   }
 
-  /** Checks that the bucket can be listed. Any failure concerns all objects, so it is temporary. */
+  /** Checks that the bucket can be listed. Any failure concerns all objects, so it is retryable. */
   async ping(): Promise<void> {
     await this.#list({ prefix: this.prefix, "max-keys": "1" });
   }
 
   /** Checks that the bucket is writable, and returns what it supports. It leaves no object. */
   async check(): Promise<Capabilities> {
-    const { hasTags, hasLock } = await this.features();
-    return { hasTags, hasLock, hasEncryption: await this.hasEncryption() };
+    const { hasTags, hasLock, isLockDenied } = await this.features();
+    return { hasTags, hasLock, isLockDenied, hasEncryption: await this.hasEncryption() };
   }
 
   /** Returns the cached features. The first call also discovers the region. */
@@ -181,7 +176,7 @@ export class RemoteBucket implements Disposable {
       const token = textOf(page, "NextContinuationToken");
       if (!token || token === position["continuation-token"]) {
         const message = `the listing of ${this.client.origin} does not advance`;
-        throw new RemoteError("NotS3", message, { isTemporary: true });
+        throw new RemoteError("NotS3", message, { isRetryable: true });
       }
       position = { "continuation-token": token };
     }
@@ -193,8 +188,8 @@ export class RemoteBucket implements Disposable {
       const request = { method: "GET", bucket: this.bucket, query } as const;
       return await this.client.callXml(request, "ListBucketResult");
     } catch (cause) {
-      if (!(cause instanceof RemoteError) || cause.isTemporary) throw cause;
-      throw new RemoteError(cause.code, cause.message, { isTemporary: true, cause });
+      if (!(cause instanceof RemoteError) || cause.isRetryable) throw cause;
+      throw new RemoteError(cause.code, cause.message, { isRetryable: true, cause });
     }
   }
 

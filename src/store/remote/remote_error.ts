@@ -3,28 +3,28 @@ export class RemoteError extends Error {
   /** The server's S3 error code, or a code of this client such as "Unreachable". */
   readonly code: string;
   /**
-   * Whether a retry can succeed without a change of the object. That includes failures of the whole
-   * target, such as wrong credentials. A permanent error concerns a single object.
+   * Whether the same request may succeed later. This is true for transient faults and for faults of
+   * the whole target, such as wrong credentials. It is false if the object itself is the cause.
    */
-  readonly isTemporary: boolean;
+  readonly isRetryable: boolean;
   /** The HTTP status, if the server responded. */
   readonly status: number | undefined;
 
   constructor(
     code: string,
     message: string,
-    options: ErrorOptions & { readonly isTemporary?: boolean; readonly status?: number } = {},
+    options: ErrorOptions & { readonly isRetryable?: boolean; readonly status?: number } = {},
   ) {
     super(message, options);
     this.name = "RemoteError";
     this.code = code;
-    this.isTemporary = options.isTemporary ?? false;
+    this.isRetryable = options.isRetryable ?? false;
     this.status = options.status;
   }
 }
 
 /** The codes below status 500 that describe the server, the bucket or the credentials. */
-const TEMPORARY_CODES = new Set([
+const RETRYABLE_CODES = new Set([
   "AccountProblem",
   "AllAccessDisabled",
   "AuthorizationHeaderMalformed",
@@ -39,11 +39,11 @@ const TEMPORARY_CODES = new Set([
   "XMinioAdminBucketQuotaExceeded",
 ]);
 
-/** Classifies an error response. */
-export function isTemporaryResponse(status: number, code: string): boolean {
+/** Returns the value of `RemoteError.isRetryable` for an error response. */
+export function isRetryableResponse(status: number, code: string): boolean {
   if (status === 501) return false;
   return status < 400 || status >= 500 || status === 408 || status === 429 ||
-    TEMPORARY_CODES.has(code);
+    RETRYABLE_CODES.has(code);
 }
 
 /** Resolves to undefined if the request fails permanently with one of the statuses. */
@@ -54,7 +54,7 @@ export async function unlessStatus<T>(
   try {
     return await request;
   } catch (error) {
-    const isExpected = error instanceof RemoteError && !error.isTemporary &&
+    const isExpected = error instanceof RemoteError && !error.isRetryable &&
       statuses.includes(error.status ?? 0);
     if (isExpected) return undefined;
     throw error;

@@ -13,9 +13,11 @@ import { checkPublicServer, listPublicRoots } from "../../base/http/certificate_
 import { LIMITS } from "../../base/limits.ts";
 import { systemReason } from "../../base/start_error.ts";
 import type { Body } from "../object_store.ts";
-import { isTemporaryResponse, RemoteError } from "./remote_error.ts";
+import { permissionsOf } from "./permissions.ts";
+import { isRetryableResponse, RemoteError } from "./remote_error.ts";
 import { findRoot, textOf, type XmlElement } from "./response_xml.ts";
 import { type Credentials, encodeComponent, encodeQuery, RequestSigner } from "./sign_request.ts";
+import { isRemoteRegion } from "./target_url.ts";
 
 export interface Endpoint extends Credentials {
   /** The scheme, host and port. */
@@ -43,7 +45,8 @@ export interface RemoteResponse {
 }
 
 /**
- * A response whose body is unread. Disposing of it closes the connection if the body remains so.
+ * A response whose body the caller reads as a stream. Disposing of the response closes the
+ * connection, unless the whole body was read.
  */
 export interface StreamedResponse extends Disposable {
   readonly status: number;
@@ -98,7 +101,7 @@ export class S3Client implements Disposable {
     // CompleteMultipartUpload can report an error after it has sent status 200.
     if (element?.name === "Error") throw this.#errorOf(500, element);
     const message = `${this.origin} did not respond with an S3 ${root}: check the URL`;
-    throw new RemoteError("NotS3", message, { isTemporary: true });
+    throw new RemoteError("NotS3", message, { isRetryable: true });
   }
 
   /** Returns a successful response. Redirects are not followed. */
@@ -110,9 +113,11 @@ export class S3Client implements Disposable {
       using failed = response;
       const error = findRoot(await readText(failed));
       const region = textOf(error, "Region") ?? failed.headers["x-amz-bucket-region"] ?? "";
-      const isWrongRegion = region !== signedFor && /^[\w.-]{1,64}$/.test(region) &&
+      const isWrongRegion = region !== signedFor && isRemoteRegion(region) &&
         [301, 400, 403].includes(failed.status);
-      if (isRetry || !isWrongRegion) throw this.#errorOf(failed.status, error);
+      if (isRetry || !isWrongRegion) {
+        throw this.#errorOf(failed.status, error, hintOf(request, failed.status, error, region));
+      }
       this.#region = region;
     }
   }
@@ -194,22 +199,41 @@ export class S3Client implements Disposable {
 
   #unreachable(cause: unknown): RemoteError {
     const message = `the connection to ${this.origin} failed: ${systemReason(cause)}`;
-    return new RemoteError("Unreachable", message, { isTemporary: true, cause });
+    return new RemoteError("Unreachable", message, { isRetryable: true, cause });
   }
 
-  #errorOf(status: number, error: XmlElement | undefined): RemoteError {
+  #errorOf(status: number, error: XmlElement | undefined, hint = ""): RemoteError {
     const code = textOf(error, "Code") ?? `status ${status}`;
-    const detail = [code, textOf(error, "Message")].filter((part) => part).join(": ")
+    const detail = [code + (hint && ` (${hint})`), textOf(error, "Message")]
+      .filter((part) => part).join(": ")
       .replace(/\p{Cc}+/gu, " ").slice(0, LIMITS.remoteMessageCharsMax);
-    const isTemporary = isTemporaryResponse(status, code);
+    const isRetryable = isRetryableResponse(status, code);
     return new RemoteError(code, `${this.origin} responded with ${detail}`, {
-      isTemporary,
+      isRetryable,
       status,
     });
   }
 }
 
 async function* emptyBody(): Body {}
+
+/** Returns the destination of a redirect, or the permissions that a denied request needs. */
+function hintOf(
+  request: RemoteRequest,
+  status: number,
+  error: XmlElement | undefined,
+  region: string,
+): string {
+  if (status < 400) {
+    const endpoint = textOf(error, "Endpoint");
+    const parts = [endpoint && `endpoint ${endpoint}`, region && `region ${region}`];
+    return parts.filter((part) => part).join(", ");
+  }
+  // The response to a HEAD has no error code.
+  const isDenied = status === 403 && (textOf(error, "Code") ?? "AccessDenied") === "AccessDenied";
+  const permissions = isDenied ? permissionsOf(request) : [];
+  return permissions.length === 0 ? "" : `the request needs ${permissions.join(", ")}`;
+}
 
 async function* reportTo(report: (error: unknown) => void, body: Body): Body {
   const chunks = body[Symbol.asyncIterator]();
@@ -233,7 +257,7 @@ async function readText({ body }: StreamedResponse): Promise<string> {
   for await (const chunk of body) {
     size += chunk.length;
     if (size > LIMITS.remoteResponseBytesMax) {
-      throw new RemoteError("NotS3", "the server's response is too large", { isTemporary: true });
+      throw new RemoteError("NotS3", "the server's response is too large", { isRetryable: true });
     }
     chunks.push(chunk);
   }

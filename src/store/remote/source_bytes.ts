@@ -150,7 +150,7 @@ function requireUnchanged(old: ObjectInfo, { etag, size }: ObjectInfo): void {
 
 export function sourceChanged(): RemoteError {
   return new RemoteError("SourceChanged", "the object changed during the copy", {
-    isTemporary: true,
+    isRetryable: true,
   });
 }
 

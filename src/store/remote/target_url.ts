@@ -18,3 +18,8 @@ export function findTargetParts(text: string): TargetParts | undefined {
     return undefined;
   }
 }
+
+/** Returns whether another server's region name is safe in the credential scope of a signature. */
+export function isRemoteRegion(text: string): boolean {
+  return /^[\w.-]{1,64}$/.test(text);
+}

@@ -23,7 +23,7 @@ import { withRetries } from "./with_retries.ts";
 export interface Upload {
   readonly info: ObjectInfo;
   readonly bytes: SourceBytes;
-  readonly marker: Marker | undefined;
+  readonly marker: Marker;
   /** The ETag of the object to replace, or undefined if the key must not exist. */
   readonly replaces: string | undefined;
 }
@@ -36,7 +36,8 @@ export async function uploadObject(remote: RemoteBucket, upload: Upload): Promis
   try {
     await send(remote, upload, isConditional);
   } catch (error) {
-    if (!(error instanceof RemoteError) || error.isTemporary) throw error;
+    if (!(error instanceof RemoteError) || error.isRetryable) throw error;
+    if (error.code === "MetadataTooLarge") throw metadataTooLarge(error);
     const simpler = findSimpler(upload, error);
     if (simpler !== undefined) return await uploadObject(remote, simpler);
     if (error.status !== 501 || !isConditional) throw error;
@@ -45,11 +46,20 @@ export async function uploadObject(remote: RemoteBucket, upload: Upload): Promis
   }
 }
 
+/**
+ * Explains a refusal of the metadata. The marker is never omitted to make room, because a copy
+ * without it looks like another writer's object, which later writes and deletions leave in place.
+ */
+function metadataTooLarge(cause: RemoteError): RemoteError {
+  const message = `the user metadata and the entry ${USER_PREFIX}${MARKER_NAME} exceed the ` +
+    "target's size limit together: shorten the object's metadata";
+  return new RemoteError(cause.code, message, { cause });
+}
+
 /** Returns the upload without the feature that the target refused, if it can do without it. */
 function findSimpler(upload: Upload, { code, message }: RemoteError): Upload | undefined {
-  const { info, marker } = upload;
+  const { info } = upload;
   const { checksum, ...unchecked } = info.meta;
-  if (code === "MetadataTooLarge") return marker && { ...upload, marker: undefined };
   if (checksum !== undefined && code !== "BadDigest" && /checksum/i.test(message)) {
     return { ...upload, info: { ...info, meta: unchecked } };
   }
@@ -91,7 +101,7 @@ async function objectHeaders(remote: RemoteBucket, { info, marker }: Upload): Pr
   const place = { ...remote.locate(info.key), size: info.size };
   return {
     ...metadataHeaders(info.meta),
-    ...(marker && { [USER_PREFIX + MARKER_NAME]: formatMarker(marker, place) }),
+    [USER_PREFIX + MARKER_NAME]: formatMarker(marker, place),
     ...(tags !== "" && { "x-amz-tagging": tags }),
     ...(hasLock && lockHeaders(activeLock(info.meta.lock))),
     ...(info.meta.encryption && { [ENCRYPTION_HEADER]: "AES256" }),

@@ -13,7 +13,7 @@ export async function withRetries<T>(
       return await work();
     } catch (error) {
       const isTransient = error instanceof RemoteError &&
-        (error.code === "Unreachable" || (error.isTemporary && (error.status ?? 0) >= 429));
+        (error.code === "Unreachable" || (error.isRetryable && (error.status ?? 0) >= 429));
       if (!isTransient || attempt === attemptsMax || signal?.aborted) throw error;
       await sleep(systemTimers, attempt * LIMITS.remoteRetryMs, signal);
     }

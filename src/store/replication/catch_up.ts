@@ -4,12 +4,13 @@
  * ever deletes anything on the target.
  */
 
+import { backoffMs } from "../../base/async/backoff.ts";
 import { eachLimited, yieldToEventLoop } from "../../base/async/concurrency.ts";
 import { sleep } from "../../base/async/timers.ts";
 import { LIMITS } from "../../base/limits.ts";
 import type { ListPosition } from "../object_store.ts";
 import { compareBucket } from "../remote/compare_bucket.ts";
-import { backoffMs, type KeyCopier, reasonOf, type TargetContext } from "./key_copier.ts";
+import { type KeyCopier, reasonOf, type TargetContext } from "./key_copier.ts";
 import type { Comparison } from "./progress.ts";
 import { commonPrefix, findRule } from "./targets.ts";
 
@@ -44,7 +45,11 @@ export class CatchUp {
     } catch (error) {
       if (signal.aborted || await copier.pauseIfDown()) return;
       comparison.error = reasonOf(error);
-      return await sleep(timers, backoffMs(this.#retries++, LIMITS.replicationProbeMsMax), signal);
+      return await sleep(
+        timers,
+        backoffMs(this.#retries++, LIMITS.replicationRetryMs, LIMITS.replicationProbeMsMax),
+        signal,
+      );
     }
     progress.comparison = undefined;
     progress.isBehind = false;
@@ -79,7 +84,7 @@ export class CatchUp {
     const { progress, target, timers, settleMs } = this.#options;
     if (progress.isBehind) return Math.abs(timers.now() - target.changedMs) >= settleMs;
     const intervalMs = progress.unlistedFailures > 0
-      ? backoffMs(this.#retries, LIMITS.replicationCompareRetryMsMax)
+      ? backoffMs(this.#retries, LIMITS.replicationRetryMs, LIMITS.replicationCompareRetryMsMax)
       : LIMITS.replicationCompareIntervalMs;
     return Math.abs(timers.now() - progress.comparedMs) >= intervalMs;
   }
@@ -87,7 +92,7 @@ export class CatchUp {
   async #copyDifferences(comparison: Comparison): Promise<void> {
     const { store, bucket, target, remote, copier, signal } = this.#options;
     const { after } = comparison;
-    const range = { prefix: commonPrefix(target), after };
+    const range = { prefix: commonPrefix(target), after, trustsListing: true };
     for await (const { differences, last } of compareBucket(store, bucket, remote, range)) {
       const outdated = differences.filter(({ key, kind }) =>
         kind !== "extra" && findRule(target, key) !== undefined

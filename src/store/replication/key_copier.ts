@@ -3,6 +3,7 @@
  * either side pauses all work. A failure of one object is recorded and retried with backoff.
  */
 
+import { backoffMs } from "../../base/async/backoff.ts";
 import { eachLimited } from "../../base/async/concurrency.ts";
 import { KeyedQueue } from "../../base/async/keyed_queue.ts";
 import { sleep, type Timers } from "../../base/async/timers.ts";
@@ -125,12 +126,13 @@ export class KeyCopier {
       (error instanceof RemoteError && error.code === "SourceDamaged");
     // The store records the damage when it sees it, and then stops serving the object.
     if (isDamaged) await store.verify({ bucket, key }).catch(() => {});
-    const isPermanent = error instanceof RemoteError && !error.isTemporary;
+    const isPermanent = error instanceof RemoteError && !error.isRetryable;
     if ((!isPermanent && await this.pauseIfDown()) || signal.aborted) return false;
     const reason = reasonOf(error);
     this.#forgetFailure(key);
     if (progress.failures.length < LIMITS.replicationFailuresMax) {
-      const retryAtMs = timers.now() + backoffMs(attempts, LIMITS.replicationObjectRetryMsMax);
+      const retryAtMs = timers.now() +
+        backoffMs(attempts, LIMITS.replicationRetryMs, LIMITS.replicationObjectRetryMsMax);
       progress.failures.push({ key, kind, reason, attempts: attempts + 1, retryAtMs });
       return true;
     }
@@ -157,7 +159,11 @@ export class KeyCopier {
     let isLogged = false;
     for (let reason: string | undefined = first; reason !== undefined;) {
       progress.outage = reason;
-      await sleep(timers, backoffMs(this.#pauses++, LIMITS.replicationProbeMsMax), signal);
+      await sleep(
+        timers,
+        backoffMs(this.#pauses++, LIMITS.replicationRetryMs, LIMITS.replicationProbeMsMax),
+        signal,
+      );
       reason = await this.#probe();
       if (signal.aborted) return;
       if (reason !== undefined && !isLogged) log.notice(`${name} is interrupted: ${reason}`);
@@ -180,11 +186,6 @@ export class KeyCopier {
     await remote.ping();
     return await store.findOutage("reads");
   }
-}
-
-/** Returns the exponential backoff after the given number of earlier retries. */
-export function backoffMs(retries: number, msMax: number): number {
-  return Math.min(LIMITS.replicationRetryMs * 2 ** retries, msMax);
 }
 
 export function reasonOf(error: unknown): string {

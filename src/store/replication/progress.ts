@@ -45,7 +45,10 @@ export interface Comparison {
   readonly startedMs: number;
   /** The last key that was compared and copied. */
   after?: string;
-  /** The number of unlisted failures before this comparison began to count them again. */
+  /**
+   * The value of `unlistedFailures` when this comparison started. The comparison resets that
+   * counter and recounts, so reports show the larger of the two numbers until it ends.
+   */
   readonly unlistedBefore: number;
   /** The reason why the comparison is not advancing. */
   error?: string | undefined;

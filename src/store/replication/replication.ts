@@ -65,7 +65,7 @@ export class Replication implements AsyncDisposable {
     this.targets = new TargetStore(options.store, options.cipher);
   }
 
-  /** The number of changes that this node had to copy when the job last ran. */
+  /** The total length of the queues that this node is responsible for, as of the last `refresh`. */
   get backlog(): number {
     return this.#backlog;
   }

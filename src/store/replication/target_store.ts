@@ -178,6 +178,11 @@ export class TargetStore {
     );
   }
 
+  /** Returns whether the target's stored credentials are readable and equal to those of `other`. */
+  async hasCredentials({ sealed }: ReplicationTarget, other: RemoteTarget): Promise<boolean> {
+    return (await this.#cipher.decrypt(sealed))?.text === credentialsText(other);
+  }
+
   async #matches(old: ReplicationTarget, spec: TargetSpec): Promise<boolean> {
     const textOf = ({ region, bytesPerSecond, rules }: ReplicationTarget | TargetSpec) =>
       JSON.stringify([
@@ -185,8 +190,7 @@ export class TargetStore {
         bytesPerSecond,
         rules.map(({ prefix, copiesDeletions }) => `${copiesDeletions} ${prefix}`).sort(),
       ]);
-    return old.isDeclared && textOf(old) === textOf(spec) &&
-      (await this.#cipher.decrypt(old.sealed))?.text === credentialsText(spec);
+    return old.isDeclared && textOf(old) === textOf(spec) && await this.hasCredentials(old, spec);
   }
 }
 

@@ -4,6 +4,7 @@ import type { Caller } from "../../auth/keyring.ts";
 import { S3Error } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import type { ObjectMeta, Tags } from "../../../store/object_store.ts";
+import { isMarkerEntry } from "../../../store/remote/marker.ts";
 import { findAcl } from "../acl/acl_headers.ts";
 import { accessKeyIdOf } from "../listing/owner.ts";
 import { checkHeaderText, isHeaderName } from "../../../base/http/header_text.ts";
@@ -114,6 +115,7 @@ function readStoredHeaders(
 
 /**
  * Parses user metadata. As in S3, its size is the total bytes of the values and unprefixed names.
+ * The marker of a replica is not counted, so that every object can be replicated to zs3.
  */
 function readUserMetadata(headers: Headers): Readonly<Record<string, string>> {
   const entries: [string, string][] = [];
@@ -124,7 +126,7 @@ function readUserMetadata(headers: Headers): Readonly<Record<string, string>> {
     const name = header.slice(USER_METADATA_PREFIX.length);
     const decoded = decodeWord(checkHeaderText(header, value));
     entries.push([name, decoded]);
-    bytes += name.length + decoded.length;
+    if (!isMarkerEntry(name, decoded)) bytes += name.length + decoded.length;
   }
   if (bytes > LIMITS.userMetadataBytesMax) {
     throw new S3Error("MetadataTooLarge", {

@@ -58,7 +58,7 @@ export async function readAllSettings(
       return document && parse(document);
     } catch (error) {
       const isLocal = error instanceof S3Error ||
-        (error instanceof RemoteError && !error.isTemporary);
+        (error instanceof RemoteError && !error.isRetryable);
       if (!isLocal) throw error;
       report(`${bucket}: its ${resource} setting cannot be imported: ${error.message}`);
       return undefined;

@@ -6,7 +6,7 @@ import { LIMITS } from "../../../base/limits.ts";
 import { EtagHash, isContentHash } from "../../../store/etag_hash.ts";
 import { checkKey } from "../../../store/names.ts";
 import type * as api from "../../../store/object_store.ts";
-import { isSecureOrigin } from "../../../store/remote/copy_object.ts";
+import { findTransportError } from "../../../store/remote/private_transport.ts";
 import { DESCRIBE_HEADERS, type RemoteBucket } from "../../../store/remote/remote_bucket.ts";
 import { RemoteError, unlessStatus } from "../../../store/remote/remote_error.ts";
 import { parseRemoteObject, type RemoteObject } from "../../../store/remote/remote_object.ts";
@@ -80,9 +80,8 @@ export class RemoteSource implements ImportSource {
     const object = parseRemoteObject(remote.locate(key), headers);
     // AWS encrypts every object, so the marker decides whether the original was encrypted.
     const isEncrypted = object.marker?.isEncrypted ?? object.isEncrypted;
-    if (isEncrypted && !isSecureOrigin(remote.client.origin)) {
-      throw new Error("an encrypted object is not read over plain http: use an https URL");
-    }
+    const insecure = isEncrypted && findTransportError(remote.client.origin);
+    if (insecure) throw insecure;
     const etag = originalEtag(object);
     const parts = await readParts(etag, object, head);
     const tags = object.hasTags ? await read(() => remote.findTags(key, remoteId)) : undefined;
@@ -197,7 +196,7 @@ async function read<T>(request: () => Promise<T>): Promise<T> {
 }
 
 function asStop(cause: unknown): unknown {
-  if (!(cause instanceof RemoteError && cause.isTemporary)) return cause;
+  if (!(cause instanceof RemoteError && cause.isRetryable)) return cause;
   return new ImportStopped(`${cause.message}. Run the command again to resume`, { cause });
 }
 

@@ -55,12 +55,16 @@ async function withIntactInline(
   return record;
 }
 
-/** Restores the inline bytes of this node's records of an object from the other members. */
+/**
+ * Restores the inline bytes of this node's records of an object from the other members. Returns
+ * whether another member's bytes were used.
+ */
 export async function repairInline(
   { records, fetchCopies }: InlineRepairOptions,
   { bucket, key, modifiedMs }: Target & Pick<ObjectInfo, "modifiedMs">,
   aside: () => string,
-): Promise<void> {
+): Promise<boolean> {
+  let usedPeer = false;
   for (const own of listRecords(records, { bucket, key })) {
     if (own.inline === undefined || objectInfo(own).modifiedMs !== modifiedMs) continue;
     // An intact record may come from the cache, while the row on the disk is damaged.
@@ -72,9 +76,11 @@ export async function repairInline(
       if (inline === undefined || findInlineDamage({ ...own, inline }) !== undefined) continue;
       await Deno.writeFile(aside(), own.inline);
       await records.rewriteInline(own, inline);
+      usedPeer = true;
       break;
     }
   }
+  return usedPeer;
 }
 
 /** Returns this node's records of all versions of a key. */

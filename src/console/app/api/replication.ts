@@ -42,7 +42,9 @@ export interface NewRule {
   readonly bytesPerSecond: number | undefined;
 }
 
-export type Capabilities = Readonly<Record<"hasTags" | "hasLock" | "hasEncryption", boolean>>;
+export type Capabilities = Readonly<
+  Record<"hasTags" | "hasLock" | "isLockDenied" | "hasEncryption", boolean>
+>;
 
 const PATH = "/_zs3/replication";
 

@@ -3,7 +3,7 @@
  */
 
 import type { Flag } from "./flag.ts";
-import { integer, parseBandwidth, parseRegion, parseSwitch, parseText } from "./values.ts";
+import { integer, parseBandwidth, parseRemoteRegion, parseSwitch, parseText } from "./values.ts";
 
 export const COMMAND_FLAGS = {
   "check-rate": {
@@ -101,7 +101,7 @@ export const COMMAND_FLAGS = {
     group: "Replication",
     help: "Region of the other server. By default it is discovered.",
     placeholder: "NAME",
-    parse: parseRegion,
+    parse: parseRemoteRegion,
     isCommandLineOnly: true,
   },
   "remote-access-key": {

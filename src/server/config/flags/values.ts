@@ -7,6 +7,7 @@ import type { KeyPair, Role } from "../../../api/auth/keyring.ts";
 import { type MasterKey, parseMasterKeys } from "../../../store/encryption/master_keys.ts";
 import { isOperatorBucketName } from "../../../store/names.ts";
 import type { Quota } from "../../../store/quota.ts";
+import { isRemoteRegion } from "../../../store/remote/target_url.ts";
 import type { AnonymousAccess } from "../../../store/rules/public_policy.ts";
 import { ValueError } from "../usage_error.ts";
 
@@ -235,6 +236,11 @@ export const parseDomains = list((text): readonly string[] =>
  */
 export function parseRegion(text: string): string {
   if (/^[0-9A-Za-z_-]{1,64}$/.test(text)) return text;
+  throw new ValueError("must be a region name such as us-east-1");
+}
+
+export function parseRemoteRegion(text: string): string {
+  if (isRemoteRegion(text)) return text;
   throw new ValueError("must be a region name such as us-east-1");
 }
 

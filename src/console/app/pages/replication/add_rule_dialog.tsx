@@ -15,6 +15,9 @@ const LIMITATIONS: readonly (readonly [keyof Capabilities, string])[] = [
   ["hasEncryption", "The target does not support SSE-S3, so encrypted objects are not copied."],
 ];
 
+const LOCK_DENIED = "The credentials lack the permission s3:GetBucketObjectLockConfiguration, so " +
+  "objects with retention or a legal hold are not copied.";
+
 const EMPTY = {
   bucket: "",
   url: "",
@@ -50,7 +53,9 @@ export function AddRuleDialog({ onClose, onAdded }: AddRuleDialogProps) {
       prefix: form.prefix || undefined,
       copiesDeletions,
     });
-    const notes = LIMITATIONS.filter(([name]) => !capabilities[name]).map(([, text]) => text);
+    const notes = LIMITATIONS.filter(([name]) => !capabilities[name]).map(([name, text]) =>
+      name === "hasLock" && capabilities.isLockDenied ? LOCK_DENIED : text
+    );
     notify(["Added the rule.", ...notes].join(" "));
     onAdded();
   };
