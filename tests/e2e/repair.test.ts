@@ -82,6 +82,23 @@ Deno.test("a peer's scrub repairs blocks and records from another node, and name
   assertEquals((await first.send("GET", "/bkt/lost")).bytes, lost);
 });
 
+Deno.test("a peer with a damaged record passes the damage on to no other node", async () => {
+  await using dir = await TempDir.make();
+  await using first = await ScrubbedServer.start(`${dir.path}/a`, ...NODE);
+  const bootstrap = `--bootstrap=${new URL(first.url).host}`;
+  await using second = await ScrubbedServer.start(`${dir.path}/b`, ...NODE, bootstrap);
+  const count = (node: ScrubbedServer, bytes: Uint8Array) =>
+    queryRecords(node, "SELECT 1 FROM bodies WHERE inline = ?", bytes).length;
+  await first.enableVersioning();
+  const old = await first.put("/bkt/small", SMALL);
+  await until(() => count(first, SMALL) > 0 && count(second, SMALL) > 0, "both records");
+  await second.restart(() => damageRecords(second));
+  // The overwrite copies the previous version from this node's record into a history record.
+  await second.put("/bkt/small", "new");
+  assertEquals((await first.send("GET", `/bkt/small?versionId=${old}`)).bytes, SMALL);
+  assertEquals(count(first, flipped(SMALL)), 0);
+});
+
 Deno.test("with PostgreSQL, the scrub repairs blocks from another node and names other damage", async () => {
   if (!hasPostgres()) return;
   await using postgres = await LocalPostgres.startTemporary(false);
