@@ -136,6 +136,7 @@ async function measureLag(isShared: boolean): Promise<void> {
   for (let round = 0; round < ROUNDS; round++) rates.push(await putRate(source));
   const perSecond = median(rates) / 2;
   await command(source, "add", "bench", `--to=${target.url}/bench/copy`);
+  await putRate(source); // Warms up the code that copies.
   await untilCurrent(source);
   const total = Math.ceil(perSecond * SECONDS);
   const startMs = performance.now();

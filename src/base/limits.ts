@@ -404,6 +404,7 @@ export const LIMITS = {
   replicationCachedMax: 1000, // the entries in each cache of settings, credentials and progress
   replicationIntervalMs: 5_000, // the interval for noticing takeovers and full queues
   replicationPollMs: 250, // the polling interval of an idle queue, which bounds the usual lag
+  replicationSweepMsMin: 100, // collects changes into bursts, which share commits on both sides
   replicationSaveMs: 1_000, // the interval at which progress is stored and read again
   replicationBatchMax: 500, // entries read from a queue per batch
   replicationConcurrency: 32, // objects copied at the same time

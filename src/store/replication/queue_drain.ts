@@ -5,6 +5,7 @@
 
 import type { Background } from "../../base/async/background.ts";
 import { Semaphore } from "../../base/async/semaphore.ts";
+import { sleep } from "../../base/async/timers.ts";
 import { LIMITS } from "../../base/limits.ts";
 import type { EventQueue, QueuedEvent } from "../model.ts";
 import type { KeyCopier, TargetContext } from "./key_copier.ts";
@@ -39,18 +40,22 @@ export class QueueDrain {
 
   /** Starts to copy every queued key. Resolves when no entry is left to start. */
   async run(): Promise<void> {
-    const { store: { index }, copier, signal } = this.#options;
+    const { store: { index }, copier, timers, signal } = this.#options;
     let after: QueuedEvent | undefined;
     while (!signal.aborted) {
       await this.#removeFinished();
       await copier.ready();
+      const startMs = timers.elapsed();
       const events = await index.listEvents(this.#queue, LIMITS.replicationBatchMax, after);
       this.#hasSeenEntries ||= events.length > 0;
       const idle = events.filter(({ key }) => !this.#busy.has(key));
       for (const [key, ofKey] of Map.groupBy(idle, ({ key }) => key)) await this.#start(key, ofKey);
       // Each sweep starts again at the front, where entries that were skipped or failed remain.
       after = events.length < LIMITS.replicationBatchMax ? undefined : events.at(-1);
-      if (after === undefined && idle.length === 0) return;
+      if (after !== undefined) continue;
+      if (idle.length === 0) return;
+      const restMs = startMs + LIMITS.replicationSweepMsMin - timers.elapsed();
+      if (restMs > 0) await sleep(timers, restMs, signal);
     }
   }
 
