@@ -1,7 +1,6 @@
 /** Tests the web console in a real browser against a real server. Skipped without Chromium. */
 
 import { chromium } from "../support/browser.ts";
-import { checkAccessibility } from "./accessibility.ts";
 import { visitRemotely } from "./remote_access.ts";
 import { resistHostileObjects } from "./hostile.ts";
 import { useObjects } from "./objects.ts";
@@ -19,7 +18,6 @@ const PARTS = {
   "status": watchStatus,
   "users": manageUsers,
   "remote access": visitRemotely,
-  "accessibility and scale": checkAccessibility,
   "hostile objects": resistHostileObjects,
 } satisfies Record<string, (t: Deno.TestContext) => Promise<void>>;
 

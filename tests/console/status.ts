@@ -6,6 +6,7 @@ import { ConsoleVisit, stepsOf } from "../support/console_visit.ts";
 import { flipByte } from "../support/flip_byte.ts";
 import { Program } from "../support/program.ts";
 import { ThreadConnections, THREADS } from "../support/thread_connections.ts";
+import { findViolations } from "./access/axe.ts";
 
 const ROOT = { accessKeyId: "root", secretKey: "root-secret" };
 const ROOT_FLAGS = ["--access-key=root", "--secret-key=root-secret"];
@@ -105,6 +106,7 @@ export async function watchStatus(t: Deno.TestContext): Promise<void> {
     await second.stop("SIGKILL");
     await page.reload();
     await visit.sees("1 of 2 online");
+    assertEquals(await findViolations(visit.page), []);
     const [nodes, problems] = await read(".status-page > *");
     assertMatch(nodes, /^Nodes\s.*this node\s+Online/s);
     assertMatch(nodes, /Unreachable last seen (just now|\d+ \w+ ago)/);

@@ -1,6 +1,7 @@
 /** Tests single sign-on in Chromium against a real OpenID Connect provider. */
 
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
+import { findViolations } from "../console/access/axe.ts";
 import { allow, endpointOf, policy, TestUser } from "../support/actions.ts";
 import { chromium } from "../support/browser.ts";
 import { ConsoleVisit, stepsOf } from "../support/console_visit.ts";
@@ -105,6 +106,7 @@ Deno.test({ name: "console: single sign-on", ignore: chromium === undefined }, a
     await visit.press(BUTTON);
     await logIn("bob");
     await visit.sees("You are signed in as bob, but no policy gives you access");
+    assertEquals(await findViolations(visit.page), []);
     assertEquals(await page.evaluate("localStorage.length"), 0);
     await visit.follow("Sign out of <b>Acme</b>");
     await visit.press("Yes, sign me out");
@@ -119,6 +121,7 @@ Deno.test({ name: "console: single sign-on", ignore: chromium === undefined }, a
     await visit.sees("notes.txt");
     await page.locator(`.breadcrumbs a[href="#/objects/files/"]`).click();
     await visit.sees("limited to some of its folders");
+    assertEquals(await findViolations(visit.page), []);
     await visit.follow("files/home/ann/");
     await visit.sees("notes.txt");
     assertEquals(page.url(), `${url}/#/objects/files/home/ann/`);
