@@ -10,6 +10,7 @@ import {
 } from "../../src/standalone/files/key_path.ts";
 import { isPortableName } from "../../src/base/disk/disk_names.ts";
 import { isKey } from "../../src/store/names.ts";
+import { CODE_POINT } from "../support/code_point.ts";
 
 /** Key fragments that exercise every rule and boundary of the mapping. */
 const piece = fc.oneof(
@@ -43,7 +44,7 @@ const piece = fc.oneof(
     )
       .map(([unit, count]) => unit.repeat(count)),
   },
-  { weight: 1, arbitrary: fc.string({ unit: "binary" }) },
+  { weight: 1, arbitrary: fc.string({ unit: CODE_POINT }) },
 );
 const key = fc.array(piece, { minLength: 1, maxLength: 10 }).map((pieces) => pieces.join(""))
   .filter(isKey);

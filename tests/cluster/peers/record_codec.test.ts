@@ -17,9 +17,10 @@ import {
 } from "../../../src/cluster/peers/records/record.ts";
 import type { Json } from "../../../src/base/json.ts";
 import { object, record, version } from "./bench.ts";
+import { CODE_POINT } from "../../support/code_point.ts";
 
 const KEY = fc.oneof(
-  fc.string({ unit: "binary", minLength: 1, maxLength: 40 }),
+  fc.string({ unit: CODE_POINT, minLength: 1, maxLength: 40 }),
   fc.constantFrom("\0", "\x01\x02", "__proto__", "a/\u{10ffff}", "\ufffd", " ", "é".repeat(512)),
 ).filter(isKey);
 
