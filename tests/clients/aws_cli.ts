@@ -140,8 +140,8 @@ async function syncUpAndDown(aws: Aws, program: Program, step: Running["step"]):
     await assertSameTreeSoon(stored, tree);
   });
 
-  await step("a second sync up transfers nothing", async () => {
-    assertEquals(await aws.run("s3", "sync", "tree", "s3://tree/up"), "");
+  await step("a second sync up reads all list pages and transfers nothing", async () => {
+    assertEquals(await aws.run("s3", "sync", "tree", "s3://tree/up", "--page-size=30"), "");
   });
 
   await step("sync down restores every byte, and a second one transfers nothing", async () => {

@@ -5,9 +5,12 @@ import { TempDir } from "../support/temp_dir.ts";
 import { findTool, runTool } from "../support/tools.ts";
 
 const tool = findTool("python3", ["-c", "import boto3; print('boto3', boto3.__version__)"]);
-const SCRIPTS = { "boto3": "boto3_session.py", "boto3 for users": "iam_session.py" };
+const SCRIPTS = [
+  { name: "boto3", script: "boto3_session.py" },
+  { name: "boto3 for users", script: "iam_session.py", usual: "http" },
+];
 
-for (const [name, script] of Object.entries(SCRIPTS)) {
+for (const { name, script, usual } of SCRIPTS) {
   testOverBothSchemes(name, async ({ program }) => {
     if (tool === undefined) return;
     await using temp = await TempDir.make();
@@ -22,5 +25,5 @@ for (const [name, script] of Object.entries(SCRIPTS)) {
     };
     const { pathname } = new URL(script, import.meta.url);
     await runTool(tool, [decodeURIComponent(pathname)], { environment, cwd: temp.path });
-  }, { ignore: tool === undefined });
+  }, { ignore: tool === undefined, usual });
 }

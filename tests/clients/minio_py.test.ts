@@ -3,6 +3,7 @@
  * extracts.
  */
 
+import { IS_EXHAUSTIVE } from "../support/exhaustive.ts";
 import { LocalCluster } from "../support/local_cluster.ts";
 import type { Program } from "../support/program.ts";
 import { testOverBothSchemes } from "../support/schemes.ts";
@@ -15,6 +16,7 @@ async function run({ url, authorityFile }: Program): Promise<void> {
   if (tool === undefined) return;
   const environment = {
     ENDPOINT: url,
+    FILES: IS_EXHAUSTIVE ? "500" : "100", // More than one batch of the extraction.
     ...(authorityFile !== undefined && { AUTHORITY: authorityFile }),
   };
   await runTool(tool, [SCRIPT], { environment });

@@ -10,7 +10,7 @@ from minio.commonconfig import SnowballObject
 
 BUCKET = "snowball"
 CONTENTS = {
-    **{f"logs/{n:04}.txt": b"line\n" * n for n in range(500)},
+    **{f"logs/{n:04}.txt": b"line\n" * n for n in range(int(os.environ["FILES"]))},
     "größe/" + "long" * 50: b"not ASCII",
     "large.bin": hashlib.shake_128(b"large").digest(7 * 1024 * 1024),
 }

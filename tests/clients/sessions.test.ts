@@ -50,4 +50,4 @@ testOverBothSchemes("deltalake, polars and pyarrow", async ({ program }) => {
     ...(authority !== undefined && { AWS_CA_BUNDLE: authority, SSL_CERT_FILE: authority }),
   };
   await runTool(python, [decodeURIComponent(TABLES.pathname)], { environment });
-}, { ignore: python === undefined, flags: ["--buckets=tables"] });
+}, { ignore: python === undefined, flags: ["--buckets=tables"], usual: "https" });

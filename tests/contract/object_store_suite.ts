@@ -1,5 +1,6 @@
 /** Tests the ObjectStore contract. Every implementation runs this suite unchanged. */
 
+import { IS_EXHAUSTIVE } from "../support/exhaustive.ts";
 import { bucketTests } from "./object_store/buckets.ts";
 import { copyTests } from "./object_store/copies.ts";
 import { concurrencyTests } from "./object_store/concurrency.ts";
@@ -20,29 +21,42 @@ import { markerTests } from "./object_store/markers.ts";
 
 export type { StoreFixture, SuiteOptions };
 
+const TOPICS = {
+  buckets: bucketTests,
+  objects: objectTests,
+  keys: keyTests,
+  lists: listTests,
+  conditions: conditionTests,
+  copies: copyTests,
+  uploads: uploadTests,
+  completions: completionTests,
+  concurrency: concurrencyTests,
+  versions: versionTests,
+  locks: lockTests,
+  encryption: encryptionTests,
+  markers: markerTests,
+  imported: importedTests,
+  large: largeTests,
+  model: modelTests,
+};
+
+type Topic = keyof typeof TOPICS;
+
+interface TopicOptions {
+  /** The topics to test unless `ZS3_TEST_EXHAUSTIVE` is set. The default is all topics. */
+  readonly usual?: readonly Topic[] | undefined;
+}
+
 /**
  * Registers the tests. `openStore` opens an empty store for each test, which then disposes of it.
  */
 export function objectStoreSuite(
   name: string,
   openStore: () => Promise<StoreFixture>,
-  options: SuiteOptions = {},
+  options: SuiteOptions & TopicOptions = {},
 ): void {
   const suite = new Suite(name, openStore, options);
-  bucketTests(suite);
-  objectTests(suite);
-  keyTests(suite);
-  listTests(suite);
-  conditionTests(suite);
-  copyTests(suite);
-  uploadTests(suite);
-  completionTests(suite);
-  concurrencyTests(suite);
-  versionTests(suite);
-  lockTests(suite);
-  encryptionTests(suite);
-  markerTests(suite);
-  importedTests(suite);
-  largeTests(suite);
-  modelTests(suite);
+  for (const [topic, register] of Object.entries(TOPICS)) {
+    if (IS_EXHAUSTIVE || (options.usual?.includes(topic as Topic) ?? true)) register(suite);
+  }
 }

@@ -9,11 +9,25 @@ import { openTemporaryStore } from "../support/temporary_store.ts";
 import { objectStoreSuite } from "./object_store_suite.ts";
 
 const SYSTEMS: OtherSystem[] = IS_EXHAUSTIVE ? ["hfs", "windows"] : ["hfs"];
+/** The topics in which the names of files or the durability can change the outcome. */
+const TOPICS = [
+  "buckets",
+  "objects",
+  "keys",
+  "lists",
+  "copies",
+  "uploads",
+  "completions",
+  "concurrency",
+  "versions",
+  "imported",
+  "model",
+] as const;
 
 for (const system of SYSTEMS) {
   objectStoreSuite(`FileStore, ${system}`, () =>
     openTemporaryStore((dataDir) => ({
       files: otherDisk(dataDir, system),
       durability: "relaxed",
-    })));
+    })), { usual: TOPICS });
 }

@@ -5,6 +5,7 @@
 
 import { assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { PERMISSIONS } from "../../scripts/build/compile.ts";
+import { IS_EXHAUSTIVE } from "../support/exhaustive.ts";
 import { type Outcome, Program } from "../support/program.ts";
 import { TempDir } from "../support/temp_dir.ts";
 import { until } from "../support/until.ts";
@@ -97,7 +98,10 @@ function loadedModules({ roots, modules }: Graph): ReadonlySet<string> {
   return found;
 }
 
-Deno.test("a build without the Deno runtime fails and says how to run the bundle", async () => {
+// Only the soak tier has time for a second build. Without the runtime, `.ci/run` takes this path.
+Deno.test("a build without the Deno runtime fails and says how to run the bundle", {
+  ignore: !IS_EXHAUSTIVE,
+}, async () => {
   await using temp = await TempDir.make();
   await using proxy = Deno.serve(
     { hostname: "127.0.0.1", port: 0, onListen() {} },

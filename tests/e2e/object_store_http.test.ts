@@ -3,32 +3,39 @@
 import { deleteEverything } from "../contract/http_store/delete_everything.ts";
 import { HTTP_STORE_LACKS, HttpStore } from "../contract/http_store.ts";
 import { objectStoreSuite } from "../contract/object_store_suite.ts";
-import { Program } from "../support/program.ts";
+import { IS_EXHAUSTIVE } from "../support/exhaustive.ts";
+import { HTTP_LISTENER, Program } from "../support/program.ts";
 
 const CREDENTIALS = { accessKey: "minioadmin", secretKey: "minioadmin", region: "eu-central-1" };
+/** The topics that depend on the listener: request targets, headers, bodies and ranges. */
+const LISTENER_TOPICS = ["objects", "keys", "conditions", "copies", "uploads", "large"] as const;
 
-let program: Program | undefined;
+for (const listener of IS_EXHAUSTIVE ? ["deno", "node"] : [HTTP_LISTENER]) {
+  let program: Program | undefined;
 
-// All tests share one server, and each test deletes its buckets.
-Deno.test.beforeAll(async () => {
-  program = await Program.start({ flags: [`--region=${CREDENTIALS.region}`] });
-});
-
-Deno.test.afterAll(async () => {
-  await program?.[Symbol.asyncDispose]();
-});
-
-objectStoreSuite("HTTP to the program", () => {
-  if (program === undefined) throw new Error("the program isn't running");
-  const store = new HttpStore(program.url, CREDENTIALS);
-  return Promise.resolve({
-    store,
-    async [Symbol.asyncDispose]() {
-      await deleteEverything(store);
-      await store[Symbol.asyncDispose]();
-    },
+  // All tests share one server, and each test deletes its buckets.
+  Deno.test.beforeAll(async () => {
+    const flags = [`--region=${CREDENTIALS.region}`, `--http=${listener}`];
+    program = await Program.start({ flags });
   });
-}, {
-  lacks: { ...HTTP_STORE_LACKS, locks: "the next test needs an empty server" },
-  isServerShared: true,
-});
+
+  Deno.test.afterAll(async () => {
+    await program?.[Symbol.asyncDispose]();
+  });
+
+  objectStoreSuite(`HTTP to the ${listener} listener`, () => {
+    if (program === undefined) throw new Error("the program isn't running");
+    const store = new HttpStore(program.url, CREDENTIALS);
+    return Promise.resolve({
+      store,
+      async [Symbol.asyncDispose]() {
+        await deleteEverything(store);
+        await store[Symbol.asyncDispose]();
+      },
+    });
+  }, {
+    lacks: { ...HTTP_STORE_LACKS, locks: "the next test needs an empty server" },
+    isServerShared: true,
+    usual: listener === "node" ? LISTENER_TOPICS : undefined,
+  });
+}

@@ -43,5 +43,7 @@ if (url !== undefined) {
   }, {
     lacks: { ...HTTP_STORE_LACKS, locks: "the next test needs an empty server" },
     isServerShared: true,
+    // contract/postgres_store tests all topics on this engine, and object_store_http over HTTP.
+    usual: ["buckets", "objects", "conditions", "copies", "uploads", "large"],
   });
 }

@@ -11,6 +11,7 @@ import { openFileStore } from "../../src/standalone/file_store.ts";
 import { diskFiles, type Files } from "../../src/base/disk/files.ts";
 import type { ObjectMeta, ObjectStore } from "../../src/store/object_store.ts";
 import { md5Of, pattern, readBytes } from "../contract/object_store/support.ts";
+import { IS_EXHAUSTIVE } from "../support/exhaustive.ts";
 import { otherDisk, type OtherSystem } from "../support/other_disk.ts";
 import { type FaultMode, FaultyDisk } from "./faulty.ts";
 
@@ -119,9 +120,14 @@ const VERSIONED: readonly Scenario[] = [
   },
 ];
 
+/** Outside the soak tier, every scenario runs with a crash, but only these with a single fault. */
+const WITH_SINGLE_FAULT =
+  /object replaces a (small|large) one|directory are deleted|upload|is promoted/;
+
 for (const mode of ["once", "onwards"] as const) {
   const versioned = VERSIONED.map((scenario) => ({ ...scenario, isVersioned: true }));
   for (const scenario of [...SCENARIOS, ...versioned]) {
+    if (mode === "once" && !IS_EXHAUSTIVE && !WITH_SINGLE_FAULT.test(scenario.name)) continue;
     Deno.test(`${scenario.name}, operations fail ${mode}`, async () => {
       let n = 1;
       while (await runWithFault(scenario, n, mode)) n++;

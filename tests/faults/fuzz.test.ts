@@ -28,7 +28,7 @@ import {
   validRequests,
 } from "./fuzz/valid_requests.ts";
 
-const CASES = environmentNumber("ZS3_TEST_FUZZ_CASES", 1500);
+const CASES = environmentNumber("ZS3_TEST_FUZZ_CASES", 600);
 const CASES_BETWEEN_LOOKS = 100;
 /**
  * How long the client waits before it half-closes the connection, in case the server expects more

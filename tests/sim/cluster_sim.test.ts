@@ -3,10 +3,11 @@
  * cause a failure. `ZS3_TEST_NEW_SEEDS=20` adds 20 random seeds.
  */
 
+import { IS_EXHAUSTIVE } from "../support/exhaustive.ts";
 import { environmentNumber } from "../support/seed.ts";
 import { testSeeds } from "./seeds.ts";
 
-const SEEDS_PER_TEST = 25;
+const SEEDS_PER_TEST = IS_EXHAUSTIVE ? 25 : 10;
 const TESTS = environmentNumber("ZS3_TEST_SEEDS_FACTOR", 1);
 /** quick.test.ts runs the seeds before this one. */
 const FIRST_SEED = 6;

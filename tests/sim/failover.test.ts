@@ -4,10 +4,11 @@
  */
 
 import { assert } from "@std/assert";
+import { IS_EXHAUSTIVE } from "../support/exhaustive.ts";
 import { runScenario } from "./scenarios.ts";
 
 const FAILOVER_MS_MAX = 2_000;
-const SEEDS = 16;
+const SEEDS = IS_EXHAUSTIVE ? 16 : 6;
 
 for (let seed = 1; seed <= SEEDS; seed++) {
   Deno.test(`the other nodes resume serving within 2 s when a node dies, seed ${seed}`, async () => {

@@ -5,6 +5,7 @@
 
 import { createHash } from "node:crypto";
 import { patternBytes } from "./bytes.ts";
+import { IS_EXHAUSTIVE } from "./exhaustive.ts";
 import { NASTY_FILE_NAMES } from "./names.ts";
 import { until } from "./until.ts";
 
@@ -22,12 +23,13 @@ export interface TreeOptions {
   readonly without?: RegExp;
 }
 
+/** Only the soak tier has time for more files than one list page holds. */
 export const BIG_TREE: TreeOptions = {
-  realFiles: 1200,
+  realFiles: IS_EXHAUSTIVE ? 1200 : 40,
   largeFileBytes: [8 * MiB, 8 * MiB + 1, 21 * MiB + 12_345],
 };
 export const SMALL_TREE: TreeOptions = {
-  realFiles: 150,
+  realFiles: IS_EXHAUSTIVE ? 150 : 40,
   largeFileBytes: [8 * MiB, 17 * MiB + 1],
 };
 
