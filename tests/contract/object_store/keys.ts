@@ -4,6 +4,7 @@
 
 import { assertEquals } from "@std/assert";
 import { compareUtf8, isKey } from "../../../src/store/names.ts";
+import type { ObjectStore } from "../../../src/store/object_store.ts";
 import {
   assertCode,
   assertNames,
@@ -107,23 +108,24 @@ const NASTY_KEYS: readonly string[] = [
   "\u{1f600}".repeat(256),
   "%".repeat(1024),
   "\x01".repeat(1024),
+];
+
+const DEEP_KEYS: readonly string[] = [
   "y/".repeat(512),
   "/".repeat(1024),
   "y/".repeat(300) + "z".repeat(424),
 ];
 
 export function keyTests(suite: Suite): void {
-  suite.testInBucket("unusual keys are stored side by side as distinct objects", async (store) => {
-    for (const key of NASTY_KEYS) {
-      const info = await put(store, key, `of ${key}`);
-      assertEquals(info.key, key);
-    }
-    assertNames(await listNames(store), NASTY_KEYS.toSorted(compareUtf8));
-    for (const key of NASTY_KEYS) {
-      assertEquals((await store.head(at(key))).key, key);
-      assertEquals(await readText(store, key), `of ${key}`);
-    }
-  });
+  suite.testInBucket(
+    "unusual keys are stored side by side as distinct objects",
+    (store) => assertDistinct(store, NASTY_KEYS),
+  );
+
+  suite.testInBucket(
+    "keys with hundreds of levels are stored side by side with unusual keys",
+    (store) => assertDistinct(store, [...NASTY_KEYS, ...DEEP_KEYS]),
+  );
 
   suite.testInBucket("deleting keys in any order affects no other key", async (store) => {
     const keys = NASTY_KEYS.slice(0, 30);
@@ -180,8 +182,9 @@ export function keyTests(suite: Suite): void {
   });
 
   Deno.test("the unusual test keys are valid and distinct", () => {
-    assertEquals(NASTY_KEYS.filter((key) => !isKey(key)), []);
-    assertEquals(new Set(NASTY_KEYS).size, NASTY_KEYS.length);
+    const keys = [...NASTY_KEYS, ...DEEP_KEYS];
+    assertEquals(keys.filter((key) => !isKey(key)), []);
+    assertEquals(new Set(keys).size, keys.length);
   });
 }
 
@@ -190,4 +193,16 @@ function permutations<T>(items: readonly T[]): T[][] {
   return items.flatMap((item, index) =>
     permutations(items.toSpliced(index, 1)).map((rest) => [item, ...rest])
   );
+}
+
+async function assertDistinct(store: ObjectStore, keys: readonly string[]): Promise<void> {
+  for (const key of keys) {
+    const info = await put(store, key, `of ${key}`);
+    assertEquals(info.key, key);
+  }
+  assertNames(await listNames(store), keys.toSorted(compareUtf8));
+  for (const key of keys) {
+    assertEquals((await store.head(at(key))).key, key);
+    assertEquals(await readText(store, key), `of ${key}`);
+  }
 }

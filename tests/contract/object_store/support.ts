@@ -65,10 +65,11 @@ export interface SuiteOptions {
 }
 
 /**
- * Tests that make thousands of requests to explore an engine. CI runs them against every engine
- * directly, so they run through a server process only with `ZS3_TEST_EXHAUSTIVE`.
+ * Tests that make thousands of requests or directories to explore an engine. CI runs them against
+ * every engine directly, so they run through a server process only with `ZS3_TEST_EXHAUSTIVE`.
  */
-const EXHAUSTIVE = /in any order|any sequence of operations|a large bucket|however many versions/;
+const EXHAUSTIVE =
+  /in any order|any sequence of operations|a large bucket|however many versions|hundreds of levels/;
 
 export class Suite {
   readonly #name: string;
