@@ -68,6 +68,8 @@ def arrow_file_system() -> None:
         endpoint_override=host,
         allow_bucket_creation=True,
         allow_bucket_deletion=True,
+        connect_timeout=120,
+        request_timeout=120,  # The default of 3 seconds is too short for a busy machine.
         tls_ca_file_path=os.environ.get("AWS_CA_BUNDLE"),
     )
     s3.create_dir("arrow")
