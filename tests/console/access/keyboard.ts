@@ -163,8 +163,8 @@ export async function testKeyboard(t: Deno.TestContext, visit: ConsoleVisit, cli
   });
 
   await step("every row of a huge folder is reachable, and Tab leaves the list", async () => {
-    await page.setRequestInterception(true);
     page.on("request", answerEndlessListing);
+    await page.setRequestInterception(true);
     await visit.open("#/objects/endless/");
     await visit.sees(keyAt(0));
     await tabTo(keyAt(0));
@@ -197,6 +197,7 @@ function keyAt(index: number): string {
 }
 
 function answerEndlessListing(request): void {
+  if (request.interceptResolutionState().action === "disabled") return;
   const { searchParams, pathname } = new URL(request.url());
   if (pathname !== "/endless" || !searchParams.has("list-type")) return void request.continue();
   const first = Number(searchParams.get("continuation-token") ?? 0);

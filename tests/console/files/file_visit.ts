@@ -91,6 +91,8 @@ export async function startFileVisit(t: Deno.TestContext, resources: AsyncDispos
      */
     async intercept(handle: (request: HTTPRequest) => unknown) {
       const listener = async (request: HTTPRequest) => {
+        // A request can be reported just before interception starts, or just after it ends.
+        if (request.interceptResolutionState().action === "disabled") return;
         if (await handle(request) !== true) await request.continue();
       };
       page.on("request", listener);
