@@ -31,7 +31,7 @@ export class Statements {
   tuples<T extends readonly SqlValue[]>(sql: string, ...values: SqlValue[]): T[] {
     let statement = this.#preparedTuples.get(sql);
     if (statement === undefined) {
-      statement = this.#database.prepare(sql);
+      statement = this.#prepare(sql);
       statement.setReturnArrays(true);
       this.#preparedTuples.set(sql, statement);
     }
@@ -54,9 +54,17 @@ export class Statements {
   #statement(sql: string): Statement {
     let statement = this.#prepared.get(sql);
     if (statement === undefined) {
-      statement = this.#database.prepare(sql);
+      statement = this.#prepare(sql);
       this.#prepared.set(sql, statement);
     }
     return statement;
+  }
+
+  /**
+   * Hides a LIMIT parameter from the query planner with a unary plus. SQLite 3.53 otherwise
+   * compiles the statement again after every binding, which makes a short query 14 times slower.
+   */
+  #prepare(sql: string): Statement {
+    return this.#database.prepare(sql.replaceAll("LIMIT ?", "LIMIT +?"));
   }
 }
