@@ -58,21 +58,21 @@ export function putUserKey(
   }
   let key = user.keys.find((each) => each.id === id);
   if (key === undefined) {
-    requireRoomForKey(identities, user, id);
+    requireRoomForKey(user);
+    if (isKeyTaken(identities, id)) throw keyTaken(id);
     user.keys.push(key = { id, createdMs: nowMs, isActive: true, secret: "" });
   }
   if (unseal(dataKey, key.secret, id) !== secretKey) key.secret = seal(dataKey, secretKey, id);
   return { user, key };
 }
 
-/** Throws LimitExceeded or EntityAlreadyExists unless the user can be given this access key. */
-export function requireRoomForKey(identities: Identities, user: User, id: string): void {
+/** Throws LimitExceeded unless the user can be given another access key. */
+export function requireRoomForKey(user: User): void {
   if (user.keys.length >= LIMITS.userKeysMax) {
     throw new S3Error("LimitExceeded", {
       message: `Cannot exceed quota for AccessKeysPerUser: ${LIMITS.userKeysMax}`,
     });
   }
-  if (isKeyTaken(identities, id)) throw keyTaken(id);
 }
 
 export function keyTaken(id: string): S3Error {

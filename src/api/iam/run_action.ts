@@ -45,6 +45,8 @@ export async function runAction(
   const { identities } = await store.current();
   if (action.isChange) refuseSession(caller);
   const authorize = async (identities: Identities, caller: SignedCaller) => {
+    // No policy applies to a configured administrator, and finding the resource scans all users.
+    if (caller.role === "admin" && caller.identity === undefined) return;
     for (const resourceOf of [action.resourceOf, action.nextResourceOf]) {
       const resource = resourceOf?.({ input, identities, caller });
       if (resource !== undefined) {

@@ -4,6 +4,7 @@ import { S3Error } from "../../../base/errors.ts";
 import {
   ACCESS_KEY_RULE,
   isAccessKey,
+  isKeyTaken,
   isSecretKey,
   keyTaken,
   requireRoomForKey,
@@ -156,7 +157,9 @@ function createAccessKey(call: ActionCall): Result {
   if (!isAccessKey(id)) throw invalid(`The access key must ${ACCESS_KEY_RULE}.`);
   if (!isSecretKey(secretKey)) throw invalid(`The secret key must ${SECRET_KEY_RULE}.`);
   if (isConfigured(id)) throw keyTaken(id);
-  requireRoomForKey(identities, user, id);
+  requireRoomForKey(user);
+  // A generated access key has 80 random bits, so it need not be compared with those of all users.
+  if (input.has("AccessKeyId") && isKeyTaken(identities, id)) throw keyTaken(id);
   user.keys.push({ id, createdMs: nowMs, isActive: true, secret: sealSecret(secretKey, id) });
   return {
     AccessKey: {
