@@ -8,18 +8,19 @@ import type {
   ObjectStore,
   UploadInfo,
   UploadQuery,
-  VersionPosition,
+  VersionQuery,
 } from "./object_store.ts";
 
 /** Yields the versions of each key, newest first. */
 export async function* allVersions(
   store: Pick<ObjectStore, "listVersions">,
   bucket: string,
-  after?: VersionPosition,
+  options: Partial<Pick<VersionQuery, "prefix" | "after" | "skipsHashing">> = {},
 ): AsyncGenerator<ListedVersionEntry[]> {
   let versions: ListedVersionEntry[] = [];
+  let { after } = options;
   do {
-    const query = { prefix: "", delimiter: "", after, limit: LIMITS.listKeysMax };
+    const query = { prefix: "", ...options, delimiter: "", after, limit: LIMITS.listKeysMax };
     const page = await store.listVersions(bucket, query);
     for (const entry of page.entries) {
       if (entry.kind === "prefix") continue;

@@ -327,6 +327,11 @@ export interface ListQuery {
   readonly after: ListPosition;
   /** The maximum number of objects plus common prefixes. Zero yields an empty, untruncated page. */
   readonly limit: number;
+  /**
+   * Whether an object may be listed with the ETag "" if its file was added externally and has not
+   * been read yet. Its size is then that of the file, even if the file is encrypted.
+   */
+  readonly skipsHashing?: boolean;
 }
 
 export type ListPosition =
@@ -345,7 +350,7 @@ export interface ListPage {
   readonly next: ListPosition | undefined;
 }
 
-export interface VersionQuery {
+export interface VersionQuery extends Pick<ListQuery, "skipsHashing"> {
   readonly prefix: string;
   readonly delimiter: string;
   /**

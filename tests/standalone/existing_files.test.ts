@@ -1,11 +1,16 @@
 /** Tests listings and the indexer on directories that other programs have filled. */
 
-import { mkdirSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, rmSync, utimesSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
-import { assert, assertEquals } from "@std/assert";
+import { assert, assertEquals, assertRejects } from "@std/assert";
+import { systemClock } from "../../src/base/async/clock.ts";
+import { systemTimers } from "../../src/base/async/timers.ts";
 import { diskFiles } from "../../src/base/disk/files.ts";
 import { LIMITS } from "../../src/base/limits.ts";
+import { silentLog } from "../../src/base/log.ts";
 import { openFileStore } from "../../src/standalone/file_store.ts";
+import { Lifecycle } from "../../src/store/jobs/lifecycle.ts";
+import { Quotas } from "../../src/store/jobs/quotas/quotas.ts";
 import { listObjects } from "../../src/store/listing.ts";
 import { compareUtf8 } from "../../src/store/names.ts";
 import { put } from "../contract/object_store/support.ts";
@@ -33,7 +38,14 @@ async function openWith(keys) {
   const store = stack.use(await openFileStore({ dataDir: path, durability: "relaxed", files }));
   const openedKeys = () => [...new Set(opened.flatMap((file) => file.split("/bucket/")[1] ?? []))];
   const remove = (key) => rmSync(`${path}/bucket/${key}`, { force: true });
-  return Object.assign(stack, { store, indexer: store.index.indexer, write, remove, openedKeys });
+  return Object.assign(stack, {
+    path,
+    store,
+    indexer: store.index.indexer,
+    write,
+    remove,
+    openedKeys,
+  });
 }
 
 const namesOf = ({ entries }) => entries.map((entry) => entry.prefix ?? entry.object.key);
@@ -59,6 +71,39 @@ Deno.test("listing subfolders indexes one file of each, and reads none", async (
   const page = await world.store.list("bucket", { ...START, delimiter: "/", limit: 10 });
   assertEquals(namesOf(page), ["d0/", "d1/", "d2/", "d3/"]);
   assertEquals([world.indexer.progress.filesAdded, world.openedKeys()], [4, []]);
+});
+
+Deno.test("lifecycle lists only the prefixes of its rules, and reads only the files that are due", async () => {
+  await using world = await openWith(["logs/new", "logs/old", "logs/sub/old", "other/old"]);
+  const { store, path } = world;
+  for (const key of ["logs/old", "logs/sub/old", "other/old"]) {
+    utimesSync(`${path}/bucket/${key}`, 1000, 1000);
+  }
+  const expiration = { kind: "days", days: 2 };
+  const lifecycle = JSON.stringify([
+    { id: "nested", isEnabled: true, filter: { prefix: "logs/sub/" }, expiration },
+    { id: "logs", isEnabled: true, filter: { prefix: "logs/" }, expiration },
+    { id: "disabled", isEnabled: false, filter: {}, expiration },
+    { id: "uploads", isEnabled: true, filter: {}, uploadDays: 1 },
+  ]);
+  await store.updateBucket("bucket", { settings: { lifecycle } });
+  const job = new Lifecycle({ store, clock: systemClock, log: silentLog, dayMs: 86_400_000 });
+  await runJob(job, store);
+  assertEquals(world.openedKeys().sort(), ["logs/old", "logs/sub/old"]);
+  assertEquals(world.indexer.progress.filesAdded, 3);
+  const page = await store.list("bucket", { ...START, limit: 10 });
+  assertEquals(namesOf(page), ["logs/new", "other/old"]);
+});
+
+Deno.test("a quota counts existing files without reading them", async () => {
+  await using world = await openWith(numbered(10, (n) => `d${n % 2}/f${n}`));
+  const { store, path: folder } = world;
+  const options = { store, folder, clock: systemClock, timers: systemTimers, log: silentLog };
+  await using quotas = new Quotas(options);
+  const quota = { bytes: 10 * "d0/f100".length + 1, whenFull: "refuse" };
+  using _lastByte = await quotas.reserve("bucket", quota, 1);
+  await assertRejects(() => quotas.reserve("bucket", quota, 1), Error, "quota exceeded");
+  assertEquals(world.openedKeys(), []);
 });
 
 Deno.test("listings are correct while files change and the indexer runs", () =>

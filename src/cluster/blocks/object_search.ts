@@ -85,7 +85,7 @@ async function* walk(
 ): AsyncGenerator<StoredObject<BlockBlob>> {
   const after = afterKey === "" ? undefined : { key: afterKey, versionId: undefined };
   try {
-    for await (const versions of allVersions(store, bucket, after)) {
+    for await (const versions of allVersions(store, bucket, { after })) {
       for (const version of versions) {
         await pace(0);
         if (version.kind !== "object" || !isWanted(version.object)) continue;

@@ -3,9 +3,11 @@
  * whole and in no particular order, but the memory needed depends on the window alone.
  */
 
+import type { DirectoryEntry } from "../../base/disk/files.ts";
+import type { DirectoryRow } from "../../store/rows/catalog_rows.ts";
 import { compareUtf8 } from "../../store/names.ts";
 import type { FileTree } from "../files/file_tree.ts";
-import { directoryToPrefix, isPortablePath } from "../files/key_path.ts";
+import { directoryToPrefix, isEscapedName, isPortablePath } from "../files/key_path.ts";
 import { readFolder } from "../files/tree_walk.ts";
 import { contains, type KeyRange } from "./key_ranges.ts";
 
@@ -40,15 +42,22 @@ interface Entry {
 /** Throws if the directory is unreadable. Notes the entries that cannot be served. */
 export async function readWindow(
   tree: FileTree,
-  { bucket, path }: { readonly bucket: string; readonly path: string },
+  { bucket, path, prefix: parent }: DirectoryRow,
   { from, size, signal }: WindowQuery,
 ): Promise<DirectoryWindow> {
   let range: KeyRange = { from: "", to: undefined };
   let entries: Entry[] = [];
   // These folders may contain keys of the range although their prefixes sort outside it.
   const enclosing: Folder[] = [];
-  for await (const entry of readFolder(tree.rootOf(bucket), path)) {
+  const isPortable = isPortablePath(path);
+  const mayBeInRange = ({ name, kind }: DirectoryEntry) => {
     signal?.throwIfAborted();
+    if (isPortable || isEscapedName(name)) return true;
+    if (kind !== "directory") return contains(range, parent + name);
+    const prefix = `${parent}${name}/`;
+    return contains(range, prefix) || from.startsWith(prefix);
+  };
+  for await (const entry of readFolder(tree.rootOf(bucket), path, mayBeInRange)) {
     if (entry.kind === "file") {
       if (contains(range, entry.key)) entries.push({ place: entry.key });
     } else if (entry.kind === "folder") {

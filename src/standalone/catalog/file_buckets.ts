@@ -3,6 +3,7 @@
  * with its owner and settings.
  */
 
+import { TimeSlice } from "../../base/async/concurrency.ts";
 import { S3Error } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
 import type { CatalogChange } from "./catalog.ts";
@@ -29,7 +30,9 @@ export class FileBuckets {
       ...catalog.read.listBuckets().map((row) => row.name),
     ]);
     const buckets: BucketInfo[] = [];
+    const turn = new TimeSlice();
     for (const name of [...names].sort()) {
+      if (turn.isOver) await turn.rest();
       const bucket = await this.find(name);
       if (bucket !== undefined) buckets.push(bucket);
     }

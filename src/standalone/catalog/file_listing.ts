@@ -86,7 +86,9 @@ export class FileListing {
     versioning: BucketRow["versioning"],
   ): Promise<VersionPage> {
     const isVersioned = versioning !== null;
-    const newest = { ...query, after: positionOf(query) };
+    // Hashing a file gives it a new version ID, so a versioned listing cannot defer that.
+    const skipsHashing = query.skipsHashing === true && !isVersioned;
+    const newest = { ...query, after: positionOf(query), skipsHashing };
     return await this.#listFiles(bucket, newest, isVersioned, (page) => {
       const versions = versionsOfObjects(page);
       if (!isVersioned) return versions;
@@ -206,7 +208,7 @@ export class FileListing {
     const missing = found.witnesses.filter((witness) => !isProven(() => this.#exists(witness)));
     const page = { bucket, query, range: pageRange(query, found.page), prefixes: found.prefixes };
     if (!await directories.reconcile(page, missing.map(({ key }) => key))) return false;
-    const changed = [...this.#changedFiles(bucket, found), ...missing]
+    const changed = [...this.#changedFiles(bucket, found, query), ...missing]
       .filter(({ key }) => !unreadable.has(key));
     let unread = LIMITS.pageHashBytesMax;
     await eachLimited(changed, LIMITS.refreshConcurrency, async ({ key, size }) => {
@@ -253,13 +255,14 @@ export class FileListing {
   }
 
   /** Returns the page's objects whose files were modified in place or have not been hashed yet. */
-  #changedFiles(bucket: string, { objects }: CatalogPage): ListedObject[] {
+  #changedFiles(bucket: string, { objects }: CatalogPage, query: ListQuery): ListedObject[] {
     const id = [bucket, objects.at(0)?.key, objects.at(-1)?.key, objects.length].join("\n");
     const now = this.#context.clock.now();
     const age = now - (this.#checkedAt.get(id) ?? -Infinity);
     const isFresh = age >= 0 && age < LIMITS.fileRecheckMs;
     const changed = objects.filter((object) =>
-      object.etag === "" || (!isFresh && !isProven(() => this.#isUnchanged(object)))
+      (object.etag === "" && !query.skipsHashing) ||
+      (!isFresh && !isProven(() => this.#isUnchanged(object)))
     );
     if (changed.length === 0 && !isFresh) this.#rememberCheck(id, now);
     return changed;

@@ -140,6 +140,11 @@ export function directoryToPrefix(path: string): string | undefined {
   return prefix + (prefix === "" || prefix.endsWith("/") ? PORTABLE : `/+${PORTABLE}`);
 }
 
+/** Returns whether a name differs from the part of the key that it stands for. */
+export function isEscapedName(name: string): boolean {
+  return name.startsWith(MARK);
+}
+
 export function isPortablePath(path: string): boolean {
   return path === PORTABLE || path.startsWith(`${PORTABLE}/`);
 }

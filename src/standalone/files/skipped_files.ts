@@ -21,6 +21,9 @@ import {
   walkBucket,
 } from "./tree_walk.ts";
 
+/** Opening a directory costs about as much as opening this many files. */
+const FILES_PER_BUCKET = 10;
+
 export class SkippedFiles {
   readonly #files: Files;
   readonly #dataDir: string;
@@ -58,7 +61,8 @@ export class SkippedFiles {
       else yield entry;
     }
     const buckets = files.readDirectorySync(dataDir)
-      .filter(({ name, kind }) => kind === "directory" && isStoredBucketName(name));
+      .filter(({ name, kind }) => kind === "directory" && isStoredBucketName(name))
+      .slice(0, Math.ceil(entriesMax / FILES_PER_BUCKET));
     for (const { name: bucket } of buckets) {
       const root = { files, dataDir, bucket };
       let remaining = entriesMax / buckets.length;

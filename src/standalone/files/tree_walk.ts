@@ -68,13 +68,22 @@ export async function* walkBucket(
   for (const folder of folders) yield* walkBucket(root, folder);
 }
 
-/** Yields the entries of one directory, except those of zs3 itself. Throws if it is unreadable. */
-export async function* readFolder(root: BucketRoot, path: string): AsyncGenerator<TreeEntry> {
+/**
+ * Yields the entries of one directory, except those of zs3 itself. Throws if it is unreadable.
+ * `isWanted` can reject an entry before it is classified, which costs more than reading it.
+ */
+export async function* readFolder(
+  root: BucketRoot,
+  path: string,
+  isWanted?: (entry: DirectoryEntry) => boolean,
+): AsyncGenerator<TreeEntry> {
   const folder = absolutePath(root, path);
   try {
     // Without search permission the names can be listed, but every file would appear to be missing.
     root.files.statExpected(`${folder}/${BUCKET_TEMP}`);
-    for await (const { name, kind } of root.files.readDirectory(folder)) {
+    for await (const entry of root.files.readDirectory(folder)) {
+      if (isWanted?.(entry) === false) continue;
+      const { name, kind } = entry;
       const isInternal = name.startsWith(BUCKET_TEMP) || (path === "" && name === BUCKET_VERSIONS);
       if (!isInternal) yield classifyEntry(root, join(path, name), kind);
     }

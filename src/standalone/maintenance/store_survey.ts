@@ -49,7 +49,7 @@ export class StoreSurvey {
     const buckets = new Map<string, BucketTotal>();
     const tookMs: number[] = [];
     const turn = new TimeSlice();
-    for (const { name } of read.listBuckets()) {
+    for (const { name, versioning } of read.listBuckets()) {
       if (name === SYSTEM_BUCKET) continue;
       const total = { ...EMPTY_TOTAL };
       const addObjects = ({ objects, bytes }: ObjectSums) => {
@@ -63,9 +63,8 @@ export class StoreSurvey {
         }
       };
       tookMs.push(await forEachBatch(objectSums(read, name), addObjects, turn));
-      tookMs.push(
-        await forEachBatch(read.allVersions(name, LIMITS.rescanBatch), addVersions, turn),
-      );
+      const versions = versioning === null ? [] : read.allVersions(name, LIMITS.rescanBatch);
+      tookMs.push(await forEachBatch(versions, addVersions, turn));
       buckets.set(name, total);
     }
     const temp = await this.#countTemp();

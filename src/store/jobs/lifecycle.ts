@@ -10,11 +10,12 @@ import {
   findUploadRule,
   hasTags,
   type LifecycleRule,
+  listRulePrefixes,
   parseStoredLifecycle,
   type Removal,
 } from "../rules/lifecycle.ts";
 import { allUploads, allVersions, infoOf } from "../all_versions.ts";
-import type { BucketInfo, ObjectStore } from "../object_store.ts";
+import type { BucketInfo, ListedVersionEntry, ObjectStore } from "../object_store.ts";
 import { versionIdOf } from "../version_id.ts";
 import type { Pass } from "./scheduler.ts";
 
@@ -64,7 +65,9 @@ export class Lifecycle {
     const counts = new Map<string, number>();
     const count = (rule: string) => counts.set(rule, (counts.get(rule) ?? 0) + 1);
     try {
-      await this.#removeVersions(run, count);
+      for (const prefix of listRulePrefixes(rules)) {
+        if (!signal.aborted) await this.#removeVersions(run, prefix, count);
+      }
       await this.#abortUploads(run, count);
     } finally {
       for (const [rule, number] of counts) {
@@ -74,7 +77,11 @@ export class Lifecycle {
     }
   }
 
-  async #removeVersions(run: BucketRun, count: (rule: string) => void): Promise<void> {
+  async #removeVersions(
+    run: BucketRun,
+    prefix: string,
+    count: (rule: string) => void,
+  ): Promise<void> {
     const { store, clock, dayMs } = this.#options;
     const { bucket, rules } = run;
     let due: Removal[] = [];
@@ -87,7 +94,7 @@ export class Lifecycle {
       });
       due = [];
     };
-    for await (const versions of allVersions(store, bucket)) {
+    for await (const versions of allVersions(store, bucket, { prefix, skipsHashing: true })) {
       if (run.signal.aborted) return;
       due.push(...findRemovals(versions, rules, { nowMs: clock.now(), dayMs }));
       // Small batches limit the time in which an object can change after it was evaluated.
@@ -109,9 +116,9 @@ export class Lifecycle {
   async #remove(run: BucketRun, removal: Removal): Promise<boolean> {
     const { store } = this.#options;
     const { bucket } = run;
-    const { what, version } = removal;
     try {
-      if (!await this.#hasTags(run, removal)) return false;
+      const version = await this.#findHashed(bucket, removal.version);
+      if (version === undefined || !await this.#hasTags(run, removal)) return false;
       if (removal.what === "all") {
         // Oldest first, so that an interruption never makes a noncurrent version current.
         for (const entry of [version, ...removal.noncurrent].reverse()) {
@@ -121,7 +128,7 @@ export class Lifecycle {
         }
         return true;
       }
-      if (what === "newest" && version.kind === "object") {
+      if (removal.what === "newest" && version.kind === "object") {
         const { key, etag, modifiedMs } = version.object;
         await store.delete(
           { bucket, key },
@@ -138,6 +145,21 @@ export class Lifecycle {
       if (error instanceof S3Error && CHANGED.has(error.code)) return false;
       throw error;
     }
+  }
+
+  /**
+   * Adds the ETag to an object that was listed without one, so that only the files that are due are
+   * read. Returns undefined if the object differs from the listed one.
+   */
+  async #findHashed(
+    bucket: string,
+    version: ListedVersionEntry,
+  ): Promise<ListedVersionEntry | undefined> {
+    if (version.kind === "marker" || version.object.etag !== "") return version;
+    const { key, size, modifiedMs } = version.object;
+    const object = await this.#options.store.head({ bucket, key, isBackground: true });
+    const isSame = object.size === size && object.modifiedMs === modifiedMs;
+    return isSame ? { ...version, object } : undefined;
   }
 
   /** Rechecks the rule's tag filter, because tags can change without changing the ETag or time. */

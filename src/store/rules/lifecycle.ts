@@ -121,6 +121,24 @@ export function findRemovals(
   return removals;
 }
 
+/**
+ * Returns the prefixes under which the rules can remove versions. None of them starts with another,
+ * so every key is under at most one.
+ */
+export function listRulePrefixes(rules: readonly LifecycleRule[]): string[] {
+  const sorted = rules
+    .filter((rule) =>
+      rule.isEnabled && (rule.expiration ?? rule.noncurrent ?? rule.markerDays) !== undefined
+    )
+    .map(({ filter }) => filter.prefix ?? "").sort();
+  const prefixes: string[] = [];
+  for (const prefix of sorted) {
+    const last = prefixes.at(-1);
+    if (last === undefined || !prefix.startsWith(last)) prefixes.push(prefix);
+  }
+  return prefixes;
+}
+
 /** Returns the id of a rule under which an incomplete upload is due to be aborted. */
 export function findUploadRule(
   { key, initiatedMs }: UploadInfo,

@@ -177,7 +177,9 @@ export class Quotas implements QuotaTracker, AsyncDisposable {
       bytes += parts.reduce((sum, { size }) => sum + size, 0);
     }
     // Versions are counted last, so an upload that completes in between is never missed.
-    for await (const versions of allVersions(store, bucket)) bytes += sizeOf(versions);
+    for await (const versions of allVersions(store, bucket, { skipsHashing: true })) {
+      bytes += sizeOf(versions);
+    }
     return bytes;
   }
 
