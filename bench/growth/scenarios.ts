@@ -1,6 +1,7 @@
 /** The scenarios of the growth benchmark. Each reports the same figures at each of its sizes. */
 
 import { AwsClient } from "aws4fetch";
+import type { Status } from "../../src/api/admin/status.ts";
 import { eachLimited } from "../../src/base/async/concurrency.ts";
 import { delay } from "../speed/delay.ts";
 import { memoryMb } from "../speed/processes.ts";
@@ -24,24 +25,24 @@ export interface Scenario {
 type Start = (run: Run) => Promise<Subject>;
 
 const startAlone: Start = ({ command, dir }) => startZs3("zs3", command, dir);
-const DEPLOYMENTS: Readonly<Record<string, Start>> = {
-  standalone: startAlone,
-  peers: ({ command, dir }) => startCluster(command, dir),
-  postgres: ({ command, dir }) => startScale("postgres", 1, command, dir),
-};
+const startPeers: Start = ({ command, dir }) => startCluster(command, dir);
+const startPostgres: Start = ({ command, dir }) => startScale("postgres", 1, command, dir);
+
+const BUCKETS = { unit: "buckets", sizes: [500, 5000] };
 const FILES = { unit: "files", sizes: [30_000, 300_000] };
 const CONCURRENCY = 16;
 
 export const SCENARIOS: readonly Scenario[] = [
-  ...Object.entries(DEPLOYMENTS).map(([name, start]) => ({
-    name: `buckets, ${name}`,
-    unit: "buckets",
-    sizes: [500, 5000],
-    run: (run: Run) => createBuckets(run, start),
-  })),
+  { name: "buckets", ...BUCKETS, run: (run) => createBuckets(run, startAlone) },
   { name: "users", unit: "users", sizes: [100, 1000], run: addUsers },
   { name: "flat folder", ...FILES, run: listFlatFolder },
-  { name: "tree", ...FILES, run: serveTree },
+  { name: "tree", ...FILES, run: listTree },
+];
+
+export const SLOW_SCENARIOS: readonly Scenario[] = [
+  { name: "maintenance", ...FILES, run: maintainTree },
+  { name: "buckets on peers", ...BUCKETS, run: (run) => createBuckets(run, startPeers) },
+  { name: "buckets on PostgreSQL", ...BUCKETS, run: (run) => createBuckets(run, startPostgres) },
   { name: "peer cluster", unit: "nodes", sizes: [3, 12], run: useCluster },
 ];
 
@@ -50,6 +51,7 @@ async function createBuckets(run: Run, start: Start): Promise<void> {
   const send = clientOf(server);
   await time(run, "create all", () => repeat(run.size, (n) => send("PUT", `/bucket-${n}`)));
   await time(run, "first metrics scrape", () => send("GET", "/_zs3/metrics"));
+  await time(run, "status", () => send("GET", "/_zs3/status"));
   await time(run, "list", () => send("GET", "/"));
 }
 
@@ -71,6 +73,7 @@ async function addUsers(run: Run): Promise<void> {
   await server.rest();
   const beforeMs = server.cpuMs();
   for (let number = 0; number < sample; number++) await add(number);
+  await server.rest();
   run.report("add a user, a policy and a key (ms of CPU)", (server.cpuMs() - beforeMs) / sample);
 }
 
@@ -92,29 +95,54 @@ async function listFlatFolder(run: Run): Promise<void> {
   run.report("peak memory of that and the rescan (MB)", memoryMb(server.pid, "VmHWM"));
 }
 
-async function serveTree(run: Run): Promise<void> {
-  createFiles(run, (number) => `${number % 100}/${Math.floor(number / 10_000)}`);
+async function listTree(run: Run): Promise<void> {
+  createFiles(run, folderInTree);
+  await using server = await startAlone(run);
+  const list = () => clientOf(server)("GET", "/files?list-type=2&delimiter=/");
+  await time(run, "first list of subfolders", list);
+}
+
+async function maintainTree(run: Run): Promise<void> {
+  createFiles(run, folderInTree);
   {
     await using server = await startAlone(run);
     const send = clientOf(server);
-    await time(
-      run,
-      "first list of subfolders",
-      () => send("GET", "/files?list-type=2&delimiter=/"),
-    );
-    await time(run, "rest of the indexing", () => untilIndexed(server));
+    await time(run, "indexing", () => untilIndexed(server));
+    await send("PUT", "/files?quota", "<Quota><StorageQuota>1000</StorageQuota></Quota>");
+    await time(run, "first PUT with a quota", () => send("PUT", "/files/first", "x"));
+    await time(run, "next PUT with a quota", () => send("PUT", "/files/next", "x"));
+    await send("PUT", "/files?quota", "<Quota><StorageQuota>0</StorageQuota></Quota>");
     await server.stop();
   }
   await time(run, "start and stop", async () => {
     await using server = await startAlone(run);
     await server.stop();
   });
+  await timeLifecycle(run, "lifecycle rule for 1 of 100 folders", "0/");
+  await timeLifecycle(run, "lifecycle rule for all files", "");
   await time(run, "check", () => runCommand(run, "check"));
   await time(run, "backup", () => runCommand(run, "backup", `--to=${run.dir}/backup`));
 }
 
+/** Measures a run of the lifecycle job in which nothing is due. The job runs at startup. */
+async function timeLifecycle(run: Run, figure: string, prefix: string): Promise<void> {
+  const rules = "<LifecycleConfiguration><Rule><Status>Enabled</Status>" +
+    `<Filter><Prefix>${prefix}</Prefix></Filter><Expiration><Days>30</Days></Expiration>` +
+    "</Rule></LifecycleConfiguration>";
+  {
+    await using server = await startAlone(run);
+    await clientOf(server)("PUT", "/files?lifecycle", rules);
+    await server.stop();
+  }
+  await using server = await startAlone(run);
+  const hasRun = ({ jobs = [] }: Status) =>
+    jobs.some(({ name, lastRun }) => name === "lifecycle" && lastRun !== null);
+  await time(run, figure, () => untilStatus(server, hasRun));
+  await server.stop();
+}
+
 async function useCluster(run: Run): Promise<void> {
-  const requests = 1000;
+  const requests = 500;
   await using cluster = await startCluster(run.command, run.dir, run.size);
   const send = clientOf(cluster);
   await send("PUT", "/bucket");
@@ -125,10 +153,13 @@ async function useCluster(run: Run): Promise<void> {
     run.report(`${what} (ms of CPU on all nodes)`, (cluster.cpuMs() - beforeMs) / count);
   };
   const put = (number: number) => send("PUT", `/bucket/${number}`, "x".repeat(1024));
-  await repeat(requests, put); // Warms up the compiler.
+  // Warms up the compiler. With more nodes, each node sees a smaller share of the requests.
+  await repeat(2 * requests, put);
+  await delay(1000);
   await measure("PUT of 1 KiB", requests, put);
   await measure("GET of 1 KiB", requests, (number) => send("GET", `/bucket/${number}`));
   await measure("10 idle seconds", 1, () => delay(9000));
+  run.report("peak memory of the first node (MB)", memoryMb(cluster.pid, "VmHWM"));
 }
 
 /** Creates the bucket `files` with empty files, and returns its directory. */
@@ -142,9 +173,22 @@ function createFiles({ dir, size }: Run, folderOf: (number: number) => string): 
   return bucket;
 }
 
-async function untilIndexed(server: Subject): Promise<void> {
+/** Spreads the files over 100 folders, each with subfolders of 100 files. */
+function folderInTree(number: number): string {
+  return `${number % 100}/${Math.floor(number / 10_000)}`;
+}
+
+function untilIndexed(server: Subject): Promise<void> {
+  return untilStatus(server, ({ indexing }) => indexing === undefined);
+}
+
+/** Polls less often as time passes, because a status request costs the server CPU time too. */
+async function untilStatus(server: Subject, isDone: (status: Status) => boolean): Promise<void> {
   const send = clientOf(server);
-  while ("indexing" in JSON.parse(await send("GET", "/_zs3/status"))) await delay(500);
+  const startMs = performance.now();
+  while (!isDone(JSON.parse(await send("GET", "/_zs3/status")))) {
+    await delay(100 + (performance.now() - startMs) / 10);
+  }
 }
 
 async function runCommand({ command: [program = "", ...args], dir }: Run, ...words: string[]) {
