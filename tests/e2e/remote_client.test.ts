@@ -111,6 +111,12 @@ Deno.test("copying to zs3", async ({ step }) => {
     assertEquals(await failureOf(() => copy("denied")), "temporary SlowDown");
   });
 
+  await step("a denied bucket request names its permission", async () => {
+    await server.inject({ operation: "GetBucketVersioning", times: 1, fault: "AccessDenied" });
+    const request = { method: "GET", bucket: "copy", query: { versioning: "" } } as const;
+    await assertRejects(() => remote.client.call(request), RemoteError, "s3:GetBucketVersioning");
+  });
+
   await step("a bandwidth limit paces all uploads together", async () => {
     const timers = new StepTimers();
     const bytesPerSecond = 64 * 1024;

@@ -8,7 +8,7 @@ import type { Config } from "../../server/config/config.ts";
 import type { RemoteConfig } from "../../server/config/remote.ts";
 import { oneLine } from "../../server/one_line.ts";
 import type { Difference } from "../../store/remote/compare_bucket.ts";
-import { LOCK_PERMISSION } from "../../store/remote/probe_target.ts";
+import { LOCK_PERMISSION } from "../../store/remote/permissions.ts";
 import type { Capabilities } from "../../store/remote/remote_bucket.ts";
 import type { TargetReport } from "../../store/replication/target_report.ts";
 import type { Transfer } from "../import/transfer.ts";

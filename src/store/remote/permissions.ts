@@ -2,6 +2,8 @@
 
 import type { RemoteRequest } from "./s3_client.ts";
 
+export const LOCK_PERMISSION = "s3:GetBucketObjectLockConfiguration";
+
 /** The subresources of an object, with the end of their action's name and their upload header. */
 const SUBRESOURCES = [
   ["tagging", "Tagging", "x-amz-tagging"],
@@ -9,13 +11,23 @@ const SUBRESOURCES = [
   ["legal-hold", "LegalHold", "x-amz-object-lock-legal-hold"],
 ] as const;
 
+/** The actions of the bucket requests that replication and restore send, by query parameter. */
+const BUCKET_ACTIONS = [
+  ["list-type", "s3:ListBucket"],
+  ["versions", "s3:ListBucketVersions"],
+  ["versioning", "s3:GetBucketVersioning"],
+  ["object-lock", LOCK_PERMISSION],
+] as const;
+
 const VERBS = { GET: "Get", HEAD: "Get", PUT: "Put", POST: "Put", DELETE: "Delete" } as const;
 
 export const BYPASS_HEADER = "x-amz-bypass-governance-retention";
 
-/** Returns the actions of an object request or a listing, and none for other requests. */
+/** Returns the actions that a request needs, or none if they are not known. */
 export function permissionsOf({ method, key, query = {}, headers = {} }: RemoteRequest): string[] {
-  if (key === undefined) return "list-type" in query ? ["s3:ListBucket"] : [];
+  if (key === undefined) {
+    return BUCKET_ACTIONS.flatMap(([name, action]) => name in query ? action : []);
+  }
   if (method === "DELETE" && "uploadId" in query) return ["s3:AbortMultipartUpload"];
   const version = query.versionId === undefined ? "" : "Version";
   const suffix = SUBRESOURCES.find(([name]) => name in query)?.[1] ?? "";

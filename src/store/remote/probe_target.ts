@@ -13,13 +13,11 @@ import type { S3Client } from "./s3_client.ts";
 export interface Features {
   readonly hasTags: boolean;
   readonly hasLock: boolean;
-  /** Whether the credentials lack LOCK_PERMISSION. The bucket may then have Object Lock anyway. */
+  /** Whether the credentials may not read the lock configuration, so `hasLock` is unknown. */
   readonly isLockDenied: boolean;
   /** The bucket's identity in markers, if the server is zs3. */
   readonly origin: string | undefined;
 }
-
-export const LOCK_PERMISSION = "s3:GetBucketObjectLockConfiguration";
 
 /** A key that is never written. */
 const PROBE_KEY = "zs3-replication-probe";
