@@ -30,9 +30,17 @@ Deno.test("the body of an object that has changed is not cached", () => {
   const older = hot.add(row("a"), null, 0);
   hot.forget("bkt", "a");
   const newer = hot.add(row("a"), null, 0);
-  hot.cacheBytes(older, new Uint8Array(1));
+  for (let read = 1; read <= 2; read++) hot.cacheBytes(older, new Uint8Array(1));
+  assertEquals(hot.find("bkt", "a"), newer);
   assertEquals(newer.bytes, undefined);
-  hot.cacheBytes(newer, new Uint8Array(2));
+});
+
+Deno.test("a body is cached when it is read for the second time", () => {
+  const hot = new HotObjects();
+  const added = hot.add(row("a"), null, 0);
+  hot.cacheBytes(added, new Uint8Array(2));
+  assertEquals(hot.find("bkt", "a")?.bytes, undefined);
+  hot.cacheBytes(added, new Uint8Array(2));
   assertEquals(hot.find("bkt", "a")?.bytes, new Uint8Array(2));
 });
 
@@ -47,7 +55,10 @@ Deno.test("the cache evicts the least recently used entries and is bounded in co
 
   const body = new Uint8Array(LIMITS.readWholeBytesMax);
   const bodies = 3 * LIMITS.hotBytesMax / body.length;
-  for (let n = 0; n < bodies; n++) hot.cacheBytes(hot.add(row(`b${n}`), null, 0), body);
+  for (let n = 0; n < bodies; n++) {
+    const added = hot.add(row(`b${n}`), null, 0);
+    for (let read = 1; read <= 2; read++) hot.cacheBytes(added, body);
+  }
   let kept = 0;
   for (let n = 0; n < bodies; n++) kept += hot.find("bkt", `b${n}`)?.bytes?.length ?? 0;
   assert(kept > 0 && kept <= LIMITS.hotBytesMax, `${kept} bytes`);

@@ -18,6 +18,8 @@ export interface HotObject {
   readonly info: ObjectInfo;
   /** The file's absolute path, if the file was found at the key's plain path. */
   path: string | undefined;
+  /** Whether the body has been read from the file since the row was cached. */
+  wasRead: boolean;
   readonly bytes: Uint8Array<ArrayBuffer> | undefined;
 }
 
@@ -38,7 +40,7 @@ export class HotObjects {
   /** Caches a row, which must be committed. */
   add(row: ObjectRow, versioning: BucketRow["versioning"], revision: number): HotObject {
     const info = objectInfo(row, versioning);
-    const hot = { row, revision, info, path: undefined, bytes: undefined };
+    const hot = { row, revision, info, path: undefined, wasRead: false, bytes: undefined };
     this.#objects.set(objectId(row.bucket, row.key), hot);
     return hot;
   }
@@ -48,10 +50,15 @@ export class HotObjects {
     return this.#objects.peek(objectId(hot.row.bucket, hot.row.key)) === hot;
   }
 
-  /** Caches the object's body, unless the entry has been invalidated. */
+  /**
+   * Caches the object's body when it is read for the second time, unless the entry has been
+   * invalidated. A client that downloads many objects once therefore leaves no bodies behind.
+   */
   cacheBytes(hot: HotObject, bytes: Uint8Array<ArrayBuffer>): void {
-    const id = objectId(hot.row.bucket, hot.row.key);
-    if (this.#objects.peek(id) === hot) this.#objects.set(id, { ...hot, bytes });
+    if (!hot.wasRead) hot.wasRead = true;
+    else if (this.has(hot)) {
+      this.#objects.set(objectId(hot.row.bucket, hot.row.key), { ...hot, bytes });
+    }
   }
 
   forget(bucket: string, key: string): void {
