@@ -199,18 +199,9 @@ export const diskFiles: Files = {
     const isWindows = Deno.build.os === "windows";
     // Windows cannot open directories, and NTFS journals their changes anyway.
     if (isWindows && diskFiles.stat(path)?.kind === "directory") return;
-    let file: Deno.FsFile;
-    try {
-      file = await Deno.open(path, { read: true, write: isWindows });
-    } catch (error) {
-      if (isMissing(error)) return;
-      throw error;
-    }
-    try {
-      await guardAsync(file.sync());
-    } finally {
-      file.close();
-    }
+    // The entry was modified recently, so opening it does not wait for the disk.
+    using file = ifPresent(() => Deno.openSync(path, { read: true, write: isWindows }));
+    if (file !== undefined) await guardAsync(file.sync());
   },
   space: (path) => toDiskSpace(statfsSync(path)),
   lock(path) {

@@ -2,7 +2,6 @@
  * Parses the headers that describe a request body. The body is checked against them in payload.ts.
  */
 
-import { Buffer } from "node:buffer";
 import { findAlgorithmOfHeader } from "../../../base/hashes/checksum.ts";
 import { S3Error } from "../../../base/errors.ts";
 import type { IncomingRequest } from "../../../base/http/incoming_request.ts";
@@ -124,11 +123,13 @@ function parseContentEncoding(header: string | undefined): ContentEncoding {
   return { isChunked: true, remaining: remaining.length === 0 ? undefined : remaining.join(",") };
 }
 
+/** Matches the canonical base64 of 16 bytes, in which the last four bits are zero. */
+const MD5_IN_BASE64 = /^[A-Za-z0-9+/]{21}[AQgw]==$/;
+
 /** Converts a Content-MD5 header, if present, to 32 hex digits. Throws InvalidDigest. */
 export function parseContentMd5(header: string | undefined): string | undefined {
   if (header === undefined) return undefined;
-  const bytes = Buffer.from(header, "base64");
-  if (bytes.length === 16 && bytes.toString("base64") === header) return bytes.toString("hex");
+  if (MD5_IN_BASE64.test(header)) return Uint8Array.fromBase64(header).toHex();
   throw new S3Error("InvalidDigest", { details: { "Content-MD5": header } });
 }
 
