@@ -25,6 +25,8 @@ interface Fixture {
   close(): Promise<void>;
   /** Returns the content of the key's file, or undefined if there is none. */
   fileText(key: string): string | undefined;
+  /** Returns the names in a directory of the bucket. */
+  listDirectory(path: string): string[];
   /** Returns the number of files created so far. */
   created(): number;
 }
@@ -47,10 +49,12 @@ function test(name: string, run: (fixture: Fixture) => Promise<void>): void {
         throw error;
       }
     };
+    const listDirectory = (path: string) =>
+      diskFiles.readDirectorySync(`${temp.path}/${BUCKET}/${path}`).map(({ name }) => name);
     let closing: Promise<void> | undefined;
     const close = () => closing ??= store[Symbol.asyncDispose]();
     try {
-      await run({ store, close, fileText, created: () => created });
+      await run({ store, close, fileText, listDirectory, created: () => created });
     } finally {
       await close();
     }
@@ -101,6 +105,19 @@ test("an object deleted in a burst disappears immediately, and its file soon aft
   await Promise.all(KEYS.slice(20).map((key) => store.delete(at(key))));
   assertEquals((await listNames(store)).length, 20);
   await soon(() => KEYS.every((key, n) => fileText(key) === (n < 20 ? "again" : undefined)));
+});
+
+test("deleting a burst of keys removes exactly the directories that become empty", async (fixture) => {
+  const { store, close, listDirectory } = fixture;
+  const keys = ["a", "b/deep", "c"].flatMap((folder) => KEYS.map((key) => `${folder}/${key}`));
+  await Promise.all([...keys, "c/stays"].map((key) => put(store, key, "text")));
+  await soon(() => fixture.fileText("c/stays") !== undefined);
+  // Under load, the last key of "a" is deleted before it has a file.
+  await put(store, "a/late", "text");
+  await Promise.all(keys.toSpliced(KEYS.length, 0, "a/late").map((key) => store.delete(at(key))));
+  await close();
+  assertEquals(listDirectory(""), ["c"]);
+  assertEquals(listDirectory("c"), ["stays"]);
 });
 
 test("a bucket can be emptied and deleted in a burst", async ({ store }) => {

@@ -6,7 +6,7 @@
 import { type Files, isOtherFileSystem } from "../../base/disk/files.ts";
 import { join, parentOf, parentsOf } from "../../base/disk/paths.ts";
 import type { FileTree } from "./file_tree.ts";
-import { directoryToPrefix, pathToKey } from "./key_path.ts";
+import { directoryToPrefix, keyToPath, pathToKey } from "./key_path.ts";
 import { BUCKET_TEMP } from "./temp_files.ts";
 
 /** A new directory, with the mtime that was set on it. */
@@ -92,11 +92,16 @@ export class TreeWriter {
     return change;
   }
 
-  /** Removes the key's file and any directories that become empty. */
-  remove(bucket: string, key: string): TreeChange {
+  /**
+   * Removes the key's file and any directories that become empty. `neighbor` is another key of the
+   * bucket that probably has a file. If that file is in the same directory, no rmdir is attempted,
+   * because a failing one takes a third of the time of a removal.
+   */
+  remove(bucket: string, key: string, neighbor?: string): TreeChange {
+    const other = neighbor === undefined ? undefined : keyToPath(neighbor);
     return this.#change((change) => {
       for (const toPath of this.#tree.placesOf(bucket)) {
-        this.#removeFile(bucket, toPath(key), change);
+        this.#removeFile(bucket, toPath(key), change, other);
       }
     });
   }
@@ -148,13 +153,15 @@ export class TreeWriter {
     }
   }
 
-  #removeFile(bucket: string, path: string, change: Changes): void {
+  #removeFile(bucket: string, path: string, change: Changes, neighbor?: string): void {
     const { names } = this.#tree;
     const absolute = this.#absolute(bucket, path);
     const kind = this.#tree.findEntry(bucket, path)?.kind;
     if (kind !== "file" && kind !== "symlink") return;
     names.preservingMtime(absolute, () => this.#moveToTrash(bucket, absolute, change));
     change.touched.push(parentOf(absolute));
+    const isSibling = neighbor !== undefined && parentOf(neighbor) === parentOf(path);
+    if (isSibling && this.#files.stat(this.#absolute(bucket, neighbor)) !== undefined) return;
     for (const parent of parentsOf(path).reverse()) {
       const folder = this.#absolute(bucket, parent);
       let isRemoved = false;

@@ -97,11 +97,15 @@ export interface JournaledFiles {
 /** The result for an entry that changes no files. */
 const NO_CHANGE = { touched: [], made: [] } as const;
 
-/** Applies an entry to the files. `findBody` returns the body of a `write`. */
+/**
+ * Applies an entry to the files. `findBody` returns the body of a `write`, and `next` is the entry
+ * that will be applied afterwards.
+ */
 export function materialize(
   entry: JournalEntry,
   { catalog, tree, writer, files, versions }: JournaledFiles,
   findBody: () => Uint8Array,
+  next: JournalEntry | undefined,
 ): TreeChange {
   const { bucket, key, temp, mtime } = entry;
   if (key !== "" && tree.findBucket(bucket) === undefined) {
@@ -118,8 +122,10 @@ export function materialize(
         ? writer.resumeMove(bucket, key)
         : writer.move(bucket, key, path);
     }
-    case "remove":
-      return writer.remove(bucket, key);
+    case "remove": {
+      const isSeries = next?.action === "remove" && next.bucket === bucket;
+      return writer.remove(bucket, key, isSeries ? next.key : undefined);
+    }
     case "dropVersion": {
       const version = parseVersionPlace(key);
       return versions.remove(bucket, version.key, version.id);

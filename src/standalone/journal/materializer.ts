@@ -155,7 +155,8 @@ export class Materializer {
   #attempt(entry: JournalEntry): TreeChange | undefined {
     const { catalog, entries, faults } = this.#options;
     try {
-      const change = materialize(entry, this.#options, () => entries.bodyOf(entry));
+      const [next] = this.#waiting.values();
+      const change = materialize(entry, this.#options, () => entries.bodyOf(entry), next);
       entries.markMaterialized(entry);
       faults.noteSuccess(entry.bucket, entry.key);
       if (entry.action === "removeBucket") faults.forget(entry.bucket);
