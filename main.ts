@@ -14,6 +14,7 @@ import { checkRuntime } from "./src/cli/runtime.ts";
 import { openStopSignal } from "./src/cli/stop_signal.ts";
 import { loadConfig, type Loaded, readEnvironment } from "./src/server/config/load.ts";
 import { UsageError } from "./src/server/config/usage_error.ts";
+import { limitMemory } from "./src/server/limit_memory.ts";
 import { LineWriter } from "./src/server/line_writer.ts";
 import { canReload, onHangup, Reloader } from "./src/server/reload.ts";
 import { createServerLog } from "./src/server/server_log.ts";
@@ -51,6 +52,7 @@ async function serve(loaded: Loaded, load: () => Promise<Loaded>): Promise<numbe
   // A signal abandons an import of MinIO's data, which the next start resumes.
   const config = await Promise.race([openVolume(loaded.config, log), stop.received]);
   if (config === undefined) return 0;
+  using _memory = limitMemory(config);
   await using server = await openServer(config, { serve: Deno.serve, log });
   const reloader = new Reloader({ ...server.reloadable, loaded, load, log });
   // If there is nothing to reload, closing the terminal ends the server, as SIGHUP usually does.

@@ -90,7 +90,7 @@ export const LIMITS = {
 
   // Responses.
   replyChunkBytes: 256 * KiB, // a longer text response is streamed in chunks of this size
-  parallelDeletesMax: 256,
+  parallelDeletesMax: 128, // per request; more make the young generation grow within a second
   replyGraceMs: 4_000, // the wait before a slow operation starts to send keep-alive bytes
   replyKeepAliveMs: 4_000, // the interval between those keep-alive bytes
   responseChunksBytes: 4 * MiB, // per thread: one chunk of each file that is being streamed
@@ -137,7 +137,6 @@ export const LIMITS = {
   md5PieceBytes: 128 * KiB,
   md5Pieces: 4, // pieces per MD5 buffer
   md5BodiesWithoutThread: 8, // short bodies hashed before the MD5 worker is started
-  spoolWriteBytes: 256 * KiB, // half of the MD5 buffer, so that writing and filling overlap
   md5BatchesSent: 2, // batches in flight to the MD5 worker
   readBufferBytes: 256 * KiB,
   readWholeBytesMax: 64 * KiB, // a response body up to this size is not streamed
@@ -461,8 +460,21 @@ export const LIMITS = {
   defaultThreadsMax: 8,
   // The memory limit per default thread, which leaves most of it to request bodies and caches.
   memoryBytesPerThread: 128 * MiB,
-  // With less memory than this, the caches shrink in proportion.
-  fullCachesMemoryBytes: 1 * GiB,
+  // The memory budget with the default --max-body-memory. The sizes of the caches apply to it.
+  usualBudgetBytes: 1 * GiB,
+  budgetScaleMin: 1 / 8,
+  budgetScaleMax: 8,
+  // Up to this budget, bodies get buffers of half the size and no MD5 worker, which saves 25 MB.
+  tightBudgetBytes: 256 * MiB,
+  // The resident memory above which heaps are trimmed is the sum of these three. By default it is
+  // 184 MiB for two threads, which leaves room for the growth between two checks.
+  targetBaseBytes: 52 * MiB,
+  targetThreadBytes: 50 * MiB,
+  targetBudgetShare: 1 / 32,
+  trimIntervalMs: 100,
+  trimGrowthBytesMin: 10 * MiB, // a heap that has grown less is not worth a pause
+  trimLiveBytesMax: 128 * MiB,
+  trimShare: 5, // the minimum interval between trims, as a multiple of their duration
 
   // The distributed hash table. k and α are the values from the Kademlia paper.
   dhtBucketContactsMax: 20, // k

@@ -1,7 +1,12 @@
-/** Sizes the caches from the memory that the process may use. */
+/**
+ * Sizes caches and buffers from a memory budget. The budget belongs to the process and not to a
+ * server, so it is the state of this module, which each thread sets once when it starts.
+ */
 
 import process from "node:process";
 import { LIMITS } from "./limits.ts";
+
+let budgetBytes: number = LIMITS.usualBudgetBytes;
 
 /**
  * Returns the bytes that this process may use: the machine's memory, or its cgroup's limit. The
@@ -14,19 +19,28 @@ export function memoryLimit(): number {
   );
 }
 
-/**
- * Scales a cache down from `bytesMax` on a machine with less than LIMITS.fullCachesMemoryBytes, in
- * proportion to its memory.
- */
-export function cacheBytes(bytesMax: number, memoryBytes: number = cachedLimit()): number {
-  return Math.ceil(bytesMax * Math.min(1, memoryBytes / LIMITS.fullCachesMemoryBytes));
+/** Returns the budget for a value of `--max-body-memory`, which is at most the memory limit. */
+export function memoryBudget(bodyBytesMax: number, memoryBytes: number): number {
+  return Math.min(memoryBytes, LIMITS.usualBudgetBytes * bodyBytesMax / LIMITS.bodyMemoryBytesMax);
 }
 
-let limit: number | undefined;
+/** Sets the calling thread's budget. Call it before a store is opened. */
+export function setMemoryBudget(bytes: number): void {
+  budgetBytes = bytes;
+}
 
-/** A program that embeds zs3 may lack the permission to ask, and then gets the full sizes. */
-function cachedLimit(): number {
-  return limit ??= Deno.permissions.querySync({ name: "sys" }).state === "granted"
-    ? memoryLimit()
-    : Infinity;
+/** Scales an amount that suits the usual budget in proportion to the actual one, within bounds. */
+export function scaleToBudget(usual: number): number {
+  const ratio = budgetBytes / LIMITS.usualBudgetBytes;
+  return Math.ceil(usual * Math.max(LIMITS.budgetScaleMin, Math.min(ratio, LIMITS.budgetScaleMax)));
+}
+
+/** Returns whether the budget is so small that saving memory takes priority over speed. */
+export function isMemoryTight(): boolean {
+  return budgetBytes <= LIMITS.tightBudgetBytes;
+}
+
+/** Returns the size of a buffer that each request body has. */
+export function bodyBufferBytes(usual: number): number {
+  return isMemoryTight() ? usual / 2 : usual;
 }

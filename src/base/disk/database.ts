@@ -2,7 +2,7 @@
 
 import { backup, DatabaseSync } from "node:sqlite";
 import { LIMITS } from "../limits.ts";
-import { cacheBytes } from "../memory.ts";
+import { scaleToBudget } from "../memory.ts";
 
 /** A connection: `DatabaseSync` of node:sqlite, or a fault-injecting replacement in tests. */
 export interface Database {
@@ -36,7 +36,7 @@ const BUSY_MS_MAX = 10_000;
 
 /** Returns the statement that sizes a connection's page cache. A negative size is in KiB. */
 export function pageCachePragma(): string {
-  return `PRAGMA cache_size = -${Math.ceil(cacheBytes(LIMITS.pageCacheBytesMax) / 1024)}`;
+  return `PRAGMA cache_size = -${Math.ceil(scaleToBudget(LIMITS.pageCacheBytesMax) / 1024)}`;
 }
 
 /**

@@ -2,6 +2,7 @@
 
 import type { Md5Piece } from "./md5_program.ts";
 import { LIMITS } from "../limits.ts";
+import { bodyBufferBytes } from "../memory.ts";
 
 /** The incremental MD5 of one body. */
 export interface BodyMd5 extends Disposable {
@@ -30,7 +31,7 @@ export class Md5Buffers {
 
   open(link: Md5Channel): Md5Buffer {
     const memory = this.#unused.pop() ??
-      new SharedArrayBuffer(LIMITS.md5Pieces * LIMITS.md5PieceBytes);
+      new SharedArrayBuffer(LIMITS.md5Pieces * bodyBufferBytes(LIMITS.md5PieceBytes));
     return new Md5Buffer(memory, link, () => {
       if (this.#unused.length < LIMITS.md5BufferPoolMax) this.#unused.push(memory);
     });
@@ -55,8 +56,8 @@ export class Md5Buffer implements BodyMd5 {
   #digest: Promise<string> | undefined;
 
   constructor(memory: SharedArrayBuffer, link: Md5Channel, release: () => void) {
-    const size = LIMITS.md5PieceBytes;
-    this.#pieces = Array.from({ length: memory.byteLength / size }, (_, index) => ({
+    const size = memory.byteLength / LIMITS.md5Pieces;
+    this.#pieces = Array.from({ length: LIMITS.md5Pieces }, (_, index) => ({
       bytes: new Uint8Array(memory, index * size, size),
       hashed: undefined,
     }));
@@ -67,6 +68,11 @@ export class Md5Buffer implements BodyMd5 {
   /** The total number of bytes added so far. */
   get size(): number {
     return this.#size;
+  }
+
+  /** The size of half of the ring. */
+  get halfBytes(): number {
+    return this.#piece.buffer.byteLength / 2;
   }
 
   /** Copies the chunk into the ring. Awaits `whenFull` before moving on from each full piece. */

@@ -8,6 +8,7 @@ import { type BodyMd5, type Md5Buffer, Md5Buffers } from "./md5_buffer.ts";
 import { MD5_LAYOUT, md5Module } from "./md5_kernel.ts";
 import { type Md5Answer, type Md5Piece, runMd5Program } from "./md5_program.ts";
 import { LIMITS } from "../limits.ts";
+import { isMemoryTight } from "../memory.ts";
 import { startWorker } from "../start_worker.ts";
 
 interface Request {
@@ -18,6 +19,7 @@ interface Request {
 /**
  * Manages the MD5 worker, which starts on first use and restarts after a failure. Starting it costs
  * 50 ms of CPU time, so the first few short bodies are hashed inline, in less than 1 ms each.
+ * It also takes 12 MB, so every body is hashed inline if memory is tight.
  */
 export class Md5Thread implements Disposable {
   #worker: Worker | undefined;
@@ -26,6 +28,8 @@ export class Md5Thread implements Disposable {
   readonly #sent: Request[] = [];
   #batchesSent = 0;
   readonly #buffers = new Md5Buffers();
+  /** The unfinished hashes of the bodies that are hashed inline. */
+  readonly #inline = new Map<number, Hash>();
   #isDisposed = false;
   #bodies = 0;
 
@@ -59,9 +63,8 @@ export class Md5Thread implements Disposable {
     }
     const { body, bytes, isFirst, isLast } = piece;
     const isShort = isFirst && isLast && bytes !== undefined;
-    if (isShort && this.#worker === undefined && body <= LIMITS.md5BodiesWithoutThread) {
-      return Promise.resolve(createHash("md5").update(bytes).digest("hex"));
-    }
+    const isEarly = this.#worker === undefined && body <= LIMITS.md5BodiesWithoutThread;
+    if (isMemoryTight() || (isShort && isEarly)) return Promise.resolve(this.#hashInline(piece));
     const answer = Promise.withResolvers<string>();
     const request = { piece, answer };
     const waiting = this.#waiting.get(body);
@@ -69,6 +72,14 @@ export class Md5Thread implements Disposable {
     else waiting.push(request);
     this.#sendDue();
     return answer.promise;
+  }
+
+  #hashInline({ body, bytes, isLast }: Md5Piece): string {
+    const hash = this.#inline.get(body) ?? createHash("md5");
+    if (bytes !== undefined) hash.update(bytes);
+    if (isLast) this.#inline.delete(body);
+    else this.#inline.set(body, hash);
+    return isLast ? hash.digest("hex") : "";
   }
 
   /** Sends batches with one piece per body, so that the lanes have equal amounts of work. */

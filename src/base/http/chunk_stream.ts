@@ -4,6 +4,7 @@
  */
 
 import { LIMITS } from "../limits.ts";
+import { scaleToBudget } from "../memory.ts";
 
 /** A source of a known number of bytes. */
 export interface ChunkSource {
@@ -114,6 +115,6 @@ class ChunkReader implements UnderlyingDefaultSource<Uint8Array<ArrayBuffer>> {
 
 /** Returns a power of two that divides the thread's budget among its open streams. */
 function chunkBytes(): number {
-  const share = 2 ** Math.floor(Math.log2(LIMITS.responseChunksBytes / openReaders));
+  const share = 2 ** Math.floor(Math.log2(scaleToBudget(LIMITS.responseChunksBytes) / openReaders));
   return Math.max(LIMITS.responseChunkBytesMin, Math.min(share, LIMITS.responseChunkBytesMax));
 }

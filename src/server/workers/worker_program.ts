@@ -5,6 +5,7 @@
 
 import { sleep, systemTimers } from "../../base/async/timers.ts";
 import type { SharedLoad } from "../../api/admission/shared_load.ts";
+import { limitMemory } from "../limit_memory.ts";
 import { LineWriter } from "../line_writer.ts";
 import { OpenPort } from "../listen.ts";
 import { findDeploymentKind } from "../deployments/deployment.ts";
@@ -89,6 +90,7 @@ function runWorker(port: Port): void {
   const channel = new Channel<MainThread>(port, thread);
   let running: WorkerServer | undefined;
   const server = channel.call("prepare").then(async (start) => {
+    limitMemory(start.config);
     const store = await openStoreWithRetry(channel, start);
     return running = new WorkerServer(channel, streams, await channel.call("start"), store);
   });

@@ -5,7 +5,7 @@
 
 import { LRUCache } from "lru-cache";
 import { LIMITS } from "../../base/limits.ts";
-import { cacheBytes } from "../../base/memory.ts";
+import { scaleToBudget } from "../../base/memory.ts";
 import type { BucketRow, ObjectRow } from "../../store/rows/catalog_rows.ts";
 import { objectId } from "../../store/names.ts";
 import { objectInfo } from "../../store/rows/object_row.ts";
@@ -29,7 +29,7 @@ export class HotObjects {
    * thread.
    */
   readonly #objects = new LRUCache<string, HotObject>({
-    maxSize: cacheBytes(LIMITS.hotBytesMax),
+    maxSize: scaleToBudget(LIMITS.hotBytesMax),
     sizeCalculation: ({ bytes }) => LIMITS.hotRowBytes + (bytes?.length ?? 0),
   });
 

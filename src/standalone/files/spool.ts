@@ -86,8 +86,9 @@ export class Spool {
     if (!this.#place.isShared) await this.#options.temps.discard([this.#place.temp]);
   }
 
+  /** Writes each half of the MD5 buffer while the other half is being filled. */
   async #writeHalf(): Promise<void> {
-    if (this.#md5.size - this.#written === LIMITS.spoolWriteBytes) await this.#write();
+    if (this.#md5.size - this.#written === this.#md5.halfBytes) await this.#write();
   }
 
   /** Waits for the previous write, then starts writing the buffered bytes. */

@@ -4,6 +4,7 @@ import { LIMITS } from "../../../src/base/limits.ts";
 import type { Md5Buffer } from "../../../src/base/hashes/md5_buffer.ts";
 import { Md5Thread } from "../../../src/base/hashes/md5_thread.ts";
 import { md5, patternBytes } from "../../support/bytes.ts";
+import { useMemoryBudget } from "../../support/memory_budget.ts";
 import { withSeed } from "../../support/seed.ts";
 
 const PIECE = LIMITS.md5PieceBytes;
@@ -88,6 +89,19 @@ Deno.test("the worker starts for a body longer than one piece, or for the ninth 
     assertEquals(workers.length, 1);
   });
 });
+
+Deno.test("with little memory, concurrent bodies are hashed without a worker", () =>
+  withWorkers(async (workers) => {
+    using _budget = useMemoryBudget(LIMITS.tightBudgetBytes);
+    using thread = new Md5Thread();
+    await Promise.all(SIZES.map(async (size) => {
+      const bytes = patternBytes(size, size);
+      using buffer = thread.open();
+      await fill(buffer, bytes, () => 50_000);
+      assertEquals(await digestOf(buffer), md5(bytes), `of ${size} bytes`);
+    }));
+    assertEquals(workers.length, 0);
+  }));
 
 Deno.test("a worker failure fails open bodies, and the next body starts a new worker", () =>
   withWorkers(async (workers) => {

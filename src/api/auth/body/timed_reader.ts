@@ -3,6 +3,7 @@
 import { openReader } from "../../../base/bytes.ts";
 import { S3Error } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
+import { bodyBufferBytes } from "../../../base/memory.ts";
 import { systemTimers } from "../../../base/async/timers.ts";
 import type { ByteSource } from "./byte_cursor.ts";
 
@@ -17,6 +18,7 @@ export class TimedReader implements ByteSource, AsyncDisposable {
   readonly #reader: ReadableStreamDefaultReader<Uint8Array> | ReadableStreamBYOBReader;
   readonly #length: number | undefined;
   readonly #idleMsMax: number;
+  readonly #readBytes = bodyBufferBytes(LIMITS.bodyReadBufferBytes);
   #cancelTick: () => void;
   /** The buffer for the next read. Reusing it reduces garbage collection. */
   #memory: ArrayBuffer | undefined;
@@ -57,7 +59,7 @@ export class TimedReader implements ByteSource, AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     this.#cancelTick();
     // Frees the buffer now, because it is probably too old for a minor garbage collection.
-    if (this.#memory?.byteLength === LIMITS.bodyReadBufferBytes) this.#memory.transfer(0);
+    if (this.#memory?.byteLength === this.#readBytes) this.#memory.transfer(0);
     this.#memory = undefined;
     await (this.#hasEnded ? this.#failure?.cancelled : this.#reader.cancel());
   }
@@ -97,14 +99,14 @@ export class TimedReader implements ByteSource, AsyncDisposable {
 
   /** Keeps a consumed buffer for the next read, or frees it if it is the copy of a short chunk. */
   #recycle(buffer: ArrayBuffer): void {
-    if (buffer.byteLength === LIMITS.bodyReadBufferBytes) this.#memory = buffer;
+    if (buffer.byteLength === this.#readBytes) this.#memory = buffer;
     else if (this.#memory !== undefined) buffer.transfer(0);
   }
 
   /** Returns the size of a new buffer. A small body gets one that it fills exactly. */
   #bufferBytes(): number {
     const length = this.#length ?? Infinity;
-    if (length > LIMITS.inlineBodyBytesMax) return LIMITS.bodyReadBufferBytes;
+    if (length > LIMITS.inlineBodyBytesMax) return this.#readBytes;
     return Math.max(1, length - this.#received);
   }
 

@@ -8,6 +8,7 @@ import { causeOf } from "../cause.ts";
 import { readSmallBody } from "../../auth/body/payload.ts";
 import { S3Error } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
+import { scaleToBudget } from "../../../base/memory.ts";
 import { withStoredKey } from "../../../store/minio_origin.ts";
 import { publicVersionId } from "../../../store/version_id.ts";
 import { checkKey } from "../../../store/names.ts";
@@ -116,14 +117,15 @@ function parseDeletion(element: XmlElement): Deletion {
   };
 }
 
-/** Maps the items in batches of `LIMITS.parallelDeletesMax` concurrent calls, preserving order. */
+/** Maps the items in batches of concurrent calls, preserving order. */
 async function mapBounded<T, R>(
   items: readonly T[],
   map: (item: T) => Promise<R>,
 ): Promise<R[]> {
   const results: R[] = [];
-  for (let start = 0; start < items.length; start += LIMITS.parallelDeletesMax) {
-    const batch = items.slice(start, start + LIMITS.parallelDeletesMax);
+  const size = Math.min(LIMITS.parallelDeletesMax, scaleToBudget(LIMITS.parallelDeletesMax));
+  for (let start = 0; start < items.length; start += size) {
+    const batch = items.slice(start, start + size);
     results.push(...await Promise.all(batch.map(map)));
   }
   return results;

@@ -172,7 +172,7 @@ export const FLAGS = {
   "max-body-memory": {
     group: "Server",
     help:
-      "Memory for request bodies in transit. When it is used up, a request waits up to 5 seconds and then gets 503 SlowDown.",
+      "Memory for request bodies in transit. When it is used up, a request waits up to 5 seconds and then gets 503 SlowDown. The caches grow and shrink with this value.",
     placeholder: "SIZE",
     parse: parseBytes,
     fallback: `${LIMITS.bodyMemoryBytesMax / 1024 / 1024}M`,

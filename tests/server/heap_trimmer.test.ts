@@ -1,0 +1,50 @@
+import { assert, assertEquals } from "@std/assert";
+import { LIMITS } from "../../src/base/limits.ts";
+import { HeapTrimmer, v8Heap } from "../../src/server/heap_trimmer.ts";
+
+const MiB = 1024 ** 2;
+const TARGET = 200 * MiB;
+const PAUSE_MS = 50;
+
+/** Returns a function that sets the state of a simulated heap and reports whether it is trimmed. */
+function simulate(liveBytes: number) {
+  const state = { garbage: 0, resident: 0, nowMs: 0 };
+  const trimmer = new HeapTrimmer(TARGET, {
+    size: () => liveBytes + state.garbage,
+    residentBytes: () => state.resident,
+    nowMs: () => state.nowMs,
+    collect: () => Object.assign(state, { garbage: 0, nowMs: state.nowMs + PAUSE_MS }),
+  });
+  trimmer.check();
+  return (garbage: number, resident: number, laterMs = 0) => {
+    Object.assign(state, { garbage, resident, nowMs: state.nowMs + laterMs });
+    trimmer.check();
+    return state.garbage === 0;
+  };
+}
+
+Deno.test("a heap is trimmed only above the target, and only if it has grown", () => {
+  const isTrimmed = simulate(20 * MiB);
+  assertEquals(isTrimmed(100 * MiB, TARGET), false);
+  assertEquals(isTrimmed(LIMITS.trimGrowthBytesMin - 1, 2 * TARGET), false);
+  assertEquals(isTrimmed(LIMITS.trimGrowthBytesMin, TARGET + 1), true);
+});
+
+Deno.test("trimming takes a bounded share of the time", () => {
+  const isTrimmed = simulate(20 * MiB);
+  assertEquals(isTrimmed(100 * MiB, 2 * TARGET), true);
+  assertEquals(isTrimmed(100 * MiB, 2 * TARGET, (LIMITS.trimShare - 1) * PAUSE_MS - 1), false);
+  assertEquals(isTrimmed(100 * MiB, 2 * TARGET, 1), true);
+});
+
+Deno.test("a heap with much live data is never trimmed", () => {
+  assertEquals(simulate(LIMITS.trimLiveBytesMax + 1)(100 * MiB, 2 * TARGET), false);
+});
+
+Deno.test("the runtime counts dead buffers, and collects them on request", () => {
+  const buffers = [new ArrayBuffer(256 * MiB)];
+  const before = v8Heap.size();
+  buffers.pop();
+  v8Heap.collect();
+  assert(v8Heap.size() < before - 200 * MiB);
+});
