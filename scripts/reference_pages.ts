@@ -115,7 +115,8 @@ function describeLimits(): string {
   return page(
     "Limits: the largest objects, requests and configurations",
     "These limits are fixed. Those that you can change, such as the number of concurrent " +
-      "requests, are in [Settings](settings.md).",
+      "requests, are in [Settings](settings.md). A cluster of peers is supported with " +
+      "[3 to 12 nodes](clusters.md#size).",
     Object.entries(USER_LIMITS).map(([heading, rows]) => section(heading, ["Item", "Limit"], rows)),
   );
 }

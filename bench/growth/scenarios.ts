@@ -53,6 +53,12 @@ async function createBuckets(run: Run, start: Start): Promise<void> {
   await time(run, "first metrics scrape", () => send("GET", "/_zs3/metrics"));
   await time(run, "status", () => send("GET", "/_zs3/status"));
   await time(run, "list", () => send("GET", "/"));
+  if (start === startAlone) return;
+  // The background jobs of a cluster poll the settings of all buckets.
+  await delay(1000);
+  const beforeMs = server.cpuMs();
+  await delay(10_000);
+  run.report("10 idle seconds (ms of CPU on all nodes)", server.cpuMs() - beforeMs);
 }
 
 async function addUsers(run: Run): Promise<void> {
