@@ -1,6 +1,6 @@
 /** Tests which callers may use the operator's endpoints from another machine. */
 
-import { assertEquals } from "@std/assert";
+import { assertEquals, assertStringIncludes } from "@std/assert";
 import { RecentLog } from "../../src/api/admin/recent_log.ts";
 import { createKeyring } from "../../src/api/auth/keyring.ts";
 import { administrator, allow, makeUser, policy, sessionOf, TestUser } from "../support/actions.ts";
@@ -74,6 +74,8 @@ Deno.test("policies grant the status, the history and the log, and nothing else"
     const call = adminClient(server, KEY_PAIRS.admin);
     await call(`PUT set-user-or-group-policy?policyName=${name}&userOrGroup=${name}&isGroup=false`);
     assertEquals(await listGranted(user), REPORTS, name);
+    const refusal = await user.s3("GET", "/_zs3/metrics");
+    assertStringIncludes(refusal.text, "IAM users cannot make this request");
   }
 
   const revoked = await makeUser(server, "revoked", allow("admin:*"));

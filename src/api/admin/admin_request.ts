@@ -32,12 +32,24 @@ export function requireLocalOrAdmin(request: AdminRequest): void {
 }
 
 /** Throws AccessDenied or an authentication error unless an administrator signed the request. */
-export function requireAdmin({ raw, requestId, auth, progress }: AdminRequest): Authentication {
-  const authentication = authenticate(openIncomingRequest(raw, requestId), auth);
+export function requireAdmin(request: AdminRequest): Authentication {
+  const authentication = authenticateConfigured(request);
   const { caller } = authentication;
-  progress.caller = caller;
+  request.progress.caller = caller;
   if (caller.kind === "anonymous" || caller.role !== "admin") throw new S3Error("AccessDenied");
   return authentication;
+}
+
+/** Replaces the usual message for an unknown access key, which would mislead an IAM user. */
+function authenticateConfigured({ raw, requestId, auth }: AdminRequest): Authentication {
+  try {
+    return authenticate(openIncomingRequest(raw, requestId), auth);
+  } catch (error) {
+    if (!(error instanceof S3Error && error.code === "InvalidAccessKeyId")) throw error;
+    const message = "This access key is not in the server's configuration. " +
+      "Use the administrator's credentials, because IAM users cannot make this request.";
+    throw new S3Error(error.code, { message, details: error.details });
+  }
 }
 
 /** Answers the console's CORS preflight for a command. Returns undefined for any other request. */
