@@ -16,7 +16,8 @@ import { openPayload, readSmallBody } from "../auth/body/payload.ts";
 import { canonicalQueryText } from "../auth/uri_encoding.ts";
 import { Reply } from "../s3/reply.ts";
 import type { Exchange, ServerState } from "../server_state.ts";
-import { claimEntryName, type Manifest, parseManifest } from "./manifest.ts";
+import { EntryNames } from "./entry_names.ts";
+import { type Manifest, parseManifest } from "./manifest.ts";
 
 interface ZipEntry {
   readonly name: string;
@@ -82,7 +83,8 @@ async function* readEntries(
 ): AsyncGenerator<ZipEntry, void> {
   const headers = [...raw.headers].filter(([name]) => !FORM_HEADER.test(name));
   const origin = raw.url.slice(0, raw.url.indexOf("/_zs3/"));
-  const taken = new Set([ERRORS_NAME]);
+  const names = new EntryNames(objects.map(([key]) => key.slice(prefix.length)));
+  const errorsName = names.claim(ERRORS_NAME);
   const errors: string[] = [];
   for (const [key, ownQuery] of objects) {
     // A URL parser would drop the segment and address another key.
@@ -104,14 +106,14 @@ async function* readEntries(
     }
     const reader = (response.body ?? new Blob().stream()).getReader();
     cleanup.defer(() => reader.cancel().catch(() => {})); // A failed read was already reported.
-    const name = claimEntryName(key.slice(prefix.length), taken);
+    const name = names.claim(key.slice(prefix.length));
     const lastModified = response.headers.get("last-modified") ?? undefined;
     const input = chunksOf(reader, Number(response.headers.get("content-length")));
     yield { name, lastModified, ...(!key.endsWith("/") && { input }) };
   }
   if (errors.length === 0) return;
   const input = `These objects could not be read, and are missing:\n\n${errors.join("\n")}\n`;
-  yield { name: ERRORS_NAME, input };
+  yield { name: errorsName, input };
 }
 
 /** Yields a body. Throws if it ends early, as it does if another program truncates the file. */

@@ -1,4 +1,4 @@
-/** Parses the list of objects for a ZIP download, and derives the names of their entries. */
+/** Parses the list of objects for a ZIP download. */
 
 import { S3Error } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
@@ -33,26 +33,6 @@ export function parseManifest(form: string): Manifest {
     if (!key.startsWith(prefix) || key === prefix) throw invalid("has a key outside its prefix");
   }
   return { name, bucket, prefix, query, objects };
-}
-
-/**
- * Returns a name for `path` that is not in `taken` and that no program extracts outside the target
- * folder, and adds the name to `taken`. On Windows, a backslash is a separator, a colon selects a
- * drive, and trailing dots and spaces are ignored. A folder's path and name end with "/".
- */
-export function claimEntryName(path: string, taken: Set<string>): string {
-  const isFolder = path.endsWith("/");
-  const safe = (isFolder ? path.slice(0, -1) : path).split("/")
-    .map((segment) => /^[. ]*$/.test(segment) ? "_" : segment.replace(/[\\:\p{Cc}]/gu, "_"))
-    .join("/");
-  const end = isFolder ? "/" : "";
-  let name = safe + end;
-  // The suffix starts at the number of names, so that many equal names do not take quadratic time.
-  for (let number = taken.size; taken.has(name); number++) {
-    name = safe.replace(/(?:\.[^./]+)?$/, (extension) => ` (${number})${extension}`) + end;
-  }
-  taken.add(name);
-  return name;
 }
 
 function parseField(form: string): Readonly<Record<string, unknown>> {
