@@ -56,7 +56,9 @@ async function answer(services: Services, request: AdminRequest): Promise<unknow
   // A misspelled `id` would otherwise remove all targets.
   const unknown = Object.keys(others).find((name) => !/^x-amz-/i.test(name));
   if (unknown !== undefined) throw invalid(`There is no parameter ${JSON.stringify(unknown)}.`);
-  if (command === undefined && bucket === undefined) return { targets: await replication.report() };
+  if (command === undefined && bucket === undefined) {
+    return { targets: await replication.report(), canChange: isAdmin(request) };
+  }
   if (bucket === undefined || !isOperatorBucketName(bucket)) throw new S3Error("InvalidBucketName");
   switch (command) {
     case "add": {
@@ -76,6 +78,17 @@ async function answer(services: Services, request: AdminRequest): Promise<unknow
       return await explainRemoteError(verifyBatch(services, bucket, id, after));
     default:
       return { targets: await replication.report(bucket) };
+  }
+}
+
+/** Returns whether the caller may add and remove targets. The console hides its buttons if not. */
+function isAdmin(request: AdminRequest): boolean {
+  try {
+    requireAdmin(request);
+    return true;
+  } catch (error) {
+    if (error instanceof S3Error) return false;
+    throw error;
   }
 }
 

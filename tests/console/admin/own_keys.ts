@@ -1,6 +1,7 @@
 /** Tests the screens as a user without administrator rights, who manages their own access keys. */
 
 import { assert, assertEquals } from "@std/assert";
+import { allow, policy } from "../../support/actions.ts";
 import { type AdminVisit, tryListing } from "./admin_visit.ts";
 
 export async function testOwnKeys(screens: AdminVisit): Promise<void> {
@@ -37,6 +38,15 @@ export async function testOwnKeys(screens: AdminVisit): Promise<void> {
     }
     await follow("Replication");
     await visit.sees("You do not have permission to see the state of replication.");
+  });
+
+  await step("an IAM user can view replication, but is not offered to add a rule", async () => {
+    const PolicyDocument = policy(allow("admin:ServerInfo"));
+    await admin.do("PutUserPolicy", { UserName: "bob", PolicyName: "view", PolicyDocument });
+    await openKeys();
+    await follow("Replication");
+    await visit.sees("Only an administrator from the server's configuration can change targets.");
+    await visit.seesNo("Add rule");
   });
 
   await step("a user creates, lists and deletes their own access keys", async () => {

@@ -1,7 +1,8 @@
 /** Tests renaming, moving and copying, and that a move never loses an object. */
 
-import { GetObjectAclCommand, GetObjectCommand } from "@aws-sdk/client-s3";
+import { GetObjectAclCommand, GetObjectCommand, PutBucketPolicyCommand } from "@aws-sdk/client-s3";
 import { assertEquals } from "@std/assert";
+import { withPublicFolder } from "../../../src/console/app/pages/settings/public_folders.ts";
 import { type FileVisit, MARKUP } from "./file_visit.ts";
 
 const Bucket = "copies";
@@ -94,8 +95,16 @@ export async function testCopies(files: FileVisit): Promise<void> {
     await visit.press("Clear");
   });
 
-  await step("a move asks about a taken name, and a skipped source stays", async () => {
+  await step("a move asks before it merges folders, and a skipped source stays", async () => {
+    const before = await files.contents("moves");
     await moveTo("from/", "to");
+    await visit.sees("The destination already exists: moves/to/from/.");
+    await page.keyboard.press("Escape");
+    await visit.sees("Nothing was moved.");
+    assertEquals(await files.contents("moves"), before);
+    await confirm("Move");
+    await confirm("Continue");
+    await visit.sees("Versioning is not enabled in this bucket");
     await confirm("Skip");
     await visit.sees("1 object moved, 1 skipped");
     const expected = { "from/a": "new", "to/from/a": "old", "to/from/b": "b", "x": "x" };
@@ -137,5 +146,24 @@ export async function testCopies(files: FileVisit): Promise<void> {
     await visit.sees("a/a/f is both a source and a destination.");
     await dismiss();
     assertEquals(await files.contents("nested"), objects);
+  });
+
+  await step("a rename from or to a public name waits for a confirmation", async () => {
+    await files.fill("shared", { "public/a": "a" });
+    const Policy = withPublicFolder(undefined, "shared", "public/", true);
+    await client.send(new PutBucketPolicyCommand({ Bucket: "shared", Policy }));
+    await files.open("objects/shared/", "shared");
+    const renames = [["public", "private", "source"], ["private", "public", "destination"]];
+    for (const [from, to, side] of renames) {
+      await visit.toggle(`Select ${from}/`);
+      await visit.press("Rename");
+      await visit.fill("New name", to);
+      await confirm("Rename");
+      await visit.sees(`The ${side} is public: shared/public/.`);
+      assertEquals(await files.keys("shared"), [`${from}/a`]);
+      await confirm("Continue");
+      await files.closed();
+      await files.seesRows(`${to}/`);
+    }
   });
 }

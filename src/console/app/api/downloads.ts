@@ -2,6 +2,7 @@
 
 import { type Client, pathOf } from "./client.ts";
 import { downloadLink, type VersionId } from "./objects.ts";
+import { ZIP_MANIFEST_BYTES_MAX } from "./server_constants.ts";
 
 export interface ZipContents {
   /** The file name of the download. */
@@ -12,9 +13,6 @@ export interface ZipContents {
   readonly objects: readonly VersionId[];
 }
 
-/** The server's limits `zipEntriesMax` and `zipManifestBytesMax`. */
-export const ZIP_ENTRIES_MAX = 65_000;
-const MANIFEST_BYTES_MAX = 16 * 2 ** 20;
 /** The longest lifetime of a presigned URL. The last object is read only at the end. */
 const ZIP_SECONDS = 7 * 86_400;
 /** The query parameters that differ between the URLs of a ZIP file. */
@@ -54,7 +52,7 @@ export async function startZipDownload(
     onSigned();
   }
   const manifest = JSON.stringify({ ...contents, query, objects: signed });
-  if (new Blob([`manifest=${manifest}\r\n`]).size > MANIFEST_BYTES_MAX) {
+  if (new Blob([`manifest=${manifest}\r\n`]).size > ZIP_MANIFEST_BYTES_MAX) {
     throw new Error("The names are too long for one ZIP file. Select fewer objects.");
   }
   const action = await client.link({ method: "POST", path: "/_zs3/zip" });

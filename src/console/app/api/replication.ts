@@ -2,7 +2,6 @@
 
 import { readSetting, writeSetting } from "./bucket_settings.ts";
 import type { Client } from "./client.ts";
-import { hasCode } from "./server_error.ts";
 import { element, parseXml, textOf } from "./xml.ts";
 
 export interface Rule {
@@ -31,6 +30,12 @@ export interface Target {
   readonly problems: readonly string[];
 }
 
+export interface TargetList {
+  readonly targets: readonly Target[];
+  /** Whether the user may add and remove targets. */
+  readonly canChange: boolean;
+}
+
 export interface NewRule {
   /** The key prefix. If it is undefined, an existing target keeps its prefixes. */
   readonly prefix: string | undefined;
@@ -48,8 +53,8 @@ export type Capabilities = Readonly<
 
 const PATH = "/_zs3/replication";
 
-export async function listTargets(client: Client, signal: AbortSignal): Promise<readonly Target[]> {
-  return (await (await client.send({ path: PATH, signal })).json()).targets;
+export async function listTargets(client: Client, signal: AbortSignal): Promise<TargetList> {
+  return await (await client.send({ path: PATH, signal })).json();
 }
 
 /** Adds a rule, and its target if that is new. The server tests the target first. */
@@ -83,14 +88,5 @@ async function command(
   body = "",
 ): Promise<Response> {
   const headers = { "x-zs3-command": "1" };
-  try {
-    return await client.send({ method: "POST", path: `${PATH}/${name}`, query, headers, body });
-  } catch (cause) {
-    // The endpoint reports an IAM user's access key as unknown, which would be misleading.
-    if (!hasCode(cause, "403") && client.session.sessionToken === undefined) throw cause;
-    throw new Error(
-      "Only the administrator's credentials from the server's configuration can change targets.",
-      { cause },
-    );
-  }
+  return await client.send({ method: "POST", path: `${PATH}/${name}`, query, headers, body });
 }

@@ -29,7 +29,10 @@ export type Ending =
 const NAME = `zs3-session${SERVER.basePath}`;
 const ENDING = "zs3-ending";
 
-/** Whether the page is about to reload. The first reason for ending a session is the true one. */
+/**
+ * Whether `endSession` has started a reload. Later calls are ignored, so that they do not overwrite
+ * the reason that the sign-in screen will show.
+ */
 let isEnding = false;
 
 export function findSession(): Session | undefined {

@@ -14,7 +14,7 @@ export function ConflictDialog() {
 }
 
 function Question({ conflict }: { readonly conflict: Conflict }) {
-  const { key, existing, batch } = conflict;
+  const { key, existing, batch, isVersioned } = conflict;
   const [isForAll, setForAll] = useState(false);
   return (
     <Dialog
@@ -37,7 +37,13 @@ function Question({ conflict }: { readonly conflict: Conflict }) {
           {formatDateTime(existing.modified)}.
         </p>
       )}
-      <p class="hint">Unless versioning is enabled, a replaced object cannot be restored.</p>
+      <p class="hint">
+        {isVersioned === undefined
+          ? "This bucket's versioning setting cannot be read. Replacing may be permanent."
+          : isVersioned
+          ? "Versioning is enabled in this bucket, so a replaced object can be restored."
+          : "Versioning is not enabled in this bucket, so replacing can be permanent."}
+      </p>
       {batch.hasSeveral && (
         <Switch label="Do the same for all other conflicts" isOn={isForAll} onChange={setForAll} />
       )}

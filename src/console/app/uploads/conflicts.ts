@@ -5,6 +5,7 @@
 
 import type { Client } from "../api/client.ts";
 import type { RequestHeaders } from "../api/copy.ts";
+import { readVersioning } from "../api/history.ts";
 import { type ObjectDetails, readDetails } from "../api/object_details.ts";
 import { hasCode } from "../api/server_error.ts";
 import { Store } from "../parts/store.ts";
@@ -23,6 +24,8 @@ export interface Conflict {
   readonly key: string;
   /** The existing object, or undefined if the user may not read it. */
   readonly existing: ObjectDetails | undefined;
+  /** Whether versioning is enabled, or undefined if the setting cannot be read. */
+  readonly isVersioned: boolean | undefined;
   readonly resolve: (resolution: Resolution) => void;
 }
 
@@ -89,7 +92,8 @@ export class Destination {
         this.#condition = IF_ABSENT;
         if (hasCode(error, "404")) return true;
       }
-      resolution = batch.resolution ?? await ask({ batch, key, existing }, signal);
+      const isVersioned = batch.resolution === undefined ? await this.#isVersioned() : undefined;
+      resolution = batch.resolution ?? await ask({ batch, key, existing, isVersioned }, signal);
       // Replaces only the object that the user was asked about.
       if (resolution === "replace") this.#condition = existing ? { "if-match": existing.etag } : {};
     }
@@ -98,6 +102,11 @@ export class Destination {
       this.#condition = IF_ABSENT;
     }
     return resolution !== "skip";
+  }
+
+  #isVersioned(): Promise<boolean | undefined> {
+    return readVersioning(this.#client, this.bucket)
+      .then((status) => status === "Enabled", () => undefined);
   }
 }
 

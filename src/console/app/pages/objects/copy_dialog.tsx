@@ -4,6 +4,7 @@ import { useState } from "preact/hooks";
 import { listBuckets } from "../../api/buckets.ts";
 import { listObjects } from "../../api/objects.ts";
 import { useClient } from "../../parts/client_context.ts";
+import { Dialog } from "../../parts/dialog.tsx";
 import { Field } from "../../parts/field.tsx";
 import { counted, formatCount } from "../../parts/format.ts";
 import { notify } from "../../parts/notices.tsx";
@@ -12,12 +13,17 @@ import { type CopyPlan, copySelection } from "./copy_selection.ts";
 import type { SelectionDialogProps, Task } from "./selection.ts";
 import { TaskDialog } from "./task_dialog.tsx";
 
+interface Question {
+  readonly warnings: readonly string[];
+  readonly resolve: (isConfirmed: boolean) => void;
+}
+
 export function RenameDialog(props: SelectionDialogProps) {
   const { selection: { bucket, entries: [entry] }, onClose } = props;
   const [, parent = "", oldName = "", end = ""] = /^(.*?)([^/]*)(\/?)$/s.exec(entry?.key ?? "") ??
     [];
   const [name, setName] = useState(oldName);
-  const run = useCopy(props);
+  const { run, confirmation } = useCopy(props);
   const submit = async (task: Task) => {
     if (name.trim() === "") throw new Error("Enter a name.");
     if (name.includes("/")) throw new Error("A name cannot contain a slash. Use Move instead.");
@@ -27,6 +33,7 @@ export function RenameDialog(props: SelectionDialogProps) {
   return (
     <TaskDialog title="Rename" action="Rename" onClose={onClose} onSubmit={submit}>
       <Field label="New name" value={name} onChange={setName} />
+      {confirmation}
     </TaskDialog>
   );
 }
@@ -43,7 +50,7 @@ export function CopyDialog(props: SelectionDialogProps & { readonly action: "Mov
     (signal) => listObjects(client, { bucket, prefix: parent, signal }),
     [bucket, parent],
   );
-  const run = useCopy(props);
+  const { run, confirmation } = useCopy(props);
   const submit = async (task: Task) => {
     const to = folder === prefix ? prefix : `${folder}/`.replace(/\/+$/, "/").replace(/^\/+/, "");
     await run({ bucket, from: prefix, to, verb: action === "Move" ? "moved" : "copied" }, task);
@@ -65,16 +72,42 @@ export function CopyDialog(props: SelectionDialogProps & { readonly action: "Mov
         onChange={setBucket}
         suggestions={buckets?.map(({ name }) => name)}
       />
+      {confirmation}
     </TaskDialog>
   );
 }
 
-/** Returns a function that carries out a plan and announces the result. */
+/**
+ * Returns `run`, which carries out a plan and announces the result, and the dialog that asks for
+ * confirmation if the plan has warnings.
+ */
 function useCopy({ selection, onChange }: SelectionDialogProps) {
   const client = useClient();
-  return async (plan: CopyPlan, task: Task): Promise<void> => {
-    const { written, skipped } = await copySelection(client, selection, plan, task, onChange);
+  const [question, setQuestion] = useState<Question>();
+  const confirm = (warnings: readonly string[]) =>
+    new Promise<boolean>((resolve) => setQuestion({ warnings, resolve }))
+      .finally(() => setQuestion(undefined));
+  const run = async (plan: CopyPlan, task: Task): Promise<void> => {
+    const { written, skipped } = await copySelection(
+      client,
+      selection,
+      plan,
+      { ...task, confirm },
+      onChange,
+    );
     const rest = skipped === 0 ? "" : `, ${formatCount(skipped)} skipped`;
     notify(`${counted(written, "object")} ${plan.verb}${rest}`);
   };
+  const confirmation = question && (
+    <Dialog
+      title="Continue?"
+      action="Continue"
+      isDanger
+      onClose={() => question.resolve(false)}
+      onSubmit={() => question.resolve(true)}
+    >
+      {question.warnings.map((text) => <p key={text} class="warning">{text}</p>)}
+    </Dialog>
+  );
+  return { run, confirmation };
 }

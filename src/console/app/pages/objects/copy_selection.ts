@@ -4,6 +4,7 @@ import { type Client, pathOf } from "../../api/client.ts";
 import { copyObject, deleteSource, openSource, type RequestHeaders } from "../../api/copy.ts";
 import { hasCode } from "../../api/server_error.ts";
 import { type Batch, Destination } from "../../uploads/conflicts.ts";
+import { findMergeWarnings, findPublicWarnings } from "./copy_warnings.ts";
 import { forEachObject, listSelection, type Selection, type Task } from "./selection.ts";
 
 export interface CopyPlan {
@@ -15,34 +16,49 @@ export interface CopyPlan {
   readonly verb: "copied" | "moved" | "renamed";
 }
 
+export interface CopyTask extends Task {
+  /** Shows warnings, and returns whether the user wants to continue. */
+  readonly confirm: (warnings: readonly string[]) => Promise<boolean>;
+}
+
 const SOURCE_CHANGED = "The object was changed by another client, and stays where it is.";
 
 /**
- * Carries out a plan, and returns the numbers of written and skipped objects. An invalid plan
- * throws before anything is written. Otherwise `onChange` is called at the end, also after a
- * failure.
+ * Carries out a plan, and returns the numbers of written and skipped objects. Throws before
+ * anything is written if the plan is invalid or the user declines it. Otherwise `onChange` is
+ * called at the end, also after a failure.
  */
 export async function copySelection(
   client: Client,
   selection: Selection,
   plan: CopyPlan,
-  task: Task,
+  task: CopyTask,
   onChange: () => void,
 ): Promise<{ readonly written: number; readonly skipped: number }> {
   const targetOf = (key: string) => plan.to + key.slice(plan.from.length);
   pathOf(plan.bucket, plan.to); // Throws for a name that a URL cannot express.
   const objects = await listSelection(client, selection, task);
+  const sources = { bucket: selection.bucket, keys: objects.map(({ key }) => key) };
+  const targets = { bucket: plan.bucket, keys: sources.keys.map(targetOf) };
   if (plan.bucket === selection.bucket) {
     if (plan.from === plan.to) throw new Error("Choose a different name or folder.");
     if (selection.entries.some(({ key, isFolder }) => isFolder && plan.to.startsWith(key))) {
       throw new Error(`A folder cannot be ${plan.verb} into itself.`);
     }
     // Such a copy could replace a source before that source has been copied.
-    const keys = new Set(objects.map(({ key }) => key));
-    const overlap = objects.map(({ key }) => targetOf(key)).find((key) => keys.has(key));
+    const keys = new Set(sources.keys);
+    const overlap = targets.keys.find((key) => keys.has(key));
     if (overlap !== undefined) {
       throw new Error(`${overlap} is both a source and a destination. Choose a different folder.`);
     }
+  }
+  const folders = selection.entries.flatMap(({ key, isFolder }) => isFolder ? [targetOf(key)] : []);
+  const warnings = [
+    ...await findPublicWarnings(client, sources, targets),
+    ...await findMergeWarnings(client, { bucket: plan.bucket, keys: folders }, task.signal),
+  ];
+  if (warnings.length > 0 && !await task.confirm(warnings)) {
+    throw new Error(`Nothing was ${plan.verb}.`);
   }
   const batch = { hasSeveral: objects.length > 1 };
   let skipped = 0;

@@ -2,7 +2,8 @@
 
 import { useEffect } from "preact/hooks";
 import type { Client } from "../../api/client.ts";
-import { startZipDownload, ZIP_ENTRIES_MAX } from "../../api/downloads.ts";
+import { startZipDownload } from "../../api/downloads.ts";
+import { ZIP_ENTRIES_MAX } from "../../api/server_constants.ts";
 import { Button } from "../../parts/button.tsx";
 import { useClient } from "../../parts/client_context.ts";
 import { Dialog } from "../../parts/dialog.tsx";

@@ -71,7 +71,8 @@ export function AddRuleDialog({ onClose, onAdded }: AddRuleDialogProps) {
         label="Target URL"
         {...bind("url")}
         placeholder="https://s3.example.com/photos-copy"
-        hint="The bucket must exist. Adding a URL again replaces its credentials, region and limit."
+        hint={"The URL includes the name of the target bucket, which must exist. " +
+          "Adding a URL again replaces its credentials, region and limit."}
       />
       <Field label="Target access key" {...bind("accessKeyId")} autoComplete="off" />
       <Field

@@ -15,18 +15,22 @@ const REFRESH_MS = 2_000;
 export function ReplicationPage() {
   const client = useClient();
   const [isAdding, setAdding] = useState(false);
-  const { value: targets, error, reload } = useLoad((signal) => listTargets(client, signal), []);
+  const { value, error, reload } = useLoad((signal) => listTargets(client, signal), []);
+  const { targets, canChange = false } = value ?? {};
   const isDenied = hasCode(error, "403");
   useEffect(() => {
     if (isDenied || (targets ?? error) === undefined) return;
     const timer = setTimeout(reload, REFRESH_MS);
     return () => clearTimeout(timer);
   }, [targets, error]);
+  const adminHint = !canChange && (
+    <p class="hint">Only an administrator from the server's configuration can change targets.</p>
+  );
   return (
     <>
       <header class="page-head">
         <h1>Replication</h1>
-        {targets && (
+        {canChange && (
           <Button kind="main" icon="plus" onPress={() => setAdding(true)}>Add rule</Button>
         )}
       </header>
@@ -44,17 +48,19 @@ export function ReplicationPage() {
         ? (
           <Empty icon="copy" title="No replication rules yet">
             <p>A rule keeps a current copy of a bucket on any other S3 server.</p>
+            {adminHint}
           </Empty>
         )
         : (
           <div class="page-body">
+            {adminHint}
             {Array.from(
               Map.groupBy(targets, ({ bucket }) => bucket),
               ([bucket, targets]) => (
                 <section key={bucket} class="targets">
                   <h2>{bucket}</h2>
                   {targets.map((target) => (
-                    <TargetCard key={target.id} target={target} onChange={reload} />
+                    <TargetCard key={target.id} {...{ target, canChange }} onChange={reload} />
                   ))}
                 </section>
               ),

@@ -15,10 +15,12 @@ const STATES: Readonly<Record<Target["state"], string>> = {
 
 export interface TargetCardProps {
   readonly target: Target;
+  /** Whether the user may remove the target. */
+  readonly canChange: boolean;
   readonly onChange: () => void;
 }
 
-export function TargetCard({ target, onChange }: TargetCardProps) {
+export function TargetCard({ target, canChange, onChange }: TargetCardProps) {
   const { bucket, url, state, problems, failures, failedObjects, bytesPerSecond } = target;
   const client = useClient();
   const remove = async () => {
@@ -38,7 +40,7 @@ export function TargetCard({ target, onChange }: TargetCardProps) {
     <article class="target">
       <header class="section-head">
         <h3>{url}</h3>
-        {!target.isDeclared && (
+        {canChange && !target.isDeclared && (
           <ConfirmButton
             kind="quiet"
             icon="trash"
@@ -80,7 +82,9 @@ export function TargetCard({ target, onChange }: TargetCardProps) {
 }
 
 /** Lists the rules. A target's only rule is removed together with the target. */
-function RuleList({ target: { bucket, url, rules, isDeclared }, onChange }: TargetCardProps) {
+function RuleList(
+  { target: { bucket, url, rules, isDeclared }, onChange }: Omit<TargetCardProps, "canChange">,
+) {
   const client = useClient();
   const remove = async (rule: Rule) => {
     await removeRule(client, bucket, rule);

@@ -3,8 +3,9 @@
 import { useState } from "preact/hooks";
 import { Dialog } from "../../parts/dialog.tsx";
 import { Choice, Field } from "../../parts/field.tsx";
-import { findPlaceholderFault, findPolicyFaults } from "./policy_faults.ts";
-import { listPublicFolders } from "./public_folders.ts";
+import { findPlaceholderFault, PLACEHOLDERS } from "./placeholders.ts";
+import { findPolicyFaults } from "./policy_faults.ts";
+import { listPublicFolders, publicReadStatement } from "./public_folders.ts";
 import { Setting, useSetting } from "./setting.tsx";
 
 type Access = "private" | "read" | "list" | "policy";
@@ -103,7 +104,7 @@ function PolicyDialog({ bucket, document, write, onClose }: PolicyDialogProps) {
         rows={18}
         hint={placeholder === undefined
           ? "Leave empty to delete the policy."
-          : "This is a template. Write a user's name in place of NAME."}
+          : `This is a template. Write a user's name in place of ${PLACEHOLDERS.user}.`}
         fault={faults.length === 0 ? undefined : faults.join("\n")}
       />
     </Dialog>
@@ -115,14 +116,11 @@ function PolicyDialog({ bucket, document, write, onClose }: PolicyDialogProps) {
  * policy that another one wrote.
  */
 function publicPolicy(bucket: string, canList: boolean): string {
-  const [Effect, Principal, arn] = ["Allow", { AWS: ["*"] }, `arn:aws:s3:::${bucket}`];
+  const read = publicReadStatement(bucket, "");
   const Action = ["s3:GetBucketLocation", ...(canList ? ["s3:ListBucket"] : [])];
   return JSON.stringify({
     Version: "2012-10-17",
-    Statement: [
-      { Effect, Principal, Action, Resource: [arn] },
-      { Effect, Principal, Action: ["s3:GetObject"], Resource: [`${arn}/*`] },
-    ],
+    Statement: [{ ...read, Action, Resource: [`arn:aws:s3:::${bucket}`] }, read],
   });
 }
 
@@ -144,7 +142,7 @@ function example(bucket: string): string {
       Version: "2012-10-17",
       Statement: [{
         Effect: "Allow",
-        Principal: { AWS: "arn:aws:iam:::user/NAME" },
+        Principal: { AWS: `arn:aws:iam:::user/${PLACEHOLDERS.user}` },
         Action: ["s3:GetObject", "s3:PutObject"],
         Resource: `arn:aws:s3:::${bucket}/*`,
       }],

@@ -21,13 +21,6 @@ const KNOWN = [
 const BUCKET_ACTION =
   /^s3:(?:List(?!MultipartUploadParts)|GetBucket|PutBucket|DeleteBucket|GetLifecycle|PutLifecycle)/;
 
-/** Returns an error message if the policy still contains a placeholder of one of the templates. */
-export function findPlaceholderFault(text: string): string | undefined {
-  const name = /(?<=:user\/)NAME(?=")|(?<=:::)BUCKET(?=["/])|(?<=["/])FOLDER(?=\/\*")/.exec(text)
-    ?.[0];
-  return name && `Replace the placeholder ${name} with a real name.`;
-}
-
 export function findPolicyFaults(text: string, bucket: string): readonly string[] {
   const errors: ParseError[] = [];
   const policy: unknown = parse(text, errors, { disallowComments: true });

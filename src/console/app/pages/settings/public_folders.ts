@@ -33,14 +33,19 @@ export function withPublicFolder(
     const Resource = resourcesOf(statement).filter((other) => other !== resource);
     return Resource.length === 0 ? [] : [{ ...statement, Resource }];
   });
-  const grant = { Effect: "Allow", Principal: { AWS: ["*"] }, Action: ["s3:GetObject"] };
-  const Statement = isPublic ? [...others, { ...grant, Resource: [resource] }] : others;
+  const Statement = isPublic ? [...others, publicReadStatement(bucket, prefix)] : others;
   if (Statement.length === 0) return undefined;
   const document = policy === undefined ? { Version: VERSION } : JSON.parse(policy);
   if (isPublic && resource.includes("${") && document.Version !== VERSION) {
     throw new Error(`This folder name needs a bucket policy with the Version "${VERSION}".`);
   }
   return JSON.stringify({ ...document, Statement });
+}
+
+/** Returns the statement that lets anyone read the objects in a folder. */
+export function publicReadStatement(bucket: string, prefix: string): Statement {
+  const Resource = [resourceOf(bucket, prefix)];
+  return { Effect: "Allow", Principal: { AWS: ["*"] }, Action: ["s3:GetObject"], Resource };
 }
 
 /** Returns the ARN of a folder's objects. Wildcards in the name are escaped, to match no others. */

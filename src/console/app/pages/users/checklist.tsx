@@ -21,7 +21,10 @@ export interface ChecklistProps {
   readonly onChange: (id: string, isOn: boolean) => Promise<void>;
 }
 
-/** A longer list gets a filter, so that the Tab key still reaches the rest of the dialog. */
+/**
+ * The maximum number of unchecked options that are shown. Each checkbox is a tab stop, so a longer
+ * list would make the rest of the dialog slow to reach by keyboard. A filter finds the others.
+ */
 const UNCHECKED_SHOWN_MAX = 10;
 
 export function Checklist({ title, loadOptions, loadChecked, onChange }: ChecklistProps) {

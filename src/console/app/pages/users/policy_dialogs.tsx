@@ -17,6 +17,7 @@ import { Dialog } from "../../parts/dialog.tsx";
 import { Choice, Field } from "../../parts/field.tsx";
 import { Loading } from "../../parts/states.tsx";
 import { useLoad } from "../../parts/use_load.ts";
+import { PLACEHOLDERS } from "../settings/placeholders.ts";
 import { Checklist } from "./checklist.tsx";
 import { DeleteSection, DetailsDialog } from "./details_dialog.tsx";
 import {
@@ -56,7 +57,8 @@ export function CreatePolicy({ onClose, onCreated }: CreatePolicyProps) {
         value={template}
         options={Object.fromEntries(titles.map((title) => [title, title]))}
         onChange={choose}
-        hint="Choosing a template replaces the document. Replace BUCKET and FOLDER in it."
+        hint={"Choosing a template replaces the document. " +
+          `Replace ${PLACEHOLDERS.bucket} and ${PLACEHOLDERS.folder} in it.`}
       />
       <Field label="Document" value={document} onChange={setDocument} rows={12} />
     </Dialog>

@@ -5,18 +5,20 @@ import { useState } from "preact/hooks";
 import { messageOf } from "../../api/server_error.ts";
 import { Button } from "../../parts/button.tsx";
 import { Field } from "../../parts/field.tsx";
-import { findPlaceholderFault } from "../settings/policy_faults.ts";
+import { findPlaceholderFault, PLACEHOLDERS } from "../settings/placeholders.ts";
+
+const BUCKET_ARN = `arn:aws:s3:::${PLACEHOLDERS.bucket}`;
 
 export const FOLDER_TEMPLATE = templateOf({
   Action: ["s3:GetObject", "s3:PutObject", "s3:DeleteObject"],
-  Resource: "arn:aws:s3:::BUCKET/FOLDER/*",
+  Resource: `${BUCKET_ARN}/${PLACEHOLDERS.folder}/*`,
 }, {
   Action: "s3:ListBucket",
-  Resource: "arn:aws:s3:::BUCKET",
-  Condition: { StringLike: { "s3:prefix": "FOLDER/*" } },
+  Resource: BUCKET_ARN,
+  Condition: { StringLike: { "s3:prefix": `${PLACEHOLDERS.folder}/*` } },
 });
 
-const BUCKET = ["arn:aws:s3:::BUCKET", "arn:aws:s3:::BUCKET/*"];
+const BUCKET = [BUCKET_ARN, `${BUCKET_ARN}/*`];
 
 /** The documents of the templates, by title. */
 export const TEMPLATES: Readonly<Record<string, string>> = {

@@ -1,0 +1,75 @@
+/** Finds the consequences of a copy or a move that the user must confirm before it starts. */
+
+import { readSetting } from "../../api/bucket_settings.ts";
+import type { Client } from "../../api/client.ts";
+import { listObjects } from "../../api/objects.ts";
+import { hasCode } from "../../api/server_error.ts";
+import { formatCount } from "../../parts/format.ts";
+import { listPublicFolders } from "../settings/public_folders.ts";
+
+export interface BucketKeys {
+  readonly bucket: string;
+  readonly keys: readonly string[];
+}
+
+const NAMES_SHOWN_MAX = 3;
+
+/** Returns warnings about the public folders that contain a source or a destination key. */
+export async function findPublicWarnings(
+  client: Client,
+  sources: BucketKeys,
+  targets: BucketKeys,
+): Promise<readonly string[]> {
+  const [from, to] = await Promise.all([
+    findPublicPaths(client, sources),
+    findPublicPaths(client, targets),
+  ]);
+  const left = from.filter((path) => !to.includes(path));
+  return [
+    ...(to.length === 0 ? [] : [
+      `The destination is public: ${listNames(to)}. Anyone who knows an object's new URL will be ` +
+      "able to read it.",
+    ]),
+    ...(left.length === 0 ? [] : [
+      `The source is public: ${listNames(left)}. Public access does not follow the objects. It ` +
+      "stays with the old name, and applies to any object that is stored there later.",
+    ]),
+  ];
+}
+
+/** Returns a warning if any of the destination folders already exists. */
+export async function findMergeWarnings(
+  client: Client,
+  { bucket, keys }: BucketKeys,
+  signal: AbortSignal,
+): Promise<readonly string[]> {
+  const existing: string[] = [];
+  for (const prefix of keys) {
+    const page = await listObjects(client, { bucket, prefix, signal }).catch(ignoreUnavailable);
+    if (page?.entries.length) existing.push(`${bucket}/${prefix}`);
+  }
+  if (existing.length === 0) return [];
+  return [
+    `The destination already exists: ${listNames(existing)}. The folders will be merged. You ` +
+    "will be asked before an object is replaced, and skipped objects stay in the source folder.",
+  ];
+}
+
+/** Returns the paths of the public folders that contain any of the keys. */
+async function findPublicPaths(client: Client, { bucket, keys }: BucketKeys): Promise<string[]> {
+  const policy = await readSetting(client, bucket, "policy").catch(ignoreUnavailable);
+  return listPublicFolders(policy, bucket)
+    .filter((prefix) => keys.some((key) => key.startsWith(prefix)))
+    .map((prefix) => `${bucket}/${prefix}`);
+}
+
+/** Lets a copy proceed without a check that the user may not make, or that the server lacks. */
+function ignoreUnavailable(error: unknown): undefined {
+  if (!hasCode(error, "AccessDenied", "NotImplemented")) throw error;
+}
+
+function listNames(names: readonly string[]): string {
+  const hidden = names.length - NAMES_SHOWN_MAX;
+  const rest = hidden > 0 ? ` and ${formatCount(hidden)} more` : "";
+  return names.slice(0, NAMES_SHOWN_MAX).join(", ") + rest;
+}
