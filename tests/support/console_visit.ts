@@ -125,7 +125,8 @@ export class ConsoleVisit implements AsyncDisposable {
   async #until(text: string, isThere: boolean): Promise<void> {
     try {
       await this.page.waitForFunction(
-        (text, isThere) => document.body.innerText.includes(text) === isThere,
+        // A page that is reloading has no body yet.
+        (text, isThere) => document.body?.innerText.includes(text) === isThere,
         {},
         text,
         isThere,
