@@ -219,8 +219,8 @@ export class IdentityStore {
 
   async #write(copy: WorkingCopy, before: Snapshot): Promise<void> {
     const { etag, dataKey } = before;
-    const { identities, json: bytes } = copy.freeze();
-    const sizeBytes = bytes.length;
+    const { identities, json } = copy.freeze();
+    const sizeBytes = json.reduce((sum, chunk) => sum + chunk.length, 0);
     const isUnchanged = sizeBytes === before.sizeBytes &&
       JSON.stringify(identities) === JSON.stringify(before.identities);
     if (isUnchanged) return;
@@ -232,7 +232,7 @@ export class IdentityStore {
     const put = () =>
       this.#store.put({
         ...TARGET,
-        body: bodyOf(bytes),
+        body: bodyOf(json),
         sizeHint: sizeBytes,
         seal: () => ({
           headers: { "content-type": "application/json" },
@@ -265,8 +265,8 @@ function hasKeys(identities: Identities): boolean {
   return allKeys(identities).length > 0;
 }
 
-async function* bodyOf(bytes: Uint8Array): AsyncGenerator<Uint8Array> {
-  yield bytes;
+async function* bodyOf(chunks: readonly Uint8Array[]): AsyncGenerator<Uint8Array> {
+  yield* chunks;
 }
 
 async function textOf(object: OpenObject): Promise<string> {

@@ -1,78 +1,99 @@
 /**
  * A mutable copy of the identities that is reused from one change to the next. Only the entities
- * that a change has modified are serialized again, because serializing all of them would dominate
- * the cost of a change on a server with many users.
+ * near those that a change has modified are serialized again, because serializing all of them would
+ * dominate the cost of a change on a server with many users.
  */
 
-import { concat } from "@std/bytes/concat";
 import type { Identities } from "./identities.ts";
 
-/** The last immutable state of an entity. */
-interface Frozen {
-  readonly value: unknown;
-  /** A comma and the JSON of `value`, computed on first use. */
-  json?: Uint8Array;
-  /** Whether the mutable copy has been written to since. */
-  isDirty?: true;
+/** The last frozen state of consecutive entities in a list. */
+interface Segment {
+  /** The mutable entities, by which an unchanged segment is recognized. */
+  readonly entities: readonly object[];
+  readonly values: readonly unknown[];
+  /** The JSON of the values, preceded by a comma unless the segment is the first. */
+  readonly json: Uint8Array;
 }
+
+const SEGMENT_LENGTH = 32;
 
 const encoder = new TextEncoder();
 
 export class WorkingCopy {
   /** The copy, which the caller may modify. */
   readonly identities: Identities;
-  /** The last frozen state of each entity in the copy. */
-  readonly #frozen = new WeakMap<object, Frozen>();
+  /** The immutable value from which each entity in the copy was made. */
+  readonly #values = new WeakMap<object, unknown>();
+  /** The entities that have been written to since the last call to `freeze`. */
+  readonly #dirty = new Set<object>();
+  /** The segments of each list, by the name of its field. */
+  readonly #segments = new Map<string, readonly Segment[]>();
 
   constructor(original: Identities) {
     const fields = Object.entries(original).map(([name, value]) => [
       name,
-      Array.isArray(value) ? value.map((each) => this.#thaw({ value: each })) : copyOf(value),
+      Array.isArray(value) ? value.map((each) => this.#thaw(each)) : copyOf(value),
     ]);
     this.identities = Object.fromEntries(fields);
   }
 
-  /** Returns the current state and its JSON. Unchanged entities are shared with earlier states. */
-  freeze(): { readonly identities: Identities; readonly json: Uint8Array } {
-    const parts: Uint8Array[] = [];
+  /**
+   * Returns the current state and the chunks of its JSON. Unchanged entities and chunks are shared
+   * with earlier states.
+   */
+  freeze(): { readonly identities: Identities; readonly json: readonly Uint8Array[] } {
+    const json: Uint8Array[] = [];
+    const write = (text: string) => json.push(encoder.encode(text));
     const fields = Object.entries(this.identities).filter(([, value]) => value !== undefined)
       .map(([name, value], at) => {
-        parts.push(encoder.encode(`${at === 0 ? "{" : ","}${JSON.stringify(name)}:`));
-        if (Array.isArray(value)) return [name, this.#freezeList(value, parts)];
-        parts.push(encoder.encode(JSON.stringify(value)));
-        return [name, copyOf(value)];
+        const label = `${at === 0 ? "{" : ","}${JSON.stringify(name)}:`;
+        if (!Array.isArray(value)) {
+          write(label + JSON.stringify(value));
+          return [name, copyOf(value)];
+        }
+        const segments = this.#freezeList(value, this.#segments.get(name) ?? []);
+        this.#segments.set(name, segments);
+        write(`${label}[`);
+        json.push(...segments.map((segment) => segment.json));
+        write("]");
+        return [name, Array.of<unknown>().concat(...segments.map(({ values }) => values))];
       });
-    parts.push(encoder.encode("}"));
-    return { identities: Object.fromEntries(fields), json: concat(parts) };
+    write("}");
+    this.#dirty.clear();
+    return { identities: Object.fromEntries(fields), json };
   }
 
-  /** Freezes a list of entities, and appends its JSON to `parts`. */
-  #freezeList(entities: object[], parts: Uint8Array[]): unknown[] {
-    parts.push(encoder.encode("["));
-    const values = entities.map((entity, at) => {
-      let frozen = this.#frozen.get(entity);
-      if (frozen === undefined || frozen.isDirty) {
-        frozen = { value: copyOf(entity) };
-        // The change may have kept references into the entity, or put shared arrays into it.
-        entities[at] = this.#thaw(frozen);
-      }
-      frozen.json ??= encoder.encode(`,${JSON.stringify(frozen.value)}`);
-      parts.push(at === 0 ? frozen.json.subarray(1) : frozen.json);
-      return frozen.value;
+  #freezeList(list: object[], previous: readonly Segment[]): Segment[] {
+    // A change may have kept references into an entity, or put shared arrays into it. Modified and
+    // new entities are therefore replaced with copies.
+    for (const entity of this.#dirty) {
+      const at = list.indexOf(entity);
+      if (at >= 0) list[at] = this.#thaw(copyOf(entity));
+    }
+    return Array.from({ length: Math.ceil(list.length / SEGMENT_LENGTH) }, (_, index) => {
+      const start = index * SEGMENT_LENGTH;
+      const current = list.slice(start, start + SEGMENT_LENGTH);
+      const known = previous[index];
+      const isUnchanged = known?.entities.length === current.length &&
+        current.every((entity, at) => entity === known.entities[at]);
+      if (isUnchanged) return known;
+      const entities = current.map((one) => this.#values.has(one) ? one : this.#thaw(copyOf(one)));
+      list.splice(start, entities.length, ...entities);
+      const values = entities.map((entity) => this.#values.get(entity));
+      const text = (index === 0 ? "" : ",") + JSON.stringify(values).slice(1, -1);
+      return { entities, values, json: encoder.encode(text) };
     });
-    parts.push(encoder.encode("]"));
-    return values;
   }
 
   /** Returns a mutable copy that records writes. Comparing would cost as much as serializing. */
-  #thaw(frozen: Frozen): object {
+  #thaw(value: unknown): object {
     const handler: ProxyHandler<object> = {
-      set: (target, name, value) => (frozen.isDirty = true) && Reflect.set(target, name, value),
+      set: (target, name, value) => this.#dirty.add(entity) && Reflect.set(target, name, value),
       deleteProperty: (target, name) =>
-        (frozen.isDirty = true) && Reflect.deleteProperty(target, name),
+        this.#dirty.add(entity) && Reflect.deleteProperty(target, name),
     };
-    const entity = copyOf(frozen.value, (object) => new Proxy(object, handler)) as object;
-    this.#frozen.set(entity, frozen);
+    const entity = copyOf(value, (object) => new Proxy(object, handler)) as object;
+    this.#values.set(entity, value);
     return entity;
   }
 }

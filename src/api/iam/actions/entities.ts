@@ -33,7 +33,8 @@ export function requireNamed<T extends { readonly name: string }>(
   parameter: string,
 ): T {
   const name = requireName(input, parameter);
-  return items.find((item) => item.name === name) ?? absent(name);
+  // Most changes configure an entity that was just created, and new entities come last.
+  return items.findLast((item) => item.name === name) ?? absent(name);
 }
 
 /**
