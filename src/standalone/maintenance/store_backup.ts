@@ -30,7 +30,7 @@ import { isSameSnapshot, type ObjectSnapshot, takeSnapshot } from "../catalog/ob
 import { describesFile } from "../../store/rows/object_row.ts";
 import { Statements } from "../../base/disk/statements.ts";
 import { VersionFiles } from "../files/version_files.ts";
-import { eachLimited } from "../../base/async/concurrency.ts";
+import { eachLimited, nextTurn } from "../../base/async/concurrency.ts";
 
 export interface StoreBackupOptions {
   readonly source: { readonly view: CatalogView; readonly tree: FileTree };
@@ -149,6 +149,7 @@ export class StoreBackup {
   async #takeRecorded(bucket: string): Promise<void> {
     for (const keys of this.#write.scanKeys(bucket, "", LIMITS.rescanBatch)) {
       await eachLimited(keys, LIMITS.backupConcurrency, (key) => this.#take(bucket, key));
+      await nextTurn(); // Hard links are made synchronously, which would delay a stop signal.
     }
   }
 
