@@ -27,7 +27,7 @@ export const LIMITS = {
   partBytesMax: 5 * GiB,
   partNumberMax: 10_000,
   // A ZIP download holds its manifest and central directory in memory. client-zip writes a 16-bit
-  // entry count for files under 4 GiB. The console repeats both limits in api/downloads.ts.
+  // entry count for files under 4 GiB. The console repeats both in api/server_constants.ts.
   zipEntriesMax: 65_000,
   zipManifestBytesMax: 16 * MiB,
   xmlBytesMax: 2 * MiB,
@@ -402,6 +402,11 @@ export const LIMITS = {
   replicationBytesPerSecondMin: 1 * KiB,
   replicationCachedMax: 1000, // the entries in each cache of settings, credentials and progress
   replicationIntervalMs: 5_000, // the interval for noticing takeovers and full queues
+  /**
+   * A cluster without targets looks for new ones one interval later for each this many buckets,
+   * because listing them takes a cluster of peers about 40 ms of CPU time per node.
+   */
+  replicationPolledBuckets: 1000,
   replicationPollMs: 250, // the polling interval of an idle queue, which bounds the usual lag
   replicationSweepMsMin: 100, // collects changes into bursts, which share commits on both sides
   replicationSaveMs: 1_000, // the interval at which progress is stored and read again

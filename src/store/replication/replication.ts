@@ -57,6 +57,8 @@ export class Replication implements AsyncDisposable {
   #isUsed: boolean | undefined;
   /** The number of calls to `refresh`, which reveals a change during a listing. */
   #refreshes = 0;
+  /** The number of runs until a cluster without targets lists its buckets again. */
+  #runsToSkip = 0;
   #isDisposed = false;
   #backlog = 0;
 
@@ -74,9 +76,10 @@ export class Replication implements AsyncDisposable {
   async run(pass: Pick<Pass, "listBuckets" | "eachBucket">): Promise<void> {
     const { store, declared, isOwn, isAlone } = this.#options;
     // On a single server, targets appear only through calls that end in `refresh`.
-    if (this.#isUsed === false && isAlone) return;
+    if (this.#isUsed === false && (isAlone || this.#runsToSkip-- > 0)) return;
     const refreshes = this.#refreshes;
     const buckets = await pass.listBuckets();
+    this.#runsToSkip = Math.floor(buckets.length / LIMITS.replicationPolledBuckets);
     this.#isUsed = this.#running.size + declared.length > 0 || this.#refreshes > refreshes ||
       listTargets(buckets).length > 0 || (isAlone && (await listProgress(store)).length > 0);
     await pass.eachBucket(async (bucket) => {
