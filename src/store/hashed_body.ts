@@ -12,6 +12,15 @@ export class HashedBody implements Body {
   }
 }
 
+/** A body of any size that is in memory as chunks, and whose MD5 the caller has computed. */
+export class HashedChunks implements Body {
+  constructor(readonly chunks: readonly Uint8Array[], readonly md5: string) {}
+
+  async *[Symbol.asyncIterator](): AsyncGenerator<Uint8Array> {
+    yield* this.chunks;
+  }
+}
+
 /** Reads a whole body into memory and hashes it. Throws the body's errors. */
 export async function hashBody(body: Body): Promise<HashedBody> {
   const chunks: Uint8Array[] = [];

@@ -8,9 +8,11 @@ import { KeyedQueue } from "../../base/async/keyed_queue.ts";
 import { S3Error } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
 import type { Log } from "../../base/log.ts";
+import { HashedChunks } from "../../store/hashed_body.ts";
 import { SYSTEM_BUCKET } from "../../store/names.ts";
 import type { ObjectStore, OpenObject } from "../../store/object_store.ts";
 import { type AccessKey, type Identities, noIdentities } from "./identities.ts";
+import { ResumedMd5 } from "./resumed_md5.ts";
 import { newDataKey, seal, unseal, unwrapKey, wrapKey, type WrappedKey } from "./secret_box.ts";
 import { WorkingCopy } from "./working_copy.ts";
 
@@ -50,6 +52,7 @@ export class IdentityStore {
   #reading: Promise<Snapshot> | undefined;
   #nextReading: Promise<Snapshot> | undefined;
 
+  readonly #md5 = new ResumedMd5();
   readonly #log: Log;
   /** Serializes local updates, so only other nodes can cause conflicts. */
   readonly #changes = new KeyedQueue();
@@ -232,7 +235,7 @@ export class IdentityStore {
     const put = () =>
       this.#store.put({
         ...TARGET,
-        body: bodyOf(json),
+        body: new HashedChunks(json, this.#md5.digest(json)),
         sizeHint: sizeBytes,
         seal: () => ({
           headers: { "content-type": "application/json" },
@@ -263,10 +266,6 @@ function allKeys({ users, serviceAccounts = [] }: Identities): AccessKey[] {
 
 function hasKeys(identities: Identities): boolean {
   return allKeys(identities).length > 0;
-}
-
-async function* bodyOf(chunks: readonly Uint8Array[]): AsyncGenerator<Uint8Array> {
-  yield* chunks;
 }
 
 async function textOf(object: OpenObject): Promise<string> {

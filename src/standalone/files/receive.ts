@@ -3,10 +3,11 @@
  * file.
  */
 
+import { Md5Buffers } from "../../base/hashes/md5_buffer.ts";
 import type { Body, BodyDigest } from "../../store/object_store.ts";
 import { Spool, type SpoolOptions } from "./spool.ts";
 import { forEachChunk } from "../../store/for_each_chunk.ts";
-import { hashBytes, HashedBody } from "../../store/hashed_body.ts";
+import { hashBytes, HashedBody, HashedChunks } from "../../store/hashed_body.ts";
 
 /** A completely received body. The caller owns its temp file, if it has one. */
 export type Received =
@@ -29,7 +30,9 @@ export async function receiveBody(body: Body, options: ReceiveOptions): Promise<
   if (body instanceof HashedBody && body.bytes.length <= options.bytesMax) {
     return { kind: "bytes", ...body };
   }
-  const receiver = new Receiver(options);
+  const receiver = new Receiver(
+    body instanceof HashedChunks ? { ...options, md5Thread: knownMd5(body.md5) } : options,
+  );
   try {
     await forEachChunk(body, (chunk) => receiver.take(chunk), () => !receiver.holds);
     return await receiver.end();
@@ -37,6 +40,13 @@ export async function receiveBody(body: Body, options: ReceiveOptions): Promise<
     await receiver.discard();
     throw error;
   }
+}
+
+const KNOWN_MD5_BUFFERS = new Md5Buffers();
+
+/** Replaces the MD5 worker for a body whose hash is known. The spool still needs its buffer. */
+function knownMd5(md5: string): SpoolOptions["md5Thread"] {
+  return { open: () => KNOWN_MD5_BUFFERS.open({ ask: () => Promise.resolve(md5), flush() {} }) };
 }
 
 class Receiver {
