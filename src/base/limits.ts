@@ -135,6 +135,8 @@ export const LIMITS = {
   syncAheadBytes: 8 * MiB, // a large write starts an fsync after this many new bytes
   md5BufferPoolMax: 64, // the size of the MD5 buffer pool
   md5PieceBytes: 128 * KiB,
+  md5RingsPerSlab: 4, // also the size of a wide ring, as a multiple of a narrow one
+  md5WideRingsMax: 5, // per thread; clients send about this many parts at a time
   md5Pieces: 4, // pieces per MD5 buffer
   md5BodiesWithoutThread: 8, // short bodies hashed before the MD5 worker is started
   md5BatchesSent: 2, // batches in flight to the MD5 worker

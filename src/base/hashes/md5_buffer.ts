@@ -2,7 +2,7 @@
 
 import type { Md5Piece } from "./md5_program.ts";
 import { LIMITS } from "../limits.ts";
-import { bodyBufferBytes } from "../memory.ts";
+import { bodyBufferBytes, isMemoryTight } from "../memory.ts";
 
 /** The incremental MD5 of one body. */
 export interface BodyMd5 extends Disposable {
@@ -25,16 +25,44 @@ export interface Md5Channel {
   readonly flush: () => void;
 }
 
-/** A pool of reusable shared buffers. */
-export class Md5Buffers {
-  readonly #unused: SharedArrayBuffer[] = [];
+/** Shared memory that holds either one wide ring or several narrow ones. */
+interface Slab {
+  readonly memory: SharedArrayBuffer;
+  /** The offsets of the unused narrow rings. */
+  readonly free: number[];
+}
 
-  open(link: Md5Channel): Md5Buffer {
-    const memory = this.#unused.pop() ??
-      new SharedArrayBuffer(LIMITS.md5Pieces * bodyBufferBytes(LIMITS.md5PieceBytes));
-    return new Md5Buffer(memory, link, () => {
-      if (this.#unused.length < LIMITS.md5BufferPoolMax) this.#unused.push(memory);
+/**
+ * A pool of rings. A wide ring needs fewer messages and writes, which saves a fifth of the CPU time
+ * of a multipart upload. Both kinds share their memory, because shared memory is freed only after
+ * every thread that has seen it has collected its garbage.
+ */
+export class Md5Buffers {
+  readonly #slabs = new Set<Slab>();
+  #wideRings = 0;
+
+  /** A body that is known to be long gets a wide ring, unless too many others have one. */
+  open(link: Md5Channel, isLong = false): Md5Buffer {
+    const isWide = isLong && !isMemoryTight() && this.#wideRings < LIMITS.md5WideRingsMax;
+    const count = isWide ? LIMITS.md5RingsPerSlab : 1;
+    const slab = this.#slabs.values().find(({ free }) => free.length >= count) ?? this.#addSlab();
+    const offsets = slab.free.splice(0, count);
+    const size = count * slab.memory.byteLength / LIMITS.md5RingsPerSlab;
+    if (isWide) this.#wideRings++;
+    return new Md5Buffer(new Uint8Array(slab.memory, Math.min(...offsets), size), link, () => {
+      if (isWide) this.#wideRings--;
+      slab.free.push(...offsets);
+      const isSurplus = this.#slabs.size * LIMITS.md5RingsPerSlab > LIMITS.md5BufferPoolMax;
+      if (isSurplus && slab.free.length === LIMITS.md5RingsPerSlab) this.#slabs.delete(slab);
     });
+  }
+
+  #addSlab(): Slab {
+    const ringBytes = LIMITS.md5Pieces * bodyBufferBytes(LIMITS.md5PieceBytes);
+    const free = Array.from({ length: LIMITS.md5RingsPerSlab }, (_, index) => index * ringBytes);
+    const slab = { memory: new SharedArrayBuffer(free.length * ringBytes), free };
+    this.#slabs.add(slab);
+    return slab;
   }
 }
 
@@ -53,12 +81,13 @@ export class Md5Buffer implements BodyMd5 {
   #filled = 0;
   #size = 0;
   #isBegun = false;
+  #isDisposed = false;
   #digest: Promise<string> | undefined;
 
-  constructor(memory: SharedArrayBuffer, link: Md5Channel, release: () => void) {
+  constructor(memory: Uint8Array, link: Md5Channel, release: () => void) {
     const size = memory.byteLength / LIMITS.md5Pieces;
     this.#pieces = Array.from({ length: LIMITS.md5Pieces }, (_, index) => ({
-      bytes: new Uint8Array(memory, index * size, size),
+      bytes: memory.subarray(index * size, (index + 1) * size),
       hashed: undefined,
     }));
     this.#link = link;
@@ -72,7 +101,7 @@ export class Md5Buffer implements BodyMd5 {
 
   /** The size of half of the ring. */
   get halfBytes(): number {
-    return this.#piece.buffer.byteLength / 2;
+    return this.#piece.length * this.#pieces.length / 2;
   }
 
   /** Copies the chunk into the ring. Awaits `whenFull` before moving on from each full piece. */
@@ -110,6 +139,8 @@ export class Md5Buffer implements BodyMd5 {
   }
 
   [Symbol.dispose](): void {
+    if (this.#isDisposed) return;
+    this.#isDisposed = true;
     const isAborted = this.#isBegun && this.#digest === undefined;
     if (isAborted) this.#link.ask({ isFirst: false, isLast: true }).catch(() => {});
     this.#release();

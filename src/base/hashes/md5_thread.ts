@@ -34,12 +34,12 @@ export class Md5Thread implements Disposable {
   #bodies = 0;
 
   /** Returns a buffer for one body. Disposing the buffer returns it to the pool. */
-  open(): Md5Buffer {
+  open(isLong = false): Md5Buffer {
     const body = this.newBody();
     return this.#buffers.open({
       ask: (piece) => this.ask({ body, ...piece }),
       flush: () => this.flush(body),
-    });
+    }, isLong);
   }
 
   /**

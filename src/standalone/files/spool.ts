@@ -53,7 +53,7 @@ export class Spool {
     this.#place = place;
     this.#opening = openAt(files, temps.path(place.temp), place);
     this.#opening.catch(() => {});
-    this.#md5 = md5Thread.open();
+    this.#md5 = md5Thread.open(place.isShared); // Parts have at least 5 MiB, except the last.
   }
 
   /** Copies the chunk, so the caller may reuse its buffer. Throws StorageFull. */

@@ -77,11 +77,11 @@ function createReceiver(
   return async (target: BlobTarget, body: api.Body) => {
     const at = await writer.openPlace(target);
     const md5Thread = {
-      open: () =>
+      open: (isLong?: boolean) =>
         md5Buffers.open({
           ask: (piece) => writer.hashPiece({ body: at.md5Body, ...piece }),
           flush: () => writer.flushHash(at.md5Body),
-        }),
+        }, isLong),
     };
     const { bucket } = target;
     // The temp name reveals whether the bucket is a mount point (see `TempFiles.newName`).

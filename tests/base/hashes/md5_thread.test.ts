@@ -58,7 +58,7 @@ Deno.test("MD5 of many concurrent bodies, some of which are aborted", () =>
         const bytes = patternBytes(random.below(8 * PIECE), random.below(1000));
         const isWhole = !random.oneIn(3);
         const sent = isWhole ? bytes : bytes.subarray(0, random.below(bytes.length + 1));
-        using buffer = thread.open();
+        using buffer = thread.open(random.oneIn(2));
         await fill(buffer, sent, () => 1 + random.below(100_000));
         if (isWhole) assertEquals(await digestOf(buffer), md5(bytes));
       }
@@ -88,6 +88,21 @@ Deno.test("the worker starts for a body longer than one piece, or for the ninth 
     assertEquals(await digestOf(long), md5(bytes));
     assertEquals(workers.length, 1);
   });
+});
+
+Deno.test("a few long bodies get wide rings, which overlap no other ring", async () => {
+  using thread = new Md5Thread();
+  const buffers = Array.from({ length: LIMITS.md5WideRingsMax + 3 }, (_, n) => thread.open(n > 0));
+  const wide = buffers.filter(({ halfBytes }) => halfBytes > 2 * PIECE);
+  assertEquals(wide.length, LIMITS.md5WideRingsMax);
+  await Promise.all(buffers.map(async (opened, n) => {
+    using buffer = opened;
+    const bytes = patternBytes(17 * PIECE + n, n);
+    await fill(buffer, bytes, () => 100_000);
+    assertEquals(await digestOf(buffer), md5(bytes));
+  }));
+  using next = thread.open(true);
+  assertEquals(next.halfBytes, wide[0]?.halfBytes);
 });
 
 Deno.test("with little memory, concurrent bodies are hashed without a worker", () =>
