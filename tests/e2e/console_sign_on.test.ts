@@ -194,11 +194,8 @@ Deno.test({ name: "console: single sign-on", ignore: chromium === undefined }, a
   await step("a session can watch replication, but has no access keys", async () => {
     await visit.follow("Replication");
     await visit.sees("No replication rules yet");
-    await visit.press("Add rule");
-    await visit.fill("Source bucket", "reports");
-    await visit.press("Add");
-    await visit.sees("Only the administrator's credentials");
-    await visit.press("Cancel");
+    await visit.sees("Only an administrator from the server's configuration can change targets.");
+    await visit.seesNo("Add rule");
     await visit.follow("My keys");
     await visit.sees("This session is temporary");
   });
