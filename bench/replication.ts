@@ -86,7 +86,6 @@ async function putRate(server: Program): Promise<number> {
     connections: CONNECTIONS,
     requests: Array.from({ length: LOAD_KEYS }, (_, index) => signWhole(putOf(index), endpoint)),
     pace: { kind: "timed", seconds: Math.ceil(SECONDS / 5) },
-    program: "wrk",
   });
   for (let before = -Infinity; cpuMs(server) - before > 20; await delay(200)) {
     before = cpuMs(server);

@@ -3,7 +3,6 @@
  * directory.
  */
 
-import type { Cores } from "./cores.ts";
 import type { Options } from "./options.ts";
 import type { Peer } from "./peers.ts";
 import {
@@ -34,15 +33,13 @@ export class Bench implements AsyncDisposable {
   readonly #prepared = new Set<string>();
   #dirsMade = 0;
 
-  static async open(options: Options, peers: readonly Peer[], cores: Cores): Promise<Bench> {
-    return new Bench(options, peers, cores, await Deno.makeTempDir({ prefix: "zs3-bench-" }));
+  static async open(options: Options, peers: readonly Peer[]): Promise<Bench> {
+    return new Bench(options, peers, await Deno.makeTempDir({ prefix: "zs3-bench-" }));
   }
 
   private constructor(
     readonly options: Options,
     readonly peers: readonly Peer[],
-    /** The cores on which the servers and load generators run. */
-    readonly cores: Cores,
     readonly dir: string,
   ) {}
 

@@ -31,11 +31,6 @@ const PAGE = new TextEncoder().encode(
     LISTED.repeat(1000)
   }</ListBucketResult>`,
 );
-const DELETED = new TextEncoder().encode(
-  `<?xml version="1.0" encoding="UTF-8"?>\n<DeleteResult>${
-    "<Deleted><Key>batch/000000</Key></Deleted>".repeat(1000)
-  }</DeleteResult>`,
-);
 
 const isWorker = "DedicatedWorkerGlobalScope" in globalThis;
 
@@ -64,11 +59,7 @@ function reply(method: string, url: string): Response {
   switch (method) {
     case "GET":
       return url.includes("?") ? xml(PAGE) : getObject(sizeOf(url));
-    case "HEAD":
-      return new Response(null, {
-        headers: [...objectHeaders(), ["content-length", String(sizeOf(url))]],
-      });
-    case "PUT":
+    default:
       return new Response(null, {
         headers: [
           ["etag", ETAG],
@@ -77,10 +68,6 @@ function reply(method: string, url: string): Response {
           ["x-amz-request-id", REQUEST_ID],
         ],
       });
-    case "DELETE":
-      return new Response(null, { status: 204, headers: [["x-amz-request-id", REQUEST_ID]] });
-    default:
-      return xml(DELETED);
   }
 }
 

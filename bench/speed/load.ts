@@ -1,7 +1,4 @@
-/**
- * Sends prepared requests over many connections from a separate process: wrk, or loader.ts for
- * HEAD.
- */
+/** Sends prepared requests over many connections with wrk. */
 
 import { UsageError } from "../../src/server/config/usage_error.ts";
 import { writeRequests } from "./request_file.ts";
@@ -12,12 +9,8 @@ export interface Load {
   readonly isTls?: boolean;
   readonly connections: number;
   readonly requests: readonly Uint8Array[];
-  /**
-   * Whether to send each request once or to cycle through them for a whole number of seconds. HEAD
-   * loads are always timed.
-   */
+  /** Whether to send each request once or to cycle through them for a whole number of seconds. */
   readonly pace: { readonly kind: "once" } | { readonly kind: "timed"; readonly seconds: number };
-  readonly program: "wrk" | "loader";
 }
 
 export interface LoadResult {
@@ -37,7 +30,6 @@ const TIMEOUT_SECONDS = 30;
 /** The directory for request files. It is in memory, so writing them does not load the disk. */
 const MEMORY_DIR = "/dev/shm";
 const LUA = `${import.meta.dirname}/wrk.lua`;
-const LOADER = `${import.meta.dirname}/loader.ts`;
 
 /** Aborting this controller kills all running and future load generators. */
 export const loads = new AbortController();
@@ -57,8 +49,7 @@ export async function runLoad(load: Load): Promise<LoadResult> {
   const file = await Deno.makeTempFile({ dir: MEMORY_DIR, prefix: "zs3-bench-" });
   try {
     await writeRequests(file, load.requests);
-    const { program, words } = commandFor(load, file);
-    const result = parseResult(await outputOf(program, words));
+    const result = parseResult(await runWrk(wordsOf(load, file)));
     if (load.pace.kind === "once" && result.requests !== load.requests.length) {
       throw new Error(`${result.requests} of ${load.requests.length} requests were answered`);
     }
@@ -68,21 +59,16 @@ export async function runLoad(load: Load): Promise<LoadResult> {
   }
 }
 
-function commandFor({ port, isTls, connections, pace, program }: Load, file: string) {
+function wordsOf({ port, isTls, connections, pace }: Load, file: string): string[] {
   const seconds = pace.kind === "once" ? ONCE_SECONDS_MAX : pace.seconds;
-  if (program === "loader") {
-    const words = ["run", "-A", LOADER, String(port), String(connections), String(seconds), file];
-    return { program: Deno.execPath(), words };
-  }
   const flags = ["-t1", `-c${connections}`, `-d${seconds}s`, `--timeout=${TIMEOUT_SECONDS}s`];
   const url = `${isTls ? "https" : "http"}://127.0.0.1:${port}/`;
-  const words = [...flags, `-s${LUA}`, url, "--", file, pace.kind];
-  return { program: "wrk", words };
+  return [...flags, `-s${LUA}`, url, "--", file, pace.kind];
 }
 
-async function outputOf(program: string, words: readonly string[]): Promise<string> {
-  const options = { args: [...words], signal: loads.signal };
-  const { code, stdout, stderr } = await new Deno.Command(program, options).output();
+async function runWrk(args: string[]): Promise<string> {
+  const options = { args, signal: loads.signal };
+  const { code, stdout, stderr } = await new Deno.Command("wrk", options).output();
   const decoder = new TextDecoder();
   if (code === 0) return decoder.decode(stdout);
   throw new Error(

@@ -2,7 +2,6 @@
 
 import { parseArgs } from "@std/cli/parse-args";
 import { UsageError } from "../../src/server/config/usage_error.ts";
-import { SUMMARY_PEERS, SUMMARY_SCENARIOS } from "./summary.ts";
 
 export interface Options {
   /** The pattern that must match the start of a scenario's name. */
@@ -20,8 +19,6 @@ export interface Options {
   /** Whether to run the large-bucket scenarios. `keys` is the size of those buckets. */
   readonly isLarge: boolean;
   readonly keys: number;
-  /** Whether to regenerate the tables in the READMEs. See summary.ts. */
-  readonly isSummary: boolean;
 }
 
 export const ROOT = new URL("../../", import.meta.url).pathname;
@@ -40,32 +37,23 @@ const STRING_FLAGS = [
 export function parseOptions(words: readonly string[]): Options {
   const given = parseArgs([...words], {
     string: STRING_FLAGS,
-    boolean: ["large", "summary"],
+    boolean: ["large"],
     negatable: ["large"],
     default: { large: undefined },
     unknown: (word: string) => {
       throw new UsageError(`unknown argument ${word}: see bench/README.md`);
     },
   });
-  const isSummary = given.summary;
-  if (isSummary && [given.only, given.peers, given.out].some((text) => text !== undefined)) {
-    throw new UsageError(
-      "--summary cannot be combined with --only, --peers or --out",
-    );
-  }
-  const isFull = given.only === undefined && !isSummary;
-  const out = `${ROOT}bench/results/${isSummary ? "summary" : "speed"}.json`;
   return {
-    only: parseOnly(isSummary ? SUMMARY_SCENARIOS : given.only ?? ""),
+    only: parseOnly(given.only ?? ""),
     rounds: parseCount("rounds", given.rounds ?? "3"),
     seconds: parseCount("seconds", given.seconds ?? "3"),
-    peers: isSummary ? SUMMARY_PEERS : parsePeers(given.peers ?? "auto"),
-    out: given.out ?? (isFull || isSummary ? out : undefined),
+    peers: parsePeers(given.peers ?? "auto"),
+    out: given.out,
     zs3: toWords(given.zs3 ?? `${Deno.execPath()} run -A ${ROOT}main.ts`),
     before: given.before === undefined ? undefined : toWords(given.before),
-    isLarge: given.large ?? isFull,
+    isLarge: given.large ?? given.only === undefined,
     keys: parseCount("keys", given.keys ?? "1000000"),
-    isSummary,
   };
 }
 

@@ -4,14 +4,9 @@ import type { Bench, Figure, Measure } from "./bench.ts";
 import { Connection } from "./connection.ts";
 import { delay } from "./delay.ts";
 import { listedFolder } from "./listings.ts";
-import { runLoad } from "./load.ts";
-import { draftsOf, type ObjectSet } from "./objects.ts";
-import { signWhole } from "./requests.ts";
 
 const MB = 1e6;
 const IDLE_MS = 1500;
-const LOAD_SECONDS = 5;
-const LOAD_CONNECTIONS = 64;
 
 /**
  * Measures the milliseconds from spawning the process to its first response, with no existing data.
@@ -34,22 +29,6 @@ export const idleMemory: Measure = async (bench, name) => {
   await delay(IDLE_MS);
   return { value: memoryMb(subject.pid, "VmRSS") };
 };
-
-/** Measures a server's peak resident memory in MB, from startup through an upload load. */
-export function peakMemory(objects: ObjectSet): Measure {
-  return async (bench, name) => {
-    await using subject = await bench.start(name, await bench.makeDir());
-    await subject.makeBucket();
-    await runLoad({
-      port: subject.port,
-      connections: LOAD_CONNECTIONS,
-      requests: draftsOf("PUT", objects).map((draft) => signWhole(draft, subject)),
-      pace: { kind: "timed", seconds: LOAD_SECONDS },
-      program: "wrk",
-    });
-    return { value: memoryMb(subject.pid, "VmHWM") };
-  };
-}
 
 async function startOn(bench: Bench, name: string, dir: string): Promise<Figure> {
   const start = performance.now();

@@ -33,9 +33,6 @@ export function tableLines(
   ];
 }
 
-export type RunRecord = ReturnType<typeof toRecord>;
-export type ScenarioRecord = RunRecord["results"][number];
-
 export function toJson(bench: Bench, machine: Machine, results: readonly Result[]): string {
   return JSON.stringify(toRecord(bench, machine, results), rounded, 2) + "\n";
 }
@@ -126,7 +123,7 @@ function missedLines({ scenario, targets, basisName }: Result): string[] {
   });
 }
 
-export function describeTarget(target: JudgedTarget, basisName: string | undefined, unit: Unit) {
+function describeTarget(target: JudgedTarget, basisName: string | undefined, unit: Unit) {
   const { of, name, atLeast, atMost, measured } = target;
   const figures = {
     ratio: `ratio to ${name ?? basisName}`,

@@ -15,15 +15,3 @@ export async function writeRequests(path: string, requests: readonly Uint8Array[
   }
   await Deno.writeFile(path, bytes);
 }
-
-export async function readRequests(path: string): Promise<Uint8Array[]> {
-  const bytes = await Deno.readFile(path);
-  const view = new DataView(bytes.buffer);
-  const requests: Uint8Array[] = [];
-  for (let end = 0; end < bytes.length;) {
-    const start = end + 4;
-    end = start + view.getUint32(end, true);
-    requests.push(bytes.subarray(start, end));
-  }
-  return requests;
-}

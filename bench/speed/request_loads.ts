@@ -8,7 +8,7 @@ import { draftsOf, type ObjectSet, putObjects } from "./objects.ts";
 import { type Draft, type Endpoint, signWhole } from "./requests.ts";
 
 export interface RequestLoad {
-  readonly method: "GET" | "HEAD" | "PUT";
+  readonly method: "GET" | "PUT";
   readonly objects: ObjectSet;
   readonly connections: number;
   /** The quantity to report. "queries" is the number of database queries per request. */
@@ -17,8 +17,6 @@ export interface RequestLoad {
 
 const MB = 1e6;
 const WARM_LOADS = 3;
-/** The approximate delete rate of a fast server, which determines how many objects to prepare. */
-const DELETES_PER_SECOND = 3000;
 
 /** Measures a load that cycles through a set of existing objects. */
 export function loadOf({ method, objects, connections, counts }: RequestLoad): Measure {
@@ -72,23 +70,6 @@ async function countQueries(subject: Endpoint): Promise<number> {
   return Number(/\{event="database_queries"\} (\d+)/.exec(page)?.[1]);
 }
 
-/** Measures a load that uploads objects beforehand and deletes each of them once. */
-export function deletesOf(connections: number): Measure {
-  return async (bench, name) => {
-    const subject = await bench.use(name);
-    const count = DELETES_PER_SECOND * bench.options.seconds;
-    const objects = { folder: "deleted", count, sizeBytes: 1024 };
-    await putObjects(objects, subject);
-    await subject.rest();
-    await syncDisks();
-    const requests = draftsOf("DELETE", objects).map((draft) => signWhole(draft, subject));
-    const { port } = subject;
-    return rateOf(
-      await runLoad({ port, connections, requests, pace: { kind: "once" }, program: "wrk" }),
-    );
-  };
-}
-
 export async function runTimed(
   bench: Bench,
   drafts: readonly Draft[],
@@ -101,7 +82,6 @@ export async function runTimed(
     connections,
     requests: drafts.map((draft) => signWhole(draft, addressee)),
     pace: { kind: "timed", seconds: bench.options.seconds },
-    program: drafts[0]?.method === "HEAD" ? "loader" : "wrk",
   });
 }
 

@@ -2,10 +2,9 @@
 
 import { printLine } from "../../src/cli/print.ts";
 import type { Bench, Figure } from "./bench.ts";
-import { runOn } from "./cores.ts";
 import { loads } from "./load.ts";
 import { median } from "./median.ts";
-import { onOneCore, ratioOf, type Scenario, type Target } from "./scenario.ts";
+import { ratioOf, type Scenario, type Target } from "./scenario.ts";
 
 export interface Result {
   readonly scenario: Scenario;
@@ -23,35 +22,20 @@ export interface Result {
 export type JudgedTarget = Target & { readonly measured: number; readonly isMet: boolean };
 
 interface Contestant {
-  readonly bench: Bench;
   readonly name: string;
   readonly measure: () => Promise<Figure>;
 }
 
-/**
- * Runs all rounds of a scenario. A contestant that fails skips the remaining rounds. If the
- * scenario includes other servers, every contestant is also measured in `oneCore`.
- */
-export async function runScenario(
-  scenario: Scenario,
-  bench: Bench,
-  oneCore?: Bench,
-): Promise<Result> {
+/** Runs all rounds of a scenario. A contestant that fails skips the remaining rounds. */
+export async function runScenario(scenario: Scenario, bench: Bench): Promise<Result> {
   const contestants = contestantsOf(bench, scenario);
-  if (oneCore !== undefined && scenario.isForPeers) {
-    contestants.push(
-      ...contestantsOf(oneCore, scenario).map((one) => ({ ...one, name: onOneCore(one.name) })),
-    );
-  }
   const rounds = new Map<string, Figure[]>();
   const failures = new Map<string, string>();
   for (let round = 1; round <= bench.options.rounds; round++) {
-    for (const { name, measure, bench: { cores } } of contestants) {
+    for (const { name, measure } of contestants) {
       if (failures.has(name) || loads.signal.aborted) continue;
       try {
         bench.pauseAll();
-        oneCore?.pauseAll();
-        if (oneCore !== undefined) await runOn(cores);
         const figure = await measure();
         rounds.set(name, [...rounds.get(name) ?? [], figure]);
         logProgress(
@@ -68,14 +52,14 @@ export async function runScenario(
 
 function contestantsOf(bench: Bench, scenario: Scenario): Contestant[] {
   const { basis, judged, isForPeers, measure } = scenario;
-  const byName = (name: string) => ({ bench, name, measure: () => measure(bench, name) });
+  const byName = (name: string) => ({ name, measure: () => measure(bench, name) });
   const others = judged === "zs3" && bench.options.before !== undefined ? ["zs3-before"] : [];
   const peers = isForPeers ? bench.peers.map(({ name }) => name) : [];
   const named = [judged, ...others, ...peers].map(byName);
   if (basis === undefined) return named;
   const first = typeof basis === "string"
     ? byName(basis)
-    : { bench, name: basis.name, measure: () => basis.measure(bench) };
+    : { name: basis.name, measure: () => basis.measure(bench) };
   return [first, ...named];
 }
 

@@ -8,7 +8,7 @@ export interface Scenario {
   readonly connections: number;
   readonly unit: Unit;
   /** The subject to which the targets apply. */
-  readonly judged: "zs3" | "tls" | "verify" | "cluster" | "scale" | "scale-2" | "sha256";
+  readonly judged: "zs3" | "tls" | "verify" | "cluster" | "scale" | "scale-2";
   /** The baseline for the ratio, or undefined if only the absolute value matters. */
   readonly basis: Basis | undefined;
   /** Whether other S3 servers are also measured. */
@@ -51,11 +51,6 @@ export interface Target {
   readonly name?: string;
   readonly atLeast?: number;
   readonly atMost?: number;
-}
-
-/** Returns the name under which a server's single-core results are recorded. */
-export function onOneCore(name: string): string {
-  return `${name} on one core`;
 }
 
 /** Returns the ratio to the baseline, inverted for time and memory so that higher is better. */

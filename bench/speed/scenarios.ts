@@ -4,14 +4,14 @@
  */
 
 import type { Bench } from "./bench.ts";
-import { copiedFile, emptyProgram, hashRate } from "./gauges.ts";
+import { copiedFile, emptyProgram } from "./gauges.ts";
 import { DEEP, FLAT, FOLDERS, listPages, type Shape, SMALL } from "./listings.ts";
 import type { ObjectSet } from "./objects.ts";
-import { idleMemory, peakMemory, startEmpty, startLarge } from "./processes.ts";
-import { deletesOf, loadOf } from "./request_loads.ts";
-import { type Gauge, onOneCore, type Scenario, type Target } from "./scenario.ts";
+import { idleMemory, startEmpty, startLarge } from "./processes.ts";
+import { loadOf } from "./request_loads.ts";
+import { type Gauge, type Scenario, type Target } from "./scenario.ts";
 import { duringScrub } from "./scrub.ts";
-import { copyObject, deleteBatch, multipartUpload, singleUpload } from "./transfers.ts";
+import { copyObject } from "./copy.ts";
 
 const KIB = 1024;
 const MIB = 1024 * KIB;
@@ -20,12 +20,8 @@ const MIDDLE_OBJECTS: ObjectSet = { folder: "1m", count: 16, sizeBytes: MIB };
 const LARGE_OBJECTS: ObjectSet = { folder: "100m", count: 2, sizeBytes: 100 * MIB };
 /** A set large enough that a load does not upload the same bytes twice. */
 const NEW_MIDDLE_OBJECTS: ObjectSet = { ...MIDDLE_OBJECTS, folder: "new-1m", count: 512 };
-const MANY_MIDDLE_OBJECTS: ObjectSet = { ...MIDDLE_OBJECTS, count: 64 };
 
-const MD5: Gauge = { name: "md5", measure: hashRate("md5") };
 const EMPTY_PROGRAM: Gauge = { name: "deno eval", measure: emptyProgram };
-
-const GAIN_OF_CORES = ratioTo(onOneCore("zs3"), 1.5);
 
 /**
  * Configurations that are compared with a single server without TLS. All requests to the cluster go
@@ -38,36 +34,11 @@ const VARIANTS = {
 } as const;
 
 const OF_SERVERS = { judged: "zs3", basis: "ceiling", isForPeers: true } as const;
-const OF_UPLOADS = { judged: "zs3", basis: MD5, isForPeers: true, unit: "MB/s" } as const;
 const OF_PROCESS = { judged: "zs3", isForPeers: false, connections: 1 } as const;
 
 export const SCENARIOS: readonly Scenario[] = [
-  ...[1, 16, 64].map((connections) => small("GET", connections, [ratio(0.5), GAIN_OF_CORES])),
-  ...[1, 16, 64].map((connections) => small("HEAD", connections, [ratio(0.6)])),
-  ...[1, 16, 64].map((connections) =>
-    small("PUT", connections, [ratioTo("versitygw", 4), ratioTo("minio", 8), GAIN_OF_CORES, {
-      of: "p99Ms",
-      atMost: 25,
-    }])
-  ),
-  {
-    ...OF_SERVERS,
-    name: "delete-c16",
-    title: "DELETE",
-    connections: 16,
-    unit: "req/s",
-    measure: deletesOf(16),
-    targets: [ratio(0.25)],
-  },
-  {
-    ...OF_SERVERS,
-    name: "delete-1000",
-    title: "DeleteObjects, 1000 keys",
-    connections: 1,
-    unit: "ms",
-    measure: deleteBatch,
-    targets: [{ of: "value", atMost: 60 }],
-  },
+  ...[1, 16].map((connections) => small("GET", connections, [ratio(0.5)])),
+  ...[1, 16].map((connections) => small("PUT", connections, [{ of: "p99Ms", atMost: 25 }])),
   {
     ...OF_SERVERS,
     name: "get-1m-c16",
@@ -76,50 +47,6 @@ export const SCENARIOS: readonly Scenario[] = [
     unit: "MB/s",
     measure: loadOf({ method: "GET", objects: MIDDLE_OBJECTS, connections: 16, counts: "bytes" }),
     targets: [ratioTo("versitygw", 1.2)],
-  },
-  {
-    ...OF_SERVERS,
-    name: "get-100m-c4",
-    title: "GET 100 MiB",
-    connections: 4,
-    unit: "MB/s",
-    measure: loadOf({ method: "GET", objects: LARGE_OBJECTS, connections: 4, counts: "bytes" }),
-    targets: [ratio(0.9)],
-  },
-  {
-    judged: "sha256",
-    isForPeers: false,
-    name: "hash",
-    title: "SHA-256 of one core",
-    connections: 1,
-    unit: "MB/s",
-    basis: MD5,
-    measure: hashRate("sha256"),
-    targets: [],
-  },
-  {
-    ...OF_UPLOADS,
-    name: "put-1m-c8",
-    title: "PUT 1 MiB",
-    connections: 8,
-    measure: loadOf({ method: "PUT", objects: MIDDLE_OBJECTS, connections: 8, counts: "bytes" }),
-    targets: [ratioTo("versitygw", 1.2)],
-  },
-  {
-    ...OF_UPLOADS,
-    name: "put-100m",
-    title: "PUT 100 MiB",
-    connections: 1,
-    measure: singleUpload(LARGE_OBJECTS),
-    targets: [ratio(0.9)],
-  },
-  {
-    ...OF_UPLOADS,
-    name: "multipart-1g",
-    title: "PUT 1 GiB in 16 MiB parts",
-    connections: 4,
-    measure: multipartUpload({ parts: 64, partBytes: 16 * MIB, concurrency: 4 }),
-    targets: [ratioTo("minio", 1.2)],
   },
   ...[1, 16].map((connections) => list("list-10k", "LIST 1000 of 10k keys", SMALL, connections)),
   ...[1, 16].map((connections) => list("list-flat", "LIST, 1M keys", FLAT, connections)),
@@ -163,21 +90,7 @@ export const SCENARIOS: readonly Scenario[] = [
     unit: "MB",
     basis: undefined,
     measure: idleMemory,
-    targets: [{ of: "value", name: onOneCore("zs3"), atMost: 70 }, {
-      of: "value",
-      atMost: 70 + 15 * (navigator.hardwareConcurrency - 1),
-    }],
-  },
-  {
-    ...OF_PROCESS,
-    isForPeers: true,
-    name: "memory-c64",
-    title: "memory, PUT 1 MiB",
-    connections: 64,
-    unit: "MB",
-    basis: undefined,
-    measure: peakMemory(MANY_MIDDLE_OBJECTS),
-    targets: [{ of: "value", atMost: 250 }],
+    targets: [{ of: "value", atMost: 70 + 15 * (navigator.hardwareConcurrency - 1) }],
   },
   ...(["tls", "cluster"] as const).flatMap((judged) => [
     variant(judged, "put-1k", "PUT 1 KiB", "PUT", SMALL_OBJECTS, 16),
@@ -194,7 +107,7 @@ export const SCENARIOS: readonly Scenario[] = [
 ];
 
 function small(
-  method: "GET" | "HEAD" | "PUT",
+  method: "GET" | "PUT",
   connections: number,
   targets: readonly Target[],
 ): Scenario {

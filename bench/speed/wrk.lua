@@ -1,5 +1,5 @@
 -- Makes wrk send the requests in a file (see request_file.ts), either round-robin or once each.
--- The last line of output is a JSON object in the same format as that of loader.ts.
+-- The last line of output is a JSON object with the fields of LoadResult in load.ts.
 
 local ffi = require("ffi")
 ffi.cdef [[
