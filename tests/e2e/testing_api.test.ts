@@ -62,7 +62,7 @@ Deno.test("the testing API", async (t) => {
     const user = createTestingClient({ url, ...keys, secretAccessKey: keys.secretKey });
     await assertRejects(() => writer.reset(), Error, "Access Denied");
     await assertRejects(() => writer.requests(), Error, "Access Denied");
-    await assertRejects(() => user.reset(), Error, "does not exist");
+    await assertRejects(() => user.reset(), Error, "IAM users cannot make this request");
     const reset = `${url}/_zs3/testing/reset`;
     assertEquals(await statusOf(fetch(reset, { method: "POST" })), 403);
     const headers = { origin: "https://example.com" };
