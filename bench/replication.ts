@@ -35,6 +35,7 @@ const SECONDS = Number(flags.seconds);
 const ROUNDS = Number(flags.rounds);
 const CONNECTIONS = 16;
 const LOAD_KEYS = 2000;
+const PEAK_KEYS = 8000;
 const LAG_SAMPLES_MAX = 3000;
 const KEY = "minioadmin";
 const PAYLOAD = toPayload(crypto.getRandomValues(new Uint8Array(1024)));
@@ -87,10 +88,15 @@ async function putRate(server: Program): Promise<number> {
     requests: Array.from({ length: LOAD_KEYS }, (_, index) => signWhole(putOf(index), endpoint)),
     pace: { kind: "timed", seconds: Math.ceil(SECONDS / 5) },
   });
-  for (let before = -Infinity; cpuMs(server) - before > 20; await delay(200)) {
+  await untilIdle(server);
+  return requests / seconds;
+}
+
+/** Waits until the server has finished the work that it deferred. */
+async function untilIdle(server: Program): Promise<void> {
+  for (let before = -Infinity; cpuMs(server) - before > 40; await delay(1500)) {
     before = cpuMs(server);
   }
-  return requests / seconds;
 }
 
 function cpuMs({ pid }: Program): number {
@@ -121,9 +127,30 @@ async function measureDown(): Promise<void> {
   );
 }
 
+/** Writes `count` new keys at no more than `perSecond`, and returns the rate that was reached. */
+async function putNewKeys(
+  server: Program,
+  first: number,
+  count: number,
+  perSecond: number,
+): Promise<number> {
+  const startMs = performance.now();
+  let next = 0;
+  await Promise.all(Array.from({ length: 4 * CONNECTIONS }, async () => {
+    using connection = await Connection.open(endpointOf(server));
+    for (let index; (index = next++) < count;) {
+      const earlyMs = startMs + index / perSecond * 1000 - performance.now();
+      if (earlyMs > 1) await delay(earlyMs);
+      await connection.ask(putOf(first + index));
+    }
+  }));
+  return count / (performance.now() - startMs) * 1000;
+}
+
 /**
- * Writes new keys at half of the source's peak rate. A copy's marker and its own time then give its
- * lag exactly. Unless `isShared`, the source has one core to itself, as if on its own machine.
+ * Writes new keys at half of the source's peak rate for new keys without a rule. A copy's marker and
+ * its own time then give its lag exactly. Unless `isShared`, the source has one core to itself, as
+ * if on its own machine.
  */
 async function measureLag(isShared: boolean): Promise<void> {
   await runOn(isShared ? "all" : "one");
@@ -131,24 +158,14 @@ async function measureLag(isShared: boolean): Promise<void> {
   await runOn(isShared ? "all" : "others");
   await using target = await start();
   await Promise.all([putRate(source), putRate(target)]);
-  const rates: number[] = [];
-  for (let round = 0; round < ROUNDS; round++) rates.push(await putRate(source));
-  const perSecond = median(rates) / 2;
+  const perSecond = await putNewKeys(source, LOAD_KEYS, PEAK_KEYS, Infinity) / 2;
   await command(source, "add", "bench", `--to=${target.url}/bench/copy`);
   await putRate(source); // Warms up the code that copies.
   await untilCurrent(source);
+  await Promise.all([untilIdle(source), untilIdle(target)]);
   const total = Math.ceil(perSecond * SECONDS);
-  const startMs = performance.now();
-  let next = 0;
-  await Promise.all(Array.from({ length: 4 * CONNECTIONS }, async () => {
-    using connection = await Connection.open(endpointOf(source));
-    for (let index; (index = next++) < total;) {
-      const earlyMs = startMs + index / perSecond * 1000 - performance.now();
-      if (earlyMs > 1) await delay(earlyMs);
-      await connection.ask(putOf(LOAD_KEYS + index));
-    }
-  }));
-  const achieved = total / (performance.now() - startMs) * 1000;
+  const firstKey = LOAD_KEYS + PEAK_KEYS;
+  const achieved = await putNewKeys(source, firstKey, total, perSecond);
   await untilCurrent(source);
   await runOn("all");
   const url = `${target.url}/bench/copy`;
@@ -156,7 +173,7 @@ async function measureLag(isShared: boolean): Promise<void> {
   const length = Math.min(total, LAG_SAMPLES_MAX);
   const keys = Array.from(
     { length },
-    (_, index) => keyOf(LOAD_KEYS + Math.floor(index * total / length)),
+    (_, index) => keyOf(firstKey + Math.floor(index * total / length)),
   );
   const lags: number[] = [];
   await eachLimited(keys, CONNECTIONS, async (key) => {
