@@ -177,6 +177,9 @@ Deno.test("the package", { ignore: TOOLS.includes(undefined) }, async (t) => {
     });
   }
 
+  // Each of the remaining steps installs all dependencies again.
+  if (!IS_EXHAUSTIVE) return;
+
   await t.step("a global installation from git without --install-links is refused", async () => {
     const words = [...NPM_INSTALL, "--global", `--prefix=${temp.path}/global`];
     const options = { cwd: temp.path, environment };
