@@ -148,9 +148,9 @@ async function putNewKeys(
 }
 
 /**
- * Writes new keys at half of the source's peak rate for new keys without a rule. A copy's marker and
- * its own time then give its lag exactly. Unless `isShared`, the source has one core to itself, as
- * if on its own machine.
+ * Writes new keys at half of the source's peak rate for new keys without a rule. A copy's marker
+ * and its own time then give its lag exactly. Unless `isShared`, the source has one core to itself,
+ * as if on its own machine.
  */
 async function measureLag(isShared: boolean): Promise<void> {
   await runOn(isShared ? "all" : "one");

@@ -48,8 +48,8 @@ export function findPolicySource({ policy, settings }: BucketInfo): string | und
 }
 
 /**
- * Returns the target with MinIO's UUID replaced by the stored version id. An unknown UUID becomes an
- * id that no version has and that sorts after all others, so that a listing which resumes there
+ * Returns the target with MinIO's UUID replaced by the stored version id. An unknown UUID becomes
+ * an id that no version has and that sorts after all others, so that a listing which resumes there
  * skips nothing.
  */
 export function withStoredVersionId<T extends VersionTarget>(

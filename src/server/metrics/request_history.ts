@@ -56,7 +56,9 @@ function sampleOf(timeMs: number, threads: readonly RequestCounts[]): Sample {
   return { timeMs, totals, latencies };
 }
 
-/** Returns the rates between two samples, or undefined if a worker restarted and lost its counts. */
+/**
+ * Returns the rates between two samples, or undefined if a worker restarted and lost its counts.
+ */
 function findPoint(before: Sample, after: Sample): HistoryPoint | undefined {
   const seconds = (after.timeMs - before.timeMs) / 1000;
   const rate = (name: Total) => round((after.totals[name] - before.totals[name]) / seconds);

@@ -80,9 +80,9 @@ export class TimedReader implements ByteSource, AsyncDisposable {
   }
 
   /**
-   * Reads a large body with a constant buffer size. Deno 2.9.6 (denoland/deno#36869) always takes as many bytes
-   * from a connection as its largest read so far. After a smaller read it buffers the excess
-   * without limit, and moves that excess in memory on every later read.
+   * Reads a large body with a constant buffer size. Deno 2.9.6 (denoland/deno#36869) always takes
+   * as many bytes from a connection as its largest read so far. After a smaller read it buffers the
+   * excess without limit, and moves that excess in memory on every later read.
    */
   async #readInto(spare: Uint8Array | undefined): Promise<ReadableStreamReadResult<Uint8Array>> {
     if (this.#reader instanceof ReadableStreamDefaultReader) return await this.#reader.read();
