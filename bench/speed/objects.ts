@@ -23,7 +23,7 @@ export function pathOf({ folder }: Pick<ObjectSet, "folder">, n: number): string
   return `/${BUCKET}/${folder}/${String(n).padStart(6, "0")}`;
 }
 
-export function draftsOf(method: "GET" | "PUT", set: ObjectSet): Draft[] {
+export function draftsOf(method: "GET" | "HEAD" | "PUT" | "DELETE", set: ObjectSet): Draft[] {
   return Array.from({ length: set.count }, (_, n) => ({
     method,
     path: pathOf(set, n),
