@@ -75,7 +75,8 @@ export class ConsoleVisit implements AsyncDisposable {
     await this.fill("Access key", accessKey);
     await this.fill("Secret key", secretKey);
     await this.press("Sign in");
-    await this.page.waitForSelector("main h1, main .empty");
+    // The sign-in screen has a heading too, and is shown until the session is stored.
+    await this.page.waitForSelector("main:not(.sign-in) :is(h1, .empty)");
   }
 
   /** Navigates to a console screen by its URL fragment. */
