@@ -105,17 +105,21 @@ Deno.test("replication converges after kills of the source and outages of the ta
       const outageAt = round % 3 === 0 ? -1 : random.below(steps);
       let done = 0;
       let isKilled = false;
+      // The target cannot be asked for its requests while it restarts.
+      let isRestartPending = outageAt >= 0;
       const write = async () => {
         while (!isKilled) {
           await change(source, round, random).catch((error) => assert(isKilled, String(error)));
-          if (done++ === outageAt) await restartTarget(round % 3 === 1);
+          if (done++ !== outageAt) continue;
+          await restartTarget(round % 3 === 1);
+          isRestartPending = false;
         }
       };
       const writers = Promise.all(Array.from({ length: WRITERS }, write));
       // While the target is up, the kill waits for a copy, so that it interrupts the replication.
       const isCopying = async () =>
-        round % 3 === 1 ||
-        (isUp && (await target.requests()).some(({ method }) => method === "PUT"));
+        !isRestartPending &&
+        (!isUp || (await target.requests()).some(({ method }) => method === "PUT"));
       await Promise.race([writers, until(async () => done > steps && await isCopying(), "writes")]);
       isKilled = true;
       await program.stop("SIGKILL");
