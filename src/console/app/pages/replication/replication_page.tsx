@@ -1,12 +1,12 @@
 /** The screen that shows the replication targets of all buckets, and refreshes their state. */
 
 import { useEffect, useState } from "preact/hooks";
-import { listTargets } from "../../api/replication.ts";
+import { listTargets, type Target } from "../../api/replication.ts";
 import { hasCode } from "../../api/server_error.ts";
 import { Button } from "../../parts/button.tsx";
 import { useClient } from "../../parts/client_context.ts";
 import { Empty, Failure, Loading } from "../../parts/states.tsx";
-import { useLoad } from "../../parts/use_load.ts";
+import { type Loaded, useLoad } from "../../parts/use_load.ts";
 import { AddRuleDialog } from "./add_rule_dialog.tsx";
 import { TargetCard } from "./target_card.tsx";
 
@@ -23,9 +23,6 @@ export function ReplicationPage() {
     const timer = setTimeout(reload, REFRESH_MS);
     return () => clearTimeout(timer);
   }, [targets, error]);
-  const adminHint = !canChange && (
-    <p class="hint">Only an administrator from the server's configuration can change targets.</p>
-  );
   return (
     <>
       <header class="page-head">
@@ -34,40 +31,53 @@ export function ReplicationPage() {
           <Button kind="main" icon="plus" onPress={() => setAdding(true)}>Add rule</Button>
         )}
       </header>
-      {isDenied
-        ? (
-          <Empty icon="lock" title="For administrators">
-            <p>You do not have permission to see the state of replication.</p>
-          </Empty>
-        )
-        : error !== undefined
-        ? <Failure error={error} onRetry={reload} />
-        : targets === undefined
-        ? <Loading />
-        : targets.length === 0
-        ? (
-          <Empty icon="copy" title="No replication rules yet">
-            <p>A rule keeps a current copy of a bucket on any other S3 server.</p>
-            {adminHint}
-          </Empty>
-        )
-        : (
-          <div class="page-body">
-            {adminHint}
-            {Array.from(
-              Map.groupBy(targets, ({ bucket }) => bucket),
-              ([bucket, targets]) => (
-                <section key={bucket} class="targets">
-                  <h2>{bucket}</h2>
-                  {targets.map((target) => (
-                    <TargetCard key={target.id} {...{ target, canChange }} onChange={reload} />
-                  ))}
-                </section>
-              ),
-            )}
-          </div>
-        )}
+      <Targets {...{ targets, canChange, isDenied, error, reload }} />
       {isAdding && <AddRuleDialog onClose={() => setAdding(false)} onAdded={reload} />}
     </>
+  );
+}
+
+interface TargetsProps extends Omit<Loaded<unknown>, "value"> {
+  readonly targets: readonly Target[] | undefined;
+  readonly canChange: boolean;
+  readonly isDenied: boolean;
+}
+
+function Targets({ targets, canChange, isDenied, error, reload }: TargetsProps) {
+  if (isDenied) {
+    return (
+      <Empty icon="lock" title="For administrators">
+        <p>You do not have permission to see the state of replication.</p>
+      </Empty>
+    );
+  }
+  if (error !== undefined) return <Failure error={error} onRetry={reload} />;
+  if (targets === undefined) return <Loading />;
+  const adminHint = !canChange && (
+    <p class="hint">Only an administrator from the server's configuration can change targets.</p>
+  );
+  if (targets.length === 0) {
+    return (
+      <Empty icon="copy" title="No replication rules yet">
+        <p>A rule keeps a current copy of a bucket on any other S3 server.</p>
+        {adminHint}
+      </Empty>
+    );
+  }
+  return (
+    <div class="page-body">
+      {adminHint}
+      {Array.from(
+        Map.groupBy(targets, ({ bucket }) => bucket),
+        ([bucket, targets]) => (
+          <section key={bucket} class="targets">
+            <h2>{bucket}</h2>
+            {targets.map((target) => (
+              <TargetCard key={target.id} {...{ target, canChange }} onChange={reload} />
+            ))}
+          </section>
+        ),
+      )}
+    </div>
   );
 }

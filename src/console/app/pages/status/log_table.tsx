@@ -9,7 +9,7 @@ import { formatDate, formatDateTime } from "../../parts/format.ts";
 import { isRefusal, usePolling } from "./use_polling.ts";
 
 const EVERY_MS = 3_000;
-/** The number of lines that are retained for the console, and for all other clients together. */
+/** The limit on retained lines. The console's own requests and all others count separately. */
 const RETAINED_MAX = 200;
 const SHOWN_MAX = 100;
 

@@ -14,7 +14,7 @@ import { formatCount, formatDate } from "../../parts/format.ts";
 import { Icon, type IconName } from "../../parts/icon.tsx";
 import { linkTo } from "../../parts/route.ts";
 import { Empty, Failure, Loading } from "../../parts/states.tsx";
-import { useLoad } from "../../parts/use_load.ts";
+import { type Loaded, useLoad } from "../../parts/use_load.ts";
 import { GroupDialog, UserDialog } from "./entity_dialogs.tsx";
 import { CreatePolicy, PolicyDialog } from "./policy_dialogs.tsx";
 
@@ -96,8 +96,7 @@ export function IamPage({ page }: { readonly page: (typeof TABS)[number][0] }) {
 }
 
 function List<Item extends { readonly name: string }>({ kind }: { readonly kind: ListKind<Item> }) {
-  const { title, noun, icon, purpose, load, Create, details } = kind;
-  const plural = title.toLowerCase();
+  const { title, noun, load, Create, details } = kind;
   const client = useClient();
   const [open, setOpen] = useState<Item | string>();
   const [isCreating, setCreating] = useState(false);
@@ -120,26 +119,36 @@ function List<Item extends { readonly name: string }>({ kind }: { readonly kind:
           <Button kind="main" icon="plus" onPress={() => setCreating(true)}>Create {noun}</Button>
         )}
       </header>
-      {hasCode(error, "AccessDenied")
-        ? (
-          <Empty icon="lock" title="For administrators">
-            <p>You do not have permission to list {plural}.</p>
-          </Empty>
-        )
-        : error !== undefined
-        ? <Failure error={error} onRetry={reload} />
-        : items === undefined
-        ? <Loading />
-        : items.length === 0
-        ? (
-          <Empty icon={icon} title={`No ${plural} yet`}>
-            <p>{purpose}</p>
-          </Empty>
-        )
-        : <Table kind={kind} items={items} onOpen={setOpen} />}
+      <ListBody {...{ kind, items, error, reload }} onOpen={setOpen} />
       {isCreating && <Create onClose={() => setCreating(false)} onCreated={showCreated} />}
       {opened && details(opened, close)}
     </>
+  );
+}
+
+interface ListBodyProps<Item>
+  extends Omit<TableProps<Item>, "items">, Omit<Loaded<unknown>, "value"> {
+  readonly items: readonly Item[] | undefined;
+}
+
+function ListBody<Item extends { readonly name: string }>(
+  { kind, items, error, reload, onOpen }: ListBodyProps<Item>,
+) {
+  const plural = kind.title.toLowerCase();
+  if (hasCode(error, "AccessDenied")) {
+    return (
+      <Empty icon="lock" title="For administrators">
+        <p>You do not have permission to list {plural}.</p>
+      </Empty>
+    );
+  }
+  if (error !== undefined) return <Failure error={error} onRetry={reload} />;
+  if (items === undefined) return <Loading />;
+  if (items.length > 0) return <Table kind={kind} items={items} onOpen={onOpen} />;
+  return (
+    <Empty icon={kind.icon} title={`No ${plural} yet`}>
+      <p>{kind.purpose}</p>
+    </Empty>
   );
 }
 
