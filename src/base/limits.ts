@@ -414,6 +414,9 @@ export const LIMITS = {
   replicationSaveMs: 1_000, // the interval at which progress is stored and read again
   replicationBatchMax: 500, // entries read from a queue per batch
   replicationConcurrency: 32, // objects copied at the same time
+  // The number of small objects that count as one object for that limit. Each copy waits for a
+  // commit on the target, so 32 at a time cannot keep up with a high write rate.
+  replicationSmallPerSlot: 4,
   /** Large objects that may wait for their turn without delaying small ones. They use no memory. */
   replicationLargeWaitingMax: 256,
   replicationLargeBytesMin: 1 * MiB,

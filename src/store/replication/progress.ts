@@ -68,7 +68,8 @@ export interface StoredTarget {
 }
 
 const FOLDER = "replication/";
-const PLACE = /\/(.+)\.(\w+)\.json$/;
+/** Captures the bucket and the target id in the key of a progress object. */
+const PROGRESS_KEY = /\/(.+)\.(\w+)\.json$/;
 
 /** Returns the stored progress, or that of a new target if there is none. */
 export async function loadProgress(
@@ -154,7 +155,7 @@ export async function listProgress(store: ObjectStore): Promise<StoredTarget[]> 
   for (let after: ListPosition | undefined = { kind: "start" }; after !== undefined;) {
     const page: ListPage = await store.list(SYSTEM_BUCKET, { ...query, after });
     for (const entry of page.entries) {
-      const [, bucket, id] = entry.kind === "object" && PLACE.exec(entry.object.key) || [];
+      const [, bucket, id] = entry.kind === "object" && PROGRESS_KEY.exec(entry.object.key) || [];
       if (bucket !== undefined && id !== undefined) found.push({ bucket, id });
     }
     after = page.next;

@@ -18,17 +18,11 @@ export interface QueueDrainOptions extends TargetContext {
   readonly save: () => Promise<void>;
 }
 
-/**
- * The number of small objects that are copied in place of one other object. Each copy waits for a
- * commit on the target, so 32 at a time fall behind half of the peak write rate.
- */
-const SMALL_PER_SLOT = 4;
-
 export class QueueDrain {
   readonly #options: QueueDrainOptions;
   readonly #queue: EventQueue;
   /** A small new object takes one slot. Others take several, because they may use more memory. */
-  readonly #slots = new Semaphore(LIMITS.replicationConcurrency * SMALL_PER_SLOT);
+  readonly #slots = new Semaphore(LIMITS.replicationConcurrency * LIMITS.replicationSmallPerSlot);
   /** The slots of large objects, most of which wait for one of the target's few streams. */
   readonly #largeSlots = new Semaphore(LIMITS.replicationLargeWaitingMax);
   /** The keys that are being copied, or whose entries have not been removed yet. */
@@ -88,7 +82,7 @@ export class QueueDrain {
       entries.every(({ size }) => size <= LIMITS.remoteOptimisticBytesMax);
     const slot = isLarge
       ? await this.#largeSlots.acquire(1, signal)
-      : await this.#slots.acquire(isSmall ? 1 : SMALL_PER_SLOT, signal);
+      : await this.#slots.acquire(isSmall ? 1 : LIMITS.replicationSmallPerSlot, signal);
     this.#busy.add(key);
     background.run("replication", async () => {
       using _slot = slot;
