@@ -20,6 +20,7 @@ import { checkWrk, runLoad } from "./speed/load.ts";
 import { median } from "./speed/median.ts";
 import { memoryMb } from "./speed/processes.ts";
 import { type Draft, type Endpoint, signWhole, toPayload } from "./speed/requests.ts";
+import { cpuMsOf } from "./speed/subject.ts";
 
 const flags = parseArgs(Deno.args, {
   string: ["only", "objects", "large", "seconds", "rounds"],
@@ -94,14 +95,9 @@ async function putRate(server: Program): Promise<number> {
 
 /** Waits until the server has finished the work that it deferred. */
 async function untilIdle(server: Program): Promise<void> {
-  for (let before = -Infinity; cpuMs(server) - before > 40; await delay(1500)) {
-    before = cpuMs(server);
+  for (let before = -Infinity; cpuMsOf(server) - before > 40; await delay(1500)) {
+    before = cpuMsOf(server);
   }
-}
-
-function cpuMs({ pid }: Program): number {
-  const fields = Deno.readTextFileSync(`/proc/${pid}/stat`).replace(/^.*\) /s, "").split(" ");
-  return 10 * (Number(fields[11]) + Number(fields[12]));
 }
 
 /** Alternates between a server without a rule and one whose target has stopped. */

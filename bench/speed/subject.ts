@@ -75,10 +75,7 @@ export class Subject implements Endpoint, AsyncDisposable {
 
   /** Returns the total CPU time of all processes, in steps of 10 ms. */
   cpuMs(): number {
-    return this.#children.reduce((sum, { pid }) => {
-      const fields = Deno.readTextFileSync(`/proc/${pid}/stat`).replace(/^.*\) /s, "").split(" ");
-      return sum + 10 * (Number(fields[11]) + Number(fields[12]));
-    }, 0);
+    return this.#children.reduce((sum, child) => sum + cpuMsOf(child), 0);
   }
 
   async stop(): Promise<void> {
@@ -104,6 +101,12 @@ export class Subject implements Endpoint, AsyncDisposable {
       await delay(100);
     }
   }
+}
+
+/** Returns the CPU time of a process, in steps of 10 ms. */
+export function cpuMsOf({ pid }: { readonly pid: number }): number {
+  const fields = Deno.readTextFileSync(`/proc/${pid}/stat`).replace(/^.*\) /s, "").split(" ");
+  return 10 * (Number(fields[11]) + Number(fields[12]));
 }
 
 export async function startCeiling(dir: string): Promise<Subject> {

@@ -9,6 +9,7 @@ import { STATUS_CODE } from "@std/http/status";
 import { S3Error } from "../../../base/errors.ts";
 import { percentDecode, splitUrl } from "../../../base/http/incoming_request.ts";
 import { isOperatorBucketName } from "../../../store/names.ts";
+import { requireGetOrHead } from "../../admin/admin_request.ts";
 import type { Services } from "../call.ts";
 import { errorMessage, headersOf, statusOf, toS3Error } from "../error_reply.ts";
 import { toHeaderText } from "../../../base/http/header_text.ts";
@@ -69,11 +70,6 @@ export async function serveWebsite(visitor: Visitor): Promise<Reply> {
   } catch (cause) {
     return await showError(visitor, cause, errorDocument);
   }
-}
-
-function requireGetOrHead({ method }: Request): void {
-  if (method === "GET" || method === "HEAD") return;
-  throw new S3Error("MethodNotAllowed", { headers: { allow: "GET, HEAD" } });
 }
 
 /** Parses the request's URL. Throws InvalidURI. */

@@ -3,6 +3,7 @@
  * backoff.
  */
 
+import { backoffMs } from "../../../base/async/backoff.ts";
 import type { Random } from "../../../base/async/clock.ts";
 import { sleep, type Timers } from "../../../base/async/timers.ts";
 import { S3Error } from "../../../base/errors.ts";
@@ -38,7 +39,7 @@ export function backOff(
 ): Promise<void> {
   const slowMs = Math.min(tookMs, LIMITS.slowProposalMs);
   const firstMs = Math.max(LIMITS.proposalPauseMs, slowMs / 2);
-  const msMax = Math.min(firstMs * 2 ** attempt, Math.max(LIMITS.proposalPauseMsMax, 2 * slowMs));
+  const msMax = backoffMs(attempt, firstMs, Math.max(LIMITS.proposalPauseMsMax, 2 * slowMs));
   const [byte = 0] = random.bytes(1);
   return sleep(timers, msMax * byte / 256);
 }

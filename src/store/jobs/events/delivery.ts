@@ -5,6 +5,7 @@
 
 import { eachLimited } from "../../../base/async/concurrency.ts";
 import { type Background, storeBackground } from "../../../base/async/background.ts";
+import { backoffMs } from "../../../base/async/backoff.ts";
 import { sleep, type Timers } from "../../../base/async/timers.ts";
 import { openTrustingClient } from "../../../base/http/trusting_client.ts";
 import { LIMITS } from "../../../base/limits.ts";
@@ -208,8 +209,8 @@ export class EventDelivery implements ReadEvents, AsyncDisposable {
       if (failure?.isRefusal === false || isEnd) {
         failures = round.hasDelivered ? 1 : failures + 1;
         await this.#dropOldest(queue, name);
-        const waitMs = LIMITS.eventsRetryMs * 2 ** (failures - 1);
-        await sleep(timers, Math.min(waitMs, LIMITS.eventsRetryMsMax), signal);
+        const waitMs = backoffMs(failures - 1, LIMITS.eventsRetryMs, LIMITS.eventsRetryMsMax);
+        await sleep(timers, waitMs, signal);
         round = newRound();
       } else if (failure !== undefined) {
         failures = Math.max(failures, 1);
