@@ -4,6 +4,7 @@
  * it.
  */
 
+import { S3Error } from "../base/errors.ts";
 import type {
   Body,
   BodyDigest,
@@ -59,5 +60,19 @@ export class BlobGone extends Error {
   constructor() {
     super("the object was replaced or deleted concurrently");
     this.name = "BlobGone";
+  }
+}
+
+/** The number of attempts on a blob that keeps being replaced before the client gets SlowDown. */
+const ATTEMPTS_MAX = 20;
+
+export async function retryOnBlobGone<T>(work: () => Promise<T>): Promise<T> {
+  for (let attempt = 1;; attempt++) {
+    try {
+      return await work();
+    } catch (error) {
+      if (!(error instanceof BlobGone)) throw error;
+      if (attempt === ATTEMPTS_MAX) throw new S3Error("SlowDown", { cause: error });
+    }
   }
 }

@@ -1,0 +1,97 @@
+/** Copies an object within a store, and reuses its bytes and hashes where it can. */
+
+import { encryptionOfNew } from "./encryption/bucket_encryption.ts";
+import type { Written } from "./encryption/encrypted_blobs.ts";
+import type { EncryptionRequest } from "./encryption/encryption.ts";
+import { requireCustomerKey, usesMasterKey } from "./encryption/object_key.ts";
+import type { StoredObject } from "./model.ts";
+import type * as api from "./object_store.ts";
+import * as rules from "./rules/changes.ts";
+import { copyDigest, digested, findReusableMeta } from "./rules/copy_plan.ts";
+import { objectOf, type StoreCore } from "./store_core.ts";
+
+export async function copy<Blob>(
+  core: StoreCore<Blob>,
+  request: api.CopyRequest,
+): Promise<api.ObjectInfo> {
+  core.quotas?.noteRead(request.from);
+  return await core.withObject(request.from, async (source) => {
+    const old = source.info.meta.encryption;
+    requireCustomerKey(old, request.sourceKey);
+    const plan = request.plan(source.info);
+    await core.checkEarly(request.to, request.condition);
+    const quota = core.quotaOf(core.index.knownSettings(request.to.bucket));
+    const reserve = () => quota && core.reserve(request.to.bucket, quota, source.info.size);
+    const reusedMeta = findReusableMeta(source.info, plan);
+    const encryption = encryptionOfCopy(core, source.info, request);
+    if (reusedMeta === undefined || !await core.sealed.isAsRequested(source.info, encryption)) {
+      using reservation = await reserve();
+      reservation?.fill();
+      return await copyHashed(core, source, plan, request, encryption);
+    }
+    const meta = old === undefined ? reusedMeta : { ...reusedMeta, encryption: old };
+    const { from, to, condition, cause } = request;
+    if (from.bucket === to.bucket && from.key === to.key) {
+      const rule = rules.replaceMetadata<Blob>(source.info, meta, condition);
+      const info = await core.change(to, rule, "ObjectCreated:Copy", cause);
+      if (info !== "moved") return info;
+    }
+    using reservation = await reserve();
+    reservation?.fill();
+    const blob = await core.blobs.copy(source.blob, to);
+    const { etag: md5, size } = source.info;
+    return await commitCopy(core, request, { blob, digest: { md5, size } }, meta);
+  });
+}
+
+function encryptionOfCopy<Blob>(
+  core: StoreCore<Blob>,
+  { meta: { encryption } }: api.ObjectInfo,
+  request: api.CopyRequest,
+): EncryptionRequest | undefined {
+  const settings = core.index.knownSettings(request.to.bucket);
+  return encryptionOfNew(settings, request.encryption) ??
+    (usesMasterKey(encryption) ? { kind: "AES256" } : undefined);
+}
+
+/** Copies by reading the source, in order to re-encrypt it or to compute a missing hash. */
+async function copyHashed<Blob>(
+  core: StoreCore<Blob>,
+  source: StoredObject<Blob>,
+  plan: api.CopyPlan,
+  request: api.CopyRequest,
+  encryption: EncryptionRequest | undefined,
+): Promise<api.ObjectInfo> {
+  // The copy gets a new hash, which would hide any damage of the source.
+  using object = await core.sealed.open(source.info, source.blob, request.sourceKey, true);
+  const computed = copyDigest(source.info, plan);
+  const bytes = object.body();
+  const sizeHint = source.info.size;
+  const body = digested(bytes, computed.digest);
+  const writing = core.sealed.write({ ...request.to, sizeHint }, body, encryption);
+  // A write that fails before it reads anything leaves the source stream open.
+  const written = await writing.finally(() => cancelUnread(bytes));
+  const meta = { ...plan.meta, checksum: computed.checksum() };
+  return await commitCopy(core, request, written, meta);
+}
+
+function commitCopy<Blob>(
+  core: StoreCore<Blob>,
+  { to, condition, confirm, cause }: api.CopyRequest,
+  written: Written<Blob>,
+  meta: api.ObjectMeta,
+): Promise<api.ObjectInfo> {
+  const { blob } = written;
+  return core.orDiscard(blob, async () => {
+    await confirm?.();
+    const info = objectOf(to, written, meta);
+    return await core.commit(
+      { info, parts: undefined, blob },
+      (draft) => core.change(to, rules.putObject(draft, condition), "ObjectCreated:Copy", cause),
+    );
+  });
+}
+
+async function cancelUnread(bytes: ReadableStream | Uint8Array): Promise<void> {
+  if (bytes instanceof ReadableStream && !bytes.locked) await bytes.cancel().catch(() => {});
+}

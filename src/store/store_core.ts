@@ -1,0 +1,155 @@
+/** The state and the steps that the operations in store.ts, copy.ts and uploads.ts share. */
+
+import { type Blobs, retryOnBlobGone } from "./blobs.ts";
+import { EncryptedBlobs, type SourcePart, type Written } from "./encryption/encrypted_blobs.ts";
+import type { BytesInfo } from "./encryption/encryption.ts";
+import type { MasterKeys } from "./encryption/master_keys.ts";
+import { type ChangeEffects, type EventName, withEvents } from "./events.ts";
+import type { KeyIndex } from "./key_index.ts";
+import { Listeners } from "./listeners.ts";
+import { withStoredVersionId } from "./minio_origin.ts";
+import type { Rule, StoredObject } from "./model.ts";
+import type * as api from "./object_store.ts";
+import {
+  bytesToReserveEarly,
+  parseQuota,
+  type Quota,
+  type QuotaTracker,
+  type Reservation,
+} from "./quota.ts";
+import { withReplication } from "./replication/queue_entries.ts";
+import * as rules from "./rules/changes.ts";
+import { checkCondition } from "./rules/condition.ts";
+
+export class StoreCore<Blob> {
+  readonly index: KeyIndex<Blob>;
+  readonly blobs: Blobs<Blob>;
+  /** A view of `blobs` that encrypts and decrypts. */
+  readonly sealed: EncryptedBlobs<Blob>;
+  readonly listeners = new Listeners();
+  quotas: QuotaTracker | undefined;
+
+  constructor(index: KeyIndex<Blob>, blobs: Blobs<Blob>, masterKeys: MasterKeys) {
+    this.index = index;
+    this.blobs = blobs;
+    this.sealed = new EncryptedBlobs(blobs, masterKeys);
+  }
+
+  /** Applies a rule to a key, and then notifies the listeners and the quota accounting. */
+  async change<Answer>(
+    target: api.VersionTarget & { readonly uploadId?: string },
+    rule: Rule<Blob, Answer>,
+    name: EventName | undefined,
+    cause: api.Cause = {},
+  ): Promise<Answer> {
+    const effects: ChangeEffects = { isListening: !this.listeners.isEmpty };
+    const queuing = withReplication(withEvents(rule, name, cause, effects), target.key);
+    const answer = await this.index.change(target, queuing);
+    if (effects.event !== undefined) this.listeners.notify(effects.event);
+    if (effects.freed !== undefined) this.quotas?.free(target.bucket, effects.freed);
+    return answer;
+  }
+
+  /** Fails fast before the body is read. The condition is checked again at commit. */
+  async checkEarly(target: api.Target, condition: api.WriteCondition | undefined) {
+    if (condition === undefined) return;
+    const { bucket, key } = target;
+    const newest = await this.index.find({ bucket, key });
+    checkCondition(newest?.kind === "object" ? newest.info : undefined, condition);
+  }
+
+  /** Runs `work` on the object, and retries with the new version if it is replaced concurrently. */
+  withObject<T>(
+    target: api.VersionTarget,
+    work: (object: StoredObject<Blob>) => Promise<T>,
+  ): Promise<T> {
+    return retryOnBlobGone(async () => {
+      const version = await this.index.find(await withStoredVersionId(this.index, target));
+      if (version?.kind !== "object") throw rules.notFoundError(version, target.versionId);
+      this.blobs.requireSound?.(version.info, version.blob);
+      return await work(version);
+    });
+  }
+
+  quotaOf(settings: api.BucketSettings | undefined): Quota | undefined {
+    const text = settings?.quota;
+    return text === undefined || this.quotas === undefined ? undefined : parseQuota(text);
+  }
+
+  async reserve(bucket: string, quota: Quota, bytes: number): Promise<Reservation | undefined> {
+    return await this.quotas?.reserve(bucket, quota, bytes);
+  }
+
+  /** Reserves quota before a body is read. Call `fill` with the actual size once it has arrived. */
+  async reserveForBody(bucket: string, quota: Quota, declared: number | undefined) {
+    const ahead = bytesToReserveEarly(quota, declared);
+    const reservations = new DisposableStack();
+    const reservation = reservations.use(await this.reserve(bucket, quota, ahead ?? 0));
+    return {
+      fill: async (size: number) => {
+        const rest = ahead === undefined
+          ? reservations.use(await this.reserve(bucket, quota, size))
+          : undefined;
+        reservation?.fill();
+        rest?.fill();
+      },
+      [Symbol.dispose]: () => reservations.dispose(),
+    };
+  }
+
+  /**
+   * Passes a new object to `commit`. An unencrypted object is encrypted first in two cases:
+   * - One of its parts is encrypted, because it was copied from an encrypted object.
+   * - Its bytes look like an encrypted file. If they were stored unchanged, they would be decrypted
+   *   for the uploader after a loss of the index.
+   */
+  commit<Draft extends rules.Draft<Blob>, T>(
+    draft: Draft,
+    commit: (draft: Draft) => Promise<T>,
+    parts: readonly SourcePart[] | undefined = draft.parts,
+  ): Promise<T> {
+    const mustEncrypt = draft.info.meta.encryption === undefined &&
+      (parts?.some((part) => part.stored) || this.blobs.looksEncrypted?.(draft.blob));
+    if (!mustEncrypt) return commit(draft);
+    return this.sealed.encrypt(draft.info, draft.blob, parts).then(({ blob, encryption }) =>
+      this.orDiscard(blob, async () => {
+        await this.blobs.discard(draft.blob);
+        const info = { ...draft.info, meta: { ...draft.info.meta, encryption } };
+        return await commit({ ...draft, info, blob });
+      })
+    );
+  }
+
+  /** Runs `work`, and discards the blob if it fails. */
+  async orDiscard<T>(blob: Blob, work: () => Promise<T>): Promise<T> {
+    try {
+      return await work();
+    } catch (error) {
+      await this.blobs.discard(blob);
+      throw error;
+    }
+  }
+}
+
+type Described = Omit<Written<never>, "blob">;
+
+/** Describes a new object from its written bytes and its metadata. */
+export function objectOf(
+  { bucket, key }: api.Target,
+  written: Described,
+  meta: api.ObjectMeta,
+): rules.Draft<never>["info"] {
+  const { encryption } = written;
+  return {
+    bucket,
+    key,
+    ...plainBytes(written),
+    meta: encryption === undefined ? meta : { ...meta, encryption },
+    partCount: undefined,
+  };
+}
+
+/** Returns the size and ETag of the plaintext. */
+export function plainBytes({ digest: { md5: etag, size }, encryption }: Described): BytesInfo {
+  return encryption?.bytes.plain ?? { size, etag };
+}

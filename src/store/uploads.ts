@@ -1,0 +1,139 @@
+/** Implements the multipart uploads of a store. Their rules are in rules/multipart.ts. */
+
+import { S3Error } from "../base/errors.ts";
+import { LIMITS } from "../base/limits.ts";
+import { BlobGone, retryOnBlobGone } from "./blobs.ts";
+import { encryptionOfNew } from "./encryption/bucket_encryption.ts";
+import { joinedBytes } from "./encryption/encrypted_blobs.ts";
+import type { EncryptionRequest } from "./encryption/encryption.ts";
+import type * as api from "./object_store.ts";
+import * as rules from "./rules/changes.ts";
+import { planCompletion } from "./rules/multipart.ts";
+import { objectOf, plainBytes, type StoreCore } from "./store_core.ts";
+
+export async function createUpload<Blob>(
+  core: StoreCore<Blob>,
+  init: api.UploadInit,
+  requested?: EncryptionRequest,
+): Promise<api.UploadInfo> {
+  const request = encryptionOfNew(core.index.knownSettings(init.bucket), requested);
+  if (request === undefined) return await core.index.createUpload(init);
+  const encryption = await core.sealed.makeKey(request);
+  return await core.index.createUpload({ ...init, meta: { ...init.meta, encryption } });
+}
+
+export async function findUpload<Blob>(
+  core: StoreCore<Blob>,
+  target: api.UploadTarget,
+): Promise<api.UploadInfo> {
+  const state = await core.index.findUpload(target);
+  if (state?.kind !== "open") throw new S3Error("NoSuchUpload");
+  return state.upload;
+}
+
+export async function putPart<Blob>(
+  core: StoreCore<Blob>,
+  request: api.PutPartRequest,
+): Promise<api.PartInfo> {
+  const { bucket, key, uploadId, number, sizeHint, body, seal } = request;
+  const { meta: { encryption } } = await findUpload(core, request);
+  const quota = core.quotaOf(core.index.knownSettings(bucket));
+  using reservation = quota && await core.reserveForBody(bucket, quota, sizeHint);
+  const target = { bucket, key, sizeHint, part: { uploadId, number } };
+  const written = await core.sealed.writePart(target, body, encryption, request);
+  const { blob, digest } = written;
+  return await core.orDiscard(blob, async () => {
+    const checksum = seal(digest);
+    if (reservation !== undefined) await reservation.fill(digest.size);
+    const stored = written.encryption?.bytes.stored;
+    const facts = { ...(checksum && { checksum }), ...(stored && { stored }) };
+    const { size, etag } = plainBytes(written);
+    const mark = stored !== undefined && encryption === undefined ? OWN_KEY_MARK : "";
+    const part = { number, size, etag: etag + mark, ...facts };
+    return unmarked(await core.index.putPart(request, part, blob));
+  });
+}
+
+export async function listParts<Blob>(
+  core: StoreCore<Blob>,
+  target: api.UploadTarget,
+  after: number,
+  limit: number,
+): Promise<{ parts: readonly api.PartInfo[]; isTruncated: boolean }> {
+  await findUpload(core, target);
+  const found = await core.index.listParts(target, after, limit + 1);
+  return {
+    parts: found.slice(0, limit).map(({ info }) => unmarked(info)),
+    isTruncated: limit > 0 && found.length > limit,
+  };
+}
+
+export async function completeUpload<Blob>(
+  core: StoreCore<Blob>,
+  request: api.CompleteRequest,
+): Promise<api.ObjectInfo> {
+  return await retryOnBlobGone(async () => {
+    const state = await core.index.findUpload(request);
+    const completed = rules.findRepeated(state, request);
+    if (completed !== undefined) return completed;
+    if (state?.kind !== "open") throw new S3Error("NoSuchUpload");
+    await core.checkEarly(request, request.condition);
+    const stored = await core.index.listParts(request, 0, LIMITS.partNumberMax);
+    const isGone = stored.length === 0 && (await core.index.findUpload(request))?.kind !== "open";
+    if (isGone) throw new BlobGone(); // a concurrent request has just completed the upload
+    const parts = new Map(stored.map((part) => [part.info.number, part]));
+    const plan = planCompletion(state.upload, (number) => {
+      const part = parts.get(number);
+      return part && unmarked(part.info);
+    }, request);
+    const used = plan.parts.flatMap(({ number }) => parts.get(number)?.blob ?? []);
+    const blob = await core.blobs.join(used, request);
+    const { etag, size, checksum } = plan;
+    const { encryption, ...meta } = state.upload.meta;
+    const bytes = encryption && joinedBytes({ etag, size }, plan.parts);
+    const info = {
+      ...objectOf(
+        request,
+        {
+          digest: { md5: etag, size },
+          ...(bytes && { encryption: { ...encryption, bytes } }),
+        },
+        { ...meta, ...(checksum && { checksum }) },
+      ),
+      partCount: plan.parts.length,
+    };
+    const commit = async (draft: rules.Draft<Blob>) => {
+      const rule = rules.completeUpload(draft, request);
+      const event = "ObjectCreated:CompleteMultipartUpload";
+      const info = await core.change(request, rule, event, request.cause);
+      await core.blobs.discard(draft.blob); // no effect unless a concurrent completion won
+      return info;
+    };
+    const draft = { info, parts: plan.objectParts, blob };
+    return await core.orDiscard(blob, () => core.commit(draft, commit, plan.parts));
+  });
+}
+
+export async function abortUpload<Blob>(
+  core: StoreCore<Blob>,
+  target: api.UploadTarget,
+): Promise<void> {
+  if (!await core.index.removeUpload(target)) throw new S3Error("NoSuchUpload");
+}
+
+/**
+ * The suffix of the stored ETag of a part that is encrypted although its upload is not. A node of
+ * an earlier release would join such a part as plain bytes. The suffix makes that node refuse the
+ * completion with InvalidPart instead. It ends in a lone surrogate, which no XML body can contain,
+ * so not even the ETag from that node's own ListParts matches.
+ */
+const OWN_KEY_MARK = "-encrypted\ud800";
+
+/**
+ * Removes `OWN_KEY_MARK` from a part's ETag. It cuts at the hyphen instead of matching the whole
+ * mark, because SQLite does not preserve a lone surrogate in a text column.
+ */
+function unmarked(part: api.PartInfo): api.PartInfo {
+  const at = part.etag.indexOf("-");
+  return at < 0 ? part : { ...part, etag: part.etag.slice(0, at) };
+}
