@@ -4,6 +4,7 @@ import { S3Error } from "../../base/errors.ts";
 import type { Handler } from "../../base/http/http_port.ts";
 import type { ClusterEndpointName, Log } from "../../base/log.ts";
 import { VERSION } from "../../base/version.ts";
+import { invalidArgument } from "../invalid_argument.ts";
 import { errorMessage, headersOf, statusOf, toS3Error } from "../s3/error_reply.ts";
 import type { Reply } from "../s3/reply.ts";
 import {
@@ -111,7 +112,7 @@ function removeNode(view: ClusterView, request: AdminRequest): Promise<string> {
 async function findProviders(view: ClusterView, hash: string): Promise<unknown> {
   if (!/^[0-9a-f]{64}$/.test(hash)) {
     const message = "The hash must be a BLAKE3 hash of 64 hex digits.";
-    throw new S3Error("InvalidArgument", { message });
+    throw invalidArgument(message);
   }
   const providers = await view.providers(hash);
   return { hash, providers: providers.map(({ id, address }) => ({ id, address })) };

@@ -7,6 +7,7 @@
 import type { Clock } from "../../base/async/clock.ts";
 import { S3Error } from "../../base/errors.ts";
 import { findQuery, type IncomingRequest } from "../../base/http/incoming_request.ts";
+import { invalidArgument } from "../invalid_argument.ts";
 import { parseAuthorizationV2, SCHEME_V2 } from "./authorization_v2.ts";
 import type { Caller, Credentials, Keyring, SignedCaller } from "./keyring.ts";
 import { parsePresignedQuery, signatureOfQuery, UNSIGNED_PAYLOAD } from "./presigned_query.ts";
@@ -214,10 +215,9 @@ export async function withKeyringRefresh<T>(keyring: Keyring, verify: () => T): 
 
 /** Returns the error that S3 sends for a request with two authentication mechanisms. */
 export function twoSignatures(): S3Error {
-  return new S3Error("InvalidArgument", {
-    message:
-      "Only one auth mechanism allowed; only the X-Amz-Algorithm query parameter, Signature query " +
+  return invalidArgument(
+    "Only one auth mechanism allowed; only the X-Amz-Algorithm query parameter, Signature query " +
       "string parameter or the Authorization header should be specified",
-    details: { ArgumentName: "Authorization" },
-  });
+    "Authorization",
+  );
 }

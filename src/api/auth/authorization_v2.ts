@@ -2,9 +2,9 @@
  * Parses the Signature Version 2 `Authorization` header, `AWS key:signature`, without verifying it.
  */
 
-import { S3Error } from "../../base/errors.ts";
 import { fromHeaderText } from "../../base/http/header_text.ts";
 import type { IncomingRequest } from "../../base/http/incoming_request.ts";
+import { invalidArgument } from "../invalid_argument.ts";
 import type { HeaderClaimV2 } from "./signature_v2.ts";
 import { requireRequestTime } from "./request_time.ts";
 
@@ -24,10 +24,10 @@ export function parseAuthorizationV2(request: IncomingRequest): HeaderClaimV2 {
   const parameters = request.headers.get("authorization")?.slice(SCHEME_V2.length) ?? "";
   const colon = parameters.lastIndexOf(":");
   if (colon < 1 || colon === parameters.length - 1) {
-    throw new S3Error("InvalidArgument", {
-      message: "AWS authorization header is invalid.  Expected AwsAccessKeyId:signature",
-      details: { ArgumentName: "Authorization" },
-    });
+    throw invalidArgument(
+      "AWS authorization header is invalid.  Expected AwsAccessKeyId:signature",
+      "Authorization",
+    );
   }
   const time = requireRequestTime(request);
   return {

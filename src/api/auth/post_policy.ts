@@ -3,6 +3,7 @@
 import { isSameString } from "../../base/hashes/constant_time.ts";
 import { S3Error } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
+import { invalidArgument } from "../invalid_argument.ts";
 import type { Caller } from "./keyring.ts";
 import { parsePostPolicy, type PostCondition, type PostPolicy } from "./post_conditions.ts";
 import { hmacHex, hmacSha1Base64, signatureMismatch } from "./signature.ts";
@@ -144,12 +145,11 @@ function requireField(fields: PostFields, name: string): string {
 }
 
 export function missingField(name: string): S3Error {
-  return new S3Error("InvalidArgument", {
-    message:
-      `Bucket POST must contain a field named '${name}'.  If it is specified, please check ` +
+  return invalidArgument(
+    `Bucket POST must contain a field named '${name}'.  If it is specified, please check ` +
       "the order of the fields.",
-    details: { ArgumentName: name },
-  });
+    name,
+  );
 }
 
 function checkAlgorithm(algorithm: string): void {

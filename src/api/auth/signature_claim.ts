@@ -7,6 +7,7 @@ import { S3Error } from "../../base/errors.ts";
 import { fromHeaderText } from "../../base/http/header_text.ts";
 import type { IncomingRequest } from "../../base/http/incoming_request.ts";
 import { memoizeLast } from "../../base/memoize_last.ts";
+import { invalidArgument } from "../invalid_argument.ts";
 import { requireRequestTime } from "./request_time.ts";
 import { EMPTY_SHA256 } from "./signature.ts";
 
@@ -122,10 +123,7 @@ function unsupportedScheme(scheme: string): S3Error {
       message: `Signature Version 4A (${scheme}) is not implemented. Please use ${ALGORITHM}.`,
     });
   }
-  return new S3Error("InvalidArgument", {
-    message: "Unsupported Authorization Type",
-    details: { ArgumentName: "Authorization" },
-  });
+  return invalidArgument("Unsupported Authorization Type", "Authorization");
 }
 
 interface Components {

@@ -7,6 +7,7 @@ import { Buffer } from "node:buffer";
 import { isSameString } from "../../base/hashes/constant_time.ts";
 import { S3Error } from "../../base/errors.ts";
 import type { IncomingRequest } from "../../base/http/incoming_request.ts";
+import { invalidArgument } from "../invalid_argument.ts";
 import { hmacSha1Base64, signatureMismatch } from "./signature.ts";
 import { joinAsSigned } from "./signature_v4.ts";
 
@@ -189,12 +190,11 @@ function byName([a]: NamedValue, [b]: NamedValue): number {
 }
 
 function ambiguousParameter(name: string): S3Error {
-  return new S3Error("InvalidArgument", {
-    message:
-      `The query parameter ${name} must be a valid header name, occur once, have no line break, ` +
+  return invalidArgument(
+    `The query parameter ${name} must be a valid header name, occur once, have no line break, ` +
       "and equal any header of the same name.",
-    details: { ArgumentName: name },
-  });
+    name,
+  );
 }
 
 /** Returns the paths that may have been signed. boto3 signs `/bucket/` but sends `/bucket`. */

@@ -43,7 +43,7 @@ export interface AdminRoute {
 export function requireParameter({ request }: AdminContext, name: string): string {
   const value = findQuery(request, name);
   if (value) return value;
-  throw invalidArgument(`The query parameter ${name} is missing.`);
+  throw invalidAdminArgument(`The query parameter ${name} is missing.`);
 }
 
 /** Returns the query parameter `bucket`. Throws InvalidBucketName. */
@@ -58,6 +58,6 @@ export function listParameter({ request }: AdminContext, name: string): string[]
   return request.query.filter((each) => each.name === name).map(({ value }) => value);
 }
 
-export function invalidArgument(message: string): S3Error {
+export function invalidAdminArgument(message: string): S3Error {
   return new S3Error("XMinioAdminInvalidArgument", { message });
 }

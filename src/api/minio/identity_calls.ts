@@ -6,7 +6,12 @@ import { isName } from "../iam/actions/input.ts";
 import type { Group, Identities, User } from "../iam/identities.ts";
 import { refuseSession } from "../iam/run_action.ts";
 import { evaluateAction, notAuthorized } from "./authorize_admin.ts";
-import { type AdminCall, type AdminContext, invalidArgument, requireParameter } from "./call.ts";
+import {
+  type AdminCall,
+  type AdminContext,
+  invalidAdminArgument,
+  requireParameter,
+} from "./call.ts";
 
 export async function readIdentities({ services }: AdminContext): Promise<Identities> {
   return (await services.identities.store.current()).identities;
@@ -81,7 +86,7 @@ export function namesOf(entities: readonly { readonly name: string }[]): string[
 
 export function checkName(name: string): void {
   if (isName(name)) return;
-  throw invalidArgument("A name must have 1 to 128 letters, digits and characters of +=,.@-_");
+  throw invalidAdminArgument("A name must have 1 to 128 letters, digits and characters of +=,.@-_");
 }
 
 export function checkSecretKey(secretKey: string): void {
@@ -93,7 +98,7 @@ export function checkSecretKey(secretKey: string): void {
 /** Returns whether a status, by default the query parameter `status`, is "enabled". */
 export function isEnabling(call: AdminCall, status = requireParameter(call, "status")): boolean {
   if (status === "enabled" || status === "disabled") return status === "enabled";
-  throw invalidArgument("The status must be enabled or disabled.");
+  throw invalidAdminArgument("The status must be enabled or disabled.");
 }
 
 export function notAllowed(message: string): S3Error {

@@ -4,7 +4,7 @@ import { S3Error } from "../../base/errors.ts";
 import { findQuery } from "../../base/http/incoming_request.ts";
 import type { Draft } from "../iam/access_keys.ts";
 import { type Holder, type Identities, policyArn, type PolicyText } from "../iam/identities.ts";
-import { type AdminCall, invalidArgument, listParameter, requireParameter } from "./call.ts";
+import { type AdminCall, invalidAdminArgument, listParameter, requireParameter } from "./call.ts";
 import {
   changeIdentities,
   checkName,
@@ -29,7 +29,7 @@ import {
 export async function addPolicy(call: AdminCall): Promise<void> {
   const name = requireParameter(call, "name");
   checkName(name);
-  if (name.includes(",")) throw invalidArgument("A policy's name must not contain a comma.");
+  if (name.includes(",")) throw invalidAdminArgument("A policy's name must not contain a comma.");
   const text = fromMinio(JSON.stringify(parseFields(call.body)));
   await changeIdentities(call, (draft) => putPolicy(draft, name, text));
 }
@@ -53,7 +53,7 @@ export async function deletePolicy(call: AdminCall): Promise<void> {
     const policy = policies.find((each) => each.name === name);
     if (policy === undefined) {
       if (!CANNED_POLICIES.has(name) && findNamedPolicy(identities, name) === undefined) return;
-      throw invalidArgument(`The policy ${name} is built in and cannot be removed.`);
+      throw invalidAdminArgument(`The policy ${name} is built in and cannot be removed.`);
     }
     const arn = policyArn(policy);
     const isUsed = [...users, ...groups, ...roles]
@@ -128,7 +128,7 @@ function changeAttached(
   const names = listStrings(fields, "policies");
   const [user, group] = [findString(fields, "user"), findString(fields, "group")];
   if (names.length === 0 || (user === undefined) === (group === undefined)) {
-    throw invalidArgument("Name at least one policy, and either a user or a group.");
+    throw invalidAdminArgument("Name at least one policy, and either a user or a group.");
   }
   return changeIdentities(call, (draft) => {
     const holder = user === undefined

@@ -1,8 +1,8 @@
 /** The calls of `mc quota`: https://pkg.go.dev/github.com/minio/madmin-go/v3#BucketQuota */
 
-import { S3Error } from "../../base/errors.ts";
 import { decodeText, TextError } from "../../base/text.ts";
 import { parseQuota } from "../../store/quota.ts";
+import { invalidArgument } from "../invalid_argument.ts";
 import { authorize } from "../s3/authorize.ts";
 import { requireBucket } from "../s3/buckets/bucket.ts";
 import { type AdminCall, type AdminContext, requireBucketName } from "./call.ts";
@@ -46,8 +46,7 @@ function parseQuotaJson(body: Uint8Array): { readonly bytes: number; readonly ty
   } catch (error) {
     if (![SyntaxError, TypeError, TextError].some((kind) => error instanceof kind)) throw error;
   }
-  throw new S3Error("InvalidArgument", {
-    message:
-      "The quota must be JSON with a size in bytes and the type hard or fifo. Rate limits are not supported.",
-  });
+  throw invalidArgument(
+    "The quota must be JSON with a size in bytes and the type hard or fifo. Rate limits are not supported.",
+  );
 }

@@ -11,7 +11,7 @@ import { requireAction } from "./authorize_admin.ts";
 import {
   type AdminCall,
   type AdminContext,
-  invalidArgument,
+  invalidAdminArgument,
   listParameter,
   requireParameter,
 } from "./call.ts";
@@ -136,7 +136,7 @@ export async function listAccessKeys(call: AdminCall): Promise<unknown> {
   const identities = await readIdentities(call);
   const type = requireParameter(call, "listType");
   if (!["all", "svcacc-only", "users-only"].includes(type)) {
-    throw invalidArgument("zs3 does not store temporary credentials, so it cannot list them.");
+    throw invalidAdminArgument("zs3 does not store temporary credentials, so it cannot list them.");
   }
   const accounts = identities.serviceAccounts ?? [];
   const users = namesOf(identities.users);
@@ -169,7 +169,7 @@ function update({ dataKey, nowMs }: Draft, account: ServiceAccount, fields: Fiel
   }
   if (status !== undefined) {
     if (!/^(?:on|off|enabled|disabled)$/.test(status)) {
-      throw invalidArgument("The status must be on or off.");
+      throw invalidAdminArgument("The status must be on or off.");
     }
     account.isActive = status === "on" || status === "enabled";
   }
@@ -199,7 +199,7 @@ function parseExpiration(text: string, nowMs: number): number | undefined {
   const expiresMs = Math.floor(Date.parse(text) / 1000) * 1000;
   if (expiresMs <= 0) return undefined;
   if (expiresMs > nowMs) return expiresMs;
-  throw invalidArgument("The expiration must be a time in the future.");
+  throw invalidAdminArgument("The expiration must be a time in the future.");
 }
 
 /** Returns the parents that a listing names. The default is the caller's. */

@@ -4,7 +4,12 @@ import { S3Error } from "../../base/errors.ts";
 import { findQuery } from "../../base/http/incoming_request.ts";
 import { ACCESS_KEY_RULE, isAccessKey, putUserKey } from "../iam/access_keys.ts";
 import { type Identities, isDisabled, removeUser, type User } from "../iam/identities.ts";
-import { type AdminCall, type AdminContext, invalidArgument, requireParameter } from "./call.ts";
+import {
+  type AdminCall,
+  type AdminContext,
+  invalidAdminArgument,
+  requireParameter,
+} from "./call.ts";
 import {
   callerName,
   changeIdentities,
@@ -39,7 +44,9 @@ export async function addUser(call: AdminCall): Promise<void> {
   }
   checkName(name);
   checkSecretKey(secretKey);
-  if (findString(fields, "policy")) throw invalidArgument("Attach policies in a separate call.");
+  if (findString(fields, "policy")) {
+    throw invalidAdminArgument("Attach policies in a separate call.");
+  }
   if (isConfigured(call, name)) throw notAllowed(`${name} is an access key of the configuration.`);
   if (name === callerName(call) && name !== call.caller.accessKeyId) {
     throw notAllowed("A user's secret key cannot be set with its other credentials.");
@@ -71,7 +78,7 @@ export async function deleteUser(call: AdminCall): Promise<void> {
 export async function setUserStatus(call: AdminCall): Promise<void> {
   const name = requireParameter(call, "accessKey");
   const isEnabled = isEnabling(call);
-  if (name === callerName(call)) throw invalidArgument("A user cannot change its own status.");
+  if (name === callerName(call)) throw invalidAdminArgument("A user cannot change its own status.");
   await changeIdentities(call, ({ identities }) => {
     const user = requireUser(identities, name);
     if (!isEnabled && user.keys.length === 0) {

@@ -8,6 +8,7 @@ import { RemoteError } from "../../store/remote/remote_error.ts";
 import { isRemoteRegion } from "../../store/remote/target_url.ts";
 import type { Replication } from "../../store/replication/replication.ts";
 import { normalizeUrl, type TargetSpec } from "../../store/replication/target_store.ts";
+import { invalidArgument } from "../invalid_argument.ts";
 import { requireBucket } from "../s3/buckets/bucket.ts";
 import type { Services } from "../s3/call.ts";
 
@@ -28,7 +29,7 @@ export async function addTarget(
   using remote = new RemoteBucket(spec);
   const capabilities = await explainRemoteError(remote.check());
   if ((await explainRemoteError(remote.features())).origin === originOf(source)) {
-    throw invalid("A bucket cannot be replicated to itself.");
+    throw invalidArgument("A bucket cannot be replicated to itself.");
   }
   const id = await replication.targets.add(bucket, spec);
   await replication.refresh();
@@ -46,33 +47,31 @@ export async function explainRemoteError<T>(work: Promise<T>): Promise<T> {
     return await work;
   } catch (error) {
     if (!(error instanceof RemoteError)) throw error;
-    throw invalid(`The target cannot be used: ${error.message}`);
+    throw invalidArgument(`The target cannot be used: ${error.message}`);
   }
 }
 
 export function requirePrefix(prefix: string): string {
   const { length } = new TextEncoder().encode(prefix);
   if (prefix.isWellFormed() && length <= LIMITS.keyBytesMax) return prefix;
-  throw invalid(`The prefix must be valid Unicode of at most ${LIMITS.keyBytesMax} bytes.`);
+  throw invalidArgument(`The prefix must be valid Unicode of at most ${LIMITS.keyBytesMax} bytes.`);
 }
 
 function requireValid({ url, accessKeyId, secretKey, region, bytesPerSecond, rules }: TargetSpec) {
   normalizeUrl(url);
   if (!/^[!-~]{1,256}$/.test(accessKeyId) || secretKey === "" || secretKey.length > 256) {
-    throw invalid("The target needs an access key and a secret key of up to 256 characters each.");
+    throw invalidArgument(
+      "The target needs an access key and a secret key of up to 256 characters each.",
+    );
   }
   if (region !== undefined && !isRemoteRegion(region)) {
-    throw invalid("The region must be a name such as us-east-1.");
+    throw invalidArgument("The region must be a name such as us-east-1.");
   }
   const min = LIMITS.replicationBytesPerSecondMin;
   if (
     bytesPerSecond !== undefined && !(Number.isSafeInteger(bytesPerSecond) && bytesPerSecond >= min)
   ) {
-    throw invalid(`The bandwidth limit must be at least ${min} bytes per second.`);
+    throw invalidArgument(`The bandwidth limit must be at least ${min} bytes per second.`);
   }
   for (const { prefix } of rules) requirePrefix(prefix);
-}
-
-function invalid(message: string): S3Error {
-  return new S3Error("InvalidArgument", { message });
 }

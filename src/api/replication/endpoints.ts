@@ -21,11 +21,12 @@ import {
 } from "../admin/admin_request.ts";
 import { requirePermission } from "../admin/require_permission.ts";
 import { openPayload, readSmallBody } from "../auth/body/payload.ts";
+import { invalidArgument } from "../invalid_argument.ts";
 import { parseFields } from "../minio/json_body.ts";
 import type { Services } from "../s3/call.ts";
 import { errorMessage, headersOf, statusOf, toS3Error } from "../s3/error_reply.ts";
 import type { Reply } from "../s3/reply.ts";
-import { Fields, invalid } from "../testing/fields.ts";
+import { Fields } from "../testing/fields.ts";
 import { addTarget, explainRemoteError, requireReplication } from "./add_target.ts";
 
 export const REPLICATION_PATH = /^\/_zs3\/replication(?:\/(add|remove|verify))?$/;
@@ -55,7 +56,9 @@ async function answer(services: Services, request: AdminRequest): Promise<unknow
   const { bucket, id, after, ...others } = Object.fromEntries(new URL(raw.url).searchParams);
   // A misspelled `id` would otherwise remove all targets.
   const unknown = Object.keys(others).find((name) => !/^x-amz-/i.test(name));
-  if (unknown !== undefined) throw invalid(`There is no parameter ${JSON.stringify(unknown)}.`);
+  if (unknown !== undefined) {
+    throw invalidArgument(`There is no parameter ${JSON.stringify(unknown)}.`);
+  }
   if (command === undefined && bucket === undefined) {
     return { targets: await replication.report(), canChange: isAdmin(request) };
   }
@@ -105,7 +108,9 @@ function requireCommand({ method, headers }: Request): void {
 function parseSpec(body: Uint8Array, known: readonly ReplicationTarget[]): TargetSpec {
   const fields = new Fields(parseFields(body), "the body");
   const copiesDeletions = fields.take("copiesDeletions") ?? false;
-  if (typeof copiesDeletions !== "boolean") throw invalid("copiesDeletions must be true or false.");
+  if (typeof copiesDeletions !== "boolean") {
+    throw invalidArgument("copiesDeletions must be true or false.");
+  }
   const url = fields.string("url") ?? "";
   const prefix = fields.string("prefix");
   const old = known.find((target) => target.url === normalizeUrl(url));
@@ -138,7 +143,7 @@ async function verifyBatch(
   const { targets } = requireReplication(services);
   const target = requireTarget(await targets.list(bucket), id);
   const rules = target.rules.filter(({ isEnabled }) => isEnabled);
-  if (rules.length === 0) throw invalid("The target has no enabled rule.");
+  if (rules.length === 0) throw invalidArgument("The target has no enabled rule.");
   const deletes = rules.some(({ copiesDeletions }) => copiesDeletions);
   using remote = await targets.openRemote(target);
   const range = { prefix: commonPrefix(target), after };

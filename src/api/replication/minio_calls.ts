@@ -12,7 +12,7 @@ import { normalizeUrl } from "../../store/replication/target_store.ts";
 import {
   type AdminCall,
   type AdminRoute,
-  invalidArgument,
+  invalidAdminArgument,
   requireBucketName,
   requireParameter,
 } from "../minio/call.ts";
@@ -68,10 +68,10 @@ export const getReplicationMetrics: Handler<BucketOperation> = async (call) => {
 async function setRemoteTarget(call: AdminCall): Promise<string> {
   const fields = parseFields(call.body);
   if (findQuery(call.request, "update") === "true") {
-    throw invalidArgument("A target cannot be updated in part. Remove it and add it again.");
+    throw invalidAdminArgument("A target cannot be updated in part. Remove it and add it again.");
   }
   if (fields["replicationSync"] === true) {
-    throw invalidArgument("zs3 replicates asynchronously. Add the target without --sync.");
+    throw invalidAdminArgument("zs3 replicates asynchronously. Add the target without --sync.");
   }
   const credentials = isFields(fields["credentials"]) ? fields["credentials"] : {};
   const scheme = fields["secure"] === true ? "https" : "http";
@@ -98,7 +98,7 @@ async function setRemoteTarget(call: AdminCall): Promise<string> {
     (spec.bytesPerSecond ?? used.bytesPerSecond) === used.bytesPerSecond &&
     (spec.region || used.region) === used.region;
   if (isSame) return arnOf(used);
-  throw invalidArgument(
+  throw invalidAdminArgument(
     "The bucket already replicates to this target with other credentials, another region or " +
       "another bandwidth limit. Change them with `zs3 replication add`.",
   );

@@ -6,6 +6,7 @@
 import { S3Error } from "../../base/errors.ts";
 import { parseTargetUrl } from "../../store/remote/remote_bucket.ts";
 import type { ReplicationRule, ReplicationTarget } from "../../store/replication/targets.ts";
+import { invalidArgument } from "../invalid_argument.ts";
 import { group, leaf, type Xml, xmlDocument } from "../s3/xml/xml.ts";
 import {
   allowChildren,
@@ -44,7 +45,7 @@ export function resolveDestination(
     ? `The destination ${arn} is not a target of this bucket. An administrator must first add ` +
       "its address and credentials with `zs3 replication add` or `mc replicate add`."
     : `The destination ${arn} matches several targets. Use an ARN such as ${arnOf(target)}.`;
-  throw new S3Error("InvalidArgument", { message });
+  throw invalidArgument(message);
 }
 
 export function replicationDocument(targets: readonly ReplicationTarget[]): Xml {
@@ -65,7 +66,7 @@ export function parseReplicationXml(bytes: Uint8Array): DocumentRule[] {
     .map((element, index) => ({ ...parseRule(element, index), ...(role && { role }) }));
   if (rules.length === 0) throw malformed("The configuration must have at least one Rule.");
   if (new Set(rules.map(({ id }) => id)).size < rules.length) {
-    throw new S3Error("InvalidArgument", { message: "Each rule must have a different ID." });
+    throw invalidArgument("Each rule must have a different ID.");
   }
   return rules;
 }

@@ -9,6 +9,7 @@ import { findAlgorithmOfHeader } from "../../base/hashes/checksum.ts";
 import { S3Error } from "../../base/errors.ts";
 import type { IncomingRequest } from "../../base/http/incoming_request.ts";
 import { toHeaderText } from "../../base/http/header_text.ts";
+import { invalidArgument } from "../invalid_argument.ts";
 
 const CONDITION = /^if-(?:match|none-match|modified-since|unmodified-since)$/i;
 
@@ -61,8 +62,5 @@ export function applyHoistedHeaders(request: IncomingRequest): IncomingRequest {
 }
 
 export function repeatedParameter(name: string): S3Error {
-  return new S3Error("InvalidArgument", {
-    message: `The query parameter ${name} must not be repeated.`,
-    details: { ArgumentName: name },
-  });
+  return invalidArgument(`The query parameter ${name} must not be repeated.`, name);
 }

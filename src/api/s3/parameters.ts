@@ -5,6 +5,7 @@ import { signatureOfQuery } from "../auth/presigned_query.ts";
 import { SIGNED_PARAMETERS } from "../auth/signature_v2.ts";
 import { S3Error } from "../../base/errors.ts";
 import type { IncomingRequest, QueryParameter } from "../../base/http/incoming_request.ts";
+import { invalidArgument } from "../invalid_argument.ts";
 import { isHoisted, repeatedParameter } from "./hoisted_headers.ts";
 import {
   BUCKET_OPERATIONS,
@@ -113,10 +114,10 @@ function isLikeSubResource(parameter: QueryParameter, name: string): boolean {
 
 function unexpectedParameter(parameter: string, operation: string): S3Error {
   if (KNOWN.has(parameter) || SUB_RESOURCES.has(parameter)) {
-    return new S3Error("InvalidArgument", {
-      message: `The query parameter ${parameter} does not belong to ${operation}.`,
-      details: { ArgumentName: parameter },
-    });
+    return invalidArgument(
+      `The query parameter ${parameter} does not belong to ${operation}.`,
+      parameter,
+    );
   }
   return new S3Error("NotImplemented", {
     message: `The query parameter ${parameter} is not known for ${operation}.`,

@@ -2,6 +2,7 @@
 
 import { LIMITS } from "../../base/limits.ts";
 import { isOperatorBucketName } from "../../store/names.ts";
+import { invalidArgument } from "../invalid_argument.ts";
 import { findStatus } from "../s3/error_reply.ts";
 import {
   BUCKET_OPERATIONS,
@@ -9,7 +10,7 @@ import {
   OBJECT_OPERATIONS,
   SERVICE_OPERATIONS,
 } from "../s3/operations.ts";
-import { Fields, invalid } from "./fields.ts";
+import { Fields } from "./fields.ts";
 
 export type Fault =
   | {
@@ -69,14 +70,14 @@ export function parseFaultRule(input: unknown): FaultRule {
   };
   fields.refuseOthers();
   if (rule.bucket === undefined || isOperatorBucketName(rule.bucket)) return rule;
-  throw invalid("bucket must be a valid bucket name.");
+  throw invalidArgument("bucket must be a valid bucket name.");
 }
 
 function parseOperations(name: string | undefined, { kind }: Fault): readonly string[] {
   const possible = kind === "errorIn200" ? EARLY_STATUS_OPERATIONS : OPERATIONS;
   if (name === undefined) return possible;
   if (possible.includes(name)) return [name];
-  throw invalid(
+  throw invalidArgument(
     kind === "errorIn200"
       ? `errorIn200 applies only to ${possible.join(", ")}.`
       : "operation must be an S3 operation that zs3 implements, such as PutObject.",
@@ -84,7 +85,7 @@ function parseOperations(name: string | undefined, { kind }: Fault): readonly st
 }
 
 function parseFault(input: unknown): Fault {
-  if (input === undefined) throw invalid('fault is required, for example "SlowDown".');
+  if (input === undefined) throw invalidArgument('fault is required, for example "SlowDown".');
   if (typeof input === "string") return parseFault({ kind: "error", code: input });
   const fields = new Fields(input, "fault");
   const fault = readFault(fields);
@@ -100,13 +101,15 @@ function readFault(fields: Fields): Fault {
     case "errorIn200": {
       const code = fields.string("code") ?? (kind === "error" ? missing("code") : "InternalError");
       if (!/^[A-Za-z][A-Za-z0-9.]{0,99}$/.test(code)) {
-        throw invalid("code must be an S3 error code, such as SlowDown.");
+        throw invalidArgument("code must be an S3 error code, such as SlowDown.");
       }
       const status = kind === "errorIn200"
         ? 200
         : fields.integer("status", 400, 599) ?? findStatus(code) ?? OTHER_ERRORS.get(code);
       if (status !== undefined) return { kind, code, status };
-      throw invalid(`The error code ${code} is unknown. Correct it, or give the fault a status.`);
+      throw invalidArgument(
+        `The error code ${code} is unknown. Correct it, or give the fault a status.`,
+      );
     }
     case "delay":
       return { kind, ms: fields.number("ms", 0, LIMITS.testingDelayMsMax) ?? missing("ms") };
@@ -118,10 +121,12 @@ function readFault(fields: Fields): Fault {
     case "cut":
       return { kind, afterBytes: fields.integer("afterBytes", 0) };
     default:
-      throw invalid("kind must be error, errorAfterWrite, errorIn200, delay, bandwidth or cut.");
+      throw invalidArgument(
+        "kind must be error, errorAfterWrite, errorIn200, delay, bandwidth or cut.",
+      );
   }
 }
 
 function missing(name: string): never {
-  throw invalid(`This kind of fault requires ${name}.`);
+  throw invalidArgument(`This kind of fault requires ${name}.`);
 }

@@ -2,9 +2,9 @@
 
 import { hash } from "node:crypto";
 import { LIMITS } from "../../base/limits.ts";
+import { invalidArgument } from "../invalid_argument.ts";
 import type { Operation } from "../s3/operation.ts";
 import type { Fault, FaultRule } from "./fault_rule.ts";
-import { invalid } from "./fields.ts";
 
 interface ActiveRule {
   readonly rule: FaultRule;
@@ -18,7 +18,9 @@ export class FaultRules {
 
   add(rule: FaultRule): void {
     if (this.#active.size >= LIMITS.testingRulesMax) {
-      throw invalid(`At most ${LIMITS.testingRulesMax} rules can be active. Call reset first.`);
+      throw invalidArgument(
+        `At most ${LIMITS.testingRulesMax} rules can be active. Call reset first.`,
+      );
     }
     this.#active.add({ rule, draws: 0, hits: 0 });
   }

@@ -1,6 +1,6 @@
 /** Reads the fields of a JSON object, so that a misspelled field is refused and not ignored. */
 
-import { S3Error } from "../../base/errors.ts";
+import { invalidArgument } from "../invalid_argument.ts";
 
 /** Each accessor returns undefined for an absent or null field, and throws for a bad value. */
 export class Fields {
@@ -10,7 +10,7 @@ export class Fields {
   /** `subject` names the object in error messages. */
   constructor(input: unknown, subject: string) {
     if (typeof input !== "object" || input === null || Array.isArray(input)) {
-      throw invalid(`Expected a JSON object for ${subject}.`);
+      throw invalidArgument(`Expected a JSON object for ${subject}.`);
     }
     this.#unread = new Map(Object.entries(input));
     this.#subject = subject;
@@ -25,7 +25,7 @@ export class Fields {
   string(name: string): string | undefined {
     const value = this.take(name);
     if (value === undefined || typeof value === "string") return value;
-    throw invalid(`${name} must be a string.`);
+    throw invalidArgument(`${name} must be a string.`);
   }
 
   number(name: string, min: number, max: number): number | undefined {
@@ -33,23 +33,19 @@ export class Fields {
     if (value === undefined || (typeof value === "number" && value >= min && value <= max)) {
       return value;
     }
-    throw invalid(`${name} must be a number from ${min} to ${max}.`);
+    throw invalidArgument(`${name} must be a number from ${min} to ${max}.`);
   }
 
   integer(name: string, min: number, max: number = Number.MAX_SAFE_INTEGER): number | undefined {
     const value = this.number(name, min, max);
     if (value === undefined || Number.isInteger(value)) return value;
-    throw invalid(`${name} must be an integer.`);
+    throw invalidArgument(`${name} must be an integer.`);
   }
 
   /** Throws if the object has a field that was not read. */
   refuseOthers(): void {
     const [name] = this.#unread.keys();
     if (name === undefined) return;
-    throw invalid(`There is no field ${JSON.stringify(name)} in ${this.#subject}.`);
+    throw invalidArgument(`There is no field ${JSON.stringify(name)} in ${this.#subject}.`);
   }
-}
-
-export function invalid(message: string): S3Error {
-  return new S3Error("InvalidArgument", { message });
 }

@@ -10,12 +10,13 @@ import { openIncomingRequest } from "../../base/http/incoming_request.ts";
 import { LIMITS } from "../../base/limits.ts";
 import { type AdminRequest, jsonReply, requireAdmin } from "../admin/admin_request.ts";
 import { openPayload, readSmallBody } from "../auth/body/payload.ts";
+import { invalidArgument } from "../invalid_argument.ts";
 import type { Reply } from "../s3/reply.ts";
 import type { AdjustableClock } from "./adjustable_clock.ts";
 import { applyFault, type PendingCall } from "./apply_fault.ts";
 import { parseFaultRule } from "./fault_rule.ts";
 import { FaultRules } from "./fault_rules.ts";
-import { Fields, invalid } from "./fields.ts";
+import { Fields } from "./fields.ts";
 import { RequestRecorder } from "./request_recorder.ts";
 
 export interface TestingOptions {
@@ -111,7 +112,7 @@ export class TestingApi {
   #inject(input: unknown): object {
     const rule = parseFaultRule(input);
     if (rule.fault.kind === "cut" && !this.#options.canDisconnect) {
-      throw invalid("The fault cut does not work with --http=deno. Remove that setting.");
+      throw invalidArgument("The fault cut does not work with --http=deno. Remove that setting.");
     }
     this.#rules.add(rule);
     return {};
@@ -124,12 +125,12 @@ export class TestingApi {
     fields.refuseOthers();
     const ms = typeof duration === "string" ? findDurationMs(duration) : duration;
     if (typeof ms !== "number" || !Number.isSafeInteger(ms) || ms < 0) {
-      throw invalid(
+      throw invalidArgument(
         'duration must be from "1s" to "3650d", or a non-negative whole number of milliseconds.',
       );
     }
     if (clock.offsetMs + ms > LIMITS.testingClockOffsetMsMax) {
-      throw invalid("The clock cannot be advanced any further. Call reset first.");
+      throw invalidArgument("The clock cannot be advanced any further. Call reset first.");
     }
     const distinctFromMs = clock.advance(ms);
     await finishDueWork();
@@ -143,6 +144,6 @@ function parseJson(bytes: Uint8Array): unknown {
   try {
     return bytes.length === 0 ? {} : JSON.parse(new TextDecoder().decode(bytes));
   } catch {
-    throw invalid("The body is not valid JSON.");
+    throw invalidArgument("The body is not valid JSON.");
   }
 }

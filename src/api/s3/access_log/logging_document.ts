@@ -2,6 +2,7 @@
 
 import { S3Error } from "../../../base/errors.ts";
 import { isKey } from "../../../store/names.ts";
+import { invalidArgument } from "../../invalid_argument.ts";
 import { group, leaf, type Xml, xmlDocument } from "../xml/xml.ts";
 import { allowChildren, findChild, findText, malformed, parseXml } from "../xml/xml_reader.ts";
 import type { XmlElement } from "../xml/xml_reader.ts";
@@ -43,10 +44,7 @@ export function parseLoggingXml(bytes: Uint8Array): Logging | undefined {
     throw malformed("LoggingEnabled must hold a TargetBucket and a TargetPrefix.");
   }
   if (!isKey(prefix + KEY_REST)) {
-    throw new S3Error("InvalidArgument", {
-      message: "The TargetPrefix is not valid.",
-      details: { ArgumentName: "TargetPrefix" },
-    });
+    throw invalidArgument("The TargetPrefix is not valid.", "TargetPrefix");
   }
   const format = findChild(element, "TargetObjectKeyFormat");
   return { bucket, prefix, ...(format !== undefined && { keys: parseFormat(format) }) };

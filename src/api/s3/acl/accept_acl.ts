@@ -3,6 +3,7 @@
 import type { Keyring } from "../../auth/keyring.ts";
 import { S3Error } from "../../../base/errors.ts";
 import type { BucketInfo, ObjectStore } from "../../../store/object_store.ts";
+import { invalidArgument } from "../../invalid_argument.ts";
 import { findPublicAccess } from "../buckets/public_access.ts";
 import { grantsOf, GROUPS, isOnlyForOwner, isPublicGrant } from "./grants.ts";
 
@@ -57,8 +58,5 @@ export function requireAcceptable(
     !known.includes(grantee) && !isConfigured(grantee)
   );
   if (unknownGrant === undefined) return;
-  throw new S3Error("InvalidArgument", {
-    message: "Invalid id",
-    details: { ArgumentName: "CanonicalUser/ID", ArgumentValue: unknownGrant.grantee },
-  });
+  throw invalidArgument("Invalid id", "CanonicalUser/ID", unknownGrant.grantee);
 }

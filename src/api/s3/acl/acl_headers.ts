@@ -2,6 +2,7 @@
 
 import { S3Error } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
+import { invalidArgument } from "../../invalid_argument.ts";
 import { type Grant, GROUPS, isCannedAcl, type Permission, storedGrants } from "./grants.ts";
 
 type Headers = ReadonlyMap<string, string>;
@@ -54,7 +55,7 @@ export function checkCount(grants: readonly Grant[]): readonly Grant[] {
 /** Throws InvalidArgument unless `uri` is one of S3's predefined groups. */
 export function checkGroup(uri: string): string {
   if (GROUPS.includes(uri)) return uri;
-  throw invalid("Invalid group uri", "uri", uri);
+  throw invalidArgument("Invalid group uri", "uri", uri);
 }
 
 /**
@@ -69,7 +70,7 @@ export function emailGrantee(): S3Error {
 
 function checkCanned(name: string): string {
   if (isCannedAcl(name)) return name;
-  throw invalid("Unknown canned ACL.", CANNED_HEADER, name);
+  throw invalidArgument("Unknown canned ACL.", CANNED_HEADER, name);
 }
 
 /** Parses a grant header of the form `id="…", uri="…"`. */
@@ -85,14 +86,7 @@ function parseGrantees(name: string, value: string, permission: Permission): Gra
       case "emailaddress":
         throw emailGrantee();
       default:
-        throw invalid("Argument format not recognized", name, value);
+        throw invalidArgument("Argument format not recognized", name, value);
     }
-  });
-}
-
-function invalid(message: string, name: string, value: string): S3Error {
-  return new S3Error("InvalidArgument", {
-    message,
-    details: { ArgumentName: name, ArgumentValue: value },
   });
 }

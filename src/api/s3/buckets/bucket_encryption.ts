@@ -11,6 +11,7 @@ import {
   type BucketEncryption,
   findBucketEncryption,
 } from "../../../store/encryption/bucket_encryption.ts";
+import { invalidArgument } from "../../invalid_argument.ts";
 import type { Handler } from "../call.ts";
 import { parseKeyName } from "../objects/encryption_headers.ts";
 import type { BucketOperation } from "../operation.ts";
@@ -93,9 +94,9 @@ function parseDefault(
   const keyName = findText(element, "KMSMasterKeyID")?.trim();
   if (kind === "AES256") {
     if (!keyName) return { kind };
-    throw new S3Error("InvalidArgument", {
-      message: "a KMSMasterKeyID is not applicable if the default sse algorithm is not aws:kms",
-    });
+    throw invalidArgument(
+      "a KMSMasterKeyID is not applicable if the default sse algorithm is not aws:kms",
+    );
   }
   if (kind !== "aws:kms") throw malformed("SSEAlgorithm must be AES256 or aws:kms.");
   return {

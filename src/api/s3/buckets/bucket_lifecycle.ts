@@ -5,6 +5,7 @@ import { readSmallBody } from "../../auth/body/payload.ts";
 import { S3Error } from "../../../base/errors.ts";
 import { findQuery, type IncomingRequest } from "../../../base/http/incoming_request.ts";
 import { LIMITS } from "../../../base/limits.ts";
+import { invalidArgument } from "../../invalid_argument.ts";
 import type { Handler } from "../call.ts";
 import type { BucketOperation } from "../operation.ts";
 import { Reply } from "../reply.ts";
@@ -83,8 +84,8 @@ export const deleteBucketLifecycle: Handler<BucketOperation> = async (
 function readMinimum({ headers }: IncomingRequest): string {
   const given = headers.get(MINIMUM_HEADER) ?? MINIMA[0];
   if (MINIMA.some((minimum) => minimum === given)) return given;
-  throw new S3Error("InvalidArgument", {
-    message: `The ${MINIMUM_HEADER} header must be ${MINIMA.join(" or ")}.`,
-    details: { ArgumentName: MINIMUM_HEADER },
-  });
+  throw invalidArgument(
+    `The ${MINIMUM_HEADER} header must be ${MINIMA.join(" or ")}.`,
+    MINIMUM_HEADER,
+  );
 }

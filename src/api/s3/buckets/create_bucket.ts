@@ -11,6 +11,7 @@ import type {
   BucketSettings,
   ObjectStore,
 } from "../../../store/object_store.ts";
+import { invalidArgument } from "../../invalid_argument.ts";
 import { bucketArn, regionOf } from "./bucket.ts";
 import { authorizeBody } from "../authorize.ts";
 import type { Handler, Services } from "../call.ts";
@@ -65,11 +66,11 @@ function readOwnership(headers: ReadonlyMap<string, string>): Pick<BucketSetting
   const ownership = headers.get(OWNERSHIP_HEADER);
   if (ownership === undefined) return {};
   if (isOwnership(ownership)) return { ownership };
-  throw new S3Error("InvalidArgument", {
-    message:
-      `The ${OWNERSHIP_HEADER} header must be BucketOwnerEnforced, BucketOwnerPreferred or ObjectWriter.`,
-    details: { ArgumentName: OWNERSHIP_HEADER, ArgumentValue: ownership },
-  });
+  throw invalidArgument(
+    `The ${OWNERSHIP_HEADER} header must be BucketOwnerEnforced, BucketOwnerPreferred or ObjectWriter.`,
+    OWNERSHIP_HEADER,
+    ownership,
+  );
 }
 
 /** Creates the bucket and returns undefined, or returns the existing bucket of that name. */

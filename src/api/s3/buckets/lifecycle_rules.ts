@@ -7,6 +7,7 @@ import { S3Error } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import type { Expiration, LifecycleFilter, LifecycleRule } from "../../../store/rules/lifecycle.ts";
 import type { Tags } from "../../../store/object_store.ts";
+import { invalidArgument } from "../../invalid_argument.ts";
 import { group, leaf, optionalLeaf, type Xml, xmlDocument } from "../xml/xml.ts";
 import {
   allowChildren,
@@ -37,7 +38,7 @@ export function parseLifecycleXml(bytes: Uint8Array): readonly LifecycleRule[] {
   const rules = elements.map(parseRule);
   const ids = new Set(rules.map(({ id }) => id));
   if (ids.size < rules.length) {
-    throw invalid("Rule ID must be unique. Found same ID for more than one rule");
+    throw invalidArgument("Rule ID must be unique. Found same ID for more than one rule");
   }
   return rules;
 }
@@ -94,7 +95,9 @@ function parseRule(rule: XmlElement): LifecycleRule {
     throw malformed("Status must be Enabled or Disabled.");
   }
   const id = findText(rule, "ID") || crypto.randomUUID();
-  if (id.length > ID_CHARS_MAX) throw invalid(`ID length should not exceed ${ID_CHARS_MAX}`);
+  if (id.length > ID_CHARS_MAX) {
+    throw invalidArgument(`ID length should not exceed ${ID_CHARS_MAX}`);
+  }
   const filter = parseFilter(rule);
   const expiration = parseExpiration(findChild(rule, "Expiration"));
   const noncurrent = parseNoncurrent(findChild(rule, "NoncurrentVersionExpiration"));
@@ -158,7 +161,9 @@ function parseTerms(terms: XmlElement): LifecycleFilter {
     return [key, value] as const;
   });
   const named: Tags = Object.fromEntries(tags);
-  if (Object.keys(named).length < tags.length) throw invalid("Duplicate Tag Keys are not allowed.");
+  if (Object.keys(named).length < tags.length) {
+    throw invalidArgument("Duplicate Tag Keys are not allowed.");
+  }
   const sizeOver = findNumber(terms, "ObjectSizeGreaterThan", 0);
   const sizeUnder = findNumber(terms, "ObjectSizeLessThan", 1);
   return {
@@ -185,7 +190,7 @@ function parseExpiration(element: XmlElement | undefined): Expiration | undefine
     ? Date.parse(date)
     : NaN;
   if (Number.isNaN(dateMs)) throw malformed("Date must be in ISO 8601 format.");
-  if (dateMs % DAY_MS !== 0) throw invalid("'Date' must be at midnight GMT");
+  if (dateMs % DAY_MS !== 0) throw invalidArgument("'Date' must be at midnight GMT");
   return { kind: "date", dateMs };
 }
 
@@ -211,7 +216,7 @@ function findNumber(element: XmlElement, name: string, min: number): number | un
   const number = Number(text);
   const max = name.startsWith("ObjectSize") ? Infinity : DAYS_MAX;
   if (number >= min && number <= max) return number;
-  throw invalid(`'${name}' must be a positive integer`);
+  throw invalidArgument(`'${name}' must be a positive integer`);
 }
 
 function ruleXml(rule: LifecycleRule): Xml {
@@ -257,8 +262,4 @@ function expirationXml(expiration: Expiration): Xml[] {
     case "markers":
       return [leaf("ExpiredObjectDeleteMarker", true)];
   }
-}
-
-function invalid(message: string): S3Error {
-  return new S3Error("InvalidArgument", { message });
 }

@@ -1,10 +1,10 @@
 /** ListBuckets: a paginated list of the buckets that the caller may see. */
 
-import { S3Error } from "../../../base/errors.ts";
 import { findQuery, type IncomingRequest } from "../../../base/http/incoming_request.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import { isOperatorBucketName } from "../../../store/names.ts";
 import type { BucketInfo } from "../../../store/object_store.ts";
+import { invalidArgument } from "../../invalid_argument.ts";
 import { filterVisibleBuckets } from "../authorize.ts";
 import { bucketArn, regionOf } from "./bucket.ts";
 import type { Handler } from "../call.ts";
@@ -53,10 +53,11 @@ function parseMaxBuckets(request: IncomingRequest): number {
   const text = findQuery(request, "max-buckets");
   const limit = parseCount("max-buckets", text, LIMITS.bucketsMax);
   if (limit >= 1 && limit <= LIMITS.bucketsMax) return limit;
-  throw new S3Error("InvalidArgument", {
-    message: `max-buckets must be between 1 and ${LIMITS.bucketsMax}.`,
-    details: { ArgumentName: "max-buckets", ArgumentValue: String(limit) },
-  });
+  throw invalidArgument(
+    `max-buckets must be between 1 and ${LIMITS.bucketsMax}.`,
+    "max-buckets",
+    String(limit),
+  );
 }
 
 /** Returns the bucket name after which the page starts, or "" for the first page. */

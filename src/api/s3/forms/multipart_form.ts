@@ -6,6 +6,7 @@
 import { Buffer } from "node:buffer";
 import { S3Error } from "../../../base/errors.ts";
 import type { Body } from "../../../store/object_store.ts";
+import { invalidArgument } from "../../invalid_argument.ts";
 import { preconditionFailed } from "../objects/conditions.ts";
 import { FormReader, malformed } from "./form_reader.ts";
 
@@ -57,10 +58,12 @@ async function readFields(
     const part = parsePartHeaders(await reader.takeUntil(HEADERS_END));
     const name = part.name.toLowerCase();
     if (name === "file") return { fields, filename: part.filename };
-    if (fields.has(name)) throw badForm(`The field ${part.name} must not be repeated.`);
+    if (fields.has(name)) {
+      throw invalidArgument(`The field ${part.name} must not be repeated.`, "file");
+    }
     fields.set(name, decodeUtf8(await reader.takeUntil(mark)));
   }
-  throw badForm("POST requires exactly one file upload per request.");
+  throw invalidArgument("POST requires exactly one file upload per request.", "file");
 }
 
 async function* fileBody(reader: FormReader, mark: Buffer): AsyncGenerator<Uint8Array> {
@@ -132,8 +135,4 @@ function decodeUtf8(bytes: Uint8Array): string {
   } catch (cause) {
     throw new S3Error("MalformedPOSTRequest", { message: "The form must be UTF-8.", cause });
   }
-}
-
-function badForm(message: string): S3Error {
-  return new S3Error("InvalidArgument", { message, details: { ArgumentName: "file" } });
 }

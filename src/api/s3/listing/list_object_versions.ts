@@ -1,9 +1,9 @@
 /** ListObjectVersions: all versions and delete markers, ordered by key and then newest first. */
 
-import { S3Error } from "../../../base/errors.ts";
 import { findQuery, type IncomingRequest } from "../../../base/http/incoming_request.ts";
 import type { ObjectInfo, VersionEntry } from "../../../store/object_store.ts";
 import { NULL_VERSION, publicVersionId } from "../../../store/version_id.ts";
+import { invalidArgument } from "../../invalid_argument.ts";
 import { objectOwners, requireBucket } from "../buckets/bucket.ts";
 import type { Handler } from "../call.ts";
 import {
@@ -59,10 +59,11 @@ function parseMarkers(request: IncomingRequest): { keyMarker: string; versionIdM
   const keyMarker = findQuery(request, "key-marker") ?? "";
   const versionIdMarker = findQuery(request, "version-id-marker") ?? "";
   if (versionIdMarker !== "" && keyMarker === "") {
-    throw new S3Error("InvalidArgument", {
-      message: "A version-id marker cannot be specified without a key marker.",
-      details: { ArgumentName: "version-id-marker", ArgumentValue: versionIdMarker },
-    });
+    throw invalidArgument(
+      "A version-id marker cannot be specified without a key marker.",
+      "version-id-marker",
+      versionIdMarker,
+    );
   }
   return { keyMarker, versionIdMarker };
 }

@@ -1,8 +1,8 @@
 /** ListObjects and ListObjectsV2, which differ mainly in how the client requests the next page. */
 
-import { S3Error } from "../../../base/errors.ts";
 import { findQuery } from "../../../base/http/incoming_request.ts";
 import type { ListPage, ListPosition, ObjectInfo } from "../../../store/object_store.ts";
+import { invalidArgument } from "../../invalid_argument.ts";
 import { objectOwners, requireBucket } from "../buckets/bucket.ts";
 import type { Call, Handler } from "../call.ts";
 import {
@@ -45,10 +45,7 @@ export const listObjects: Handler<BucketOperation> = async (call) => {
 export const listObjectsV2: Handler<BucketOperation> = async (call) => {
   const { operation, request, services } = call;
   if (findQuery(request, "list-type") !== "2") {
-    throw new S3Error("InvalidArgument", {
-      message: "The only list-type is 2.",
-      details: { ArgumentName: "list-type" },
-    });
+    throw invalidArgument("The only list-type is 2.", "list-type");
   }
   const terms = parseListParameters(call, "max-keys");
   const token = findQuery(request, "continuation-token");

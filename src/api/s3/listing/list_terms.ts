@@ -3,11 +3,11 @@
  * and the XML elements that echo them.
  */
 
-import { S3Error } from "../../../base/errors.ts";
 import { findQuery } from "../../../base/http/incoming_request.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import type { Checksum, ObjectInfo } from "../../../store/object_store.ts";
 import { isFromMinio } from "../../../store/minio_origin.ts";
+import { invalidArgument } from "../../invalid_argument.ts";
 import type { Call } from "../call.ts";
 import type { BucketOperation } from "../operation.ts";
 import { formatXmlDate } from "../http_date.ts";
@@ -34,10 +34,11 @@ export function parseListParameters(
 ): ListParameters {
   const encoding = findQuery(request, "encoding-type");
   if (encoding !== undefined && encoding !== "" && encoding !== "url") {
-    throw new S3Error("InvalidArgument", {
-      message: "Invalid Encoding Method specified in Request",
-      details: { ArgumentName: "encoding-type", ArgumentValue: encoding },
-    });
+    throw invalidArgument(
+      "Invalid Encoding Method specified in Request",
+      "encoding-type",
+      encoding,
+    );
   }
   const limit = parseCount(limitName, findQuery(request, limitName), LIMITS.listKeysMax);
   return {

@@ -7,6 +7,7 @@ import { readSmallBody } from "../../auth/body/payload.ts";
 import { S3Error } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import { type DefaultRetention, findDefaultRetention } from "../../../store/rules/object_lock.ts";
+import { invalidArgument } from "../../invalid_argument.ts";
 import type { Handler } from "../call.ts";
 import type { BucketOperation } from "../operation.ts";
 import { Reply } from "../reply.ts";
@@ -84,7 +85,7 @@ function findCount(retention: XmlElement, name: string, max: number): number | u
   if (text === undefined) return undefined;
   const count = /^\d{1,9}$/.test(text) ? Number(text) : 0;
   if (count >= 1 && count <= max) return count;
-  throw new S3Error("InvalidArgument", {
-    message: `Default retention period must be a positive integer value of at most ${max} ${name}`,
-  });
+  throw invalidArgument(
+    `Default retention period must be a positive integer value of at most ${max} ${name}`,
+  );
 }

@@ -1,7 +1,7 @@
 /** Parses and formats the Object Lock headers. */
 
-import { S3Error } from "../../../base/errors.ts";
 import type { ObjectLock, Retention } from "../../../store/object_store.ts";
+import { invalidArgument } from "../../invalid_argument.ts";
 import type { ReplyHeaders } from "../reply.ts";
 
 type Headers = ReadonlyMap<string, string>;
@@ -17,10 +17,10 @@ export function readLock(headers: Headers): ObjectLock | undefined {
   const hasRetention = mode !== undefined || until !== undefined;
   const retention = hasRetention ? parseRetention(mode, until) : undefined;
   if (hasRetention && retention === undefined) {
-    throw invalid(`${UNTIL} and ${MODE} must both be supplied`);
+    throw invalidArgument(`${UNTIL} and ${MODE} must both be supplied`);
   }
   const isHeld = hold === undefined ? false : parseHold(hold);
-  if (isHeld === undefined) throw invalid(`${HOLD} must be ON or OFF`);
+  if (isHeld === undefined) throw invalidArgument(`${HOLD} must be ON or OFF`);
   if (retention === undefined && !isHeld) return undefined;
   return { ...(retention && { retention }), ...(isHeld && { isHeld }) };
 }
@@ -41,9 +41,11 @@ export function parseRetention(mode = "", until = ""): Retention | undefined {
   const isTime = /^\d{4}-\d\d-\d\dT\d\d:\d\d(?::\d\d(?:\.\d+)?)?(?:Z|[+-]\d\d:?\d\d)$/.test(until);
   const untilMs = isTime ? Date.parse(until) : NaN;
   if (mode === "" || until === "") return undefined;
-  if (mode !== "GOVERNANCE" && mode !== "COMPLIANCE") throw invalid("Unknown wormMode directive.");
+  if (mode !== "GOVERNANCE" && mode !== "COMPLIANCE") {
+    throw invalidArgument("Unknown wormMode directive.");
+  }
   if (Number.isNaN(untilMs)) {
-    throw invalid("The retain until date must be provided in ISO 8601 format");
+    throw invalidArgument("The retain until date must be provided in ISO 8601 format");
   }
   return { mode, untilMs };
 }
@@ -51,8 +53,4 @@ export function parseRetention(mode = "", until = ""): Retention | undefined {
 /** Parses a legal hold status. Returns undefined unless it is ON or OFF. */
 export function parseHold(text: string | undefined): boolean | undefined {
   return text === "ON" ? true : text === "OFF" ? false : undefined;
-}
-
-function invalid(message: string): S3Error {
-  return new S3Error("InvalidArgument", { message });
 }

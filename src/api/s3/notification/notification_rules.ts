@@ -3,6 +3,7 @@
 import { S3Error } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import { EVENT_NAMES, MINIO_EVENT_NAMES, type Notification } from "../../../store/events.ts";
+import { invalidArgument } from "../../invalid_argument.ts";
 import { group, leaf, type Xml, xmlDocument } from "../xml/xml.ts";
 import {
   allowChildren,
@@ -54,11 +55,11 @@ export function parseNotificationXml(
     parseNotification(element, hasTarget, isMinioTarget)
   );
   if (new Set(notifications.map(({ id }) => id)).size < notifications.length) {
-    throw invalid("Configurations can't have the same ID.");
+    throw invalidArgument("Configurations can't have the same ID.");
   }
   for (const [index, notification] of notifications.entries()) {
     if (notifications.slice(0, index).some((other) => overlaps(other, notification))) {
-      throw invalid(
+      throw invalidArgument(
         // Clients such as `mc event add -p` match this exact text.
         "An object key name filtering rule defined with overlapping prefixes, overlapping suffixes, or overlapping combinations of prefixes and suffixes for the same event types.",
       );
@@ -75,10 +76,7 @@ export function notificationDocument(notifications: readonly Notification[]): Xm
 export function parseEventName(text: string, others: readonly string[] = []): string {
   const name = text.replace(/^s3:/, "");
   if (text.startsWith("s3:") && (KNOWN.has(name) || others.includes(name))) return name;
-  throw new S3Error("InvalidArgument", {
-    message: "The event is not supported for notifications",
-    details: { ArgumentName: "Event", ArgumentValue: text },
-  });
+  throw invalidArgument("The event is not supported for notifications", "Event", text);
 }
 
 function parseNotification(
@@ -91,7 +89,9 @@ function parseNotification(
   const target = findText(element, kind)?.trim();
   if (target === undefined) throw malformed(`${element.name} needs ${kind}.`);
   const id = findText(element, "Id") || crypto.randomUUID();
-  if (id.length > ID_CHARS_MAX) throw invalid(`Id length should not exceed ${ID_CHARS_MAX}`);
+  if (id.length > ID_CHARS_MAX) {
+    throw invalidArgument(`Id length should not exceed ${ID_CHARS_MAX}`);
+  }
   const isMinio = isMinioTarget(target);
   const events = element.children.filter(({ name }) => name === "Event")
     .map(({ text }) =>
@@ -100,11 +100,11 @@ function parseNotification(
   if (events.length === 0) throw malformed(`${element.name} needs an Event.`);
   const filter = parseFilter(findChild(element, "Filter"));
   if (kind !== "Queue" || !hasTarget(target)) {
-    throw new S3Error("InvalidArgument", {
-      message:
-        "Unable to validate the following destination configurations: the server has no webhook of this name. Configure it with `zs3 --webhooks=NAME=URL`.",
-      details: { ArgumentName: kind, ArgumentValue: target },
-    });
+    throw invalidArgument(
+      "Unable to validate the following destination configurations: the server has no webhook of this name. Configure it with `zs3 --webhooks=NAME=URL`.",
+      kind,
+      target,
+    );
   }
   return { id, target, events: [...new Set(events)], ...filter, ...(isMinio && { isMinio }) };
 }
@@ -122,11 +122,13 @@ function parseFilter(filter: XmlElement | undefined): Pick<Notification, "prefix
     const name = findText(rule, "Name")?.toLowerCase();
     const value = findText(rule, "Value") ?? "";
     if (name !== "prefix" && name !== "suffix") {
-      throw invalid("filter rule name must be either prefix or suffix");
+      throw invalidArgument("filter rule name must be either prefix or suffix");
     }
-    if (seen.has(name)) throw invalid(`Cannot specify more than one ${name} rule in a filter.`);
+    if (seen.has(name)) {
+      throw invalidArgument(`Cannot specify more than one ${name} rule in a filter.`);
+    }
     if (value.length > VALUE_CHARS_MAX) {
-      throw invalid(`Size of filter rule value cannot exceed ${VALUE_CHARS_MAX} bytes`);
+      throw invalidArgument(`Size of filter rule value cannot exceed ${VALUE_CHARS_MAX} bytes`);
     }
     seen.add(name);
     values[name] = value;
@@ -159,8 +161,4 @@ function notificationXml({ id, target, events, prefix, suffix }: Notification): 
     ...events.map((event) => leaf("Event", `s3:${event}`)),
     ...(rules.length === 0 ? [] : [group("Filter", [group("S3Key", rules)])]),
   ]);
-}
-
-function invalid(message: string): S3Error {
-  return new S3Error("InvalidArgument", { message });
 }

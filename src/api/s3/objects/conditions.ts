@@ -3,6 +3,7 @@
 import * as etags from "@std/http/etag";
 import { S3Error } from "../../../base/errors.ts";
 import type { ObjectInfo, UploadInfo, WriteCondition } from "../../../store/object_store.ts";
+import { invalidArgument } from "../../invalid_argument.ts";
 import { findHttpDate, wholeSeconds } from "../http_date.ts";
 
 type Headers = ReadonlyMap<string, string>;
@@ -166,13 +167,13 @@ function parseSingleETag(text: string): string {
 
 function parseSize(text: string): number {
   if (/^\d{1,15}$/.test(text.trim())) return Number(text);
-  throw badArgument("x-amz-if-match-size", text, "The size must be a whole number of bytes.");
+  throw invalidArgument("The size must be a whole number of bytes.", "x-amz-if-match-size", text);
 }
 
 function parseTime(text: string, name: string): number {
   const ms = findHttpDate(text.trim());
   if (ms !== undefined) return ms;
-  throw badArgument(name, text, "The time must be an HTTP date.");
+  throw invalidArgument("The time must be an HTTP date.", name, text);
 }
 
 function refuseDates(headers: Headers): void {
@@ -182,11 +183,4 @@ function refuseDates(headers: Headers): void {
 
 function unsupported(header: string): S3Error {
   return new S3Error("NotImplemented", { details: { Header: header } });
-}
-
-function badArgument(name: string, value: string, message: string): S3Error {
-  return new S3Error("InvalidArgument", {
-    message,
-    details: { ArgumentName: name, ArgumentValue: value },
-  });
 }

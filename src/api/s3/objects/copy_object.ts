@@ -3,6 +3,7 @@
  * The source may be the destination itself.
  */
 
+import { invalidArgument } from "../../invalid_argument.ts";
 import { causeOf } from "../cause.ts";
 import { S3Error } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
@@ -153,10 +154,7 @@ function isReplaced(headers: Headers, name: string): boolean {
   const directive = headers.get(name) ?? "COPY";
   if (directive === "REPLACE") return true;
   if (directive === "COPY") return false;
-  throw new S3Error("InvalidArgument", {
-    message: `The ${name} must be COPY or REPLACE.`,
-    details: { ArgumentName: name, ArgumentValue: directive },
-  });
+  throw invalidArgument(`The ${name} must be COPY or REPLACE.`, name, directive);
 }
 
 function isSame(a: Target, b: Target): boolean {

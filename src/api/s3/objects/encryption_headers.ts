@@ -12,6 +12,7 @@ import type {
   EncryptionRequest,
 } from "../../../store/encryption/encryption.ts";
 import { isLoopback } from "../../../base/http/this_machine.ts";
+import { invalidArgument } from "../../invalid_argument.ts";
 import type { Services } from "../call.ts";
 import type { ReplyHeaders } from "../reply.ts";
 import { decodeUtf8 } from "../../../base/text.ts";
@@ -53,7 +54,7 @@ export function readEncryption(context: EncryptionContext): EncryptionRequest | 
   const key = readCustomerKey(context);
   if (key !== undefined) {
     if (kind === undefined) return { kind: "customer", key };
-    throw invalid(
+    throw invalidArgument(
       "Server Side Encryption with Customer provided key is incompatible with the encryption method specified",
       ENCRYPTION_HEADER,
     );
@@ -61,7 +62,7 @@ export function readEncryption(context: EncryptionContext): EncryptionRequest | 
   if (kind === "aws:kms") return readKms(headers);
   for (const name of [KMS_KEY, KMS_CONTEXT]) {
     if (!headers.has(name)) continue;
-    throw invalid(
+    throw invalidArgument(
       `Server Side Encryption with AWS KMS managed key requires HTTP header ${ENCRYPTION_HEADER} : aws:kms`,
       name,
     );
@@ -70,14 +71,14 @@ export function readEncryption(context: EncryptionContext): EncryptionRequest | 
   if (kind === undefined) {
     return context.services.autoEncrypts ? { kind: "aws:kms", isServerDefault: true } : undefined;
   }
-  throw invalid("The encryption method specified is not supported", ENCRYPTION_HEADER);
+  throw invalidArgument("The encryption method specified is not supported", ENCRYPTION_HEADER);
 }
 
 function readKms(headers: Headers): EncryptionRequest {
   const keyName = headers.get(KMS_KEY);
   const context = headers.get(KMS_CONTEXT);
   if (context !== undefined && !isContext(context)) {
-    throw invalid(
+    throw invalidArgument(
       `The header '${KMS_CONTEXT}' shall be Base64-encoded UTF-8 string holding JSON with the encryption context key-value pairs`,
       KMS_CONTEXT,
     );
@@ -124,7 +125,7 @@ export function readSourceKey(context: EncryptionContext): CustomerKey | undefin
  */
 export function readReaderKey(context: EncryptionContext): CustomerKey | undefined {
   if (!context.request.headers.has(ENCRYPTION_HEADER)) return readCustomerKey(context);
-  throw invalid(
+  throw invalidArgument(
     `${ENCRYPTION_HEADER} header is not supported for this operation.`,
     ENCRYPTION_HEADER,
   );
@@ -152,10 +153,10 @@ function readKey(
   if (md5 === undefined) throw badKey(names.md5, "the client calculated MD5 of the key");
   const bytes = decodeKey(key);
   if (bytes === undefined) {
-    throw invalid("The secret key was invalid for the specified algorithm.", names.key);
+    throw invalidArgument("The secret key was invalid for the specified algorithm.", names.key);
   }
   if (hash("md5", bytes, "base64") === md5) return { bytes, md5 };
-  throw invalid(
+  throw invalidArgument(
     "The calculated MD5 hash of the key did not match the hash that was provided.",
     names.md5,
   );
@@ -171,15 +172,10 @@ function decodeKey(text: string): CustomerKey["bytes"] | undefined {
 }
 
 function badKey(header: string, what: string): S3Error {
-  return invalid(
+  return invalidArgument(
     `Requests specifying Server Side Encryption with Customer provided keys must provide ${what}.`,
     header,
   );
-}
-
-/** Returns InvalidArgument without the header's value, which may be an encryption key. */
-function invalid(message: string, header: string): S3Error {
-  return new S3Error("InvalidArgument", { message, details: { ArgumentName: header } });
 }
 
 /** Returns the response headers that describe an object's encryption, if it is encrypted. */
@@ -204,7 +200,7 @@ export function encryptionHeaders(encryption: Encryption | undefined): ReplyHead
 export function checkPartEncryption(headers: Headers, encryption: Encryption | undefined): void {
   const kind = headers.get(ENCRYPTION_HEADER);
   if (kind === undefined || kind === encryption?.kind) return;
-  throw invalid(
+  throw invalidArgument(
     `${ENCRYPTION_HEADER} does not match the encryption of the multipart upload.`,
     ENCRYPTION_HEADER,
   );

@@ -8,6 +8,7 @@ import type { IncomingRequest } from "../../../base/http/incoming_request.ts";
 import { requireCustomerKey } from "../../../store/encryption/object_key.ts";
 import { withoutPartCount } from "../../../store/rules/multipart.ts";
 import type { ObjectInfo, ObjectPart } from "../../../store/object_store.ts";
+import { invalidArgument } from "../../invalid_argument.ts";
 import type { Handler } from "../call.ts";
 import { checksumLeaves } from "../xml/checksum_xml.ts";
 import { parseCount } from "../listing/count_parameter.ts";
@@ -75,10 +76,7 @@ function parseAttributes(header: string | undefined): ReadonlySet<Attribute> {
   for (const name of header.split(",")) {
     const known = ATTRIBUTES.find((attribute) => attribute === name.trim());
     if (known === undefined) {
-      throw new S3Error("InvalidArgument", {
-        message: "Invalid attribute name specified.",
-        details: { ArgumentName: HEADER, ArgumentValue: header },
-      });
+      throw invalidArgument("Invalid attribute name specified.", HEADER, header);
     }
     wanted.add(known);
   }

@@ -5,6 +5,7 @@ import { S3Error } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import type { ObjectMeta, Tags } from "../../../store/object_store.ts";
 import { isMarkerEntry } from "../../../store/remote/marker.ts";
+import { invalidArgument } from "../../invalid_argument.ts";
 import { findAcl } from "../acl/acl_headers.ts";
 import { accessKeyIdOf } from "../listing/owner.ts";
 import { checkHeaderText, isHeaderName } from "../../../base/http/header_text.ts";
@@ -141,10 +142,7 @@ function readUserMetadata(headers: Headers): Readonly<Record<string, string>> {
  * can carry such a name, but GetObject could not return it.
  */
 function badMetadataName(header: string): S3Error {
-  return new S3Error("InvalidArgument", {
-    message: "A user metadata name must be a valid HTTP header name.",
-    details: { ArgumentName: header },
-  });
+  return invalidArgument("A user metadata name must be a valid HTTP header name.", header);
 }
 
 function checkRedirect(location: string | undefined): void {

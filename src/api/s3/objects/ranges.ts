@@ -5,6 +5,7 @@
 
 import { S3Error } from "../../../base/errors.ts";
 import type { ByteRange } from "../../../store/object_store.ts";
+import { invalidArgument } from "../../invalid_argument.ts";
 
 const SINGLE_RANGE = /^bytes=(\d*)-(\d*)$/i;
 const COPY_RANGE = /^bytes=(\d+)-(\d+)$/;
@@ -72,8 +73,5 @@ function unsatisfiable(size: number): S3Error {
 }
 
 function badCopyRange(header: string, message: string): S3Error {
-  return new S3Error("InvalidArgument", {
-    message,
-    details: { ArgumentName: "x-amz-copy-source-range", ArgumentValue: header },
-  });
+  return invalidArgument(message, "x-amz-copy-source-range", header);
 }

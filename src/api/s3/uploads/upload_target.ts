@@ -4,6 +4,7 @@ import { S3Error } from "../../../base/errors.ts";
 import { findQuery, type IncomingRequest } from "../../../base/http/incoming_request.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import type { UploadTarget } from "../../../store/object_store.ts";
+import { invalidArgument } from "../../invalid_argument.ts";
 import type { Call } from "../call.ts";
 import type { ObjectOperation } from "../operation.ts";
 
@@ -29,8 +30,9 @@ export function requirePartNumber(request: IncomingRequest): number {
 export function parsePartNumber(text: string): number {
   const number = /^\d{1,5}$/.test(text) ? Number(text) : 0;
   if (number >= 1 && number <= LIMITS.partNumberMax) return number;
-  throw new S3Error("InvalidArgument", {
-    message: `Part number must be an integer between 1 and ${LIMITS.partNumberMax}, inclusive`,
-    details: { ArgumentName: "partNumber", ArgumentValue: text },
-  });
+  throw invalidArgument(
+    `Part number must be an integer between 1 and ${LIMITS.partNumberMax}, inclusive`,
+    "partNumber",
+    text,
+  );
 }

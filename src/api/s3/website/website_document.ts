@@ -6,6 +6,7 @@
 import { S3Error } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import { isKey } from "../../../store/names.ts";
+import { invalidArgument } from "../../invalid_argument.ts";
 import { group, leaf, optionalLeaf, type Xml, xmlDocument } from "../xml/xml.ts";
 import {
   allowChildren,
@@ -133,15 +134,15 @@ function parseRedirectAll(element: XmlElement): RedirectAll {
 
 function parseIndex(element: XmlElement | undefined): string {
   if (element === undefined) {
-    throw badArgument(
-      "IndexDocument",
+    throw invalidArgument(
       "A value for IndexDocument Suffix must be provided if RedirectAllRequestsTo is empty",
+      "IndexDocument",
     );
   }
   allowChildren(element, ["Suffix"]);
   const suffix = findText(element, "Suffix") ?? "";
   if (!suffix.includes("/") && isKey(suffix)) return suffix;
-  throw badArgument("IndexDocument", "The IndexDocument Suffix is not well formed");
+  throw invalidArgument("The IndexDocument Suffix is not well formed", "IndexDocument");
 }
 
 function parseErrorKey(element: XmlElement | undefined): string | undefined {
@@ -149,7 +150,7 @@ function parseErrorKey(element: XmlElement | undefined): string | undefined {
   allowChildren(element, ["Key"]);
   const key = findText(element, "Key") ?? "";
   if (isKey(key)) return key;
-  throw badArgument("ErrorDocument", "The ErrorDocument Key is not well formed");
+  throw invalidArgument("The ErrorDocument Key is not well formed", "ErrorDocument");
 }
 
 function parseRules(element: XmlElement): readonly RoutingRule[] {
@@ -243,8 +244,4 @@ function parseHost(text: string | undefined): string | undefined {
 
 function refused(message: string): S3Error {
   return new S3Error("InvalidRequest", { message });
-}
-
-function badArgument(name: string, message: string): S3Error {
-  return new S3Error("InvalidArgument", { message, details: { ArgumentName: name } });
 }
