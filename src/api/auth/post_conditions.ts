@@ -1,6 +1,7 @@
 /** Parses the policy of a POST form. Forms are checked against it in post_policy.ts. */
 
 import { S3Error } from "../../base/errors.ts";
+import { isJsonObject } from "../../base/json.ts";
 
 export interface PostPolicy {
   readonly expiresMs: number;
@@ -16,7 +17,7 @@ export type PostCondition =
 /** Parses the base64 `policy` field. Throws InvalidPolicyDocument. */
 export function parsePostPolicy(base64: string): PostPolicy {
   const document = parseJson(base64);
-  if (!isRecord(document)) throw invalidPolicy("Invalid JSON.");
+  if (!isJsonObject(document)) throw invalidPolicy("Invalid JSON.");
   const { expiration, conditions } = document;
   if (typeof expiration !== "string") throw invalidPolicy("Policy missing expiration.");
   if (!Array.isArray(conditions)) throw invalidPolicy("Policy missing conditions.");
@@ -48,7 +49,7 @@ function parseExpiration(text: string): number {
  */
 function parseCondition(condition: unknown): PostCondition {
   if (Array.isArray(condition)) return parseList(condition);
-  if (!isRecord(condition)) throw invalidPolicy("Invalid Condition: neither object nor list.");
+  if (!isJsonObject(condition)) throw invalidPolicy("Invalid Condition: neither object nor list.");
   const [entry, ...others] = Object.entries(condition);
   if (entry === undefined || others.length > 0) {
     throw invalidPolicy(
@@ -92,10 +93,6 @@ function sizeOf(value: unknown): number {
   const size = typeof value === "string" && /^\d{1,15}$/.test(value) ? Number(value) : value;
   if (typeof size === "number" && Number.isSafeInteger(size) && size >= 0) return size;
   throw invalidPolicy("Invalid content-length-range: its bounds must be non-negative integers.");
-}
-
-function isRecord(value: unknown): value is Record<string, unknown> {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 
 function invalidPolicy(reason: string, cause?: unknown): S3Error {

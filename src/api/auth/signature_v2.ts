@@ -10,6 +10,7 @@ import type { IncomingRequest } from "../../base/http/incoming_request.ts";
 import { invalidArgument } from "../invalid_argument.ts";
 import { hmacSha1Base64, signatureMismatch } from "./signature.ts";
 import { joinAsSigned } from "./signature_v4.ts";
+import { byName } from "./uri_encoding.ts";
 
 // A lowercase header name (RFC 9110 §5.6.2), which cannot contain a colon.
 const HEADER_NAME = /^[a-z0-9!#$%&'*+.^_`|~-]+$/;
@@ -182,11 +183,6 @@ function amzHeaders(
     if (name.startsWith("x-amz-")) found.set(name, value);
   }
   return [...found].sort(byName);
-}
-
-function byName([a]: NamedValue, [b]: NamedValue): number {
-  if (a === b) return 0;
-  return a < b ? -1 : 1;
 }
 
 function ambiguousParameter(name: string): S3Error {

@@ -32,7 +32,7 @@ function byNameThenValue(a: readonly [string, string], b: readonly [string, stri
   return 0;
 }
 
-function byName([a]: readonly [string, string], [b]: readonly [string, string]): number {
+export function byName([a]: readonly [string, string], [b]: readonly [string, string]): number {
   if (a === b) return 0;
   return a < b ? -1 : 1;
 }

@@ -4,6 +4,7 @@
  */
 
 import { S3Error } from "../../base/errors.ts";
+import { isJsonObject } from "../../base/json.ts";
 import type { Tags } from "../../store/object_store.ts";
 import type { Identity } from "../auth/keyring.ts";
 import { findIgnoringCase } from "../s3/policy/facts.ts";
@@ -78,7 +79,7 @@ function checkAttributes(
 }
 
 function requireObject(value: unknown): Readonly<Record<string, unknown>> {
-  if (typeof value === "object" && value !== null && !Array.isArray(value)) return { ...value };
+  if (isJsonObject(value)) return { ...value };
   throw malformedClaim();
 }
 

@@ -1,6 +1,7 @@
 /** Parses the JSON bodies of admin calls. Errors never quote the body, which may hold secrets. */
 
 import { S3Error } from "../../base/errors.ts";
+import { isJsonObject } from "../../base/json.ts";
 import { decodeText } from "../../base/text.ts";
 
 export type Fields = Readonly<Record<string, unknown>>;
@@ -13,12 +14,8 @@ export function parseFields(body: Uint8Array): Fields {
   } catch {
     // The parser's message contains part of the input.
   }
-  if (isFields(value)) return value;
+  if (isJsonObject(value)) return value;
   throw badJson("The body must be a JSON object.");
-}
-
-export function isFields(value: unknown): value is Fields {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 
 /** Returns a string field. Go sends an unset field as null or as an empty string. */

@@ -2,6 +2,7 @@
 
 import { S3Error } from "../../base/errors.ts";
 import { findQuery } from "../../base/http/incoming_request.ts";
+import { isJsonObject } from "../../base/json.ts";
 import { LIMITS } from "../../base/limits.ts";
 import { ACCESS_KEY_RULE, type Draft, isAccessKey, isKeyTaken } from "../iam/access_keys.ts";
 import { findManagedPolicy, type Identities, type ServiceAccount } from "../iam/identities.ts";
@@ -25,7 +26,7 @@ import {
   requireActionOrSelf,
   requireUser,
 } from "./identity_calls.ts";
-import { badJson, type Fields, findString, isFields, parseFields } from "./json_body.ts";
+import { badJson, type Fields, findString, parseFields } from "./json_body.ts";
 import { findDefaultVersion, fromMinio } from "./named_policies.ts";
 import { presentPolicy } from "./policies.ts";
 
@@ -178,7 +179,7 @@ function update({ dataKey, nowMs }: Draft, account: ServiceAccount, fields: Fiel
   if (expiration !== undefined) account.expiresMs = parseExpiration(expiration, nowMs);
   const { policy = null } = fields;
   if (policy === null) return;
-  if (!isFields(policy)) throw badJson("The field policy must be a JSON object.");
+  if (!isJsonObject(policy)) throw badJson("The field policy must be a JSON object.");
   // A policy with neither a version nor statements stands for the parent's permissions.
   const isEmpty = Object.values(policy).flat().every((value) => !value);
   account.policy = isEmpty ? undefined : fromMinio(JSON.stringify(policy));

@@ -4,11 +4,12 @@
  */
 
 import { S3Error } from "../../base/errors.ts";
+import { isJsonObject } from "../../base/json.ts";
 import { LIMITS } from "../../base/limits.ts";
 import { checkDocument } from "../iam/actions/documents.ts";
 import { allActions, kindOfAction } from "../s3/policy/actions.ts";
 import { matchesAction } from "../s3/policy/evaluate.ts";
-import { type Fields, isFields } from "./json_body.ts";
+import type { Fields } from "./json_body.ts";
 
 const VERSION = "2012-10-17";
 const FIELDS = ["Version", "Id", "Statement", "Sid", "Effect", "Condition"]
@@ -68,7 +69,7 @@ function parse(text: string): unknown {
 
 /** Drops empty fields and corrects the case of field names, as Go's JSON decoder does. */
 function normalize(value: unknown): Fields {
-  if (!isFields(value)) throw malformed("A policy and its statements must be JSON objects.");
+  if (!isJsonObject(value)) throw malformed("A policy and its statements must be JSON objects.");
   const isEmpty = (each: unknown) => [each ?? ""].flat().every((item) => item === "");
   return Object.fromEntries(
     Object.entries(value).filter(([, each]) => !isEmpty(each)).map((
@@ -94,7 +95,7 @@ function translateStatement(statement: Fields): Fields[] {
   const covers = (action: string) => matchesAction(actions, action, newBudget());
   const statements = coverBuckets(base, covers);
   if (!isAllow || !covers("s3:PutObject")) return statements;
-  const conditions = isFields(statement["Condition"]) ? statement["Condition"] : {};
+  const conditions = isJsonObject(statement["Condition"]) ? statement["Condition"] : {};
   const uploads = UPLOAD_RIGHTS.filter(([action]) => !covers(action))
     .map(([action, operator, test]) => ({
       ...withActions(statement, [action]),

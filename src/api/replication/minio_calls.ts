@@ -6,6 +6,7 @@
 
 import { STATUS_CODE } from "@std/http/status";
 import { findQuery } from "../../base/http/incoming_request.ts";
+import { isJsonObject } from "../../base/json.ts";
 import { parseTargetUrl } from "../../store/remote/remote_bucket.ts";
 import type { TargetReport } from "../../store/replication/target_report.ts";
 import { normalizeUrl } from "../../store/replication/target_store.ts";
@@ -16,7 +17,7 @@ import {
   requireBucketName,
   requireParameter,
 } from "../minio/call.ts";
-import { findString, isFields, parseFields } from "../minio/json_body.ts";
+import { findString, parseFields } from "../minio/json_body.ts";
 import type { Handler } from "../s3/call.ts";
 import type { BucketOperation } from "../s3/operation.ts";
 import { Reply } from "../s3/reply.ts";
@@ -73,7 +74,7 @@ async function setRemoteTarget(call: AdminCall): Promise<string> {
   if (fields["replicationSync"] === true) {
     throw invalidAdminArgument("zs3 replicates asynchronously. Add the target without --sync.");
   }
-  const credentials = isFields(fields["credentials"]) ? fields["credentials"] : {};
+  const credentials = isJsonObject(fields["credentials"]) ? fields["credentials"] : {};
   const scheme = fields["secure"] === true ? "https" : "http";
   const [host = "", bucket = ""] = ["endpoint", "targetbucket"].map((n) => findString(fields, n));
   const url = normalizeUrl(`${scheme}://${host}/${bucket}`);

@@ -1,5 +1,6 @@
 /** Reads the fields of a JSON object, so that a misspelled field is refused and not ignored. */
 
+import { isJsonObject } from "../../base/json.ts";
 import { invalidArgument } from "../invalid_argument.ts";
 
 /** Each accessor returns undefined for an absent or null field, and throws for a bad value. */
@@ -9,7 +10,7 @@ export class Fields {
 
   /** `subject` names the object in error messages. */
   constructor(input: unknown, subject: string) {
-    if (typeof input !== "object" || input === null || Array.isArray(input)) {
+    if (!isJsonObject(input)) {
       throw invalidArgument(`Expected a JSON object for ${subject}.`);
     }
     this.#unread = new Map(Object.entries(input));

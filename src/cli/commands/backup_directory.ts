@@ -5,7 +5,7 @@
  */
 
 import { isMissing } from "../../base/disk/files.ts";
-import { exists, isWithin } from "../../server/data_dir.ts";
+import { exists, refuseOverlap } from "../../server/data_dir.ts";
 import { StartError, systemReason } from "../../base/start_error.ts";
 
 /**
@@ -41,11 +41,7 @@ export class BackupDirectory {
    */
   static async open(to: string, dataDir: string): Promise<BackupDirectory> {
     const path = await absolute(to);
-    if (isWithin(dataDir, path) || isWithin(path, dataDir)) {
-      throw new StartError(
-        `${path} and ${dataDir} must be separate directories, and neither may contain the other`,
-      );
-    }
+    refuseOverlap(path, dataDir);
     await finishReplacing(path);
     const hasPrevious = await findReplaceable(path);
     const folder = new BackupDirectory(path, hasPrevious);

@@ -3,6 +3,7 @@
  * credentials and config file.
  */
 
+import { DAY_MS } from "../../base/quantities.ts";
 import { systemReason } from "../../base/start_error.ts";
 import { readTls } from "../../server/tls_files.ts";
 import type { Config } from "../../server/config/config.ts";
@@ -13,7 +14,6 @@ import type { Finding } from "./finding.ts";
 import { memoryLimit } from "../../base/memory.ts";
 
 const MiB = 1024 ** 2;
-const DAY_MS = 86_400_000;
 /** The recommended limit, which covers connections, open objects and the catalog. */
 const OPEN_FILES_ENOUGH = 4096;
 const MEMORY_BYTES_ENOUGH = 256 * MiB;

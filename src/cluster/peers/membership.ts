@@ -6,9 +6,9 @@
 import { LIMITS } from "../../base/limits.ts";
 import type { Contact, NodeId } from "../transport/transport.ts";
 import type { RecordStore } from "./records/content_store.ts";
-import type { Json, JsonObject } from "../../base/json.ts";
+import { isJsonObject, type Json, type JsonObject } from "../../base/json.ts";
 import type { Timers } from "../../base/async/timers.ts";
-import { isObject, malformed } from "../transport/message_fields.ts";
+import { malformed } from "../transport/message_fields.ts";
 import { isReplaced } from "./replacement.ts";
 import {
   dueMoves,
@@ -428,7 +428,7 @@ export class Membership implements Members {
 
   #load(): void {
     const saved = this.#options.values.getValue(VIEW);
-    if (!isObject(saved)) return;
+    if (!isJsonObject(saved)) return;
     const { as, stages, addresses } = parseView({ ...saved, as: saved["self"] ?? null });
     if (nodeOf(as) === this.#options.self.id) {
       this.#self = as;
@@ -450,7 +450,9 @@ interface View {
 }
 
 function parseView({ as, stages, addresses, expelled }: JsonObject): View {
-  if (!isMemberKey(as) || !isObject(stages) || !isObject(addresses)) throw malformed("a view");
+  if (!isMemberKey(as) || !isJsonObject(stages) || !isJsonObject(addresses)) {
+    throw malformed("a view");
+  }
   const entries = Object.entries(stages);
   const places = Object.entries(addresses);
   if (entries.length > LIMITS.membersEverMax || places.length > LIMITS.membersEverMax) {

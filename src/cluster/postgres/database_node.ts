@@ -11,7 +11,7 @@ import { followingTransport } from "./following_transport.ts";
 import { PostgresReferences } from "./references.ts";
 import { Registry, type RegistryOptions } from "./registry.ts";
 import { isGarbage, type Upkeep } from "../blocks/upkeep.ts";
-import { isObject, malformed } from "../transport/message_fields.ts";
+import { malformed } from "../transport/message_fields.ts";
 import { isMemberKey, nodeOf } from "../members/member.ts";
 import { probeQuorum, tooFewWritable } from "../members/quorum_probe.ts";
 import { writesNeeded } from "../members/quorum_terms.ts";
@@ -27,7 +27,7 @@ import type { Database } from "./index/database.ts";
 import { PostgresBuckets } from "./index/postgres_buckets.ts";
 import { PostgresIndex } from "./index/postgres_index.ts";
 import { type BlockStore, findRefusal } from "../blocks/block.ts";
-import type { JsonObject } from "../../base/json.ts";
+import { isJsonObject, type JsonObject } from "../../base/json.ts";
 import type { Store } from "../../store/store.ts";
 import { answerPeer, findHandler, type PeerAnswer } from "../members/answer_peer.ts";
 
@@ -150,7 +150,7 @@ export class DatabaseNode implements AsyncDisposable {
     for (const { missing, outage, damaged, as } of reports) {
       if (isMemberKey(as)) damagedObjects.set(nodeOf(as), damaged);
       if (typeof outage === "string" && isMemberKey(as)) outages.set(nodeOf(as), outage);
-      for (const [id, count] of Object.entries(isObject(missing) ? missing : {})) {
+      for (const [id, count] of Object.entries(isJsonObject(missing) ? missing : {})) {
         byNode.set(id, (byNode.get(id) ?? 0) + Number(count));
       }
     }

@@ -3,7 +3,8 @@
  * share this code.
  */
 
-import { decodeFrame, encodeFrame, isJsonObject } from "./frame.ts";
+import { isJsonObject } from "../../base/json.ts";
+import { decodeFrame, encodeFrame } from "./frame.ts";
 import { type Outcome, refusal } from "./outcome.ts";
 import { type Contact, type Message, type MessageHandler, PeerFault } from "./transport.ts";
 

@@ -5,7 +5,7 @@
  */
 
 import { LIMITS } from "../../base/limits.ts";
-import type { JsonObject } from "../../base/json.ts";
+import { isJsonObject, type JsonObject } from "../../base/json.ts";
 import { PeerFault } from "./transport.ts";
 
 export interface Frame {
@@ -71,11 +71,6 @@ function parse(bytes: Uint8Array): unknown {
   } catch {
     throw malformed();
   }
-}
-
-/** Returns whether a result of `JSON.parse` is an object. */
-export function isJsonObject(value: unknown): value is JsonObject {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 
 function malformed(): PeerFault {

@@ -5,7 +5,7 @@
  */
 
 import type { Random } from "../../base/async/clock.ts";
-import type { Json, JsonObject } from "../../base/json.ts";
+import { isJsonObject, type Json, type JsonObject } from "../../base/json.ts";
 import { isAddress } from "./address.ts";
 import { type Contact, type NodeId, PeerFault } from "./transport.ts";
 
@@ -142,7 +142,7 @@ function isHello(value: { readonly [name: string]: unknown }): value is JsonObje
   const { id, bootId, nonce, advertise, port, config } = value;
   return isNodeId(id) && isBootId(bootId) && isMatch(nonce, BOOT_ID) && isPort(port) &&
     (advertise === null || typeof advertise === "string" && isAddress(advertise)) &&
-    typeof config === "object" && config !== null && !Array.isArray(config);
+    isJsonObject(config);
 }
 
 function isPort(value: unknown): boolean {

@@ -1,7 +1,7 @@
 /** Encodes calls and decodes their responses. Single requests and links share this code. */
 
-import type { JsonObject } from "../../base/json.ts";
-import { encodeFrame, type Frame, isJsonObject } from "./frame.ts";
+import { isJsonObject, type JsonObject } from "../../base/json.ts";
+import { encodeFrame, type Frame } from "./frame.ts";
 import { type Message, PeerError, PeerFault, type Reply } from "./transport.ts";
 
 /** The cached encodings of the messages that are still referenced. */

@@ -1,6 +1,6 @@
 /** Validates the fields of a peer's message. */
 
-import type { Json, JsonObject } from "../../base/json.ts";
+import type { Json } from "../../base/json.ts";
 import { PeerFault } from "./transport.ts";
 
 export const HASH = /^[0-9a-f]{64}$/;
@@ -17,10 +17,6 @@ export function decodeHashes(json: Json | undefined, countMax: number): string[]
 
 export function isCount(json: Json | undefined): json is number {
   return typeof json === "number" && Number.isSafeInteger(json) && json >= 0;
-}
-
-export function isObject(json: Json | undefined): json is JsonObject {
-  return typeof json === "object" && json !== null && !Array.isArray(json);
 }
 
 export function isArray(json: Json | undefined): json is readonly Json[] {

@@ -10,8 +10,9 @@ import {
 import { checkDocument } from "../../api/iam/actions/documents.ts";
 import { isName } from "../../api/iam/actions/input.ts";
 import type { DeclaredIdentities, DeclaredUser } from "../../api/iam/declared_identities.ts";
-import { type Fields, isFields } from "../../api/minio/json_body.ts";
+import type { Fields } from "../../api/minio/json_body.ts";
 import { S3Error } from "../../base/errors.ts";
+import { isJsonObject } from "../../base/json.ts";
 import { readTextFile, TextError } from "../../base/text.ts";
 import { resolvePath } from "./paths.ts";
 import { dropLineEnd, type Environment, type Settings } from "./settings.ts";
@@ -54,7 +55,7 @@ function parseEach<T>(
       if (!isName(name)) {
         throw new ValueError("a name must have 1 to 128 letters, digits and characters of +=,.@-_");
       }
-      if (!isFields(fields)) throw new ValueError("the value must be an object");
+      if (!isJsonObject(fields)) throw new ValueError("the value must be an object");
       return parse(name, fields);
     } catch (error) {
       const isInvalid = error instanceof ValueError || error instanceof TextError ||

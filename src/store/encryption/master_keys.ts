@@ -66,7 +66,8 @@ export function parseMasterKeys(text: string): MasterKey[] {
   return keys;
 }
 
-function decodeKey(base64: string): MasterKey["bytes"] | undefined {
+/** Decodes a 256-bit key, or returns undefined if the string is not one. */
+export function decodeKey(base64: string): MasterKey["bytes"] | undefined {
   try {
     const bytes = Uint8Array.fromBase64(base64);
     return bytes.length === 32 ? bytes : undefined;

@@ -28,8 +28,8 @@ export function checkCondition(
   }
 }
 
-function preconditionFailed(header: string): S3Error {
-  return new S3Error("PreconditionFailed", { details: { Condition: header } });
+export function preconditionFailed(condition: string): S3Error {
+  return new S3Error("PreconditionFailed", { details: { Condition: condition } });
 }
 
 function seconds(ms: number): number {

@@ -4,9 +4,9 @@
  */
 
 import { S3Error } from "../../base/errors.ts";
+import { DAY_MS } from "../../base/quantities.ts";
 import type { BucketInfo, LockPatch, ObjectLock, Retention } from "../object_store.ts";
 
-const DAY_MS = 86_400_000;
 const YEAR_MS = 365 * DAY_MS;
 
 /** The retention for new versions that request none, as stored in the bucket's settings. */

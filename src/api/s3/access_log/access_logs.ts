@@ -9,6 +9,7 @@ import { afterExcludingPauses, type Timers } from "../../../base/async/timers.ts
 import { S3Error } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import type { Log } from "../../../base/log.ts";
+import { DAY_MS } from "../../../base/quantities.ts";
 import { createRequestIds } from "../../request_ids.ts";
 import type { Pass } from "../../../store/jobs/scheduler.ts";
 import type { BucketInfo, ObjectStore } from "../../../store/object_store.ts";
@@ -52,8 +53,6 @@ interface Batch {
   readonly dayMs: number;
   text: string;
 }
-
-const DAY_MS = 86_400_000;
 
 export class AccessLogs implements AsyncDisposable {
   readonly #options: AccessLogsOptions;

@@ -5,6 +5,7 @@
 
 import { S3Error } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
+import { DAY_MS } from "../../../base/quantities.ts";
 import type { Expiration, LifecycleFilter, LifecycleRule } from "../../../store/rules/lifecycle.ts";
 import type { Tags } from "../../../store/object_store.ts";
 import { invalidArgument } from "../../invalid_argument.ts";
@@ -23,7 +24,6 @@ import {
 const ROOT = "LifecycleConfiguration";
 const ID_CHARS_MAX = 255;
 const DAYS_MAX = 2_147_483_647;
-const DAY_MS = 86_400_000;
 const TERMS = ["Prefix", "Tag", "ObjectSizeGreaterThan", "ObjectSizeLessThan"];
 
 /**

@@ -3,6 +3,7 @@
 import * as etags from "@std/http/etag";
 import { S3Error } from "../../../base/errors.ts";
 import type { ObjectInfo, UploadInfo, WriteCondition } from "../../../store/object_store.ts";
+import { preconditionFailed } from "../../../store/rules/condition.ts";
 import { invalidArgument } from "../../invalid_argument.ts";
 import { findHttpDate, wholeSeconds } from "../http_date.ts";
 
@@ -136,10 +137,6 @@ export const INITIATED_HEADER = "x-amz-if-match-initiated-time";
 export function unquote(etag: string): string {
   const text = etag.trim();
   return text.length >= 2 && text.startsWith('"') && text.endsWith('"') ? text.slice(1, -1) : text;
-}
-
-export function preconditionFailed(condition: string): S3Error {
-  return new S3Error("PreconditionFailed", { details: { Condition: condition } });
 }
 
 function matchesStrongly(list: string, etag: string): boolean {

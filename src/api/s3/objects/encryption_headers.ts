@@ -6,12 +6,14 @@
 import { hash } from "node:crypto";
 import { S3Error } from "../../../base/errors.ts";
 import type { IncomingRequest } from "../../../base/http/incoming_request.ts";
+import { isJsonObject } from "../../../base/json.ts";
 import type {
   CustomerKey,
   Encryption,
   EncryptionRequest,
 } from "../../../store/encryption/encryption.ts";
 import { isLoopback } from "../../../base/http/this_machine.ts";
+import { decodeKey } from "../../../store/encryption/master_keys.ts";
 import { invalidArgument } from "../../invalid_argument.ts";
 import type { Services } from "../call.ts";
 import type { ReplyHeaders } from "../reply.ts";
@@ -102,7 +104,7 @@ export function parseKeyName(text: string): string {
 function isContext(text: string): boolean {
   try {
     const value = JSON.parse(decodeUtf8(Uint8Array.fromBase64(text)));
-    return typeof value === "object" && value !== null && !Array.isArray(value) &&
+    return isJsonObject(value) &&
       Object.values(value).every((each) => typeof each === "string");
   } catch {
     return false;
@@ -160,15 +162,6 @@ function readKey(
     "The calculated MD5 hash of the key did not match the hash that was provided.",
     names.md5,
   );
-}
-
-function decodeKey(text: string): CustomerKey["bytes"] | undefined {
-  try {
-    const bytes = Uint8Array.fromBase64(text);
-    return bytes.length === 32 ? bytes : undefined;
-  } catch {
-    return undefined;
-  }
 }
 
 function badKey(header: string, what: string): S3Error {

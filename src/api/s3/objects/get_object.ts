@@ -4,6 +4,7 @@
  */
 
 import { STATUS_CODE } from "@std/http/status";
+import { preconditionFailed } from "../../../store/rules/condition.ts";
 import { causeOf } from "../cause.ts";
 import type { EventName } from "../../../store/events.ts";
 import { S3Error } from "../../../base/errors.ts";
@@ -14,7 +15,7 @@ import type { ByteRange, ObjectInfo } from "../../../store/object_store.ts";
 import { MODIFIED_HEADER, REPLICATION_HEADER } from "../../../store/remote/marker.ts";
 import { mayReadTags } from "../authorize.ts";
 import type { Call } from "../call.ts";
-import { findFailedCondition, preconditionFailed } from "./conditions.ts";
+import { findFailedCondition } from "./conditions.ts";
 import { readReaderKey } from "./encryption_headers.ts";
 import { checkHeaderText, toHeaderText } from "../../../base/http/header_text.ts";
 import {

@@ -5,6 +5,7 @@
  */
 
 import type { Clock } from "../../../base/async/clock.ts";
+import { DAY_MS } from "../../../base/quantities.ts";
 import { ACCOUNT, type Caller, type Claims, type Identity } from "../../auth/keyring.ts";
 import { signatureOfQuery } from "../../auth/presigned_query.ts";
 import { findTimestampMs } from "../../auth/request_time.ts";
@@ -73,7 +74,6 @@ export interface FactSources {
 
 type Reader = (sources: FactSources) => Fact;
 
-const DAY_MS = 86_400_000;
 /** The latest time that has a four-digit year, which the date operators require. */
 const TIME_MS_MAX = Date.UTC(9999, 11, 31, 23, 59, 59);
 

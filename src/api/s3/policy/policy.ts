@@ -4,6 +4,7 @@
  */
 
 import { S3Error } from "../../../base/errors.ts";
+import { isJsonObject } from "../../../base/json.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import { type ActionKind, allActions, kindOfAction } from "./actions.ts";
 import { type Condition, isOperator, isValueOf } from "./conditions.ts";
@@ -92,7 +93,7 @@ export function parsePolicy(text: string, scope: PolicyScope): Policy {
   const found = given === undefined ? [] : listOf(given);
   if (found.length === 0) throw malformed("Missing required field Statement");
   const statements = found.map((statement) => {
-    if (!isObject(statement)) throw malformed("Statement must hold objects");
+    if (!isJsonObject(statement)) throw malformed("Statement must hold objects");
     return parseStatement(statement, scope, version === VERSIONS[0]);
   });
   const serialized = JSON.stringify(statements);
@@ -222,7 +223,7 @@ function checkResourceTypes(
 
 function parsePrincipals(given: unknown, scope: PolicyScope): Principal[] {
   if (given === "*") return [{ kind: "everybody" }];
-  if (!isObject(given) || Object.keys(given).length === 0) {
+  if (!isJsonObject(given) || Object.keys(given).length === 0) {
     throw malformed("Invalid principal in policy");
   }
   return Object.entries(given).flatMap(([kind, value]) => {
@@ -268,9 +269,9 @@ function parseConditions(
   scope: PolicyScope,
 ): Condition[] {
   if (given === undefined) return [];
-  if (!isObject(given)) throw malformed("Invalid Condition");
+  if (!isJsonObject(given)) throw malformed("Invalid Condition");
   return Object.entries(given).flatMap(([written, facts]) => {
-    if (!isObject(facts)) throw malformed("Invalid Condition", written);
+    if (!isJsonObject(facts)) throw malformed("Invalid Condition", written);
     const [, quantifier, operator = "", optional] =
       /^(?:(ForAnyValue|ForAllValues):)?(\w+?)(IfExists)?$/.exec(written) ?? [];
     if (!isOperator(operator)) throw malformed("Invalid Condition type", written);
@@ -312,7 +313,7 @@ function parseJson(text: string): Json {
       cause,
     });
   }
-  if (!isObject(value)) throw malformed("Policies must be JSON objects");
+  if (!isJsonObject(value)) throw malformed("Policies must be JSON objects");
   // Reject duplicate fields, because the parser would silently keep only the last one.
   const fields = text.replace(/"(?:[^"\\]|\\.)*"/g, "").split(":").length - 1;
   if (fields !== countFields(value)) throw malformed("A field is repeated");
@@ -347,10 +348,6 @@ function parseStrings(value: unknown, name: string): string[] {
 
 function listOf(value: unknown): readonly unknown[] {
   return Array.isArray(value) ? value : [value];
-}
-
-function isObject(value: unknown): value is Json {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 
 function malformed(message: string, detail?: string): S3Error {

@@ -15,7 +15,7 @@ import {
   stampOf,
   type Timestamp,
 } from "../records/record.ts";
-import type { Json } from "../../../base/json.ts";
+import { isJsonObject, type Json } from "../../../base/json.ts";
 import type { Membership } from "../membership.ts";
 import type { Peers } from "../../members/peers.ts";
 import { type Placement, placeOf } from "../placement.ts";
@@ -27,7 +27,7 @@ import { isVersion, type VersionClock } from "./hybrid_clock.ts";
 import type { Promises } from "./promises.ts";
 import { ReadCalls } from "./read_calls.ts";
 import { decodeRecord, encodeName } from "./record_codec.ts";
-import { isObject, malformed } from "../../transport/message_fields.ts";
+import { malformed } from "../../transport/message_fields.ts";
 
 export interface QuorumReadsOptions {
   readonly membership: Pick<Membership, "self">;
@@ -269,7 +269,7 @@ function isShort({ stamps, pending, needed }: PendingRead): boolean {
 
 /** Returns the higher ballot with which a member rejected a prepare request, if any. */
 function findRefusal(answer: Json | undefined): Timestamp | undefined {
-  const ballot = isObject(answer) ? answer["overtakenBy"] : undefined;
+  const ballot = isJsonObject(answer) ? answer["overtakenBy"] : undefined;
   return isVersion(ballot) ? ballot : undefined;
 }
 

@@ -3,20 +3,13 @@
  * from peers.
  */
 
-import {
-  HASH,
-  isArray,
-  isCount,
-  isObject,
-  list,
-  malformed,
-} from "../../transport/message_fields.ts";
+import { HASH, isArray, isCount, list, malformed } from "../../transport/message_fields.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import type { Change } from "../records/content_store.ts";
 import { isKey, isStoredBucketName } from "../../../store/names.ts";
 import type { ClusterRecord, Patch, RecordKind, RecordName } from "../records/record.ts";
 import type { BlockRef } from "../../blocks/block.ts";
-import type { Json } from "../../../base/json.ts";
+import { isJsonObject, type Json } from "../../../base/json.ts";
 import { isVersion } from "./hybrid_clock.ts";
 
 const KINDS: readonly RecordKind[] = ["bucket", "object", "part", "upload", "version"];
@@ -71,9 +64,9 @@ export function encodeRecord(record: ClusterRecord): Json {
 
 /** Decodes a record. Throws PeerFault if it is malformed. */
 export function decodeRecord(json: Json | undefined): ClusterRecord {
-  if (!isObject(json)) throw malformed("a record");
+  if (!isJsonObject(json)) throw malformed("a record");
   const { n, v, x, d, p, b, z, i } = json;
-  if (!isVersion(v) || !isObject(d) || (x !== undefined && typeof x !== "boolean")) {
+  if (!isVersion(v) || !isJsonObject(d) || (x !== undefined && typeof x !== "boolean")) {
     throw malformed("a record");
   }
   return {
@@ -141,7 +134,7 @@ export function batchRecords(records: readonly ClusterRecord[]): ClusterRecord[]
 
 function decodePatches(json: Json | undefined): { [field: string]: Patch } {
   if (json === undefined) return {};
-  if (!isObject(json)) throw malformed("patches");
+  if (!isJsonObject(json)) throw malformed("patches");
   const patches: { [field: string]: Patch } = {};
   for (const [field, patch] of Object.entries(json)) {
     const [version, value] = isArray(patch) ? patch : [];

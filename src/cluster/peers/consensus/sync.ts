@@ -9,7 +9,7 @@ import { eachLimited } from "../../../base/async/concurrency.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import type { Change, RecordStore } from "../records/content_store.ts";
 import { type ClusterRecord, nameKey, type RecordName, stampOf } from "../records/record.ts";
-import type { JsonObject } from "../../../base/json.ts";
+import { isJsonObject, type JsonObject } from "../../../base/json.ts";
 import type { Membership } from "../membership.ts";
 import type { Peers } from "../../members/peers.ts";
 import type { Placement } from "../placement.ts";
@@ -22,7 +22,7 @@ import {
   encodeRecord,
   recordBytes,
 } from "./record_codec.ts";
-import { isCount, isObject, malformed } from "../../transport/message_fields.ts";
+import { isCount, malformed } from "../../transport/message_fields.ts";
 import type { Replica } from "./replica.ts";
 import type { MemberKey } from "../../members/member.ts";
 import { ignoreUnavailable, unavailable } from "../../members/unavailable.ts";
@@ -66,9 +66,9 @@ export class Sync {
     this.#options = options;
     this.#firstSeq = options.records.lastSeq;
     const saved = options.records.getValue(CURSORS);
-    if (!isObject(saved)) return;
+    if (!isJsonObject(saved)) return;
     for (const [member, cursor] of Object.entries(saved)) {
-      if (!isObject(cursor)) continue;
+      if (!isJsonObject(cursor)) continue;
       const { feedId, seq } = cursor;
       if (typeof feedId === "string" && isCount(seq)) this.#cursors.set(member, { feedId, seq });
     }

@@ -1,6 +1,7 @@
 /** One parser for each kind of setting. Each throws a ValueError that states the expected form. */
 
 import { LIMITS } from "../../../base/limits.ts";
+import { DAY_MS } from "../../../base/quantities.ts";
 import { parsePostgresUrl, type PostgresAddress } from "../../../cluster/postgres/index/address.ts";
 import { isIP, isIPv6 } from "node:net";
 import type { KeyPair, Role } from "../../../api/auth/keyring.ts";
@@ -52,7 +53,6 @@ export interface Parser<Value> {
 const ROLES: readonly Role[] = ["admin", "writer", "reader", "user"];
 const SECRET_CHARS_MAX = 256;
 const SECOND_MS = 1000;
-const DAY_MS = 86_400_000;
 const DURATION_MS_MAX = 3650 * DAY_MS;
 /** A capital M is missing on purpose: it can mean minutes or months. */
 const DURATION_UNITS: readonly (readonly [spelling: RegExp, ms: number])[] = [
