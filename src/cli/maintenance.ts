@@ -56,7 +56,8 @@ async function check(config: Config, log: Log, print: Print): Promise<number> {
 }
 
 async function backup(config: Config, log: Log, print: Print): Promise<number> {
-  if (config.cluster?.index !== undefined) return await exportStore({ config, log, print });
+  const kind = await findDeploymentKind(config);
+  if (!kind.isOfflineLocal) return await exportStore(kind, { config, log, print });
   const source = await findDataDir(config.dataDir);
   const { backup: copy } = await findKindOfDataDir(source);
   if (copy === undefined) {

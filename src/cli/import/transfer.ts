@@ -15,8 +15,8 @@ import {
 } from "../../server/data_dir.ts";
 import {
   type DeploymentKind,
+  findClusterKind,
   findDeploymentKind,
-  loadPeers,
 } from "../../server/deployments/deployment.ts";
 import { openSnapshot, STANDALONE } from "../../server/deployments/standalone.ts";
 import type { Config } from "../../server/config/config.ts";
@@ -32,9 +32,9 @@ export interface Transfer {
 }
 
 /** Copies the whole store into a standalone data directory. Returns the exit code. */
-export async function exportStore(transfer: Transfer): Promise<number> {
+export async function exportStore(kind: DeploymentKind, transfer: Transfer): Promise<number> {
   const { config, log } = transfer;
-  await using source = await (await findDeploymentKind(config)).openOffline(config, log);
+  await using source = await kind.openOffline(config, log);
   const target = { ...config, dataDir: config.backupTo ?? "" };
   return await copy(storeSource(source.store), STANDALONE, { ...transfer, config: target });
 }
@@ -48,9 +48,8 @@ export async function importData(transfer: Transfer): Promise<number> {
   if (config.remote !== undefined) {
     return await (await import("./remote/import_remote.ts")).importRemote(transfer, config.remote);
   }
-  const hasIndex = config.cluster?.index !== undefined;
-  const target = hasIndex ? undefined : await prepareDataDir(config.dataDir);
   const kind = await findDeploymentKind(config);
+  const target = kind.isOfflineLocal ? await prepareDataDir(config.dataDir) : undefined;
   const paths = (config.importFrom ?? "").split(",");
   if ((await Promise.all(paths.map(findMinioFormat))).some(Boolean)) {
     // A failed drive may be empty or gone, so the directories need not all be MinIO's.
@@ -73,7 +72,7 @@ export async function importData(transfer: Transfer): Promise<number> {
   await using snapshot = await openSnapshot({ ...config, dataDir });
   const source = await openStandaloneSource(snapshot.store, dataDir, print);
   // A standalone data directory is always imported into a cluster, even without --distributed.
-  const code = await copy(source, hasIndex ? kind : await loadPeers(), transfer);
+  const code = await copy(source, await findClusterKind(config), transfer);
   const keyFile = keyFilePath(dataDir);
   if (diskFiles.stat(keyFile) !== undefined) {
     print(

@@ -21,6 +21,11 @@ import { STANDALONE } from "./standalone.ts";
 
 /** The ways to open one kind of deployment. Each throws StartError for an unusable store. */
 export interface DeploymentKind {
+  /**
+   * Whether `openOffline` opens the data directory. Otherwise it connects to a running cluster, and
+   * a backup copies the objects from there.
+   */
+  readonly isOfflineLocal: boolean;
   /** `objectClock` is the clock of `--testing`, which only a standalone server supports. */
   open(config: Config, log: Log, objectClock?: Clock): Promise<Deployment>;
   /** Opens a worker's view of the store. Absent if workers forward every request. */
@@ -78,9 +83,8 @@ export interface Listing extends AsyncDisposable {
 }
 
 /** Returns the kind that the configuration asks for. */
-export async function findDeploymentKind({ cluster }: Config): Promise<DeploymentKind> {
-  if (cluster === undefined) return STANDALONE;
-  return await (cluster.index === undefined ? loadPeers() : loadPostgres());
+export async function findDeploymentKind(config: Config): Promise<DeploymentKind> {
+  return config.cluster === undefined ? STANDALONE : await findClusterKind(config);
 }
 
 /** Returns the kind that created a data directory, for commands that need no cluster flags. */
@@ -89,8 +93,13 @@ export async function findKindOfDataDir(dataDir: string): Promise<DeploymentKind
   return await isPeerDataDir(dataDir) ? await loadPeers() : STANDALONE;
 }
 
+/** Returns the configured kind of cluster, or peers if the configuration names no cluster. */
+export function findClusterKind({ cluster }: Config): Promise<DeploymentKind> {
+  return cluster?.index === undefined ? loadPeers() : loadPostgres();
+}
+
 // Without the cluster modules, a server starts in two thirds of the time and uses 7 MB less.
-export async function loadPeers(): Promise<DeploymentKind> {
+async function loadPeers(): Promise<DeploymentKind> {
   return (await import("./peers.ts")).PEERS;
 }
 

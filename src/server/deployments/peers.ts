@@ -48,6 +48,7 @@ import {
 import { ownAddress, PeerPort, rejectRemoteBootstrap } from "./peer_port.ts";
 
 export const PEERS: DeploymentKind = {
+  isOfflineLocal: true,
   open,
   openOffline: openOfflineNode,
   openListing,

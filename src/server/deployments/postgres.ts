@@ -38,6 +38,7 @@ import {
 import { PeerPort } from "./peer_port.ts";
 
 export const POSTGRES: DeploymentKind = {
+  isOfflineLocal: false,
   open,
   openForWorker: (config) => openPostgresWorkerStore(config, requireIndex(config)),
   openOffline,

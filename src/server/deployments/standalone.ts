@@ -24,6 +24,7 @@ import { countThreads } from "../thread_count.ts";
 import type { Deployment, DeploymentKind, OfflineStore } from "./deployment.ts";
 
 export const STANDALONE: DeploymentKind = {
+  isOfflineLocal: true,
   open,
   openForWorker(_config, { files }, main) {
     if (files === undefined) throw new TypeError("the main thread did not share its files");

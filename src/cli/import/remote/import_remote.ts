@@ -3,7 +3,6 @@
 import { StartError } from "../../../base/start_error.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import type { RemoteConfig } from "../../../server/config/remote.ts";
-import { prepareDataDir } from "../../../server/data_dir.ts";
 import { findDeploymentKind } from "../../../server/deployments/deployment.ts";
 import { oneLine } from "../../../server/one_line.ts";
 import { infoOf } from "../../../store/all_versions.ts";
@@ -55,7 +54,6 @@ export async function importRemote(
     const fresh = { name, createdMs: Date.now(), owner: undefined, region: undefined };
     buckets.push({ remote, info: { ...fresh, acl: "private", ...settings } });
   }
-  if (config.cluster?.index === undefined) await prepareDataDir(config.dataDir);
   await using opened = await (await findDeploymentKind(config)).openOffline(config, log);
   using bar = new ProgressBar(Deno.stdout);
   const plain = storeSink(opened.store);
