@@ -1,10 +1,6 @@
 import { assertEquals, assertMatch, assertRejects } from "@std/assert";
-import {
-  type ImportOptions,
-  type ImportSink,
-  type ImportSource,
-  importStore,
-} from "../../src/cli/commands/import_command.ts";
+import { type ImportOptions, importStore } from "../../src/cli/commands/import_command.ts";
+import type { ImportSink, ImportSource } from "../../src/cli/commands/import_contract.ts";
 import { storeSink } from "../../src/cli/commands/store_sink.ts";
 import type { ListedVersionEntry } from "../../src/store/object_store.ts";
 import { ProgressBar } from "../../src/cli/commands/progress_bar.ts";

@@ -6,7 +6,7 @@ import { assert, assertEquals, assertMatch, assertRejects, assertThrows } from "
 import { checksumOf } from "../../src/base/hashes/checksum.ts";
 import { parseConfig } from "../../src/server/config/config.ts";
 import { UsageError } from "../../src/server/config/usage_error.ts";
-import { openOfflineNode } from "../../src/server/deployments/peers.ts";
+import { openOfflineNode } from "../../src/server/deployments/peer_data_dir.ts";
 import { lineLog } from "../../src/server/log.ts";
 import { openFileStore } from "../../src/standalone/file_store.ts";
 import { allVersions } from "../../src/store/all_versions.ts";

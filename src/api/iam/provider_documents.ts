@@ -7,7 +7,6 @@ import { createRemoteJWKSet, customFetch } from "jose";
 import { openTrustingClient } from "../../base/http/trusting_client.ts";
 import { LIMITS } from "../../base/limits.ts";
 import type { Log } from "../../base/log.ts";
-import { isProviderUrl } from "./actions/providers.ts";
 import { DISCOVERY_PATH } from "./openid_config.ts";
 
 /** How long a failed discovery is cached, and how often a provider's failures are logged. */
@@ -126,4 +125,15 @@ async function discover(url: string, issuer: string | undefined): Promise<Discov
     [customFetch]: fetchDocument,
   });
   return { metadata, keys };
+}
+
+/**
+ * Returns whether `text` is a valid provider URL. HTTPS is required except on loopback, because
+ * signing keys that are fetched without TLS could be forged.
+ */
+export function isProviderUrl(text: string): boolean {
+  const url = URL.parse(text);
+  if (url === null || url.username !== "" || url.search !== "" || url.hash !== "") return false;
+  const isLoopback = /^(?:localhost|127\.\d+\.\d+\.\d+|\[::1\])$/.test(url.hostname);
+  return url.protocol === "https:" || (url.protocol === "http:" && isLoopback);
 }

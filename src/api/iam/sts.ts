@@ -3,17 +3,14 @@
  * https://docs.aws.amazon.com/STS/latest/APIReference/API_Operations.html
  */
 
-import { ACCOUNT, type Caller, type Claims, type SignedCaller } from "../auth/keyring.ts";
+import { ACCOUNT, type Claims, type SignedCaller } from "../auth/keyring.ts";
 import { S3Error } from "../../base/errors.ts";
-import { LIMITS } from "../../base/limits.ts";
 import { findIgnoringCase, normalised } from "../s3/policy/facts.ts";
-import { evaluatePolicy, type PolicyRequest } from "../s3/policy/evaluate.ts";
-import { findOwnPolicy } from "../s3/policy/policy_cache.ts";
 import type { Result, ServiceCall } from "./actions/action.ts";
 import { checkDocument } from "./actions/documents.ts";
 import { type Input, invalid, requireName, requireString, secondsOf } from "./actions/input.ts";
 import { requirePolicy } from "./actions/policies.ts";
-import { evaluateCaller, factsOf, type Right } from "./authorize_action.ts";
+import { evaluateCaller } from "./authorize_action.ts";
 import {
   arnOf,
   boundaryOf,
@@ -24,26 +21,14 @@ import {
   policyArn,
   providerArn,
   providerName,
-  type Role,
 } from "./identities.ts";
+import { HOUR, issue, issueForRole, issueOwn, originOf, sessionArn } from "./issue_credentials.ts";
 import type { OpenIdConfig } from "./openid_config.ts";
 import { originOfUser } from "./openid_session.ts";
-import {
-  parseRequestAttributes,
-  parseTokenAttributes,
-  type SessionAttributes,
-} from "./session_attributes.ts";
-import {
-  findUserKey,
-  issueSession,
-  type Origin,
-  proofOf,
-  proofOfStored,
-  type Session,
-} from "./session_token.ts";
+import { notTrusted, requireTrust, rightsOf } from "./role_trust.ts";
+import { parseRequestAttributes, parseTokenAttributes } from "./session_attributes.ts";
 import { verifyConfigured, verifyRegistered } from "./web_identity.ts";
 
-const HOUR = 3600;
 const SESSION_SECONDS: readonly [number, number] = [900, 36 * HOUR];
 const POLICY_CHARS_MAX = 2048;
 
@@ -204,47 +189,6 @@ function refuseMfa(input: Input): void {
   });
 }
 
-/** Lists the permissions that a session needs. Tags and a source identity each need their own. */
-function rightsOf(
-  action: string,
-  { role, sessionName, attributes }: Pick<RoleTerms, "role" | "sessionName" | "attributes">,
-  claims: Claims,
-): Right[] {
-  const { tags, transitiveKeys, sourceIdentity } = attributes;
-  const actions = [
-    action,
-    ...(Object.keys(tags).length === 0 ? [] : ["sts:TagSession"]),
-    ...(sourceIdentity === undefined ? [] : ["sts:SetSourceIdentity"]),
-  ];
-  return actions.map((action) => ({
-    action,
-    resource: arnOf("role", role),
-    resourceTags: role.tags,
-    written: { requestTags: tags },
-    claims: {
-      ...claims,
-      "sts:rolesessionname": [sessionName],
-      "sts:transitivetagkeys": transitiveKeys,
-      "sts:sourceidentity": sourceIdentity === undefined ? [] : [sourceIdentity],
-    },
-  }));
-}
-
-/** Throws AccessDenied unless the role's trust policy grants the right. */
-function requireTrust(
-  role: Role,
-  caller: Caller,
-  right: Right,
-  call: ServiceCall,
-  principal: Pick<PolicyRequest, "provider" | "isAllowedByOwn">,
-): void {
-  const trust = findOwnPolicy(role.trust, "trust");
-  const facts = factsOf(caller, right, call);
-  const question = { ...right, ...principal, caller, facts, ids: role.trustedIds };
-  if (trust !== undefined && evaluatePolicy(trust, question) === "allow") return;
-  throw notTrusted(right.action, right.resource);
-}
-
 /**
  * Selects the claims that the policies name, because a session token has to fit into a header. The
  * subject and audience are always kept. A claim that the token lacks is kept as an empty list.
@@ -271,114 +215,4 @@ function sessionPolicies(input: Input, identities: Identities): readonly string[
     texts.push(documentOf(identities, policyArn(policy)));
   }
   return texts.length === 0 ? undefined : texts;
-}
-
-/**
- * Issues temporary credentials with the caller's own permissions. Rejects callers that use
- * temporary credentials, so that a session cannot extend itself.
- */
-async function issueOwn(
-  call: ServiceCall,
-  caller: SignedCaller,
-  seconds: number,
-  policies: readonly string[] | undefined,
-): Promise<Result> {
-  if (caller.identity?.issuedMs !== undefined) {
-    throw new S3Error("AccessDenied", {
-      message: "Temporary credentials cannot be renewed. Use long-term credentials.",
-    });
-  }
-  await caller.identity?.findPolicies();
-  return await issue(call, { origin: await originOf(caller, call), seconds, policies });
-}
-
-interface RoleTerms {
-  readonly role: Role;
-  readonly sessionName: string;
-  readonly attributes: SessionAttributes;
-  readonly by: Origin;
-  readonly policies: readonly string[] | undefined;
-  readonly secondsMax: number;
-  readonly defaultSeconds?: number;
-  readonly claims?: Claims;
-}
-
-async function issueForRole(call: ServiceCall, terms: RoleTerms): Promise<Result> {
-  const { role, sessionName, by, policies, secondsMax, defaultSeconds = HOUR, claims } = terms;
-  const { sourceIdentity, ...tagging } = terms.attributes;
-  const seconds = secondsOf(call.input, "DurationSeconds", defaultSeconds, [900, secondsMax]);
-  const origin = { kind: "role", roleId: role.id, sessionName, by } as const;
-  const source = sourceIdentity === undefined ? {} : { "aws:sourceidentity": [sourceIdentity] };
-  const Arn = sessionArn(role.name, sessionName);
-  return {
-    Credentials: await issue(call, {
-      origin,
-      seconds,
-      policies,
-      claims: { ...claims, ...source },
-      ...tagging,
-    }),
-    SourceIdentity: sourceIdentity,
-    AssumedRoleUser: { AssumedRoleId: `${role.id}:${sessionName}`, Arn },
-  };
-}
-
-async function issue(
-  { nowMs, random, store }: ServiceCall,
-  { seconds, ...scope }: Omit<Session, "accessKeyId" | "secretKey" | "issuedMs" | "expiresMs"> & {
-    readonly seconds: number;
-  },
-): Promise<Result> {
-  const expiresMs = nowMs + seconds * 1000;
-  const terms = { ...scope, issuedMs: nowMs, expiresMs };
-  const { session, token } = issueSession(terms, await store.requireDataKey(), random);
-  if (token.length > LIMITS.sessionTokenCharsMax) {
-    throw new S3Error("PackedPolicyTooLarge", {
-      message: "The session's policies and tags are too long to be sent with each request.",
-    });
-  }
-  return {
-    AccessKeyId: session.accessKeyId,
-    SecretAccessKey: session.secretKey,
-    SessionToken: token,
-    Expiration: new Date(expiresMs),
-  };
-}
-
-async function originOf(
-  { identity, accessKeyId }: SignedCaller,
-  { store, configured }: ServiceCall,
-): Promise<Origin> {
-  if (identity?.origin !== undefined) return identity.origin as Origin;
-  if (identity?.isServiceAccount) {
-    // A session would outlive the restrictions and the expiry of the service account.
-    throw new S3Error("AccessDenied", {
-      message: "Service accounts cannot obtain temporary credentials. Use those of the user.",
-    });
-  }
-  if (identity !== undefined) {
-    const origin = { kind: "user", userId: identity.id, keyId: accessKeyId } as const;
-    const key = findUserKey(store.known.identities, origin);
-    if (key === undefined) throw new S3Error("InvalidAccessKeyId");
-    return { ...origin, proof: proofOfStored(key) };
-  }
-  const proof = proofOf(
-    configured.find(accessKeyId)?.secretKey ?? "",
-    await store.requireDataKey(),
-  );
-  return { kind: "key", keyId: accessKeyId, proof };
-}
-
-function sessionArn(role: string, sessionName: string): string {
-  return `arn:aws:sts::${ACCOUNT}:assumed-role/${role}/${sessionName}`;
-}
-
-/**
- * Returns the error for an untrusted caller. A missing role gets the same error, so that callers
- * cannot probe for role names.
- */
-function notTrusted(action: string, roleArn: string): S3Error {
-  return new S3Error("AccessDenied", {
-    message: `Not authorized to perform ${action} on resource: ${roleArn}`,
-  });
 }

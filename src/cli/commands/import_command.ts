@@ -11,13 +11,10 @@ import { EtagHash, isContentHash } from "../../store/etag_hash.ts";
 import type {
   Body,
   BucketInfo,
-  DeleteMarker,
   ListedVersionEntry,
   ObjectInfo,
   ObjectPart,
-  ObjectStore,
   OpenObject,
-  Target,
   VersionTarget,
 } from "../../store/object_store.ts";
 import { SYSTEM_BUCKET } from "../../store/names.ts";
@@ -25,59 +22,10 @@ import { NULL_VERSION } from "../../store/version_id.ts";
 import { allVersions, infoOf } from "../../store/all_versions.ts";
 import { count } from "../../base/quantities.ts";
 import { oneLine } from "../../server/one_line.ts";
+import { type ImportSink, type ImportSource, ImportStopped } from "./import_contract.ts";
 import type { ProgressBar } from "./progress_bar.ts";
 import { findLeftovers } from "./import_leftovers.ts";
 import { systemReason } from "../../base/start_error.ts";
-
-/**
- * The destination of an import. Its errors abort the import, except for AccessDenied and errors
- * from reading a body, which affect only one version.
- */
-export interface ImportSink extends Pick<ObjectStore, "listBuckets" | "listVersions"> {
-  /** Creates the bucket, or updates an existing bucket to match `info`. */
-  createBucket(info: BucketInfo): Promise<void>;
-  /**
-   * Compares a source version with the destination. An object is "missing" unless its ETag, size
-   * and timestamp match, and "changed" if only its tags, ACL or lock differ.
-   */
-  compare(version: ListedVersionEntry): Promise<"missing" | "changed" | "same">;
-  /**
-   * Applies the tags, ACL and lock of `info` to an existing object. Throws S3Error if the existing
-   * lock cannot be weakened.
-   */
-  updateObject(info: ObjectInfo): Promise<void>;
-  /** Deletes a version. Throws S3Error if the version is locked. */
-  delete(version: ListedVersionEntry): Promise<void>;
-  /**
-   * Stores an object with the ETag and timestamp of `info`. `parts` is set for a multipart object.
-   * If reading the body fails, stores nothing and rethrows the error.
-   */
-  importObject(
-    info: ObjectInfo,
-    parts: readonly ObjectPart[] | undefined,
-    body: Body,
-  ): Promise<void>;
-  importMarker(marker: DeleteMarker): Promise<void>;
-}
-
-/**
- * The source of an import. `open` returns the ciphertext of an encrypted object, so no encryption
- * key is needed.
- */
-export interface ImportSource
-  extends Pick<ObjectStore, "listBuckets" | "listVersions" | "open" | "findParts"> {
-  /** The number of problems that the source itself has reported. */
-  readonly problems?: number;
-  /** Completes a listed object, if listings lack metadata. `open` then receives the result. */
-  describe?(listed: ObjectInfo): Promise<ObjectInfo>;
-  /** Returns whether the key may exist but is not listed because it cannot be read. */
-  isUnreadable?(target: Target): boolean;
-  /**
-   * Opens an object whose ETag is not a hash of its bytes. The body throws if it does not match the
-   * source's own hashes. Returns undefined if the source has no such hashes.
-   */
-  openProven?(target: VersionTarget): Promise<OpenObject | undefined>;
-}
 
 export interface ImportOptions {
   /** Whether to delete the versions that the source does not have. */
@@ -97,9 +45,6 @@ export async function importStore(
 ): Promise<number> {
   return await new Import(source, sink, bar, print, options).run();
 }
-
-/** A failure of the whole source, which aborts the import. */
-export class ImportStopped extends Error {}
 
 /** A failure that affects one version and does not abort the import. */
 class ObjectProblem extends Error {}

@@ -7,7 +7,7 @@ import type { BucketInfo, ObjectMeta, ObjectPatch } from "../../store/object_sto
 import { createBucket } from "../../store/rules/changes.ts";
 import type { Store } from "../../store/store.ts";
 import { NULL_VERSION } from "../../store/version_id.ts";
-import type { ImportSink, ImportSource } from "./import_command.ts";
+import type { ImportSink, ImportSource } from "./import_contract.ts";
 
 export function storeSource<Blob>(store: Store<Blob, KeyIndex<Blob>>): ImportSource {
   return {

@@ -3,7 +3,7 @@
  * nodes may be running. Records are merged in a temporary directory, and blocks are read in place.
  */
 
-import type { ImportSource } from "../commands/import_command.ts";
+import type { ImportSource } from "../commands/import_contract.ts";
 import { storeSource } from "../commands/store_sink.ts";
 import { systemRandom } from "../../base/async/clock.ts";
 import type { Config } from "../../server/config/config.ts";
@@ -11,7 +11,7 @@ import type { Log } from "../../base/log.ts";
 import { diskFiles } from "../../base/disk/files.ts";
 import { ContentView } from "../../cluster/peers/records/content_view.ts";
 import { NO_BLOCKS } from "../../cluster/blocks/no_blocks.ts";
-import { openAlone, openContent, openOfflineNode } from "../../server/deployments/peers.ts";
+import { openAlone, openContent, openOfflineNode } from "../../server/deployments/peer_data_dir.ts";
 import { ProgressBar } from "../commands/progress_bar.ts";
 import { mergeRecords, readFrom, rescueNodes } from "./rescue.ts";
 

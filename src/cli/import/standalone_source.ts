@@ -5,7 +5,7 @@ import { diskFiles } from "../../base/disk/files.ts";
 import { directoryToPrefix } from "../../standalone/files/key_path.ts";
 import { listNonBuckets, walkBucket } from "../../standalone/files/tree_walk.ts";
 import type { Store } from "../../store/store.ts";
-import type { ImportSource } from "../commands/import_command.ts";
+import type { ImportSource } from "../commands/import_contract.ts";
 import { storeSource } from "../commands/store_sink.ts";
 
 /** Prints the entries that the store does not list. They count as problems of the import. */

@@ -3,8 +3,9 @@
  * cluster.
  */
 
+import type { ImportSource } from "../commands/import_contract.ts";
 import { ProgressBar } from "../commands/progress_bar.ts";
-import { type ImportSource, importStore } from "../commands/import_command.ts";
+import { importStore } from "../commands/import_command.ts";
 import { storeSink, storeSource } from "../commands/store_sink.ts";
 import {
   findImportSource,

@@ -1,9 +1,8 @@
 /** The deployment of a peer cluster, whose nodes replicate the metadata among themselves. */
 
 import type { Status } from "../../api/admin/status.ts";
-import { systemClock, systemRandom } from "../../base/async/clock.ts";
+import { systemClock } from "../../base/async/clock.ts";
 import { systemTimers } from "../../base/async/timers.ts";
-import { lockDataDir } from "../../base/disk/data_dir.ts";
 import { diskFiles } from "../../base/disk/files.ts";
 import { openNodeId } from "../../base/disk/node_id.ts";
 import { Md5Thread } from "../../base/hashes/md5_thread.ts";
@@ -15,27 +14,22 @@ import { VERSION } from "../../base/version.ts";
 import { placeOfBlock } from "../../cluster/blocks/placement.ts";
 import { nodeOf } from "../../cluster/members/member.ts";
 import { findProblems } from "../../cluster/members/problems.ts";
-import { ClusterNode, type ClusterNodeOptions } from "../../cluster/peers/cluster_node.ts";
-import { LocalListing } from "../../cluster/peers/index/local_listing.ts";
+import { ClusterNode } from "../../cluster/peers/cluster_node.ts";
 import { repairInline } from "../../cluster/peers/maintenance/inline_repair.ts";
 import { isRetired } from "../../cluster/peers/peer_requests.ts";
 import { surveyRecords } from "../../cluster/peers/record_survey.ts";
-import { ContentView } from "../../cluster/peers/records/content_view.ts";
-import { DiskRecords } from "../../cluster/peers/records/disk_records.ts";
-import { type DiskContent, openDiskContent } from "../../cluster/peers/records/disk_content.ts";
+import type { DiskContent } from "../../cluster/peers/records/disk_content.ts";
 import { isStaying, STAGE, type Stage } from "../../cluster/peers/stages.ts";
 import { Beacon } from "../../cluster/transport/beacon.ts";
-import { PeerError } from "../../cluster/transport/transport.ts";
 import { DamagedObjects, WRONG_HASH } from "../../store/maintenance/damaged_objects.ts";
 import { sumOf } from "../../store/totals.ts";
 import { createBuckets } from "../buckets.ts";
 import type { ClusterConfig } from "../config/cluster.ts";
 import type { Config } from "../config/config.ts";
-import { isPeerDataDir, prepareDataDir } from "../data_dir.ts";
-import { outageLog } from "../log.ts";
+import { prepareDataDir } from "../data_dir.ts";
 import { exposeNode } from "../metrics/cluster_metrics.ts";
 import { exposeBuckets } from "../metrics/store_metrics.ts";
-import type { Deployment, DeploymentKind, Listing, OfflineStore } from "./deployment.ts";
+import type { Deployment, DeploymentKind } from "./deployment.ts";
 import { nodeIntegrity } from "./node_integrity.ts";
 import { backup, openCheck } from "./node_maintenance.ts";
 import {
@@ -45,6 +39,7 @@ import {
   removedNodeError,
   requireCluster,
 } from "./node_settings.ts";
+import { openContent, openListing, openOfflineNode } from "./peer_data_dir.ts";
 import { ownAddress, PeerPort, rejectRemoteBootstrap } from "./peer_port.ts";
 
 export const PEERS: DeploymentKind = {
@@ -169,77 +164,6 @@ async function open(config: Config, log: Log): Promise<Deployment> {
     },
     [Symbol.asyncDispose]: () => resources.disposeAsync(),
   };
-}
-
-/** Opens the records and blocks in a node's data directory, which is created if it is missing. */
-export async function openContent(config: Config, log: Log): Promise<DiskContent> {
-  const dataDir = await prepareDataDir(config.dataDir);
-  return await openDiskContent({ dataDir, durability: config.durability, ...outageLog(log) });
-}
-
-/** Lists a temporary copy of the records, so that those of an earlier release are not migrated. */
-async function openListing(config: Config, log: Log): Promise<Listing> {
-  await using opened = new AsyncDisposableStack();
-  let records: DiskRecords;
-  if (await isPeerDataDir(config.dataDir)) {
-    opened.use(lockDataDir(config.dataDir, diskFiles));
-    const temp = await Deno.makeTempDir({ prefix: "zs3-snapshot-" });
-    opened.defer(() => Deno.remove(temp, { recursive: true }));
-    const path = `${temp}/cluster.db`;
-    using view = ContentView.open(config.dataDir, diskFiles);
-    await view.copyRecordsTo(path);
-    records = opened.use(await DiskRecords.open({ path, durability: "relaxed", files: diskFiles }));
-  } else {
-    records = opened.use(await openContent(config, log)).records;
-  }
-  const store = new LocalListing(records);
-  const resources = opened.move();
-  return { store, hashes: store, [Symbol.asyncDispose]: () => resources.disposeAsync() };
-}
-
-/** Opens a data directory for writing. Throws StartError if its cluster has other members. */
-export async function openOfflineNode(
-  config: Config,
-  log: Log,
-): Promise<OfflineStore & { readonly content: DiskContent }> {
-  const dataDir = await prepareDataDir(config.dataDir);
-  await using opened = new AsyncDisposableStack();
-  const content = opened.use(await openContent(config, log));
-  const id = await openNodeId({ dataDir });
-  const node = opened.use(await openAlone(content, id, log, config.encryptionKeys));
-  if (node.members().length > 1) {
-    throw new StartError(
-      `${dataDir} belongs to a cluster of several nodes: start the cluster and copy the data through the S3 API`,
-    );
-  }
-  await node.ready;
-  const resources = opened.move();
-  return { store: node.store, content, [Symbol.asyncDispose]: () => resources.disposeAsync() };
-}
-
-/** Opens a cluster of one node that has no address and no network, and collects no garbage. */
-export function openAlone(
-  content: ClusterNodeOptions["content"],
-  id: string,
-  log: Log,
-  encryptionKeys: Config["encryptionKeys"] = [],
-): Promise<ClusterNode> {
-  const refuse = () => Promise.reject(new PeerError("unreachable", "this node is offline"));
-  return ClusterNode.open({
-    self: { id, address: "" },
-    encryptionKeys,
-    content,
-    transport: { identify: refuse, call: refuse },
-    timers: systemTimers,
-    random: systemRandom,
-    terms: { replicas: 1, writeQuorum: 1, readQuorum: 1 },
-    bootstrap: [],
-    discoveryMs: 0,
-    gossipIntervalMs: LIMITS.uploadSweepIntervalMs,
-    gcGraceMs: LIMITS.uploadAgeMsMax,
-    goneAfterMs: LIMITS.uploadAgeMsMax,
-    onFault: (what, cause) => logFault(log, what, cause),
-  });
 }
 
 function createBeacon({ host }: Config, port: PeerPort, node: ClusterNode, log: Log): Beacon {

@@ -2,6 +2,7 @@
 
 import { S3Error } from "../../../base/errors.ts";
 import { type Identities, type Provider, providerArn, providerName } from "../identities.ts";
+import { isProviderUrl } from "../provider_documents.ts";
 import {
   type ActionCall,
   type Actions,
@@ -34,17 +35,6 @@ export function requireProvider({ providers }: Identities, input: Input): Provid
   const arn = requireString(input, ARN);
   return providers.find((provider) => providerArn(provider) === arn) ??
     absent(`OpenIDConnect Provider for arn ${arn}`);
-}
-
-/**
- * Returns whether `text` is a valid provider URL. HTTPS is required except on loopback, because
- * signing keys that are fetched without TLS could be forged.
- */
-export function isProviderUrl(text: string): boolean {
-  const url = URL.parse(text);
-  if (url === null || url.username !== "" || url.search !== "" || url.hash !== "") return false;
-  const isLoopback = /^(?:localhost|127\.\d+\.\d+\.\d+|\[::1\])$/.test(url.hostname);
-  return url.protocol === "https:" || (url.protocol === "http:" && isLoopback);
 }
 
 function createProvider({ input, identities, nowMs }: ActionCall): Result {

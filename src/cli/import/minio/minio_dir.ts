@@ -8,7 +8,6 @@ import { LRUCache } from "lru-cache";
 import { LIMITS } from "../../../base/limits.ts";
 import { isUnreadable } from "../../../base/disk/files.ts";
 import { systemReason } from "../../../base/start_error.ts";
-import type { ImportSource } from "../../commands/import_command.ts";
 import { messageOf, S3Error } from "../../../base/errors.ts";
 import { readObjectMeta } from "../../../api/s3/objects/object_meta.ts";
 import { isHeaderValue, toHeaderText } from "../../../base/http/header_text.ts";
@@ -27,6 +26,7 @@ import type {
   VersionTarget,
 } from "../../../store/object_store.ts";
 import { importedVersionId, NULL_VERSION, toUuid, withoutUuid } from "../../../store/version_id.ts";
+import type { ImportSource } from "../../commands/import_contract.ts";
 import { readBucket } from "./bucket_settings.ts";
 import { findChecksum } from "./checksum.ts";
 import type { FoundObject, Layout, OnSkipped } from "./layout.ts";

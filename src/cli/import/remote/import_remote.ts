@@ -13,7 +13,8 @@ import { RemoteBucket, type RemoteTarget } from "../../../store/remote/remote_bu
 import { childrenOf, textOf } from "../../../store/remote/response_xml.ts";
 import { S3Client } from "../../../store/remote/s3_client.ts";
 import { withRetries } from "../../../store/remote/with_retries.ts";
-import { type ImportSink, importStore } from "../../commands/import_command.ts";
+import { importStore } from "../../commands/import_command.ts";
+import type { ImportSink } from "../../commands/import_contract.ts";
 import { ProgressBar } from "../../commands/progress_bar.ts";
 import { storeSink } from "../../commands/store_sink.ts";
 import type { Transfer } from "../transfer.ts";

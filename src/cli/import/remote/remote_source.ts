@@ -13,7 +13,7 @@ import { parseRemoteObject, type RemoteObject } from "../../../store/remote/remo
 import type { ResponseHeaders } from "../../../store/remote/s3_client.ts";
 import { withRetries } from "../../../store/remote/with_retries.ts";
 import { NULL_VERSION } from "../../../store/version_id.ts";
-import { type ImportSource, ImportStopped } from "../../commands/import_command.ts";
+import { type ImportSource, ImportStopped } from "../../commands/import_contract.ts";
 import { listCurrent, listVersioned, type RemoteVersion } from "./remote_versions.ts";
 
 export interface SourceBucket {
