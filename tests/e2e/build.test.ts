@@ -14,7 +14,7 @@ const ROOT = new URL("../../", import.meta.url).pathname;
 
 Deno.test("the build makes a bundle, an executable and their checksums", async () => {
   await using temp = await TempDir.make();
-  // Without a real runtime, `deno` stands in for it and yields an executable that is not zs3.
+  // Without a real runtime, the build uses `deno` and yields an executable that is not zs3.
   const denort = Deno.env.get("DENORT_BIN");
   const runtime = denort ?? await Deno.realPath(Deno.execPath());
   const { code, stdout, stderr } = await build(temp.path, { DENORT_BIN: runtime });

@@ -1,7 +1,7 @@
 /**
  * Runs the container image without a container engine. It executes the Dockerfile's last stage in a
  * directory, and starts containers with bubblewrap, each in its own network namespace. The host's C
- * library stands in for the base image.
+ * library replaces the base image.
  */
 
 import { cp } from "node:fs/promises";

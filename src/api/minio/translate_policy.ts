@@ -35,7 +35,7 @@ const UPLOAD_RIGHTS = [
   ["s3:PutObjectAcl", "StringEquals", { "s3:x-amz-acl": "private" }],
 ] as const;
 
-/** Stands in for an empty list of statements, which AWS's grammar forbids. */
+/** A placeholder for an empty list of statements, which AWS's grammar forbids. */
 const NO_EFFECT = { Effect: "Allow", Action: "none:None", Resource: "*" };
 
 /** Translates an identity policy. Throws XMinioMalformedIAMPolicy if it cannot be enforced. */

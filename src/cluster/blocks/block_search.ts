@@ -19,7 +19,7 @@ export interface SearchOptions {
   readonly counters: Counters;
 }
 
-/** The verified block, or the number of members that were asked in vain. */
+/** The verified block, or the number of members that were asked without success. */
 export type SearchResult = { readonly bytes: Uint8Array<ArrayBuffer> } | { readonly asked: number };
 
 /** Asks the candidates in turn, and hedges with the next one when an answer is slow. */

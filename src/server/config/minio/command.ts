@@ -136,7 +136,7 @@ function findCertsDirectory(minioFlags: MinioFlags, { HOME }: Environment): stri
     : undefined;
 }
 
-/** Returns false also if the path lies in a home directory that this user may not enter. */
+/** Returns whether the path is a directory. An inaccessible path counts as missing. */
 function isReachable(path: string): boolean {
   try {
     return Deno.statSync(path).isDirectory;

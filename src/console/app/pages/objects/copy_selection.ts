@@ -88,7 +88,7 @@ async function copyOne(
       await copyObject(client, source, { bucket, key, condition, keepsAcl, signal });
     } catch (error) {
       if (!hasCode(error, "PreconditionFailed")) throw error;
-      // The same error code reports a changed source and a taken destination.
+      // The server uses one error code for a changed source and for an existing destination.
       const { headers } = await openSource(client, from.bucket, from);
       if (headers.get("etag") !== source.headers.get("etag")) throw new Error(SOURCE_CHANGED);
       if (!isMarker) throw error; // Folders with the same name are merged.

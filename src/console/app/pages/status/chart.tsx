@@ -1,4 +1,4 @@
-/** A line chart of up to an hour, with the latest values in its legend and a text alternative. */
+/** A line chart of up to an hour, with the latest values in its legend and an accessible label. */
 
 import { useEffect, useRef } from "preact/hooks";
 import type uPlot from "uplot";
