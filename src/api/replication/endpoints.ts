@@ -26,7 +26,7 @@ import { parseFields } from "../minio/json_body.ts";
 import type { Services } from "../s3/call.ts";
 import { errorMessage, headersOf, statusOf, toS3Error } from "../s3/error_reply.ts";
 import type { Reply } from "../s3/reply.ts";
-import { Fields } from "../testing/fields.ts";
+import { Fields } from "../json_fields.ts";
 import { addTarget, explainRemoteError, requireReplication } from "./add_target.ts";
 
 export const REPLICATION_PATH = /^\/_zs3\/replication(?:\/(add|remove|verify))?$/;

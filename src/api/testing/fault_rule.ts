@@ -10,7 +10,7 @@ import {
   OBJECT_OPERATIONS,
   SERVICE_OPERATIONS,
 } from "../s3/operations.ts";
-import { Fields } from "./fields.ts";
+import { Fields } from "../json_fields.ts";
 
 export type Fault =
   | {

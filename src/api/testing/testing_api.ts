@@ -16,7 +16,7 @@ import type { AdjustableClock } from "./adjustable_clock.ts";
 import { applyFault, type PendingCall } from "./apply_fault.ts";
 import { parseFaultRule } from "./fault_rule.ts";
 import { FaultRules } from "./fault_rules.ts";
-import { Fields } from "./fields.ts";
+import { Fields } from "../json_fields.ts";
 import { RequestRecorder } from "./request_recorder.ts";
 
 export interface TestingOptions {
