@@ -5,8 +5,9 @@
 
 import { LIMITS } from "../../base/limits.ts";
 import type { Contact, NodeId } from "../transport/transport.ts";
+import { parseView } from "./membership_view.ts";
 import type { RecordStore } from "./records/content_store.ts";
-import { isJsonObject, type Json, type JsonObject } from "../../base/json.ts";
+import { isJsonObject, type JsonObject } from "../../base/json.ts";
 import type { Timers } from "../../base/async/timers.ts";
 import { malformed } from "../transport/message_fields.ts";
 import { isReplaced } from "./replacement.ts";
@@ -21,7 +22,6 @@ import {
 } from "./stages.ts";
 import {
   incarnationOf,
-  isMemberKey,
   type MemberKey,
   memberKey,
   type Members,
@@ -439,45 +439,4 @@ export class Membership implements Members {
     }
     for (const [id, address] of addresses) this.#addresses.set(id, address);
   }
-}
-
-interface View {
-  readonly as: MemberKey;
-  readonly stages: ReadonlyMap<MemberKey, Stage>;
-  readonly addresses: ReadonlyMap<NodeId, string>;
-  /** The receiver's incarnation that the sender knows to be evicted. */
-  readonly expelled: MemberKey | undefined;
-}
-
-function parseView({ as, stages, addresses, expelled }: JsonObject): View {
-  if (!isMemberKey(as) || !isJsonObject(stages) || !isJsonObject(addresses)) {
-    throw malformed("a view");
-  }
-  const entries = Object.entries(stages);
-  const places = Object.entries(addresses);
-  if (entries.length > LIMITS.membersEverMax || places.length > LIMITS.membersEverMax) {
-    throw malformed("a view");
-  }
-  return {
-    as,
-    stages: new Map(entries.map(([member, stage]) => [parseKey(member), parseStage(stage)])),
-    addresses: new Map(places.map(([id, address]) => [id, parseAddress(address)])),
-    expelled: isMemberKey(expelled) ? expelled : undefined,
-  };
-}
-
-function parseKey(text: string): MemberKey {
-  if (isMemberKey(text)) return text;
-  throw malformed("a member");
-}
-
-function parseStage(json: Json): Stage {
-  const stage = Object.values(STAGE).find((known) => known === json);
-  if (stage === undefined) throw malformed("a stage");
-  return stage;
-}
-
-function parseAddress(json: Json): string {
-  if (typeof json === "string" && /^[0-9A-Za-z.:[\]_%-]{1,255}:[0-9]{1,5}$/.test(json)) return json;
-  throw malformed("an address");
 }
