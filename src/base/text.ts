@@ -114,3 +114,8 @@ function invalidLine(bytes: Uint8Array): number {
   }
   return line;
 }
+
+/** Drops the CR of a script or env file with Windows line endings, and the LF that `echo` adds. */
+export function dropLineEnd(text: string): string {
+  return text.replace(/[\r\n]+$/, "");
+}

@@ -5,11 +5,10 @@
 import type { Config } from "../../server/config/config.ts";
 import { findText, parseXml, type XmlElement } from "../../api/s3/xml/xml_reader.ts";
 import { alignColumns } from "../../server/align_columns.ts";
-import { dropLineEnd } from "../../server/config/settings.ts";
 import { oneLine } from "../../server/one_line.ts";
 import { StartError, systemReason } from "../../base/start_error.ts";
 import { callIamAction } from "./admin_client.ts";
-import { readTextFile } from "../../base/text.ts";
+import { dropLineEnd, readTextFile } from "../../base/text.ts";
 import { JsonError, parseJsonText } from "../../base/json_syntax.ts";
 
 /** One row of a command's result, printed in a table or as JSON. All rows have the same fields. */

@@ -13,9 +13,9 @@ import type { DeclaredIdentities, DeclaredUser } from "../../api/iam/declared_id
 import type { Fields } from "../../api/minio/json_body.ts";
 import { S3Error } from "../../base/errors.ts";
 import { isJsonObject } from "../../base/json.ts";
-import { readTextFile, TextError } from "../../base/text.ts";
+import { dropLineEnd, readTextFile, TextError } from "../../base/text.ts";
 import { resolvePath } from "./paths.ts";
-import { dropLineEnd, type Environment, type Settings } from "./settings.ts";
+import type { Environment, Settings } from "./settings.ts";
 import { UsageError, ValueError } from "./usage_error.ts";
 
 const SECRET_FIELDS = ["secretKey", "secretKeyFile", "secretKeyVariable"];

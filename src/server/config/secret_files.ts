@@ -1,9 +1,9 @@
 /** Reads secrets as Docker and Kubernetes provide them: `NAME_FILE` names a file with the value. */
 
-import { readTextFile, TextError } from "../../base/text.ts";
+import { dropLineEnd, readTextFile, TextError } from "../../base/text.ts";
 import { SECRET_FILE_VARIABLES } from "./flags/flags.ts";
 import { pathExists, resolvePath } from "./paths.ts";
-import { dropLineEnd, type Environment } from "./settings.ts";
+import type { Environment } from "./settings.ts";
 import { UsageError, ValueError } from "./usage_error.ts";
 
 const DOCKER_SECRETS = "/run/secrets";

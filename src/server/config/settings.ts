@@ -4,6 +4,7 @@
  */
 
 import { levenshteinDistance } from "@std/text";
+import { dropLineEnd } from "../../base/text.ts";
 import type { ConfigFile } from "./config_file.ts";
 import {
   FLAG_NAMES,
@@ -110,11 +111,6 @@ export class Settings {
       throw new UsageError(`${given.origin} ${error.message}${value}`);
     }
   }
-}
-
-/** Drops the CR of a script or env file with Windows line endings, and the LF that `echo` adds. */
-export function dropLineEnd(text: string): string {
-  return text.replace(/[\r\n]+$/, "");
 }
 
 /**

@@ -3,8 +3,9 @@
  * from those of zs3. Variables of the same form are aliases in the flag table.
  */
 
+import { dropLineEnd } from "../../../base/text.ts";
 import type { FlagName } from "../flags/flags.ts";
-import { dropLineEnd, type Environment, type Given } from "../settings.ts";
+import type { Environment, Given } from "../settings.ts";
 import { UsageError } from "../usage_error.ts";
 import { describeRefusal, findVariableRow, OFF, ON } from "./table.ts";
 
