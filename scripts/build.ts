@@ -11,7 +11,7 @@
 
 import { printLine } from "../src/cli/print.ts";
 import { bundle } from "./build/bundle.ts";
-import { compile, PERMISSIONS, RuntimeMissing, type Target, TARGETS } from "./build/compile.ts";
+import { compile, DENO_FLAGS, RuntimeMissing, type Target, TARGETS } from "./build/compile.ts";
 import { licenseTexts } from "./build/licenses.ts";
 import { Stage } from "./build/stage.ts";
 
@@ -105,7 +105,7 @@ async function kilobytes(path: string): Promise<string> {
 function failWithBundle(reason: string): number {
   return fail(
     `zs3 build: ${reason}\nThe bundle ${DIST}${BUNDLE} was built. Run it with:\n` +
-      `  deno run ${PERMISSIONS.join(" ")} ${DIST}${BUNDLE}`,
+      `  deno run ${DENO_FLAGS.join(" ")} ${DIST}${BUNDLE}`,
   );
 }
 

@@ -4,7 +4,7 @@
  */
 
 import { bundle } from "../build/bundle.ts";
-import { PERMISSIONS } from "../build/compile.ts";
+import { DENO_FLAGS } from "../build/compile.ts";
 import { Stage } from "../build/stage.ts";
 
 /** The executable's path in the service files and the image. */
@@ -49,7 +49,7 @@ export class StandIn implements AsyncDisposable {
     // Copies Deno, because the original may be in a home directory, which the service cannot
     // access.
     await Deno.copyFile(Deno.execPath(), `${this.dir}/deno`);
-    const line = `exec "$here/deno" run ${PERMISSIONS.join(" ")} "$here/zs3.js" "$@"`;
+    const line = `exec "$here/deno" run ${DENO_FLAGS.join(" ")} "$here/zs3.js" "$@"`;
     await Deno.writeTextFile(this.program, `#!/bin/sh\nhere="\${0%/*}"\n${line}\n`, {
       mode: 0o755,
     });

@@ -14,10 +14,16 @@ export const TARGETS = {
 export type Target = keyof typeof TARGETS;
 
 /**
- * The executable's Deno permissions. It cannot spawn programs, load native libraries or prompt for
- * more permissions.
+ * Limits each thread's young generation to about 12 MB, instead of 64 MB under sustained load. The
+ * heap trimmer then rarely runs. V8 accepts the flag only at startup, so every launcher passes it.
  */
-export const PERMISSIONS = [
+export const HEAP_FLAG = "--v8-flags=--max-semi-space-size=4";
+
+/**
+ * The flags that are built into the executable. It cannot spawn programs, load native libraries or
+ * prompt for more permissions.
+ */
+export const DENO_FLAGS = [
   "--allow-net",
   "--allow-read",
   "--allow-write",
@@ -25,6 +31,7 @@ export const PERMISSIONS = [
   "--allow-sys",
   "--no-prompt",
   "--unstable-net", // Lets two servers share a port during certificate renewal.
+  HEAP_FLAG,
 ];
 
 export interface Compiled {
@@ -48,7 +55,7 @@ export async function compile(program: string, output: string, target: Target): 
     const said = await runDeno(
       [
         "compile",
-        ...PERMISSIONS,
+        ...DENO_FLAGS,
         "--no-check",
         "--app-name=zs3",
         ...targetFlags,

@@ -9,12 +9,14 @@ import { DENO_RUN, locateBundle, locateDeno } from "./runtime.cjs";
 
 const IS_WINDOWS = process.platform === "win32";
 const PERMISSIONS = ["net", "read", "write", "env", "sys"].map((name) => `--allow-${name}`);
+/** See scripts/build/compile.ts. */
+const HEAP_FLAG = "--v8-flags=--max-semi-space-size=4";
 const FORWARDED = ["SIGINT", "SIGTERM", "SIGHUP", "SIGQUIT", "SIGCONT"];
 
 try {
   const watch = new URL("watch_launcher.js", import.meta.url).href;
   const program = await locateBundle("zs3.js");
-  const args = [...DENO_RUN, ...PERMISSIONS, `--preload=${watch}`, program];
+  const args = [...DENO_RUN, ...PERMISSIONS, HEAP_FLAG, `--preload=${watch}`, program];
   // In the launcher's process group, the server would get Ctrl-C twice, from the terminal and from
   // the launcher, and a second signal makes it exit without draining its requests.
   const child = spawn(locateDeno(), [...args, ...process.argv.slice(2)], {

@@ -4,7 +4,7 @@
  */
 
 import { assertEquals, assertMatch, assertRejects } from "@std/assert";
-import { PERMISSIONS } from "../../scripts/build/compile.ts";
+import { DENO_FLAGS } from "../../scripts/build/compile.ts";
 import { IS_EXHAUSTIVE } from "../support/exhaustive.ts";
 import { type Outcome, Program } from "../support/program.ts";
 import { TempDir } from "../support/temp_dir.ts";
@@ -39,10 +39,10 @@ Deno.test("the build makes a bundle, an executable and their checksums", async (
 
   await Deno.mkdir(`${temp.path}/alone`);
   await Deno.rename(`${temp.path}/zs3.js`, `${temp.path}/alone/zs3.js`);
-  const args = ["run", ...PERMISSIONS, "zs3.js", "--version"];
+  const args = ["run", ...DENO_FLAGS, "zs3.js", "--version"];
   const version = await run(Deno.execPath(), args, { cwd: `${temp.path}/alone` });
   assertMatch(version.stdout, /^zs3 \d+\.\d+\.\d+(?:-[\w.]+)?(?:\+[0-9a-f]{12}(?:\.dirty)?)?\n$/);
-  const help = ["run", ...PERMISSIONS, "zs3.js", "help", "settings"];
+  const help = ["run", ...DENO_FLAGS, "zs3.js", "help", "settings"];
   const page = await run(Deno.execPath(), help, { cwd: `${temp.path}/alone` });
   assertMatch(page.stdout, /^# Settings[^]*ZS3_DATA_DIR/);
 

@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { PERMISSIONS } from "../../scripts/build/compile.ts";
+import { DENO_FLAGS } from "../../scripts/build/compile.ts";
 import { defaultThreads } from "../../src/server/thread_count.ts";
 
 const MiB = 1024 ** 2;
@@ -31,7 +31,7 @@ async function countUnder(memoryBytes: number, cores: number, ...words: string[]
     done < /proc/self/cgroup
     exec "$@"`;
   const program = new URL("thread_count_program.ts", import.meta.url).pathname;
-  const deno = [Deno.execPath(), "run", "--no-check", ...PERMISSIONS, program, ...words];
+  const deno = [Deno.execPath(), "run", "--no-check", ...DENO_FLAGS, program, ...words];
   const args = ["--mount", "sh", "-c", mount, "sh", ...deno];
   const { stdout } = await new Deno.Command("unshare", { args, stderr: "inherit" }).output();
   return Number(new TextDecoder().decode(stdout));

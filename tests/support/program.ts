@@ -3,7 +3,7 @@
  * with a signal.
  */
 
-import { PERMISSIONS } from "../../scripts/build/compile.ts";
+import { DENO_FLAGS } from "../../scripts/build/compile.ts";
 import { makeCertificate, writeCertificate } from "./certificate.ts";
 import { ChildOutput, killChild, scriptOptions } from "./child.ts";
 import { indexFlags } from "./program_index.ts";
@@ -170,6 +170,6 @@ function command(
   if (!OTHER_PROGRAM.endsWith(".js")) {
     return new Deno.Command(OTHER_PROGRAM, { ...options, args: [...words] });
   }
-  const args = ["run", ...PERMISSIONS, OTHER_PROGRAM, ...words];
+  const args = ["run", ...DENO_FLAGS, OTHER_PROGRAM, ...words];
   return new Deno.Command(Deno.execPath(), { ...options, args });
 }
