@@ -325,6 +325,8 @@ export class Membership implements Members {
    * remaining nodes would not be a majority.
    */
   remove(member: MemberKey): boolean {
+    // An automatic eviction may have begun since the caller chose the member.
+    if (!isStaying(this.#stages.get(member) ?? STAGE.known)) return true;
     this.#removed.add(member);
     const isDue = this.#dueMoves().some((move) => move.member === member);
     if (!isDue) this.#removed.delete(member);
