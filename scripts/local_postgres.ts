@@ -171,7 +171,23 @@ async function createFolder(dataDir: string): Promise<void> {
   if (OWNER !== undefined) await Deno.chown(dataDir, OWNER, OWNER);
 }
 
+/** Creates a data directory. The processes of a test run copy a template, as initdb is slow. */
 async function createData(binaries: string, dataDir: string): Promise<void> {
+  const shared = Deno.env.get("ZS3_TEST_SHARED_DIR");
+  if (shared === undefined) return await initialize(binaries, dataDir);
+  const template = `${shared}/postgres`;
+  if (!exists(template)) {
+    const draft = `${template}-${crypto.randomUUID()}`;
+    await initialize(binaries, draft);
+    await Deno.rename(draft, template).catch((error) => {
+      if (!exists(template)) throw error; // Otherwise another process finished first.
+    });
+  }
+  await createFolder(dataDir);
+  await run("/bin/cp", ["-Rp", `${template}/.`, dataDir]);
+}
+
+async function initialize(binaries: string, dataDir: string): Promise<void> {
   await createFolder(dataDir);
   const words = ["-D", dataDir, "-U", "postgres", "-A", "trust", "-E", "UTF8", "--locale=C", "-N"];
   await run(`${binaries}/initdb`, words);

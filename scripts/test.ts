@@ -9,9 +9,10 @@
 import { readdirSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "@std/cli/parse-args";
-import { eachLimited } from "../src/base/async/concurrency.ts";
 import { printLine, printOut } from "../src/cli/print.ts";
+import { TempDir } from "../tests/support/temp_dir.ts";
 import { groupOf, rankOf, type Tier, TIERS } from "../tests/tiers.ts";
+import { busyMsPerCore, fillCores, type JobLimits } from "./fill_cores.ts";
 
 /** The test files that run in one process. */
 interface Group {
@@ -31,10 +32,13 @@ interface GroupResult {
 
 const ROOT = fileURLToPath(new URL("..", import.meta.url));
 /**
- * The number of concurrent processes. The default is twice the core count, because many tests wait
- * for a disk, a timer or another process.
+ * The number of concurrent processes, unless DENO_JOBS fixes it. It may exceed the core count,
+ * because many tests wait for a disk, a timer or another process.
  */
-const JOBS = Number(Deno.env.get("DENO_JOBS") ?? 2 * navigator.hardwareConcurrency);
+const JOBS: JobLimits = {
+  jobsMin: Number(Deno.env.get("DENO_JOBS") ?? navigator.hardwareConcurrency),
+  jobsMax: Number(Deno.env.get("DENO_JOBS") ?? 4 * navigator.hardwareConcurrency),
+};
 
 async function main(words: string[]): Promise<number> {
   const { _: [name, ...prefixes], times } = parseArgs(words, { boolean: ["times"], string: ["_"] });
@@ -49,13 +53,16 @@ async function main(words: string[]): Promise<number> {
   const { success } = await new Deno.Command(Deno.execPath(), { args, cwd: ROOT }).spawn().status;
   if (!success) return 1;
 
+  await using shared = await TempDir.make();
+  // PostgreSQL may run as another user.
+  if (Deno.build.os !== "windows") await Deno.chmod(shared.path, 0o755);
   const groups = groupFiles(files);
-  printOut(`Running ${files.length} test files in ${groups.length} processes, ${JOBS} at a time.`);
-  const startMs = performance.now();
+  printOut(`Running ${files.length} test files in ${groups.length} processes.`);
+  const [startMs, startBusyMs] = [performance.now(), busyMsPerCore()];
   const results: GroupResult[] = [];
-  await eachLimited(groups, JOBS, async (group) => {
+  await fillCores(groups, JOBS, async (group) => {
     const { path } = group;
-    const result = await runGroup(group, tier);
+    const result = await runGroup(group, tier, shared.path);
     results.push(result);
     if (result.failed > 0) printOut(`\nFAILED ${path}\n${result.output}`);
     if (times) printOut(`${result.seconds.toFixed(1).padStart(6)} s  ${path}`);
@@ -69,7 +76,10 @@ async function main(words: string[]): Promise<number> {
   for (const line of new Set(skips)) printOut(line);
   const failures = results.filter(({ failed }) => failed > 0);
   for (const { path } of failures) printOut(`Failed: deno run -A scripts/test.ts ${name} ${path}`);
-  printOut(`Finished in ${Math.round((performance.now() - startMs) / 1000)} s.`);
+  const elapsedMs = performance.now() - startMs;
+  printOut(`Finished in ${Math.round(elapsedMs / 1000)} s.`);
+  const busyPercent = Math.round(100 * (busyMsPerCore() - startBusyMs) / elapsedMs);
+  if (times) printOut(`The cores were busy for ${busyPercent}% of that time.`);
   printOut(formatCounts(results));
   return failures.length === 0 ? 0 : 1;
 }
@@ -90,14 +100,23 @@ function groupFiles(files: readonly string[]): Group[] {
     .map(([path, files]) => ({ path: `tests/${path}`, files }));
 }
 
-async function runGroup({ path, files }: Group, tier: Tier): Promise<GroupResult> {
+async function runGroup(
+  { path, files }: Group,
+  tier: Tier,
+  sharedDir: string,
+): Promise<GroupResult> {
   const startMs = performance.now();
   // `deno test` loads all modules again for each file argument, but not for a preloaded file.
   const words = files.map((file, index) => index < files.length - 1 ? `--preload=./${file}` : file);
   const { success, signal, stdout, stderr } = await new Deno.Command(Deno.execPath(), {
     args: ["test", "-A", "--no-check", ...words],
     cwd: ROOT,
-    env: { ...tier.environment, NO_COLOR: "1", DENO_NO_UPDATE_CHECK: "1" },
+    env: {
+      ...tier.environment,
+      ZS3_TEST_SHARED_DIR: sharedDir,
+      NO_COLOR: "1",
+      DENO_NO_UPDATE_CHECK: "1",
+    },
     signal: AbortSignal.timeout(tier.processTimeoutMinutes * 60_000),
   }).output();
   const output = [stdout, stderr].map((bytes) => new TextDecoder().decode(bytes)).join("");
