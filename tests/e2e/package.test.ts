@@ -55,12 +55,25 @@ Deno.test("the package", { ignore: TOOLS.includes(undefined) }, async (t) => {
   const commandOf = ({ cwd }) => ({ path: `${cwd}/node_modules/.bin/zs3` });
   const leftovers = ({ cwd }) => readdirSync(`${cwd}/tmp`).filter((name) => /^zs3-/.test(name));
 
-  await runTool(npm, ["pack"], { cwd: clone, environment });
-  const tarball = `${clone}/zs3-${VERSION_NUMBER}.tgz`;
-  const project = await install("tarball", "--ignore-scripts", tarball, ...TEST_PACKAGES);
+  const project = await install("git", `git+file://${clone}`, ...TEST_PACKAGES);
   const zs3 = commandOf(project);
+  const isBuilt = ({ cwd }) => existsSync(`${cwd}/node_modules/zs3/dist/npm`);
 
-  await t.step("a tarball works without install scripts", () => checkCommand(zs3, project));
+  await t.step("npm install git+file:// works", async () => {
+    assert(isBuilt(project));
+    await checkCommand(zs3, project);
+  });
+
+  await t.step("a tarball works without install scripts", async () => {
+    // npm has built and packed the installed files, so only the soak tier builds them again.
+    const installed = ["-cf", "zs3.tar", "-C", `${project.cwd}/node_modules`, "zs3"];
+    if (IS_EXHAUSTIVE) await runTool(npm, ["pack"], { cwd: clone, environment });
+    else await runTool({ path: "tar" }, installed, { cwd: clone });
+    const tarball = `${clone}/${IS_EXHAUSTIVE ? `zs3-${VERSION_NUMBER}.tgz` : "zs3.tar"}`;
+    const fromTarball = await install("tarball", "--ignore-scripts", tarball);
+    assert(isBuilt(fromTarball));
+    await checkCommand(commandOf(fromTarball), fromTarball);
+  });
 
   await t.step("exit codes and streams pass through the launcher", async () => {
     const refused = await tryTool(zs3, ["--nonsense"], project);
@@ -169,16 +182,14 @@ Deno.test("the package", { ignore: TOOLS.includes(undefined) }, async (t) => {
     });
   }
 
-  for (const flags of IS_EXHAUSTIVE ? [[], ["--ignore-scripts"]] : [[]]) {
-    await t.step(`npm install ${[...flags, "git+file://"].join(" ")} works`, async () => {
-      const fromGit = await install(`git${flags.length}`, ...flags, `git+file://${clone}`);
-      assertEquals(existsSync(`${fromGit.cwd}/node_modules/zs3/dist/npm`), flags.length === 0);
-      await checkCommand(commandOf(fromGit), fromGit);
-    });
-  }
-
   // Each of the remaining steps installs all dependencies again.
   if (!IS_EXHAUSTIVE) return;
+
+  await t.step("npm install --ignore-scripts git+file:// works", async () => {
+    const unbuilt = await install("unbuilt", "--ignore-scripts", `git+file://${clone}`);
+    assertEquals(isBuilt(unbuilt), false);
+    await checkCommand(commandOf(unbuilt), unbuilt);
+  });
 
   await t.step("a global installation from git without --install-links is refused", async () => {
     const words = [...NPM_INSTALL, "--global", `--prefix=${temp.path}/global`];
@@ -200,6 +211,9 @@ Deno.test("the package", { ignore: TOOLS.includes(undefined) }, async (t) => {
 /** Copies the checkout, with its uncommitted changes, into a new repository. */
 async function commitWorkingTree(git, clone) {
   await runTool(git, ["init", "--quiet", clone]);
+  // Each clone that npm makes would otherwise compress all files again.
+  const settings = "[core]\ncompression = 0\n[pack]\nwindow = 0\n";
+  await Deno.writeTextFile(`${clone}/.git/config`, settings, { append: true });
   const identity = ["-c", "user.name=test", "-c", "user.email=test@example.com"];
   await runTool(git, [`--work-tree=${ROOT}`, `--git-dir=${clone}/.git`, "add", "--all"], {
     cwd: ROOT,
