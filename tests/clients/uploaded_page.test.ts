@@ -8,7 +8,7 @@ import { getSignedUrl } from "@aws-sdk/s3-request-presigner";
 import { assertEquals } from "@std/assert";
 import puppeteer from "puppeteer-core";
 import { AwsClient } from "../support/aws_client.ts";
-import { chromium } from "../support/browser.ts";
+import { chromium, launchOptions } from "../support/browser.ts";
 import { Program } from "../support/program.ts";
 
 Deno.test({
@@ -45,11 +45,7 @@ Deno.test({
     const WebsiteConfiguration = { IndexDocument: { Suffix: "index.html" } };
     await client.send(new PutBucketWebsiteCommand({ Bucket: "site", WebsiteConfiguration }));
 
-    await using browser = await puppeteer.launch({
-      executablePath: chromium.path,
-      args: ["--no-sandbox", "--disable-gpu"],
-      timeout: 120_000,
-    });
+    await using browser = await puppeteer.launch({ ...launchOptions(), timeout: 120_000 });
     const page = await browser.newPage();
     page.setDefaultTimeout(120_000);
     const results = {};

@@ -28,7 +28,7 @@ const OBJECTS: readonly (readonly [key: string, type: string, body: string])[] =
 
 export async function resistHostileObjects(t: Deno.TestContext): Promise<void> {
   const step = stepsOf(t);
-  await using visit = await ConsoleVisit.start();
+  await using visit = await ConsoleVisit.start({ showsPdf: true });
   const { page } = visit;
   using client = new AwsClient(visit.program);
   await client.send(new CreateBucketCommand({ Bucket }));

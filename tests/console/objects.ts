@@ -19,7 +19,7 @@ const BIG_BYTES = 40 * 1024 * 1024;
 export async function useObjects(t: Deno.TestContext): Promise<void> {
   const step = stepsOf(t);
   await using temp = await TempDir.make();
-  await using visit = await ConsoleVisit.start();
+  await using visit = await ConsoleVisit.start({ watchesNetwork: true });
   const { page, program } = visit;
   using client = new AwsClient(program);
   const keys = async () => {

@@ -24,7 +24,7 @@ const OBJECTS = [
 
 export async function lookAtObjects(t: Deno.TestContext): Promise<void> {
   const step = stepsOf(t);
-  await using visit = await ConsoleVisit.start();
+  await using visit = await ConsoleVisit.start({ showsPdf: true });
   using client = new AwsClient(visit.program);
   await client.send(new CreateBucketCommand({ Bucket }));
   await visit.signIn();

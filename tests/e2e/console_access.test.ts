@@ -9,7 +9,7 @@ import { chromium } from "../support/browser.ts";
 import { ConsoleVisit, stepsOf } from "../support/console_visit.ts";
 
 Deno.test("console: accessibility", { ignore: chromium === undefined }, async (t) => {
-  await using visit = await ConsoleVisit.start();
+  await using visit = await ConsoleVisit.start({ watchesNetwork: true });
   using client = new AwsClient(visit.program);
   await visit.page.goto(visit.url);
   await testKeyboard(t, visit, client);

@@ -1,11 +1,28 @@
 /** Runs headless Chromium for tests of browser behavior. */
 
+import { existsSync } from "node:fs";
 import { findOptionalTool, type Tool } from "./tools.ts";
 
 /**
  * The Chromium executable. If it is not installed, this is undefined and a skip notice is printed.
  */
 export const chromium = findOptionalTool("chromium", ["--version"], /Chromium/);
+
+/**
+ * Returns Puppeteer's launch options. Chromium's headless shell is preferred, because it has the
+ * same engine and needs far less CPU time. It has no PDF viewer.
+ */
+export function launchOptions(flags: readonly string[] = [], showsPdf = false) {
+  const { path } = chromium ?? { path: "" };
+  const shell = `${path}-headless-shell`;
+  const usesShell = !showsPdf && existsSync(shell);
+  return {
+    executablePath: usesShell ? shell : path,
+    headless: usesShell ? "shell" as const : true,
+    args: ["--no-sandbox", "--disable-gpu", ...flags],
+    issuesEnabled: false,
+  };
+}
 
 /**
  * Opens `url`, with `other.example` resolving to this machine. `profile` must be an empty

@@ -1,13 +1,17 @@
 /** Drives the web console of a test server with Chromium. */
 
 import puppeteer, { type Browser, type Page } from "puppeteer-core";
-import { chromium } from "./browser.ts";
+import { launchOptions } from "./browser.ts";
 import { Program, type ProgramOptions } from "./program.ts";
 
 export const PHONE = { width: 390, height: 780, isMobile: true, hasTouch: true };
 export const DESKTOP = { width: 1280, height: 800 };
 /** A generous timeout for page operations. */
 const WAIT_MS_MAX = 120_000;
+/** The polling interval. Puppeteer's default makes the browser render 60 frames per second. */
+const POLL_MS = 20;
+/** The length from which a value is pasted, because each keystroke renders the page. */
+const PASTED_CHARS_MIN = 16;
 
 /** Declared for the callbacks that run inside the page. */
 declare const document: { readonly body: { readonly innerText: string } };
@@ -21,10 +25,10 @@ export function stepsOf(t: Deno.TestContext) {
 
 export interface ConsoleOptions extends ProgramOptions {
   readonly browserFlags?: readonly string[];
-  /**
-   * Whether Puppeteer receives an event for each request, which slows the page. Defaults to true.
-   */
+  /** Whether Puppeteer receives an event for each request, which slows the page. */
   readonly watchesNetwork?: boolean;
+  /** Whether the browser needs its PDF viewer. */
+  readonly showsPdf?: boolean;
 }
 
 /** A server and a browser. Disposing stops both. */
@@ -43,9 +47,8 @@ export class ConsoleVisit implements AsyncDisposable {
     const flags = hasPort ? given : ["--console-port=0", ...given];
     const program = await Program.start({ ...options, flags });
     const browser = await puppeteer.launch({
-      executablePath: chromium?.path ?? "",
-      args: ["--no-sandbox", "--disable-gpu", ...(options.browserFlags ?? [])],
-      networkEnabled: options.watchesNetwork ?? true,
+      ...launchOptions(options.browserFlags, options.showsPdf),
+      networkEnabled: options.watchesNetwork ?? false,
       defaultViewport: DESKTOP,
       timeout: WAIT_MS_MAX,
     });
@@ -101,7 +104,8 @@ export class ConsoleVisit implements AsyncDisposable {
 
   /** Types into a labeled field. */
   async fill(label: string, text: string): Promise<void> {
-    await this.page.locator(`::-p-aria([name="${label}"])`).fill(text);
+    await this.page.locator(`::-p-aria([name="${label}"])`)
+      .fill(text, { typingThreshold: PASTED_CHARS_MIN });
   }
 
   async toggle(label: string): Promise<void> {
@@ -128,7 +132,7 @@ export class ConsoleVisit implements AsyncDisposable {
       await this.page.waitForFunction(
         // A page that is reloading has no body yet.
         (text, isThere) => document.body?.innerText.includes(text) === isThere,
-        {},
+        { polling: POLL_MS },
         text,
         isThere,
       );

@@ -25,6 +25,7 @@ export async function startFileVisit(t: Deno.TestContext, resources: AsyncDispos
       flags: [`--access-key=${ROOT.accessKeyId}`, `--secret-key=${ROOT.secretAccessKey}`],
       environment: { ZS3_ACL: "user:guest:guest-secret" },
       browserFlags: ["--host-resolver-rules=MAP nas.local 127.0.0.1"],
+      watchesNetwork: true,
     }),
   );
   const { page } = visit;
