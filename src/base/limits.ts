@@ -104,7 +104,8 @@ export const LIMITS = {
   bodyMemoryBytesMax: 128 * MiB, // all request bodies together
   bodyMemoryWaitMs: 5_000,
   sharedPollMs: 10, // the polling interval of a semaphore that threads share
-  bodyReadBufferBytes: 128 * KiB, // the read buffer size
+  bodyReadBufferBytes: 256 * KiB, // large, because each read has a fixed cost
+  tightReadBufferBytes: 64 * KiB, // the read buffer size if memory is tight
 
   // Connections.
   connectionsMax: 4096, // twice requestsMax, so that idle connections do not displace busy ones
@@ -133,13 +134,13 @@ export const LIMITS = {
   diskReserveRecheckMs: 100,
   writeBufferBytes: 512 * KiB, // the buffer size for copying files
   syncAheadBytes: 8 * MiB, // a large write starts an fsync after this many new bytes
-  md5BufferPoolMax: 64, // the size of the MD5 buffer pool
-  md5PieceBytes: 128 * KiB,
-  md5RingsPerSlab: 4, // also the size of a wide ring, as a multiple of a narrow one
-  md5WideRingsMax: 5, // per thread; clients send about this many parts at a time
-  md5Pieces: 4, // pieces per MD5 buffer
-  md5BodiesWithoutThread: 8, // short bodies hashed before the MD5 worker is started
-  md5BatchesSent: 2, // batches in flight to the MD5 worker
+  spoolBufferBytes: 256 * KiB, // the write buffer of a body that has no ring in the MD5 worker
+  md5InlineBytesMax: 128 * KiB, // a body up to this size is hashed without the MD5 worker
+  md5SlotBytes: 256 * KiB,
+  md5Slots: 256, // the MD5 worker's memory; a body that finds no free slot is hashed inline
+  // A body gets the first of these rings that is free and shorter than the body, or else one
+  // slot. A wide ring needs fewer writes, but its memory stays resident, so their number is small.
+  md5WideRings: [{ slots: 16, countMax: 5 }, { slots: 4, countMax: 36 }],
   readBufferBytes: 256 * KiB,
   readWholeBytesMax: 64 * KiB, // a response body up to this size is not streamed
   pageCacheBytesMax: 4 * MiB, // per SQLite connection; the kernel caches the file too
@@ -474,7 +475,7 @@ export const LIMITS = {
   usualBudgetBytes: 1 * GiB,
   budgetScaleMin: 1 / 8,
   budgetScaleMax: 8,
-  // Up to this budget, bodies get buffers of half the size and no MD5 worker, which saves 25 MB.
+  // Up to this budget, bodies get smaller buffers and no MD5 worker, which saves 25 MB.
   tightBudgetBytes: 256 * MiB,
   // The resident memory above which heaps are trimmed is the sum of these three. By default it is
   // 184 MiB for two threads, which leaves room for the growth between two checks.

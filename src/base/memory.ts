@@ -39,8 +39,3 @@ export function scaleToBudget(usual: number): number {
 export function isMemoryTight(): boolean {
   return budgetBytes <= LIMITS.tightBudgetBytes;
 }
-
-/** Returns the size of a buffer that each request body has. */
-export function bodyBufferBytes(usual: number): number {
-  return isMemoryTight() ? usual / 2 : usual;
-}

@@ -12,7 +12,7 @@
  */
 
 import type { Digest } from "./digest.ts";
-import { encodeModule, getLocal, i32, setLocal, v128, whileLoop } from "./wasm_code.ts";
+import { encodeModule, getLocal, i32, PAGE_BYTES, setLocal, v128, whileLoop } from "./wasm_code.ts";
 
 /** The smallest chunk for which folding is faster than hash-wasm alone. */
 const CHUNK_BYTES_MIN = 32 * 1024;
@@ -91,10 +91,11 @@ class CrcFolder {
   constructor(distances: readonly number[]) {
     this.#reach = Math.max(...distances);
     const memoryBytes = 4 * (this.#reach + VECTOR_BYTES) + PIECE_BYTES;
-    const module = new WebAssembly.Module(foldModule(distances, memoryBytes));
-    const { run, memory } = new WebAssembly.Instance(module).exports;
-    this.#run = run as Run;
-    this.#memory = new Uint8Array((memory as WebAssembly.Memory).buffer);
+    const pages = Math.ceil(memoryBytes / PAGE_BYTES);
+    const memory = new WebAssembly.Memory({ initial: pages, maximum: pages });
+    const module = new WebAssembly.Module(foldModule(distances, pages));
+    this.#run = new WebAssembly.Instance(module, { env: { memory } }).exports.run as Run;
+    this.#memory = new Uint8Array(memory.buffer);
   }
 
   /** Starts a message. The padding is harmless because leading zeros do not affect the CRC. */
@@ -142,7 +143,7 @@ class CrcFolder {
  * each distance, `run` XORs the byte at `p + reach - distance` into the byte at `p + reach +
  * ahead`.
  */
-function foldModule(distances: readonly number[], memoryBytes: number): Uint8Array<ArrayBuffer> {
+function foldModule(distances: readonly number[], pages: number): Uint8Array<ArrayBuffer> {
   const [from, to, ahead] = [0, 1, 2];
   const reach = Math.max(...distances);
   const target = i32.add(getLocal(from), getLocal(ahead));
@@ -151,5 +152,5 @@ function foldModule(distances: readonly number[], memoryBytes: number): Uint8Arr
     v128.store(target, v128.xor(v128.load(target, reach), ...added), reach),
     setLocal(from, i32.add(getLocal(from), i32.const(VECTOR_BYTES))),
   ]);
-  return encodeModule({ parameters: 3, locals: { i32: 0, v128: 0 }, body }, memoryBytes);
+  return encodeModule({ parameters: 3, locals: 0, body }, { pages, isShared: false });
 }

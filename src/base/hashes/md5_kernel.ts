@@ -15,16 +15,12 @@ import {
   whileLoop,
 } from "./wasm_code.ts";
 
-/** The layout of the kernel's memory, in bytes. */
-export const MD5_LAYOUT = {
+export const MD5_KERNEL = {
   lanes: 4,
   /** The offset of the state: word A of every lane, followed by B, C and D. */
   state: 0,
-  /** The offset of the first lane's input blocks. */
-  input: 4096,
-  /** The stride between the lanes' inputs. A power of two would cause CPU cache conflicts. */
-  laneBytes: 8192 + 64,
-  inputBytesMax: 8192,
+  /** The most input per lane and call. An unused lane reads this much from address 0. */
+  passBytesMax: 128 * 1024,
 } as const;
 
 /** The offset of the per-step constants, which are repeated for every lane. */
@@ -36,18 +32,19 @@ const STEPS = 64;
 /** The rotation amounts for each of the four rounds. */
 const ROTATIONS = [[7, 12, 17, 22], [5, 9, 14, 20], [4, 11, 16, 23], [6, 10, 15, 21]] as const;
 
-// The indexes of the WebAssembly locals: the parameter, the offset of the current block, the state
-// words A to D, and the temporaries.
+// The indexes of the WebAssembly locals: the parameters, the state words A to D, and the
+// temporaries.
 const BLOCKS = 0;
-const TAKEN = 1;
-const SUMS = 2;
+const ADDRESSES = 1;
+const SUMS = ADDRESSES + MD5_KERNEL.lanes;
 const FREE = SUMS + 4;
 
 /**
- * Builds a module whose `run(blocks)` hashes that many blocks of each lane into the lane's state.
+ * Builds a module for a shared memory of `pages` pages. Its `run(blocks, ...addresses)` hashes that
+ * many blocks at each address into the state of the corresponding lane.
  */
-export function md5Module(): Uint8Array<ArrayBuffer> {
-  const { input, laneBytes, lanes, state } = MD5_LAYOUT;
+export function md5Module(pages: number): Uint8Array<ArrayBuffer> {
+  const { lanes, state } = MD5_KERNEL;
   const body = [
     repeat(4, (sum) => setLocal(SUMS + sum, loadAt(state + 16 * sum))),
     whileLoop(getLocal(BLOCKS), [
@@ -57,13 +54,17 @@ export function md5Module(): Uint8Array<ArrayBuffer> {
         setLocal(SUMS + sum, v128.add(getLocal(SUMS + sum), loadAt(state + 16 * sum))),
         storeAt(state + 16 * sum, getLocal(SUMS + sum)),
       ]),
-      setLocal(TAKEN, i32.add(getLocal(TAKEN), i32.const(BLOCK_BYTES))),
-      setLocal(BLOCKS, i32.sub(getLocal(BLOCKS), i32.const(1))),
+      repeat(lanes, (lane) => addTo(ADDRESSES + lane, BLOCK_BYTES)),
+      addTo(BLOCKS, -1),
     ]),
   ];
-  const locals = { i32: 1, v128: FREE - SUMS + 8 };
+  const run = { parameters: SUMS, locals: FREE - SUMS + 8, body };
   const constants = { at: CONSTANTS, bytes: new Uint8Array(stepConstants().buffer) };
-  return encodeModule({ parameters: 1, locals, body }, input + lanes * laneBytes, [constants]);
+  return encodeModule(run, { pages, isShared: true }, [constants]);
+}
+
+function addTo(local: number, amount: number): Code {
+  return setLocal(local, i32.add(getLocal(local), i32.const(amount)));
 }
 
 function stepConstants(): Uint32Array<ArrayBuffer> {
@@ -79,16 +80,11 @@ function stepConstants(): Uint32Array<ArrayBuffer> {
  * lanes.
  */
 function loadWords(n: number): Code {
-  const { lanes, input, laneBytes } = MD5_LAYOUT;
   const vector = (index: number) => getLocal(FREE + index);
   const store = (word: number, a: number, b: number, bytes: readonly number[]) =>
     storeAt(WORDS + 16 * (4 * n + word), v128.shuffle(vector(a), vector(b), bytes));
   return [
-    repeat(
-      lanes,
-      (lane) =>
-        setLocal(FREE + lane, v128.load(getLocal(TAKEN), input + lane * laneBytes + 16 * n)),
-    ),
+    repeat(4, (lane) => setLocal(FREE + lane, v128.load(getLocal(ADDRESSES + lane), 16 * n))),
     setLocal(FREE + 4, v128.shuffle(vector(0), vector(1), bytesOfWords(0, 4, 1, 5))),
     setLocal(FREE + 5, v128.shuffle(vector(2), vector(3), bytesOfWords(0, 4, 1, 5))),
     setLocal(FREE + 6, v128.shuffle(vector(0), vector(1), bytesOfWords(2, 6, 3, 7))),

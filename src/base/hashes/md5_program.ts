@@ -1,124 +1,84 @@
-/**
- * The code of the MD5 worker. It hashes up to four bodies together, which takes as long as hashing
- * one.
- */
+/** The code of the MD5 worker, which hashes the rings of several bodies together. */
 
-import type { MD5_LAYOUT } from "./md5_kernel.ts";
+import type { MD5_KERNEL } from "./md5_kernel.ts";
+import type { MD5_WORDS, SLOT_WORDS } from "./md5_memory.ts";
 
-/** The next segment of a body. */
-export interface Md5Piece {
-  readonly body: number;
-  /**
-   * A view of shared memory, or undefined if the body was aborted. The length of every piece except
-   * the last is a multiple of 64 bytes.
-   */
-  readonly bytes?: Uint8Array;
-  readonly isFirst: boolean;
-  readonly isLast: boolean;
-}
-
-/**
- * The worker's response to a piece: the hex hash for the last piece of a body, and "" for earlier
- * pieces. It is null if the worker has restarted since the body's first piece.
- */
-export type Md5Answer = string | null;
-
+/** The only message that the worker receives. */
 export interface Md5Start {
+  readonly memory: WebAssembly.Memory;
   readonly module: Uint8Array<ArrayBuffer>;
-  readonly places: typeof MD5_LAYOUT;
-}
-
-/** The part of a worker's global scope that this program uses. */
-interface WorkerScope {
-  onmessage: ((event: MessageEvent<readonly Md5Piece[]>) => void) | null;
-  postMessage(answers: readonly Md5Answer[]): void;
+  readonly kernel: typeof MD5_KERNEL;
+  readonly shared: typeof MD5_WORDS;
+  readonly slot: typeof SLOT_WORDS;
 }
 
 /**
- * Runs in the worker. The function is sent as source text, so it must not refer to anything outside
- * itself.
+ * Runs in the worker until it is stopped. The function is sent as source text, so it must not refer
+ * to anything outside itself.
  */
-export function runMd5Program(scope: WorkerScope, { module, places }: Md5Start): void {
-  interface Message {
-    /** The MD5 state words A to D. */
-    readonly state: Uint32Array;
-    size: number;
-    /** The input that is waiting to be hashed, in whole blocks. */
-    readonly pieces: Uint8Array[];
+export function runMd5Program({ memory, module, kernel, shared, slot }: Md5Start): void {
+  /** A ring with pending bytes, and the amount by which they exceed its target. */
+  interface Ring {
+    readonly control: Int32Array;
+    readonly pending: number;
+    readonly excess: number;
   }
-  const { lanes, input, laneBytes, inputBytesMax } = places;
-  const { exports } = new WebAssembly.Instance(new WebAssembly.Module(module));
-  const run = exports.run as (blocks: number) => void;
-  const { buffer } = exports.memory as WebAssembly.Memory;
-  const memory = new Uint8Array(buffer);
-  const states = new Uint32Array(buffer, places.state, 4 * lanes);
-  const messages = new Map<number, Message>();
+  const { exports } = new WebAssembly.Instance(new WebAssembly.Module(module), { env: { memory } });
+  const run = exports.run as (blocks: number, ...addresses: number[]) => void;
+  const words = new Int32Array(memory.buffer);
+  const controls = Array.from(
+    { length: shared.slotCount },
+    (_, index) => words.subarray(shared.slots + index * shared.wordsPerSlot),
+  );
+  const { load } = Atomics;
 
-  scope.onmessage = ({ data: pieces }) => {
-    const begun = pieces.map(take);
-    hashAll([...new Set(begun)].filter((message) => message !== undefined));
-    scope.postMessage(pieces.map(({ isLast }, index) => {
-      const message = begun[index];
-      return message === undefined ? null : isLast ? toHex(message.state) : "";
-    }));
-  };
+  for (;;) {
+    const signal = load(words, shared.signal);
+    if (load(words, shared.isStopped) === 1) return;
+    const rings = chooseRings();
+    if (rings.some(({ excess }) => excess > 0)) hashSome(rings);
+    else Atomics.wait(words, shared.signal, signal);
+  }
 
-  function take({ body, bytes, isFirst, isLast }: Md5Piece): Message | undefined {
-    if (isFirst) {
-      const state = Uint32Array.of(0x67452301, 0xefcdab89, 0x98badcfe, 0x10325476);
-      messages.set(body, { state, size: 0, pieces: [] });
+  /** Returns the most urgent rings, at most one per lane. */
+  function chooseRings(): Ring[] {
+    const rings: Ring[] = [];
+    for (const control of controls) {
+      const pending = load(control, slot.pending);
+      if (pending < 64) continue; // `markStopped` can leave less than a block.
+      rings.push({ control, pending, excess: pending - load(control, slot.target) });
     }
-    const message = messages.get(body);
-    if (isLast) messages.delete(body);
-    if (message === undefined || bytes === undefined) return message;
-    message.size += bytes.length;
-    const whole = bytes.length - bytes.length % 64;
-    message.pieces.push(bytes.subarray(0, whole));
-    if (isLast) message.pieces.push(pad(bytes.subarray(whole), message.size));
-    return message;
+    return rings.sort((a, b) => b.excess - a.excess).slice(0, kernel.lanes);
   }
 
-  /** Returns the remaining bytes with MD5's padding: a 1 bit, zeros, and the length in bits. */
-  function pad(rest: Uint8Array, size: number): Uint8Array {
-    const padded = new Uint8Array(rest.length < 56 ? 64 : 128);
-    padded.set(rest);
-    padded[rest.length] = 0x80;
-    const bits = new DataView(padded.buffer, padded.length - 8);
-    bits.setBigUint64(0, 8n * BigInt(size), true);
-    return padded;
-  }
-
-  /** Hashes the messages round-robin, which keeps as many lanes as possible busy until the end. */
-  function hashAll(waiting: Message[]): void {
-    for (;;) {
-      const next = waiting.splice(0, lanes).filter(hasBytes);
-      if (next.length > 0) hashSome(next);
-      else if (waiting.length === 0) return;
-      waiting.push(...next);
-    }
-  }
-
-  function hasBytes({ pieces }: Message): boolean {
-    while (pieces[0]?.length === 0) pieces.shift();
-    return pieces.length > 0;
-  }
-
-  function hashSome(next: readonly Message[]): void {
-    const sizes = next.map(({ pieces: [piece] }) => piece?.length ?? 0);
-    const size = Math.min(inputBytesMax, ...sizes);
-    next.forEach(({ state, pieces }, lane) => {
-      const [piece = memory] = pieces;
-      memory.set(piece.subarray(0, size), input + lane * laneBytes);
-      pieces[0] = piece.subarray(size);
-      for (let word = 0; word < 4; word++) states[word * lanes + lane] = state[word] ?? 0;
+  /** Hashes the same number of bytes of each ring. */
+  function hashSome(rings: readonly Ring[]): void {
+    const cursors = rings.map(({ control }) => load(control, slot.cursor));
+    const contiguous = rings.map(({ control, pending }) =>
+      Math.min(pending, load(control, slot.end) - load(control, slot.cursor))
+    );
+    const size = Math.min(kernel.passBytesMax, ...contiguous);
+    const stateAt = (lane: number, word: number) => kernel.state / 4 + word * kernel.lanes + lane;
+    rings.forEach(({ control }, lane) => {
+      for (let word = 0; word < 4; word++) {
+        words[stateAt(lane, word)] = load(control, slot.state + word);
+      }
     });
-    run(size / 64);
-    next.forEach(({ state }, lane) => {
-      for (let word = 0; word < 4; word++) state[word] = states[word * lanes + lane] ?? 0;
+    // The lanes without a ring get address 0, and their results are ignored.
+    run(size / 64, ...cursors);
+    rings.forEach(({ control }, lane) => {
+      for (let word = 0; word < 4; word++) {
+        control[slot.state + word] = load(words, stateAt(lane, word));
+      }
+      advance(control, size);
     });
   }
 
-  function toHex({ buffer }: Uint32Array): string {
-    return new Uint8Array(buffer).toHex();
+  /** Frees `size` bytes of a ring, and wakes its owner if the target is reached. */
+  function advance(control: Int32Array, size: number): void {
+    const cursor = load(control, slot.cursor) + size;
+    control[slot.cursor] = cursor === load(control, slot.end) ? load(control, slot.start) : cursor;
+    const pending = Atomics.sub(control, slot.pending, size) - size;
+    if (pending <= load(control, slot.target)) Atomics.notify(control, slot.pending);
   }
 }

@@ -12,11 +12,8 @@ export type Code = number | readonly Code[];
 export interface WasmFunction {
   /** The number of parameters, all of type i32. */
   readonly parameters: number;
-  /**
-   * The number of locals of each type. Their indexes follow the parameters, with the i32 locals
-   * first.
-   */
-  readonly locals: { readonly i32: number; readonly v128: number };
+  /** The number of locals, all of type v128. Their indexes follow the parameters. */
+  readonly locals: number;
   readonly body: Code;
 }
 
@@ -26,7 +23,7 @@ export interface WasmData {
   readonly bytes: Uint8Array;
 }
 
-const PAGE_BYTES = 65_536;
+export const PAGE_BYTES = 65_536;
 
 export const getLocal = (index: number): Code => [0x20, unsigned(index)];
 export const setLocal = (index: number, value: Code): Code => [value, 0x21, unsigned(index)];
@@ -35,7 +32,6 @@ export const i32 = {
   const: (value: number): Code => [0x41, signed(value)],
   isBelow: binary(0x49),
   add: binary(0x6a),
-  sub: binary(0x6b),
 };
 
 /** SIMD instructions on vectors of 16 bytes or four 32-bit words. */
@@ -70,21 +66,23 @@ export function whileLoop(condition: Code, body: Code): Code {
 }
 
 /**
- * Encodes a module that exports the function as `run` and at least `memoryBytes` bytes as `memory`.
+ * Encodes a module that exports the function as `run`. It imports `env.memory`, which must have
+ * exactly `memory.pages` pages.
  */
 export function encodeModule(
   run: WasmFunction,
-  memoryBytes: number,
+  memory: { readonly pages: number; readonly isShared: boolean },
   data: readonly WasmData[] = [],
 ): Uint8Array<ArrayBuffer> {
   const { parameters, locals, body } = run;
-  const declared = vector([[unsigned(locals.i32), I32], [unsigned(locals.v128), V128]]);
+  const declared = vector([[unsigned(locals), V128]]);
+  const limits = [memory.isShared ? 3 : 1, unsigned(memory.pages), unsigned(memory.pages)];
   return Uint8Array.from(flatten([
     [0x00, 0x61, 0x73, 0x6d, 1, 0, 0, 0],
     section(1, [[0x60, vector(Array(parameters).fill(I32)), 0]]),
+    section(2, [[name("env"), name("memory"), 2, limits]]),
     section(3, [0]),
-    section(5, [[0, unsigned(Math.ceil(memoryBytes / PAGE_BYTES))]]),
-    section(7, [[name("run"), 0, 0], [name("memory"), 2, 0]]),
+    section(7, [[name("run"), 0, 0]]),
     section(10, [sized([declared, body, 0x0b])]),
     section(11, data.map(({ at, bytes }) => [0, i32.const(at), 0x0b, vector([...bytes])])),
   ]));

@@ -4,8 +4,8 @@
  */
 
 import { blake3Hex } from "../../base/hashes/blake3.ts";
-import type { BodyMd5 } from "../../base/hashes/md5_buffer.ts";
-import { type Md5Thread, openBodyMd5 } from "../../base/hashes/md5_thread.ts";
+import { type BodyMd5, openBodyMd5 } from "../../base/hashes/body_md5.ts";
+import type { Md5Thread } from "../../base/hashes/md5_thread.ts";
 import type { Semaphore } from "../../base/async/semaphore.ts";
 import { S3Error } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
@@ -84,7 +84,7 @@ class BodyIntake {
 
   constructor(options: BodyIntakeOptions, blockBytes: number, sizeHint: number | undefined) {
     this.#options = options;
-    this.#md5 = openBodyMd5(options.md5Thread, sizeHint);
+    this.#md5 = openBodyMd5(options.md5Thread?.share(sizeHint), sizeHint);
     this.#sizeHint = sizeHint;
     this.#blockBytes = blockBytes;
     this.#heldSince = options.timers.elapsed();
@@ -106,7 +106,6 @@ class BodyIntake {
   }
 
   async end(): Promise<Intake> {
-    this.#md5.end();
     if (this.#blocks.length === 0 && this.#size < this.#options.inlineBytes) {
       const inline = this.#size === 0 ? undefined : this.#takeBuffer();
       const digest = await this.#digest();

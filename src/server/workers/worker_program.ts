@@ -119,8 +119,6 @@ async function openStore(
   if (sharing === undefined) return undefined;
   return await (await findDeploymentKind(config)).openForWorker?.(config, sharing, {
     openPlace: (target) => channel.call("openPlace", target),
-    hashPiece: (piece) => channel.call("hashPiece", piece),
-    flushHash: (body) => channel.notify("flushHash", body),
     closePlace: (target, at) => channel.call("closePlace", target, at),
     put: (request) => channel.call("put", request),
     putPart: (request) => channel.call("putPart", request),

@@ -5,7 +5,7 @@
 
 import { allSettled } from "../../base/async/concurrency.ts";
 import { S3Error } from "../../base/errors.ts";
-import type { Md5Thread } from "../../base/hashes/md5_thread.ts";
+import { openBodyMd5 } from "../../base/hashes/body_md5.ts";
 import { LIMITS } from "../../base/limits.ts";
 import { BlobGone, type Blobs, type BlobTarget } from "../../store/blobs.ts";
 import { ObjectDamaged } from "../../store/maintenance/damaged_objects.ts";
@@ -62,8 +62,8 @@ export interface BodyPlace {
   readonly place: PartPlace;
   /** The modification time to set on the file. */
   readonly mtime: number;
-  /** The id returned by `Md5Thread.newBody`. */
-  readonly md5Body: number;
+  /** The result of `Md5Thread.share`. */
+  readonly md5Memory?: SharedArrayBuffer | undefined;
 }
 
 /** Converts a received file to a blob. */
@@ -93,17 +93,12 @@ export class FileBlobs implements Blobs<FileBlob> {
     }
     await this.#prepare(target);
     if (target.part !== undefined) return await this.#writePart(target, target.part, body);
-    const options = this.#receiveOptions(target.bucket);
+    const options = this.#receiveOptions(target);
     const received = await receiveBody(body, { ...options, bytesMax: LIMITS.inlineBodyBytesMax });
     const blob: FileBlob = received.kind === "bytes"
       ? received
       : { kind: "temp", temp: received.temp, mtime: options.mtime };
     return { blob, digest: received.digest };
-  }
-
-  /** The MD5 thread, for hashing the bodies that workers receive. */
-  get md5(): Pick<Md5Thread, "ask" | "flush"> {
-    return this.#context.md5Thread;
   }
 
   /**
@@ -114,10 +109,11 @@ export class FileBlobs implements Blobs<FileBlob> {
     await this.#prepare(target);
     const { temps, partFiles, md5Thread, clock } = this.#context;
     const { bucket, part, sizeHint } = target;
+    const md5Memory = md5Thread.share(sizeHint);
     const place = part === undefined
       ? { temp: temps.newName(bucket), ...WHOLE_FILE }
       : partFiles.take({ bucket, ...part }, sizeHint);
-    return { place, mtime: backdatedMtime(clock), md5Body: md5Thread.newBody() };
+    return { place, mtime: backdatedMtime(clock), md5Memory };
   }
 
   async copy(source: FileBlob, to: Target): Promise<FileBlob> {
@@ -216,7 +212,7 @@ export class FileBlobs implements Blobs<FileBlob> {
     const name = { bucket, ...part };
     const place = partFiles.take(name, sizeHint);
     try {
-      const options = { ...this.#receiveOptions(bucket), bytesMax: -1, place };
+      const options = { ...this.#receiveOptions({ bucket, sizeHint }), bytesMax: -1, place };
       const { digest } = await receiveBody(body, options);
       const row = { number: part.number, size: digest.size, temp: place.temp };
       return { blob: { kind: "part", row, held: { name, place } }, digest };
@@ -226,7 +222,7 @@ export class FileBlobs implements Blobs<FileBlob> {
     }
   }
 
-  #receiveOptions(bucket: string): Omit<ReceiveOptions, "bytesMax"> {
+  #receiveOptions({ bucket, sizeHint }: Omit<BlobTarget, "key">): Omit<ReceiveOptions, "bytesMax"> {
     const { temps, files, folders, md5Thread, isStrict, clock } = this.#context;
     const reserve = folders.reserveOf(bucket);
     return {
@@ -234,7 +230,7 @@ export class FileBlobs implements Blobs<FileBlob> {
       files,
       reserve,
       bucket,
-      md5Thread,
+      openMd5: () => openBodyMd5(md5Thread.share(sizeHint), sizeHint),
       mtime: backdatedMtime(clock),
       isSynced: isStrict,
     };

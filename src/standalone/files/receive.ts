@@ -3,7 +3,7 @@
  * file.
  */
 
-import { Md5Buffers } from "../../base/hashes/md5_buffer.ts";
+import type { BodyMd5 } from "../../base/hashes/body_md5.ts";
 import type { Body, BodyDigest } from "../../store/object_store.ts";
 import { Spool, type SpoolOptions } from "./spool.ts";
 import { forEachChunk } from "../../store/for_each_chunk.ts";
@@ -31,7 +31,7 @@ export async function receiveBody(body: Body, options: ReceiveOptions): Promise<
     return { kind: "bytes", ...body };
   }
   const receiver = new Receiver(
-    body instanceof HashedChunks ? { ...options, md5Thread: knownMd5(body.md5) } : options,
+    body instanceof HashedChunks ? { ...options, openMd5: () => knownMd5(body.md5) } : options,
   );
   try {
     await forEachChunk(body, (chunk) => receiver.take(chunk), () => !receiver.holds);
@@ -42,11 +42,8 @@ export async function receiveBody(body: Body, options: ReceiveOptions): Promise<
   }
 }
 
-const KNOWN_MD5_BUFFERS = new Md5Buffers();
-
-/** Replaces the MD5 worker for a body whose hash is known. The spool still needs its buffer. */
-function knownMd5(md5: string): SpoolOptions["md5Thread"] {
-  return { open: () => KNOWN_MD5_BUFFERS.open({ ask: () => Promise.resolve(md5), flush() {} }) };
+function knownMd5(md5: string): BodyMd5 {
+  return { take: () => Promise.resolve(), digest: () => Promise.resolve(md5), [Symbol.dispose]() {} };
 }
 
 class Receiver {

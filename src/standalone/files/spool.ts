@@ -3,8 +3,7 @@
 import { S3Error } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
 import type { Files, OpenFile } from "../../base/disk/files.ts";
-import type { Md5Buffer } from "../../base/hashes/md5_buffer.ts";
-import type { Md5Thread } from "../../base/hashes/md5_thread.ts";
+import type { BodyMd5 } from "../../base/hashes/body_md5.ts";
 import { type PartPlace, WHOLE_FILE } from "./part_places.ts";
 import type { DiskReserve } from "../../base/disk/disk_reserve.ts";
 import type { TempFiles } from "./temp_files.ts";
@@ -15,7 +14,7 @@ export interface SpoolOptions {
   readonly reserve: DiskReserve;
   /** The target bucket, which determines the temp directory. */
   readonly bucket: string;
-  readonly md5Thread: Pick<Md5Thread, "open">;
+  readonly openMd5: () => BodyMd5;
   /** Whether `end` syncs the file. */
   readonly isSynced: boolean;
   /** The modification time to set on the file. */
@@ -39,7 +38,10 @@ export class Spool {
   readonly #options: SpoolOptions;
   readonly #place: PartPlace;
   readonly #opening: Promise<OpenFile>;
-  readonly #md5: Md5Buffer;
+  readonly #md5: BodyMd5;
+  /** A ring buffer. Each half is written to the file while the other half is being filled. */
+  readonly #ring: Uint8Array;
+  #size = 0;
   #written = 0;
   #syncedTo = 0;
   #isSyncing = false;
@@ -47,24 +49,32 @@ export class Spool {
   #writing: Promise<void> = Promise.resolve();
 
   constructor(options: SpoolOptions) {
-    const { temps, files, md5Thread, bucket } = options;
+    const { temps, files, openMd5, bucket } = options;
     const place = options.place ?? { temp: temps.newName(bucket), ...WHOLE_FILE };
     this.#options = options;
     this.#place = place;
+    this.#md5 = openMd5();
+    this.#ring = this.#md5.ring ?? new Uint8Array(LIMITS.spoolBufferBytes);
     this.#opening = openAt(files, temps.path(place.temp), place);
     this.#opening.catch(() => {});
-    this.#md5 = md5Thread.open(place.isShared); // Parts have at least 5 MiB, except the last.
   }
 
   /** Copies the chunk, so the caller may reuse its buffer. Throws StorageFull. */
   async take(chunk: Uint8Array): Promise<void> {
-    await this.#md5.take(chunk, () => this.#writeHalf());
+    const halfBytes = this.#ring.length / 2;
+    for (let rest = chunk; rest.length > 0;) {
+      const piece = rest.subarray(0, halfBytes - this.#size % halfBytes);
+      await this.#md5.take(piece);
+      if (this.#md5.ring === undefined) this.#ring.set(piece, this.#size % this.#ring.length);
+      this.#size += piece.length;
+      if (this.#size % halfBytes === 0) await this.#write();
+      rest = rest.subarray(piece.length);
+    }
   }
 
   async end(): Promise<Spooled> {
     const { temps, isSynced, mtime } = this.#options;
     const file = await this.#opening;
-    this.#md5.end();
     await this.#write();
     await this.#writing;
     await this.#syncing;
@@ -72,7 +82,7 @@ export class Spool {
     if (isSynced) await Promise.all([file.sync(), temps.syncFolder(this.#place.temp)]);
     const md5 = await this.#md5.digest();
     file.close();
-    this.#md5[Symbol.dispose]();
+    this.#releaseBuffers();
     return { temp: this.#place.temp, md5 };
   }
 
@@ -82,18 +92,21 @@ export class Spool {
     await this.#syncing.catch(() => {});
     const file = await this.#opening.catch(() => undefined);
     file?.close();
-    this.#md5[Symbol.dispose]();
+    this.#releaseBuffers();
     if (!this.#place.isShared) await this.#options.temps.discard([this.#place.temp]);
   }
 
-  /** Writes each half of the MD5 buffer while the other half is being filled. */
-  async #writeHalf(): Promise<void> {
-    if (this.#md5.size - this.#written === this.#md5.halfBytes) await this.#write();
+  #releaseBuffers(): void {
+    this.#md5[Symbol.dispose]();
+    // Frees a private ring now, because it is probably too old for a minor garbage collection.
+    const { buffer } = this.#ring;
+    if (buffer instanceof ArrayBuffer && !buffer.detached) buffer.transfer(0);
   }
 
   /** Waits for the previous write, then starts writing the buffered bytes. */
   async #write(): Promise<void> {
-    const bytes = this.#md5.last(this.#md5.size - this.#written);
+    const start = this.#written % this.#ring.length;
+    const bytes = this.#ring.subarray(start, start + this.#size - this.#written);
     const file = await this.#opening;
     await this.#writing;
     if (bytes.length === 0) return;

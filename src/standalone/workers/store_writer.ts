@@ -1,8 +1,7 @@
 /** The main thread's service that commits writes on behalf of workers. */
 
-import type { Md5Piece } from "../../base/hashes/md5_program.ts";
 import type { BlobTarget } from "../../store/blobs.ts";
-import { type BodyPlace, FileBlobs, receivedBlob } from "../files/file_blobs.ts";
+import { type BodyPlace, type FileBlobs, receivedBlob } from "../files/file_blobs.ts";
 import { ReceivedFile } from "../files/received_file.ts";
 import { HashedBody } from "../../store/hashed_body.ts";
 import type * as api from "../../store/object_store.ts";
@@ -11,10 +10,6 @@ import type * as api from "../../store/object_store.ts";
 export interface StoreWriter {
   /** See `FileBlobs.openPlace`. */
   openPlace(target: BlobTarget): Promise<BodyPlace>;
-  /** Forwards to `Md5Thread.ask`, so that the bodies of all workers are hashed together. */
-  hashPiece(piece: Md5Piece): Promise<string>;
-  /** See `Md5Thread.flush`. */
-  flushHash(body: number): void;
   /** Releases the destination of a body that was not received completely. */
   closePlace(target: BlobTarget, at: BodyPlace): Promise<void>;
   put(request: Whole<api.PutRequest>): Promise<api.ObjectInfo>;
@@ -55,8 +50,6 @@ export function storeWriter(store: api.ObjectStore, blobs: FileBlobs): StoreWrit
   };
   return {
     openPlace: (target) => blobs.openPlace(target),
-    hashPiece: (piece) => blobs.md5.ask(piece),
-    flushHash: (body) => blobs.md5.flush(body),
     closePlace: discard,
     put: ({ sealed, ...request }) =>
       write(

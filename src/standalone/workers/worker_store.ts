@@ -3,7 +3,7 @@
  * main thread commits every change and handles files that were modified externally.
  */
 
-import { Md5Buffers } from "../../base/hashes/md5_buffer.ts";
+import { openBodyMd5 } from "../../base/hashes/body_md5.ts";
 import { LIMITS } from "../../base/limits.ts";
 import type { Blobs, BlobTarget } from "../../store/blobs.ts";
 import { type FileBlob, FileBlobs } from "../files/file_blobs.ts";
@@ -73,22 +73,15 @@ function createReceiver(
   { temps, files, folders, isStrict }: FileStoreContext,
   writer: StoreWriter,
 ) {
-  const md5Buffers = new Md5Buffers();
   return async (target: BlobTarget, body: api.Body) => {
-    const at = await writer.openPlace(target);
-    const md5Thread = {
-      open: (isLong?: boolean) =>
-        md5Buffers.open({
-          ask: (piece) => writer.hashPiece({ body: at.md5Body, ...piece }),
-          flush: () => writer.flushHash(at.md5Body),
-        }, isLong),
-    };
+    const { md5Memory, ...at } = await writer.openPlace(target);
+    const openMd5 = () => openBodyMd5(md5Memory, target.sizeHint);
     const { bucket } = target;
     // The temp name reveals whether the bucket is a mount point (see `TempFiles.newName`).
     if (at.place.temp.includes("/")) temps.mounts.add(bucket);
     else temps.mounts.delete(bucket);
     const reserve = folders.reserveOf(bucket);
-    const options = { temps, files, reserve, md5Thread, bucket, isSynced: isStrict, bytesMax: -1 };
+    const options = { temps, files, reserve, openMd5, bucket, isSynced: isStrict, bytesMax: -1 };
     try {
       const { digest } = await receiveBody(body, { ...options, ...at });
       return { body: at, digest };

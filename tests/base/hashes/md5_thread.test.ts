@@ -1,26 +1,32 @@
-import { assert, assertEquals, assertRejects } from "@std/assert";
-import { isShortage } from "../../../src/base/http/descriptor_shortage.ts";
-import { LIMITS } from "../../../src/base/limits.ts";
-import type { Md5Buffer } from "../../../src/base/hashes/md5_buffer.ts";
+import { assert, assertEquals, assertNotStrictEquals, assertRejects } from "@std/assert";
+import { type BodyMd5, openBodyMd5 } from "../../../src/base/hashes/body_md5.ts";
 import { Md5Thread } from "../../../src/base/hashes/md5_thread.ts";
+import { LIMITS } from "../../../src/base/limits.ts";
 import { md5, patternBytes } from "../../support/bytes.ts";
 import { useMemoryBudget } from "../../support/memory_budget.ts";
 import { withSeed } from "../../support/seed.ts";
 
-const PIECE = LIMITS.md5PieceBytes;
-const SIZES = [0, 1, 55, 56, 64, PIECE - 1, PIECE, PIECE + 1, 4 * PIECE, 4 * PIECE + 1, 9 * PIECE];
+const RING = LIMITS.md5SlotBytes;
+const [WIDEST, WIDE] = LIMITS.md5WideRings;
+const LONG = WIDEST.slots * RING + 1;
 
-async function fill(buffer: Md5Buffer, bytes: Uint8Array, chunkSize: () => number): Promise<void> {
+function open(thread: Md5Thread, sizeHint = RING) {
+  return openBodyMd5(thread.share(sizeHint), sizeHint);
+}
+
+async function fill(body: BodyMd5, bytes: Uint8Array, chunkSize: () => number) {
   for (let at = 0; at < bytes.length;) {
     const size = chunkSize();
-    await buffer.take(bytes.subarray(at, at + size));
+    // A copy starts at an aligned address, as the chunks of a request do.
+    await body.take(bytes.slice(at, at + size));
     at += size;
   }
 }
 
-async function digestOf(buffer: Md5Buffer): Promise<string> {
-  buffer.end();
-  return await buffer.digest();
+async function assertHashes(body: BodyMd5, size: number, chunkSize = 65_536) {
+  const bytes = patternBytes(size, size);
+  await fill(body, bytes, () => chunkSize);
+  assertEquals(await body.digest(), md5(bytes), `of ${size} bytes`);
 }
 
 /** Runs a test and passes it a live list of the workers that it starts. */
@@ -40,123 +46,128 @@ async function withWorkers(test: (workers: readonly Worker[]) => Promise<void>):
   }
 }
 
-Deno.test("MD5 is correct for bodies that end at any offset in a buffer", async () => {
+Deno.test("MD5 is correct for bodies that end at any offset in a block or a ring", async () => {
   using thread = new Md5Thread();
-  for (const size of SIZES) {
-    const bytes = patternBytes(size, size);
-    using buffer = thread.open();
-    await fill(buffer, bytes, () => 65_536);
-    assertEquals(await digestOf(buffer), md5(bytes), `of ${size} bytes`);
+  for (const size of [0, 1, 55, 56, 63, 64, RING - 9, RING - 8, RING, RING + 1, 2 * RING - 1]) {
+    for (const chunkSize of [65_483, 3 * RING]) {
+      using body = open(thread);
+      assert(body.ring !== undefined);
+      await assertHashes(body, size, chunkSize);
+    }
   }
 });
 
 Deno.test("MD5 of many concurrent bodies, some of which are aborted", () =>
   withSeed(import.meta.url, async (random) => {
     using thread = new Md5Thread();
+    const source = patternBytes(5 * RING);
     const sendSome = async () => {
-      for (let round = 0; round < 5; round++) {
-        const bytes = patternBytes(random.below(8 * PIECE), random.below(1000));
-        const isWhole = !random.oneIn(3);
-        const sent = isWhole ? bytes : bytes.subarray(0, random.below(bytes.length + 1));
-        using buffer = thread.open(random.oneIn(2));
-        await fill(buffer, sent, () => 1 + random.below(100_000));
-        if (isWhole) assertEquals(await digestOf(buffer), md5(bytes));
+      for (let round = 0; round < 3; round++) {
+        const bytes = source.subarray(random.below(source.length));
+        using body = open(thread, random.oneIn(3) ? LONG : RING);
+        await fill(body, bytes, () => 1 + random.below(100_000));
+        if (!random.oneIn(3)) assertEquals(await body.digest(), md5(bytes));
       }
     };
-    await Promise.all(Array.from({ length: LIMITS.md5BufferPoolMax + 8 }, sendSome));
+    await Promise.all(Array.from({ length: 24 }, sendSome));
   }));
 
-Deno.test("the worker starts for a body longer than one piece, or for the ninth body", async () => {
-  const bytes = patternBytes(PIECE);
-  const hash = async (thread: Md5Thread) => {
-    using buffer = thread.open();
-    await fill(buffer, bytes, () => PIECE);
-    assertEquals(await digestOf(buffer), md5(bytes));
-  };
-  await withWorkers(async (workers) => {
-    using thread = new Md5Thread();
-    for (let body = 1; body <= 8; body++) await hash(thread);
-    assertEquals(workers.length, 0);
-    await hash(thread);
-    assertEquals(workers.length, 1);
-  });
-  await withWorkers(async (workers) => {
-    using thread = new Md5Thread();
-    using long = thread.open();
-    const bytes = patternBytes(PIECE + 1);
-    await long.take(bytes);
-    assertEquals(await digestOf(long), md5(bytes));
-    assertEquals(workers.length, 1);
-  });
-});
-
-Deno.test("a few long bodies get wide rings, which overlap no other ring", async () => {
+Deno.test("long bodies get ever narrower rings and then none, and no rings overlap", async () => {
   using thread = new Md5Thread();
-  const buffers = Array.from({ length: LIMITS.md5WideRingsMax + 3 }, (_, n) => thread.open(n > 0));
-  const wide = buffers.filter(({ halfBytes }) => halfBytes > 2 * PIECE);
-  assertEquals(wide.length, LIMITS.md5WideRingsMax);
-  await Promise.all(buffers.map(async (opened, n) => {
-    using buffer = opened;
-    const bytes = patternBytes(17 * PIECE + n, n);
-    await fill(buffer, bytes, () => 100_000);
-    assertEquals(await digestOf(buffer), md5(bytes));
-  }));
-  using next = thread.open(true);
-  assertEquals(next.halfBytes, wide[0]?.halfBytes);
+  const bodies = Array.from({ length: LIMITS.md5Slots }, () => open(thread, LONG));
+  const rings = bodies.flatMap(({ ring }) => ring === undefined ? [] : [ring]);
+  assertEquals([...new Set(rings.map(({ length }) => length / RING))], [
+    WIDEST.slots,
+    WIDE.slots,
+    1,
+  ]);
+  const start = rings[0]!.byteOffset;
+  let end = start;
+  for (const { byteOffset, length } of rings) {
+    assertEquals(byteOffset, end);
+    end += length;
+  }
+  assertEquals(end - start, LIMITS.md5Slots * RING);
+  for (const index of [0, rings.length - 1, rings.length]) await assertHashes(bodies[index]!, LONG);
+  for (const body of bodies) body[Symbol.dispose]();
 });
 
-Deno.test("with little memory, concurrent bodies are hashed without a worker", () =>
+Deno.test("a wide ring that overlaps a narrow one is skipped, and its slots stay free", () => {
+  using thread = new Md5Thread();
+  const first = open(thread);
+  using _second = open(thread);
+  const start = first.ring!.byteOffset;
+  first[Symbol.dispose]();
+  using wide = open(thread, LONG);
+  assertEquals(wide.ring?.byteOffset, start + WIDEST.slots * RING);
+  using narrow = open(thread);
+  assertEquals(narrow.ring?.byteOffset, start);
+});
+
+Deno.test("the ring of an aborted body is reused once the worker is finished with it", async () => {
+  using thread = new Md5Thread();
+  const aborted = open(thread);
+  await aborted.take(patternBytes(RING));
+  aborted[Symbol.dispose]();
+  for (let isReused = false; !isReused;) {
+    using body = open(thread);
+    await assertHashes(body, 1000);
+    isReused = body.ring?.byteOffset === aborted.ring?.byteOffset;
+    await new Promise((resolve) => setTimeout(resolve));
+  }
+});
+
+Deno.test("the worker is not started for a short body, or if memory is tight", () =>
   withWorkers(async (workers) => {
-    using _budget = useMemoryBudget(LIMITS.tightBudgetBytes);
     using thread = new Md5Thread();
-    await Promise.all(SIZES.map(async (size) => {
-      const bytes = patternBytes(size, size);
-      using buffer = thread.open();
-      await fill(buffer, bytes, () => 50_000);
-      assertEquals(await digestOf(buffer), md5(bytes), `of ${size} bytes`);
-    }));
+    await assertHashes(open(thread, LIMITS.md5InlineBytesMax), LIMITS.md5InlineBytesMax);
+    {
+      using _budget = useMemoryBudget(LIMITS.tightBudgetBytes);
+      await assertHashes(open(thread), RING);
+    }
     assertEquals(workers.length, 0);
+    thread.share(LIMITS.md5InlineBytesMax + 1);
+    assertEquals(workers.length, 1);
   }));
 
 Deno.test("a worker failure fails open bodies, and the next body starts a new worker", () =>
   withWorkers(async (workers) => {
     using thread = new Md5Thread();
-    using waiting = thread.open();
-    using begun = thread.open();
-    const bytes = new Uint8Array(PIECE + 1);
-    await Promise.all([waiting.take(bytes), begun.take(bytes)]);
-    const refused = assertRejects(() => digestOf(waiting), Error, "worker failed: out of memory");
+    using waiting = open(thread);
+    using begun = open(thread);
+    await begun.take(new Uint8Array(1000));
+    workers[0]?.terminate();
+    const refused = assertRejects(() => waiting.take(new Uint8Array(2 * RING)), Error, "stopped");
     workers[0]?.onerror?.(new ErrorEvent("error", { message: "out of memory" }));
     await refused;
-    await assertRejects(() => digestOf(begun), Error, "worker restarted");
-    using next = thread.open();
-    assertEquals(await digestOf(next), md5(new Uint8Array(0)));
+    await assertRejects(() => begun.digest(), Error, "worker stopped");
+    using next = open(thread);
+    assertNotStrictEquals(next.ring?.buffer, begun.ring?.buffer);
+    await assertHashes(next, 1000);
     assertEquals(workers.length, 2);
   }));
 
-Deno.test("a late body does not restart a disposed worker", async () => {
+Deno.test("disposal fails open bodies, and a late body does not restart the worker", async () => {
   const thread = new Md5Thread();
-  using late = thread.open();
-  await late.take(new Uint8Array(PIECE + 1));
+  using body = open(thread);
+  await body.take(new Uint8Array(1000));
   thread[Symbol.dispose]();
-  await assertRejects(() => digestOf(late), Error, "worker has stopped");
+  await assertRejects(() => body.digest(), Error, "worker stopped");
+  assertEquals(thread.share(undefined), undefined);
 });
 
-Deno.test("a failed worker start fails the current body but not later ones", async () => {
+Deno.test("a body is hashed inline while descriptors for the worker are lacking", async () => {
   using thread = new Md5Thread();
-  const bytes = patternBytes(2 * PIECE);
   const { openSync } = Deno;
   Deno.openSync = () => {
     throw Object.assign(new Error("no more"), { code: "EMFILE" });
   };
   try {
-    using buffer = thread.open();
-    await buffer.take(bytes);
-    assert(isShortage(await assertRejects(() => digestOf(buffer), Error, "cannot start")));
+    assertEquals(thread.share(undefined), undefined);
   } finally {
     Deno.openSync = openSync;
   }
-  using next = thread.open();
-  await next.take(bytes);
-  assertEquals(await digestOf(next), md5(bytes));
+  using next = open(thread);
+  assert(next.ring !== undefined);
+  await assertHashes(next, 1000);
 });

@@ -3,7 +3,7 @@
 import { openReader } from "../../../base/bytes.ts";
 import { S3Error } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
-import { bodyBufferBytes } from "../../../base/memory.ts";
+import { isMemoryTight } from "../../../base/memory.ts";
 import { systemTimers } from "../../../base/async/timers.ts";
 import type { ByteSource } from "./byte_cursor.ts";
 
@@ -18,7 +18,7 @@ export class TimedReader implements ByteSource, AsyncDisposable {
   readonly #reader: ReadableStreamDefaultReader<Uint8Array> | ReadableStreamBYOBReader;
   readonly #length: number | undefined;
   readonly #idleMsMax: number;
-  readonly #readBytes = bodyBufferBytes(LIMITS.bodyReadBufferBytes);
+  readonly #readBytes = isMemoryTight() ? LIMITS.tightReadBufferBytes : LIMITS.bodyReadBufferBytes;
   #cancelTick: () => void;
   /** The buffer for the next read. Reusing it reduces garbage collection. */
   #memory: ArrayBuffer | undefined;

@@ -1,0 +1,56 @@
+/** Computes the MD5 of a body while it is received, in the MD5 worker if that is available. */
+
+import { createHash, type Hash } from "node:crypto";
+import { LIMITS } from "../limits.ts";
+import { takeSlots } from "./md5_memory.ts";
+import { RingMd5 } from "./ring_md5.ts";
+
+/** The incremental MD5 of one body. Each call must finish before the next one starts. */
+export interface BodyMd5 extends Disposable {
+  /**
+   * The buffer into which `take` copies the body, if it copies at all. Byte n of the body is at
+   * index `n % ring.length` until `take` overwrites it, or until `digest` or disposal.
+   */
+  readonly ring?: Uint8Array;
+  /** Adds a chunk. The caller may reuse the chunk once the promise resolves. */
+  take(chunk: Uint8Array): Promise<void>;
+  /** Ends the body, and returns the hash in hex. */
+  digest(): Promise<string>;
+}
+
+/**
+ * Opens an MD5 on any thread. `memory` is the result of `Md5Thread.share`. Without it, or if all of
+ * its slots are in use, the body is hashed on the calling thread.
+ */
+export function openBodyMd5(
+  memory: SharedArrayBuffer | undefined,
+  sizeHint: number | undefined,
+): BodyMd5 {
+  if (memory === undefined) return new InlineMd5();
+  const words = new Int32Array(memory);
+  const fitting = LIMITS.md5WideRings.filter(({ slots }) =>
+    slots * LIMITS.md5SlotBytes < (sizeHint ?? Infinity)
+  );
+  for (const { slots, countMax } of [...fitting, { slots: 1, countMax: LIMITS.md5Slots }]) {
+    // The lowest free slots are taken, so that as little memory as possible becomes resident.
+    for (let first = 0; first < slots * countMax; first += slots) {
+      if (takeSlots(words, first, slots)) return new RingMd5(words, first, slots);
+    }
+  }
+  return new InlineMd5();
+}
+
+class InlineMd5 implements BodyMd5 {
+  readonly #hash: Hash = createHash("md5");
+
+  take(chunk: Uint8Array): Promise<void> {
+    this.#hash.update(chunk);
+    return Promise.resolve();
+  }
+
+  digest(): Promise<string> {
+    return Promise.resolve(this.#hash.digest("hex"));
+  }
+
+  [Symbol.dispose](): void {}
+}
