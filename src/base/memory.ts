@@ -39,3 +39,12 @@ export function scaleToBudget(usual: number): number {
 export function isMemoryTight(): boolean {
   return budgetBytes <= LIMITS.tightBudgetBytes;
 }
+
+/**
+ * Returns the size of every read of a large request body. Deno 2.9.6 (denoland/deno#36869) always
+ * takes as many bytes from a connection as its largest read so far. After a smaller read it buffers
+ * the excess without limit, and moves that excess in memory on every later read.
+ */
+export function bodyReadBytes(): number {
+  return isMemoryTight() ? LIMITS.tightReadBufferBytes : LIMITS.bodyReadBufferBytes;
+}

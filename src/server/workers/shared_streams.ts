@@ -1,8 +1,12 @@
 /** Byte streams that another thread pulls one chunk at a time. */
 
+import { openReader } from "../../base/bytes.ts";
+import { bodyReadBytes } from "../../base/memory.ts";
 import { Transfer } from "./channel.ts";
 
 export type ByteStream = ReadableStream<Uint8Array<ArrayBuffer>>;
+
+type Reader = ReturnType<typeof openReader>;
 
 /** The methods that the owner of the streams exposes to the reading thread. */
 export interface StreamMethods {
@@ -13,7 +17,7 @@ export interface StreamMethods {
 
 /** The streams that this thread shares. */
 export class SharedStreams {
-  readonly #streams = new Map<number, ByteStream | ReadableStreamDefaultReader>();
+  readonly #streams = new Map<number, ByteStream | Reader>();
   #lastId = 0;
 
   /**
@@ -35,7 +39,8 @@ export class SharedStreams {
 
   readonly methods: StreamMethods = {
     readStream: async (id) => {
-      const value = (await this.#readerOf(id)?.read())?.value;
+      const reader = this.#readerOf(id);
+      const value = reader && await readChunk(reader);
       // Checks after the read, because cancelling a stream resolves a pending read as if the stream
       // had ended normally.
       if (!this.#streams.has(id)) throw new Error("the request has ended before its body was read");
@@ -50,13 +55,22 @@ export class SharedStreams {
     },
   };
 
-  #readerOf(id: number): ReadableStreamDefaultReader | undefined {
+  #readerOf(id: number): Reader | undefined {
     const stream = this.#streams.get(id);
     if (!(stream instanceof ReadableStream)) return stream;
-    const reader = stream.getReader();
+    const reader = openReader(stream);
     this.#streams.set(id, reader);
     return reader;
   }
+}
+
+/** Reads the next chunk. Byte streams, such as request bodies, are read in `bodyReadBytes`. */
+async function readChunk(reader: Reader): Promise<Uint8Array<ArrayBuffer> | undefined> {
+  if (reader instanceof ReadableStreamDefaultReader) {
+    return (await reader.read()).value as Uint8Array<ArrayBuffer> | undefined;
+  }
+  const { done, value } = await reader.read(new Uint8Array(bodyReadBytes()));
+  return done ? undefined : new Uint8Array(value.buffer.transferToFixedLength(value.length));
 }
 
 /** Opens the other thread's stream with this id. */

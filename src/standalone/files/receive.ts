@@ -43,7 +43,11 @@ export async function receiveBody(body: Body, options: ReceiveOptions): Promise<
 }
 
 function knownMd5(md5: string): BodyMd5 {
-  return { take: () => Promise.resolve(), digest: () => Promise.resolve(md5), [Symbol.dispose]() {} };
+  return {
+    take: () => Promise.resolve(),
+    digest: () => Promise.resolve(md5),
+    [Symbol.dispose]() {},
+  };
 }
 
 class Receiver {

@@ -1,4 +1,5 @@
 import { assertEquals, assertRejects } from "@std/assert";
+import { LIMITS } from "../../../src/base/limits.ts";
 import {
   type ByteStream,
   openShared,
@@ -43,4 +44,25 @@ Deno.test("a pending read fails when its request ends", async () => {
   const read = streams.methods.readStream(id);
   streams.forget(id);
   await assertRejects(() => read, Error, "the request has ended");
+});
+
+Deno.test("a forwarded body is read in the same size as any other body on its connection", async () => {
+  for (const chunkBytes of [10, LIMITS.bodyReadBufferBytes]) {
+    const asked: number[] = [];
+    const streams = new SharedStreams();
+    const id = streams.share(
+      new ReadableStream({
+        type: "bytes",
+        autoAllocateChunkSize: 64 * 1024, // as in Deno 2.9.6
+        pull({ byobRequest }) {
+          asked.push(byobRequest!.view!.byteLength);
+          byobRequest!.respond(Math.min(chunkBytes, asked[0]!));
+        },
+      }),
+    );
+    const { value, buffers } = await streams.methods.readStream(id);
+    assertEquals(asked, [LIMITS.bodyReadBufferBytes]);
+    assertEquals([value?.length, buffers[0]?.byteLength], [chunkBytes, chunkBytes]);
+    streams.forget(id);
+  }
 });

@@ -3,7 +3,7 @@
 import { openReader } from "../../../base/bytes.ts";
 import { S3Error } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
-import { isMemoryTight } from "../../../base/memory.ts";
+import { bodyReadBytes } from "../../../base/memory.ts";
 import { systemTimers } from "../../../base/async/timers.ts";
 import type { ByteSource } from "./byte_cursor.ts";
 
@@ -18,7 +18,7 @@ export class TimedReader implements ByteSource, AsyncDisposable {
   readonly #reader: ReadableStreamDefaultReader<Uint8Array> | ReadableStreamBYOBReader;
   readonly #length: number | undefined;
   readonly #idleMsMax: number;
-  readonly #readBytes = isMemoryTight() ? LIMITS.tightReadBufferBytes : LIMITS.bodyReadBufferBytes;
+  readonly #readBytes = bodyReadBytes();
   #cancelTick: () => void;
   /** The buffer for the next read. Reusing it reduces garbage collection. */
   #memory: ArrayBuffer | undefined;
@@ -79,11 +79,7 @@ export class TimedReader implements ByteSource, AsyncDisposable {
     }
   }
 
-  /**
-   * Reads a large body with a constant buffer size. Deno 2.9.6 (denoland/deno#36869) always takes
-   * as many bytes from a connection as its largest read so far. After a smaller read it buffers the
-   * excess without limit, and moves that excess in memory on every later read.
-   */
+  /** Reads a large body with a constant buffer size, for the reason given at `bodyReadBytes`. */
   async #readInto(spare: Uint8Array | undefined): Promise<ReadableStreamReadResult<Uint8Array>> {
     if (this.#reader instanceof ReadableStreamDefaultReader) return await this.#reader.read();
     if (spare?.buffer instanceof ArrayBuffer) this.#recycle(spare.buffer);
