@@ -81,14 +81,15 @@ Deno.test("long bodies get ever narrower rings and then none, and no rings overl
     WIDE.slots,
     1,
   ]);
-  const start = rings[0]!.byteOffset;
+  const start = rings[0]?.byteOffset ?? NaN;
   let end = start;
   for (const { byteOffset, length } of rings) {
     assertEquals(byteOffset, end);
     end += length;
   }
   assertEquals(end - start, LIMITS.md5Slots * RING);
-  for (const index of [0, rings.length - 1, rings.length]) await assertHashes(bodies[index]!, LONG);
+  const lastRingAndInline = bodies.slice(rings.length - 1, rings.length + 1);
+  for (const body of [...bodies.slice(0, 1), ...lastRingAndInline]) await assertHashes(body, LONG);
   for (const body of bodies) body[Symbol.dispose]();
 });
 
@@ -96,7 +97,7 @@ Deno.test("a wide ring that overlaps a narrow one is skipped, and its slots stay
   using thread = new Md5Thread();
   const first = open(thread);
   using _second = open(thread);
-  const start = first.ring!.byteOffset;
+  const start = first.ring?.byteOffset ?? NaN;
   first[Symbol.dispose]();
   using wide = open(thread, LONG);
   assertEquals(wide.ring?.byteOffset, start + WIDEST.slots * RING);

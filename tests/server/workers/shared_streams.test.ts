@@ -55,8 +55,9 @@ Deno.test("a forwarded body is read in the same size as any other body on its co
         type: "bytes",
         autoAllocateChunkSize: 64 * 1024, // as in Deno 2.9.6
         pull({ byobRequest }) {
-          asked.push(byobRequest!.view!.byteLength);
-          byobRequest!.respond(Math.min(chunkBytes, asked[0]!));
+          const size = byobRequest?.view?.byteLength ?? 0;
+          asked.push(size);
+          byobRequest?.respond(Math.min(size, chunkBytes));
         },
       }),
     );
