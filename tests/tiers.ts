@@ -114,10 +114,14 @@ const SHARED_PROCESS = [
   "sim/self/",
 ];
 
-/** The longest files and folders. They start first, so that no core is idle at the end. */
-const LONGEST = [
+/**
+ * The starting order, which keeps the cores busy until the end: the longest files and those that
+ * mostly wait come first, and those that only compute come last.
+ */
+const ORDER = [
   "e2e/package.test.ts",
   "console/",
+  "server/",
   "contract/",
   "faults/fault_loop.test.ts",
   "e2e/object_store_http.test.ts",
@@ -126,12 +130,13 @@ const LONGEST = [
   "cluster/peers/",
   "api/s3/",
   "clients/",
-  "sim/",
+  "cli/",
   "cluster/",
   "faults/",
   "e2e/",
+  "sim/scenarios.test.ts",
+  "sim/",
   "api/",
-  "server/",
 ];
 
 export interface Tier {
@@ -155,8 +160,8 @@ export function groupOf(file: string): string {
 
 /** Returns the position of a file or folder in the starting order. */
 export function rankOf(path: string): number {
-  const index = LONGEST.findIndex((prefix) => path.startsWith(prefix));
-  return index === -1 ? LONGEST.length : index;
+  const index = ORDER.findIndex((prefix) => path.startsWith(prefix));
+  return index === -1 ? ORDER.length : index;
 }
 
 export const TIERS: Readonly<Record<string, Tier>> = {
