@@ -103,20 +103,28 @@ function bytesOfWords(...words: readonly number[]): number[] {
 /**
  * Emits one step: a = b + rotate(a + f(b, c, d) + word + constant). The locals rotate roles from
  * step to step, so no value has to be moved.
+ *
+ * The speed depends on the chain of operations from b, the previous step's result. The rotation is
+ * the sum of two shifts, and the left shift is applied to f and to the other terms separately,
+ * which shortens that chain by one operation.
  */
 function takeStep(step: number): Code {
   const sum = (index: number) => SUMS + (index + STEPS - step) % 4;
   const [a, b, c, d] = [getLocal(sum(0)), getLocal(sum(1)), getLocal(sum(2)), getLocal(sum(3))];
-  const base = v128.add(a, loadAt(CONSTANTS + 16 * step), loadAt(WORDS + 16 * wordOfStep(step)));
-  const bits = ROTATIONS[step >> 4]?.[step % 4] ?? 0;
-  const mixed = getLocal(FREE);
+  const round = step >> 4;
+  const bits = ROTATIONS[round]?.[step % 4] ?? 0;
+  const terms = v128.add(a, loadAt(CONSTANTS + 16 * step), loadAt(WORDS + 16 * wordOfStep(step)));
+  const [base, late] = [getLocal(FREE), getLocal(FREE + 1)];
+  const combine = round === 3 ? v128.sub : v128.add;
+  const left = (value: Code) => v128.shl(value, i32.const(bits));
   return [
-    setLocal(FREE, mix(step >> 4, base, b, c, d)),
+    setLocal(FREE, round === 1 ? v128.add(terms, v128.andNot(c, d)) : terms),
+    setLocal(FREE + 1, mix(round, b, c, d)),
     setLocal(
       sum(0),
       v128.add(
-        v128.or(v128.shl(mixed, i32.const(bits)), v128.shr(mixed, i32.const(32 - bits))),
-        b,
+        combine(v128.add(left(base), b), left(late)),
+        v128.shr(combine(base, late), i32.const(32 - bits)),
       ),
     ),
   ];
@@ -126,17 +134,20 @@ function wordOfStep(step: number): number {
   return ([step, 5 * step + 1, 3 * step + 5, 7 * step][step >> 4] ?? 0) % 16;
 }
 
-/** Emits base + f(b, c, d). Operations on b come last, because b is the previous step's result. */
-function mix(round: number, base: Code, b: Code, c: Code, d: Code): Code {
+/**
+ * Emits f(b, c, d), with the operations on b last. For the second round it emits only the term with
+ * b, and for the last round ~f.
+ */
+function mix(round: number, b: Code, c: Code, d: Code): Code {
   switch (round) {
     case 0:
-      return v128.add(base, v128.xor(d, v128.and(b, v128.xor(c, d))));
+      return v128.xor(d, v128.and(b, v128.xor(c, d)));
     case 1:
-      return v128.add(base, v128.andNot(c, d), v128.and(b, d));
+      return v128.and(b, d);
     case 2:
-      return v128.add(base, v128.xor(b, v128.xor(c, d)));
+      return v128.xor(b, v128.xor(c, d));
     default:
-      return v128.sub(base, v128.xor(c, v128.andNot(d, b)));
+      return v128.xor(c, v128.andNot(d, b));
   }
 }
 
