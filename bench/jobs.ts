@@ -4,6 +4,7 @@
  */
 
 import { parseArgs } from "@std/cli/parse-args";
+import { HEAP_FLAG } from "../scripts/build/compile.ts";
 import { printLine, printOut } from "../src/cli/print.ts";
 import { UsageError } from "../src/server/config/usage_error.ts";
 import { selectJobs, writeFiles } from "./jobs/jobs.ts";
@@ -40,7 +41,7 @@ async function main(words: string[]): Promise<void> {
   if (path === undefined) throw new UsageError("s5cmd is not installed: see bench/README.md");
   const servers = await findServers(
     given.servers?.split(",") ?? SERVER_NAMES,
-    toWords(given.zs3 ?? `${Deno.execPath()} run -A --unstable-net ${ROOT}main.ts`),
+    toWords(given.zs3 ?? `${Deno.execPath()} run -A ${HEAP_FLAG} ${ROOT}main.ts`),
     given.before === undefined ? undefined : toWords(given.before),
   );
 

@@ -1,6 +1,7 @@
 /** Parses the benchmark's command line. */
 
 import { parseArgs } from "@std/cli/parse-args";
+import { HEAP_FLAG } from "../../scripts/build/compile.ts";
 import { UsageError } from "../../src/server/config/usage_error.ts";
 
 export interface Options {
@@ -50,7 +51,7 @@ export function parseOptions(words: readonly string[]): Options {
     seconds: parseCount("seconds", given.seconds ?? "3"),
     peers: parsePeers(given.peers ?? "auto"),
     out: given.out,
-    zs3: toWords(given.zs3 ?? `${Deno.execPath()} run -A ${ROOT}main.ts`),
+    zs3: toWords(given.zs3 ?? `${Deno.execPath()} run -A ${HEAP_FLAG} ${ROOT}main.ts`),
     before: given.before === undefined ? undefined : toWords(given.before),
     isLarge: given.large ?? given.only === undefined,
     keys: parseCount("keys", given.keys ?? "1000000"),
