@@ -14,10 +14,11 @@ export const TARGETS = {
 export type Target = keyof typeof TARGETS;
 
 /**
- * Limits each thread's young generation to about 12 MB, instead of 64 MB under sustained load. The
- * heap trimmer then rarely runs. V8 accepts the flag only at startup, so every launcher passes it.
+ * Limits each thread's young generation to about 12 MB, instead of 64 MB under sustained load, and
+ * gives the heap trimmer V8's own collector. V8 accepts these options only at startup, so every
+ * launcher passes them.
  */
-export const HEAP_FLAG = "--v8-flags=--max-semi-space-size=4";
+export const HEAP_FLAG = "--v8-flags=--max-semi-space-size=4,--expose-gc";
 
 /**
  * The flags that are built into the executable. It cannot spawn programs, load native libraries or

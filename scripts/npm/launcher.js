@@ -10,7 +10,7 @@ import { DENO_RUN, locateBundle, locateDeno } from "./runtime.cjs";
 const IS_WINDOWS = process.platform === "win32";
 const PERMISSIONS = ["net", "read", "write", "env", "sys"].map((name) => `--allow-${name}`);
 /** See scripts/build/compile.ts. */
-const HEAP_FLAG = "--v8-flags=--max-semi-space-size=4";
+const HEAP_FLAG = "--v8-flags=--max-semi-space-size=4,--expose-gc";
 const FORWARDED = ["SIGINT", "SIGTERM", "SIGHUP", "SIGQUIT", "SIGCONT"];
 
 try {

@@ -480,7 +480,7 @@ export const LIMITS = {
   // The resident memory above which heaps are trimmed is the sum of these three. By default it is
   // 184 MiB for two threads, which leaves room for the growth between two checks.
   targetBaseBytes: 52 * MiB,
-  targetThreadBytes: 50 * MiB,
+  targetThreadBytes: 60 * MiB,
   targetBudgetShare: 1 / 32,
   trimIntervalMs: 100,
   trimGrowthBytesMin: 10 * MiB, // a heap that has grown less is not worth a pause

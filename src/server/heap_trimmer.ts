@@ -56,7 +56,8 @@ export class HeapTrimmer {
   }
 }
 
-let gc: (() => void) | undefined;
+/** V8's own function, which exists if the launcher has passed `--expose-gc`. */
+let { gc } = globalThis as { gc?: () => void };
 
 export const v8Heap: Heap = {
   size() {
@@ -65,7 +66,8 @@ export const v8Heap: Heap = {
   },
   residentBytes: () => Deno.memoryUsage().rss,
   collect() {
-    // Deno emulates this one flag. Its `gc` tells V8 that memory is low, which shrinks the heap.
+    // Deno emulates this one flag. Its `gc` tells V8 that memory is low, which also shrinks the
+    // young generation, but takes five times as long and discards optimized code.
     if (gc === undefined) setFlagsFromString("--expose-gc");
     (gc ??= runInNewContext("gc") as () => void)();
   },
