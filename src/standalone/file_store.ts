@@ -78,7 +78,7 @@ export async function openFileStore(options: FileStoreOptions): Promise<FileStor
     const context = await openContext({ ...options, files, missingMsMax });
     const buckets = new FileBuckets(context);
     const index = new FileIndex({ context, buckets, lock, missingMsMax });
-    await index.startSweeping();
+    await index.sweep().catch((error) => context.onFault("removing expired catalog rows", error));
     const blobs = new FileBlobs(context, buckets);
     return Object.assign(new Store(index, blobs, masterKeys), { blobs });
   } catch (error) {

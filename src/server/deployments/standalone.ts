@@ -4,6 +4,7 @@ import { resolve } from "node:path";
 import type { Clock } from "../../base/async/clock.ts";
 import { catalogPath } from "../../base/disk/data_dir.ts";
 import { diskFiles } from "../../base/disk/files.ts";
+import { LIMITS } from "../../base/limits.ts";
 import type { Log } from "../../base/log.ts";
 import { StartError } from "../../base/start_error.ts";
 import {
@@ -63,7 +64,10 @@ async function open(config: Config, log: Log, objectClock?: Clock): Promise<Depl
     store,
     integrity,
     cooperation: { ownsLifecycle: () => true, ownsEvents: () => true, listening: listeners },
-    jobs: [index.indexer],
+    jobs: [
+      index.indexer,
+      { name: "catalog sweep", intervalMs: LIMITS.uploadSweepIntervalMs, run: () => index.sweep() },
+    ],
     sharing: files && { listeners: listeners.count, files },
     writer: storeWriter(store, store.blobs),
     start: () => Promise.resolve(),

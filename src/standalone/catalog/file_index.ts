@@ -72,8 +72,6 @@ export class FileIndex implements KeyIndex<FileBlob> {
   readonly #changes: KeyChanges;
   readonly #listing: FileListing;
   readonly #survey: StoreSurvey;
-  #sweepTimer: ReturnType<typeof setInterval> | undefined;
-  #sweeping: Promise<void> = Promise.resolve();
 
   constructor(options: FileIndexOptions) {
     const { context, buckets } = options;
@@ -90,10 +88,8 @@ export class FileIndex implements KeyIndex<FileBlob> {
 
   /** Waits for background work, flushes the journal, and closes the catalog. */
   async [Symbol.asyncDispose](): Promise<void> {
-    clearInterval(this.#sweepTimer);
     await this.#survey.idle();
     try {
-      await this.#sweeping;
       await this.#context.journal.close();
     } finally {
       this.#context.md5Thread[Symbol.dispose]();
@@ -372,22 +368,13 @@ export class FileIndex implements KeyIndex<FileBlob> {
     return await new StoreCheck(checked, watch).run(from);
   }
 
-  /** Periodically deletes the expired rows of completed uploads and missing files. */
-  async startSweeping(): Promise<void> {
-    const { catalog, clock, onFault } = this.#context;
-    const { missingMsMax } = this.#options;
-    const sweep = async () => {
-      try {
-        await catalog.transact((change) =>
-          change.uploads.forgetCompletedBefore(clock.now() - LIMITS.completedUploadsRememberedMs)
-        );
-        await this.#reconciler.forgetMissing(clock.now() - missingMsMax);
-      } catch (error) {
-        onFault("removing expired catalog rows", error);
-      }
-    };
-    await sweep();
-    this.#sweepTimer = setInterval(() => this.#sweeping = sweep(), LIMITS.uploadSweepIntervalMs);
+  /** Deletes the expired rows of completed uploads and missing files. */
+  async sweep(): Promise<void> {
+    const { catalog, clock } = this.#context;
+    await catalog.transact((change) =>
+      change.uploads.forgetCompletedBefore(clock.now() - LIMITS.completedUploadsRememberedMs)
+    );
+    await this.#reconciler.forgetMissing(clock.now() - this.#options.missingMsMax);
   }
 
   /** Removes the uploads and returns how many of them existed. */

@@ -24,6 +24,7 @@ const PURPOSES: Readonly<Record<string, string>> = {
   "scrub": "Starts a scrub when one is due",
   "object repair": "Restores damaged objects",
   "indexing": "Adds existing files to the index",
+  "catalog sweep": "Removes expired rows from the index",
   "block scan": "Deletes unreferenced blocks",
   "block repair": "Restores missing copies",
 };
