@@ -144,9 +144,9 @@ async function putNewKeys(
 }
 
 /**
- * Writes new keys at half of the source's peak rate for new keys without a rule. A copy's marker
- * and its own time then give its lag exactly. Unless `isShared`, the source has one core to itself,
- * as if on its own machine.
+ * Writes new keys at half of the source's peak rate for new keys without a rule. The lag starts when
+ * a PUT is due, so a source that cannot sustain the rate has a growing lag. Unless `isShared`, the
+ * source has one core to itself, as if on its own machine.
  */
 async function measureLag(isShared: boolean): Promise<void> {
   await runOn(isShared ? "all" : "one");
@@ -161,26 +161,24 @@ async function measureLag(isShared: boolean): Promise<void> {
   await Promise.all([untilIdle(source), untilIdle(target)]);
   const total = Math.ceil(perSecond * SECONDS);
   const firstKey = LOAD_KEYS + PEAK_KEYS;
-  const achieved = await putNewKeys(source, firstKey, total, perSecond);
+  const startMs = Date.now();
+  await putNewKeys(source, firstKey, total, perSecond);
   await untilCurrent(source);
   await runOn("all");
   const url = `${target.url}/bench/copy`;
   using remote = new RemoteBucket({ url, accessKeyId: KEY, secretKey: KEY });
   const length = Math.min(total, LAG_SAMPLES_MAX);
-  const keys = Array.from(
-    { length },
-    (_, index) => keyOf(firstKey + Math.floor(index * total / length)),
-  );
+  const samples = Array.from({ length }, (_, index) => Math.floor(index * total / length));
   const lags: number[] = [];
-  await eachLimited(keys, CONNECTIONS, async (key) => {
+  await eachLimited(samples, CONNECTIONS, async (index) => {
+    const key = keyOf(firstKey + index);
     const copy = await remote.head(key);
     if (copy?.marker === undefined) throw new Error(`${key} was not copied`);
-    lags.push(copy.modifiedMs - copy.marker.modifiedMs);
+    lags.push(Math.round(copy.modifiedMs - startMs - index / perSecond * 1000));
   });
   const p99 = lags.sort((a, b) => a - b)[Math.floor(0.99 * length)];
   print(
-    `lag on ${isShared ? "shared" : "separate"} cores at ${achieved.toFixed(0)} PUT/s ` +
-      `(half the peak is ${perSecond.toFixed(0)}): ` +
+    `lag on ${isShared ? "shared" : "separate"} cores at ${perSecond.toFixed(0)} PUT/s: ` +
       `median ${median(lags)} ms, p99 ${p99} ms (target: under 2000)`,
   );
 }
