@@ -100,7 +100,7 @@ export const LIMITS = {
   // Request bodies.
   bodyIdleMsMax: 60_000,
   expectedBodyMs: 1_000, // the wait for the first body bytes of a rejected request
-  bodyBytesInMemory: 384 * KiB, // per streamed body: its buffers if memory is tight
+  bodyBytesInMemory: 384 * KiB, // per streamed body, whose buffers take 320 KiB if memory is tight
   bodyMemoryBytesMax: 128 * MiB, // all request bodies together
   bodyMemoryWaitMs: 5_000,
   sharedPollMs: 10, // the polling interval of a semaphore that threads share

@@ -26,10 +26,11 @@ export function runMd5Program({ memory, module, kernel, shared, slot }: Md5Start
   const { exports } = new WebAssembly.Instance(new WebAssembly.Module(module), { env: { memory } });
   const run = exports.run as (blocks: number, ...addresses: number[]) => void;
   const words = new Int32Array(memory.buffer);
-  const controls = Array.from(
+  /** The control words of all slots, with the least recently hashed first. */
+  const controls = new Set(Array.from(
     { length: shared.slotCount },
     (_, index) => words.subarray(shared.slots + index * shared.wordsPerSlot),
-  );
+  ));
   const { load } = Atomics;
 
   for (;;) {
@@ -40,7 +41,10 @@ export function runMd5Program({ memory, module, kernel, shared, slot }: Md5Start
     else Atomics.wait(words, shared.signal, signal);
   }
 
-  /** Returns the most urgent rings, at most one per lane. */
+  /**
+   * Returns at most one ring per lane. The rings above their target take turns, so that long bodies
+   * cannot starve a short one. Spare lanes get the rings that are closest to their target.
+   */
   function chooseRings(): Ring[] {
     const rings: Ring[] = [];
     for (const control of controls) {
@@ -48,7 +52,8 @@ export function runMd5Program({ memory, module, kernel, shared, slot }: Md5Start
       if (pending < 64) continue; // `markStopped` can leave less than a block.
       rings.push({ control, pending, excess: pending - load(control, slot.target) });
     }
-    return rings.sort((a, b) => b.excess - a.excess).slice(0, kernel.lanes);
+    const rank = ({ excess }: Ring) => Math.min(excess, 1);
+    return rings.sort((a, b) => rank(b) - rank(a)).slice(0, kernel.lanes);
   }
 
   /** Hashes the same number of bytes of each ring. */
@@ -71,6 +76,8 @@ export function runMd5Program({ memory, module, kernel, shared, slot }: Md5Start
         control[slot.state + word] = load(words, stateAt(lane, word));
       }
       advance(control, size);
+      controls.delete(control);
+      controls.add(control);
     });
   }
 

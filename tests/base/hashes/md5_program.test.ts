@@ -1,0 +1,41 @@
+import { assertEquals } from "@std/assert";
+import { MD5_KERNEL, md5Module } from "../../../src/base/hashes/md5_kernel.ts";
+import {
+  MD5_PAGES,
+  MD5_WORDS,
+  SLOT_WORDS,
+  slotAddress,
+  slotWords,
+} from "../../../src/base/hashes/md5_memory.ts";
+import { runMd5Program } from "../../../src/base/hashes/md5_program.ts";
+
+Deno.test("a short body finishes first although long bodies could fill every lane", () => {
+  const memory = new WebAssembly.Memory({ initial: MD5_PAGES, maximum: MD5_PAGES, shared: true });
+  const words = new Int32Array(memory.buffer);
+  const addRing = (first: number, count: number, pending: number) => {
+    const control = slotWords(words, first);
+    control[SLOT_WORDS.start] = control[SLOT_WORDS.cursor] = slotAddress(first);
+    control[SLOT_WORDS.end] = slotAddress(first + count);
+    control[SLOT_WORDS.pending] = pending;
+    return control;
+  };
+  for (let lane = 0; lane < MD5_KERNEL.lanes; lane++) {
+    addRing(16 * lane, 16, 4 * MD5_KERNEL.passBytesMax);
+  }
+  const short = addRing(16 * MD5_KERNEL.lanes, 1, 64);
+
+  // The program runs on this thread, and stops after the pass in which a body finishes.
+  const finished = [];
+  const { notify } = Atomics;
+  Atomics.notify = (control) => {
+    finished.push(control.byteOffset);
+    return words[MD5_WORDS.isStopped] = 1;
+  };
+  try {
+    const layout = { kernel: MD5_KERNEL, shared: MD5_WORDS, slot: SLOT_WORDS };
+    runMd5Program({ memory, module: md5Module(MD5_PAGES), ...layout });
+  } finally {
+    Atomics.notify = notify;
+  }
+  assertEquals(finished, [short.byteOffset]);
+});
