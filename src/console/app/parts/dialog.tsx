@@ -58,12 +58,19 @@ export function Dialog(props: DialogProps) {
       setState({ isBusy: false, fault: messageOf(error) });
     }
   };
+  // Chromium reports `close` only in the next frame, which would undo a reopening before then.
+  const cancel = (event: Event) => {
+    if (event.target !== element.current) return; // A file input has this event too.
+    event.preventDefault();
+    onClose();
+  };
   return (
     <dialog
       ref={element}
       class={isWide ? "wide" : ""}
       aria-labelledby={titleId}
-      onClose={onClose}
+      onCancel={cancel}
+      onClose={() => closed.signal.aborted || onClose()}
       onClick={(event) => event.target === element.current && !state.isBusy && onClose()}
     >
       <form onSubmit={submit}>
