@@ -36,7 +36,6 @@ const SECONDS = Number(flags.seconds);
 const ROUNDS = Number(flags.rounds);
 const CONNECTIONS = 16;
 const LOAD_KEYS = 2000;
-const PEAK_KEYS = 8000;
 const LAG_SAMPLES_MAX = 3000;
 const KEY = "minioadmin";
 const PAYLOAD = toPayload(crypto.getRandomValues(new Uint8Array(1024)));
@@ -123,24 +122,25 @@ async function measureDown(): Promise<void> {
   );
 }
 
-/** Writes `count` new keys at no more than `perSecond`, and returns the rate that was reached. */
+/** Writes new keys at no more than `perSecond` until `isDone`, and returns their number. */
 async function putNewKeys(
   server: Program,
   first: number,
-  count: number,
   perSecond: number,
+  isDone: (count: number) => boolean,
 ): Promise<number> {
   const startMs = performance.now();
-  let next = 0;
+  let count = 0;
   await Promise.all(Array.from({ length: 4 * CONNECTIONS }, async () => {
     using connection = await Connection.open(endpointOf(server));
-    for (let index; (index = next++) < count;) {
+    while (!isDone(count)) {
+      const index = count++;
       const earlyMs = startMs + index / perSecond * 1000 - performance.now();
       if (earlyMs > 1) await delay(earlyMs);
       await connection.ask(putOf(first + index));
     }
   }));
-  return count / (performance.now() - startMs) * 1000;
+  return count;
 }
 
 /**
@@ -154,15 +154,18 @@ async function measureLag(isShared: boolean): Promise<void> {
   await runOn(isShared ? "all" : "others");
   await using target = await start();
   await Promise.all([putRate(source), putRate(target)]);
-  const perSecond = await putNewKeys(source, LOAD_KEYS, PEAK_KEYS, Infinity) / 2;
+  // The peak is held as long as the later load, because a short burst defers most file writes.
+  const endMs = performance.now() + SECONDS * 1000;
+  const peakKeys = await putNewKeys(source, LOAD_KEYS, Infinity, () => performance.now() > endMs);
+  const perSecond = peakKeys / SECONDS / 2;
   await command(source, "add", "bench", `--to=${target.url}/bench/copy`);
   await putRate(source); // Warms up the code that copies.
   await untilCurrent(source);
   await Promise.all([untilIdle(source), untilIdle(target)]);
   const total = Math.ceil(perSecond * SECONDS);
-  const firstKey = LOAD_KEYS + PEAK_KEYS;
+  const firstKey = LOAD_KEYS + peakKeys;
   const startMs = Date.now();
-  await putNewKeys(source, firstKey, total, perSecond);
+  await putNewKeys(source, firstKey, perSecond, (count) => count >= total);
   await untilCurrent(source);
   await runOn("all");
   const url = `${target.url}/bench/copy`;
@@ -179,7 +182,7 @@ async function measureLag(isShared: boolean): Promise<void> {
   const p99 = lags.sort((a, b) => a - b)[Math.floor(0.99 * length)];
   print(
     `lag on ${isShared ? "shared" : "separate"} cores at ${perSecond.toFixed(0)} PUT/s: ` +
-      `median ${median(lags)} ms, p99 ${p99} ms (target: under 2000)`,
+      `median ${median(lags).toFixed(0)} ms, p99 ${p99} ms (target: under 2000)`,
   );
 }
 
