@@ -7,7 +7,7 @@ import { IS_EXHAUSTIVE } from "../support/exhaustive.ts";
 import { assertEquals } from "@std/assert";
 import { openInterruptedPool } from "../support/interrupting_pool.ts";
 import { openTestDatabase } from "../support/postgres.ts";
-import { openPostgresStores } from "../support/postgres_store.ts";
+import { connect, openPostgresStores, openStoresOn } from "../support/postgres_store.ts";
 import { roundRobin } from "../support/round_robin.ts";
 import { objectStoreSuite } from "./object_store_suite.ts";
 
@@ -20,14 +20,17 @@ if (url !== undefined) {
       ? { skips: /any sequence|come and go|in any order|side by side|composite|full-object|while / }
       : {};
     const name = isInterrupted ? "PostgreSQL that interrupts each change once" : "PostgreSQL";
+    // Opening the connections for each test would take longer than most tests.
+    const openPool = isInterrupted ? openInterruptedPool : undefined;
+    const databases = [connect(url, openPool), connect(url, openPool)];
+    Deno.test.afterAll(() => Promise.all(databases.map((each) => each[Symbol.asyncDispose]())));
     objectStoreSuite(name, async () => {
-      const openPool = isInterrupted ? openInterruptedPool : undefined;
-      const fixture = await openPostgresStores(url, 2, openPool);
+      const fixture = await openStoresOn(url, databases);
       return {
         store: roundRobin(fixture.stores),
         [Symbol.asyncDispose]: () => fixture[Symbol.asyncDispose](),
       };
-    }, skips);
+    }, { ...skips, keepsConnections: true });
   }
 
   Deno.test("a started server and its address are visible to the other servers", async () => {

@@ -35,19 +35,30 @@ export interface PostgresStores extends AsyncDisposable {
   readonly nodes: readonly DatabaseNode[];
 }
 
-export async function openPostgresStores(
+export async function openPostgresStores(url: string, count: number): Promise<PostgresStores> {
+  await using opened = new AsyncDisposableStack();
+  const databases = Array.from({ length: count }, () => opened.use(connect(url)));
+  const { nodes, stores } = opened.use(await openStoresOn(url, databases));
+  const kept = opened.move();
+  return { nodes, stores, [Symbol.asyncDispose]: () => kept[Symbol.asyncDispose]() };
+}
+
+/** Returns a database whose connections are opened on first use. */
+export function connect(url: string, openPool?: DatabaseOptions["openPool"]): Database {
+  const pool = openPool && { openPool };
+  return new Database({ address: parsePostgresUrl(url), timers: systemTimers, ...pool });
+}
+
+/** Starts one server on each database. Their connections stay open for the next test. */
+export async function openStoresOn(
   url: string,
-  count: number,
-  openPool?: DatabaseOptions["openPool"],
+  databases: readonly Database[],
 ): Promise<PostgresStores> {
   await using opened = new AsyncDisposableStack();
   await emptyDatabase(url);
   const network = new MemoryNetwork();
   const nodes: DatabaseNode[] = [];
-  for (let index = 0; index < count; index++) {
-    const address = parsePostgresUrl(url);
-    const pool = openPool && { openPool };
-    const database = opened.use(new Database({ address, timers: systemTimers, ...pool }));
+  for (const [index, database] of databases.entries()) {
     await findIdentity(database);
     nodes.push(opened.use(openNode(database, network, index)));
   }
@@ -61,7 +72,7 @@ export async function openPostgresStores(
 }
 
 async function emptyDatabase(url: string): Promise<void> {
-  await using database = new Database({ address: parsePostgresUrl(url), timers: systemTimers });
+  await using database = connect(url);
   await prepareSchema(database);
   await database.transact([], () => ({ writes: EMPTY, answer: undefined }));
 }

@@ -58,6 +58,8 @@ export interface SuiteOptions {
    * as a leak.
    */
   readonly isServerShared?: boolean;
+  /** Whether the stores share connections that outlive a test, which disables the leak checks. */
+  readonly keepsConnections?: boolean;
   /** A pattern for the names of slow tests to skip. */
   readonly skips?: RegExp;
   /** Registers only the tests that need this capability. */
@@ -90,7 +92,8 @@ export class Suite {
       name: `${this.#name}: ${name}`,
       ignore: (needs !== undefined && this.#options.lacks?.[needs] !== undefined) ||
         this.#options.skips?.test(name) === true,
-      sanitizeOps: this.#options.isServerShared !== true,
+      sanitizeOps: !this.#options.isServerShared && !this.#options.keepsConnections,
+      sanitizeResources: !this.#options.keepsConnections,
       fn: async () => {
         try {
           await using fixture = await this.#open();
