@@ -51,14 +51,19 @@ const ONLY_SOAK = [
   // HTTP to three nodes: contract/cluster_store, e2e/cluster_smoke, and minio-py on three nodes.
   "clients/cluster.test.ts",
   "e2e/cluster_store_http.test.ts",
-  // A check of the simulator, not of the program.
+  // Version 1 of the AWS CLI: the same session with version 2, over HTTPS.
+  "clients/aws_cli_1.test.ts",
+  // The contract on other file systems: standalone/other_disks, and scenarios of faults/fault_loop.
+  "contract/other_disks_store.test.ts",
+  // Checks of the simulator, not of the program.
   "sim/mutations.test.ts",
+  "sim/self/",
 ];
 
 /** `ONLY_SOAK`, and the files that run longer when the variables below are set. */
 const SOAK = [
   ...ONLY_SOAK,
-  "clients/aws_cli_",
+  "clients/aws_cli_2.test.ts",
   "clients/boto3.test.ts",
   "clients/mc.test.ts",
   "clients/minio_py.test.ts",
@@ -66,7 +71,6 @@ const SOAK = [
   "clients/restic.test.ts",
   "clients/s3cmd.test.ts",
   "clients/sessions.test.ts",
-  "contract/other_disks_store.test.ts",
   "contract/postgres_store.test.ts",
   "e2e/build.test.ts",
   "e2e/console_files.test.ts",
@@ -94,7 +98,6 @@ const NODE_LISTENER = [
   "faults/stalls.test.ts",
   "clients/aws_sdk/objects.test.ts",
   "clients/aws_sdk/presigned.test.ts",
-  "clients/boto3.test.ts",
   "clients/minio_js.test.ts",
 ];
 

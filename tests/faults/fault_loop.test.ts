@@ -1,7 +1,7 @@
 /**
  * Fails the n-th file or catalog operation of each kind of change, for every n. Afterwards, both in
  * the same process and after a restart, the key must hold the complete old or new object with its
- * own metadata, and no stray files may remain.
+ * own metadata, and no stray files may remain. Outside the soak tier, only every third n is tried.
  */
 
 import { existsSync } from "node:fs";
@@ -123,14 +123,16 @@ const VERSIONED: readonly Scenario[] = [
 /** Outside the soak tier, every scenario runs with a crash, but only these with a single fault. */
 const WITH_SINGLE_FAULT =
   /object replaces a (small|large) one|directory are deleted|upload|is promoted/;
+/** The scenarios share most operations, so each one starts at another offset within this step. */
+const STEP = IS_EXHAUSTIVE ? 1 : 3;
 
 for (const mode of ["once", "onwards"] as const) {
   const versioned = VERSIONED.map((scenario) => ({ ...scenario, isVersioned: true }));
-  for (const scenario of [...SCENARIOS, ...versioned]) {
+  for (const [index, scenario] of [...SCENARIOS, ...versioned].entries()) {
     if (mode === "once" && !IS_EXHAUSTIVE && !WITH_SINGLE_FAULT.test(scenario.name)) continue;
     Deno.test(`${scenario.name}, operations fail ${mode}`, async () => {
-      let n = 1;
-      while (await runWithFault(scenario, n, mode)) n++;
+      let n = 1 + index % STEP;
+      while (await runWithFault(scenario, n, mode)) n += STEP;
       assert(n > 5, `only ${n} operations were made to fail`);
     });
   }
