@@ -42,6 +42,8 @@ const FAST: Timers = {
 };
 
 let target: Awaited<ReturnType<typeof startZs3>>;
+/** Each case has its own prefix, because a request that its job aborts may still be stored later. */
+let prefix = "";
 /** The cases run as steps of one test, so that they can share the target. */
 const cases: [string, () => Promise<void>][] = [];
 const test = (name: string, run: () => Promise<void>) => cases.push([name, run]);
@@ -84,7 +86,7 @@ function openJob(store: Store<unknown>, options: Partial<ReplicationOptions> = {
 function specOf(rule = {}) {
   const { url, accessKey: accessKeyId, secretKey } = target;
   const rules = [{ prefix: "", copiesDeletions: false, ...rule }];
-  return { url: `${url}/copy`, accessKeyId, secretKey, rules };
+  return { url: `${url}/copy/${prefix}`, accessKeyId, secretKey, rules };
 }
 
 function put(store: Store<unknown>, key: string, text = key) {
@@ -94,7 +96,7 @@ function put(store: Store<unknown>, key: string, text = key) {
 
 /** Returns the content of the target by key. */
 async function readTarget() {
-  using remote = openRemote(target, "copy");
+  using remote = openRemote(target, `copy/${prefix}`);
   const content: Record<string, string> = {};
   for await (const { key } of remote.list("")) {
     content[key] = (await remote.call(key, { method: "GET" })).text;
@@ -166,7 +168,7 @@ test("copies the existing objects and later changes under the prefix, but no del
   await local.store.update({ bucket, key: "in/old" }, { tags: { a: "b" } });
   assertEquals((await source.awaitCurrent()).problems, []);
   assertEquals(await readTarget(), { "in/gone": "1", "in/hot": "last", "in/old": "1" });
-  using remote = openRemote(target, "copy");
+  using remote = openRemote(target, `copy/${prefix}`);
   assertEquals(await remote.findTags("in/old"), { a: "b" });
 });
 
@@ -268,7 +270,7 @@ test("large objects that are still being sent do not delay small ones", async ()
   await using source = openJob(local.store);
   await source.add();
   await source.awaitCurrent();
-  await target.inject({ keyPrefix: "large", fault: { kind: "delay", ms: 600_000 } });
+  await target.inject({ keyPrefix: `${prefix}/large`, fault: { kind: "delay", ms: 600_000 } });
   const bytes = new Uint8Array(LIMITS.replicationLargeBytesMin + 1);
   for (let n = 0; n <= LIMITS.replicationConcurrency; n++) await local.put(`large-${n}`, bytes);
   await put(local.store, "small");
@@ -313,8 +315,16 @@ test("failed objects block no others, survive a restart, and are retried", async
   await using local = await openLocalBucket();
   const statusOf = async (key: string) =>
     await new ObjectStatuses(local.store).find(await local.store.head({ bucket, key }));
-  await target.inject({ operation: "PutObject", keyPrefix: "bad", fault: "InvalidRequest" });
-  await target.inject({ operation: "PutObject", keyPrefix: "slow", fault: "InternalError" });
+  await target.inject({
+    operation: "PutObject",
+    keyPrefix: `${prefix}/bad`,
+    fault: "InvalidRequest",
+  });
+  await target.inject({
+    operation: "PutObject",
+    keyPrefix: `${prefix}/slow`,
+    fault: "InternalError",
+  });
   {
     await using source = openJob(local.store);
     await source.add();
@@ -516,5 +526,8 @@ test("copying and comparing do not count as uses for an evicting quota", async (
 
 Deno.test("the replication job", async (t) => {
   await using _target = target = await startZs3({ buckets: ["copy"] });
-  for (const [name, run] of cases) await t.step(name, () => target.reset().then(run));
+  for (const [index, [name, run]] of cases.entries()) {
+    prefix = `case-${index}`;
+    await t.step(name, () => target.reset().then(run));
+  }
 });
