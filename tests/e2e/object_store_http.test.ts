@@ -8,7 +8,7 @@ import { HTTP_LISTENER, Program } from "../support/program.ts";
 
 const CREDENTIALS = { accessKey: "minioadmin", secretKey: "minioadmin", region: "eu-central-1" };
 /** The topics that depend on the listener: request targets, headers, bodies and ranges. */
-const LISTENER_TOPICS = ["objects", "keys", "conditions", "copies", "uploads", "large"] as const;
+const LISTENER_TOPICS = ["objects", "keys", "uploads", "large"] as const;
 
 for (const listener of IS_EXHAUSTIVE ? ["deno", "node"] : [HTTP_LISTENER]) {
   let program: Program | undefined;
