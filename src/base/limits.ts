@@ -478,9 +478,9 @@ export const LIMITS = {
   // Up to this budget, bodies get smaller buffers and no MD5 worker, which saves 25 MB.
   tightBudgetBytes: 256 * MiB,
   // The resident memory above which heaps are trimmed is the sum of these three. By default it is
-  // 204 MiB for two threads, which leaves room for the growth between two checks.
+  // 184 MiB for two threads, which leaves room for the growth between two checks.
   targetBaseBytes: 52 * MiB,
-  targetThreadBytes: 60 * MiB,
+  targetThreadBytes: 50 * MiB,
   targetBudgetShare: 1 / 32,
   trimIntervalMs: 100,
   trimGrowthBytesMin: 10 * MiB, // a heap that has grown less is not worth a pause

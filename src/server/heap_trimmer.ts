@@ -57,7 +57,8 @@ export class HeapTrimmer {
 }
 
 /** V8's own function, which exists if the launcher has passed `--expose-gc`. */
-let { gc } = globalThis as { gc?: () => void };
+const { gc } = globalThis as { gc?: (options?: { type: "minor" }) => void };
+let emulatedGc: (() => void) | undefined;
 
 export const v8Heap: Heap = {
   size() {
@@ -66,10 +67,15 @@ export const v8Heap: Heap = {
   },
   residentBytes: () => Deno.memoryUsage().rss,
   collect() {
+    if (gc !== undefined) {
+      gc();
+      // Dead buffers are freed concurrently, and count in `size` until the next collection.
+      return gc({ type: "minor" });
+    }
     // Deno emulates this one flag. Its `gc` tells V8 that memory is low, which also shrinks the
     // young generation, but takes five times as long and discards optimized code.
-    if (gc === undefined) setFlagsFromString("--expose-gc");
-    (gc ??= runInNewContext("gc") as () => void)();
+    if (emulatedGc === undefined) setFlagsFromString("--expose-gc");
+    (emulatedGc ??= runInNewContext("gc") as () => void)();
   },
   nowMs: () => performance.now(),
 };
