@@ -42,7 +42,7 @@ const FAST: Timers = {
 };
 
 let target: Awaited<ReturnType<typeof startZs3>>;
-/** Each case has its own prefix, because a request that its job aborts may still be stored later. */
+/** Each case has its own prefix, because an aborted request may still be stored later. */
 let prefix = "";
 /** The cases run as steps of one test, so that they can share the target. */
 const cases: [string, () => Promise<void>][] = [];

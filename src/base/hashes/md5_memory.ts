@@ -43,7 +43,7 @@ export const SLOT_WORDS = {
 /** The size of the memory in WebAssembly pages. A page becomes resident when it is first used. */
 export const MD5_PAGES = slotAddress(LIMITS.md5Slots) / PAGE_BYTES;
 
-/** Returns the address of a slot's data. The first page holds the kernel's and the control words. */
+/** Returns the address of a slot's data. The first page holds the state and the control words. */
 export function slotAddress(slot: number): number {
   return PAGE_BYTES + slot * LIMITS.md5SlotBytes;
 }
