@@ -128,6 +128,7 @@ export const LIMITS = {
 
   // Storage.
   inlineBodyBytesMax: 64 * KiB, // a body up to this size is read whole into memory
+  blobAttemptsMax: 20, // attempts to use a blob that keeps being replaced
   diskReserveBytesMin: 1 * MiB, // the reserve is 1/32 of the disk, within these bounds
   diskReserveBytesMax: 64 * MiB,
   diskReserveFilesMax: 1000, // reserved inodes

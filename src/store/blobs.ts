@@ -4,7 +4,8 @@
  * it.
  */
 
-import { S3Error } from "../base/errors.ts";
+import { retryOn } from "../base/async/retry_on.ts";
+import { LIMITS } from "../base/limits.ts";
 import type {
   Body,
   BodyDigest,
@@ -63,16 +64,7 @@ export class BlobGone extends Error {
   }
 }
 
-/** The number of attempts on a blob that keeps being replaced before the client gets SlowDown. */
-const ATTEMPTS_MAX = 20;
-
-export async function retryOnBlobGone<T>(work: () => Promise<T>): Promise<T> {
-  for (let attempt = 1;; attempt++) {
-    try {
-      return await work();
-    } catch (error) {
-      if (!(error instanceof BlobGone)) throw error;
-      if (attempt === ATTEMPTS_MAX) throw new S3Error("SlowDown", { cause: error });
-    }
-  }
+/** Retries the work after BlobGone. Throws SlowDown if the blob keeps being replaced. */
+export function retryOnBlobGone<T>(work: () => Promise<T>): Promise<T> {
+  return retryOn(BlobGone, LIMITS.blobAttemptsMax, work);
 }

@@ -7,8 +7,8 @@
  * change was committed. Otherwise the refusal guarantees that it never will be.
  */
 
-import { S3Error } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
+import { retryOn } from "../../../base/async/retry_on.ts";
 import { afterExcludingPauses, sleep, type Timers } from "../../../base/async/timers.ts";
 import type { PostgresAddress } from "./address.ts";
 import { Connector } from "./connector.ts";
@@ -62,15 +62,8 @@ export function allOrNone(text: string, values: number, also?: string): Statemen
 }
 
 /** Retries the work after a Conflict. Throws SlowDown after `LIMITS.databaseTriesMax` attempts. */
-export async function retryConflicts<T>(work: () => Promise<T>): Promise<T> {
-  for (let tries = 1;; tries++) {
-    try {
-      return await work();
-    } catch (error) {
-      if (!(error instanceof Conflict)) throw error;
-      if (tries >= LIMITS.databaseTriesMax) throw new S3Error("SlowDown", { cause: error });
-    }
-  }
+export function retryConflicts<T>(work: () => Promise<T>): Promise<T> {
+  return retryOn(Conflict, LIMITS.databaseTriesMax, work);
 }
 
 export class Database implements AsyncDisposable {
