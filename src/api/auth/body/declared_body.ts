@@ -5,6 +5,7 @@
 import { findAlgorithmOfHeader } from "../../../base/hashes/checksum.ts";
 import { S3Error } from "../../../base/errors.ts";
 import type { IncomingRequest } from "../../../base/http/incoming_request.ts";
+import { invalidArgument } from "../../invalid_argument.ts";
 import { parsePayloadMode, type PayloadMode, UNSIGNED_CHUNKS } from "./payload_mode.ts";
 import { type DeclaredChecksum, findDeclaredChecksum } from "./declared_checksum.ts";
 
@@ -103,10 +104,7 @@ function parseLength(name: string, headers: IncomingRequest["headers"]): number 
   const text = headers.get(name);
   if (text === undefined) return undefined;
   if (/^\d{1,15}$/.test(text)) return Number(text);
-  throw new S3Error("InvalidArgument", {
-    message: `The value of ${name} must be a number of bytes.`,
-    details: { ArgumentName: name, ArgumentValue: text },
-  });
+  throw invalidArgument(`The value of ${name} must be a number of bytes.`, name, text);
 }
 
 interface ContentEncoding {

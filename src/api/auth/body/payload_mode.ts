@@ -1,6 +1,7 @@
 /** Parses `x-amz-content-sha256`, which declares the framing of a body and how it is verified. */
 
 import { S3Error } from "../../../base/errors.ts";
+import { invalidArgument } from "../../invalid_argument.ts";
 
 export type PayloadMode =
   /** An unframed body. `sha256` is its declared hash, if any, as 64 lowercase hex digits. */
@@ -39,9 +40,9 @@ export function parsePayloadMode(contentSha256: string | undefined): PayloadMode
       message: "Chunks signed with Signature Version 4A (ECDSA) are not implemented.",
     });
   }
-  throw new S3Error("InvalidArgument", {
-    message: `x-amz-content-sha256 must be ${[...NAMED_MODES.keys()].join(", ")} ` +
-      "or a valid sha256 value.",
-    details: { ArgumentName: "x-amz-content-sha256", ArgumentValue: contentSha256 },
-  });
+  throw invalidArgument(
+    `x-amz-content-sha256 must be ${[...NAMED_MODES.keys()].join(", ")} or a valid sha256 value.`,
+    "x-amz-content-sha256",
+    contentSha256,
+  );
 }
