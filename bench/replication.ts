@@ -144,9 +144,9 @@ async function putNewKeys(
 }
 
 /**
- * Writes new keys at half of the source's peak rate for new keys without a rule. The lag starts when
- * a PUT is due, so a source that cannot sustain the rate has a growing lag. Unless `isShared`, the
- * source has one core to itself, as if on its own machine.
+ * Writes new keys at half of the source's peak rate for new keys without a rule. The lag starts
+ * when a PUT is due, so a source that cannot sustain the rate has a growing lag. Unless `isShared`,
+ * the source has one core to itself, as if on its own machine.
  */
 async function measureLag(isShared: boolean): Promise<void> {
   await runOn(isShared ? "all" : "one");

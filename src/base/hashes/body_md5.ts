@@ -20,8 +20,8 @@ export interface BodyMd5 extends Disposable {
 
 /**
  * Opens an MD5 on any thread. `memory` is the result of `Md5Thread.share`. Without it, or if all of
- * its slots are in use, the body is hashed on the calling thread. The slots of a request worker that
- * crashes stay in use until the MD5 worker is replaced.
+ * its slots are in use, the body is hashed on the calling thread. The slots of a request worker
+ * that crashes stay in use until the MD5 worker is replaced.
  */
 export function openBodyMd5(
   memory: SharedArrayBuffer | undefined,

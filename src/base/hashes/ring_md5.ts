@@ -14,8 +14,8 @@ const INITIAL_STATE = [0x67452301, 0xefcdab89, 0x98badcfe, 0x10325476];
 
 /**
  * Implements `BodyMd5`. The worker is woken only when the ring is three quarters full, and then has
- * to reduce it only to one half. The backlog lets it hash several bodies together even if they
- * arrive in turns. `take` and `digest` throw if the worker has stopped.
+ * to reduce it only to one half. The backlog lets it hash several bodies together even if their
+ * chunks alternate. `take` and `digest` throw if the worker has stopped.
  */
 export class RingMd5 implements Disposable {
   readonly ring: Uint8Array;
