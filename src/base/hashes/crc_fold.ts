@@ -152,5 +152,5 @@ function foldModule(distances: readonly number[], pages: number): Uint8Array<Arr
     v128.store(target, v128.xor(v128.load(target, reach), ...added), reach),
     setLocal(from, i32.add(getLocal(from), i32.const(VECTOR_BYTES))),
   ]);
-  return encodeModule({ parameters: 3, locals: 0, body }, { pages, isShared: false });
+  return encodeModule({ parameters: 3, body }, { pages, isShared: false });
 }

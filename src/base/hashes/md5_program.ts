@@ -1,13 +1,14 @@
 /** The code of the MD5 worker, which hashes the rings of several bodies together. */
 
-import type { MD5_KERNEL } from "./md5_kernel.ts";
+import type { MD5_LAYOUT, Md5Kernel } from "./md5_kernel.ts";
 import type { MD5_WORDS, SLOT_WORDS } from "./md5_memory.ts";
 
 /** The only message that the worker receives. */
 export interface Md5Start {
   readonly memory: WebAssembly.Memory;
-  readonly module: Uint8Array<ArrayBuffer>;
-  readonly kernel: typeof MD5_KERNEL;
+  /** The result of `md5Kernels`. */
+  readonly kernels: readonly Md5Kernel[];
+  readonly layout: typeof MD5_LAYOUT;
   readonly shared: typeof MD5_WORDS;
   readonly slot: typeof SLOT_WORDS;
 }
@@ -16,15 +17,18 @@ export interface Md5Start {
  * Runs in the worker until it is stopped. The function is sent as source text, so it must not refer
  * to anything outside itself.
  */
-export function runMd5Program({ memory, module, kernel, shared, slot }: Md5Start): void {
+export function runMd5Program({ memory, kernels, layout, shared, slot }: Md5Start): void {
+  type Run = (blocks: number, ...addresses: number[]) => void;
   /** A ring with pending bytes, and the amount by which they exceed its target. */
   interface Ring {
     readonly control: Int32Array;
     readonly pending: number;
     readonly excess: number;
   }
-  const { exports } = new WebAssembly.Instance(new WebAssembly.Module(module), { env: { memory } });
-  const run = exports.run as (blocks: number, ...addresses: number[]) => void;
+  const runs = kernels.map(({ lanes, module }) => {
+    const instance = new WebAssembly.Instance(new WebAssembly.Module(module), { env: { memory } });
+    return { lanes, run: instance.exports.run as Run };
+  });
   const words = new Int32Array(memory.buffer);
   /** The control words of all slots, with the least recently hashed first. */
   const controls = new Set(Array.from(
@@ -36,16 +40,19 @@ export function runMd5Program({ memory, module, kernel, shared, slot }: Md5Start
   for (;;) {
     const signal = load(words, shared.signal);
     if (load(words, shared.isStopped) === 1) return;
-    const rings = chooseRings();
-    if (rings.some(({ excess }) => excess > 0)) hashSome(rings);
-    else Atomics.wait(words, shared.signal, signal);
+    const rings = rankRings();
+    // An empty lane would cost as much as a full one.
+    const kernel = runs.find(({ lanes }) => lanes <= rings.length);
+    if (kernel !== undefined && rings.some(({ excess }) => excess > 0)) {
+      hashSome(rings.slice(0, kernel.lanes), kernel.run);
+    } else Atomics.wait(words, shared.signal, signal);
   }
 
   /**
-   * Returns at most one ring per lane. The rings above their target take turns, so that long bodies
-   * cannot starve a short one. Spare lanes get the rings that are closest to their target.
+   * Returns the rings with pending bytes, most urgent first. The rings above their target take
+   * turns, so that long bodies cannot starve a short one. The closest to their target follow.
    */
-  function chooseRings(): Ring[] {
+  function rankRings(): Ring[] {
     const rings: Ring[] = [];
     for (const control of controls) {
       const pending = load(control, slot.pending);
@@ -53,23 +60,23 @@ export function runMd5Program({ memory, module, kernel, shared, slot }: Md5Start
       rings.push({ control, pending, excess: pending - load(control, slot.target) });
     }
     const rank = ({ excess }: Ring) => Math.min(excess, 1);
-    return rings.sort((a, b) => rank(b) - rank(a)).slice(0, kernel.lanes);
+    return rings.sort((a, b) => rank(b) - rank(a));
   }
 
   /** Hashes the same number of bytes of each ring. */
-  function hashSome(rings: readonly Ring[]): void {
+  function hashSome(rings: readonly Ring[], run: Run): void {
     const cursors = rings.map(({ control }) => load(control, slot.cursor));
     const contiguous = rings.map(({ control, pending }) =>
       Math.min(pending, load(control, slot.end) - load(control, slot.cursor))
     );
-    const size = Math.min(kernel.passBytesMax, ...contiguous);
-    const stateAt = (lane: number, word: number) => kernel.state / 4 + word * kernel.lanes + lane;
+    const size = Math.min(layout.passBytesMax, ...contiguous);
+    const stateAt = (lane: number, word: number) =>
+      layout.state / 4 + word * layout.lanesMax + lane;
     rings.forEach(({ control }, lane) => {
       for (let word = 0; word < 4; word++) {
         words[stateAt(lane, word)] = load(control, slot.state + word);
       }
     });
-    // The lanes without a ring get address 0, and their results are ignored.
     run(size / 64, ...cursors);
     rings.forEach(({ control }, lane) => {
       for (let word = 0; word < 4; word++) {

@@ -4,7 +4,7 @@ import { isShortage } from "../http/descriptor_shortage.ts";
 import { LIMITS } from "../limits.ts";
 import { isMemoryTight } from "../memory.ts";
 import { startWorker } from "../start_worker.ts";
-import { MD5_KERNEL, md5Module } from "./md5_kernel.ts";
+import { MD5_LAYOUT, md5Kernels } from "./md5_kernel.ts";
 import { markStopped, MD5_PAGES, MD5_WORDS, SLOT_WORDS, wakeWorker } from "./md5_memory.ts";
 import { type Md5Start, runMd5Program } from "./md5_program.ts";
 
@@ -45,8 +45,8 @@ export class Md5Thread implements Disposable {
         event.preventDefault();
         if (this.#running?.worker === worker) this.#stop();
       };
-      const layout = { kernel: MD5_KERNEL, shared: MD5_WORDS, slot: SLOT_WORDS };
-      worker.postMessage({ memory, module: md5Module(MD5_PAGES), ...layout } satisfies Md5Start);
+      const places = { layout: MD5_LAYOUT, shared: MD5_WORDS, slot: SLOT_WORDS };
+      worker.postMessage({ memory, kernels: md5Kernels(MD5_PAGES), ...places } satisfies Md5Start);
       this.#running = { worker, memory: memory.buffer as unknown as SharedArrayBuffer };
     } finally {
       URL.revokeObjectURL(url);

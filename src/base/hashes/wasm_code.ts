@@ -12,8 +12,8 @@ export type Code = number | readonly Code[];
 export interface WasmFunction {
   /** The number of parameters, all of type i32. */
   readonly parameters: number;
-  /** The number of locals, all of type v128. Their indexes follow the parameters. */
-  readonly locals: number;
+  /** The number and type of the locals. Their indexes follow the parameters. */
+  readonly locals?: { readonly count: number; readonly type: number };
   readonly body: Code;
 }
 
@@ -29,13 +29,26 @@ export const getLocal = (index: number): Code => [0x20, unsigned(index)];
 export const setLocal = (index: number, value: Code): Code => [value, 0x21, unsigned(index)];
 
 export const i32 = {
+  type: 0x7f,
   const: (value: number): Code => [0x41, signed(value)],
+  load: (address: Code, offset = 0): Code => [address, 0x28, 0, unsigned(offset)],
+  store: (address: Code, value: Code, offset = 0): Code => [
+    ...[address, value],
+    ...[0x36, 0, unsigned(offset)],
+  ],
   isBelow: binary(0x49),
   add: binary(0x6a),
+  sub: binary(0x6b),
+  and: binary(0x71),
+  /** Computes `a & ~b`. */
+  andNot: (a: Code, b: Code): Code => [a, b, 0x41, signed(-1), 0x73, 0x71],
+  xor: binary(0x73),
+  rotl: binary(0x77),
 };
 
 /** SIMD instructions on vectors of 16 bytes or four 32-bit words. */
 export const v128 = {
+  type: 0x7b,
   load: (address: Code, offset = 0): Code => [address, 0xfd, 0x00, 0, unsigned(offset)],
   store: (address: Code, value: Code, offset = 0): Code => [
     ...[address, value],
@@ -46,7 +59,6 @@ export const v128 = {
   and: binary([0xfd, 0x4e]),
   /** Computes `a & ~b`. */
   andNot: binary([0xfd, 0x4f]),
-  or: binary([0xfd, 0x50]),
   xor: binary([0xfd, 0x51]),
   /** Adds 32-bit lanes. The remaining instructions also operate on 32-bit lanes. */
   add: binary([0xfd, 0xae, 0x01]),
@@ -75,11 +87,11 @@ export function encodeModule(
   data: readonly WasmData[] = [],
 ): Uint8Array<ArrayBuffer> {
   const { parameters, locals, body } = run;
-  const declared = vector([[unsigned(locals), V128]]);
+  const declared = vector(locals === undefined ? [] : [[unsigned(locals.count), locals.type]]);
   const limits = [memory.isShared ? 3 : 1, unsigned(memory.pages), unsigned(memory.pages)];
   return Uint8Array.from(flatten([
     [0x00, 0x61, 0x73, 0x6d, 1, 0, 0, 0],
-    section(1, [[0x60, vector(Array(parameters).fill(I32)), 0]]),
+    section(1, [[0x60, vector(Array(parameters).fill(i32.type)), 0]]),
     section(2, [[name("env"), name("memory"), 2, limits]]),
     section(3, [0]),
     section(7, [[name("run"), 0, 0]]),
@@ -87,9 +99,6 @@ export function encodeModule(
     section(11, data.map(({ at, bytes }) => [0, i32.const(at), 0x0b, vector([...bytes])])),
   ]));
 }
-
-const I32 = 0x7f;
-const V128 = 0x7b;
 
 function section(id: number, entries: readonly Code[]): Code {
   return [id, sized(vector(entries))];

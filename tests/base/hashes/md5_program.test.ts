@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { MD5_KERNEL, md5Module } from "../../../src/base/hashes/md5_kernel.ts";
+import { MD5_LAYOUT, md5Kernels } from "../../../src/base/hashes/md5_kernel.ts";
 import {
   MD5_PAGES,
   MD5_WORDS,
@@ -19,10 +19,10 @@ Deno.test("a short body finishes first although long bodies could fill every lan
     control[SLOT_WORDS.pending] = pending;
     return control;
   };
-  for (let lane = 0; lane < MD5_KERNEL.lanes; lane++) {
-    addRing(16 * lane, 16, 4 * MD5_KERNEL.passBytesMax);
+  for (let lane = 0; lane < MD5_LAYOUT.lanesMax; lane++) {
+    addRing(16 * lane, 16, 4 * MD5_LAYOUT.passBytesMax);
   }
-  const short = addRing(16 * MD5_KERNEL.lanes, 1, 64);
+  const short = addRing(16 * MD5_LAYOUT.lanesMax, 1, 64);
 
   // The program runs on this thread, and stops after the pass in which a body finishes.
   const finished = [];
@@ -32,8 +32,8 @@ Deno.test("a short body finishes first although long bodies could fill every lan
     return words[MD5_WORDS.isStopped] = 1;
   };
   try {
-    const layout = { kernel: MD5_KERNEL, shared: MD5_WORDS, slot: SLOT_WORDS };
-    runMd5Program({ memory, module: md5Module(MD5_PAGES), ...layout });
+    const places = { layout: MD5_LAYOUT, shared: MD5_WORDS, slot: SLOT_WORDS };
+    runMd5Program({ memory, kernels: md5Kernels(MD5_PAGES), ...places });
   } finally {
     Atomics.notify = notify;
   }
