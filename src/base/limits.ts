@@ -95,7 +95,9 @@ export const LIMITS = {
   replyKeepAliveMs: 4_000, // the interval between those keep-alive bytes
   responseChunksBytes: 4 * MiB, // per thread: one chunk of each file that is being streamed
   responseChunkBytesMin: 64 * KiB,
-  responseChunkBytesMax: 512 * KiB, // large, because each read from a file switches threads
+  responseChunkBytesMax: 256 * KiB, // small enough to stay in the CPU's cache until it is sent
+  cachedReadMsMax: 1, // a longer read of a chunk has probably waited for the disk
+  slowReadBackoffFactor: 10, // after such a read, reads are asynchronous for this many times as long
 
   // Request bodies.
   bodyIdleMsMax: 60_000,

@@ -9,8 +9,12 @@ import { scaleToBudget } from "../memory.ts";
 /** A source of a known number of bytes. */
 export interface ChunkSource {
   readonly size: number;
-  /** Reads into `buffer` and returns the number of bytes read, which is at least 1. */
-  read(buffer: Uint8Array): Promise<number>;
+  /**
+   * Reads into `buffer` and returns the number of bytes read, which is at least 1. `isPaced` means
+   * that the reader waits for the event loop between chunks, so that a source may read
+   * synchronously without starving other requests.
+   */
+  read(buffer: Uint8Array, isPaced: boolean): Promise<number>;
   close(): void;
 }
 
@@ -80,7 +84,8 @@ class ChunkReader implements UnderlyingDefaultSource<Uint8Array<ArrayBuffer>> {
     try {
       const buffer = spare ?? new ArrayBuffer(Math.min(this.#left, chunkBytes()));
       const view = new Uint8Array(buffer, 0, Math.min(this.#left, buffer.byteLength));
-      const count = await this.#source.read(view);
+      // Only `Deno.serve` frees buffers, and it accepts a chunk only after sending the previous one.
+      const count = await this.#source.read(view, this.recycling === "free");
       this.#left -= count;
       if (this.recycling !== "none") this.#spent = buffer;
       controller.enqueue(view.subarray(0, count));

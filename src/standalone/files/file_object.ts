@@ -1,9 +1,13 @@
 /** Open objects of the FileStore, which serve one version from memory or from a file. */
 
 import { LIMITS } from "../../base/limits.ts";
+import { CachedReads } from "../../base/disk/cached_reads.ts";
 import type { OpenFile } from "../../base/disk/files.ts";
 import { openChunkStream } from "../../base/http/chunk_stream.ts";
 import type { ByteRange, ObjectInfo, OpenObject } from "../../store/object_store.ts";
+
+/** All downloads of a thread share this, because it limits the time for which the thread blocks. */
+const cachedReads = new CachedReads(() => performance.now());
 
 /** Opens an object whose data is in memory. */
 export function openBytes(info: ObjectInfo, bytes: Uint8Array<ArrayBuffer>): OpenObject {
@@ -104,8 +108,8 @@ function readStream(
   let left = size;
   return openChunkStream({
     size,
-    async read(buffer) {
-      const count = await file.read(buffer);
+    async read(buffer, isPaced) {
+      const count = await (isPaced ? cachedReads.read(file, buffer) : file.read(buffer));
       if (count === 0) throw new Error("the file was truncated while it was being read");
       left -= count;
       verify?.(buffer.subarray(0, count), left === 0);

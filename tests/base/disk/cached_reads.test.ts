@@ -1,0 +1,54 @@
+import { assert, assertEquals, assertThrows } from "@std/assert";
+import { CachedReads } from "../../../src/base/disk/cached_reads.ts";
+import { LIMITS } from "../../../src/base/limits.ts";
+
+const BUFFER = new Uint8Array(8);
+
+/** Returns a file on a virtual clock, each of whose reads takes `readMs`. */
+function openDisk(readMs: number) {
+  const disk = {
+    readMs,
+    nowMs: 0,
+    blockedMs: 0,
+    readSync() {
+      disk.blockedMs += disk.readMs;
+      disk.nowMs += disk.readMs;
+      return BUFFER.length;
+    },
+    read() {
+      disk.nowMs += disk.readMs;
+      return Promise.resolve(BUFFER.length);
+    },
+  };
+  return { disk, reads: new CachedReads(() => disk.nowMs) };
+}
+
+Deno.test("reads from the page cache are synchronous", () => {
+  const { disk, reads } = openDisk(LIMITS.cachedReadMsMax / 2);
+  for (let n = 0; n < 100; n++) assertEquals(reads.read(disk, BUFFER), BUFFER.length);
+});
+
+Deno.test("a slow disk blocks the thread only for a small share of the time", async () => {
+  const { disk, reads } = openDisk(15);
+  for (let n = 0; n < 1000; n++) assertEquals(await reads.read(disk, BUFFER), BUFFER.length);
+  assertEquals(disk.blockedMs / disk.nowMs, 1 / LIMITS.slowReadBackoffFactor);
+});
+
+Deno.test("reads become synchronous again after the disk has recovered", () => {
+  const { disk, reads } = openDisk(15);
+  reads.read(disk, BUFFER);
+  disk.readMs = 0.1;
+  assert(reads.read(disk, BUFFER) instanceof Promise);
+  disk.nowMs = 15 * LIMITS.slowReadBackoffFactor;
+  assertEquals(reads.read(disk, BUFFER), BUFFER.length);
+});
+
+Deno.test("a read that fails slowly makes the next ones asynchronous too", () => {
+  const { disk, reads } = openDisk(1000);
+  const readSync = () => {
+    disk.readSync();
+    throw new Error("EIO");
+  };
+  assertThrows(() => reads.read({ ...disk, readSync }, BUFFER), Error, "EIO");
+  assert(reads.read(disk, BUFFER) instanceof Promise);
+});
