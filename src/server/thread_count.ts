@@ -18,8 +18,12 @@ export function countThreads({ threads, cluster, isTesting }: Config): number {
   return cluster === undefined ? defaultThreads(navigator.hardwareConcurrency, memoryLimit()) : 1;
 }
 
-/** Returns one thread per core, as far as the cap and the memory allow. */
+/**
+ * Returns one thread less than there are cores, as far as the cap and the memory allow. The last
+ * core is left to the MD5 worker, V8's compiler and file operations. On two cores that a client
+ * shares, a second thread makes an upload of small files take a quarter longer.
+ */
 export function defaultThreads(cores: number, memoryBytes: number): number {
   const affordable = Math.floor(memoryBytes / LIMITS.memoryBytesPerThread);
-  return Math.max(1, Math.min(cores, affordable, LIMITS.defaultThreadsMax));
+  return Math.max(1, Math.min(cores - 1, affordable, LIMITS.defaultThreadsMax));
 }

@@ -5,7 +5,11 @@ import { defaultThreads } from "../../src/server/thread_count.ts";
 const MiB = 1024 ** 2;
 
 Deno.test("the default number of threads is limited by cores, memory and a cap", () => {
-  const cases = [[2, 8192, 2], [96, 65_536, 8], [36, 1024, 8], [36, 256, 2], [4, 100, 1]];
+  const cases = [[1, 8192, 1], [2, 8192, 1], [4, 8192, 3], [96, 65_536, 8], [36, 1024, 8], [
+    36,
+    256,
+    2,
+  ], [4, 100, 1]];
   for (const [cores, mebibytes, threads] of cases) {
     assertEquals(defaultThreads(cores, mebibytes * MiB), threads);
   }
@@ -15,8 +19,8 @@ const canMount = Deno.build.os === "linux" &&
   new Deno.Command("sh", { args: ["-c", "unshare --mount mount -t tmpfs none /sys/fs/cgroup"] })
     .outputSync().success;
 
-/** Counts the threads in a private mount namespace whose cgroup files (v1 and v2) have limits. */
-async function countUnder(memoryBytes: number, cores: number, ...words: string[]): Promise<number> {
+/** Runs the program in a private mount namespace whose cgroup files (v1 and v2) have limits. */
+async function countUnder(memoryBytes: number, cores: number, ...words: string[]) {
   const mount = `
     set -e
     mount -t tmpfs none /sys/fs/cgroup
@@ -34,15 +38,14 @@ async function countUnder(memoryBytes: number, cores: number, ...words: string[]
   const deno = [Deno.execPath(), "run", "--no-check", ...DENO_FLAGS, program, ...words];
   const args = ["--mount", "sh", "-c", mount, "sh", ...deno];
   const { stdout } = await new Deno.Command("unshare", { args, stderr: "inherit" }).output();
-  return Number(new TextDecoder().decode(stdout));
+  return JSON.parse(new TextDecoder().decode(stdout));
 }
 
 Deno.test({
   name: "the default number of threads respects the cgroup's limits (needs a mount namespace)",
   ignore: !canMount || navigator.hardwareConcurrency < 2,
 }, async () => {
-  assertEquals(await countUnder(1024 * MiB, 2), 2);
-  assertEquals(await countUnder(200 * MiB, 2), 1);
-  assertEquals(await countUnder(1024 * MiB, 1), 1);
-  assertEquals(await countUnder(200 * MiB, 1, "--threads=12"), 12);
+  assertEquals(await countUnder(1024 * MiB, 2), [2, 1024 * MiB, 1]);
+  assertEquals(await countUnder(200 * MiB, 1), [1, 200 * MiB, 1]);
+  assertEquals(await countUnder(200 * MiB, 1, "--threads=12"), [1, 200 * MiB, 12]);
 });

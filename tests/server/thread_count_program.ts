@@ -1,7 +1,9 @@
-/** Prints the number of threads that a server with these arguments would start. */
+/** Prints the cores, the memory, and the threads that a server with these arguments would start. */
 
+import { memoryLimit } from "../../src/base/memory.ts";
 import { printLine } from "../../src/cli/print.ts";
 import { parseConfig } from "../../src/server/config/config.ts";
 import { countThreads } from "../../src/server/thread_count.ts";
 
-printLine(Deno.stdout, String(countThreads(parseConfig(Deno.args, {}))));
+const threads = countThreads(parseConfig(Deno.args, {}));
+printLine(Deno.stdout, JSON.stringify([navigator.hardwareConcurrency, memoryLimit(), threads]));

@@ -78,7 +78,10 @@ export class Program implements AsyncDisposable {
     const { flags = [] } = options;
     const usual = [`--data-dir=${dataDir}`, ...tlsFlags, ...await indexFlags(dataDir, flags)];
     const words = withDefaults(usual, flags);
-    const process = command(words, options.environment ?? {}, options.main).spawn();
+    // A single server would have no worker on two cores, which is what CI has.
+    const isSingle = options.main === undefined && !words.includes("--distributed");
+    const environment = { ...(isSingle && { ZS3_THREADS: "2" }), ...options.environment };
+    const process = command(words, environment, options.main).spawn();
     const output = new ChildOutput(process, READY_LINE);
     try {
       const [, url = ""] = await output.ready;

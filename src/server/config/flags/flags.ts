@@ -119,7 +119,7 @@ export const FLAGS = {
   "threads": {
     group: "Server",
     help:
-      `Number of threads that serve requests, on Linux only. The default is one per available core, limited to ${LIMITS.defaultThreadsMax} and to one per ${
+      `Number of threads that serve requests, on Linux only. The default is one less than the available cores, at least 1, limited to ${LIMITS.defaultThreadsMax} and to one per ${
         LIMITS.memoryBytesPerThread / 1024 / 1024
       } MiB of memory, or 1 with --distributed.`,
     placeholder: "NUMBER",
