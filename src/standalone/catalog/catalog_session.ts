@@ -89,11 +89,11 @@ export class CatalogSession {
   }
 
   findObject(bucket: string, key: string): ObjectRow | undefined {
-    return this.#rows.get(
-      `SELECT ${OBJECT_COLUMNS} FROM objects WHERE bucket = ? AND key = ?`,
-      bucket,
-      key,
-    );
+    const sql = `SELECT ${LISTED_COLUMNS} FROM objects WHERE bucket = ? AND key = ?`;
+    const [row] = this.#rows.tuples<ListedRow>(sql, bucket, key);
+    if (row === undefined) return undefined;
+    const [, etag, size, modified, mtime, part_count, meta, version] = row;
+    return { bucket, key, etag, size, modified, mtime, part_count, meta, version };
   }
 
   /** Returns the object's parts as JSON (see object_row.ts). */
@@ -405,6 +405,15 @@ export class CatalogSession {
 
   deleteJournal(seq: number): void {
     this.#rows.run("DELETE FROM journal WHERE seq = ?", seq);
+  }
+
+  /**
+   * Frees the connection's cached pages. In Deno's build of SQLite, all connections share one pool
+   * of pages. A connection with a full cache takes over the pages of the others, and keeps them.
+   * After a burst of writes, the readers would therefore have no cache at all.
+   */
+  releaseCache(): void {
+    this.#rows.get("PRAGMA shrink_memory");
   }
 
   sumSizes(bucket: string): number {

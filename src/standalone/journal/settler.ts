@@ -107,6 +107,7 @@ export class Settler {
       const durable = batch.filter((materialized) => !failed.has(materialized));
       await catalog.transact((change) => {
         for (const { entry } of durable) change.deleteJournal(entry.seq);
+        if (this.size === 0) change.releaseCache();
       });
       for (const { entry } of durable) {
         this.#unsettled.delete(idOf(entry));
