@@ -481,10 +481,11 @@ export const LIMITS = {
   // Up to this budget, bodies get smaller buffers and no MD5 worker, which saves 25 MB.
   tightBudgetBytes: 256 * MiB,
   // The resident memory above which heaps are trimmed is the sum of these three. By default it is
-  // 184 MiB for two threads, which leaves room for the growth between two checks.
-  targetBaseBytes: 52 * MiB,
+  // 158 MiB for one thread, which small requests do not reach. A trim makes V8 compile code again,
+  // which would cost them a tenth of their CPU time.
+  targetBaseBytes: 44 * MiB,
   targetThreadBytes: 50 * MiB,
-  targetBudgetShare: 1 / 32,
+  targetBudgetShare: 1 / 16,
   trimIntervalMs: 100,
   trimGrowthBytesMin: 10 * MiB, // a heap that has grown less is not worth a pause
   trimLiveBytesMax: 128 * MiB,
