@@ -1,8 +1,7 @@
-import { assertLess } from "@std/assert";
-import { eachLimited } from "../../src/base/async/concurrency.ts";
+import { assertLess, assertRejects } from "@std/assert";
 import { LIMITS } from "../../src/base/limits.ts";
 import { openFileStore } from "../../src/standalone/file_store.ts";
-import { at, BUCKET, createBucket, put } from "../contract/object_store/support.ts";
+import { at, BUCKET, createBucket, listNames, put } from "../contract/object_store/support.ts";
 import { TempDir } from "../support/temp_dir.ts";
 import { until } from "../support/until.ts";
 
@@ -26,12 +25,24 @@ Deno.test({
   await using temp = await TempDir.make();
   await using store = await openFileStore({ dataDir: temp.path, durability: "relaxed" });
   await createBucket(store, BUCKET);
-  const keys = Array.from({ length: 500 }, (_, n) => `key-${n}`);
-  const body = "x".repeat(4 * LIMITS.pageCacheBytesMax / keys.length);
-  await eachLimited(keys, 32, async (key) => void await put(store, key, body));
+  const keysOf = (prefix: string, count: number) =>
+    Array.from({ length: count }, (_, n) => `${prefix}-${n}`);
+  const meta = { user: { filler: "x".repeat(700) } };
+  const rows = keysOf("row", LIMITS.pageCacheBytesMax / 2048);
+  await Promise.all(rows.map((key) => put(store, key, "", { meta })));
+
+  // A listing fills half of the reader's cache, and a large commit takes those pages. It takes
+  // several rounds to exhaust the pool, because Deno's own connections add unused pages to it.
+  const body = new Uint8Array(LIMITS.inlineBodyBytesMax);
+  const bodies = keysOf("body", 5 * LIMITS.pageCacheBytesMax / body.length);
+  for (let round = 0; round < 10; round++) {
+    await listNames(store, { prefix: "row", limit: rows.length });
+    await Promise.all(bodies.map((key) => put(store, key, body)));
+  }
   await until(() => store.index.journalLoad.entries === 0, "the journal to settle");
 
+  const keys = keysOf("row-missing", 200);
   const before = countReads();
-  for (const key of keys) await store.head(at(key));
-  assertLess(countReads() - before, keys.length / 2);
+  for (const key of keys) await assertRejects(() => store.head(at(key)));
+  assertLess(countReads() - before, keys.length / 10);
 });
