@@ -52,8 +52,10 @@ function openBody(
     onFirstRead();
     incoming.on("data", (chunk: Uint8Array) => {
       incoming.pause();
-      // Copies the chunk, because consumers retain its memory or transfer it to another thread.
-      controller.enqueue(new Uint8Array(chunk));
+      // Consumers retain a chunk's buffer or transfer it to another thread, so a chunk that shares
+      // its buffer is copied. The parser allocates a new buffer for each chunk.
+      const isWhole = chunk.length === chunk.buffer.byteLength;
+      controller.enqueue(isWhole ? new Uint8Array(chunk.buffer) : new Uint8Array(chunk));
     });
     finished(incoming, (error) => {
       if (state === "ended") return;
