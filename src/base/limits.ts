@@ -96,8 +96,8 @@ export const LIMITS = {
   responseChunksBytes: 4 * MiB, // per thread: one chunk of each file that is being streamed
   responseChunkBytesMin: 64 * KiB,
   responseChunkBytesMax: 256 * KiB, // small enough to stay in the CPU's cache until it is sent
-  cachedReadMsMax: 1, // a longer read of a chunk has probably waited for the disk
-  slowReadBackoffFactor: 10, // after such a read, reads are asynchronous for this many times as long
+  cachedReadBytesPerMsMin: 1 * MiB, // a slower read has probably waited for the disk
+  slowReadBackoffFactor: 10, // reads are then asynchronous for this multiple of its duration
 
   // Request bodies.
   bodyIdleMsMax: 60_000,
@@ -481,8 +481,8 @@ export const LIMITS = {
   // Up to this budget, bodies get smaller buffers and no MD5 worker, which saves 25 MB.
   tightBudgetBytes: 256 * MiB,
   // The resident memory above which heaps are trimmed is the sum of these three. By default it is
-  // 158 MiB for one thread, which small requests do not reach. A trim makes V8 compile code again,
-  // which would cost them a tenth of their CPU time.
+  // 158 MiB for one thread. A server that handles only small requests stays below that. Trimming
+  // would cost it a tenth of its CPU time.
   targetBaseBytes: 44 * MiB,
   targetThreadBytes: 50 * MiB,
   targetBudgetShare: 1 / 16,

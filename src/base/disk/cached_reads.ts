@@ -27,7 +27,7 @@ export class CachedReads {
       return file.readSync(buffer);
     } finally {
       const tookMs = this.#nowMs() - startMs;
-      if (tookMs > LIMITS.cachedReadMsMax) {
+      if (tookMs > buffer.length / LIMITS.cachedReadBytesPerMsMin) {
         this.#asynchronousUntilMs = startMs + tookMs * LIMITS.slowReadBackoffFactor;
       }
     }

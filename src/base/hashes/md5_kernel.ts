@@ -29,16 +29,24 @@ export interface Md5Kernel {
 export const MD5_LAYOUT = {
   /** The address of the state: word A of every lane, followed by B, C and D. */
   state: 0,
+  /** The lanes of the widest kernel in SHAPES. */
   lanesMax: 8,
   /** The most input per lane and call. */
   passBytesMax: 128 * 1024,
 } as const;
 
 /**
- * The instructions and the number of groups of each kernel, widest first. On an AMD Zen 5, which
- * needs two cycles for a SIMD operation, they hash 3.0, 1.6, 1.7, 1.5 and 0.8 GB/s.
+ * The instructions and the number of groups of each kernel, widest first. The rates are those of an
+ * AMD Zen 5, which needs two cycles for a SIMD operation. Scalar groups compete for registers, so
+ * four of them gain nothing over three.
  */
-const SHAPES = [[v128, 2], [v128, 1], [i32, 3], [i32, 2], [i32, 1]] as const;
+const SHAPES = [
+  [v128, 2], // 8 lanes: 3.0 GB/s
+  [v128, 1], // 4 lanes: 1.6 GB/s
+  [i32, 3], // 1.7 GB/s
+  [i32, 2], // 1.5 GB/s
+  [i32, 1], // 0.8 GB/s
+] as const;
 
 /** The address of the per-step constants, which are repeated for the four lanes of a vector. */
 const CONSTANTS = 1024;
@@ -48,6 +56,10 @@ const BLOCK_BYTES = 64;
 const STEPS = 64;
 /** The rotation amounts for each of the four rounds. */
 const ROTATIONS = [[7, 12, 17, 22], [5, 9, 14, 20], [4, 11, 16, 23], [6, 10, 15, 21]] as const;
+
+// The WebAssembly locals are the parameters, the state words of each group, and the temporaries.
+const BLOCKS = 0;
+const ADDRESSES = 1;
 const TEMPORARIES = 8;
 
 /** The place of a group in a kernel. */
@@ -68,20 +80,18 @@ export function md5Kernels(pages: number): Md5Kernel[] {
 function buildKernel(pages: number, ops: Group["ops"], groupCount: number): Md5Kernel {
   const width = ops === v128 ? 4 : 1;
   const lanes = width * groupCount;
-  // The locals are the parameters, the state words of each group, and the temporaries.
-  const blocks = 0;
-  const parameters = 1 + lanes;
+  const parameters = ADDRESSES + lanes;
   const free = parameters + 4 * groupCount;
   const eachGroup = (code: (group: Group) => Code) =>
     repeat(groupCount, (n) => code({ ops, firstLane: n * width, sums: parameters + 4 * n, free }));
   const body = [
     eachGroup((group) => repeat(4, (sum) => setLocal(group.sums + sum, loadState(group, sum)))),
-    whileLoop(getLocal(blocks), [
+    whileLoop(getLocal(BLOCKS), [
       ops === v128 ? eachGroup((group) => repeat(4, (n) => transposeWords(group, n))) : [],
       repeat(STEPS, (step) => eachGroup((group) => takeStep(group, step))),
       eachGroup((group) => repeat(4, (sum) => addToState(group, sum))),
-      repeat(lanes, (lane) => addTo(1 + lane, BLOCK_BYTES)),
-      addTo(blocks, -1),
+      repeat(lanes, (lane) => addTo(ADDRESSES + lane, BLOCK_BYTES)),
+      addTo(BLOCKS, -1),
     ]),
   ];
   const locals = { count: 4 * groupCount + TEMPORARIES, type: ops.type };
@@ -134,7 +144,10 @@ function transposeWords(group: Group, n: number): Code {
       wordAddress(group, 4 * n + word),
     );
   return [
-    repeat(4, (lane) => setLocal(free + lane, v128.load(getLocal(1 + firstLane + lane), 16 * n))),
+    repeat(
+      4,
+      (lane) => setLocal(free + lane, v128.load(getLocal(ADDRESSES + firstLane + lane), 16 * n)),
+    ),
     setLocal(free + 4, v128.shuffle(vector(0), vector(1), bytesOfWords(0, 4, 1, 5))),
     setLocal(free + 5, v128.shuffle(vector(2), vector(3), bytesOfWords(0, 4, 1, 5))),
     setLocal(free + 6, v128.shuffle(vector(0), vector(1), bytesOfWords(2, 6, 3, 7))),
@@ -185,7 +198,8 @@ function takeStep(group: Group, step: number): Code {
 function loadInput(group: Group, step: number): Code {
   const word = ([step, 5 * step + 1, 3 * step + 5, 7 * step][step >> 4] ?? 0) % 16;
   if (group.ops === i32) {
-    return i32.add(i32.load(getLocal(1 + group.firstLane), 4 * word), i32.const(constantOf(step)));
+    const address = getLocal(ADDRESSES + group.firstLane);
+    return i32.add(i32.load(address, 4 * word), i32.const(constantOf(step)));
   }
   const load = (address: number) => v128.load(i32.const(0), address);
   return v128.add(load(wordAddress(group, word)), load(CONSTANTS + 16 * step));

@@ -41,7 +41,7 @@ export function runMd5Program({ memory, kernels, layout, shared, slot }: Md5Star
     const signal = load(words, shared.signal);
     if (load(words, shared.isStopped) === 1) return;
     const rings = rankRings();
-    // An empty lane would cost as much as a full one.
+    // Only a kernel that can be filled is used, because the cost of empty lanes depends on the CPU.
     const kernel = runs.find(({ lanes }) => lanes <= rings.length);
     if (kernel !== undefined && rings.some(({ excess }) => excess > 0)) {
       hashSome(rings.slice(0, kernel.lanes), kernel.run);
@@ -50,7 +50,8 @@ export function runMd5Program({ memory, kernels, layout, shared, slot }: Md5Star
 
   /**
    * Returns the rings with pending bytes, most urgent first. The rings above their target take
-   * turns, so that long bodies cannot starve a short one. The closest to their target follow.
+   * turns, so that long bodies cannot starve a short one. The other rings follow, starting with
+   * the one that is closest to its target.
    */
   function rankRings(): Ring[] {
     const rings: Ring[] = [];

@@ -22,6 +22,9 @@ export interface ChunkSource {
  * The fate of a chunk's buffer when the reader requests the next chunk or cancels the stream.
  * `free` detaches the buffer. Native code that is still sending it holds its own reference to the
  * memory, which is freed when that reference is dropped.
+ *
+ * `free` is for `Deno.serve` alone, because it also marks the reads as paced (see `ChunkSource`).
+ * `Deno.serve` stops reading while 64 KiB are queued, and drains its queue from the event loop.
  */
 type Recycling = "none" | "free" | "reuse";
 
@@ -84,7 +87,6 @@ class ChunkReader implements UnderlyingDefaultSource<Uint8Array<ArrayBuffer>> {
     try {
       const buffer = spare ?? new ArrayBuffer(Math.min(this.#left, chunkBytes()));
       const view = new Uint8Array(buffer, 0, Math.min(this.#left, buffer.byteLength));
-      // Only `Deno.serve` frees buffers, and it accepts a chunk only after sending the previous one.
       const count = await this.#source.read(view, this.recycling === "free");
       this.#left -= count;
       if (this.recycling !== "none") this.#spent = buffer;

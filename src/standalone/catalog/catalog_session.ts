@@ -408,9 +408,9 @@ export class CatalogSession {
   }
 
   /**
-   * Frees the connection's cached pages. In Deno's build of SQLite, all connections share one pool
-   * of pages. A connection with a full cache takes over the pages of the others, and keeps them.
-   * After a burst of writes, the readers would therefore have no cache at all.
+   * Frees the connection's cached pages. Call it on the writer after a burst of writes. In Deno's
+   * build of SQLite, all connections share one pool of pages. Large transactions take over the
+   * pages of the readers and keep them, until the readers have no cache at all.
    */
   releaseCache(): void {
     this.#rows.get("PRAGMA shrink_memory");

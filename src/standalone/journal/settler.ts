@@ -107,6 +107,7 @@ export class Settler {
       const durable = batch.filter((materialized) => !failed.has(materialized));
       await catalog.transact((change) => {
         for (const { entry } of durable) change.deleteJournal(entry.seq);
+        // The last batch ends a burst of writes.
         if (this.size === 0) change.releaseCache();
       });
       for (const { entry } of durable) {

@@ -2,7 +2,8 @@ import { assert, assertEquals, assertThrows } from "@std/assert";
 import { CachedReads } from "../../../src/base/disk/cached_reads.ts";
 import { LIMITS } from "../../../src/base/limits.ts";
 
-const BUFFER = new Uint8Array(8);
+const BUFFER = new Uint8Array(LIMITS.responseChunkBytesMin);
+const CACHED_MS = BUFFER.length / LIMITS.cachedReadBytesPerMsMin / 2;
 
 /** Returns a file on a virtual clock, each of whose reads takes `readMs`. */
 function openDisk(readMs: number) {
@@ -24,20 +25,22 @@ function openDisk(readMs: number) {
 }
 
 Deno.test("reads from the page cache are synchronous", () => {
-  const { disk, reads } = openDisk(LIMITS.cachedReadMsMax / 2);
+  const { disk, reads } = openDisk(CACHED_MS);
   for (let n = 0; n < 100; n++) assertEquals(reads.read(disk, BUFFER), BUFFER.length);
 });
 
-Deno.test("a slow disk blocks the thread only for a small share of the time", async () => {
-  const { disk, reads } = openDisk(15);
-  for (let n = 0; n < 1000; n++) assertEquals(await reads.read(disk, BUFFER), BUFFER.length);
-  assertEquals(disk.blockedMs / disk.nowMs, 1 / LIMITS.slowReadBackoffFactor);
+Deno.test("an SSD or a hard disk blocks the thread only for a small share of the time", async () => {
+  for (const readMs of [0.125, 15]) {
+    const { disk, reads } = openDisk(readMs);
+    for (let n = 0; n < 1000; n++) assertEquals(await reads.read(disk, BUFFER), BUFFER.length);
+    assertEquals(disk.blockedMs / disk.nowMs, 1 / LIMITS.slowReadBackoffFactor);
+  }
 });
 
 Deno.test("reads become synchronous again after the disk has recovered", () => {
   const { disk, reads } = openDisk(15);
   reads.read(disk, BUFFER);
-  disk.readMs = 0.1;
+  disk.readMs = CACHED_MS;
   assert(reads.read(disk, BUFFER) instanceof Promise);
   disk.nowMs = 15 * LIMITS.slowReadBackoffFactor;
   assertEquals(reads.read(disk, BUFFER), BUFFER.length);

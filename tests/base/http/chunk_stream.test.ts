@@ -57,6 +57,17 @@ Deno.test("a reused buffer is filled only when the next chunk is requested", asy
   assertEquals([buffers.size, received], [1, BYTES.length]);
 });
 
+Deno.test("a source may read synchronously only for Deno.serve", async () => {
+  for (const [recycling, expected] of [["none", false], ["reuse", false], ["free", true]]) {
+    const pacings = [];
+    const read = (_buffer, isPaced) => Promise.resolve(pacings.push(isPaced));
+    const response = streamResponse(openChunkStream({ size: 1, read, close() {} }), {});
+    recycleChunks(response, recycling);
+    await Array.fromAsync(response.body);
+    assertEquals(pacings, [expected], recycling);
+  }
+});
+
 Deno.test("chunks shrink while many streams are open", async () => {
   const others = Array.from({ length: 100 }, () => open().stream);
   const reader = open().stream.getReader();
