@@ -63,7 +63,8 @@ async function runRounds(
 ): Promise<JobsRecord["rounds"]> {
   const rounds: Record<string, Record<string, Sample>[]> = {};
   for (let round = 1; round <= count; round++) {
-    for (const server of servers) {
+    // A server inherits the state of the disk and the memory from the previous one.
+    for (const server of round % 2 === 1 ? servers : servers.toReversed()) {
       const samples = await runJobs(server, workload);
       (rounds[server.name] ??= []).push(samples);
       const seconds = Object.values(samples).map(({ seconds }) => seconds.toFixed(2));

@@ -16,6 +16,8 @@ const SECRET_KEY = "minioadmin";
 const PART_BYTES = 50 * 1024 * 1024;
 const CHUNK_BYTES = 1024 * 1024;
 const PAGE_KEYS = 1000;
+/** A placeholder as long as a real ETag, because the client's parser limits the speed of a list. */
+const LISTED_ETAG = `&quot;${"0".repeat(32)}&quot;`;
 
 const isWorker = "DedicatedWorkerGlobalScope" in globalThis;
 const { port, root }: { port: number; root: string } = isWorker ? JSON.parse(globalThis.name) : {
@@ -124,7 +126,7 @@ function list(bucket: string, query: URLSearchParams): Response {
   const contents = page.map((key) => {
     const { size, mtime } = Deno.lstatSync(`${bucket}/${key}`);
     return `<Contents><Key>${key}</Key><LastModified>${mtime?.toISOString()}</LastModified>` +
-      `<ETag>1</ETag><Size>${size}</Size><StorageClass>STANDARD</StorageClass></Contents>`;
+      `<ETag>${LISTED_ETAG}</ETag><Size>${size}</Size><StorageClass>STANDARD</StorageClass></Contents>`;
   });
   const next = page.at(-1) === listed.keys.at(-1)
     ? ""

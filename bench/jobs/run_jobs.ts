@@ -6,6 +6,7 @@ import type { Peer } from "../speed/peers.ts";
 import { memoryMb } from "../speed/processes.ts";
 import type { Subject } from "../speed/subject.ts";
 import { commandOf, type Job } from "./jobs.ts";
+import { touchMemory } from "./touch_memory.ts";
 
 export interface Workload {
   readonly jobs: readonly Job[];
@@ -25,6 +26,10 @@ export interface Sample {
 }
 
 const WORKERS = 32;
+/** Exceeds 1, because the kernel keeps returning free pages to the host during the job. */
+const TOUCHED_PER_JOB_BYTE = 4;
+/** An allowance for the memory that the client and the server allocate during a job. */
+const PROCESS_BYTES = 256 * 1024 * 1024;
 /** The quiet time that ends a job that writes nothing. */
 const READ_REST_MS = 250;
 
@@ -55,7 +60,7 @@ export async function runJobs(server: Peer, workload: Workload): Promise<Record<
 async function measure(
   job: Job,
   subject: Subject,
-  { s5cmd, dir }: Workload,
+  { s5cmd, dir, scale }: Workload,
 ): Promise<{ sample: Sample; lineCount: number }> {
   const { accessKey, secretKey, region } = subject.credentials;
   const environment = {
@@ -66,6 +71,8 @@ async function measure(
   };
   const flags = [`--endpoint-url=http://127.0.0.1:${subject.port}`, `--numworkers=${WORKERS}`];
   await syncDisks();
+  const jobBytes = job.files.list(scale).reduce((sum, [, sizeBytes]) => sum + sizeBytes, 0);
+  touchMemory(TOUCHED_PER_JOB_BYTE * jobBytes + PROCESS_BYTES);
   // This value resets the peak to the current size. See proc_pid_clear_refs(5).
   Deno.writeTextFileSync(`/proc/${subject.pid}/clear_refs`, "5");
   const [cpuBeforeMs, startMs] = [subject.cpuMs(), performance.now()];

@@ -8,6 +8,7 @@ import { startZs3 } from "../speed/subject.ts";
 const VARIANTS: Readonly<Record<string, readonly string[]>> = {
   zs3: [],
   relaxed: ["--durability=relaxed"],
+  two: ["--threads=2"],
   node: ["--http=node"],
   small: ["--threads=1", "--max-body-memory=32M"],
 };
