@@ -119,9 +119,9 @@ export const FLAGS = {
   "threads": {
     group: "Server",
     help:
-      `Number of threads that serve requests, on Linux only. The default is one less than the available cores, at least 1, limited to ${LIMITS.defaultThreadsMax} and to one per ${
+      `Number of threads that serve requests, on Linux only. The default is the number of available cores minus one: at least 1, at most ${LIMITS.defaultThreadsMax}, and at most one per ${
         LIMITS.memoryBytesPerThread / 1024 / 1024
-      } MiB of memory, or 1 with --distributed.`,
+      } MiB of memory. With --distributed, the default is 1.`,
     placeholder: "NUMBER",
     parse: parseThreads,
   },
