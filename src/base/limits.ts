@@ -481,11 +481,13 @@ export const LIMITS = {
   // Up to this budget, bodies get smaller buffers and no MD5 worker, which saves 25 MB.
   tightBudgetBytes: 256 * MiB,
   // The resident memory above which heaps are trimmed is the sum of these three. By default it is
-  // 158 MiB for one thread. A server that handles only small requests stays below that. Trimming
-  // would cost it a tenth of its CPU time.
-  targetBaseBytes: 44 * MiB,
+  // 184 MiB for two threads, which leaves room for the growth between two checks.
+  targetBaseBytes: 52 * MiB,
   targetThreadBytes: 50 * MiB,
-  targetBudgetShare: 1 / 16,
+  targetBudgetShare: 1 / 32,
+  // The lowest target for the usual budget. One thread that serves small requests needs about this
+  // much, and trimming it further would cost a tenth of its CPU time.
+  usualTargetBytesMin: 158 * MiB,
   trimIntervalMs: 100,
   trimGrowthBytesMin: 10 * MiB, // a heap that has grown less is not worth a pause
   trimLiveBytesMax: 128 * MiB,

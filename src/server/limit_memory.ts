@@ -20,5 +20,8 @@ export function limitMemory(config: Config): Disposable | undefined {
 /** Returns the resident memory above which the threads trim their heaps. */
 export function memoryTarget(threads: number, budgetBytes: number): number {
   const { targetBaseBytes, targetThreadBytes, targetBudgetShare } = LIMITS;
-  return targetBaseBytes + threads * targetThreadBytes + budgetBytes * targetBudgetShare;
+  return Math.max(
+    targetBaseBytes + threads * targetThreadBytes + budgetBytes * targetBudgetShare,
+    LIMITS.usualTargetBytesMin * Math.min(1, budgetBytes / LIMITS.usualBudgetBytes),
+  );
 }

@@ -21,7 +21,8 @@ export function countThreads({ threads, cluster, isTesting }: Config): number {
 /**
  * Returns one thread less than there are cores, as far as the cap and the memory allow. The last
  * core is left to the MD5 worker, V8's compiler and file operations. On two cores that a client
- * shares, a second thread makes an upload of small files take a quarter longer.
+ * shares, a second thread does not speed up transfers of small files, and costs a fifth more
+ * CPU time.
  */
 export function defaultThreads(cores: number, memoryBytes: number): number {
   const affordable = Math.floor(memoryBytes / LIMITS.memoryBytesPerThread);
