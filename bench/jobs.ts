@@ -9,7 +9,7 @@ import { printLine, printOut } from "../src/cli/print.ts";
 import { UsageError } from "../src/server/config/usage_error.ts";
 import { selectJobs, writeFiles } from "./jobs/jobs.ts";
 import { runJobs, type Sample, type Workload } from "./jobs/run_jobs.ts";
-import { findServers, SERVER_NAMES } from "./jobs/servers.ts";
+import { DEFAULT_SERVER_NAMES, findServers } from "./jobs/servers.ts";
 import {
   fullTable,
   type JobsRecord,
@@ -40,7 +40,7 @@ async function main(words: string[]): Promise<void> {
   const path = await findProgram("s5cmd");
   if (path === undefined) throw new UsageError("s5cmd is not installed: see bench/README.md");
   const servers = await findServers(
-    given.servers?.split(",") ?? SERVER_NAMES,
+    given.servers?.split(",") ?? DEFAULT_SERVER_NAMES,
     toWords(given.zs3 ?? `${Deno.execPath()} run -A ${HEAP_FLAG} ${ROOT}main.ts`),
     given.before === undefined ? undefined : toWords(given.before),
   );

@@ -15,7 +15,11 @@ const VARIANTS: Readonly<Record<string, readonly string[]>> = {
 
 const FLOOR = [Deno.execPath(), "run", "-A", "--unstable-net", `${import.meta.dirname}/floor.ts`];
 
-export const SERVER_NAMES: readonly string[] = [...Object.keys(VARIANTS), "floor", ...PEER_NAMES];
+const SERVER_NAMES: readonly string[] = [...Object.keys(VARIANTS), "floor", ...PEER_NAMES];
+/** The servers of a run without `--servers`. `two` serves only to check the memory target. */
+export const DEFAULT_SERVER_NAMES: readonly string[] = SERVER_NAMES.filter((name) =>
+  name !== "two"
+);
 
 /**
  * Returns the named servers. `zs3` is the command that starts zs3, and `before` adds a second one.
