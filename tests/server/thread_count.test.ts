@@ -5,11 +5,15 @@ import { defaultThreads } from "../../src/server/thread_count.ts";
 const MiB = 1024 ** 2;
 
 Deno.test("the default number of threads is limited by cores, memory and a cap", () => {
-  const cases = [[1, 8192, 1], [2, 8192, 1], [4, 8192, 3], [96, 65_536, 8], [36, 1024, 8], [
-    36,
-    256,
-    2,
-  ], [4, 100, 1]];
+  const cases = [
+    [1, 8192, 1],
+    [2, 8192, 1],
+    [4, 8192, 3],
+    [96, 65_536, 8],
+    [36, 1024, 8],
+    [36, 256, 2],
+    [4, 100, 1],
+  ];
   for (const [cores, mebibytes, threads] of cases) {
     assertEquals(defaultThreads(cores, mebibytes * MiB), threads);
   }
@@ -46,6 +50,8 @@ Deno.test({
   ignore: !canMount || navigator.hardwareConcurrency < 2,
 }, async () => {
   assertEquals(await countUnder(1024 * MiB, 2), [2, 1024 * MiB, 1]);
+  assertEquals(await countUnder(200 * MiB, 2), [2, 200 * MiB, 1]);
+  assertEquals(await countUnder(1024 * MiB, 1), [1, 1024 * MiB, 1]);
   assertEquals(await countUnder(200 * MiB, 1), [1, 200 * MiB, 1]);
   assertEquals(await countUnder(200 * MiB, 1, "--threads=12"), [1, 200 * MiB, 12]);
 });
