@@ -26,7 +26,7 @@ export interface Sample {
 }
 
 const WORKERS = 32;
-/** Exceeds 1, because the kernel keeps returning free pages to the host during the job. */
+/** The memory to touch per byte of a job. The kernel returns some to the host during the job. */
 const TOUCHED_PER_JOB_BYTE = 4;
 /** An allowance for the memory that the client and the server allocate during a job. */
 const PROCESS_BYTES = 256 * 1024 * 1024;

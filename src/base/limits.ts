@@ -97,7 +97,8 @@ export const LIMITS = {
   responseChunkBytesMin: 64 * KiB,
   responseChunkBytesMax: 256 * KiB, // small enough to stay in the CPU's cache until it is sent
   cachedReadBytesPerMsMin: 1 * MiB, // a slower read has probably waited for the disk
-  slowReadBackoffFactor: 10, // reads are then asynchronous for this multiple of its duration
+  // After a slow read, reads are asynchronous for this multiple of the slow read's duration.
+  slowReadBackoffFactor: 10,
 
   // Request bodies.
   bodyIdleMsMax: 60_000,

@@ -19,10 +19,9 @@ export function countThreads({ threads, cluster, isTesting }: Config): number {
 }
 
 /**
- * Returns one thread less than there are cores, as far as the cap and the memory allow. The last
- * core is left to the MD5 worker, V8's compiler and file operations. On two cores that a client
- * shares, a second thread does not speed up transfers of small files, and costs a fifth more
- * CPU time.
+ * Returns the number of cores minus one, as far as the cap and the memory allow. The MD5 worker,
+ * V8's compiler and file operations need CPU time too. On two cores that a client shares, a second
+ * thread does not speed up transfers of small files, and costs a fifth more CPU time.
  */
 export function defaultThreads(cores: number, memoryBytes: number): number {
   const affordable = Math.floor(memoryBytes / LIMITS.memoryBytesPerThread);

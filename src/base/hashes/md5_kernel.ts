@@ -122,8 +122,9 @@ function addToState(group: Group, sum: number): Code {
 }
 
 function constantOf(step: number): number {
+  const constant = Math.floor(Math.abs(Math.sin(step + 1)) * 2 ** 32);
   // The last round subtracts ~f, which equals adding f + 1, so its constants are reduced by 1.
-  return Math.floor(Math.abs(Math.sin(step + 1)) * 2 ** 32) - (step < 48 ? 0 : 1) | 0;
+  return (step < 48 ? constant : constant - 1) | 0;
 }
 
 function wordAddress({ firstLane }: Group, word: number): number {

@@ -40,6 +40,18 @@ export class CatalogSession {
     this.events = new CatalogEvents(this.#rows);
   }
 
+  /**
+   * Frees the connection's cached pages. Call it on the writer after a burst of writes. In Deno's
+   * build of SQLite, all connections share one pool of pages. Large transactions take over the
+   * pages of the readers and keep them, until the readers have no cache at all.
+   */
+  releaseCache(): void {
+    // `run` would count this as a write, which makes the commit sync the log.
+    this.#rows.get("PRAGMA shrink_memory");
+  }
+
+  // Buckets.
+
   findBucket(name: string): BucketRow | undefined {
     return this.#rows.get("SELECT * FROM buckets WHERE name = ?", name);
   }
@@ -87,6 +99,8 @@ export class CatalogSession {
       );
     return remove("objects", "key") + remove("directories", "prefix") > 0;
   }
+
+  // Current objects.
 
   findObject(bucket: string, key: string): ObjectRow | undefined {
     const sql = `SELECT ${LISTED_COLUMNS} FROM objects WHERE bucket = ? AND key = ?`;
@@ -183,6 +197,8 @@ export class CatalogSession {
   deleteObject(bucket: string, key: string): void {
     this.#rows.run("DELETE FROM objects WHERE bucket = ? AND key = ?", bucket, key);
   }
+
+  // Noncurrent versions and delete markers.
 
   /** Returns a noncurrent version or a delete marker by its S3 version id. */
   findVersion(bucket: string, key: string, versionId: string): VersionRow | undefined {
@@ -297,6 +313,8 @@ export class CatalogSession {
     this.#rows.run("DELETE FROM versions WHERE bucket = ? AND key = ? AND id = ?", bucket, key, id);
   }
 
+  // Objects whose files are missing.
+
   /** Moves the object's row to the table `missing`, because its file has disappeared. */
   setObjectMissing(bucket: string, key: string, sinceMs: number): void {
     this.#rows.run(
@@ -348,6 +366,8 @@ export class CatalogSession {
     return this.#rows.run(sql, timeMs, limit) > 0;
   }
 
+  // Buckets that are mount points.
+
   listMounted(): string[] {
     return this.#rows.all<{ bucket: string }>("SELECT bucket FROM mounted").map((row) =>
       row.bucket
@@ -358,6 +378,8 @@ export class CatalogSession {
     if (isMounted) this.#rows.run("REPLACE INTO mounted(bucket) VALUES(?)", bucket);
     else this.#rows.run("DELETE FROM mounted WHERE bucket = ?", bucket);
   }
+
+  // The journal.
 
   /** Returns the journal entries in commit order. */
   listJournal(): JournalRow[] {
@@ -407,14 +429,7 @@ export class CatalogSession {
     this.#rows.run("DELETE FROM journal WHERE seq = ?", seq);
   }
 
-  /**
-   * Frees the connection's cached pages. Call it on the writer after a burst of writes. In Deno's
-   * build of SQLite, all connections share one pool of pages. Large transactions take over the
-   * pages of the readers and keep them, until the readers have no cache at all.
-   */
-  releaseCache(): void {
-    this.#rows.get("PRAGMA shrink_memory");
-  }
+  // Totals.
 
   sumSizes(bucket: string): number {
     const row = this.#rows.get<{ bytes: number }>(
@@ -442,6 +457,8 @@ export class CatalogSession {
     );
     return sums ?? { objects: 0, bytes: 0, key: null };
   }
+
+  // Directories.
 
   /** Marks all of the bucket's directories as needing a scan. */
   invalidateDirectories(bucket: string): void {

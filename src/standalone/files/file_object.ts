@@ -1,13 +1,14 @@
 /** Open objects of the FileStore, which serve one version from memory or from a file. */
 
 import { LIMITS } from "../../base/limits.ts";
+import { systemTimers } from "../../base/async/timers.ts";
 import { CachedReads } from "../../base/disk/cached_reads.ts";
 import type { OpenFile } from "../../base/disk/files.ts";
 import { openChunkStream } from "../../base/http/chunk_stream.ts";
 import type { ByteRange, ObjectInfo, OpenObject } from "../../store/object_store.ts";
 
-/** All downloads of a thread share this, because it limits the time for which the thread blocks. */
-const cachedReads = new CachedReads(() => performance.now());
+/** One instance per thread, because it limits the time for which the thread blocks. */
+const cachedReads = new CachedReads(systemTimers.elapsed);
 
 /** Opens an object whose data is in memory. */
 export function openBytes(info: ObjectInfo, bytes: Uint8Array<ArrayBuffer>): OpenObject {
