@@ -120,9 +120,12 @@ Deno.test("a request over --max-body-memory waits, and then gets SlowDown", asyn
   assert((await putNow(program, "small", 10)).startsWith("HTTP/1.1 200"));
 });
 
-Deno.test("--body-timeout aborts a stalled upload", async () => {
+Deno.test("--body-timeout aborts a stalled upload, whether or not it is streamed", async () => {
   await using program = await start("--body-timeout=1s");
-  using stalled = await StalledPut.begin(program, "a", 10);
-  const reply = await stalled.readTo("</Error>");
-  assert(reply.startsWith("HTTP/1.1 400") && reply.includes("RequestTimeout"), reply);
+  using short = await StalledPut.begin(program, "a", 10);
+  using streamed = await StalledPut.begin(program, "b", 32 * KiB);
+  for (const stalled of [short, streamed]) {
+    const reply = await stalled.readTo("</Error>");
+    assert(reply.startsWith("HTTP/1.1 400") && reply.includes("RequestTimeout"), reply);
+  }
 });

@@ -26,6 +26,14 @@ export interface Sender {
   readonly tlsVersion?: string | undefined;
 }
 
+/** The two ways to read a request's body. Only one of them may be used. */
+export interface RequestContent {
+  /** The body as a stream, or null if the request has none. The first access creates the stream. */
+  readonly body: ReadableStream<Uint8Array<ArrayBuffer>> | null;
+  /** Reads the whole body without a stream. Only the requests of `Deno.serve` have this method. */
+  bytes?(): Promise<Uint8Array>;
+}
+
 export interface IncomingRequest {
   /** The `x-amz-request-id` of the response, which has 16 uppercase hex digits. */
   readonly id: string;
@@ -51,8 +59,7 @@ export interface IncomingRequest {
   readonly headers: ReadonlyMap<string, string>;
   /** Whether any header satisfies `isMinioHeader`. It saves ordinary requests a second scan. */
   readonly hasMinioHeaders?: boolean;
-  /** The body, or null if the request has neither Content-Length nor chunked encoding. */
-  readonly body: ReadableStream<Uint8Array<ArrayBuffer>> | null;
+  readonly content: RequestContent;
 }
 
 /**
@@ -69,7 +76,7 @@ export function isMinioHeader(name: string, value: string): boolean {
  * RequestHeaderSectionTooLarge for oversized headers.
  */
 export function openIncomingRequest(
-  request: Pick<Request, "method" | "url" | "headers" | "body">,
+  request: Pick<Request, "method" | "url" | "headers"> & RequestContent,
   id: string,
   { address: clientAddress, isSecure, tlsVersion }: Sender = { address: "", isSecure: false },
 ): IncomingRequest {
@@ -99,7 +106,7 @@ export function openIncomingRequest(
     query: parseQuery(rawQuery),
     headers,
     hasMinioHeaders,
-    body: request.body as ReadableStream<Uint8Array<ArrayBuffer>> | null,
+    content: request,
   };
 }
 

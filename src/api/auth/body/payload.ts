@@ -7,15 +7,16 @@ import { hash } from "node:crypto";
 import { concat } from "@std/bytes/concat";
 import type { ChecksumAlgorithm } from "../../../base/hashes/checksum.ts";
 import { S3Error } from "../../../base/errors.ts";
-import type { IncomingRequest } from "../../../base/http/incoming_request.ts";
+import type { IncomingRequest, RequestContent } from "../../../base/http/incoming_request.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import type { Body } from "../../../store/object_store.ts";
-import { parseDeclaredBody } from "./declared_body.ts";
+import { type DeclaredBody, parseDeclaredBody } from "./declared_body.ts";
 import { ChunkSignatures } from "./chunk_signatures.ts";
 import type { PayloadMode } from "./payload_mode.ts";
 import type { Authentication, Signing } from "../authenticate.ts";
+import { ShortBodyReader } from "./short_body_reader.ts";
 import { TimedReader } from "./timed_reader.ts";
-import { verifiedBytes } from "./verified_body.ts";
+import { verifiedBytes, type WireReader } from "./verified_body.ts";
 
 /** A verified checksum that came with a body, as a header or as a trailer. */
 export interface PayloadChecksum {
@@ -111,8 +112,7 @@ export function openPayload(
       [Symbol.asyncIterator]() {
         if (isTaken) throw new TypeError("The body of a request can be read only once.");
         isTaken = true;
-        const openWire = () =>
-          new TimedReader(request.body ?? emptyStream(), declared.wireLength, idleMsMax, signal);
+        const openWire = () => openWireReader(request.content, declared, idleMsMax, signal);
         const onVerified = async (checksum: PayloadChecksum | undefined) => {
           verified = checksum;
           await confirm?.();
@@ -121,6 +121,21 @@ export function openPayload(
       },
     },
   };
+}
+
+/** Chooses how to read the raw body. A body that may be aborted needs a cancellable stream. */
+function openWireReader(
+  content: RequestContent,
+  { wireLength, isPresent }: DeclaredBody,
+  idleMsMax: number,
+  signal: AbortSignal | undefined,
+): WireReader {
+  // A shorter timeout lowers the size in proportion, so that it does not demand a faster client.
+  const bytesMax = LIMITS.unstreamedBodyBytesMax * Math.min(1, idleMsMax / LIMITS.bodyIdleMsMax);
+  const isShort = isPresent && wireLength !== undefined && wireLength <= bytesMax;
+  return isShort && signal === undefined && content.bytes !== undefined
+    ? new ShortBodyReader(content.bytes(), wireLength, idleMsMax)
+    : new TimedReader(content.body ?? emptyStream(), wireLength, idleMsMax, signal);
 }
 
 function emptyStream(): ReadableStream<Uint8Array<ArrayBuffer>> {

@@ -9,26 +9,29 @@ import {
 } from "../../../base/hashes/checksum.ts";
 import { S3Error } from "../../../base/errors.ts";
 import { AwsChunkedReader } from "./aws_chunked.ts";
+import type { ByteSource } from "./byte_cursor.ts";
 import type { DeclaredBody } from "./declared_body.ts";
 import type { ChunkSignatures } from "./chunk_signatures.ts";
 import type { PayloadMode } from "./payload_mode.ts";
 import type { DeclaredChecksum } from "./declared_checksum.ts";
-import type { TimedReader } from "./timed_reader.ts";
 import type { Trailers } from "./trailers.ts";
+
+/** A source of the raw body, which enforces its Content-Length and a timeout. */
+export type WireReader = ByteSource & (Disposable | AsyncDisposable);
 
 export type VerifiedChecksum = DeclaredChecksum & { readonly value: string };
 
 /**
  * Yields the decoded bytes, and ends normally only if the length, trailers, hash and checksum are
  * as declared. Throws IncompleteBody, XAmzContentSHA256Mismatch, BadDigest, InvalidRequest (a
- * malformed checksum trailer), and the errors of TimedReader and AwsChunkedReader.
+ * malformed checksum trailer), and the errors of the WireReader and AwsChunkedReader.
  *
  * `openWire` is called on the first `next`, and its reader is disposed of at the end. `onVerified`
  * is awaited before the end. It receives the declared checksum, or else a checksum in the `wanted`
  * algorithm, if any. The consumer may pass a consumed chunk to `next` to let its buffer be reused.
  */
 export async function* verifiedBytes(
-  openWire: () => TimedReader,
+  openWire: () => WireReader,
   declared: DeclaredBody,
   signatures: ChunkSignatures | undefined,
   wanted: ChecksumAlgorithm | undefined,
@@ -55,7 +58,7 @@ export async function* verifiedBytes(
 }
 
 function openChunked(
-  wire: TimedReader,
+  wire: ByteSource,
   { mode, trailerNames }: DeclaredBody,
   signatures: ChunkSignatures | undefined,
 ): AwsChunkedReader | undefined {

@@ -1,0 +1,44 @@
+/**
+ * Reads a short request body in one piece. A stream and its reader would add about 6% to the CPU
+ * time of a small upload (Deno 2.9.6).
+ */
+
+import { systemTimers } from "../../../base/async/timers.ts";
+import { S3Error } from "../../../base/errors.ts";
+import type { ByteSource } from "./byte_cursor.ts";
+
+/**
+ * Returns the whole body as one chunk. `read` throws IncompleteBody if the client disconnects or
+ * the body does not have `length` bytes, and RequestTimeout if the body arrives too slowly.
+ *
+ * The read cannot be cancelled. After a timeout, Deno marks the response with `Connection: close`,
+ * and holds the received bytes until the client finishes the body or disconnects.
+ */
+export class ShortBodyReader implements ByteSource, Disposable {
+  readonly #cancelTimeout: () => void;
+  #unread: Promise<Uint8Array | undefined> | undefined;
+
+  /** The timeout is twice `idleMsMax`, which is also the longest that TimedReader waits. */
+  constructor(bytes: Promise<Uint8Array>, length: number, idleMsMax: number) {
+    const { promise, resolve, reject } = Promise.withResolvers<Uint8Array | undefined>();
+    this.#unread = promise;
+    this.#cancelTimeout = systemTimers.after(
+      2 * idleMsMax,
+      () => reject(new S3Error("RequestTimeout")),
+    );
+    bytes.then((body) => {
+      if (body.length !== length) reject(new S3Error("IncompleteBody"));
+      else resolve(length === 0 ? undefined : body);
+    }, (cause) => reject(new S3Error("IncompleteBody", { cause })));
+  }
+
+  read(): Promise<Uint8Array | undefined> {
+    const chunk = this.#unread ?? Promise.resolve(undefined);
+    this.#unread = undefined;
+    return chunk;
+  }
+
+  [Symbol.dispose](): void {
+    this.#cancelTimeout();
+  }
+}
