@@ -8,14 +8,14 @@ import { HEAP_FLAG } from "../scripts/build/compile.ts";
 import { printLine, printOut } from "../src/cli/print.ts";
 import { UsageError } from "../src/server/config/usage_error.ts";
 import { selectJobs, writeFiles } from "./jobs/jobs.ts";
-import { runJobs, type Sample, type Workload } from "./jobs/run_jobs.ts";
+import { runRound, type Sample, type Workload } from "./jobs/run_jobs.ts";
 import { DEFAULT_SERVER_NAMES, findServers } from "./jobs/servers.ts";
 import {
-  fullTable,
   type JobsRecord,
   memoryTable,
   RECORDED_TABLES,
-  replaceTable,
+  replaceTables,
+  resultTables,
 } from "./jobs/tables.ts";
 import { describeMachine } from "./speed/machine.ts";
 import { parseCount, parseOnly, ROOT, toWords } from "./speed/options.ts";
@@ -52,7 +52,7 @@ async function main(words: string[]): Promise<void> {
   const workload = { jobs, scale, s5cmd: { path, version: "" }, dir };
   const machine = await describeMachine(dir);
   const run = { machine, rounds: await runRounds(servers, workload, roundCount) };
-  printOut(`Seconds, and the server's CPU seconds:\n\n${fullTable(run)}\n${memoryTable(run)}`);
+  printOut(`Seconds, and the server's CPU seconds:\n\n${resultTables(run)}\n${memoryTable(run)}`);
   if (given.record) await record(run);
 }
 
@@ -64,11 +64,11 @@ async function runRounds(
   const rounds: Record<string, Record<string, Sample>[]> = {};
   for (let round = 1; round <= count; round++) {
     // A server inherits the state of the disk and the memory from the previous one.
-    for (const server of round % 2 === 1 ? servers : servers.toReversed()) {
-      const samples = await runJobs(server, workload);
-      (rounds[server.name] ??= []).push(samples);
-      const seconds = Object.values(samples).map(({ seconds }) => seconds.toFixed(2));
-      printLine(Deno.stderr, `round ${round}, ${server.name}: ${seconds.join(" ")}`);
+    const samples = await runRound(round % 2 === 1 ? servers : servers.toReversed(), workload);
+    for (const [server, byJob] of Object.entries(samples)) {
+      (rounds[server] ??= []).push(byJob);
+      const seconds = Object.values(byJob).map(({ seconds }) => seconds.toFixed(2));
+      printLine(Deno.stderr, `round ${round}, ${server}: ${seconds.join(" ")}`);
     }
   }
   return rounds;
@@ -81,9 +81,9 @@ async function record(run: JobsRecord): Promise<void> {
     2,
   );
   await Deno.writeTextFile(`${ROOT}bench/results/jobs.json`, `${json}\n`);
-  for (const [path, tableOf] of Object.entries(RECORDED_TABLES)) {
+  for (const [path, tablesOf] of Object.entries(RECORDED_TABLES)) {
     const page = await Deno.readTextFile(ROOT + path);
-    await Deno.writeTextFile(ROOT + path, replaceTable(page, tableOf(JSON.parse(json))));
+    await Deno.writeTextFile(ROOT + path, replaceTables(page, tablesOf(JSON.parse(json))));
   }
 }
 

@@ -1,4 +1,4 @@
-/** Runs the jobs against one new server, and verifies their results. */
+/** Runs one round of the jobs against new servers, and verifies their results. */
 
 import { runTool, type Tool } from "../../tests/support/tools.ts";
 import { syncDisks } from "../speed/disk.ts";
@@ -33,28 +33,52 @@ const PROCESS_BYTES = 256 * 1024 * 1024;
 /** The quiet time that ends a job that writes nothing. */
 const READ_REST_MS = 250;
 
-/** Returns the sample of each job by name. Throws if a job fails or has a wrong result. */
-export async function runJobs(server: Peer, workload: Workload): Promise<Record<string, Sample>> {
+/**
+ * Starts all servers, and runs each job against them in turn while the others are paused. The
+ * machine's speed drifts within a minute, so the samples of one job must be close in time.
+ *
+ * Returns the samples by server and job. Throws if a job fails or has a wrong result.
+ */
+export async function runRound(
+  servers: readonly Peer[],
+  workload: Workload,
+): Promise<Record<string, Record<string, Sample>>> {
   await using stack = new AsyncDisposableStack();
-  const dir = await Deno.makeTempDir({ dir: workload.dir });
-  stack.defer(() => Deno.remove(dir, { recursive: true }));
-  const subject = stack.use(await server.start(dir));
-  await subject.makeBucket();
-  await subject.rest();
-  const samples: Record<string, Sample> = {};
+  const subjects: Subject[] = [];
+  for (const server of servers) subjects.push(await startPaused(server, workload.dir, stack));
+  const samples: Record<string, Record<string, Sample>> = {};
   let storedCount = 0;
   for (const job of workload.jobs) {
     const count = job.files.list(workload.scale).length;
     if (job.action === "upload") storedCount += count;
-    const { sample, lineCount } = await measure(job, subject, workload);
     const expected = job.action === "delete" ? storedCount : count;
-    if (lineCount !== expected) {
-      throw new Error(`${server.name} handled ${lineCount} of ${expected} files in ${job.name}`);
+    for (const subject of subjects) {
+      subject.resume();
+      const { sample, lineCount } = await measure(job, subject, workload);
+      subject.pause();
+      if (lineCount !== expected) {
+        throw new Error(`${subject.name} handled ${lineCount} of ${expected} files in ${job.name}`);
+      }
+      if (job.action === "download") await verifyDownload(job, workload);
+      (samples[subject.name] ??= {})[job.name] = sample;
     }
-    if (job.action === "download") await verifyDownload(job, workload);
-    samples[job.name] = sample;
   }
   return samples;
+}
+
+/** Starts a server with an empty bucket. `stack` stops the server and removes its data. */
+async function startPaused(
+  server: Peer,
+  parentDir: string,
+  stack: AsyncDisposableStack,
+): Promise<Subject> {
+  const dir = await Deno.makeTempDir({ dir: parentDir });
+  stack.defer(() => Deno.remove(dir, { recursive: true }));
+  const subject = stack.use(await server.start(dir));
+  await subject.makeBucket();
+  await subject.rest();
+  subject.pause();
+  return subject;
 }
 
 async function measure(
@@ -70,6 +94,8 @@ async function measure(
     AWS_EC2_METADATA_DISABLED: "true",
   };
   const flags = [`--endpoint-url=http://127.0.0.1:${subject.port}`, `--numworkers=${WORKERS}`];
+  // The timers of a server fire when it is resumed.
+  await subject.rest(READ_REST_MS);
   await syncDisks();
   const jobBytes = job.files.list(scale).reduce((sum, [, sizeBytes]) => sum + sizeBytes, 0);
   touchMemory(TOUCHED_PER_JOB_BYTE * jobBytes + PROCESS_BYTES);

@@ -16,10 +16,18 @@ const VARIANTS: Readonly<Record<string, readonly string[]>> = {
 const FLOOR = [Deno.execPath(), "run", "-A", "--unstable-net", `${import.meta.dirname}/floor.ts`];
 
 const SERVER_NAMES: readonly string[] = [...Object.keys(VARIANTS), "floor", ...PEER_NAMES];
-/** The servers of a run without `--servers`. `two` serves only to check the memory target. */
-export const DEFAULT_SERVER_NAMES: readonly string[] = SERVER_NAMES.filter((name) =>
-  name !== "two"
-);
+/**
+ * The servers of a run without `--servers`, in their running order, in which zs3 is next to those
+ * that it is compared with. `two` is omitted, because it serves only to check the memory target.
+ */
+export const DEFAULT_SERVER_NAMES: readonly string[] = [
+  "relaxed",
+  "node",
+  "small",
+  "floor",
+  "zs3",
+  ...PEER_NAMES,
+];
 
 /**
  * Returns the named servers. `zs3` is the command that starts zs3, and `before` adds a second one.

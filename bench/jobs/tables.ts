@@ -15,43 +15,40 @@ export interface JobsRecord {
   readonly rounds: Readonly<Record<string, readonly Readonly<Record<string, Sample>>[]>>;
 }
 
+/** A group of servers. In each job, zs3 is compared with the one that is hardest to match. */
+interface Baseline {
+  readonly title: string;
+  /** The factor by which each server's speed is multiplied. */
+  readonly factors: Readonly<Record<string, number>>;
+}
+
 /** The table generator for each page, keyed by its path from the repository root. */
 export const RECORDED_TABLES: Readonly<Record<string, (run: JobsRecord) => string>> = {
   "README.md": headlineTable,
-  "bench/README.md": fullTable,
+  "bench/README.md": resultTables,
 };
 
 const TITLES: Readonly<Record<string, string>> = { minio: "MinIO", garage: "Garage" };
-const TABLE = /(?<=<!-- Written by deno task bench:jobs --record -->\n\n)(?:\|.*\n)+/;
+/** Matches the tables that follow the marker comment, which are separated by empty lines. */
+const TABLES = /(?<=<!-- Written by deno task bench:jobs --record -->\n)(?:\n(?:\|.*\n)+)+/;
+/** The factor by which zs3 aims to be faster than a peer. It aims to match any other peer. */
+const TARGET_FACTORS: Readonly<Record<string, number>> = { minio: 1.2, garage: 1.2 };
 
-/** Returns the page with the table after the marker comment replaced. */
-export function replaceTable(page: string, table: string): string {
-  if (!TABLE.test(page)) throw new Error("the page has no table after the marker comment");
-  return page.replace(TABLE, () => table);
+/** Returns the page with the tables after the marker comment replaced. */
+export function replaceTables(page: string, tables: string): string {
+  if (!TABLES.test(page)) throw new Error("the page has no table after the marker comment");
+  return page.replace(TABLES, () => `\n${tables}`);
 }
 
-/** Shows seconds and CPU seconds for every server, and zs3's speed relative to the best peer. */
-export function fullTable(run: JobsRecord): string {
-  const servers = Object.keys(run.rounds);
-  const peers = servers.filter((name) => PEER_NAMES.includes(name));
-  const isCompared = peers.length > 0 && servers.includes("zs3");
-  const rows = jobsOf(run).map(({ name, title }) => {
-    const seconds = (server: string) => medianOf(run, server, name, "seconds");
-    const cell = (server: string) =>
-      `${format(seconds(server))} (${format(medianOf(run, server, name, "cpuSeconds"))})`;
-    const ratio = isCompared ? [(Math.min(...peers.map(seconds)) / seconds("zs3")).toFixed(2)] : [];
-    return [title, ...servers.map(cell), ...ratio];
-  });
-  return markdownTable([
-    ["Job", ...servers.map(titleOf), ...isCompared ? ["zs3 to best peer"] : []],
-    ...rows,
-    [...memoryRow(run, servers), ...isCompared ? [""] : []],
-  ]);
+/** Shows the times of all servers, followed by the ratios if the run has any. */
+export function resultTables(run: JobsRecord): string {
+  const baselines = findBaselines(run);
+  return secondsTable(run) + (baselines.length === 0 ? "" : `\n${ratioTable(run, baselines)}`);
 }
 
 /** Shows the peak memory of every server in every job. */
 export function memoryTable(run: JobsRecord): string {
-  const servers = Object.keys(run.rounds);
+  const servers = serversOf(run);
   return markdownTable([
     ["Peak memory in MB", ...servers.map(titleOf)],
     ...jobsOf(run).map(({ name, title }) => [
@@ -59,6 +56,51 @@ export function memoryTable(run: JobsRecord): string {
       ...servers.map((server) => Math.max(...valuesOf(run, server, name, "peakMb")).toFixed(0)),
     ]),
   ]);
+}
+
+/** Shows seconds and CPU seconds for every server. */
+function secondsTable(run: JobsRecord): string {
+  const servers = serversOf(run);
+  const cell = (server: string, job: string) =>
+    `${format(medianOf(run, server, job, "seconds"))} ` +
+    `(${format(medianOf(run, server, job, "cpuSeconds"))})`;
+  return markdownTable([
+    ["Job", ...servers.map(titleOf)],
+    ...jobsOf(run).map(({ name, title }) => [title, ...servers.map((at) => cell(at, name))]),
+    memoryRow(run, servers),
+  ]);
+}
+
+/** Shows the speed of zs3 relative to each baseline: the median and the range of the rounds. */
+function ratioTable(run: JobsRecord, baselines: readonly Baseline[]): string {
+  const cell = (job: string, { factors }: Baseline) => {
+    const own = valuesOf(run, "zs3", job, "seconds");
+    const ratiosByServer = Object.entries(factors).map(([server, factor]) =>
+      valuesOf(run, server, job, "seconds").map((seconds, n) => seconds / factor / (own[n] ?? NaN))
+    );
+    const ratios = ratiosByServer.reduce((a, b) => median(a) <= median(b) ? a : b);
+    const [middle, low, high] = [median(ratios), Math.min(...ratios), Math.max(...ratios)];
+    return `${middle.toFixed(2)} (${low.toFixed(2)} to ${high.toFixed(2)})`;
+  };
+  return markdownTable([
+    ["Speed of zs3 relative to", ...baselines.map(({ title }) => title)],
+    ...jobsOf(run).map(({ name, title }) => [title, ...baselines.map((at) => cell(name, at))]),
+  ]);
+}
+
+/** Returns the baselines for which the run has zs3 and all the necessary servers. */
+function findBaselines({ rounds }: JobsRecord): Baseline[] {
+  const ofPeers = (factors: Baseline["factors"]) =>
+    Object.fromEntries(PEER_NAMES.map((name) => [name, factors[name] ?? 1]));
+  const baselines: Baseline[] = [
+    { title: "the best peer", factors: ofPeers({}) },
+    { title: "the target", factors: ofPeers(TARGET_FACTORS) },
+    { title: "the floor", factors: { floor: 1 } },
+    { title: "the other build", factors: { before: 1 } },
+  ];
+  return baselines.filter(({ factors }) =>
+    ["zs3", ...Object.keys(factors)].every((server) => server in rounds)
+  );
 }
 
 function headlineTable(run: JobsRecord): string {
@@ -78,6 +120,11 @@ function memoryRow(run: JobsRecord, servers: readonly string[]): string[] {
   const peakMb = (server: string) =>
     Math.max(...jobsOf(run).flatMap(({ name }) => valuesOf(run, server, name, "peakMb")));
   return ["Peak memory in MB", ...servers.map((server) => peakMb(server).toFixed(0))];
+}
+
+/** Returns the servers in their running order, except that zs3 is first. */
+function serversOf({ rounds }: JobsRecord): string[] {
+  return Object.keys(rounds).toSorted((a, b) => Number(b === "zs3") - Number(a === "zs3"));
 }
 
 function jobsOf({ rounds }: JobsRecord): typeof JOBS {

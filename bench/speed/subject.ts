@@ -17,8 +17,8 @@ export const BUCKET = "bench";
 const CEILING = `${import.meta.dirname}/ceiling.ts`;
 const CLUSTER_NODES = 3;
 const BUCKET_MS_MAX = 20_000;
-/** The length of a rest. It exceeds the second for which zs3 defers syncing new files. */
-const REST_MS = 1500;
+/** The length of a rest. It exceeds the two seconds for which zs3 may defer syncing new files. */
+const REST_MS = 2250;
 /** The CPU time that an idle server may use during a rest. */
 const IDLE_CPU_MS = 20;
 const REST_POLL_MS = 250;
