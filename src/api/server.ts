@@ -44,9 +44,9 @@ const OTHER_APIS = /^[^/]*\/\/[^/]*\/(?:_zs3|minio|v20180820)\//;
 /**
  * Returns the request handler. The handler never rejects, except with MainThreadNeeded in a worker.
  *
- * Deno drains a request body that is left unread: it keeps receiving while the response is sent,
- * and closes the connection afterwards (measured with 2.9.6). A client that is still sending
- * therefore gets the error response instead of a connection reset.
+ * Deno drains a request body that is left unread: it keeps receiving while the response is sent
+ * (measured with 2.9.6). A client that is still sending therefore gets the error response instead
+ * of a connection reset.
  */
 export function createServer(
   options: ServerOptions,
@@ -190,6 +190,7 @@ async function respond(
   const sent: SentHeaders = progress.headers ?? raw.headers;
   const isExpecting = sent.has("expect");
   const isDenoServe = info.listener !== "node";
+  if (isDenoServe) keepAliveAfterUnreadBody(raw);
   if (isDenoServe && isExpecting && reply.status >= 300) await awaitFirstBytes(raw.body);
   const { headers } = reply;
   headers["x-amz-request-id"] = requestId;
@@ -215,6 +216,14 @@ async function respond(
     accessLogs.add(access, info.completed, { copySource, deleted: reply.deleted });
   }
   return reply.toResponse();
+}
+
+/**
+ * Lets the client reuse the connection after an early refusal. Deno 2.9.6 closes a connection after
+ * draining an unread body, unless the handler has accessed `body`.
+ */
+function keepAliveAfterUnreadBody(raw: Request): void {
+  if (raw.method !== "GET" && raw.method !== "HEAD" && !raw.bodyUsed) void raw.body;
 }
 
 /** The common interface of `Headers` and the parsed header map. */
