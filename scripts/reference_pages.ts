@@ -26,10 +26,6 @@ export const METRIC_GROUPS: Readonly<Record<string, string>> = {
   "cluster_metrics.ts": "Clusters",
 };
 
-/** The rate at which the longest unstreamed body arrives just before ShortBodyReader times out. */
-const SHORT_BODY_BYTES_PER_SECOND_MIN = LIMITS.unstreamedBodyBytesMax /
-  (2 * LIMITS.bodyIdleMsMax / 1000);
-
 /** The limits that a user can reach. The others in `LIMITS` tune the implementation. */
 const USER_LIMITS: Readonly<Record<string, readonly (readonly [string, string])[]>> = {
   "Objects": [
@@ -68,10 +64,6 @@ const USER_LIMITS: Readonly<Record<string, readonly (readonly [string, string])[
     ["Headers", size(LIMITS.headerSectionBytesMax)],
     ["Query parameters", count(LIMITS.queryParametersMax)],
     ["XML body", size(LIMITS.xmlBytesMax)],
-    [
-      `Upload rate for a body of up to ${size(LIMITS.unstreamedBodyBytesMax)}`,
-      `At least ${Math.ceil(SHORT_BODY_BYTES_PER_SECOND_MIN)} bytes per second`,
-    ],
     ["Fields of a POST form", size(LIMITS.postFieldsBytesMax)],
     ["Keys per list page", count(LIMITS.listKeysMax)],
     ["Keys per DeleteObjects request", count(LIMITS.deleteKeysMax)],

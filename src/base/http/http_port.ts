@@ -206,7 +206,8 @@ class ServerRun {
   /**
    * Resolves at the end of this turn of the event loop, so that the requests that arrived in it go
    * through each step of the handler together. That saves about 6% of the CPU time of concurrent
-   * small uploads, and delays a single request by about 12 µs.
+   * small uploads, and delays a single request by about 12 µs. Batching does not make downloads
+   * faster, so GET and HEAD normally bypass it.
    */
   #joinBatch(): Promise<void> {
     return this.#batch ??= nextTurn().then(() => this.#batch = undefined);

@@ -39,7 +39,7 @@ export interface Payload {
    * If the length, hash, signature, checksum or trailer is not as declared, iteration throws an
    * S3Error instead of ending (IncompleteBody, BadDigest, XAmzContentSHA256Mismatch,
    * SignatureDoesNotMatch, MalformedTrailerError, …). It throws RequestTimeout if no data arrives
-   * for LIMITS.bodyIdleMsMax.
+   * for the idle timeout, or if a short body takes twice that long in total.
    *
    * Chunks may be views of shared buffers, so do not transfer a buffer before the body has ended.
    * Pass a consumed chunk to the iterator's `next` to let its buffer be reused.
@@ -130,7 +130,7 @@ function openWireReader(
   idleMsMax: number,
   signal: AbortSignal | undefined,
 ): WireReader {
-  // A shorter timeout lowers the size in proportion, so that it does not demand a faster client.
+  // Scales the threshold down with the timeout, so that the required upload rate never rises.
   const bytesMax = LIMITS.unstreamedBodyBytesMax * Math.min(1, idleMsMax / LIMITS.bodyIdleMsMax);
   const isShort = isPresent && wireLength !== undefined && wireLength <= bytesMax;
   return isShort && signal === undefined && content.bytes !== undefined

@@ -1,6 +1,6 @@
 /**
- * Reads a short request body in one piece. A stream and its reader would add about 6% to the CPU
- * time of a small upload (Deno 2.9.6).
+ * Reads a short request body with one call into the runtime. Reading it chunk by chunk with
+ * TimedReader would add about 6% to the CPU time of a small upload (Deno 2.9.6).
  */
 
 import { systemTimers } from "../../../base/async/timers.ts";
@@ -11,17 +11,18 @@ import type { ByteSource } from "./byte_cursor.ts";
  * Returns the whole body as one chunk. `read` throws IncompleteBody if the client disconnects or
  * the body does not have `length` bytes, and RequestTimeout if the body arrives too slowly.
  *
- * The read cannot be cancelled. After a timeout, Deno marks the response with `Connection: close`,
- * and holds the received bytes until the client finishes the body or disconnects.
+ * The read cannot be cancelled. After a timeout, Deno holds the received bytes until the client
+ * finishes the body or disconnects.
  */
 export class ShortBodyReader implements ByteSource, Disposable {
   readonly #cancelTimeout: () => void;
   #unread: Promise<Uint8Array | undefined> | undefined;
 
-  /** The timeout is twice `idleMsMax`, which is also the longest that TimedReader waits. */
+  /** Allows twice `idleMsMax` for the whole body, which TimedReader allows at most for a chunk. */
   constructor(bytes: Promise<Uint8Array>, length: number, idleMsMax: number) {
     const { promise, resolve, reject } = Promise.withResolvers<Uint8Array | undefined>();
     this.#unread = promise;
+    promise.catch(() => {}); // The caller may fail before it calls `read`.
     this.#cancelTimeout = systemTimers.after(
       2 * idleMsMax,
       () => reject(new S3Error("RequestTimeout")),
