@@ -94,7 +94,7 @@ async function measure(
     AWS_EC2_METADATA_DISABLED: "true",
   };
   const flags = [`--endpoint-url=http://127.0.0.1:${subject.port}`, `--numworkers=${WORKERS}`];
-  // The timers of a server fire when it is resumed.
+  // Keeps the work of the timers that expired during the pause out of the measurement.
   await subject.rest(READ_REST_MS);
   await syncDisks();
   const jobBytes = job.files.list(scale).reduce((sum, [, sizeBytes]) => sum + sizeBytes, 0);

@@ -17,8 +17,8 @@ const FLOOR = [Deno.execPath(), "run", "-A", "--unstable-net", `${import.meta.di
 
 const SERVER_NAMES: readonly string[] = [...Object.keys(VARIANTS), "floor", ...PEER_NAMES];
 /**
- * The servers of a run without `--servers`, in their running order, in which zs3 is next to those
- * that it is compared with. `two` is omitted, because it serves only to check the memory target.
+ * The servers of a run without `--servers`, in running order. zs3 runs between the floor and the
+ * peers, which keeps their samples close in time. `two` serves only to check the memory target.
  */
 export const DEFAULT_SERVER_NAMES: readonly string[] = [
   "relaxed",
@@ -30,8 +30,8 @@ export const DEFAULT_SERVER_NAMES: readonly string[] = [
 ];
 
 /**
- * Returns the named servers. `zs3` is the command that starts zs3, and `before` adds a second one.
- * Throws UsageError if a server is unknown or not installed.
+ * Returns the named servers. `zs3` is the command that starts zs3, and `before` adds a second one
+ * just before it. Throws UsageError if a server is unknown or not installed.
  */
 export async function findServers(
   names: readonly string[],
@@ -42,7 +42,7 @@ export async function findServers(
     name,
     start: (dir) => startZs3(name, words, dir),
   });
-  const servers = before === undefined ? [] : [ofCommand("before", before)];
+  const servers: Peer[] = [];
   for (const name of names) {
     const flags = VARIANTS[name];
     if (flags !== undefined) servers.push(ofCommand(name, [...zs3, ...flags]));
@@ -50,5 +50,6 @@ export async function findServers(
     else if (PEER_NAMES.includes(name)) servers.push(...await findPeers([name]));
     else throw new UsageError(`unknown server ${name}: choose from ${SERVER_NAMES.join(", ")}`);
   }
-  return servers;
+  if (before === undefined) return servers;
+  return servers.toSpliced(Math.max(0, names.indexOf("zs3")), 0, ofCommand("before", before));
 }

@@ -15,7 +15,7 @@ export interface JobsRecord {
   readonly rounds: Readonly<Record<string, readonly Readonly<Record<string, Sample>>[]>>;
 }
 
-/** A group of servers. In each job, zs3 is compared with the one that is hardest to match. */
+/** A group of servers. Each job shows the one against which zs3 has the lowest median ratio. */
 interface Baseline {
   readonly title: string;
   /** The factor by which each server's speed is multiplied. */
