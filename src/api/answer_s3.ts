@@ -3,6 +3,7 @@
 import type { Caller } from "./auth/keyring.ts";
 import { openPayload } from "./auth/body/payload.ts";
 import { authenticate, type Authentication, withKeyringRefresh } from "./auth/authenticate.ts";
+import { nextSharedTurn } from "../base/async/concurrency.ts";
 import { type IncomingRequest, openIncomingRequest } from "../base/http/incoming_request.ts";
 import { LIMITS } from "../base/limits.ts";
 import { needMainThread } from "../base/main_thread_needed.ts";
@@ -81,6 +82,9 @@ export async function answerS3(
   using bodyReservation = isForm || !payload.present
     ? undefined
     : await memory.take(payload.length, caller, bufferedBytesMax);
+  // Handling concurrent uploads in batches saves about 6% of their CPU time. It follows the
+  // authorization, so that a burst of refused requests cannot occupy the request slots.
+  if (operation.name === "PutObject") await nextSharedTurn();
   const call = { request, caller, payload, services, admit };
   const reply = await (testing?.handle({ exchange, recognized, call }) ?? handle(call));
   const isSandboxed = services.usesDefaultKeys || services.sharesConsoleOrigin;

@@ -6,6 +6,16 @@ export function nextTurn(): Promise<void> {
   return new Promise((resolve) => void setImmediate(resolve));
 }
 
+let sharedTurn: Promise<void> | undefined;
+
+/**
+ * Works like `nextTurn`, but resumes all callers of one turn together. They then take their next
+ * asynchronous steps in lockstep, instead of one caller running to completion after another.
+ */
+export function nextSharedTurn(): Promise<void> {
+  return sharedTurn ??= nextTurn().then(() => sharedTurn = undefined);
+}
+
 /** Yields to the event loop through a timer, which takes 1 to 2 ms. */
 export function yieldToEventLoop(): Promise<void> {
   return new Promise((resolve) => setTimeout(resolve, 0));

@@ -5,7 +5,6 @@
  */
 
 import { LIMITS } from "../limits.ts";
-import { nextTurn } from "../async/concurrency.ts";
 import { sleep, type Timers } from "../async/timers.ts";
 import { recycleChunks } from "./chunk_stream.ts";
 
@@ -124,7 +123,6 @@ class ServerRun {
   #isDraining = false;
   #isClosed = false;
   #onAnswered = () => {};
-  #batch: Promise<void> | undefined;
 
   constructor(options: HttpPortOptions, port: number) {
     this.#options = options;
@@ -193,7 +191,6 @@ class ServerRun {
   ): Promise<Response> {
     this.#unanswered++;
     try {
-      await this.#joinBatch();
       const response = await this.#options.handler(request, info);
       if (this.#isDraining) response.headers.set("connection", "close");
       return response;
@@ -201,15 +198,5 @@ class ServerRun {
       this.#unanswered--;
       if (this.#unanswered === 0) this.#onAnswered();
     }
-  }
-
-  /**
-   * Resolves at the end of this turn of the event loop, so that the requests that arrived in it go
-   * through each step of the handler together. That saves about 6% of the CPU time of concurrent
-   * small uploads, and delays a single request by about 12 µs. Batching does not make downloads
-   * faster, so GET and HEAD normally bypass it.
-   */
-  #joinBatch(): Promise<void> {
-    return this.#batch ??= nextTurn().then(() => this.#batch = undefined);
   }
 }

@@ -73,22 +73,6 @@ function at<T>(items: readonly T[], index: number): T {
   return item;
 }
 
-Deno.test("uploads that arrive in one turn go through the handler's steps together", async () => {
-  const steps: string[] = [];
-  const { servers } = world({
-    async handler() {
-      steps.push("first");
-      await Promise.resolve();
-      steps.push("second");
-      return new Response();
-    },
-  });
-  const early = at(servers, 0).answer();
-  for (let microtask = 0; microtask < 10; microtask++) await Promise.resolve();
-  await Promise.all([early, at(servers, 0).answer()]);
-  assertEquals(steps, ["first", "first", "second", "second"]);
-});
-
 Deno.test("a new server starts on the port before the old one stops", async () => {
   const { port, servers, timers } = world();
   const replaced = port.replace();
