@@ -91,8 +91,10 @@ function start(...flags: string[]): Promise<Program> {
 
 Deno.test("requests over --max-requests get 503 SlowDown, while health and metrics still respond", async () => {
   await using program = await start("--max-requests=2");
-  using first = await StalledPut.begin(program, "a", 10);
-  using second = await StalledPut.begin(program, "b", 10);
+  using first = await StalledPut.begin(program, "a", 400 * KiB);
+  using second = await StalledPut.begin(program, "b", 400 * KiB);
+  // A request for the metrics takes a slot too, so polling earlier could get an upload refused.
+  await untilReceiving(program.dataDir, 2);
   await untilInFlight(program, 2);
   const refused = await putNow(program, "c", 10);
   assert(refused.startsWith("HTTP/1.1 503") && refused.includes("SlowDown"), refused);

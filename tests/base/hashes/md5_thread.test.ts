@@ -134,10 +134,13 @@ Deno.test("the worker is not started for a short body, or if memory is tight", (
 Deno.test("a worker failure fails open bodies, and the next body starts a new worker", () =>
   withWorkers(async (workers) => {
     using thread = new Md5Thread();
+    // The first worker never gets its program, so the ring of `waiting` is certain to fill up.
+    const { postMessage } = Worker.prototype;
+    Worker.prototype.postMessage = () => {};
     using waiting = open(thread);
+    Worker.prototype.postMessage = postMessage;
     using begun = open(thread);
     await begun.take(new Uint8Array(1000));
-    workers[0]?.terminate();
     const refused = assertRejects(() => waiting.take(new Uint8Array(2 * RING)), Error, "stopped");
     workers[0]?.onerror?.(new ErrorEvent("error", { message: "out of memory" }));
     await refused;
