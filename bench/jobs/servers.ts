@@ -30,8 +30,9 @@ export const DEFAULT_SERVER_NAMES: readonly string[] = [
 ];
 
 /**
- * Returns the named servers. `zs3` is the command that starts zs3, and `before` adds a second one
- * just before it. Throws UsageError if a server is unknown or not installed.
+ * Returns the named servers. `zs3` is the command that starts zs3. `before` is the command of a
+ * second build, which is placed ahead of zs3. Throws UsageError if a server is unknown or not
+ * installed.
  */
 export async function findServers(
   names: readonly string[],

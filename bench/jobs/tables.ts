@@ -15,7 +15,7 @@ export interface JobsRecord {
   readonly rounds: Readonly<Record<string, readonly Readonly<Record<string, Sample>>[]>>;
 }
 
-/** A group of servers. Each job shows the one against which zs3 has the lowest median ratio. */
+/** The servers of one ratio column. A cell shows zs3's lowest median ratio to any of them. */
 interface Baseline {
   readonly title: string;
   /** The factor by which each server's speed is multiplied. */
@@ -66,7 +66,10 @@ function secondsTable(run: JobsRecord): string {
     `(${format(medianOf(run, server, job, "cpuSeconds"))})`;
   return markdownTable([
     ["Job", ...servers.map(titleOf)],
-    ...jobsOf(run).map(({ name, title }) => [title, ...servers.map((at) => cell(at, name))]),
+    ...jobsOf(run).map(({ name, title }) => [
+      title,
+      ...servers.map((server) => cell(server, name)),
+    ]),
     memoryRow(run, servers),
   ]);
 }
@@ -84,7 +87,10 @@ function ratioTable(run: JobsRecord, baselines: readonly Baseline[]): string {
   };
   return markdownTable([
     ["Speed of zs3 relative to", ...baselines.map(({ title }) => title)],
-    ...jobsOf(run).map(({ name, title }) => [title, ...baselines.map((at) => cell(name, at))]),
+    ...jobsOf(run).map(({ name, title }) => [
+      title,
+      ...baselines.map((baseline) => cell(name, baseline)),
+    ]),
   ]);
 }
 

@@ -82,8 +82,8 @@ export async function answerS3(
   using bodyReservation = isForm || !payload.present
     ? undefined
     : await memory.take(payload.length, caller, bufferedBytesMax);
-  // Handling concurrent uploads in batches saves about 6% of their CPU time. It follows the
-  // authorization, so that a burst of refused requests cannot occupy the request slots.
+  // Handling concurrent uploads together saves about 6% of their CPU time. Only authorized requests
+  // wait here, so that a burst of refused requests cannot occupy the request slots.
   if (operation.name === "PutObject") await nextSharedTurn();
   const call = { request, caller, payload, services, admit };
   const reply = await (testing?.handle({ exchange, recognized, call }) ?? handle(call));

@@ -104,7 +104,7 @@ export const LIMITS = {
   bodyIdleMsMax: 60_000,
   // A body up to this size is read in one call, which reports no progress to the idle timeout. The
   // size is that of a TLS record, which must also arrive completely before any of it can be read.
-  unstreamedBodyBytesMax: 16 * KiB,
+  shortBodyBytesMax: 16 * KiB,
   expectedBodyMs: 1_000, // the wait for the first body bytes of a rejected request
   bodyBytesInMemory: 384 * KiB, // per streamed body, whose buffers take 320 KiB if memory is tight
   bodyMemoryBytesMax: 128 * MiB, // all request bodies together

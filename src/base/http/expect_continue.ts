@@ -24,8 +24,8 @@ export function isUnansweredExpectation({ headers }: Request): boolean {
 export async function awaitFirstBytes(body: Request["body"]): Promise<void> {
   if (body === null || body.locked) return;
   const reader = body.getReader();
-  // Deno drains a body only if it is cancelled or was never read. Draining is necessary because many
-  // clients send the whole body before they read the response.
+  // Deno drains a body only if it is cancelled or was never read. Draining is necessary because
+  // many clients send the whole body before they read the response.
   const drop = () => void reader.cancel().catch(() => {});
   const timer = setTimeout(drop, LIMITS.expectedBodyMs);
   await reader.read().catch(() => {}); // The client has disconnected.

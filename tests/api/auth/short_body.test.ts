@@ -1,4 +1,4 @@
-/** Tests the bodies that are read in one piece, without a stream. */
+/** Tests the bodies that are read in one call instead of chunk by chunk. */
 
 import { assertEquals, assertRejects } from "@std/assert";
 import { type BodyOptions, openPayload } from "../../../src/api/auth/body/payload.ts";
@@ -49,8 +49,8 @@ async function assertFails(code: string, text: string, upload: Upload) {
   assertEquals((await assertRejects(() => read(text, upload), S3Error)).code, code);
 }
 
-Deno.test("only a short body with a declared length is read without a stream", async () => {
-  const max = LIMITS.unstreamedBodyBytesMax;
+Deno.test("only a short body with a declared length is read in one call", async () => {
+  const max = LIMITS.shortBodyBytesMax;
   const idleMsMax = LIMITS.bodyIdleMsMax / 2;
   const cases: [number, Upload, string][] = [
     [0, { headers: lengthOf(0) }, "bytes"],

@@ -131,7 +131,7 @@ function openWireReader(
   signal: AbortSignal | undefined,
 ): WireReader {
   // Scales the threshold down with the timeout, so that the required upload rate never rises.
-  const bytesMax = LIMITS.unstreamedBodyBytesMax * Math.min(1, idleMsMax / LIMITS.bodyIdleMsMax);
+  const bytesMax = LIMITS.shortBodyBytesMax * Math.min(1, idleMsMax / LIMITS.bodyIdleMsMax);
   const isShort = isPresent && wireLength !== undefined && wireLength <= bytesMax;
   return isShort && signal === undefined && content.bytes !== undefined
     ? new ShortBodyReader(content.bytes(), wireLength, idleMsMax)

@@ -18,7 +18,7 @@ export class ShortBodyReader implements ByteSource, Disposable {
   readonly #cancelTimeout: () => void;
   #unread: Promise<Uint8Array | undefined> | undefined;
 
-  /** Allows twice `idleMsMax` for the whole body, which TimedReader allows at most for a chunk. */
+  /** Starts a timeout of twice `idleMsMax`, which is TimedReader's longest wait for one chunk. */
   constructor(bytes: Promise<Uint8Array>, length: number, idleMsMax: number) {
     const { promise, resolve, reject } = Promise.withResolvers<Uint8Array | undefined>();
     this.#unread = promise;

@@ -180,7 +180,7 @@ export const FLAGS = {
   "body-timeout": {
     group: "Server",
     help: "Time without data after which an upload is aborted. " +
-      `A body of up to ${LIMITS.unstreamedBodyBytesMax / 1024} KiB may also be aborted ` +
+      `A body of up to ${LIMITS.shortBodyBytesMax / 1024} KiB may also be aborted ` +
       "after twice this time in total.",
     placeholder: "DURATION",
     parse: parseDurationMs,
