@@ -14,12 +14,12 @@ import { checkRuntime } from "./src/cli/runtime.ts";
 import { openStopSignal } from "./src/cli/stop_signal.ts";
 import { loadConfig, type Loaded, readEnvironment } from "./src/server/config/load.ts";
 import { UsageError } from "./src/server/config/usage_error.ts";
-import { limitMemory } from "./src/server/limit_memory.ts";
-import { LineWriter } from "./src/server/line_writer.ts";
+import { limitMemory } from "./src/server/memory/limit_memory.ts";
+import { LineWriter } from "./src/server/log/line_writer.ts";
 import { canReload, onHangup, Reloader } from "./src/server/reload.ts";
-import { createServerLog } from "./src/server/server_log.ts";
+import { createServerLog } from "./src/server/log/server_log.ts";
 import { openServer } from "./src/server/start_server.ts";
-import { catchStrayErrors } from "./src/server/stray_errors.ts";
+import { catchStrayErrors } from "./src/server/log/stray_errors.ts";
 
 /** Runs the command line and returns the exit code. */
 async function main(args: readonly string[]): Promise<number> {

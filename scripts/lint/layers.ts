@@ -6,7 +6,8 @@ import { fileURLToPath } from "node:url";
 const SOURCE_DIR = fileURLToPath(new URL("../../src", import.meta.url));
 
 const MODEL = ["base", "store"];
-const TRANSPORT = [...MODEL, "cluster/transport"];
+const JOBS = [...MODEL, "jobs"];
+const TRANSPORT = [...JOBS, "cluster/transport"];
 const DHT = [...TRANSPORT, "cluster/dht"];
 const MEMBERS = [...DHT, "cluster/members"];
 const BLOCKS = [...MEMBERS, "cluster/blocks"];
@@ -16,14 +17,15 @@ const ENGINES = [...BLOCKS, "cluster/peers", "cluster/postgres", "standalone"];
 const ALLOWED_IMPORTS: Readonly<Record<string, readonly string[]>> = {
   "base": [],
   "store": ["base"],
-  "standalone": MODEL,
-  "cluster/transport": MODEL,
+  "jobs": MODEL,
+  "standalone": JOBS,
+  "cluster/transport": JOBS,
   "cluster/dht": TRANSPORT,
   "cluster/members": DHT,
   "cluster/blocks": MEMBERS,
   "cluster/peers": BLOCKS,
   "cluster/postgres": BLOCKS,
-  "api": MODEL,
+  "api": JOBS,
   "console": ["base", "api"],
   "console/app": [],
   "manual": [],

@@ -14,7 +14,7 @@ import { findCorsDecision } from "./s3/cors.ts";
 import { applyHoistedHeaders } from "./s3/hoisted_headers.ts";
 import type { Address } from "./s3/operation.ts";
 import { findHostBucket, parseAddress, recognize, type Recognized } from "./s3/recognize.ts";
-import { Reply } from "./s3/reply.ts";
+import { Reply } from "./protocol/reply.ts";
 import type { Progress } from "./s3/request_log.ts";
 import { refuseForeignPage, refuseServiceWorker, sandboxObject } from "./s3/web_pages.ts";
 import type { Exchange, ServerState } from "./server_state.ts";

@@ -12,12 +12,12 @@ import { jsonReply, requireGetOrHead } from "./admin/admin_request.ts";
 import { authenticate, withKeyringRefresh } from "./auth/authenticate.ts";
 import { type AuthorizationContext, grantsByRole, isAllowed } from "./s3/access.ts";
 import { findConsoleDecision } from "./s3/cors.ts";
-import { matchesAction } from "./s3/policy/evaluate.ts";
-import { type Facts, RequestFacts, UNKNOWN } from "./s3/policy/facts.ts";
-import { S3_ARN, type Statement } from "./s3/policy/policy.ts";
-import { findPolicy, mergeOwnPolicies } from "./s3/policy/policy_cache.ts";
-import { matchesPattern, readPattern } from "./s3/policy/wildcards.ts";
-import type { Reply } from "./s3/reply.ts";
+import { matchesAction } from "./access/policy/evaluate.ts";
+import { type Facts, RequestFacts, UNKNOWN } from "./access/policy/facts.ts";
+import { S3_ARN, type Statement } from "./access/policy/policy.ts";
+import { findPolicy, mergeOwnPolicies } from "./access/policy/policy_cache.ts";
+import { matchesPattern, readPattern } from "./access/policy/wildcards.ts";
+import type { Reply } from "./protocol/reply.ts";
 import type { Exchange, ServerState } from "./server_state.ts";
 
 interface Folder {

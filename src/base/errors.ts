@@ -1,6 +1,6 @@
 /**
  * Defines the only error type that clients see: an S3 error code with a message. The HTTP statuses
- * and the XML encoding are in api/s3/error_reply.ts.
+ * and the XML encoding are in api/protocol/error_reply.ts.
  */
 
 /**

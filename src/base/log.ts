@@ -1,4 +1,4 @@
-/** Defines the server's logging interface, which server/log.ts implements. */
+/** Defines the server's logging interface, which server/log/log.ts implements. */
 
 /** The endpoints outside the S3 API, including those that only cluster nodes serve. */
 export type EndpointName =

@@ -1,5 +1,5 @@
 import { LIMITS } from "../base/limits.ts";
-import { bannerLines, readyLine, warningLines } from "../server/banner.ts";
+import { bannerLines, readyLine, warningLines } from "../server/log/banner.ts";
 import type { Config } from "../server/config/config.ts";
 import type { ListeningServer } from "../server/start_server.ts";
 

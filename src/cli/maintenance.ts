@@ -6,20 +6,20 @@ import { diskFiles } from "../base/disk/files.ts";
 import type { Log } from "../base/log.ts";
 import { StartError } from "../base/start_error.ts";
 import type { Config } from "../server/config/config.ts";
-import { findDataDir } from "../server/data_dir.ts";
+import { findDataDir } from "../server/deployments/data_dir.ts";
 import {
   findDeploymentKind,
   findKindOfDataDir,
   type Listing,
 } from "../server/deployments/deployment.ts";
-import { BackupFiles, carryDamage } from "../store/maintenance/backup.ts";
-import { CheckStateFile, checkStatePath } from "../store/maintenance/check_state.ts";
-import { DamagedObjects } from "../store/maintenance/damaged_objects.ts";
+import { BackupFiles, carryDamage } from "../jobs/maintenance/backup.ts";
+import { CheckStateFile, checkStatePath } from "../jobs/maintenance/check_state.ts";
+import { DamagedObjects } from "../store/damaged_objects.ts";
 import { makeBackup } from "./commands/backup_command.ts";
 import { BackupDirectory } from "./commands/backup_directory.ts";
 import { checkStore } from "./commands/check_command.ts";
 import { printIndex } from "./commands/index_command.ts";
-import { ProgressBar } from "./commands/progress_bar.ts";
+import { ProgressBar } from "../base/progress_bar.ts";
 import { ReadRateLimiter } from "../base/async/read_rate_limiter.ts";
 import { exportStore } from "./import/transfer.ts";
 import { openStopSignal } from "./stop_signal.ts";

@@ -7,8 +7,8 @@ import type { Command } from "../server/config/arguments.ts";
 import type { Config } from "../server/config/config.ts";
 import type { SystemUser } from "../server/config/flags/values.ts";
 import { pathExists } from "../server/config/paths.ts";
-import { isMinioVolume, MINIO_VOLUME_FOLDER } from "../server/minio_volume.ts";
-import { readTls, type TlsFiles } from "../server/tls_files.ts";
+import { isMinioVolume, MINIO_VOLUME_FOLDER } from "../server/deployments/minio_volume.ts";
+import { readTls, type TlsFiles } from "../server/ports/tls_files.ts";
 
 /** The user `nonroot` of the image. */
 const DEFAULT_USER: SystemUser = { uid: 65_532, gid: 65_532 };

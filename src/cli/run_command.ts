@@ -3,7 +3,7 @@
 import { versionText } from "../base/version.ts";
 import type { Command } from "../server/config/arguments.ts";
 import type { Loaded } from "../server/config/load.ts";
-import { lineLog } from "../server/log.ts";
+import { lineLog } from "../server/log/log.ts";
 import { callAdminEndpoint } from "./commands/admin_client.ts";
 import { showStatus } from "./commands/status_command.ts";
 import { printLine, printOut as print } from "./print.ts";

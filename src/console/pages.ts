@@ -10,7 +10,7 @@ import { gzipSync } from "node:zlib";
 import { S3Error } from "../base/errors.ts";
 import { splitUrl } from "../base/http/incoming_request.ts";
 import { CALLBACK_PATH } from "../api/iam/openid_config.ts";
-import { errorReply } from "../api/s3/error_reply.ts";
+import { errorReply } from "../api/protocol/error_reply.ts";
 import { hostOf } from "../base/http/this_machine.ts";
 import { VERSION } from "../base/version.ts";
 import { consoleFiles } from "./files.ts";

@@ -13,7 +13,7 @@ import { Expirations } from "../api/s3/expirations.ts";
 import { createServer } from "../api/server.ts";
 import type { ServerOptions } from "../api/server_state.ts";
 import { Staging } from "../store/staging.ts";
-import { ObjectStatuses } from "../store/replication/object_status.ts";
+import { ObjectStatuses } from "../jobs/replication/object_status.ts";
 
 export interface ConfiguredServerOptions
   extends Pick<ServerOptions, "load" | "isOwn" | "admin" | "testing"> {

@@ -9,9 +9,9 @@ import type { Loaded } from "./config/load.ts";
 import { LIMITS } from "../base/limits.ts";
 import type { Log } from "../base/log.ts";
 import type { Workers } from "./workers/workers.ts";
-import type { OpenPort } from "./listen.ts";
+import type { OpenPort } from "./ports/listen.ts";
 import { StartError, systemReason } from "../base/start_error.ts";
-import { readTls, type TlsPem } from "./tls_files.ts";
+import { readTls, type TlsPem } from "./ports/tls_files.ts";
 
 /** The parts of a running server that accept new credentials or a new certificate. */
 export type Reloadable = Pick<ReloadOptions, "keyring" | "threads" | "ports">;

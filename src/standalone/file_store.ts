@@ -23,7 +23,7 @@ import { FileTree, openFileTree } from "./files/file_tree.ts";
 import { diskFiles, type Files } from "../base/disk/files.ts";
 import { openMasterKeys } from "../store/encryption/key_file.ts";
 import type { MasterKey } from "../store/encryption/master_keys.ts";
-import { DamagedObjects } from "../store/maintenance/damaged_objects.ts";
+import { DamagedObjects } from "../store/damaged_objects.ts";
 import { Journal } from "./journal/journal.ts";
 import { Md5Thread } from "../base/hashes/md5_thread.ts";
 import { noteDataDir, type OutageLog, Outages } from "../base/disk/outages.ts";

@@ -17,7 +17,7 @@ import {
   type QuotaTracker,
   type Reservation,
 } from "./quota.ts";
-import { withReplication } from "./replication/queue_entries.ts";
+import { withReplication } from "./rules/replication_queue.ts";
 import * as rules from "./rules/changes.ts";
 import { checkCondition } from "./rules/condition.ts";
 

@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { ConsoleAddress } from "../../src/api/console_address.ts";
+import { ConsoleAddress } from "../../src/api/protocol/console_address.ts";
 
 const OWN = "https://console.example.com";
 const CASES: readonly (readonly [origin: string, authority: string, url?: string])[] = [

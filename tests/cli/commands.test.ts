@@ -5,14 +5,14 @@ import {
   type CheckReport,
   checkStore,
 } from "../../src/cli/commands/check_command.ts";
-import { CheckStateFile } from "../../src/store/maintenance/check_state.ts";
+import { CheckStateFile } from "../../src/jobs/maintenance/check_state.ts";
 import { ReadRateLimiter } from "../../src/base/async/read_rate_limiter.ts";
 import { systemClock } from "../../src/base/async/clock.ts";
 import { LIMITS } from "../../src/base/limits.ts";
-import type { CheckPoint, CheckSummary, CheckWatch } from "../../src/store/maintenance/check.ts";
+import type { CheckPoint, CheckSummary, CheckWatch } from "../../src/jobs/maintenance/check.ts";
 import { TempDir } from "../support/temp_dir.ts";
 import { printIndex } from "../../src/cli/commands/index_command.ts";
-import { barText, ProgressBar } from "../../src/cli/commands/progress_bar.ts";
+import { barText, ProgressBar } from "../../src/base/progress_bar.ts";
 import { parseConfig } from "../../src/server/config/config.ts";
 import { openMemoryStore } from "../support/memory_store.ts";
 import { publicPolicy } from "../../src/store/rules/public_policy.ts";

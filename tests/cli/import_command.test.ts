@@ -1,9 +1,9 @@
 import { assertEquals, assertMatch, assertRejects } from "@std/assert";
-import { type ImportOptions, importStore } from "../../src/cli/commands/import_command.ts";
-import type { ImportSink, ImportSource } from "../../src/cli/commands/import_contract.ts";
-import { storeSink } from "../../src/cli/commands/store_sink.ts";
+import { type ImportOptions, importStore } from "../../src/jobs/import/import_store.ts";
+import type { ImportSink, ImportSource } from "../../src/jobs/import/import_contract.ts";
+import { storeSink } from "../../src/jobs/import/store_sink.ts";
 import type { ListedVersionEntry } from "../../src/store/object_store.ts";
-import { ProgressBar } from "../../src/cli/commands/progress_bar.ts";
+import { ProgressBar } from "../../src/base/progress_bar.ts";
 import { S3Error } from "../../src/base/errors.ts";
 import { type FileStore, openFileStore } from "../../src/standalone/file_store.ts";
 import { SYSTEM_BUCKET } from "../../src/store/names.ts";

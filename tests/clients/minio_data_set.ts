@@ -4,7 +4,7 @@
 
 import { createHash } from "node:crypto";
 import { AwsClient } from "aws4fetch";
-import { encryptBody } from "../../src/api/minio/encrypted_body.ts";
+import { encryptBody } from "../../src/base/sio_stream.ts";
 import { patternBytes, sha256 } from "../support/bytes.ts";
 import type { Mc } from "../support/mc.ts";
 

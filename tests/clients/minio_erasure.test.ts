@@ -1,11 +1,11 @@
 /** Imports the drives of a real MinIO that has two pools, one of them with two erasure sets. */
 
 import { assertEquals, assertRejects } from "@std/assert";
-import { importStore } from "../../src/cli/commands/import_command.ts";
-import { storeSink } from "../../src/cli/commands/store_sink.ts";
+import { importStore } from "../../src/jobs/import/import_store.ts";
+import { storeSink } from "../../src/jobs/import/store_sink.ts";
 import { MinioDir } from "../../src/cli/import/minio/minio_dir.ts";
 import { openLayout } from "../../src/cli/import/minio/open_minio.ts";
-import { ProgressBar } from "../../src/cli/commands/progress_bar.ts";
+import { ProgressBar } from "../../src/base/progress_bar.ts";
 import { StartError } from "../../src/base/start_error.ts";
 import { bytesOf } from "../contract/object_store/support.ts";
 import { patternBytes, sha256 } from "../support/bytes.ts";

@@ -16,7 +16,7 @@ import { StartError } from "../../src/base/start_error.ts";
 import { removeMinioFiles } from "../../src/cli/import/minio/volume_removal.ts";
 import { openVolume, withVolumeFolder } from "../../src/cli/open_volume.ts";
 import { loadConfig } from "../../src/server/config/load.ts";
-import { exists } from "../../src/server/data_dir.ts";
+import { exists } from "../../src/server/deployments/data_dir.ts";
 import { startServer } from "../../src/server/start_server.ts";
 import { ChildOutput, killChild } from "../support/child.ts";
 import { flipByte } from "../support/flip_byte.ts";

@@ -7,7 +7,7 @@ import { checksumOf } from "../../src/base/hashes/checksum.ts";
 import { parseConfig } from "../../src/server/config/config.ts";
 import { UsageError } from "../../src/server/config/usage_error.ts";
 import { openOfflineNode } from "../../src/server/deployments/peer_data_dir.ts";
-import { lineLog } from "../../src/server/log.ts";
+import { lineLog } from "../../src/server/log/log.ts";
 import { openFileStore } from "../../src/standalone/file_store.ts";
 import { allVersions } from "../../src/store/all_versions.ts";
 import type { ObjectStore } from "../../src/store/object_store.ts";

@@ -4,7 +4,7 @@ import { assertEquals, assertRejects } from "@std/assert";
 import { systemTimers } from "../../src/base/async/timers.ts";
 import { S3Error } from "../../src/base/errors.ts";
 import { silentLog } from "../../src/base/log.ts";
-import { Quotas } from "../../src/store/jobs/quotas/quotas.ts";
+import { Quotas } from "../../src/jobs/quotas/quotas.ts";
 import type { ObjectStore } from "../../src/store/object_store.ts";
 import { openMemoryCluster } from "../support/memory_cluster.ts";
 import { TempDir } from "../support/temp_dir.ts";

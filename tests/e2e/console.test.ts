@@ -5,7 +5,7 @@
 import { ListBucketsCommand, PutBucketCorsCommand } from "@aws-sdk/client-s3";
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { parseConfig } from "../../src/server/config/config.ts";
-import { openConsole } from "../../src/server/console_port.ts";
+import { openConsole } from "../../src/server/ports/console_port.ts";
 import { answerConsole } from "../../src/console/pages.ts";
 import { AwsClient } from "../support/aws_client.ts";
 import { Program, runProgram } from "../support/program.ts";

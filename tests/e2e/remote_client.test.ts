@@ -1,14 +1,14 @@
 /** Tests the guards of the client for other S3 servers, against zs3 with injected faults. */
 
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
-import { compareBucket } from "../../src/store/remote/compare_bucket.ts";
-import { copyObject, findObstacle } from "../../src/store/remote/copy_object.ts";
-import { openCopy } from "../../src/store/remote/read_copy.ts";
-import type { RemoteBucket } from "../../src/store/remote/remote_bucket.ts";
-import { RemoteError } from "../../src/store/remote/remote_error.ts";
-import { S3Client } from "../../src/store/remote/s3_client.ts";
-import type { SourceStore } from "../../src/store/remote/source_bytes.ts";
-import { findTargetParts } from "../../src/store/remote/target_url.ts";
+import { compareBucket } from "../../src/jobs/remote/compare_bucket.ts";
+import { copyObject, findObstacle } from "../../src/jobs/remote/copy_object.ts";
+import { openCopy } from "../../src/jobs/remote/read_copy.ts";
+import type { RemoteBucket } from "../../src/jobs/remote/remote_bucket.ts";
+import { RemoteError } from "../../src/jobs/remote/remote_error.ts";
+import { S3Client } from "../../src/jobs/remote/s3_client.ts";
+import type { SourceStore } from "../../src/jobs/remote/source_bytes.ts";
+import { findTargetParts } from "../../src/jobs/remote/target_url.ts";
 import { md5, patternBytes } from "../support/bytes.ts";
 import { makeCertificate } from "../support/certificate.ts";
 import { openLocalBucket, readAll } from "../support/local_bucket.ts";

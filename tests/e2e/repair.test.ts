@@ -4,7 +4,7 @@ import { assertArrayIncludes, assertEquals, assertMatch } from "@std/assert";
 import { LocalPostgres } from "../../scripts/local_postgres.ts";
 import { openDatabase } from "../../src/base/disk/database.ts";
 import { blake3Hex } from "../../src/base/hashes/blake3.ts";
-import type { ScrubStatus } from "../../src/store/maintenance/integrity.ts";
+import type { ScrubStatus } from "../../src/jobs/maintenance/integrity.ts";
 import { md5, patternBytes } from "../support/bytes.ts";
 import { hasPostgres, sql } from "../support/postgres.ts";
 import { ScrubbedServer } from "../support/scrubbed_server.ts";

@@ -7,14 +7,10 @@ import { systemTimers, type Timers } from "../../src/base/async/timers.ts";
 import { LIMITS } from "../../src/base/limits.ts";
 import { silentLog } from "../../src/base/log.ts";
 import { openFileStore } from "../../src/standalone/file_store.ts";
-import { ObjectStatuses } from "../../src/store/replication/object_status.ts";
-import {
-  listProgress,
-  loadProgress,
-  ProgressWriter,
-} from "../../src/store/replication/progress.ts";
-import { Replication, type ReplicationOptions } from "../../src/store/replication/replication.ts";
-import type { TargetReport } from "../../src/store/replication/target_report.ts";
+import { ObjectStatuses } from "../../src/jobs/replication/object_status.ts";
+import { listProgress, loadProgress, ProgressWriter } from "../../src/jobs/replication/progress.ts";
+import { Replication, type ReplicationOptions } from "../../src/jobs/replication/replication.ts";
+import type { TargetReport } from "../../src/jobs/replication/target_report.ts";
 import type { Store } from "../../src/store/store.ts";
 import { flipByte } from "../support/flip_byte.ts";
 import { openLocalBucket } from "../support/local_bucket.ts";

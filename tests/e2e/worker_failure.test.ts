@@ -1,6 +1,6 @@
 import { assertEquals, assertMatch } from "@std/assert";
 import { parseConfig } from "../../src/server/config/config.ts";
-import { createServerLog } from "../../src/server/server_log.ts";
+import { createServerLog } from "../../src/server/log/server_log.ts";
 import { createSharedLoad } from "../../src/api/admission/shared_load.ts";
 import { Workers } from "../../src/server/workers/workers.ts";
 import { until } from "../support/until.ts";

@@ -5,9 +5,9 @@
  */
 
 import { assert, assertEquals } from "@std/assert";
-import { openCopy } from "../../src/store/remote/read_copy.ts";
-import { RemoteBucket } from "../../src/store/remote/remote_bucket.ts";
-import { RemoteError } from "../../src/store/remote/remote_error.ts";
+import { openCopy } from "../../src/jobs/remote/read_copy.ts";
+import { RemoteBucket } from "../../src/jobs/remote/remote_bucket.ts";
+import { RemoteError } from "../../src/jobs/remote/remote_error.ts";
 import { md5, patternBytes } from "../support/bytes.ts";
 import { findFreePorts } from "../support/free_ports.ts";
 import { readAll } from "../support/local_bucket.ts";

@@ -1,5 +1,5 @@
 import { assertEquals, assertMatch } from "@std/assert";
-import { bannerLines, baseUrl, readyLine } from "../../src/server/banner.ts";
+import { bannerLines, baseUrl, readyLine } from "../../src/server/log/banner.ts";
 import { parseConfig } from "../../src/server/config/config.ts";
 
 const URLS: readonly (readonly [words: readonly string[], url: string])[] = [

@@ -4,7 +4,7 @@ import {
   findMinioFormat,
   isPeerDataDir,
   prepareDataDir,
-} from "../../src/server/data_dir.ts";
+} from "../../src/server/deployments/data_dir.ts";
 import { StartError } from "../../src/base/start_error.ts";
 import { openDiskContent } from "../../src/cluster/peers/records/disk_content.ts";
 import { openFileStore } from "../../src/standalone/file_store.ts";

@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { drain } from "../../src/server/drain.ts";
+import { drain } from "../../src/server/ports/drain.ts";
 import { RequestGate } from "../../src/api/admission/request_gate.ts";
 
 const REQUEST = new Request("http://127.0.0.1/b/k");

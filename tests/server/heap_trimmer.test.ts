@@ -1,6 +1,6 @@
 import { assert, assertEquals } from "@std/assert";
 import { LIMITS } from "../../src/base/limits.ts";
-import { HeapTrimmer, v8Heap } from "../../src/server/heap_trimmer.ts";
+import { HeapTrimmer, v8Heap } from "../../src/server/memory/heap_trimmer.ts";
 
 const MiB = 1024 ** 2;
 const TARGET = 200 * MiB;

@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { memoryTarget } from "../../src/server/limit_memory.ts";
+import { memoryTarget } from "../../src/server/memory/limit_memory.ts";
 
 const MiB = 1024 ** 2;
 

@@ -1,5 +1,5 @@
 import { assertEquals, assertMatch } from "@std/assert";
-import { LineWriter } from "../../src/server/line_writer.ts";
+import { LineWriter } from "../../src/server/log/line_writer.ts";
 import { LIMITS } from "../../src/base/limits.ts";
 
 /** A sink that accepts only a few bytes per write, like a full pipe. */

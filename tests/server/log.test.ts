@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertMatch } from "@std/assert";
-import { lineLog } from "../../src/server/log.ts";
+import { lineLog } from "../../src/server/log/log.ts";
 import type { RequestRecord } from "../../src/base/log.ts";
 
 const RECORD: RequestRecord = {

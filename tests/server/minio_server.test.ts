@@ -10,7 +10,7 @@ import {
 import { AwsClient } from "aws4fetch";
 import { announce } from "../../src/cli/announce.ts";
 import { parseConfig } from "../../src/server/config/config.ts";
-import { createServerLog } from "../../src/server/server_log.ts";
+import { createServerLog } from "../../src/server/log/server_log.ts";
 import { openServer, startServer } from "../../src/server/start_server.ts";
 import { TempDir } from "../support/temp_dir.ts";
 

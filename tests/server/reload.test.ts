@@ -2,7 +2,7 @@ import { assertEquals, assertMatch, assertThrows } from "@std/assert";
 import { createKeyring, type KeyPair } from "../../src/api/auth/keyring.ts";
 import { describeKeys, Reloader, validateReload } from "../../src/server/reload.ts";
 import { StartError } from "../../src/base/start_error.ts";
-import type { TlsPem } from "../../src/server/tls_files.ts";
+import type { TlsPem } from "../../src/server/ports/tls_files.ts";
 import { parseConfig } from "../../src/server/config/config.ts";
 import { parseArguments } from "../../src/server/config/arguments.ts";
 import type { Loaded } from "../../src/server/config/load.ts";

@@ -1,7 +1,7 @@
 /** The history behind the console's charts, and the merged list of recent requests. */
 
 import { assertAlmostEquals, assertEquals } from "@std/assert";
-import { ConsoleAddress, isFromConsole } from "../../src/api/console_address.ts";
+import { ConsoleAddress, isFromConsole } from "../../src/api/protocol/console_address.ts";
 import { LIMITS } from "../../src/base/limits.ts";
 import { silentLog } from "../../src/base/log.ts";
 import { watchActivity } from "../../src/server/metrics/activity.ts";

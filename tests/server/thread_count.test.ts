@@ -1,6 +1,6 @@
 import { assertEquals } from "@std/assert";
 import { DENO_FLAGS } from "../../scripts/build/compile.ts";
-import { defaultThreads } from "../../src/server/thread_count.ts";
+import { defaultThreads } from "../../src/server/workers/thread_count.ts";
 
 const MiB = 1024 ** 2;
 

@@ -4,9 +4,9 @@
  */
 
 import { assert, assertEquals, assertRejects } from "@std/assert";
-import { importStore } from "../../src/cli/commands/import_command.ts";
-import { ProgressBar } from "../../src/cli/commands/progress_bar.ts";
-import { storeSink, storeSource } from "../../src/cli/commands/store_sink.ts";
+import { importStore } from "../../src/jobs/import/import_store.ts";
+import { ProgressBar } from "../../src/base/progress_bar.ts";
+import { storeSink, storeSource } from "../../src/jobs/import/store_sink.ts";
 import { keyFilePath } from "../../src/store/encryption/key_file.ts";
 import type { MasterKey } from "../../src/store/encryption/master_keys.ts";
 import { type FileStore, openFileStore } from "../../src/standalone/file_store.ts";

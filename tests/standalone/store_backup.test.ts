@@ -5,7 +5,7 @@
 
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { systemClock, systemRandom } from "../../src/base/async/clock.ts";
-import { BackupFiles, type BackupSummary } from "../../src/store/maintenance/backup.ts";
+import { BackupFiles, type BackupSummary } from "../../src/jobs/maintenance/backup.ts";
 import { CatalogView } from "../../src/standalone/catalog/catalog_view.ts";
 import { openDatabase } from "../../src/base/disk/database.ts";
 import { type FileStore, openFileStore } from "../../src/standalone/file_store.ts";

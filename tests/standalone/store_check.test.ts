@@ -1,7 +1,7 @@
 import { assertEquals, assertRejects } from "@std/assert";
 import { systemClock, systemRandom } from "../../src/base/async/clock.ts";
 import { CatalogView } from "../../src/standalone/catalog/catalog_view.ts";
-import type { CheckPoint, CheckProblem, CheckSummary } from "../../src/store/maintenance/check.ts";
+import type { CheckPoint, CheckProblem, CheckSummary } from "../../src/jobs/maintenance/check.ts";
 import { type FileStore, openFileStore } from "../../src/standalone/file_store.ts";
 import { openFileTree } from "../../src/standalone/files/file_tree.ts";
 import { diskFiles, type Files } from "../../src/base/disk/files.ts";

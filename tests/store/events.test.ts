@@ -2,7 +2,7 @@
 
 import { assertEquals, assertThrows } from "@std/assert";
 import { S3Error } from "../../src/base/errors.ts";
-import { eventRecord } from "../../src/store/jobs/events/message.ts";
+import { eventRecord } from "../../src/jobs/events/message.ts";
 import { parseNotificationXml } from "../../src/api/s3/notification/notification_rules.ts";
 import { type EventName, matchesEvent } from "../../src/store/events.ts";
 

@@ -1,7 +1,7 @@
 /** Calls MinIO's admin API without `mc`. Bodies use PBKDF2, which is far cheaper than Argon2id. */
 
 import { AwsClient } from "aws4fetch";
-import { decryptBody, encryptBody } from "../../src/api/minio/encrypted_body.ts";
+import { decryptBody, encryptBody } from "../../src/base/sio_stream.ts";
 import { ADMIN_CALLS } from "../../src/api/minio/calls.ts";
 import type { Endpoint, Keys } from "./actions.ts";
 

@@ -1,7 +1,7 @@
-/** Starts zs3, MinIO and Garage as targets for the client in src/store/remote. */
+/** Starts zs3, MinIO and Garage as targets for the client in src/jobs/remote. */
 
 import { startServer } from "../../src/mod.ts";
-import { RemoteBucket, type RemoteOptions } from "../../src/store/remote/remote_bucket.ts";
+import { RemoteBucket, type RemoteOptions } from "../../src/jobs/remote/remote_bucket.ts";
 import {
   findGarage,
   findMinio,

@@ -3,7 +3,7 @@
 import { runReplicationCommand } from "../../src/cli/commands/replication_command.ts";
 import { importData } from "../../src/cli/import/transfer.ts";
 import { parseConfig } from "../../src/server/config/config.ts";
-import { lineLog } from "../../src/server/log.ts";
+import { lineLog } from "../../src/server/log/log.ts";
 
 export async function runInProcess(
   words: readonly string[],

@@ -1,6 +1,6 @@
 import { systemTimers } from "../../src/base/async/timers.ts";
 import { silentLog } from "../../src/base/log.ts";
-import { type Job, Scheduler, type SchedulerOptions } from "../../src/store/jobs/scheduler.ts";
+import { type Job, Scheduler, type SchedulerOptions } from "../../src/jobs/scheduler.ts";
 
 /** Runs a background job once. Throws the first fault that the job caused. */
 export async function runJob(job: Pick<Job, "run">, store: SchedulerOptions["store"]) {

@@ -4,7 +4,7 @@ import { S3Error } from "../../base/errors.ts";
 import { openIncomingRequest } from "../../base/http/incoming_request.ts";
 import { isFromThisMachine } from "../../base/http/this_machine.ts";
 import { type AuthContext, authenticate, type Authentication } from "../auth/authenticate.ts";
-import { Reply, type ReplyHeaders } from "../s3/reply.ts";
+import { Reply, type ReplyHeaders } from "../protocol/reply.ts";
 import type { Progress } from "../s3/request_log.ts";
 
 /** The CLI sends this header with every request that changes something. */

@@ -7,7 +7,7 @@
 import { S3Error } from "../../base/errors.ts";
 import type { IncomingRequest } from "../../base/http/incoming_request.ts";
 import { LIMITS } from "../../base/limits.ts";
-import { Reply } from "../s3/reply.ts";
+import { Reply } from "../protocol/reply.ts";
 import type { ObjectStore } from "../../store/object_store.ts";
 
 type Need = Parameters<ObjectStore["findOutage"]>[0];

@@ -4,9 +4,9 @@ import { S3Error } from "../../base/errors.ts";
 import type { Handler } from "../../base/http/http_port.ts";
 import type { ClusterEndpointName, Log } from "../../base/log.ts";
 import { VERSION } from "../../base/version.ts";
-import { invalidArgument } from "../invalid_argument.ts";
-import { errorMessage, headersOf, statusOf, toS3Error } from "../s3/error_reply.ts";
-import type { Reply } from "../s3/reply.ts";
+import { invalidArgument } from "../protocol/invalid_argument.ts";
+import { errorMessage, headersOf, statusOf, toS3Error } from "../protocol/error_reply.ts";
+import type { Reply } from "../protocol/reply.ts";
 import {
   type AdminRequest,
   COMMAND_HEADER,

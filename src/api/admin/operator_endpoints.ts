@@ -6,7 +6,7 @@ import { isFromThisMachine } from "../../base/http/this_machine.ts";
 import type { EndpointName } from "../../base/log.ts";
 import { CONTENT_TYPE, Exposition } from "../../base/metrics/exposition.ts";
 import type { Services } from "../s3/call.ts";
-import { Reply } from "../s3/reply.ts";
+import { Reply } from "../protocol/reply.ts";
 import {
   type AdminRequest,
   answerConsolePreflight,

@@ -5,12 +5,12 @@ import { openIncomingRequest } from "../../base/http/incoming_request.ts";
 import { authenticate, withKeyringRefresh } from "../auth/authenticate.ts";
 import { ACCOUNT } from "../auth/keyring.ts";
 import { evaluateOwnPolicies } from "../iam/authorize_action.ts";
-import { evaluateAction, notAuthorized } from "../minio/authorize_admin.ts";
+import { evaluateAction, notAuthorized } from "../access/authorize_admin.ts";
 import type { AdminContext } from "../minio/call.ts";
 import type { Services } from "../s3/call.ts";
-import { evaluatePolicy } from "../s3/policy/evaluate.ts";
-import { RequestFacts } from "../s3/policy/facts.ts";
-import { S3_ARN } from "../s3/policy/policy.ts";
+import { evaluatePolicy } from "../access/policy/evaluate.ts";
+import { RequestFacts } from "../access/policy/facts.ts";
+import { S3_ARN } from "../access/policy/policy.ts";
 import type { AdminRequest } from "./admin_request.ts";
 
 /**

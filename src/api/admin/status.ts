@@ -1,10 +1,10 @@
 /** The document at `/_zs3/status`. Scripts depend on it, so fields are added but never changed. */
 
 import type { JsonObject } from "../../base/json.ts";
-import type { JobStatus } from "../../store/jobs/scheduler.ts";
-import type { ScrubStatus } from "../../store/maintenance/integrity.ts";
+import type { JobStatus } from "../../jobs/scheduler.ts";
+import type { ScrubStatus } from "../../jobs/maintenance/integrity.ts";
 import type { BucketTotal } from "../../store/totals.ts";
-import type { TargetReport } from "../../store/replication/target_report.ts";
+import type { TargetReport } from "../../jobs/replication/target_report.ts";
 
 /** The totals are absent with `--index`, where counting would scan the database. */
 export interface Status extends Partial<Readonly<BucketTotal>> {

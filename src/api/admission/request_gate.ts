@@ -6,7 +6,7 @@ import { splitUrl } from "../../base/http/incoming_request.ts";
 import { LIMITS } from "../../base/limits.ts";
 import { systemTimers, type Timers } from "../../base/async/timers.ts";
 import { ARRIVED } from "./shared_load.ts";
-import { errorReply } from "../s3/error_reply.ts";
+import { errorReply } from "../protocol/error_reply.ts";
 
 /** Rejects requests when too many are in flight, and all new requests during shutdown. */
 export class RequestGate {

@@ -4,7 +4,7 @@
 
 import { fromHeaderText } from "../../base/http/header_text.ts";
 import type { IncomingRequest } from "../../base/http/incoming_request.ts";
-import { invalidArgument } from "../invalid_argument.ts";
+import { invalidArgument } from "../protocol/invalid_argument.ts";
 import type { HeaderClaimV2 } from "./signature_v2.ts";
 import { requireRequestTime } from "./request_time.ts";
 

@@ -3,7 +3,7 @@
 import { isSameString } from "../../base/hashes/constant_time.ts";
 import { S3Error } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
-import { invalidArgument } from "../invalid_argument.ts";
+import { invalidArgument } from "../protocol/invalid_argument.ts";
 import type { Caller } from "./keyring.ts";
 import { parsePostPolicy, type PostCondition, type PostPolicy } from "./post_conditions.ts";
 import { hmacHex, hmacSha1Base64, signatureMismatch } from "./signature.ts";

@@ -7,7 +7,7 @@ import { Buffer } from "node:buffer";
 import { isSameString } from "../../base/hashes/constant_time.ts";
 import { S3Error } from "../../base/errors.ts";
 import type { IncomingRequest } from "../../base/http/incoming_request.ts";
-import { invalidArgument } from "../invalid_argument.ts";
+import { invalidArgument } from "../protocol/invalid_argument.ts";
 import { hmacSha1Base64, signatureMismatch } from "./signature.ts";
 import { joinAsSigned } from "./signature_v4.ts";
 import { byName } from "./uri_encoding.ts";

@@ -2,10 +2,10 @@
 
 import { S3Error } from "../../base/errors.ts";
 import type { Caller, SignedCaller } from "../auth/keyring.ts";
-import { type FactSources, RequestFacts } from "../s3/policy/facts.ts";
-import { evaluateIdentity, evaluatePolicy, type Verdict } from "../s3/policy/evaluate.ts";
-import type { Policy } from "../s3/policy/policy.ts";
-import { mergeOwnPolicies } from "../s3/policy/policy_cache.ts";
+import { type FactSources, RequestFacts } from "../access/policy/facts.ts";
+import { evaluateIdentity, evaluatePolicy, type Verdict } from "../access/policy/evaluate.ts";
+import type { Policy } from "../access/policy/policy.ts";
+import { mergeOwnPolicies } from "../access/policy/policy_cache.ts";
 import type { ServiceCall } from "./actions/action.ts";
 import { listOf, tagsOf } from "./actions/input.ts";
 import { findByArn, type Identities } from "./identities.ts";

@@ -6,8 +6,8 @@
 import { createHash } from "node:crypto";
 import { S3Error } from "../../base/errors.ts";
 import type { Claims } from "../auth/keyring.ts";
-import { CANNED_POLICIES, findAttachableArn, findNamedPolicy } from "../minio/named_policies.ts";
-import { findIgnoringCase, normalised } from "../s3/policy/facts.ts";
+import { CANNED_POLICIES, findAttachableArn, findNamedPolicy } from "../access/named_policies.ts";
+import { findIgnoringCase, normalised } from "../access/policy/facts.ts";
 import type { ServiceCall } from "./actions/action.ts";
 import { policyArn } from "./identities.ts";
 import type { OpenIdConfig } from "./openid_config.ts";

@@ -1,6 +1,6 @@
 /** Presents the result of an IAM or STS operation as the XML of AWS's query protocol. */
 
-import { group, leaf, plainXmlDocument, type Xml } from "../s3/xml/xml.ts";
+import { group, leaf, plainXmlDocument, type Xml } from "../protocol/xml.ts";
 import type { Result, Value } from "./actions/action.ts";
 
 const NAMESPACES = {

@@ -2,8 +2,8 @@
 
 import type { Caller, Claims } from "../auth/keyring.ts";
 import { S3Error } from "../../base/errors.ts";
-import { evaluatePolicy, type PolicyRequest } from "../s3/policy/evaluate.ts";
-import { findOwnPolicy } from "../s3/policy/policy_cache.ts";
+import { evaluatePolicy, type PolicyRequest } from "../access/policy/evaluate.ts";
+import { findOwnPolicy } from "../access/policy/policy_cache.ts";
 import type { ServiceCall } from "./actions/action.ts";
 import { factsOf, type Right } from "./authorize_action.ts";
 import { arnOf, type Role } from "./identities.ts";

@@ -7,7 +7,7 @@ import { S3Error } from "../../base/errors.ts";
 import { isJsonObject } from "../../base/json.ts";
 import type { Tags } from "../../store/object_store.ts";
 import type { Identity } from "../auth/keyring.ts";
-import { findIgnoringCase } from "../s3/policy/facts.ts";
+import { findIgnoringCase } from "../access/policy/facts.ts";
 import { checkTags, type Input, invalid, listOf, tagsOf } from "./actions/input.ts";
 
 export interface SessionAttributes {

@@ -5,7 +5,7 @@
 
 import { ACCOUNT, type Claims, type SignedCaller } from "../auth/keyring.ts";
 import { S3Error } from "../../base/errors.ts";
-import { findIgnoringCase, normalised } from "../s3/policy/facts.ts";
+import { findIgnoringCase, normalised } from "../access/policy/facts.ts";
 import type { Result, ServiceCall } from "./actions/action.ts";
 import { checkDocument } from "./actions/documents.ts";
 import { type Input, invalid, requireName, requireString, secondsOf } from "./actions/input.ts";

@@ -7,7 +7,7 @@ import { decodeJwt, errors, type JWTPayload, jwtVerify } from "jose";
 import type { Claims } from "../auth/keyring.ts";
 import { S3Error } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
-import { normalised } from "../s3/policy/facts.ts";
+import { normalised } from "../access/policy/facts.ts";
 import { type Provider, providerName } from "./identities.ts";
 import type { OpenIdConfig } from "./openid_config.ts";
 import {

@@ -14,14 +14,14 @@ import {
   withKeyringRefresh,
 } from "../auth/authenticate.ts";
 import { openPayload, readSmallBody } from "../auth/body/payload.ts";
-import { Reply } from "../s3/reply.ts";
+import { Reply } from "../protocol/reply.ts";
 import { refuseForeignPage } from "../s3/web_pages.ts";
 import type { Exchange, ServerState } from "../server_state.ts";
 import { ADMIN_PREFIX } from "./admin_path.ts";
-import { requireAction } from "./authorize_admin.ts";
+import { requireAction } from "../access/authorize_admin.ts";
 import type { AdminContext, AdminRoute } from "./call.ts";
 import { ADMIN_CALLS, unsupportedCall } from "./calls.ts";
-import { decryptBody, encryptBody } from "./encrypted_body.ts";
+import { decryptBody, encryptBody } from "../../base/sio_stream.ts";
 
 /** Authenticates, authorizes and runs a call. Decrypts the body only for an authorized caller. */
 export async function answerAdmin(state: ServerState, exchange: Exchange): Promise<Reply> {

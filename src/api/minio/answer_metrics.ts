@@ -9,9 +9,9 @@ import { mayScrape, metricsReply } from "../admin/operator_endpoints.ts";
 import { requireCredentials, withKeyringRefresh } from "../auth/authenticate.ts";
 import type { SignedCaller } from "../auth/keyring.ts";
 import type { Services } from "../s3/call.ts";
-import type { Reply } from "../s3/reply.ts";
+import type { Reply } from "../protocol/reply.ts";
 import type { Exchange, ServerState } from "../server_state.ts";
-import { requireAction } from "./authorize_admin.ts";
+import { requireAction } from "../access/authorize_admin.ts";
 import { METRIC_GROUPS } from "./metrics.ts";
 
 const HEALTH_CHECK = { method: "HEAD", rawPath: "/minio/health/cluster", rawQuery: "" };

@@ -1,7 +1,7 @@
 /** The routing table of MinIO's admin API, and the alternatives to the calls that zs3 lacks. */
 
 import { S3Error } from "../../base/errors.ts";
-import { anyAction } from "./authorize_admin.ts";
+import { anyAction } from "../access/authorize_admin.ts";
 import type { AdminRoute } from "./call.ts";
 import { getGroup, listGroups, setGroupStatus, updateGroup } from "./groups.ts";
 import {

@@ -13,8 +13,8 @@ import {
   requireGroup,
   requireUser,
 } from "./identity_calls.ts";
-import { findString, listStrings, parseFields } from "./json_body.ts";
-import { policyNames } from "./named_policies.ts";
+import { findString, listStrings, parseFields } from "../protocol/json_body.ts";
+import { policyNames } from "../access/named_policies.ts";
 
 /** Adds members and creates the group if necessary, or removes members, or removes the group. */
 export async function updateGroup(call: AdminCall): Promise<void> {

@@ -5,7 +5,7 @@ import { type Draft, isSecretKey, SECRET_KEY_RULE } from "../iam/access_keys.ts"
 import { isName } from "../iam/actions/input.ts";
 import type { Group, Identities, User } from "../iam/identities.ts";
 import { refuseSession } from "../iam/run_action.ts";
-import { evaluateAction, notAuthorized } from "./authorize_admin.ts";
+import { evaluateAction, notAuthorized } from "../access/authorize_admin.ts";
 import {
   type AdminCall,
   type AdminContext,

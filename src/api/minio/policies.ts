@@ -14,7 +14,7 @@ import {
   requireGroup,
   requireUser,
 } from "./identity_calls.ts";
-import { findString, listStrings, parseFields } from "./json_body.ts";
+import { findString, listStrings, parseFields } from "../protocol/json_body.ts";
 import {
   CANNED_POLICIES,
   findAttachableArn,
@@ -23,7 +23,7 @@ import {
   fromMinio,
   policyNames,
   putPolicy,
-} from "./named_policies.ts";
+} from "../access/named_policies.ts";
 
 /** Creates or replaces a policy. */
 export async function addPolicy(call: AdminCall): Promise<void> {

@@ -2,7 +2,7 @@
 
 import { decodeText, TextError } from "../../base/text.ts";
 import { parseQuota } from "../../store/quota.ts";
-import { invalidArgument } from "../invalid_argument.ts";
+import { invalidArgument } from "../protocol/invalid_argument.ts";
 import { authorize } from "../s3/authorize.ts";
 import { requireBucket } from "../s3/buckets/bucket.ts";
 import { type AdminCall, type AdminContext, requireBucketName } from "./call.ts";

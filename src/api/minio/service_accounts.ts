@@ -8,7 +8,7 @@ import { ACCESS_KEY_RULE, type Draft, isAccessKey, isKeyTaken } from "../iam/acc
 import { findManagedPolicy, type Identities, type ServiceAccount } from "../iam/identities.ts";
 import { newId, newSecret } from "../iam/ids.ts";
 import { seal } from "../iam/secret_box.ts";
-import { requireAction } from "./authorize_admin.ts";
+import { requireAction } from "../access/authorize_admin.ts";
 import {
   type AdminCall,
   type AdminContext,
@@ -26,8 +26,8 @@ import {
   requireActionOrSelf,
   requireUser,
 } from "./identity_calls.ts";
-import { badJson, type Fields, findString, parseFields } from "./json_body.ts";
-import { findDefaultVersion, fromMinio } from "./named_policies.ts";
+import { badJson, type Fields, findString, parseFields } from "../protocol/json_body.ts";
+import { findDefaultVersion, fromMinio } from "../access/named_policies.ts";
 import { presentPolicy } from "./policies.ts";
 
 /** Clients show this time as "no expiry". */

@@ -24,8 +24,8 @@ import {
   requireActionOrSelf,
   requireUser,
 } from "./identity_calls.ts";
-import { findString, parseFields } from "./json_body.ts";
-import { policyNames } from "./named_policies.ts";
+import { findString, parseFields } from "../protocol/json_body.ts";
+import { policyNames } from "../access/named_policies.ts";
 
 /** Requires `admin:NAME`, except from the user that the parameter `accessKey` names. */
 export function actionOrOwnUser(name: string): (context: AdminContext) => Promise<void> {

@@ -2,13 +2,13 @@
 
 import { S3Error } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
-import { originOf } from "../../store/remote/marker.ts";
-import { type Capabilities, RemoteBucket } from "../../store/remote/remote_bucket.ts";
-import { RemoteError } from "../../store/remote/remote_error.ts";
-import { isRemoteRegion } from "../../store/remote/target_url.ts";
-import type { Replication } from "../../store/replication/replication.ts";
-import { normalizeUrl, type TargetSpec } from "../../store/replication/target_store.ts";
-import { invalidArgument } from "../invalid_argument.ts";
+import { originOf } from "../../jobs/remote/marker.ts";
+import { type Capabilities, RemoteBucket } from "../../jobs/remote/remote_bucket.ts";
+import { RemoteError } from "../../jobs/remote/remote_error.ts";
+import { isRemoteRegion } from "../../jobs/remote/target_url.ts";
+import type { Replication } from "../../jobs/replication/replication.ts";
+import { normalizeUrl, type TargetSpec } from "../../jobs/replication/target_store.ts";
+import { invalidArgument } from "../protocol/invalid_argument.ts";
 import { requireBucket } from "../s3/buckets/bucket.ts";
 import type { Services } from "../s3/call.ts";
 

@@ -6,14 +6,14 @@
 import { STATUS_CODE } from "@std/http/status";
 import { S3Error } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
-import { targetsOf } from "../../store/replication/targets.ts";
+import { targetsOf } from "../../store/rules/replication_targets.ts";
 import { readSmallBody } from "../auth/body/payload.ts";
-import { requireAction } from "../minio/authorize_admin.ts";
+import { requireAction } from "../access/authorize_admin.ts";
 import { requireBucket } from "../s3/buckets/bucket.ts";
 import type { Call, Handler } from "../s3/call.ts";
 import type { BucketOperation } from "../s3/operation.ts";
-import { Reply } from "../s3/reply.ts";
-import { xmlReply } from "../s3/xml/xml.ts";
+import { Reply } from "../protocol/reply.ts";
+import { xmlReply } from "../protocol/xml.ts";
 import { requireReplication } from "./add_target.ts";
 import {
   type DocumentRule,

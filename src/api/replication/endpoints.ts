@@ -4,13 +4,17 @@ import { S3Error } from "../../base/errors.ts";
 import { openIncomingRequest } from "../../base/http/incoming_request.ts";
 import { LIMITS } from "../../base/limits.ts";
 import { isOperatorBucketName } from "../../store/names.ts";
-import { compareBucket } from "../../store/remote/compare_bucket.ts";
+import { compareBucket } from "../../jobs/remote/compare_bucket.ts";
 import {
   normalizeUrl,
   requireTarget,
   type TargetSpec,
-} from "../../store/replication/target_store.ts";
-import { commonPrefix, findRule, type ReplicationTarget } from "../../store/replication/targets.ts";
+} from "../../jobs/replication/target_store.ts";
+import {
+  commonPrefix,
+  findRule,
+  type ReplicationTarget,
+} from "../../store/rules/replication_targets.ts";
 import {
   type AdminRequest,
   answerConsolePreflight,
@@ -21,12 +25,12 @@ import {
 } from "../admin/admin_request.ts";
 import { requirePermission } from "../admin/require_permission.ts";
 import { openPayload, readSmallBody } from "../auth/body/payload.ts";
-import { invalidArgument } from "../invalid_argument.ts";
-import { parseFields } from "../minio/json_body.ts";
+import { invalidArgument } from "../protocol/invalid_argument.ts";
+import { parseFields } from "../protocol/json_body.ts";
 import type { Services } from "../s3/call.ts";
-import { errorMessage, headersOf, statusOf, toS3Error } from "../s3/error_reply.ts";
-import type { Reply } from "../s3/reply.ts";
-import { Fields } from "../json_fields.ts";
+import { errorMessage, headersOf, statusOf, toS3Error } from "../protocol/error_reply.ts";
+import type { Reply } from "../protocol/reply.ts";
+import { Fields } from "../protocol/json_fields.ts";
 import { addTarget, explainRemoteError, requireReplication } from "./add_target.ts";
 
 export const REPLICATION_PATH = /^\/_zs3\/replication(?:\/(add|remove|verify))?$/;

@@ -7,9 +7,9 @@
 import { STATUS_CODE } from "@std/http/status";
 import { findQuery } from "../../base/http/incoming_request.ts";
 import { isJsonObject } from "../../base/json.ts";
-import { parseTargetUrl } from "../../store/remote/remote_bucket.ts";
-import type { TargetReport } from "../../store/replication/target_report.ts";
-import { normalizeUrl } from "../../store/replication/target_store.ts";
+import { parseTargetUrl } from "../../jobs/remote/remote_bucket.ts";
+import type { TargetReport } from "../../jobs/replication/target_report.ts";
+import { normalizeUrl } from "../../jobs/replication/target_store.ts";
 import {
   type AdminCall,
   type AdminRoute,
@@ -17,10 +17,10 @@ import {
   requireBucketName,
   requireParameter,
 } from "../minio/call.ts";
-import { findString, parseFields } from "../minio/json_body.ts";
+import { findString, parseFields } from "../protocol/json_body.ts";
 import type { Handler } from "../s3/call.ts";
 import type { BucketOperation } from "../s3/operation.ts";
-import { Reply } from "../s3/reply.ts";
+import { Reply } from "../protocol/reply.ts";
 import { addTarget, requireReplication } from "./add_target.ts";
 import { arnOf, resolveDestination } from "./replication_document.ts";
 

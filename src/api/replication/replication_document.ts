@@ -4,10 +4,10 @@
  */
 
 import { S3Error } from "../../base/errors.ts";
-import { parseTargetUrl } from "../../store/remote/remote_bucket.ts";
-import type { ReplicationRule, ReplicationTarget } from "../../store/replication/targets.ts";
-import { invalidArgument } from "../invalid_argument.ts";
-import { group, leaf, type Xml, xmlDocument } from "../s3/xml/xml.ts";
+import { parseTargetUrl } from "../../jobs/remote/remote_bucket.ts";
+import type { ReplicationRule, ReplicationTarget } from "../../store/rules/replication_targets.ts";
+import { invalidArgument } from "../protocol/invalid_argument.ts";
+import { group, leaf, type Xml, xmlDocument } from "../protocol/xml.ts";
 import {
   allowChildren,
   findChild,
@@ -15,7 +15,7 @@ import {
   malformed,
   parseXml,
   type XmlElement,
-} from "../s3/xml/xml_reader.ts";
+} from "../protocol/xml_reader.ts";
 import { requirePrefix } from "./add_target.ts";
 
 /** A rule with the ARN that names its target. */

@@ -5,7 +5,7 @@
 
 import { LRUCache } from "lru-cache";
 import { LIMITS } from "../../base/limits.ts";
-import type { CredentialCipher } from "../../store/replication/target_store.ts";
+import type { CredentialCipher } from "../../jobs/replication/target_store.ts";
 import type { KeyPair } from "../auth/keyring.ts";
 import { secretsOf } from "../iam/identity_services.ts";
 import { unwrapKey, wrapKey } from "../iam/secret_box.ts";

@@ -17,10 +17,15 @@ import type { Services } from "./call.ts";
 import { encryptionHeaders } from "./objects/encryption_headers.ts";
 import { accessKeyIdOf } from "./listing/owner.ts";
 import type { BucketNeed, Need } from "./operation.ts";
-import { type FactSources, RequestFacts, UNKNOWN } from "./policy/facts.ts";
-import { evaluateIdentity, evaluatePolicy, isPublic, type Verdict } from "./policy/evaluate.ts";
-import { findPolicy, mergeOwnPolicies } from "./policy/policy_cache.ts";
-import { type Policy, S3_ARN } from "./policy/policy.ts";
+import { type FactSources, RequestFacts, UNKNOWN } from "../access/policy/facts.ts";
+import {
+  evaluateIdentity,
+  evaluatePolicy,
+  isPublic,
+  type Verdict,
+} from "../access/policy/evaluate.ts";
+import { findPolicy, mergeOwnPolicies } from "../access/policy/policy_cache.ts";
+import { type Policy, S3_ARN } from "../access/policy/policy.ts";
 
 /**
  * The permissions that each role has in every bucket. The `user` role may only create buckets. Any

@@ -19,8 +19,8 @@ import type { BucketInfo, ObjectStore, Target, VersionTarget } from "../../store
 import { requireAccepted } from "./acl/accept_acl.ts";
 import { requireCopySource } from "./objects/copy_source.ts";
 import type { Need, Operation } from "./operation.ts";
-import { actionsOf, nameFor } from "./policy/actions.ts";
-import { UNKNOWN, type Written } from "./policy/facts.ts";
+import { actionsOf, nameFor } from "../access/policy/actions.ts";
+import { UNKNOWN, type Written } from "../access/policy/facts.ts";
 
 /**
  * The operations whose bodies contain condition keys, with the permission that each requires.

@@ -2,11 +2,11 @@
 
 import type { Payload } from "../auth/body/payload.ts";
 import type { Caller, Keyring } from "../auth/keyring.ts";
-import type { ReadEvents } from "../../store/jobs/events/delivery.ts";
-import type { Webhook } from "../../store/jobs/events/webhook.ts";
+import type { ReadEvents } from "../../jobs/events/delivery.ts";
+import type { Webhook } from "../../jobs/events/webhook.ts";
 import type { Clock, Random } from "../../base/async/clock.ts";
 import type { IncomingRequest } from "../../base/http/incoming_request.ts";
-import type { ConsoleAddress } from "../console_address.ts";
+import type { ConsoleAddress } from "../protocol/console_address.ts";
 import type { IdentityStore } from "../iam/identity_store.ts";
 import type { Log } from "../../base/log.ts";
 import type { ObjectStore } from "../../store/object_store.ts";
@@ -15,9 +15,9 @@ import type { AccessLogs } from "./access_log/access_logs.ts";
 import type { EventSource } from "../../store/listeners.ts";
 import type { Expirations } from "./expirations.ts";
 import type { Operation, ServiceOperation } from "./operation.ts";
-import type { Reply } from "./reply.ts";
-import type { ObjectStatuses } from "../../store/replication/object_status.ts";
-import type { Replication } from "../../store/replication/replication.ts";
+import type { Reply } from "../protocol/reply.ts";
+import type { ObjectStatuses } from "../../jobs/replication/object_status.ts";
+import type { Replication } from "../../jobs/replication/replication.ts";
 
 /** The dependencies available to handlers. */
 export interface Services {

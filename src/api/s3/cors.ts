@@ -13,7 +13,7 @@ import {
   parseStoredRules,
 } from "./buckets/cors_rules.ts";
 import type { Operation } from "./operation.ts";
-import { Reply, type ReplyHeaders } from "./reply.ts";
+import { Reply, type ReplyHeaders } from "../protocol/reply.ts";
 
 /** The methods that a preflight may name. A bucket's rules can allow only the first five. */
 const PREFLIGHT_METHODS = ["GET", "HEAD", "POST", "PUT", "DELETE", "PATCH", "OPTIONS"];

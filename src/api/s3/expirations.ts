@@ -8,7 +8,7 @@ import {
   type LifecycleRule,
   parseStoredLifecycle,
 } from "../../store/rules/lifecycle.ts";
-import { formatHttpDate } from "./http_date.ts";
+import { formatHttpDate } from "../protocol/http_date.ts";
 
 export class Expirations {
   readonly #store: Pick<ObjectStore, "knownSettings">;

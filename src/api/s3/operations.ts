@@ -93,7 +93,7 @@ import type {
   ServiceOperation,
 } from "./operation.ts";
 import { postObject } from "./forms/post_object.ts";
-import type { Reply } from "./reply.ts";
+import type { Reply } from "../protocol/reply.ts";
 import { putObject } from "./objects/put_object.ts";
 import { answerList, answerWith, refuseWith } from "./buckets/unset_settings.ts";
 import { uploadPart } from "./uploads/upload_part.ts";
@@ -104,7 +104,7 @@ import {
   putBucketWebsite,
 } from "./website/bucket_website.ts";
 import type { RefusedResource } from "./refusals.ts";
-import { leaf } from "./xml/xml.ts";
+import { leaf } from "../protocol/xml.ts";
 import { getReplicationMetrics } from "../replication/minio_calls.ts";
 import {
   deleteBucketReplication,

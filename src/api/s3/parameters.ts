@@ -5,7 +5,7 @@ import { signatureOfQuery } from "../auth/presigned_query.ts";
 import { SIGNED_PARAMETERS } from "../auth/signature_v2.ts";
 import { S3Error } from "../../base/errors.ts";
 import type { IncomingRequest, QueryParameter } from "../../base/http/incoming_request.ts";
-import { invalidArgument } from "../invalid_argument.ts";
+import { invalidArgument } from "../protocol/invalid_argument.ts";
 import { isHoisted, repeatedParameter } from "./hoisted_headers.ts";
 import {
   BUCKET_OPERATIONS,

@@ -21,7 +21,7 @@ import {
 } from "./operations.ts";
 import { checkParameters } from "./parameters.ts";
 import { REFUSALS } from "./refusals.ts";
-import type { Reply } from "./reply.ts";
+import type { Reply } from "../protocol/reply.ts";
 import { findVersionId } from "./objects/version_id.ts";
 
 // The characters of reg-names and IP literals (RFC 3986 §3.2). A "/" or "?" in the host would shift

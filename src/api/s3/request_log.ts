@@ -6,7 +6,7 @@ import type { IncomingRequest, Sender } from "../../base/http/incoming_request.t
 import type { RequestRecord } from "../../base/log.ts";
 import type { CorsDecision } from "./cors.ts";
 import type { Address } from "./operation.ts";
-import type { Reply } from "./reply.ts";
+import type { Reply } from "../protocol/reply.ts";
 
 /**
  * The facts collected while a request is processed. The log record and the CORS headers are built

@@ -8,9 +8,9 @@
 import type { IncomingRequest } from "../../base/http/incoming_request.ts";
 import { LIMITS } from "../../base/limits.ts";
 import type { Log } from "../../base/log.ts";
-import { errorDocument, toS3Error } from "./error_reply.ts";
-import { Reply } from "./reply.ts";
-import { XML_DECLARATION } from "./xml/xml.ts";
+import { errorDocument, toS3Error } from "../protocol/error_reply.ts";
+import { Reply } from "../protocol/reply.ts";
+import { XML_DECLARATION } from "../protocol/xml.ts";
 
 export interface SlowReplyTiming {
   /** The delay before the 200 is sent. An error within this period keeps its own status. */

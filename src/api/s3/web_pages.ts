@@ -11,7 +11,7 @@ import { hostOf, isLocalPage, isPublicName } from "../../base/http/this_machine.
 import { OPEN_RULES } from "./buckets/cors_rules.ts";
 import type { CorsDecision } from "./cors.ts";
 import { bucketOfHost } from "./recognize.ts";
-import type { ReplyHeaders } from "./reply.ts";
+import type { ReplyHeaders } from "../protocol/reply.ts";
 
 /** Hosts that cannot be used for DNS rebinding, because no third party controls them. */
 const USUAL_HOST = /^(?:localhost|\d+\.\d+\.\d+\.\d+)(?::\d+)?$/;

@@ -6,9 +6,9 @@ import { S3Error, type S3ErrorCode } from "../../base/errors.ts";
 import type { RequestInfo } from "../../base/http/http_port.ts";
 import { LIMITS } from "../../base/limits.ts";
 import type { Call } from "../s3/call.ts";
-import { errorDocument } from "../s3/error_reply.ts";
+import { errorDocument } from "../protocol/error_reply.ts";
 import type { Recognized } from "../s3/recognize.ts";
-import { Reply } from "../s3/reply.ts";
+import { Reply } from "../protocol/reply.ts";
 import type { Exchange } from "../server_state.ts";
 import { EARLY_STATUS_OPERATIONS, type Fault } from "./fault_rule.ts";
 

@@ -2,15 +2,15 @@
 
 import { LIMITS } from "../../base/limits.ts";
 import { isOperatorBucketName } from "../../store/names.ts";
-import { invalidArgument } from "../invalid_argument.ts";
-import { findStatus } from "../s3/error_reply.ts";
+import { invalidArgument } from "../protocol/invalid_argument.ts";
+import { findStatus } from "../protocol/error_reply.ts";
 import {
   BUCKET_OPERATIONS,
   COPIES,
   OBJECT_OPERATIONS,
   SERVICE_OPERATIONS,
 } from "../s3/operations.ts";
-import { Fields } from "../json_fields.ts";
+import { Fields } from "../protocol/json_fields.ts";
 
 export type Fault =
   | {

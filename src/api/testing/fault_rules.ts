@@ -2,7 +2,7 @@
 
 import { hash } from "node:crypto";
 import { LIMITS } from "../../base/limits.ts";
-import { invalidArgument } from "../invalid_argument.ts";
+import { invalidArgument } from "../protocol/invalid_argument.ts";
 import type { Operation } from "../s3/operation.ts";
 import type { Fault, FaultRule } from "./fault_rule.ts";
 

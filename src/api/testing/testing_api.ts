@@ -10,13 +10,13 @@ import { openIncomingRequest } from "../../base/http/incoming_request.ts";
 import { LIMITS } from "../../base/limits.ts";
 import { type AdminRequest, jsonReply, requireAdmin } from "../admin/admin_request.ts";
 import { openPayload, readSmallBody } from "../auth/body/payload.ts";
-import { invalidArgument } from "../invalid_argument.ts";
-import type { Reply } from "../s3/reply.ts";
+import { invalidArgument } from "../protocol/invalid_argument.ts";
+import type { Reply } from "../protocol/reply.ts";
 import type { AdjustableClock } from "./adjustable_clock.ts";
 import { applyFault, type PendingCall } from "./apply_fault.ts";
 import { parseFaultRule } from "./fault_rule.ts";
 import { FaultRules } from "./fault_rules.ts";
-import { Fields } from "../json_fields.ts";
+import { Fields } from "../protocol/json_fields.ts";
 import { RequestRecorder } from "./request_recorder.ts";
 
 export interface TestingOptions {

@@ -14,7 +14,7 @@ import { LIMITS } from "../../base/limits.ts";
 import { authenticate, withKeyringRefresh } from "../auth/authenticate.ts";
 import { openPayload, readSmallBody } from "../auth/body/payload.ts";
 import { canonicalQueryText } from "../auth/uri_encoding.ts";
-import { Reply } from "../s3/reply.ts";
+import { Reply } from "../protocol/reply.ts";
 import type { Exchange, ServerState } from "../server_state.ts";
 import { EntryNames } from "./entry_names.ts";
 import { type Manifest, parseManifest } from "./manifest.ts";

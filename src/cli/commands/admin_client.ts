@@ -7,7 +7,7 @@ import { type Config, DEFAULT_REGION } from "../../server/config/config.ts";
 import type { JsonObject } from "../../base/json.ts";
 import { toHeaderText } from "../../base/http/header_text.ts";
 import { isThisMachine } from "../../base/http/this_machine.ts";
-import { baseUrl } from "../../server/banner.ts";
+import { baseUrl } from "../../server/log/banner.ts";
 import { StartError, systemReason } from "../../base/start_error.ts";
 import type { KeyPair } from "../../api/auth/keyring.ts";
 

@@ -1,9 +1,9 @@
 /** `zs3 backup`: runs the copy, shows its progress and prints a summary. */
 
-import type { BackupSummary, BackupWatch } from "../../store/maintenance/backup.ts";
+import type { BackupSummary, BackupWatch } from "../../jobs/maintenance/backup.ts";
 import { count } from "../../base/quantities.ts";
-import { oneLine } from "../../server/one_line.ts";
-import type { ProgressBar } from "./progress_bar.ts";
+import { oneLine } from "../../base/one_line.ts";
+import type { ProgressBar } from "../../base/progress_bar.ts";
 
 export interface BackupCommandOptions {
   readonly bar: ProgressBar;

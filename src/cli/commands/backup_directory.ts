@@ -5,7 +5,7 @@
  */
 
 import { isMissing } from "../../base/disk/files.ts";
-import { exists, refuseOverlap } from "../../server/data_dir.ts";
+import { exists, refuseOverlap } from "../../server/deployments/data_dir.ts";
 import { StartError, systemReason } from "../../base/start_error.ts";
 
 /**

@@ -5,22 +5,23 @@
 
 import type { Clock } from "../../base/async/clock.ts";
 import { LIMITS } from "../../base/limits.ts";
-import type {
-  Checkable,
-  CheckPoint,
-  CheckProblem,
-  CheckSummary,
-  CheckWatch,
-} from "../../store/maintenance/check.ts";
+import {
+  type Checkable,
+  type CheckPoint,
+  type CheckProblem,
+  type CheckSummary,
+  type CheckWatch,
+  reasonOf,
+} from "../../jobs/maintenance/check.ts";
 import {
   CHECK_FORMAT,
   type CheckState,
   type CheckStateFile,
-} from "../../store/maintenance/check_state.ts";
-import { type DamagedObjects, reasonOf } from "../../store/maintenance/damaged_objects.ts";
+} from "../../jobs/maintenance/check_state.ts";
+import type { DamagedObjects } from "../../store/damaged_objects.ts";
 import { count } from "../../base/quantities.ts";
-import { oneLine } from "../../server/one_line.ts";
-import type { ProgressBar } from "./progress_bar.ts";
+import { oneLine } from "../../base/one_line.ts";
+import type { ProgressBar } from "../../base/progress_bar.ts";
 import type { ReadRateLimiter } from "../../base/async/read_rate_limiter.ts";
 
 export interface CheckOptions {

@@ -10,7 +10,7 @@ import {
   isSwitch,
 } from "../../server/config/flags/flags.ts";
 import type { Loaded } from "../../server/config/load.ts";
-import { oneLine } from "../../server/one_line.ts";
+import { oneLine } from "../../base/one_line.ts";
 import { splitList } from "../../server/config/flags/values.ts";
 
 const MASK = "***";

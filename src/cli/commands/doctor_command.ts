@@ -15,7 +15,7 @@ import {
   examinePort,
   examineTls,
 } from "../doctor/machine.ts";
-import { oneLine } from "../../server/one_line.ts";
+import { oneLine } from "../../base/one_line.ts";
 
 /** Prints the report. Returns the exit code: 1 if any finding is "bad", and otherwise 0. */
 export async function examine(

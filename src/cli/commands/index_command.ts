@@ -3,7 +3,7 @@
 import { allVersions, infoOf } from "../../store/all_versions.ts";
 import type { ListedVersionEntry, ObjectInfo, ObjectStore } from "../../store/object_store.ts";
 import { allObjects } from "./all_objects.ts";
-import { oneLine } from "../../server/one_line.ts";
+import { oneLine } from "../../base/one_line.ts";
 
 /** Provides the content hashes of a content-addressed store. */
 export interface HashSource {

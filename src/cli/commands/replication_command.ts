@@ -3,17 +3,17 @@
  */
 
 import { count, formatBytes, formatDuration } from "../../base/quantities.ts";
-import { alignColumns } from "../../server/align_columns.ts";
+import { alignColumns } from "../../base/align_columns.ts";
 import type { Config } from "../../server/config/config.ts";
 import type { RemoteConfig } from "../../server/config/remote.ts";
-import { oneLine } from "../../server/one_line.ts";
-import type { Difference } from "../../store/remote/compare_bucket.ts";
-import { LOCK_PERMISSION } from "../../store/remote/permissions.ts";
-import type { Capabilities } from "../../store/remote/remote_bucket.ts";
-import type { TargetReport } from "../../store/replication/target_report.ts";
+import { oneLine } from "../../base/one_line.ts";
+import type { Difference } from "../../jobs/remote/compare_bucket.ts";
+import { LOCK_PERMISSION } from "../../jobs/remote/permissions.ts";
+import type { Capabilities } from "../../jobs/remote/remote_bucket.ts";
+import type { TargetReport } from "../../jobs/replication/target_report.ts";
 import type { Transfer } from "../import/transfer.ts";
 import { callAdminEndpoint } from "./admin_client.ts";
-import { ProgressBar } from "./progress_bar.ts";
+import { ProgressBar } from "../../base/progress_bar.ts";
 
 type Print = (line: string) => void;
 

@@ -2,11 +2,11 @@
 
 import type { NodeStatus, Status } from "../../api/admin/status.ts";
 import { count, formatBytes, formatDuration } from "../../base/quantities.ts";
-import { alignColumns } from "../../server/align_columns.ts";
-import { oneLine } from "../../server/one_line.ts";
-import type { JobStatus } from "../../store/jobs/scheduler.ts";
-import type { ScrubStatus } from "../../store/maintenance/integrity.ts";
-import type { TargetReport } from "../../store/replication/target_report.ts";
+import { alignColumns } from "../../base/align_columns.ts";
+import { oneLine } from "../../base/one_line.ts";
+import type { JobStatus } from "../../jobs/scheduler.ts";
+import type { ScrubStatus } from "../../jobs/maintenance/integrity.ts";
+import type { TargetReport } from "../../jobs/replication/target_report.ts";
 
 /** The first release's nodes report neither a version nor problems, so their health is unknown. */
 const NO_REPORT = "this node is too old to report its problems: upgrade it, or ask a newer node";

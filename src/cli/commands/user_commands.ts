@@ -3,9 +3,9 @@
  */
 
 import type { Config } from "../../server/config/config.ts";
-import { findText, parseXml, type XmlElement } from "../../api/s3/xml/xml_reader.ts";
-import { alignColumns } from "../../server/align_columns.ts";
-import { oneLine } from "../../server/one_line.ts";
+import { findText, parseXml, type XmlElement } from "../../api/protocol/xml_reader.ts";
+import { alignColumns } from "../../base/align_columns.ts";
+import { oneLine } from "../../base/one_line.ts";
 import { StartError, systemReason } from "../../base/start_error.ts";
 import { callIamAction } from "./admin_client.ts";
 import { dropLineEnd, readTextFile } from "../../base/text.ts";

@@ -5,7 +5,7 @@
 
 import { dirname, resolve } from "node:path";
 import type { Config } from "../../server/config/config.ts";
-import { findMinioFormat } from "../../server/data_dir.ts";
+import { findMinioFormat } from "../../server/deployments/data_dir.ts";
 import { systemReason } from "../../base/start_error.ts";
 import { catalogPath, clusterPath } from "../../base/disk/data_dir.ts";
 import { diskFiles, type DiskSpace } from "../../base/disk/files.ts";

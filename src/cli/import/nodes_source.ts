@@ -3,8 +3,8 @@
  * nodes may be running. Records are merged in a temporary directory, and blocks are read in place.
  */
 
-import type { ImportSource } from "../commands/import_contract.ts";
-import { storeSource } from "../commands/store_sink.ts";
+import type { ImportSource } from "../../jobs/import/import_contract.ts";
+import { storeSource } from "../../jobs/import/store_sink.ts";
 import { systemRandom } from "../../base/async/clock.ts";
 import type { Config } from "../../server/config/config.ts";
 import type { Log } from "../../base/log.ts";
@@ -12,7 +12,7 @@ import { diskFiles } from "../../base/disk/files.ts";
 import { ContentView } from "../../cluster/peers/records/content_view.ts";
 import { NO_BLOCKS } from "../../cluster/blocks/no_blocks.ts";
 import { openAlone, openContent, openOfflineNode } from "../../server/deployments/peer_data_dir.ts";
-import { ProgressBar } from "../commands/progress_bar.ts";
+import { ProgressBar } from "../../base/progress_bar.ts";
 import { mergeRecords, readFrom, rescueNodes } from "./rescue.ts";
 
 export interface NodesSource extends AsyncDisposable {

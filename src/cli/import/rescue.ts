@@ -5,8 +5,8 @@
  */
 
 import { count } from "../../base/quantities.ts";
-import type { ProgressBar } from "../commands/progress_bar.ts";
-import { oneLine } from "../../server/one_line.ts";
+import type { ProgressBar } from "../../base/progress_bar.ts";
+import { oneLine } from "../../base/one_line.ts";
 import { LIMITS } from "../../base/limits.ts";
 import type { ContentStore, RecordStore } from "../../cluster/peers/records/content_store.ts";
 import type { ContentView } from "../../cluster/peers/records/content_view.ts";

@@ -1,12 +1,12 @@
 /** Presents a standalone data directory as the source of an import. */
 
-import { oneLine } from "../../server/one_line.ts";
+import { oneLine } from "../../base/one_line.ts";
 import { diskFiles } from "../../base/disk/files.ts";
 import { directoryToPrefix } from "../../standalone/files/key_path.ts";
 import { listNonBuckets, walkBucket } from "../../standalone/files/tree_walk.ts";
 import type { Store } from "../../store/store.ts";
-import type { ImportSource } from "../commands/import_contract.ts";
-import { storeSource } from "../commands/store_sink.ts";
+import type { ImportSource } from "../../jobs/import/import_contract.ts";
+import { storeSource } from "../../jobs/import/store_sink.ts";
 
 /** Prints the entries that the store does not list. They count as problems of the import. */
 export async function openStandaloneSource(

@@ -3,17 +3,17 @@
  * cluster.
  */
 
-import type { ImportSource } from "../commands/import_contract.ts";
-import { ProgressBar } from "../commands/progress_bar.ts";
-import { importStore } from "../commands/import_command.ts";
-import { storeSink, storeSource } from "../commands/store_sink.ts";
+import type { ImportSource } from "../../jobs/import/import_contract.ts";
+import { ProgressBar } from "../../base/progress_bar.ts";
+import { importStore } from "../../jobs/import/import_store.ts";
+import { storeSink, storeSource } from "../../jobs/import/store_sink.ts";
 import {
   findImportSource,
   findMinioFormat,
   isPeerDataDir,
   prepareDataDir,
   refuseOverlap,
-} from "../../server/data_dir.ts";
+} from "../../server/deployments/data_dir.ts";
 import {
   type DeploymentKind,
   findClusterKind,

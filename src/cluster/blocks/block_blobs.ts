@@ -6,7 +6,7 @@
 import { S3Error } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
 import type { Blobs, BlobTarget } from "../../store/blobs.ts";
-import { ObjectDamaged } from "../../store/maintenance/damaged_objects.ts";
+import { ObjectDamaged } from "../../store/damaged_objects.ts";
 import { isInlineDamaged } from "./inline_hash.ts";
 import type { Body, BodyDigest, ObjectInfo, OpenObject } from "../../store/object_store.ts";
 import type { BlockExchange } from "./block_exchange.ts";

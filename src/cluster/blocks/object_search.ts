@@ -3,12 +3,8 @@
 import { S3Error } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
 import { allVersions, infoOf } from "../../store/all_versions.ts";
-import type { CheckPoint, CheckWatch } from "../../store/maintenance/check.ts";
-import {
-  type DamagedObjects,
-  describeObject,
-  WRONG_HASH,
-} from "../../store/maintenance/damaged_objects.ts";
+import type { CheckPoint, CheckWatch } from "../../jobs/maintenance/check.ts";
+import { type DamagedObjects, describeObject, WRONG_HASH } from "../../store/damaged_objects.ts";
 import type { StoredObject } from "../../store/model.ts";
 import { SYSTEM_BUCKET } from "../../store/names.ts";
 import type { ObjectInfo } from "../../store/object_store.ts";

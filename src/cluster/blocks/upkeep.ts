@@ -11,7 +11,7 @@ import { eachLimited } from "../../base/async/concurrency.ts";
 import { sleep, type Timers } from "../../base/async/timers.ts";
 import { S3Error } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
-import type { JobStatus } from "../../store/jobs/scheduler.ts";
+import type { JobStatus } from "../../jobs/scheduler.ts";
 import type { Dht } from "../dht/dht.ts";
 import type { Counters } from "../members/counters.ts";
 import type { MemberKey, Members } from "../members/member.ts";

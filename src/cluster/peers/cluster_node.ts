@@ -21,7 +21,7 @@ import {
 import type { ContentStore } from "./records/content_store.ts";
 import { bucketName, type ClusterRecord, type RecordName } from "./records/record.ts";
 import type { JsonObject } from "../../base/json.ts";
-import type { JobStatus } from "../../store/jobs/scheduler.ts";
+import type { JobStatus } from "../../jobs/scheduler.ts";
 import type { Store } from "../../store/store.ts";
 import { announceAll } from "./announcing.ts";
 import type { BlockBlob } from "../blocks/block_blobs.ts";

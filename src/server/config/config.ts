@@ -23,13 +23,13 @@ import { UsageError } from "./usage_error.ts";
 import type { BucketSpec, SystemUser } from "./flags/values.ts";
 import type { MasterKey } from "../../store/encryption/master_keys.ts";
 import { parseWebhooks } from "./webhooks.ts";
-import type { Webhook } from "../../store/jobs/events/webhook.ts";
+import type { Webhook } from "../../jobs/events/webhook.ts";
 import { isNewPathWith } from "./paths.ts";
 import { isMultiVolume, type MinioOptions, ONE_DIRECTORY } from "./minio/command.ts";
 import { parseDefaultBuckets } from "./minio/default_buckets.ts";
 import { refuseMinioVariables } from "./minio/variables.ts";
 import { findWarnings } from "./warnings.ts";
-import type { DeclaredTarget } from "../../store/replication/target_store.ts";
+import type { DeclaredTarget } from "../../jobs/replication/target_store.ts";
 
 /** The region that the server reports if none is configured. Clients assume the same default. */
 export const DEFAULT_REGION = "us-east-1";

@@ -10,7 +10,7 @@ import {
 import { checkDocument } from "../../api/iam/actions/documents.ts";
 import { isName } from "../../api/iam/actions/input.ts";
 import type { DeclaredIdentities, DeclaredUser } from "../../api/iam/declared_identities.ts";
-import type { Fields } from "../../api/minio/json_body.ts";
+import type { Fields } from "../../api/protocol/json_body.ts";
 import { S3Error } from "../../base/errors.ts";
 import { isJsonObject } from "../../base/json.ts";
 import { dropLineEnd, readTextFile, TextError } from "../../base/text.ts";

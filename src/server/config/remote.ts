@@ -1,8 +1,8 @@
 /** Parses the settings of the commands that name another S3 server: `replication` and `import`. */
 
 import { isOperatorBucketName } from "../../store/names.ts";
-import type { RemoteTarget } from "../../store/remote/remote_bucket.ts";
-import { findTargetParts } from "../../store/remote/target_url.ts";
+import type { RemoteTarget } from "../../jobs/remote/remote_bucket.ts";
+import { findTargetParts } from "../../jobs/remote/target_url.ts";
 import type { Command } from "./arguments.ts";
 import type { FlagName } from "./flags/flags.ts";
 import type { Settings } from "./settings.ts";

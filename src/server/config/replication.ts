@@ -2,7 +2,7 @@
 
 import { S3Error } from "../../base/errors.ts";
 import { isOperatorBucketName } from "../../store/names.ts";
-import { type DeclaredTarget, normalizeUrl } from "../../store/replication/target_store.ts";
+import { type DeclaredTarget, normalizeUrl } from "../../jobs/replication/target_store.ts";
 import { parseBandwidth, type Parser, parseRemoteRegion, splitList } from "./flags/values.ts";
 import { ValueError } from "./usage_error.ts";
 

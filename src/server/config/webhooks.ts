@@ -1,7 +1,7 @@
 /** Parses the endpoints for event notifications from --webhooks and from MinIO's variables. */
 
 import { dropLineEnd } from "../../base/text.ts";
-import type { Webhook } from "../../store/jobs/events/webhook.ts";
+import type { Webhook } from "../../jobs/events/webhook.ts";
 import type { Environment, Settings } from "./settings.ts";
 import { UsageError, ValueError } from "./usage_error.ts";
 import { parseSecretKey, parseSwitch, parseWebhookName, parseWebhookUrl } from "./flags/values.ts";

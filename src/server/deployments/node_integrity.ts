@@ -7,8 +7,8 @@ import { createLostBlockTracer } from "../../cluster/blocks/object_search.ts";
 import { succeeds } from "../../cluster/members/unavailable.ts";
 import { ContentCheck } from "../../cluster/peers/maintenance/content_check.ts";
 import { ContentView } from "../../cluster/peers/records/content_view.ts";
-import type { DamagedObjects } from "../../store/maintenance/damaged_objects.ts";
-import type { Integrity } from "../../store/maintenance/integrity.ts";
+import type { DamagedObjects } from "../../store/damaged_objects.ts";
+import type { Integrity } from "../../jobs/maintenance/integrity.ts";
 import type { Store } from "../../store/store.ts";
 
 export interface NodeIntegrityOptions {

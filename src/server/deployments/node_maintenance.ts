@@ -7,10 +7,10 @@ import { diskFiles } from "../../base/disk/files.ts";
 import { ContentBackup } from "../../cluster/peers/maintenance/content_backup.ts";
 import { ContentCheck } from "../../cluster/peers/maintenance/content_check.ts";
 import { ContentView } from "../../cluster/peers/records/content_view.ts";
-import type { BackupJob, BackupSummary } from "../../store/maintenance/backup.ts";
-import type { Checkable } from "../../store/maintenance/check.ts";
+import type { BackupJob, BackupSummary } from "../../jobs/maintenance/backup.ts";
+import type { Checkable } from "../../jobs/maintenance/check.ts";
 import type { Config } from "../config/config.ts";
-import { hasOnlyBlocks } from "../data_dir.ts";
+import { hasOnlyBlocks } from "./data_dir.ts";
 
 export async function openCheck(config: Config): Promise<Checkable & AsyncDisposable> {
   const { dataDir, check: { isRepair } } = config;

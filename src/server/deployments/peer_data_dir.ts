@@ -15,8 +15,8 @@ import { DiskRecords } from "../../cluster/peers/records/disk_records.ts";
 import { type DiskContent, openDiskContent } from "../../cluster/peers/records/disk_content.ts";
 import { PeerError } from "../../cluster/transport/transport.ts";
 import type { Config } from "../config/config.ts";
-import { isPeerDataDir, prepareDataDir } from "../data_dir.ts";
-import { outageLog } from "../log.ts";
+import { isPeerDataDir, prepareDataDir } from "./data_dir.ts";
+import { outageLog } from "../log/log.ts";
 import type { Listing, OfflineStore } from "./deployment.ts";
 import { logFault } from "./node_settings.ts";
 

@@ -8,7 +8,7 @@ import { systemRandom } from "../../base/async/clock.ts";
 import { systemTimers } from "../../base/async/timers.ts";
 import { StartError } from "../../base/start_error.ts";
 import type { Config } from "../config/config.ts";
-import { readAuthority } from "../tls_files.ts";
+import { readAuthority } from "../ports/tls_files.ts";
 import type { ClusterConfig } from "../config/cluster.ts";
 import type { Handler } from "../../base/http/http_port.ts";
 import { splitUrl } from "../../base/http/incoming_request.ts";

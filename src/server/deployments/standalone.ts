@@ -18,10 +18,10 @@ import { openWorkerStore } from "../../standalone/workers/worker_store.ts";
 import { sumOf } from "../../store/totals.ts";
 import { createBuckets } from "../buckets.ts";
 import type { Config } from "../config/config.ts";
-import { exists, prepareDataDir } from "../data_dir.ts";
-import { outageLog } from "../log.ts";
+import { exists, prepareDataDir } from "./data_dir.ts";
+import { outageLog } from "../log/log.ts";
 import { exposeCommits, exposeJournal, exposeSurvey } from "../metrics/store_metrics.ts";
-import { countThreads } from "../thread_count.ts";
+import { countThreads } from "../workers/thread_count.ts";
 import type { Deployment, DeploymentKind, OfflineStore } from "./deployment.ts";
 
 export const STANDALONE: DeploymentKind = {

@@ -12,10 +12,10 @@ import { type FileTree, openFileTree } from "../../standalone/files/file_tree.ts
 import { StoreBackup } from "../../standalone/maintenance/store_backup.ts";
 import { StoreCheck } from "../../standalone/maintenance/store_check.ts";
 import { keyFilePath } from "../../store/encryption/key_file.ts";
-import type { BackupJob, BackupSummary } from "../../store/maintenance/backup.ts";
-import type { Checkable } from "../../store/maintenance/check.ts";
+import type { BackupJob, BackupSummary } from "../../jobs/maintenance/backup.ts";
+import type { Checkable } from "../../jobs/maintenance/check.ts";
 import type { Config } from "../config/config.ts";
-import { outageLog } from "../log.ts";
+import { outageLog } from "../log/log.ts";
 
 export async function openCheck(config: Config, log: Log): Promise<Checkable & AsyncDisposable> {
   const { dataDir, durability, check: { isRepair, acceptsDamaged } } = config;

@@ -3,8 +3,8 @@
 import process from "node:process";
 import { createInterface } from "node:readline";
 import { systemReason } from "../../base/start_error.ts";
-import { lineLog } from "../log.ts";
-import { catchStrayErrors } from "../stray_errors.ts";
+import { lineLog } from "../log/log.ts";
+import { catchStrayErrors } from "../log/stray_errors.ts";
 import type { Report } from "./child_process.ts";
 import { launchInProcess } from "./in_process.ts";
 

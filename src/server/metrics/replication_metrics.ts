@@ -1,6 +1,6 @@
 import { LIMITS } from "../../base/limits.ts";
 import type { Exposition } from "../../base/metrics/exposition.ts";
-import type { TargetReport } from "../../store/replication/target_report.ts";
+import type { TargetReport } from "../../jobs/replication/target_report.ts";
 
 /** Adds one series for each target. All nodes of a cluster report the same values. */
 export function exposeReplication(metrics: Exposition, reports: readonly TargetReport[]): void {

@@ -1,7 +1,7 @@
 /** The metrics of the scrub and of the repair of damaged objects. */
 
 import type { Exposition } from "../../base/metrics/exposition.ts";
-import type { ScrubStatus } from "../../store/maintenance/integrity.ts";
+import type { ScrubStatus } from "../../jobs/maintenance/integrity.ts";
 
 export function exposeScrub(metrics: Exposition, status: ScrubStatus): void {
   const { running, lastPass, damagedCount, repairedCount } = status;

@@ -1,6 +1,6 @@
 /** The metrics of the store, its disk and its background jobs. */
 
-import type { EventCounts } from "../../store/jobs/events/delivery.ts";
+import type { EventCounts } from "../../jobs/events/delivery.ts";
 import { LIMITS } from "../../base/limits.ts";
 import type { DiskSpace } from "../../base/disk/files.ts";
 import type { CommitMetrics } from "../../base/disk/group_commit.ts";

@@ -1,7 +1,7 @@
 /** Keeps `--testing` away from real data, which `reset` and `advanceClock` would destroy. */
 
 import { StartError, systemReason } from "../../base/start_error.ts";
-import { exists, prepareDataDir } from "../data_dir.ts";
+import { exists, prepareDataDir } from "../deployments/data_dir.ts";
 
 /** The file that marks a data directory as disposable, relative to that directory. */
 const MARKER = ".index/testing";

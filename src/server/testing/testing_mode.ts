@@ -3,7 +3,7 @@
 import { AdjustableClock } from "../../api/testing/adjustable_clock.ts";
 import { TestingApi } from "../../api/testing/testing_api.ts";
 import type { Clock } from "../../base/async/clock.ts";
-import type { Scheduler } from "../../store/jobs/scheduler.ts";
+import type { Scheduler } from "../../jobs/scheduler.ts";
 import type { Store } from "../../store/store.ts";
 import { createBuckets } from "../buckets.ts";
 import type { Config } from "../config/config.ts";

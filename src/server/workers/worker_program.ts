@@ -5,13 +5,13 @@
 
 import { sleep, systemTimers } from "../../base/async/timers.ts";
 import type { SharedLoad } from "../../api/admission/shared_load.ts";
-import { limitMemory } from "../limit_memory.ts";
-import { LineWriter } from "../line_writer.ts";
-import { OpenPort } from "../listen.ts";
+import { limitMemory } from "../memory/limit_memory.ts";
+import { LineWriter } from "../log/line_writer.ts";
+import { OpenPort } from "../ports/listen.ts";
 import { findDeploymentKind } from "../deployments/deployment.ts";
-import { createServerLog } from "../server_log.ts";
-import { catchStrayErrors } from "../stray_errors.ts";
-import type { TlsPem } from "../tls_files.ts";
+import { createServerLog } from "../log/server_log.ts";
+import { catchStrayErrors } from "../log/stray_errors.ts";
+import type { TlsPem } from "../ports/tls_files.ts";
 import type { Config } from "../config/config.ts";
 import { RequestGate } from "../../api/admission/request_gate.ts";
 import { systemReason } from "../../base/start_error.ts";

@@ -3,9 +3,9 @@
 import type { Handler } from "../../base/http/http_port.ts";
 import type { KeyPair } from "../../api/auth/keyring.ts";
 import type { StoreWriter } from "../../standalone/workers/store_writer.ts";
-import type { ServerLog } from "../server_log.ts";
+import type { ServerLog } from "../log/server_log.ts";
 import type { WorkerMeasurements } from "../metrics/server_metrics.ts";
-import { hasTlsChanged, type TlsPem } from "../tls_files.ts";
+import { hasTlsChanged, type TlsPem } from "../ports/tls_files.ts";
 import { LIMITS } from "../../base/limits.ts";
 import { startWorker } from "../../base/start_worker.ts";
 import { Channel } from "./channel.ts";

@@ -6,7 +6,7 @@
 import { S3Error } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
 import type { PartRow, TextRange, VersionRow } from "../../store/rows/catalog_rows.ts";
-import type { CheckPoint, CheckSummary, CheckWatch } from "../../store/maintenance/check.ts";
+import type { CheckPoint, CheckSummary, CheckWatch } from "../../jobs/maintenance/check.ts";
 import type { FileBlob } from "../files/file_blobs.ts";
 import type { FileBuckets } from "./file_buckets.ts";
 import { DirectoryScan } from "./directory_scan.ts";
@@ -47,7 +47,7 @@ import type * as api from "../../store/object_store.ts";
 import { FileReconciler } from "./file_reconciler.ts";
 import type { DiskNames } from "../../base/disk/disk_names.ts";
 import { findDiskOutage, findTempOutage } from "../../base/disk/outages.ts";
-import type { Integrity } from "../../store/maintenance/integrity.ts";
+import type { Integrity } from "../../jobs/maintenance/integrity.ts";
 import { fileIntegrity } from "../maintenance/file_integrity.ts";
 import { hasLostTimes } from "../maintenance/lost_times.ts";
 import { StoreCheck } from "../maintenance/store_check.ts";

@@ -28,7 +28,7 @@ import {
   objectInfo,
 } from "../../store/rows/object_row.ts";
 import { newVersionId } from "../../store/version_id.ts";
-import { newEntries } from "../../store/replication/queue_entries.ts";
+import { newEntries } from "../../store/rules/replication_queue.ts";
 
 export type Located =
   | { readonly kind: "absent" }

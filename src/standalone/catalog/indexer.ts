@@ -6,7 +6,7 @@
 
 import { allSettled } from "../../base/async/concurrency.ts";
 import { LIMITS } from "../../base/limits.ts";
-import type { Job, Pass } from "../../store/jobs/scheduler.ts";
+import type { Job, Pass } from "../../jobs/scheduler.ts";
 import type { Catalog } from "./catalog.ts";
 import type { DirectoryScan } from "./directory_scan.ts";
 

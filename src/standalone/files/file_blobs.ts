@@ -8,7 +8,7 @@ import { S3Error } from "../../base/errors.ts";
 import { openBodyMd5 } from "../../base/hashes/body_md5.ts";
 import { LIMITS } from "../../base/limits.ts";
 import { BlobGone, type Blobs, type BlobTarget } from "../../store/blobs.ts";
-import { ObjectDamaged } from "../../store/maintenance/damaged_objects.ts";
+import { ObjectDamaged } from "../../store/damaged_objects.ts";
 import { findVerifier } from "../maintenance/read_verifier.ts";
 import type { PartRow, VersionRow } from "../../store/rows/catalog_rows.ts";
 import type { FileBuckets } from "../catalog/file_buckets.ts";

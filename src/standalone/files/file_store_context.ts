@@ -2,7 +2,7 @@
 
 import type { Clock, Random } from "../../base/async/clock.ts";
 import type { Md5Thread } from "../../base/hashes/md5_thread.ts";
-import type { DamagedObjects } from "../../store/maintenance/damaged_objects.ts";
+import type { DamagedObjects } from "../../store/damaged_objects.ts";
 import type { BucketFolders } from "../catalog/bucket_folders.ts";
 import type { Catalog } from "../catalog/catalog.ts";
 import type { Files } from "../../base/disk/files.ts";

@@ -1,6 +1,6 @@
 /** Connects the scrub and the repair job to a running standalone store. */
 
-import type { Integrity } from "../../store/maintenance/integrity.ts";
+import type { Integrity } from "../../jobs/maintenance/integrity.ts";
 import type { FileBlob } from "../files/file_blobs.ts";
 import type { FileStoreContext } from "../files/file_store_context.ts";
 import { StoreCheck } from "./store_check.ts";

@@ -3,7 +3,7 @@
 import { hash as hashAtOnce } from "node:crypto";
 import { BlobGone } from "../../store/blobs.ts";
 import { EtagHash, isContentHash } from "../../store/etag_hash.ts";
-import { ObjectDamaged, WRONG_HASH } from "../../store/maintenance/damaged_objects.ts";
+import { ObjectDamaged, WRONG_HASH } from "../../store/damaged_objects.ts";
 import { describesFile, filePartSizes, versionOf } from "../../store/rows/object_row.ts";
 import type { ObjectInfo } from "../../store/object_store.ts";
 import type { VersionRow } from "../../store/rows/catalog_rows.ts";

@@ -15,7 +15,7 @@ import {
   type BackupWatch,
   readSource,
   reportUnreadable,
-} from "../../store/maintenance/backup.ts";
+} from "../../jobs/maintenance/backup.ts";
 import type { ObjectRow } from "../../store/rows/catalog_rows.ts";
 import { CatalogSession } from "../catalog/catalog_session.ts";
 import type { CatalogView } from "../catalog/catalog_view.ts";

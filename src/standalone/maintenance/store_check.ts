@@ -13,9 +13,9 @@ import type {
   CheckSummary,
   CheckWatch,
   ProblemKind,
-} from "../../store/maintenance/check.ts";
+} from "../../jobs/maintenance/check.ts";
 import { EtagHash, isContentHash } from "../../store/etag_hash.ts";
-import type { ObjectIdentity } from "../../store/maintenance/damaged_objects.ts";
+import type { ObjectIdentity } from "../../store/damaged_objects.ts";
 import { noncurrentInfo } from "./read_verifier.ts";
 import { errorCodeOf, type Files } from "../../base/disk/files.ts";
 import type { FileTree } from "../files/file_tree.ts";

@@ -21,7 +21,7 @@ import { Outages } from "../../base/disk/outages.ts";
 import { BucketFolders } from "../catalog/bucket_folders.ts";
 import { Catalog } from "../catalog/catalog.ts";
 import { ChangedKeys } from "../catalog/changed_keys.ts";
-import { DamagedObjects } from "../../store/maintenance/damaged_objects.ts";
+import { DamagedObjects } from "../../store/damaged_objects.ts";
 import { objectId } from "../../store/names.ts";
 import { needMainThread, onlyListed } from "../../base/main_thread_needed.ts";
 

@@ -1,7 +1,7 @@
 import { assertEquals, assertThrows } from "@std/assert";
-import { translatePolicy } from "../../../src/api/minio/translate_policy.ts";
-import { evaluatePolicy } from "../../../src/api/s3/policy/evaluate.ts";
-import { parsePolicy, S3_ARN } from "../../../src/api/s3/policy/policy.ts";
+import { translatePolicy } from "../../../src/api/access/translate_policy.ts";
+import { evaluatePolicy } from "../../../src/api/access/policy/evaluate.ts";
+import { parsePolicy, S3_ARN } from "../../../src/api/access/policy/policy.ts";
 import { S3Error } from "../../../src/base/errors.ts";
 import { allow, policy } from "../../support/actions.ts";
 

@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { ConsoleAddress } from "../../../src/api/console_address.ts";
+import { ConsoleAddress } from "../../../src/api/protocol/console_address.ts";
 import { findConsoleDecision } from "../../../src/api/s3/cors.ts";
 
 Deno.test("the console's origin is recognized without a Host header, as in HTTP/2", () => {

@@ -1,7 +1,7 @@
 import { assertEquals, assertStringIncludes } from "@std/assert";
 import { S3Error, type S3ErrorOptions } from "../../../src/base/errors.ts";
 import { silentLog } from "../../../src/base/log.ts";
-import { errorMessage, errorReply, toS3Error } from "../../../src/api/s3/error_reply.ts";
+import { errorMessage, errorReply, toS3Error } from "../../../src/api/protocol/error_reply.ts";
 
 const REQUEST = { id: "0123456789ABCDEF", method: "GET", resource: "/bkt/a%26b<" };
 

@@ -1,6 +1,6 @@
 import { assertEquals } from "@std/assert";
 import { LIMITS } from "../../../src/base/limits.ts";
-import { Reply } from "../../../src/api/s3/reply.ts";
+import { Reply } from "../../../src/api/protocol/reply.ts";
 
 Deno.test("a large string body is streamed intact, in chunks that do not share a buffer", async () => {
   const text = "<é>".repeat(LIMITS.replyChunkBytes);

@@ -3,8 +3,8 @@ import { S3Error } from "../../../src/base/errors.ts";
 import { openIncomingRequest } from "../../../src/base/http/incoming_request.ts";
 import { type Log, silentLog } from "../../../src/base/log.ts";
 import { slowXmlReply } from "../../../src/api/s3/slow_reply.ts";
-import type { Reply } from "../../../src/api/s3/reply.ts";
-import { leaf, XML_DECLARATION, xmlDocument, xmlReply } from "../../../src/api/s3/xml/xml.ts";
+import type { Reply } from "../../../src/api/protocol/reply.ts";
+import { leaf, XML_DECLARATION, xmlDocument, xmlReply } from "../../../src/api/protocol/xml.ts";
 
 const request = openIncomingRequest(new Request("http://h/b/k?uploadId=u"), "0123456789ABCDEF");
 const document = xmlDocument("Result", [leaf("ETag", "e")]);

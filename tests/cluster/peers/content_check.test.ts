@@ -5,7 +5,7 @@ import type {
   CheckPoint,
   CheckProblem,
   CheckSummary,
-} from "../../../src/store/maintenance/check.ts";
+} from "../../../src/jobs/maintenance/check.ts";
 import { ContentCheck } from "../../../src/cluster/peers/maintenance/content_check.ts";
 import { ContentView } from "../../../src/cluster/peers/records/content_view.ts";
 import {

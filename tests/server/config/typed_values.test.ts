@@ -3,7 +3,7 @@
 import { assertEquals, assertRejects, assertStringIncludes, assertThrows } from "@std/assert";
 import { Buffer } from "node:buffer";
 import { configLines } from "../../../src/cli/commands/config_command.ts";
-import { bannerLines } from "../../../src/server/banner.ts";
+import { bannerLines } from "../../../src/server/log/banner.ts";
 import { parseConfig } from "../../../src/server/config/config.ts";
 import { parseBytes, parseDurationMs } from "../../../src/server/config/flags/values.ts";
 import { loadConfig } from "../../../src/server/config/load.ts";

@@ -5,7 +5,7 @@
 import { findAlgorithmOfHeader } from "../../../base/hashes/checksum.ts";
 import { S3Error } from "../../../base/errors.ts";
 import type { IncomingRequest } from "../../../base/http/incoming_request.ts";
-import { invalidArgument } from "../../invalid_argument.ts";
+import { invalidArgument } from "../../protocol/invalid_argument.ts";
 import { parsePayloadMode, type PayloadMode, UNSIGNED_CHUNKS } from "./payload_mode.ts";
 import { type DeclaredChecksum, findDeclaredChecksum } from "./declared_checksum.ts";
 

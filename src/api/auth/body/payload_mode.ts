@@ -1,7 +1,7 @@
 /** Parses `x-amz-content-sha256`, which declares the framing of a body and how it is verified. */
 
 import { S3Error } from "../../../base/errors.ts";
-import { invalidArgument } from "../../invalid_argument.ts";
+import { invalidArgument } from "../../protocol/invalid_argument.ts";
 
 export type PayloadMode =
   /** An unframed body. `sha256` is its declared hash, if any, as 64 lowercase hex digits. */

@@ -2,10 +2,10 @@
 
 import { S3Error } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
-import { type Condition, isSelective } from "../../s3/policy/conditions.ts";
-import { isClaimName } from "../../s3/policy/facts.ts";
-import { matchesAction } from "../../s3/policy/evaluate.ts";
-import { parsePolicy, type Statement } from "../../s3/policy/policy.ts";
+import { type Condition, isSelective } from "../../access/policy/conditions.ts";
+import { isClaimName } from "../../access/policy/facts.ts";
+import { matchesAction } from "../../access/policy/evaluate.ts";
+import { parsePolicy, type Statement } from "../../access/policy/policy.ts";
 import { type Input, requireString } from "./input.ts";
 
 /** Returns the policy document in `parameter`. Throws MalformedPolicyDocument if it is invalid. */

@@ -6,7 +6,7 @@
 import { S3Error } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import type { Tags } from "../../../store/object_store.ts";
-import { findIgnoringCase } from "../../s3/policy/facts.ts";
+import { findIgnoringCase } from "../../access/policy/facts.ts";
 
 /** The parameters that no operation needs to read, because ignoring them cannot widen access. */
 const HARMLESS: readonly (readonly [actions: RegExp, parameters: RegExp])[] = [

@@ -2,7 +2,7 @@
  * Operations on roles. A role is a set of permissions that callers assume temporarily through STS.
  */
 
-import { parsePolicy, principalNames } from "../../s3/policy/policy.ts";
+import { parsePolicy, principalNames } from "../../access/policy/policy.ts";
 import { arnOf, idsOf, type Role } from "../identities.ts";
 import { newId } from "../ids.ts";
 import {

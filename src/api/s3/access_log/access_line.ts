@@ -7,7 +7,7 @@
 import { splitUrl } from "../../../base/http/incoming_request.ts";
 import type { RequestRecord } from "../../../base/log.ts";
 import { encodePath } from "../buckets/location.ts";
-import type { ReplyHeaders } from "../reply.ts";
+import type { ReplyHeaders } from "../../protocol/reply.ts";
 
 export interface Access {
   readonly record: RequestRecord;

@@ -10,11 +10,11 @@ import { S3Error } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import type { Log } from "../../../base/log.ts";
 import { DAY_MS } from "../../../base/quantities.ts";
-import { createRequestIds } from "../../request_ids.ts";
-import type { Pass } from "../../../store/jobs/scheduler.ts";
+import { createRequestIds } from "../../protocol/request_ids.ts";
+import type { Pass } from "../../../jobs/scheduler.ts";
 import type { BucketInfo, ObjectStore } from "../../../store/object_store.ts";
 import { DEFAULT_ALGORITHM } from "../objects/checksum_headers.ts";
-import { statusOf } from "../error_reply.ts";
+import { statusOf } from "../../protocol/error_reply.ts";
 import { computeChecksum } from "../incoming_body.ts";
 import { accessLine } from "./access_line.ts";
 import {

@@ -7,8 +7,8 @@ import { authorizeWrite } from "../authorize.ts";
 import { requireBucket } from "../buckets/bucket.ts";
 import type { Call, Handler } from "../call.ts";
 import type { BucketOperation } from "../operation.ts";
-import { Reply } from "../reply.ts";
-import { xmlReply } from "../xml/xml.ts";
+import { Reply } from "../../protocol/reply.ts";
+import { xmlReply } from "../../protocol/xml.ts";
 import {
   formatStoredLogging,
   type Logging,

@@ -6,9 +6,9 @@
 
 import { S3Error } from "../../../base/errors.ts";
 import type { VersionTarget } from "../../../store/object_store.ts";
-import { statusOf } from "../error_reply.ts";
+import { statusOf } from "../../protocol/error_reply.ts";
 import { parseCopySource } from "../objects/copy_source.ts";
-import type { DeletedKey } from "../reply.ts";
+import type { DeletedKey } from "../../protocol/reply.ts";
 import type { Access } from "./access_line.ts";
 
 export type CompletedAccess = Omit<Access, "owner" | "region" | "totalMs">;

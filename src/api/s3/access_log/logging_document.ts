@@ -2,10 +2,16 @@
 
 import { S3Error } from "../../../base/errors.ts";
 import { isKey } from "../../../store/names.ts";
-import { invalidArgument } from "../../invalid_argument.ts";
-import { group, leaf, type Xml, xmlDocument } from "../xml/xml.ts";
-import { allowChildren, findChild, findText, malformed, parseXml } from "../xml/xml_reader.ts";
-import type { XmlElement } from "../xml/xml_reader.ts";
+import { invalidArgument } from "../../protocol/invalid_argument.ts";
+import { group, leaf, type Xml, xmlDocument } from "../../protocol/xml.ts";
+import {
+  allowChildren,
+  findChild,
+  findText,
+  malformed,
+  parseXml,
+} from "../../protocol/xml_reader.ts";
+import type { XmlElement } from "../../protocol/xml_reader.ts";
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_LoggingEnabled.html */
 export interface Logging {

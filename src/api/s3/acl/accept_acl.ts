@@ -3,7 +3,7 @@
 import type { Keyring } from "../../auth/keyring.ts";
 import { S3Error } from "../../../base/errors.ts";
 import type { BucketInfo, ObjectStore } from "../../../store/object_store.ts";
-import { invalidArgument } from "../../invalid_argument.ts";
+import { invalidArgument } from "../../protocol/invalid_argument.ts";
 import { findPublicAccess } from "../buckets/public_access.ts";
 import { grantsOf, GROUPS, isOnlyForOwner, isPublicGrant } from "./grants.ts";
 

@@ -2,9 +2,15 @@
 
 import { S3Error } from "../../../base/errors.ts";
 import { ownerElement } from "../listing/owner.ts";
-import { group, leaf, type Xml, xmlDocument } from "../xml/xml.ts";
-import { allowChildren, childrenNamed, findChild, findText, parseXml } from "../xml/xml_reader.ts";
-import type { XmlElement } from "../xml/xml_reader.ts";
+import { group, leaf, type Xml, xmlDocument } from "../../protocol/xml.ts";
+import {
+  allowChildren,
+  childrenNamed,
+  findChild,
+  findText,
+  parseXml,
+} from "../../protocol/xml_reader.ts";
+import type { XmlElement } from "../../protocol/xml_reader.ts";
 import { checkCount, checkGroup, emailGrantee } from "./acl_headers.ts";
 import { type Grant, GROUPS, PERMISSIONS, storedGrants } from "./grants.ts";
 

@@ -2,7 +2,7 @@
 
 import { S3Error } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
-import { invalidArgument } from "../../invalid_argument.ts";
+import { invalidArgument } from "../../protocol/invalid_argument.ts";
 import { type Grant, GROUPS, isCannedAcl, type Permission, storedGrants } from "./grants.ts";
 
 type Headers = ReadonlyMap<string, string>;

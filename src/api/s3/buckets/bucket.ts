@@ -12,7 +12,7 @@ import type {
 } from "../../../store/object_store.ts";
 import type { Services } from "../call.ts";
 import { ownerElement, unlessAnonymous } from "../listing/owner.ts";
-import { markup, type Xml } from "../xml/xml.ts";
+import { markup, type Xml } from "../../protocol/xml.ts";
 
 /** Returns the bucket. Throws NoSuchBucket, or ServiceUnavailable if its data is missing. */
 export async function requireBucket(store: ObjectStore, bucket: string): Promise<BucketInfo> {

@@ -8,8 +8,8 @@ import { requireBucket } from "./bucket.ts";
 import type { Handler } from "../call.ts";
 import { corsDocument, formatStoredRules, parseCorsXml, parseStoredRules } from "./cors_rules.ts";
 import type { BucketOperation } from "../operation.ts";
-import { Reply } from "../reply.ts";
-import { xmlReply } from "../xml/xml.ts";
+import { Reply } from "../../protocol/reply.ts";
+import { xmlReply } from "../../protocol/xml.ts";
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_GetBucketCors.html */
 export const getBucketCors: Handler<BucketOperation> = async ({ operation, services }) => {

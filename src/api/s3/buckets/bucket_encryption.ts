@@ -11,12 +11,12 @@ import {
   type BucketEncryption,
   findBucketEncryption,
 } from "../../../store/encryption/bucket_encryption.ts";
-import { invalidArgument } from "../../invalid_argument.ts";
+import { invalidArgument } from "../../protocol/invalid_argument.ts";
 import type { Handler } from "../call.ts";
 import { parseKeyName } from "../objects/encryption_headers.ts";
 import type { BucketOperation } from "../operation.ts";
-import { Reply } from "../reply.ts";
-import { group, leaf, optionalLeaf, xmlDocument, xmlReply } from "../xml/xml.ts";
+import { Reply } from "../../protocol/reply.ts";
+import { group, leaf, optionalLeaf, xmlDocument, xmlReply } from "../../protocol/xml.ts";
 import {
   allowChildren,
   childrenNamed,
@@ -25,7 +25,7 @@ import {
   malformed,
   parseXml,
   type XmlElement,
-} from "../xml/xml_reader.ts";
+} from "../../protocol/xml_reader.ts";
 import { requireBucket } from "./bucket.ts";
 
 const ROOT = "ServerSideEncryptionConfiguration";

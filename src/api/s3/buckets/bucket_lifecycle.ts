@@ -5,11 +5,11 @@ import { readSmallBody } from "../../auth/body/payload.ts";
 import { S3Error } from "../../../base/errors.ts";
 import { findQuery, type IncomingRequest } from "../../../base/http/incoming_request.ts";
 import { LIMITS } from "../../../base/limits.ts";
-import { invalidArgument } from "../../invalid_argument.ts";
+import { invalidArgument } from "../../protocol/invalid_argument.ts";
 import type { Handler } from "../call.ts";
 import type { BucketOperation } from "../operation.ts";
-import { Reply } from "../reply.ts";
-import { storedXml, xmlReply } from "../xml/xml.ts";
+import { Reply } from "../../protocol/reply.ts";
+import { storedXml, xmlReply } from "../../protocol/xml.ts";
 import { requireBucket } from "./bucket.ts";
 import {
   echoLifecycle,

@@ -8,9 +8,9 @@ import { LIMITS } from "../../../base/limits.ts";
 import { parseQuota, type Quota } from "../../../store/quota.ts";
 import type { Handler } from "../call.ts";
 import type { BucketOperation } from "../operation.ts";
-import { Reply } from "../reply.ts";
-import { leaf, xmlDocument, xmlReply } from "../xml/xml.ts";
-import { allowChildren, findText, malformed, parseXml } from "../xml/xml_reader.ts";
+import { Reply } from "../../protocol/reply.ts";
+import { leaf, xmlDocument, xmlReply } from "../../protocol/xml.ts";
+import { allowChildren, findText, malformed, parseXml } from "../../protocol/xml_reader.ts";
 import { requireBucket } from "./bucket.ts";
 
 export const getBucketQuota: Handler<BucketOperation> = async ({ operation, services }) => {

@@ -1,12 +1,12 @@
 /** HeadBucket, DeleteBucket and GetBucketLocation. */
 
 import { STATUS_CODE } from "@std/http/status";
-import { ORIGIN_HEADER, originOf, REPLICATION_HEADER } from "../../../store/remote/marker.ts";
+import { ORIGIN_HEADER, originOf, REPLICATION_HEADER } from "../../../jobs/remote/marker.ts";
 import { bucketArn, regionOf, requireBucket } from "./bucket.ts";
 import type { Handler } from "../call.ts";
 import type { BucketOperation } from "../operation.ts";
-import { Reply } from "../reply.ts";
-import { text, xmlDocument, xmlReply } from "../xml/xml.ts";
+import { Reply } from "../../protocol/reply.ts";
+import { text, xmlDocument, xmlReply } from "../../protocol/xml.ts";
 
 /** The region whose location constraint is empty, because it predates location constraints. */
 const UNNAMED_REGION = "us-east-1";

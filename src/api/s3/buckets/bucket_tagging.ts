@@ -8,9 +8,9 @@ import { requireBucket } from "./bucket.ts";
 import { authorizeBody } from "../authorize.ts";
 import type { Handler } from "../call.ts";
 import type { BucketOperation } from "../operation.ts";
-import { Reply } from "../reply.ts";
+import { Reply } from "../../protocol/reply.ts";
 import { parseTaggingXml, taggingDocument } from "../objects/tags.ts";
-import { xmlReply } from "../xml/xml.ts";
+import { xmlReply } from "../../protocol/xml.ts";
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_GetBucketTagging.html */
 export const getBucketTagging: Handler<BucketOperation> = async ({ operation, services }) => {

@@ -11,8 +11,8 @@ import {
 import { requireBucket } from "./bucket.ts";
 import type { Handler } from "../call.ts";
 import type { BucketOperation } from "../operation.ts";
-import { Reply } from "../reply.ts";
-import { group, leaf, optionalLeaf, type Xml, xmlDocument, xmlReply } from "../xml/xml.ts";
+import { Reply } from "../../protocol/reply.ts";
+import { group, leaf, optionalLeaf, type Xml, xmlDocument, xmlReply } from "../../protocol/xml.ts";
 import {
   allowChildren,
   findFlag,
@@ -20,7 +20,7 @@ import {
   malformed,
   parseXml,
   type XmlElement,
-} from "../xml/xml_reader.ts";
+} from "../../protocol/xml_reader.ts";
 
 const ROOT = "VersioningConfiguration";
 

@@ -3,9 +3,15 @@
 import { S3Error } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import { isHeaderName } from "../../../base/http/header_text.ts";
-import { group, leaf, optionalLeaf, type Xml, xmlDocument } from "../xml/xml.ts";
-import { allowChildren, childrenNamed, findText, malformed, parseXml } from "../xml/xml_reader.ts";
-import type { XmlElement } from "../xml/xml_reader.ts";
+import { group, leaf, optionalLeaf, type Xml, xmlDocument } from "../../protocol/xml.ts";
+import {
+  allowChildren,
+  childrenNamed,
+  findText,
+  malformed,
+  parseXml,
+} from "../../protocol/xml_reader.ts";
+import type { XmlElement } from "../../protocol/xml_reader.ts";
 
 export interface CorsRule {
   readonly id?: string;

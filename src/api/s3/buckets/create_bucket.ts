@@ -11,7 +11,7 @@ import type {
   BucketSettings,
   ObjectStore,
 } from "../../../store/object_store.ts";
-import { invalidArgument } from "../../invalid_argument.ts";
+import { invalidArgument } from "../../protocol/invalid_argument.ts";
 import { bucketArn, regionOf } from "./bucket.ts";
 import { authorizeBody } from "../authorize.ts";
 import type { Handler, Services } from "../call.ts";
@@ -22,9 +22,9 @@ import { LOCK_WITHOUT_RETENTION } from "../lock/bucket_lock.ts";
 import { refuseUnsupported } from "../objects/object_meta.ts";
 import type { BucketOperation } from "../operation.ts";
 import { accessKeyIdOf } from "../listing/owner.ts";
-import { Reply } from "../reply.ts";
+import { Reply } from "../../protocol/reply.ts";
 import { parseTags } from "../objects/tags.ts";
-import { allowChildren, findChild, findText, parseXml } from "../xml/xml_reader.ts";
+import { allowChildren, findChild, findText, parseXml } from "../../protocol/xml_reader.ts";
 
 const LOCK_HEADER = "x-amz-bucket-object-lock-enabled";
 const OWNERSHIP_HEADER = "x-amz-object-ownership";

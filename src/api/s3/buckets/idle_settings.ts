@@ -10,9 +10,9 @@ import { LIMITS } from "../../../base/limits.ts";
 import type { BucketSetting } from "../../../store/object_store.ts";
 import type { Handler } from "../call.ts";
 import type { BucketOperation } from "../operation.ts";
-import { Reply } from "../reply.ts";
-import { leaf, xmlDocument, xmlReply } from "../xml/xml.ts";
-import { allowChildren, findText, malformed, parseXml } from "../xml/xml_reader.ts";
+import { Reply } from "../../protocol/reply.ts";
+import { leaf, xmlDocument, xmlReply } from "../../protocol/xml.ts";
+import { allowChildren, findText, malformed, parseXml } from "../../protocol/xml_reader.ts";
 import { requireBucket } from "./bucket.ts";
 
 /** A setting whose document has a single element with an enumerated value. */

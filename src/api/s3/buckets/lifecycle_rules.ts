@@ -8,8 +8,8 @@ import { LIMITS } from "../../../base/limits.ts";
 import { DAY_MS } from "../../../base/quantities.ts";
 import type { Expiration, LifecycleFilter, LifecycleRule } from "../../../store/rules/lifecycle.ts";
 import type { Tags } from "../../../store/object_store.ts";
-import { invalidArgument } from "../../invalid_argument.ts";
-import { group, leaf, optionalLeaf, type Xml, xmlDocument } from "../xml/xml.ts";
+import { invalidArgument } from "../../protocol/invalid_argument.ts";
+import { group, leaf, optionalLeaf, type Xml, xmlDocument } from "../../protocol/xml.ts";
 import {
   allowChildren,
   childrenNamed,
@@ -19,7 +19,7 @@ import {
   malformed,
   parseXml,
   type XmlElement,
-} from "../xml/xml_reader.ts";
+} from "../../protocol/xml_reader.ts";
 
 const ROOT = "LifecycleConfiguration";
 const ID_CHARS_MAX = 255;

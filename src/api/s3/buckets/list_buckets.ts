@@ -4,16 +4,16 @@ import { findQuery, type IncomingRequest } from "../../../base/http/incoming_req
 import { LIMITS } from "../../../base/limits.ts";
 import { isOperatorBucketName } from "../../../store/names.ts";
 import type { BucketInfo } from "../../../store/object_store.ts";
-import { invalidArgument } from "../../invalid_argument.ts";
+import { invalidArgument } from "../../protocol/invalid_argument.ts";
 import { filterVisibleBuckets } from "../authorize.ts";
 import { bucketArn, regionOf } from "./bucket.ts";
 import type { Handler } from "../call.ts";
 import { parseCount } from "../listing/count_parameter.ts";
-import { formatXmlDate } from "../http_date.ts";
+import { formatXmlDate } from "../../protocol/http_date.ts";
 import { formatToken, parseToken } from "../listing/list_token.ts";
 import type { ServiceOperation } from "../operation.ts";
 import { accessKeyIdOf, ownerElement } from "../listing/owner.ts";
-import { group, leaf, optionalLeaf, type Xml, xmlDocument, xmlReply } from "../xml/xml.ts";
+import { group, leaf, optionalLeaf, type Xml, xmlDocument, xmlReply } from "../../protocol/xml.ts";
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_ListBuckets.html */
 export const listBuckets: Handler<ServiceOperation> = async ({ request, caller, services }) => {

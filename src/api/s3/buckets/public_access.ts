@@ -11,9 +11,15 @@ import type { BucketInfo } from "../../../store/object_store.ts";
 import { grantsOf, isOnlyForOwner } from "../acl/grants.ts";
 import type { Handler } from "../call.ts";
 import type { BucketOperation } from "../operation.ts";
-import { Reply } from "../reply.ts";
-import { group, leaf, xmlDocument, xmlReply } from "../xml/xml.ts";
-import { allowChildren, childrenNamed, findText, malformed, parseXml } from "../xml/xml_reader.ts";
+import { Reply } from "../../protocol/reply.ts";
+import { group, leaf, xmlDocument, xmlReply } from "../../protocol/xml.ts";
+import {
+  allowChildren,
+  childrenNamed,
+  findText,
+  malformed,
+  parseXml,
+} from "../../protocol/xml_reader.ts";
 import { requireBucket } from "./bucket.ts";
 
 const ROOT = "PublicAccessBlockConfiguration";

@@ -13,9 +13,9 @@ import { authorizeBody } from "../authorize.ts";
 import type { Handler } from "../call.ts";
 import { checkTags, parseTags, tagElements } from "../objects/tags.ts";
 import type { BucketOperation } from "../operation.ts";
-import { Reply } from "../reply.ts";
-import { group, plainXmlDocument, xmlReply } from "../xml/xml.ts";
-import { findChild, malformed, parseXml } from "../xml/xml_reader.ts";
+import { Reply } from "../../protocol/reply.ts";
+import { group, plainXmlDocument, xmlReply } from "../../protocol/xml.ts";
+import { findChild, malformed, parseXml } from "../../protocol/xml_reader.ts";
 import { requireBucket } from "./bucket.ts";
 
 const PATH = /^\/v20180820\/tags\/(arn(?::|%3a).+)$/i;

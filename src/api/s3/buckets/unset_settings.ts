@@ -10,7 +10,7 @@ import { findQuery } from "../../../base/http/incoming_request.ts";
 import { requireBucket } from "./bucket.ts";
 import type { Handler } from "../call.ts";
 import type { BucketOperation } from "../operation.ts";
-import { leaf, type Xml, xmlDocument, xmlReply } from "../xml/xml.ts";
+import { leaf, type Xml, xmlDocument, xmlReply } from "../../protocol/xml.ts";
 
 export function refuseWith(code: S3ErrorCode): Handler<BucketOperation> {
   return async ({ operation: { bucket }, services }) => {

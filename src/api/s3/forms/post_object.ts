@@ -29,15 +29,15 @@ import { openForm } from "./multipart_form.ts";
 import { checksumHeaders, newVersionHeader, quote } from "../objects/object_headers.ts";
 import { writtenBy } from "../objects/object_meta.ts";
 import type { BucketOperation } from "../operation.ts";
-import { UNKNOWN } from "../policy/facts.ts";
+import { UNKNOWN } from "../../access/policy/facts.ts";
 import {
   expandFilename,
   type FormUpload,
   type PostSuccess,
   readFormUpload,
 } from "./post_fields.ts";
-import { Reply, type ReplyHeaders } from "../reply.ts";
-import { leaf, plainXmlDocument } from "../xml/xml.ts";
+import { Reply, type ReplyHeaders } from "../../protocol/reply.ts";
+import { leaf, plainXmlDocument } from "../../protocol/xml.ts";
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/RESTObjectPOST.html */
 export const postObject: Handler<BucketOperation> = async (call) => {

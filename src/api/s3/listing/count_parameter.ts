@@ -1,6 +1,6 @@
 /** Parses the counts and numeric markers in query parameters and headers. */
 
-import { invalidArgument } from "../../invalid_argument.ts";
+import { invalidArgument } from "../../protocol/invalid_argument.ts";
 
 /**
  * Parses an integer from 0 to 2^31 - 1. Returns `otherwise` if the string is missing or empty.

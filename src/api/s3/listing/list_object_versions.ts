@@ -3,7 +3,7 @@
 import { findQuery, type IncomingRequest } from "../../../base/http/incoming_request.ts";
 import type { ObjectInfo, VersionEntry } from "../../../store/object_store.ts";
 import { NULL_VERSION, publicVersionId } from "../../../store/version_id.ts";
-import { invalidArgument } from "../../invalid_argument.ts";
+import { invalidArgument } from "../../protocol/invalid_argument.ts";
 import { objectOwners, requireBucket } from "../buckets/bucket.ts";
 import type { Handler } from "../call.ts";
 import {
@@ -28,7 +28,7 @@ import {
   type Xml,
   xmlDocument,
   xmlReply,
-} from "../xml/xml.ts";
+} from "../../protocol/xml.ts";
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_ListObjectVersions.html */
 export const listObjectVersions: Handler<BucketOperation> = async (call) => {

@@ -2,7 +2,7 @@
 
 import { findQuery } from "../../../base/http/incoming_request.ts";
 import type { ListPage, ListPosition, ObjectInfo } from "../../../store/object_store.ts";
-import { invalidArgument } from "../../invalid_argument.ts";
+import { invalidArgument } from "../../protocol/invalid_argument.ts";
 import { objectOwners, requireBucket } from "../buckets/bucket.ts";
 import type { Call, Handler } from "../call.ts";
 import {
@@ -18,7 +18,7 @@ import {
 import { formatToken, parseToken } from "./list_token.ts";
 import { findListedMetadata, type ListedMetadata } from "./listed_metadata.ts";
 import type { BucketOperation } from "../operation.ts";
-import { leaf, markup, optionalLeaf, type Xml, xmlDocument, xmlReply } from "../xml/xml.ts";
+import { leaf, markup, optionalLeaf, type Xml, xmlDocument, xmlReply } from "../../protocol/xml.ts";
 
 const START: ListPosition = { kind: "start" };
 const NOTHING = optionalLeaf("", undefined);

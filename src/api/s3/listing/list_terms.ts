@@ -7,12 +7,12 @@ import { findQuery } from "../../../base/http/incoming_request.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import type { Checksum, ObjectInfo } from "../../../store/object_store.ts";
 import { isFromMinio } from "../../../store/minio_origin.ts";
-import { invalidArgument } from "../../invalid_argument.ts";
+import { invalidArgument } from "../../protocol/invalid_argument.ts";
 import type { Call } from "../call.ts";
 import type { BucketOperation } from "../operation.ts";
-import { formatXmlDate } from "../http_date.ts";
+import { formatXmlDate } from "../../protocol/http_date.ts";
 import { parseCount } from "./count_parameter.ts";
-import { leaf, markup, optionalLeaf, text, type Xml } from "../xml/xml.ts";
+import { leaf, markup, optionalLeaf, text, type Xml } from "../../protocol/xml.ts";
 import { storageClassOf } from "../objects/storage_class.ts";
 
 export interface ListParameters {

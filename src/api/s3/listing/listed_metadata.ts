@@ -17,8 +17,8 @@ import { type AuthorizationContext, isAllowed } from "../access.ts";
 import { mayReadTags } from "../authorize.ts";
 import { lockHeaders } from "../lock/lock_headers.ts";
 import { formatTaggingHeader } from "../objects/tags.ts";
-import { nameFor } from "../policy/actions.ts";
-import { group, leaf, markup, optionalLeaf, type Xml } from "../xml/xml.ts";
+import { nameFor } from "../../access/policy/actions.ts";
+import { group, leaf, markup, optionalLeaf, type Xml } from "../../protocol/xml.ts";
 
 /** The additional elements of each listed object. */
 export type ListedMetadata = ReadonlyMap<ObjectInfo, Xml>;

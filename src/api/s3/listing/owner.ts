@@ -4,7 +4,7 @@
  */
 
 import type { Caller } from "../../auth/keyring.ts";
-import { group, leaf, type Xml } from "../xml/xml.ts";
+import { group, leaf, type Xml } from "../../protocol/xml.ts";
 
 /**
  * Returns the id that is recorded as owner of what the caller creates, or undefined if anonymous.

@@ -7,11 +7,11 @@ import { readSmallBody } from "../../auth/body/payload.ts";
 import { S3Error } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import { type DefaultRetention, findDefaultRetention } from "../../../store/rules/object_lock.ts";
-import { invalidArgument } from "../../invalid_argument.ts";
+import { invalidArgument } from "../../protocol/invalid_argument.ts";
 import type { Handler } from "../call.ts";
 import type { BucketOperation } from "../operation.ts";
-import { Reply } from "../reply.ts";
-import { group, leaf, xmlDocument, xmlReply } from "../xml/xml.ts";
+import { Reply } from "../../protocol/reply.ts";
+import { group, leaf, xmlDocument, xmlReply } from "../../protocol/xml.ts";
 import {
   allowChildren,
   findChild,
@@ -19,7 +19,7 @@ import {
   malformed,
   parseXml,
   type XmlElement,
-} from "../xml/xml_reader.ts";
+} from "../../protocol/xml_reader.ts";
 import { requireBucket } from "../buckets/bucket.ts";
 
 const ROOT = "ObjectLockConfiguration";

@@ -1,8 +1,8 @@
 /** Parses and formats the Object Lock headers. */
 
 import type { ObjectLock, Retention } from "../../../store/object_store.ts";
-import { invalidArgument } from "../../invalid_argument.ts";
-import type { ReplyHeaders } from "../reply.ts";
+import { invalidArgument } from "../../protocol/invalid_argument.ts";
+import type { ReplyHeaders } from "../../protocol/reply.ts";
 
 type Headers = ReadonlyMap<string, string>;
 

@@ -11,9 +11,9 @@ import type { LockPatch, ObjectLock } from "../../../store/object_store.ts";
 import { authorizeBody, mayBypassGovernance } from "../authorize.ts";
 import type { Call, Handler } from "../call.ts";
 import type { ObjectOperation } from "../operation.ts";
-import { Reply } from "../reply.ts";
-import { leaf, xmlDocument, xmlReply } from "../xml/xml.ts";
-import { allowChildren, findText, malformed, parseXml } from "../xml/xml_reader.ts";
+import { Reply } from "../../protocol/reply.ts";
+import { leaf, xmlDocument, xmlReply } from "../../protocol/xml.ts";
+import { allowChildren, findText, malformed, parseXml } from "../../protocol/xml_reader.ts";
 import { parseHold, parseRetention } from "./lock_headers.ts";
 import { versionHeader } from "../objects/object_headers.ts";
 

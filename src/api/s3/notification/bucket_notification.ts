@@ -1,13 +1,13 @@
 /** GetBucketNotificationConfiguration, PutBucketNotificationConfiguration. */
 
 import { readSmallBody } from "../../auth/body/payload.ts";
-import { findWebhook } from "../../../store/jobs/events/webhook.ts";
+import { findWebhook } from "../../../jobs/events/webhook.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import { parseNotifications } from "../../../store/events.ts";
 import type { Handler } from "../call.ts";
 import type { BucketOperation } from "../operation.ts";
-import { Reply } from "../reply.ts";
-import { xmlReply } from "../xml/xml.ts";
+import { Reply } from "../../protocol/reply.ts";
+import { xmlReply } from "../../protocol/xml.ts";
 import { requireBucket } from "../buckets/bucket.ts";
 import { notificationDocument, parseNotificationXml } from "./notification_rules.ts";
 

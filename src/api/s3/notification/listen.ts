@@ -5,7 +5,7 @@
  */
 
 import { S3Error } from "../../../base/errors.ts";
-import { eventRecord } from "../../../store/jobs/events/message.ts";
+import { eventRecord } from "../../../jobs/events/message.ts";
 import { findQuery, type IncomingRequest } from "../../../base/http/incoming_request.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import {
@@ -20,7 +20,7 @@ import { authorize } from "../authorize.ts";
 import { requireBucket } from "../buckets/bucket.ts";
 import type { Call, Handler, Services } from "../call.ts";
 import type { BucketOperation, ServiceOperation } from "../operation.ts";
-import { Reply } from "../reply.ts";
+import { Reply } from "../../protocol/reply.ts";
 
 export const listenBucketNotification: Handler<BucketOperation> = async (call) => {
   const { operation, services } = call;

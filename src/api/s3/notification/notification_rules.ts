@@ -3,8 +3,8 @@
 import { S3Error } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import { EVENT_NAMES, MINIO_EVENT_NAMES, type Notification } from "../../../store/events.ts";
-import { invalidArgument } from "../../invalid_argument.ts";
-import { group, leaf, type Xml, xmlDocument } from "../xml/xml.ts";
+import { invalidArgument } from "../../protocol/invalid_argument.ts";
+import { group, leaf, type Xml, xmlDocument } from "../../protocol/xml.ts";
 import {
   allowChildren,
   findChild,
@@ -12,7 +12,7 @@ import {
   malformed,
   parseXml,
   type XmlElement,
-} from "../xml/xml_reader.ts";
+} from "../../protocol/xml_reader.ts";
 
 const ROOT = "NotificationConfiguration";
 const ID_CHARS_MAX = 255;

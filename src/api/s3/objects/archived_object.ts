@@ -6,7 +6,7 @@ import { findTypeOfKey } from "../../../store/media_type.ts";
 import { checkKey } from "../../../store/names.ts";
 import type { ObjectMeta } from "../../../store/object_store.ts";
 import { findWriteCondition } from "./conditions.ts";
-import { errorMessage } from "../error_reply.ts";
+import { errorMessage } from "../../protocol/error_reply.ts";
 import { fromHeaderText, toHeaderText } from "../../../base/http/header_text.ts";
 import { readObjectMeta } from "./object_meta.ts";
 

@@ -3,7 +3,7 @@
  * The source may be the destination itself.
  */
 
-import { invalidArgument } from "../../invalid_argument.ts";
+import { invalidArgument } from "../../protocol/invalid_argument.ts";
 import { causeOf } from "../cause.ts";
 import { S3Error } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
@@ -19,18 +19,18 @@ import type { CustomerKey, EncryptionRequest } from "../../../store/encryption/e
 import { authorizeRead, authorizeWrite, mayReadTags } from "../authorize.ts";
 import type { Call, Handler } from "../call.ts";
 import { findChecksumAlgorithm } from "./checksum_headers.ts";
-import { checksumLeaves } from "../xml/checksum_xml.ts";
+import { checksumLeaves } from "../checksum_xml.ts";
 import { checkCopySourceConditions, findWriteCondition } from "./conditions.ts";
 import { withStoredKey } from "../../../store/minio_origin.ts";
 import { checkCopySize, readCopySource, requireCopySource } from "./copy_source.ts";
 import { encryptionHeaders, readEncryption, readSourceKey } from "./encryption_headers.ts";
-import { formatXmlDate } from "../http_date.ts";
+import { formatXmlDate } from "../../protocol/http_date.ts";
 import { newVersionHeader, quote, sourceVersionHeader } from "./object_headers.ts";
 import { readObjectMeta, REDIRECT_HEADER, writtenBy } from "./object_meta.ts";
 import type { ObjectOperation } from "../operation.ts";
-import type { Reply } from "../reply.ts";
+import type { Reply } from "../../protocol/reply.ts";
 import { slowXmlReply } from "../slow_reply.ts";
-import { leaf, optionalLeaf, xmlDocument, xmlReply } from "../xml/xml.ts";
+import { leaf, optionalLeaf, xmlDocument, xmlReply } from "../../protocol/xml.ts";
 import { findBucketEncryption } from "../../../store/encryption/bucket_encryption.ts";
 import { STORAGE_CLASS_HEADER } from "./storage_class.ts";
 

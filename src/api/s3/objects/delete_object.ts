@@ -8,7 +8,7 @@ import type { Handler } from "../call.ts";
 import { findDeleteCondition } from "./conditions.ts";
 import { versionHeader } from "./object_headers.ts";
 import type { ObjectOperation } from "../operation.ts";
-import { Reply, type ReplyHeaders } from "../reply.ts";
+import { Reply, type ReplyHeaders } from "../../protocol/reply.ts";
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_DeleteObject.html */
 export const deleteObject: Handler<ObjectOperation> = async (call) => {

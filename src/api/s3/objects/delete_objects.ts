@@ -16,18 +16,18 @@ import type { VersionTarget, WriteCondition } from "../../../store/object_store.
 import { authorizeDeletion, mayBypassGovernance } from "../authorize.ts";
 import type { Call, Handler } from "../call.ts";
 import { deleteCondition } from "./conditions.ts";
-import { errorMessage } from "../error_reply.ts";
+import { errorMessage } from "../../protocol/error_reply.ts";
 import type { BucketOperation } from "../operation.ts";
-import type { DeletedKey } from "../reply.ts";
+import type { DeletedKey } from "../../protocol/reply.ts";
 import { checkVersionId } from "./version_id.ts";
-import { group, leaf, optionalLeaf, type Xml, xmlDocument, xmlReply } from "../xml/xml.ts";
+import { group, leaf, optionalLeaf, type Xml, xmlDocument, xmlReply } from "../../protocol/xml.ts";
 import {
   allowChildren,
   findText,
   malformed,
   parseXml,
   type XmlElement,
-} from "../xml/xml_reader.ts";
+} from "../../protocol/xml_reader.ts";
 
 /** One unvalidated `Object` element. An invalid value fails only this key, not the request. */
 interface Deletion {

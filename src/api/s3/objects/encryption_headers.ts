@@ -14,9 +14,9 @@ import type {
 } from "../../../store/encryption/encryption.ts";
 import { isLoopback } from "../../../base/http/this_machine.ts";
 import { decodeKey } from "../../../store/encryption/master_keys.ts";
-import { invalidArgument } from "../../invalid_argument.ts";
+import { invalidArgument } from "../../protocol/invalid_argument.ts";
 import type { Services } from "../call.ts";
-import type { ReplyHeaders } from "../reply.ts";
+import type { ReplyHeaders } from "../../protocol/reply.ts";
 import { decodeUtf8 } from "../../../base/text.ts";
 
 type Headers = ReadonlyMap<string, string>;

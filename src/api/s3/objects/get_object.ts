@@ -12,7 +12,7 @@ import { findQuery, type IncomingRequest } from "../../../base/http/incoming_req
 import { LIMITS } from "../../../base/limits.ts";
 import { requireCustomerKey } from "../../../store/encryption/object_key.ts";
 import type { ByteRange, ObjectInfo } from "../../../store/object_store.ts";
-import { MODIFIED_HEADER, REPLICATION_HEADER } from "../../../store/remote/marker.ts";
+import { MODIFIED_HEADER, REPLICATION_HEADER } from "../../../jobs/remote/marker.ts";
 import { mayReadTags } from "../authorize.ts";
 import type { Call } from "../call.ts";
 import { findFailedCondition } from "./conditions.ts";
@@ -30,7 +30,7 @@ import { readSliceRequest, sliceObject, type SliceRequest } from "./object_slice
 import type { ObjectOperation } from "../operation.ts";
 import { contentRange, rangeLength } from "./ranges.ts";
 import { formatTaggingHeader } from "./tags.ts";
-import { Reply, type ReplyHeaders } from "../reply.ts";
+import { Reply, type ReplyHeaders } from "../../protocol/reply.ts";
 
 /** A call without a payload, which reads do not have. */
 type ReadCall = Pick<Call<ObjectOperation>, "operation" | "request" | "caller" | "services">;

@@ -11,9 +11,9 @@ import { authorizeBody } from "../authorize.ts";
 import type { Handler } from "../call.ts";
 import { versionHeader } from "./object_headers.ts";
 import type { ObjectOperation } from "../operation.ts";
-import { Reply } from "../reply.ts";
+import { Reply } from "../../protocol/reply.ts";
 import { parseTaggingXml, taggingDocument } from "./tags.ts";
-import { xmlReply } from "../xml/xml.ts";
+import { xmlReply } from "../../protocol/xml.ts";
 import { refuseDeleteMarker } from "./delete_marker.ts";
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_GetObjectTagging.html */

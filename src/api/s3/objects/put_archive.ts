@@ -29,7 +29,7 @@ import { computeChecksum, openIncomingBody } from "../incoming_body.ts";
 import { checksumHeaders, quote } from "./object_headers.ts";
 import { writtenBy } from "./object_meta.ts";
 import type { ObjectOperation } from "../operation.ts";
-import { Reply } from "../reply.ts";
+import { Reply } from "../../protocol/reply.ts";
 
 type EncryptedObject = ArchivedObject & Pick<PutRequest, "encryption">;
 

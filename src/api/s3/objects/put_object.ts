@@ -15,7 +15,7 @@ import { checksumHeaders, expirationHeader, newVersionHeader, quote } from "./ob
 import { readObjectMeta, writtenBy } from "./object_meta.ts";
 import type { ObjectOperation } from "../operation.ts";
 import { putArchive } from "./put_archive.ts";
-import { Reply } from "../reply.ts";
+import { Reply } from "../../protocol/reply.ts";
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_PutObject.html */
 export const putObject: Handler<ObjectOperation> = async (call) => {

@@ -5,7 +5,7 @@
 
 import { S3Error } from "../../../base/errors.ts";
 import type { ByteRange } from "../../../store/object_store.ts";
-import { invalidArgument } from "../../invalid_argument.ts";
+import { invalidArgument } from "../../protocol/invalid_argument.ts";
 
 const SINGLE_RANGE = /^bytes=(\d*)-(\d*)$/i;
 const COPY_RANGE = /^bytes=(\d+)-(\d+)$/;

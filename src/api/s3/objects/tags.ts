@@ -3,7 +3,7 @@
 import { S3Error } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import type { Tags } from "../../../store/object_store.ts";
-import { group, leaf, type Xml, xmlDocument } from "../xml/xml.ts";
+import { group, leaf, type Xml, xmlDocument } from "../../protocol/xml.ts";
 import {
   allowChildren,
   childrenNamed,
@@ -12,7 +12,7 @@ import {
   malformed,
   parseXml,
   type XmlElement,
-} from "../xml/xml_reader.ts";
+} from "../../protocol/xml_reader.ts";
 
 type Tag = readonly [key: string, value: string];
 

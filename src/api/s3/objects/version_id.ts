@@ -2,7 +2,7 @@
 
 import { findQuery, type IncomingRequest } from "../../../base/http/incoming_request.ts";
 import { isUuid, isVersionId } from "../../../store/version_id.ts";
-import { invalidArgument } from "../../invalid_argument.ts";
+import { invalidArgument } from "../../protocol/invalid_argument.ts";
 
 /**
  * Returns the `versionId` query parameter, if present. Throws InvalidArgument if it is malformed.

@@ -9,17 +9,17 @@ import { LIMITS } from "../../../base/limits.ts";
 import type { CompletedPart, CompleteRequest } from "../../../store/object_store.ts";
 import type { Call, Handler } from "../call.ts";
 import { findChecksumType } from "../objects/checksum_headers.ts";
-import { CHECKSUM_ELEMENTS, checksumLeaves, findChecksum } from "../xml/checksum_xml.ts";
+import { CHECKSUM_ELEMENTS, checksumLeaves, findChecksum } from "../checksum_xml.ts";
 import { findWriteCondition, unquote } from "../objects/conditions.ts";
 import { requestUrl } from "../buckets/location.ts";
 import { encryptionHeaders } from "../objects/encryption_headers.ts";
 import { newVersionHeader, quote } from "../objects/object_headers.ts";
 import { refuseUnsupported } from "../objects/object_meta.ts";
 import type { ObjectOperation } from "../operation.ts";
-import type { Reply } from "../reply.ts";
+import type { Reply } from "../../protocol/reply.ts";
 import { slowXmlReply } from "../slow_reply.ts";
 import { parsePartNumber, uploadTarget } from "./upload_target.ts";
-import { leaf, optionalLeaf, xmlDocument, xmlReply } from "../xml/xml.ts";
+import { leaf, optionalLeaf, xmlDocument, xmlReply } from "../../protocol/xml.ts";
 import {
   allowChildren,
   childrenNamed,
@@ -27,7 +27,7 @@ import {
   malformed,
   parseXml,
   type XmlElement,
-} from "../xml/xml_reader.ts";
+} from "../../protocol/xml_reader.ts";
 
 type Headers = ReadonlyMap<string, string>;
 

@@ -15,7 +15,7 @@ import { encryptionHeaders, readEncryption } from "../objects/encryption_headers
 import { readObjectMeta, writtenBy } from "../objects/object_meta.ts";
 import type { ObjectOperation } from "../operation.ts";
 import { accessKeyIdOf } from "../listing/owner.ts";
-import { leaf, xmlDocument, xmlReply } from "../xml/xml.ts";
+import { leaf, xmlDocument, xmlReply } from "../../protocol/xml.ts";
 
 type Headers = ReadonlyMap<string, string>;
 

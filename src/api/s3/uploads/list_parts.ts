@@ -4,14 +4,14 @@ import { findQuery } from "../../../base/http/incoming_request.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import type { PartInfo } from "../../../store/object_store.ts";
 import type { Handler } from "../call.ts";
-import { checksumLeaves } from "../xml/checksum_xml.ts";
+import { checksumLeaves } from "../checksum_xml.ts";
 import { parseCount } from "../listing/count_parameter.ts";
-import { formatXmlDate } from "../http_date.ts";
+import { formatXmlDate } from "../../protocol/http_date.ts";
 import { quote } from "../objects/object_headers.ts";
 import type { ObjectOperation } from "../operation.ts";
 import { ownerElement, unlessAnonymous } from "../listing/owner.ts";
 import { uploadTarget } from "./upload_target.ts";
-import { group, leaf, optionalLeaf, type Xml, xmlDocument, xmlReply } from "../xml/xml.ts";
+import { group, leaf, optionalLeaf, type Xml, xmlDocument, xmlReply } from "../../protocol/xml.ts";
 import { storageClassOf } from "../objects/storage_class.ts";
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_ListParts.html */

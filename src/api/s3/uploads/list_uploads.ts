@@ -5,7 +5,7 @@ import type { UploadEntry, UploadInfo, UploadQuery } from "../../../store/object
 import type { Caller } from "../../auth/keyring.ts";
 import { bucketOwner, requireBucket } from "../buckets/bucket.ts";
 import type { Handler } from "../call.ts";
-import { formatXmlDate } from "../http_date.ts";
+import { formatXmlDate } from "../../protocol/http_date.ts";
 import {
   commonPrefix,
   echoTerms,
@@ -15,7 +15,7 @@ import {
 } from "../listing/list_terms.ts";
 import type { BucketOperation } from "../operation.ts";
 import { ownerElement, unlessAnonymous } from "../listing/owner.ts";
-import { group, leaf, optionalLeaf, type Xml, xmlDocument, xmlReply } from "../xml/xml.ts";
+import { group, leaf, optionalLeaf, type Xml, xmlDocument, xmlReply } from "../../protocol/xml.ts";
 import { storageClassOf } from "../objects/storage_class.ts";
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_ListMultipartUploads.html */

@@ -15,7 +15,7 @@ import {
 import { checksumValueHeader, quote } from "../objects/object_headers.ts";
 import { refuseUnsupported } from "../objects/object_meta.ts";
 import type { ObjectOperation } from "../operation.ts";
-import { Reply } from "../reply.ts";
+import { Reply } from "../../protocol/reply.ts";
 import { requirePartNumber, uploadTarget } from "./upload_target.ts";
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_UploadPart.html */

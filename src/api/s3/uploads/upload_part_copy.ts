@@ -5,7 +5,7 @@ import { usesMasterKey } from "../../../store/encryption/object_key.ts";
 import type { Body, ByteRange, ObjectInfo, OpenObject } from "../../../store/object_store.ts";
 import { authorizeRead } from "../authorize.ts";
 import type { Call, Handler } from "../call.ts";
-import { checksumLeaves } from "../xml/checksum_xml.ts";
+import { checksumLeaves } from "../checksum_xml.ts";
 import { checkCopySourceConditions } from "../objects/conditions.ts";
 import { withStoredKey } from "../../../store/minio_origin.ts";
 import { checkCopySize, readCopySource, requireCopySource } from "../objects/copy_source.ts";
@@ -14,17 +14,17 @@ import {
   readCustomerKey,
   readSourceKey,
 } from "../objects/encryption_headers.ts";
-import { formatXmlDate } from "../http_date.ts";
+import { formatXmlDate } from "../../protocol/http_date.ts";
 import { computeChecksum } from "../incoming_body.ts";
 import { quote, sourceVersionHeader } from "../objects/object_headers.ts";
 import { refuseUnsupported } from "../objects/object_meta.ts";
 import type { ObjectOperation } from "../operation.ts";
 import { parseCopyRange, rangeLength } from "../objects/ranges.ts";
-import type { Reply } from "../reply.ts";
+import type { Reply } from "../../protocol/reply.ts";
 import { slowXmlReply } from "../slow_reply.ts";
 import { partChecksumAlgorithm } from "./upload_part.ts";
 import { requirePartNumber, uploadTarget } from "./upload_target.ts";
-import { leaf, xmlDocument, xmlReply } from "../xml/xml.ts";
+import { leaf, xmlDocument, xmlReply } from "../../protocol/xml.ts";
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_UploadPartCopy.html */
 export const uploadPartCopy: Handler<ObjectOperation> = async (call) => {

@@ -4,7 +4,7 @@ import { S3Error } from "../../../base/errors.ts";
 import { findQuery, type IncomingRequest } from "../../../base/http/incoming_request.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import type { UploadTarget } from "../../../store/object_store.ts";
-import { invalidArgument } from "../../invalid_argument.ts";
+import { invalidArgument } from "../../protocol/invalid_argument.ts";
 import type { Call } from "../call.ts";
 import type { ObjectOperation } from "../operation.ts";
 

@@ -8,8 +8,8 @@ import type { ObjectStore } from "../../../store/object_store.ts";
 import { requireBucket } from "../buckets/bucket.ts";
 import type { Handler } from "../call.ts";
 import type { BucketOperation } from "../operation.ts";
-import { Reply } from "../reply.ts";
-import { xmlReply } from "../xml/xml.ts";
+import { Reply } from "../../protocol/reply.ts";
+import { xmlReply } from "../../protocol/xml.ts";
 import {
   formatStoredWebsite,
   parseStoredWebsite,

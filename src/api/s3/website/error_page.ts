@@ -1,8 +1,8 @@
 /** The default HTML error page of a website, with the wording of S3's website endpoint. */
 
 import type { S3Error } from "../../../base/errors.ts";
-import { errorMessage } from "../error_reply.ts";
-import { text } from "../xml/xml.ts";
+import { errorMessage } from "../../protocol/error_reply.ts";
+import { text } from "../../protocol/xml.ts";
 
 /** Renders the page. `inDocument` is the error from reading the custom error document, if any. */
 export function errorPage(

@@ -11,10 +11,10 @@ import { percentDecode, splitUrl } from "../../../base/http/incoming_request.ts"
 import { isOperatorBucketName } from "../../../store/names.ts";
 import { requireGetOrHead } from "../../admin/admin_request.ts";
 import type { Services } from "../call.ts";
-import { errorMessage, headersOf, statusOf, toS3Error } from "../error_reply.ts";
+import { errorMessage, headersOf, statusOf, toS3Error } from "../../protocol/error_reply.ts";
 import { toHeaderText } from "../../../base/http/header_text.ts";
 import { REDIRECT_HEADER } from "../objects/object_meta.ts";
-import { Reply, type ReplyHeaders } from "../reply.ts";
+import { Reply, type ReplyHeaders } from "../../protocol/reply.ts";
 import type { Progress } from "../request_log.ts";
 import { requireWebsite } from "./bucket_website.ts";
 import { errorPage } from "./error_page.ts";

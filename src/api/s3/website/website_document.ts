@@ -6,8 +6,8 @@
 import { S3Error } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import { isKey } from "../../../store/names.ts";
-import { invalidArgument } from "../../invalid_argument.ts";
-import { group, leaf, optionalLeaf, type Xml, xmlDocument } from "../xml/xml.ts";
+import { invalidArgument } from "../../protocol/invalid_argument.ts";
+import { group, leaf, optionalLeaf, type Xml, xmlDocument } from "../../protocol/xml.ts";
 import {
   allowChildren,
   childrenNamed,
@@ -16,7 +16,7 @@ import {
   malformed,
   parseXml,
   type XmlElement,
-} from "../xml/xml_reader.ts";
+} from "../../protocol/xml_reader.ts";
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_WebsiteConfiguration.html */
 export type Website = RedirectAll | Pages;

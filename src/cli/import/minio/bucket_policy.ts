@@ -1,8 +1,8 @@
 /** Rewrites a bucket policy for MinIO as one that has the same effect under AWS's rules. */
 
-import { translatePolicy } from "../../../api/minio/translate_policy.ts";
-import { parsePolicy } from "../../../api/s3/policy/policy.ts";
-import { type Fields, isFields } from "./xl_meta.ts";
+import { translatePolicy } from "../../../api/access/translate_policy.ts";
+import { parsePolicy } from "../../../api/access/policy/policy.ts";
+import { type Fields, isFields } from "../../../jobs/minio_drives/xl_meta.ts";
 
 const VERSION = "2012-10-17";
 

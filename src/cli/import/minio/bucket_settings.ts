@@ -4,7 +4,7 @@
  */
 
 import { decode, ExtData } from "@msgpack/msgpack";
-import { isWebhookArn } from "../../../store/jobs/events/webhook.ts";
+import { isWebhookArn } from "../../../jobs/events/webhook.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import { parseEncryptionXml } from "../../../api/s3/buckets/bucket_encryption.ts";
 import { parseLockXml } from "../../../api/s3/lock/bucket_lock.ts";
@@ -20,8 +20,8 @@ import type { MinioOrigin } from "../../../store/minio_origin.ts";
 import type { BucketInfo, BucketSettings } from "../../../store/object_store.ts";
 import type { Quota } from "../../../store/quota.ts";
 import { translateBucketPolicy } from "./bucket_policy.ts";
-import type { Fields } from "./xl_meta.ts";
-import type { Layout } from "./layout.ts";
+import type { Fields } from "../../../jobs/minio_drives/xl_meta.ts";
+import type { Layout } from "../../../jobs/minio_drives/layout.ts";
 import { decodeUtf8 } from "../../../base/text.ts";
 
 /** The size of the format and version numbers that precede the MessagePack value. */

@@ -3,7 +3,7 @@
 import { type Draft, newEntity } from "../../../api/iam/access_keys.ts";
 import { type AccessKey, type Group, removeUser, type User } from "../../../api/iam/identities.ts";
 import { seal } from "../../../api/iam/secret_box.ts";
-import { findAttachableArn, putPolicy } from "../../../api/minio/named_policies.ts";
+import { findAttachableArn, putPolicy } from "../../../api/access/named_policies.ts";
 import type { MinioHolder, MinioKey, MinioUsers } from "./users.ts";
 
 /**

@@ -26,13 +26,17 @@ import type {
   VersionTarget,
 } from "../../../store/object_store.ts";
 import { importedVersionId, NULL_VERSION, toUuid, withoutUuid } from "../../../store/version_id.ts";
-import type { ImportSource } from "../../commands/import_contract.ts";
+import type { ImportSource } from "../../../jobs/import/import_contract.ts";
 import { readBucket } from "./bucket_settings.ts";
-import { findChecksum } from "./checksum.ts";
-import type { FoundObject, Layout, OnSkipped } from "./layout.ts";
+import { findChecksum } from "../../../jobs/minio_drives/checksum.ts";
+import type { FoundObject, Layout, OnSkipped } from "../../../jobs/minio_drives/layout.ts";
 import type { Secrets } from "./system_json.ts";
 import { type MinioUsers, readUsers } from "./users.ts";
-import { type MinioMarker, type ObjectMetadata, UnknownFormat } from "./xl_meta.ts";
+import {
+  type MinioMarker,
+  type ObjectMetadata,
+  UnknownFormat,
+} from "../../../jobs/minio_drives/xl_meta.ts";
 
 interface Found {
   readonly entry: ListedVersionEntry;

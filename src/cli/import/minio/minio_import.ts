@@ -1,10 +1,10 @@
 /** `zs3 import` from MinIO's drives. */
 
 import type { DeploymentKind } from "../../../server/deployments/deployment.ts";
-import { importStore } from "../../commands/import_command.ts";
+import { importStore } from "../../../jobs/import/import_store.ts";
 import { importUsers } from "../../commands/import_users.ts";
-import { ProgressBar } from "../../commands/progress_bar.ts";
-import { storeSink } from "../../commands/store_sink.ts";
+import { ProgressBar } from "../../../base/progress_bar.ts";
+import { storeSink } from "../../../jobs/import/store_sink.ts";
 import type { Transfer } from "../transfer.ts";
 import { MinioDir } from "./minio_dir.ts";
 import { openLayout } from "./open_minio.ts";

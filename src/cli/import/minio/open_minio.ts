@@ -3,12 +3,12 @@
 import { decode } from "@msgpack/msgpack";
 import { StartError } from "../../../base/start_error.ts";
 import type { Config } from "../../../server/config/config.ts";
-import { findMinioFormat } from "../../../server/data_dir.ts";
-import { findErasureSets } from "./erasure_sets.ts";
-import { fsLayout } from "./fs_layout.ts";
-import type { Layout } from "./layout.ts";
-import { asList, isFields } from "./xl_meta.ts";
-import { xlLayout } from "./xl_layout.ts";
+import { findMinioFormat } from "../../../server/deployments/data_dir.ts";
+import { findErasureSets } from "../../../jobs/minio_drives/erasure_sets.ts";
+import { fsLayout } from "../../../jobs/minio_drives/fs_layout.ts";
+import type { Layout } from "../../../jobs/minio_drives/layout.ts";
+import { asList, isFields } from "../../../jobs/minio_drives/xl_meta.ts";
+import { xlLayout } from "../../../jobs/minio_drives/xl_layout.ts";
 
 /** The size of the format and version numbers that precede the MessagePack value in pool.bin. */
 const HEAD_BYTES = 4;

@@ -4,9 +4,9 @@
  */
 
 import type { Config } from "../../../server/config/config.ts";
-import type { Layout } from "./layout.ts";
+import type { Layout } from "../../../jobs/minio_drives/layout.ts";
 import { findSystemJson } from "./system_json.ts";
-import { asList, isFields } from "./xl_meta.ts";
+import { asList, isFields } from "../../../jobs/minio_drives/xl_meta.ts";
 
 type Values = Readonly<Record<string, string | undefined>>;
 

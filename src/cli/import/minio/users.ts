@@ -5,12 +5,12 @@
 
 import { isName } from "../../../api/iam/actions/input.ts";
 import type { PolicyText, ServiceAccount } from "../../../api/iam/identities.ts";
-import { CANNED_POLICIES, fromMinio } from "../../../api/minio/named_policies.ts";
+import { CANNED_POLICIES, fromMinio } from "../../../api/access/named_policies.ts";
 import { S3Error } from "../../../base/errors.ts";
 import { decodeUtf8 } from "../../../base/text.ts";
-import type { Layout } from "./layout.ts";
+import type { Layout } from "../../../jobs/minio_drives/layout.ts";
 import { findSystemJson, type Secrets } from "./system_json.ts";
-import { asList, type Fields, isFields } from "./xl_meta.ts";
+import { asList, type Fields, isFields } from "../../../jobs/minio_drives/xl_meta.ts";
 
 export interface MinioKey {
   readonly id: string;

@@ -3,7 +3,7 @@
  * files are only read. An interrupted import resumes at the next start.
  */
 
-import { errorReply } from "../../../api/s3/error_reply.ts";
+import { errorReply } from "../../../api/protocol/error_reply.ts";
 import { DiskReserve } from "../../../base/disk/disk_reserve.ts";
 import { diskFiles } from "../../../base/disk/files.ts";
 import { S3Error } from "../../../base/errors.ts";
@@ -11,15 +11,15 @@ import type { Log } from "../../../base/log.ts";
 import { count, formatBytes } from "../../../base/quantities.ts";
 import { StartError } from "../../../base/start_error.ts";
 import type { Config } from "../../../server/config/config.ts";
-import { exists, prepareDataDir } from "../../../server/data_dir.ts";
+import { exists, prepareDataDir } from "../../../server/deployments/data_dir.ts";
 import { STANDALONE } from "../../../server/deployments/standalone.ts";
-import { listen } from "../../../server/listen.ts";
+import { listen } from "../../../server/ports/listen.ts";
 import { allVersions } from "../../../store/all_versions.ts";
-import { importStore } from "../../commands/import_command.ts";
-import type { ImportSink } from "../../commands/import_contract.ts";
+import { importStore } from "../../../jobs/import/import_store.ts";
+import type { ImportSink } from "../../../jobs/import/import_contract.ts";
 import { importUsers } from "../../commands/import_users.ts";
-import type { Progress } from "../../commands/progress_bar.ts";
-import { storeSink } from "../../commands/store_sink.ts";
+import type { Progress } from "../../../base/progress_bar.ts";
+import { storeSink } from "../../../jobs/import/store_sink.ts";
 import { MinioDir } from "./minio_dir.ts";
 import { openLayout } from "./open_minio.ts";
 import { importReplication } from "./replication.ts";

@@ -2,7 +2,7 @@
 
 import { diskFiles } from "../../../base/disk/files.ts";
 import { StartError } from "../../../base/start_error.ts";
-import { orMissing } from "./layout.ts";
+import { orMissing } from "../../../jobs/minio_drives/layout.ts";
 
 export const STATE_FILE = ".minio-import";
 

@@ -4,22 +4,22 @@ import { StartError } from "../../../base/start_error.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import type { RemoteConfig } from "../../../server/config/remote.ts";
 import { findDeploymentKind } from "../../../server/deployments/deployment.ts";
-import { oneLine } from "../../../server/one_line.ts";
+import { oneLine } from "../../../base/one_line.ts";
 import { infoOf } from "../../../store/all_versions.ts";
 import { findObject } from "../../../store/find_object.ts";
 import { isOperatorBucketName } from "../../../store/names.ts";
 import type { ObjectStore } from "../../../store/object_store.ts";
-import { RemoteBucket, type RemoteTarget } from "../../../store/remote/remote_bucket.ts";
-import { childrenOf, textOf } from "../../../store/remote/response_xml.ts";
-import { S3Client } from "../../../store/remote/s3_client.ts";
-import { withRetries } from "../../../store/remote/with_retries.ts";
-import { importStore } from "../../commands/import_command.ts";
-import type { ImportSink } from "../../commands/import_contract.ts";
-import { ProgressBar } from "../../commands/progress_bar.ts";
-import { storeSink } from "../../commands/store_sink.ts";
+import { RemoteBucket, type RemoteTarget } from "../../../jobs/remote/remote_bucket.ts";
+import { childrenOf, textOf } from "../../../jobs/remote/response_xml.ts";
+import { S3Client } from "../../../jobs/remote/s3_client.ts";
+import { withRetries } from "../../../jobs/remote/with_retries.ts";
+import { importStore } from "../../../jobs/import/import_store.ts";
+import type { ImportSink } from "../../../jobs/import/import_contract.ts";
+import { ProgressBar } from "../../../base/progress_bar.ts";
+import { storeSink } from "../../../jobs/import/store_sink.ts";
 import type { Transfer } from "../transfer.ts";
 import { readAllSettings, readStorageSettings } from "./remote_settings.ts";
-import { RemoteSource, type SourceBucket } from "./remote_source.ts";
+import { RemoteSource, type SourceBucket } from "../../../jobs/import/remote_source.ts";
 
 /**
  * Imports the bucket that the URL names, or all buckets if it names none. With `restoredBucket`,

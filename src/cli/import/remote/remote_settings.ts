@@ -8,16 +8,16 @@ import { parsePublicAccessXml } from "../../../api/s3/buckets/public_access.ts";
 import { parseLockXml } from "../../../api/s3/lock/bucket_lock.ts";
 import { parseNotificationXml } from "../../../api/s3/notification/notification_rules.ts";
 import { parseTaggingXml } from "../../../api/s3/objects/tags.ts";
-import { parsePolicy } from "../../../api/s3/policy/policy.ts";
+import { parsePolicy } from "../../../api/access/policy/policy.ts";
 import { formatStoredWebsite, parseWebsiteXml } from "../../../api/s3/website/website_document.ts";
 import { S3Error } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import { decodeUtf8 } from "../../../base/text.ts";
-import { isWebhookArn } from "../../../store/jobs/events/webhook.ts";
+import { isWebhookArn } from "../../../jobs/events/webhook.ts";
 import type { BucketInfo } from "../../../store/object_store.ts";
-import type { RemoteBucket } from "../../../store/remote/remote_bucket.ts";
-import { RemoteError, unlessStatus } from "../../../store/remote/remote_error.ts";
-import { withRetries } from "../../../store/remote/with_retries.ts";
+import type { RemoteBucket } from "../../../jobs/remote/remote_bucket.ts";
+import { RemoteError, unlessStatus } from "../../../jobs/remote/remote_error.ts";
+import { withRetries } from "../../../jobs/remote/with_retries.ts";
 
 export type RemoteSettings = Pick<
   BucketInfo,

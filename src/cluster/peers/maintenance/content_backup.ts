@@ -11,7 +11,7 @@ import {
   type BackupWatch,
   readSource,
   reportUnreadable,
-} from "../../../store/maintenance/backup.ts";
+} from "../../../jobs/maintenance/backup.ts";
 import { FOLDERS } from "../../blocks/block_files.ts";
 import type { ContentView } from "../records/content_view.ts";
 import type { Files } from "../../../base/disk/files.ts";

@@ -13,8 +13,8 @@ import type {
   CheckSummary,
   CheckWatch,
   ProblemKind,
-} from "../../../store/maintenance/check.ts";
-import { WRONG_HASH } from "../../../store/maintenance/damaged_objects.ts";
+} from "../../../jobs/maintenance/check.ts";
+import { WRONG_HASH } from "../../../store/damaged_objects.ts";
 import { findInlineDamage } from "./inline_repair.ts";
 import type { ContentView } from "../records/content_view.ts";
 import { textToName } from "../records/name_text.ts";

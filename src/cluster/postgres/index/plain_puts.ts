@@ -10,7 +10,7 @@ import { S3Error } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import type { BlockBlob } from "../../blocks/block_blobs.ts";
 import type { Change, KeyState, NewEvent, Rule, Stamp } from "../../../store/model.ts";
-import { isReplicationQueue } from "../../../store/replication/queue_entries.ts";
+import { isReplicationQueue } from "../../../store/rules/replication_queue.ts";
 import type { BucketInfo } from "../../../store/object_store.ts";
 import type { ObjectRow } from "../../../store/rows/catalog_rows.ts";
 import { objectRow } from "../../../store/rows/object_row.ts";

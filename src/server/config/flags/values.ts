@@ -8,7 +8,7 @@ import type { KeyPair, Role } from "../../../api/auth/keyring.ts";
 import { type MasterKey, parseMasterKeys } from "../../../store/encryption/master_keys.ts";
 import { isOperatorBucketName } from "../../../store/names.ts";
 import type { Quota } from "../../../store/quota.ts";
-import { isRemoteRegion } from "../../../store/remote/target_url.ts";
+import { isRemoteRegion } from "../../../jobs/remote/target_url.ts";
 import type { AnonymousAccess } from "../../../store/rules/public_policy.ts";
 import { ValueError } from "../usage_error.ts";
 

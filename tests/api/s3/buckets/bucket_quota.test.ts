@@ -3,7 +3,7 @@
 import { assert, assertEquals } from "@std/assert";
 import { sleep, systemTimers } from "../../../../src/base/async/timers.ts";
 import { silentLog } from "../../../../src/base/log.ts";
-import { Quotas, type QuotasOptions } from "../../../../src/store/jobs/quotas/quotas.ts";
+import { Quotas, type QuotasOptions } from "../../../../src/jobs/quotas/quotas.ts";
 import type { FileStore } from "../../../../src/standalone/file_store.ts";
 import { openTestServer, type TestServer, textOf, texts } from "../../../support/s3_client.ts";
 import { TempDir } from "../../../support/temp_dir.ts";

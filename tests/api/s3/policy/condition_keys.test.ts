@@ -3,9 +3,9 @@
 import { assertEquals } from "@std/assert";
 import { createHash, createHmac } from "node:crypto";
 import { deriveSigningKey, hmacHex } from "../../../../src/api/auth/signature.ts";
-import { RequestFacts } from "../../../../src/api/s3/policy/facts.ts";
-import { evaluatePolicy } from "../../../../src/api/s3/policy/evaluate.ts";
-import { parsePolicy } from "../../../../src/api/s3/policy/policy.ts";
+import { RequestFacts } from "../../../../src/api/access/policy/facts.ts";
+import { evaluatePolicy } from "../../../../src/api/access/policy/evaluate.ts";
+import { parsePolicy } from "../../../../src/api/access/policy/policy.ts";
 import {
   administrator,
   allow,

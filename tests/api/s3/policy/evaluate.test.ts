@@ -3,9 +3,13 @@
 import { assert, assertEquals, assertThrows } from "@std/assert";
 import { S3Error } from "../../../../src/base/errors.ts";
 import type { Caller } from "../../../../src/api/auth/keyring.ts";
-import { type Fact, UNKNOWN } from "../../../../src/api/s3/policy/facts.ts";
-import { evaluatePolicy, isPublic, type Verdict } from "../../../../src/api/s3/policy/evaluate.ts";
-import { parsePolicy } from "../../../../src/api/s3/policy/policy.ts";
+import { type Fact, UNKNOWN } from "../../../../src/api/access/policy/facts.ts";
+import {
+  evaluatePolicy,
+  isPublic,
+  type Verdict,
+} from "../../../../src/api/access/policy/evaluate.ts";
+import { parsePolicy } from "../../../../src/api/access/policy/policy.ts";
 
 type Json = Readonly<Record<string, unknown>>;
 

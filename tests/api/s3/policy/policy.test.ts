@@ -3,7 +3,7 @@
 import { assertEquals, assertThrows } from "@std/assert";
 import { S3Error } from "../../../../src/base/errors.ts";
 import { publicPolicy } from "../../../../src/store/rules/public_policy.ts";
-import { parsePolicy } from "../../../../src/api/s3/policy/policy.ts";
+import { parsePolicy } from "../../../../src/api/access/policy/policy.ts";
 
 const BKT = { kind: "bucket", bucket: "bkt" } as const;
 const GOOD = {

@@ -1,14 +1,14 @@
 import { assertEquals, assertThrows } from "@std/assert";
 import { S3Error } from "../../../../src/base/errors.ts";
 import { LIMITS } from "../../../../src/base/limits.ts";
-import { group, leaf, optionalLeaf, text, xmlDocument } from "../../../../src/api/s3/xml/xml.ts";
+import { group, leaf, optionalLeaf, text, xmlDocument } from "../../../../src/api/protocol/xml.ts";
 import {
   allowChildren,
   childrenNamed,
   findChild,
   findText,
   parseXml,
-} from "../../../../src/api/s3/xml/xml_reader.ts";
+} from "../../../../src/api/protocol/xml_reader.ts";
 
 function parse(xml: string, root = "A") {
   return parseXml(new TextEncoder().encode(xml), root);

@@ -6,7 +6,7 @@
 import { assert, assertEquals } from "@std/assert";
 import { XMLParser, XMLValidator } from "fast-xml-parser";
 import { S3Error } from "../../../../src/base/errors.ts";
-import { parseXml, type XmlElement } from "../../../../src/api/s3/xml/xml_reader.ts";
+import { parseXml, type XmlElement } from "../../../../src/api/protocol/xml_reader.ts";
 import { type SeededRandom, withSeed } from "../../../support/seed.ts";
 
 const DOCUMENTS = 3000;

@@ -6,7 +6,7 @@
 
 import { assertEquals, assertThrows } from "@std/assert";
 import { decode, decodeMulti, encode } from "@msgpack/msgpack";
-import { parseXlMeta, sumOf, UnknownFormat } from "../../../../src/cli/import/minio/xl_meta.ts";
+import { parseXlMeta, sumOf, UnknownFormat } from "../../../../src/jobs/minio_drives/xl_meta.ts";
 import { infoOf } from "../../../../src/store/all_versions.ts";
 import { withoutUuid } from "../../../../src/store/version_id.ts";
 import { openMemoryStore } from "../../../support/memory_store.ts";

@@ -1,10 +1,10 @@
 /** Helpers that write MinIO data directories and import them. */
 
-import { importStore } from "../../../../src/cli/commands/import_command.ts";
-import { ProgressBar } from "../../../../src/cli/commands/progress_bar.ts";
-import { storeSink } from "../../../../src/cli/commands/store_sink.ts";
-import { fsLayout } from "../../../../src/cli/import/minio/fs_layout.ts";
-import { xlLayout } from "../../../../src/cli/import/minio/xl_layout.ts";
+import { importStore } from "../../../../src/jobs/import/import_store.ts";
+import { ProgressBar } from "../../../../src/base/progress_bar.ts";
+import { storeSink } from "../../../../src/jobs/import/store_sink.ts";
+import { fsLayout } from "../../../../src/jobs/minio_drives/fs_layout.ts";
+import { xlLayout } from "../../../../src/jobs/minio_drives/xl_layout.ts";
 import { MinioDir } from "../../../../src/cli/import/minio/minio_dir.ts";
 import type { ObjectStore } from "../../../../src/store/object_store.ts";
 import { bytesOf } from "../../../contract/object_store/support.ts";

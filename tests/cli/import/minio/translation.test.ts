@@ -3,7 +3,7 @@
 import { assertEquals } from "@std/assert";
 import { encode } from "@msgpack/msgpack";
 import { readBucket } from "../../../../src/cli/import/minio/bucket_settings.ts";
-import { encodeContext, hChaCha20 } from "../../../../src/cli/import/minio/kms.ts";
+import { encodeContext, hChaCha20 } from "../../../../src/jobs/minio_drives/kms.ts";
 import { findLostSettings } from "../../../../src/cli/import/minio/server_settings.ts";
 
 const bytesOf = (text) => new TextEncoder().encode(text);

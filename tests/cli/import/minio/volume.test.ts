@@ -5,7 +5,7 @@ import { silentLog } from "../../../../src/base/log.ts";
 import { StartError } from "../../../../src/base/start_error.ts";
 import { openVolume } from "../../../../src/cli/open_volume.ts";
 import { loadConfig } from "../../../../src/server/config/load.ts";
-import { exists } from "../../../../src/server/data_dir.ts";
+import { exists } from "../../../../src/server/deployments/data_dir.ts";
 import { TempDir } from "../../../support/temp_dir.ts";
 import { writeFiles } from "./support.ts";
 

@@ -1,0 +1,53 @@
+/** Authorizes admin calls by the `admin:` actions of the caller's policies. */
+
+import { S3Error } from "../../base/errors.ts";
+import { evaluateOwnPolicies } from "../iam/authorize_action.ts";
+import { evaluatePolicy, type Verdict } from "./policy/evaluate.ts";
+import { RequestFacts } from "./policy/facts.ts";
+import { S3_ARN, type Statement } from "./policy/policy.ts";
+import type { AdminContext } from "../minio/call.ts";
+
+/** Throws AccessDenied unless the caller may perform `admin:NAME`. */
+export async function requireAction(context: AdminContext, name: string): Promise<void> {
+  if (await evaluateAction(context, name) !== "allow") throw notAuthorized(context, name);
+}
+
+/** Returns an authorizer for a call that any one of several actions permits. */
+export function anyAction(first: string, ...others: readonly string[]) {
+  return async (context: AdminContext): Promise<void> => {
+    for (const name of others) if (await evaluateAction(context, name) === "allow") return;
+    await requireAction(context, first);
+  };
+}
+
+/** Evaluates `admin:NAME`. An administrator is allowed unless a policy denies the action. */
+export function evaluateAction(
+  { caller, request, services: { clock, region } }: AdminContext,
+  name: string,
+): Promise<Verdict> {
+  const facts = new RequestFacts({ request, caller, nowMs: clock.now(), region });
+  // Policies for MinIO give admin actions either this resource or "*", and both patterns match it.
+  const question = { action: `admin:${name}`, resource: `${S3_ARN}*`, caller, facts };
+  return evaluateOwnPolicies(caller, (policy) => {
+    const statements = policy.statements.map(withoutImplicitGrants);
+    return evaluatePolicy({ ...policy, statements }, question);
+  });
+}
+
+export function notAuthorized({ caller }: AdminContext, name: string): S3Error {
+  const who = caller.identity?.name ?? caller.accessKeyId;
+  return new S3Error("AccessDenied", {
+    message: `Access Denied. ${who} is not authorized to perform admin:${name}.`,
+  });
+}
+
+/**
+ * Restricts an Allow to the actions that it names with the `admin:` prefix. Policies for AWS often
+ * allow everything except `iam:*`, and must not be able to manage users through this API.
+ */
+function withoutImplicitGrants(statement: Statement): Statement {
+  const { isAllow, actions: { isExcept, of } } = statement;
+  if (!isAllow) return statement;
+  const named = isExcept ? [] : of.filter((action) => /^admin:/i.test(action));
+  return { ...statement, actions: { isExcept: false, of: named } };
+}

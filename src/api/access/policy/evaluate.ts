@@ -1,0 +1,180 @@
+/**
+ * Evaluates policies against a request, without I/O:
+ * https://docs.aws.amazon.com/IAM/latest/UserGuide/reference_policies_evaluation-logic.html
+ */
+
+import type { Caller, Identity, PrincipalIds } from "../../auth/keyring.ts";
+import type { PolicyBudget } from "../../../base/http/incoming_request.ts";
+import { accessKeyIdOf } from "../../s3/listing/owner.ts";
+import { evaluateCondition, isSelective, networkOf } from "./conditions.ts";
+import { type Facts, UNKNOWN } from "./facts.ts";
+import type { Except, Policy, Principal, Statement } from "./policy.ts";
+import { matchesPattern, matchesText } from "./wildcards.ts";
+
+export interface PolicyRequest {
+  readonly caller: Caller;
+  /** The action name, such as "s3:GetObject". */
+  readonly action: string;
+  /** The resource ARN, or undefined for objects in the bucket whose keys are authorized later. */
+  readonly resource: string | undefined;
+  readonly facts: Facts;
+  /**
+   * Whether the request is evaluated again after its body is parsed. If so, an UNKNOWN result is
+   * resolved in the caller's favor.
+   */
+  readonly isProvisional?: boolean;
+  /**
+   * Used only for trust policies. `provider` is the ARN of the provider that issued the caller's
+   * token, and `isAllowedByOwn` is whether the caller's own policies allow assuming the role.
+   */
+  readonly provider?: string;
+  readonly isAllowedByOwn?: boolean;
+  /** The IDs that the policy's principals had when the policy was written. */
+  readonly ids?: PrincipalIds | undefined;
+}
+
+/** The result of an evaluation. "silent" means that no statement applies (an implicit deny). */
+export type Verdict = "allow" | "deny" | "silent";
+
+type Match = boolean | typeof UNKNOWN;
+
+/**
+ * Evaluates one policy. A statement that cannot be evaluated fails closed: it matches if it is a
+ * Deny, and not if it is an Allow.
+ */
+export function evaluatePolicy(policy: Policy, question: PolicyRequest): Verdict {
+  const { isProvisional = false } = question;
+  let isAllowed = false;
+  for (const statement of policy.statements) {
+    const match = matchesStatement(statement, question);
+    const applies = match === UNKNOWN ? statement.isAllow === isProvisional : match;
+    if (applies && !statement.isAllow) return "deny";
+    isAllowed ||= applies;
+  }
+  return isAllowed ? "allow" : "silent";
+}
+
+/**
+ * Combines the policies of a user, role or session. `judgeBy` evaluates one list of documents.
+ *
+ * Session policies and a permissions boundary never grant anything. As on AWS, a resource policy
+ * can still grant a user, but not a role, an action that the boundary neither allows nor denies:
+ * https://docs.aws.amazon.com/IAM/latest/UserGuide/access_policies_boundaries.html
+ */
+export async function evaluateIdentity(
+  identity: Identity,
+  judgeBy: (documents: readonly string[]) => Verdict | Promise<Verdict>,
+): Promise<Verdict> {
+  const { own, session, boundary } = await identity.findPolicies();
+  if (session !== undefined && await judgeBy(session) !== "allow") return "deny";
+  const verdict = await judgeBy(own);
+  if (verdict === "deny" || boundary === undefined) return verdict;
+  const limit = await judgeBy(boundary);
+  if (limit === "allow") return verdict;
+  return identity.kind === "role" ? "deny" : limit;
+}
+
+function matchesStatement(statement: Statement, question: PolicyRequest): Match {
+  const { action, facts } = question;
+  // A new principal that reuses a name inherits the restrictions on that name, but not its
+  // permissions.
+  const isByName = statement.isAllow === statement.principals.isExcept;
+  const effective = isByName ? { ...question, ids: undefined } : question;
+  if (!names(statement.principals, (of) => of.some((each) => isPrincipal(each, effective)))) {
+    return false;
+  }
+  if (!matchesAction(statement.actions, action, facts.effort)) return false;
+  const matches = [
+    coversResource(statement, question),
+    ...statement.conditions.map((condition) => evaluateCondition(condition, facts)),
+  ];
+  if (matches.includes(false)) return false;
+  return matches.includes(UNKNOWN) ? UNKNOWN : true;
+}
+
+export function matchesAction(
+  actions: Statement["actions"],
+  action: string,
+  effort: PolicyBudget,
+): boolean {
+  const name = action.toLowerCase();
+  return names(
+    actions,
+    (of) => of.some((pattern) => matchesText(pattern.toLowerCase(), name, effort)),
+  );
+}
+
+function names<T>({ isExcept, of }: Except<T>, isIn: (of: T) => boolean): boolean {
+  return isIn(of) !== isExcept;
+}
+
+function isPrincipal(principal: Principal, question: PolicyRequest): boolean {
+  const { caller, provider, isAllowedByOwn, ids } = question;
+  const identity = caller.kind === "signed" ? caller.identity : undefined;
+  // The ID of a role session has the form "ROLE_ID:SESSION_NAME".
+  const callerId = identity?.kind === "role" ? identity.id.split(":")[0] : accessKeyIdOf(caller);
+  const hasRecordedId = (name: string) => {
+    const id = ids?.[name];
+    return id === undefined || id === callerId;
+  };
+  switch (principal.kind) {
+    case "everybody":
+      return true;
+    case "provider":
+      return provider === principal.arn;
+    case "account":
+      return isAllowedByOwn === true;
+    case "role":
+      return identity?.kind === "role" && identity.name === principal.name &&
+        hasRecordedId(`role/${identity.name}`);
+    case "key":
+      return caller.kind === "signed" && identity?.kind !== "role" &&
+        (identity?.name ?? caller.accessKeyId) === principal.accessKeyId &&
+        hasRecordedId(`user/${principal.accessKeyId}`);
+    case "nobody":
+      return false;
+  }
+}
+
+function coversResource(
+  { resources: { isExcept, of }, isAllow }: Statement,
+  { resource, facts }: PolicyRequest,
+): Match {
+  if (resource === undefined) return isAllow;
+  const matches = of.map((pattern) => matchesPattern(pattern, resource, facts));
+  if (matches.includes(true)) return !isExcept;
+  return matches.includes(UNKNOWN) ? UNKNOWN : isExcept;
+}
+
+/**
+ * Returns whether a policy grants public access. A wildcard principal is not public if a condition
+ * restricts the caller's identity or network:
+ * https://docs.aws.amazon.com/AmazonS3/latest/userguide/access-control-block-public-access.html#access-control-block-public-access-policy-status
+ */
+export function isPublic({ statements }: Policy): boolean {
+  return statements.some(({ isAllow, principals, conditions }) => {
+    const isOpen = principals.isExcept || principals.of.some(({ kind }) => kind === "everybody");
+    return isAllow && isOpen && !conditions.some(isNarrow);
+  });
+}
+
+const NARROW_FACTS = [
+  ...["aws:sourceip", "aws:sourcearn", "aws:sourcevpc", "aws:sourcevpce", "aws:sourceaccount"],
+  ...["aws:sourceowner", "aws:userid", "aws:username", "aws:principalarn", "aws:principalorgid"],
+];
+/** The shortest network prefixes that count as a restriction. Larger networks are public. */
+const NETWORK_BITS_MIN = { ipv4: 8, ipv6: 32 };
+
+function isNarrow(condition: Statement["conditions"][number]): boolean {
+  const { fact, values } = condition;
+  const name = fact.toLowerCase();
+  if (!isSelective(condition)) return false;
+  if (!NARROW_FACTS.includes(name)) return false;
+  if (name !== "aws:sourceip") {
+    return values.every((value) => !/[*?]|\$\{|^anonymous$/i.test(value));
+  }
+  return values.every((value) => {
+    const network = networkOf(value);
+    return network !== undefined && network.bits >= NETWORK_BITS_MIN[network.family];
+  });
+}

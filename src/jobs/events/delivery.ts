@@ -1,0 +1,316 @@
+/**
+ * Delivers queued events to webhooks at least once. An event is removed from the index only after a
+ * 2xx response. The events of one key are delivered in order.
+ */
+
+import { eachLimited } from "../../base/async/concurrency.ts";
+import { type Background, storeBackground } from "../../base/async/background.ts";
+import { backoffMs } from "../../base/async/backoff.ts";
+import { sleep, type Timers } from "../../base/async/timers.ts";
+import { openTrustingClient } from "../../base/http/trusting_client.ts";
+import { LIMITS } from "../../base/limits.ts";
+import type { Log } from "../../base/log.ts";
+import {
+  formatSentEvent,
+  matchesEvent,
+  type Notification,
+  type ObjectEvent,
+  parseNotifications,
+  type SentEvent,
+} from "../../store/events.ts";
+import type { KeyIndex } from "../../store/key_index.ts";
+import type { Listeners } from "../../store/listeners.ts";
+import type { EventQueue, QueuedEvent } from "../../store/model.ts";
+import type { Pass } from "../scheduler.ts";
+import type { ObjectMeta } from "../../store/object_store.ts";
+import { minioWebhookMessage, webhookMessage } from "./message.ts";
+import { findWebhook, type Webhook } from "./webhook.ts";
+import { isReplicationQueue } from "../../store/rules/replication_queue.ts";
+
+type Queues = "listEventQueues" | "listEvents" | "removeEvents";
+
+export interface EventDeliveryOptions {
+  readonly index: Pick<KeyIndex<unknown>, Queues>;
+  /** The live listeners, which receive read events. */
+  readonly listeners: Pick<Listeners, "isEmpty" | "notify">;
+  readonly webhooks: readonly Webhook[];
+  readonly region: string;
+  readonly timers: Timers;
+  readonly log: Log;
+  /** Selects the buckets that this server is responsible for. In a cluster, one node is enough. */
+  readonly isOwn?: (bucket: string) => boolean;
+}
+
+export interface EventCounts {
+  readonly waiting: readonly EventQueue[];
+  readonly delivered: number;
+  /** The number of failed delivery attempts. */
+  readonly failed: number;
+  /** The number of events dropped because a queue was full or a read event was undeliverable. */
+  readonly dropped: number;
+}
+
+/** Receives ObjectAccessed events. Reads change nothing, so these are not stored or retried. */
+export interface ReadEvents {
+  /** Whether any listener or notification rule wants read events. */
+  readonly areWanted: boolean;
+  notify(event: ObjectEvent, meta?: ObjectMeta): void;
+  /** Updates the cached notification rules of a bucket. */
+  setNotifications(bucket: string, notifications: readonly Notification[]): void;
+}
+
+/** The reason why a delivery failed. */
+interface Failure {
+  readonly reason: string;
+  /** Whether the webhook rejected this particular event, so that others may still succeed. */
+  readonly isRefusal: boolean;
+}
+
+/**
+ * The statuses that reject one event: Bad Request, Conflict, Gone, Content Too Large, Unsupported
+ * Media Type and Unprocessable Content.
+ */
+const REFUSALS: ReadonlySet<number> = new Set([400, 409, 410, 413, 415, 422]);
+
+/** The state of one pass through a queue. */
+interface Round {
+  /** The keys that had an event rejected. */
+  readonly refused: Set<string>;
+  /** The last event that was rejected or skipped. The next batch starts after it. */
+  after: QueuedEvent | undefined;
+  /** Whether any event was delivered in this pass. */
+  hasDelivered: boolean;
+}
+
+export class EventDelivery implements ReadEvents, AsyncDisposable {
+  readonly #options: EventDeliveryOptions;
+  readonly #background: Background;
+  /** The active queues, as `bucket/target`. Each runs separately, so none can block another. */
+  readonly #working = new Set<string>();
+  /** The notification rules that match read events, by bucket. */
+  readonly #readRules = new Map<string, readonly Notification[]>();
+  /** Opened for the first https webhook, because it reads the whole CA store. */
+  #tlsClient: Deno.HttpClient | undefined;
+  #sending = 0;
+  #waiting: readonly EventQueue[] = [];
+  #delivered = 0;
+  #failed = 0;
+  #dropped = 0;
+
+  constructor(options: EventDeliveryOptions) {
+    this.#options = options;
+    this.#background = storeBackground(options.timers, options.log);
+  }
+
+  get counts(): EventCounts {
+    return {
+      waiting: this.#waiting,
+      delivered: this.#delivered,
+      failed: this.#failed,
+      dropped: this.#dropped,
+    };
+  }
+
+  get areWanted(): boolean {
+    return this.#readRules.size > 0 || !this.#options.listeners.isEmpty;
+  }
+
+  setNotifications(bucket: string, notifications: readonly Notification[]): void {
+    const readRules = notifications.filter(({ events }) =>
+      events.some((name) => name.startsWith("ObjectAccessed:"))
+    );
+    if (readRules.length === 0) this.#readRules.delete(bucket);
+    else this.#readRules.set(bucket, readRules);
+  }
+
+  notify(event: ObjectEvent, meta?: ObjectMeta): void {
+    this.#options.listeners.notify(event);
+    const { bucket, key, timeMs } = event;
+    const sequencer = timeMs.toString(16).toUpperCase().padStart(16, "0");
+    for (const notification of this.#readRules.get(bucket) ?? []) {
+      if (!matchesEvent(notification, event)) continue;
+      if (this.#sending >= LIMITS.readEventsInFlightMax) {
+        this.#dropped++;
+        continue;
+      }
+      const { target } = notification;
+      const text = formatSentEvent(event, notification, meta);
+      this.#background.run("delivering a read event", async () => {
+        this.#sending++;
+        const failure = await this.#post({ bucket, key, target, text, sequencer })
+          .finally(() => this.#sending--);
+        if (failure === undefined) this.#delivered++;
+        else this.#dropped++;
+      });
+    }
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.#background[Symbol.asyncDispose]();
+    this.#tlsClient?.close();
+  }
+
+  /** Starts to deliver every queue that has events. Delivery continues after this resolves. */
+  async run({ listBuckets, report }: Pass): Promise<void> {
+    const { index, webhooks, isOwn = () => true } = this.#options;
+    // Events also queue up for webhooks that are no longer configured, and must stay bounded.
+    const mayHaveEvents = webhooks.length > 0 ||
+      (await listBuckets()).some(({ settings }) => settings?.notification !== undefined);
+    const queues = mayHaveEvents ? await index.listEventQueues() : [];
+    this.#waiting = queues.filter((queue) => isOwn(queue.bucket) && !isReplicationQueue(queue));
+    for (const queue of this.#waiting) this.#work(queue, report);
+  }
+
+  /** Picks up the notification rules for reads, which other nodes may have changed. */
+  async refreshReadRules(pass: Pass): Promise<void> {
+    const buckets = await pass.listBuckets();
+    const names = new Set(buckets.map(({ name }) => name));
+    for (const name of this.#readRules.keys()) if (!names.has(name)) this.#readRules.delete(name);
+    for (const { name, settings } of buckets) {
+      this.setNotifications(name, parseNotifications(settings?.notification));
+    }
+  }
+
+  #work(queue: EventQueue, report: Pass["report"]): void {
+    const id = `${queue.bucket}/${queue.target}`;
+    if (this.#working.has(id)) return;
+    this.#working.add(id);
+    this.#background.run(
+      id,
+      () => this.#drain(queue, report).finally(() => this.#working.delete(id)),
+    );
+  }
+
+  /**
+   * Delivers events until the queue is empty, with exponential backoff while the webhook is
+   * unreachable. A rejected event blocks only later events of the same key. It is retried after the
+   * rest of the queue has been attempted.
+   */
+  async #drain(queue: EventQueue, report: Pass["report"]): Promise<void> {
+    const { index, timers, log, isOwn = () => true } = this.#options;
+    const { signal } = this.#background;
+    const name = `events of ${queue.bucket} for ${queue.target}`;
+    let failures = 0;
+    let round = newRound();
+    while (!signal.aborted && isOwn(queue.bucket)) {
+      const events = await index.listEvents(queue, LIMITS.eventBatchMax, round.after);
+      const isEnd = events.length === 0;
+      if (isEnd && round.after === undefined) {
+        if (failures > 0) log.notice(`${name} are delivered again`);
+        return;
+      }
+      const { delivered, failure } = await this.#send(events, round.refused);
+      if (delivered.size > 0) await index.removeEvents([...delivered]);
+      if (signal.aborted) return;
+      round.after = events.findLast(({ key }) => round.refused.has(key)) ?? round.after;
+      round.hasDelivered ||= delivered.size > 0;
+      if (failure !== undefined) report(`${name}: ${failure.reason}`);
+      if (failure !== undefined && failures === 0) log.notice(`${name} wait: ${failure.reason}`);
+      if (failure?.isRefusal === false || isEnd) {
+        failures = round.hasDelivered ? 1 : failures + 1;
+        await this.#dropOldest(queue, name);
+        const waitMs = backoffMs(failures - 1, LIMITS.eventsRetryMs, LIMITS.eventsRetryMsMax);
+        await sleep(timers, waitMs, signal);
+        round = newRound();
+      } else if (failure !== undefined) {
+        failures = Math.max(failures, 1);
+        if (delivered.size === 0) await sleep(timers, LIMITS.eventsRetryMs, signal);
+      }
+    }
+  }
+
+  /**
+   * Sends a batch, and returns the delivered events and a failure, if any. Skips the keys in
+   * `refused`, and adds the key of each rejected event to it.
+   */
+  async #send(
+    events: readonly QueuedEvent[],
+    refused: Set<string>,
+  ): Promise<
+    { readonly delivered: ReadonlySet<QueuedEvent>; readonly failure: Failure | undefined }
+  > {
+    const delivered = new Set<QueuedEvent>();
+    let failure: Failure | undefined;
+    const byKey = Map.groupBy(events.filter(({ key }) => !refused.has(key)), ({ key }) => key);
+    await eachLimited([...byKey.values()], LIMITS.eventRequestConcurrency, async (keyEvents) => {
+      for (const event of keyEvents) {
+        if (failure?.isRefusal === false && delivered.size === 0) return; // the webhook is down
+        const reason = await this.#post(event);
+        if (reason !== undefined) {
+          if (reason.isRefusal) refused.add(event.key);
+          if (failure?.isRefusal !== false) failure = reason;
+          this.#failed++;
+          return;
+        }
+        this.#delivered++;
+        delivered.add(event);
+      }
+    });
+    return { delivered, failure };
+  }
+
+  /** Posts one event. Returns the failure, or undefined on success. */
+  async #post({ target, text, sequencer }: QueuedEvent): Promise<Failure | undefined> {
+    const { webhooks, region } = this.#options;
+    const webhook = findWebhook(webhooks, target);
+    if (webhook === undefined) return unreachable("no webhook with this name is configured");
+    const sent = JSON.parse(text) as SentEvent;
+    const context = { region, notificationId: sent.notificationId, sequencer };
+    const { token } = webhook;
+    try {
+      const response = await fetch(webhook.url, {
+        ...(/^https:/i.test(webhook.url) && { client: this.#tlsClient ??= openTrustingClient() }),
+        method: "POST",
+        headers: {
+          "content-type": "application/json",
+          ...(token && { authorization: token.includes(" ") ? token : `Bearer ${token}` }),
+        },
+        body: webhook.isMinio
+          ? minioWebhookMessage(sent, context)
+          : webhookMessage(sent.event, context),
+        redirect: "manual", // a redirect could lead to an address that is not configured
+        signal: AbortSignal.any([
+          this.#background.signal,
+          AbortSignal.timeout(LIMITS.eventRequestMs),
+        ]),
+      });
+      await response.body?.cancel();
+      if (response.ok) return undefined;
+      const { status } = response;
+      return { reason: `the webhook answered ${status}`, isRefusal: REFUSALS.has(status) };
+    } catch (error) {
+      // The error's message is omitted, because it could contain a secret from the URL.
+      return unreachable(
+        error instanceof DOMException ? "the webhook doesn't answer" : "no connection",
+      );
+    }
+  }
+
+  /** Drops the oldest events in excess of LIMITS.eventsWaitingMax. */
+  async #dropOldest(queue: EventQueue, name: string): Promise<void> {
+    const { index, log } = this.#options;
+    const found = (await index.listEventQueues())
+      .find(({ bucket, target }) => bucket === queue.bucket && target === queue.target);
+    let excess = (found?.waiting ?? 0) - LIMITS.eventsWaitingMax;
+    let dropped = 0;
+    while (excess > 0 && !this.#background.signal.aborted) {
+      const events = await index.listEvents(queue, Math.min(excess, LIMITS.eventBatchMax));
+      if (events.length === 0) break;
+      await index.removeEvents(events);
+      excess -= events.length;
+      dropped += events.length;
+    }
+    this.#dropped += dropped;
+    if (dropped > 0) {
+      log.notice(`${name}: the oldest ${dropped} were dropped, because the queue is full`);
+    }
+  }
+}
+
+function newRound(): Round {
+  return { refused: new Set(), after: undefined, hasDelivered: false };
+}
+
+function unreachable(reason: string): Failure {
+  return { reason, isRefusal: false };
+}

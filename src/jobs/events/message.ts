@@ -1,0 +1,86 @@
+/**
+ * Formats events as S3 does. See
+ * https://docs.aws.amazon.com/AmazonS3/latest/userguide/notification-content-structure.html
+ */
+
+import { MINIO_EVENT_NAMES, type ObjectEvent, type SentEvent } from "../../store/events.ts";
+import { publicVersionId } from "../../store/version_id.ts";
+
+export interface EventContext {
+  readonly region: string;
+  /** The id of the notification rule that matched. */
+  readonly notificationId: string;
+  readonly sequencer: string;
+}
+
+/**
+ * Returns the body of a webhook request. `EventName` and `Key` are included for MinIO
+ * compatibility.
+ */
+export function webhookMessage(event: ObjectEvent, context: EventContext): string {
+  return JSON.stringify({
+    EventName: `s3:${event.name}`,
+    Key: `${event.bucket}/${event.key}`,
+    Records: [eventRecord(event, context)],
+  });
+}
+
+/** Returns the body of a request to a webhook that was written for MinIO. */
+export function minioWebhookMessage({ event, metadata }: SentEvent, context: EventContext): string {
+  const record = eventRecord(event, context);
+  const eventName = `s3:${MINIO_EVENT_NAMES[event.name] ?? event.name}`;
+  const { userIdentity: { principalId }, requestParameters: { sourceIPAddress }, s3 } = record;
+  const object = {
+    ...s3.object,
+    key: s3.object.key.replaceAll("/", "%2F"),
+    contentType: metadata?.["content-type"],
+    userMetadata: metadata,
+  };
+  return JSON.stringify({
+    EventName: eventName,
+    Key: `${event.bucket}/${event.key}`,
+    Records: [{
+      ...record,
+      eventVersion: "2.0",
+      eventSource: "minio:s3",
+      eventName,
+      requestParameters: { principalId, region: context.region, sourceIPAddress },
+      s3: { ...s3, object },
+      source: { host: sourceIPAddress, port: "", userAgent: "" },
+    }],
+  });
+}
+
+export function eventRecord(
+  event: ObjectEvent,
+  { region, notificationId, sequencer }: EventContext,
+) {
+  const { name, timeMs, bucket, key, size, etag, bucketOwner, cause } = event;
+  const versionId = event.versionId && publicVersionId(event.versionId);
+  const isBasicEvent = /^Object(Created|Removed|Accessed):/.test(name);
+  return {
+    eventVersion: isBasicEvent ? "2.1" : "2.3",
+    eventSource: "aws:s3",
+    awsRegion: region,
+    eventTime: new Date(timeMs).toISOString(),
+    eventName: name,
+    userIdentity: { principalId: cause.accessKeyId ?? "" },
+    requestParameters: { sourceIPAddress: cause.address ?? "" },
+    responseElements: { "x-amz-request-id": cause.requestId ?? "" },
+    s3: {
+      s3SchemaVersion: "1.0",
+      configurationId: notificationId,
+      bucket: {
+        name: bucket,
+        ownerIdentity: { principalId: bucketOwner ?? "" },
+        arn: `arn:aws:s3:::${bucket}`,
+      },
+      object: { key: encodeKey(key), size, eTag: etag, versionId, sequencer },
+    },
+  };
+}
+
+/** Form-encodes a key, but preserves its slashes. */
+function encodeKey(key: string): string {
+  return encodeURIComponent(key).replaceAll("%20", "+").replaceAll("%2F", "/");
+}

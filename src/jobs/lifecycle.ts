@@ -1,0 +1,201 @@
+/** Applies lifecycle rules in the background, in small batches. */
+
+import type { Clock } from "../base/async/clock.ts";
+import { eachLimited, TimeSlice } from "../base/async/concurrency.ts";
+import { S3Error } from "../base/errors.ts";
+import { LIMITS } from "../base/limits.ts";
+import type { Log } from "../base/log.ts";
+import {
+  findRemovals,
+  findUploadRule,
+  hasTags,
+  type LifecycleRule,
+  listRulePrefixes,
+  parseStoredLifecycle,
+  type Removal,
+} from "../store/rules/lifecycle.ts";
+import { allUploads, allVersions, infoOf } from "../store/all_versions.ts";
+import type { BucketInfo, ListedVersionEntry, ObjectStore } from "../store/object_store.ts";
+import { versionIdOf } from "../store/version_id.ts";
+import type { Pass } from "./scheduler.ts";
+
+export interface LifecycleOptions {
+  readonly store: ObjectStore;
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly dayMs: number;
+  /** Selects the buckets that this server is responsible for. In a cluster, one node is enough. */
+  readonly isOwn?: (bucket: string) => boolean;
+}
+
+/** One run over a bucket. `text` is the stored configuration that `rules` was parsed from. */
+interface BucketRun {
+  readonly bucket: string;
+  readonly rules: readonly LifecycleRule[];
+  readonly text: string;
+  readonly signal: AbortSignal;
+}
+
+/** The number of objects, versions and uploads that rules have removed since startup, by bucket. */
+export type RemovalCounts = ReadonlyMap<string, number>;
+
+export class Lifecycle {
+  readonly #options: LifecycleOptions;
+  readonly #removed = new Map<string, number>();
+
+  constructor(options: LifecycleOptions) {
+    this.#options = options;
+  }
+
+  get removed(): RemovalCounts {
+    return this.#removed;
+  }
+
+  /** Removes everything that is due. */
+  run(pass: Pass): Promise<void> {
+    return pass.eachBucket((bucket) => this.#runOver(bucket, pass.signal));
+  }
+
+  async #runOver({ name, settings }: BucketInfo, signal: AbortSignal): Promise<void> {
+    const { log, isOwn = () => true } = this.#options;
+    const text = settings?.lifecycle;
+    const rules = text === undefined ? [] : parseStoredLifecycle(text);
+    if (text === undefined || !rules.some(({ isEnabled }) => isEnabled) || !isOwn(name)) return;
+    const run = { bucket: name, rules, text, signal };
+    const counts = new Map<string, number>();
+    const count = (rule: string) => counts.set(rule, (counts.get(rule) ?? 0) + 1);
+    try {
+      for (const prefix of listRulePrefixes(rules)) {
+        if (!signal.aborted) await this.#removeVersions(run, prefix, count);
+      }
+      await this.#abortUploads(run, count);
+    } finally {
+      for (const [rule, number] of counts) {
+        this.#removed.set(name, (this.#removed.get(name) ?? 0) + number);
+        log.notice(`lifecycle: ${number} removed from ${name} by the rule ${JSON.stringify(rule)}`);
+      }
+    }
+  }
+
+  async #removeVersions(
+    run: BucketRun,
+    prefix: string,
+    count: (rule: string) => void,
+  ): Promise<void> {
+    const { store, clock, dayMs } = this.#options;
+    const { bucket, rules } = run;
+    let due: Removal[] = [];
+    const turn = new TimeSlice();
+    const removeDue = async () => {
+      if (due.length === 0) return;
+      await this.#requireUnchangedRules(run);
+      await eachLimited(due, LIMITS.lifecycleConcurrency, async (removal) => {
+        if (await this.#remove(run, removal)) count(removal.rule);
+      });
+      due = [];
+    };
+    for await (const versions of allVersions(store, bucket, { prefix, skipsHashing: true })) {
+      if (run.signal.aborted) return;
+      due.push(...findRemovals(versions, rules, { nowMs: clock.now(), dayMs }));
+      // Small batches limit the time in which an object can change after it was evaluated.
+      if (due.length >= LIMITS.lifecycleBatch) await removeDue();
+      if (turn.isOver) await turn.rest();
+    }
+    await removeDue();
+  }
+
+  /** Throws PreconditionFailed if any node has changed the rules since the run started. */
+  async #requireUnchangedRules({ bucket, text }: BucketRun): Promise<void> {
+    const found = await this.#options.store.findBucket(bucket);
+    if (found?.settings?.lifecycle !== text) throw new S3Error("PreconditionFailed");
+  }
+
+  /**
+   * Performs a removal. Returns false if the object is locked or changed after it was evaluated.
+   */
+  async #remove(run: BucketRun, removal: Removal): Promise<boolean> {
+    const { store } = this.#options;
+    const { bucket } = run;
+    try {
+      const version = await this.#findHashed(bucket, removal.version);
+      if (version === undefined || !await this.#hasTags(run, removal)) return false;
+      if (removal.what === "all") {
+        // Oldest first, so that an interruption never makes a noncurrent version current.
+        for (const entry of [version, ...removal.noncurrent].reverse()) {
+          if (run.signal.aborted) return false;
+          const target = { bucket, key: infoOf(entry).key, versionId: versionIdOf(infoOf(entry)) };
+          await store.delete(target, { ifCurrent: infoOf(version) }, CAUSE);
+        }
+        return true;
+      }
+      if (removal.what === "newest" && version.kind === "object") {
+        const { key, etag, modifiedMs } = version.object;
+        await store.delete(
+          { bucket, key },
+          { ifMatch: etag, ifMatchModifiedMs: modifiedMs },
+          CAUSE,
+        );
+        return true;
+      }
+      const { key, versionId } = infoOf(version);
+      const condition = version.kind === "object" ? { ifNoncurrent: true } : { ifMarker: true };
+      await store.delete({ bucket, key, versionId }, condition, CAUSE);
+      return true;
+    } catch (error) {
+      if (error instanceof S3Error && CHANGED.has(error.code)) return false;
+      throw error;
+    }
+  }
+
+  /**
+   * Adds the ETag to an object that was listed without one, so that only the files that are due are
+   * read. Returns undefined if the object differs from the listed one.
+   */
+  async #findHashed(
+    bucket: string,
+    version: ListedVersionEntry,
+  ): Promise<ListedVersionEntry | undefined> {
+    if (version.kind === "marker" || version.object.etag !== "") return version;
+    const { key, size, modifiedMs } = version.object;
+    const object = await this.#options.store.head({ bucket, key, isBackground: true });
+    const isSame = object.size === size && object.modifiedMs === modifiedMs;
+    return isSame ? { ...version, object } : undefined;
+  }
+
+  /** Rechecks the rule's tag filter, because tags can change without changing the ETag or time. */
+  async #hasTags({ bucket, rules }: BucketRun, { rule, version }: Removal): Promise<boolean> {
+    const tags = rules.find(({ id }) => id === rule)?.filter.tags;
+    if (tags === undefined || version.kind === "marker") return true;
+    const { key, versionId } = version.object;
+    const target = { bucket, key, versionId, isBackground: true };
+    return hasTags(await this.#options.store.head(target), tags);
+  }
+
+  async #abortUploads(
+    { bucket, rules, signal }: BucketRun,
+    count: (rule: string) => void,
+  ): Promise<void> {
+    const { store, clock, dayMs } = this.#options;
+    if (!rules.some(({ uploadDays }) => uploadDays !== undefined)) return;
+    for await (const upload of allUploads(store, bucket)) {
+      if (signal.aborted) return;
+      const rule = findUploadRule(upload, rules, { nowMs: clock.now(), dayMs });
+      if (rule === undefined) continue;
+      const isDone = await store.abortUpload(upload).then(() => true, (error) => {
+        if (error instanceof S3Error) return false;
+        throw error;
+      });
+      if (isDone) count(rule);
+    }
+  }
+}
+
+const CAUSE = { by: "lifecycle" } as const;
+
+const CHANGED: ReadonlySet<string> = new Set([
+  "AccessDenied", // the version is locked
+  "NoSuchKey",
+  "NoSuchVersion",
+  "NoSuchBucket",
+  "PreconditionFailed",
+]);

@@ -1,0 +1,153 @@
+/** Defines what all kinds of backup share: progress reporting and the placement of files. */
+
+import { systemReason } from "../../base/start_error.ts";
+import { LIMITS } from "../../base/limits.ts";
+import { DamagedObjects, describeObject } from "../../store/damaged_objects.ts";
+import { type Files, isUnreadable, type OpenFile } from "../../base/disk/files.ts";
+
+/** One run of `zs3 backup`. All paths are absolute. */
+export interface BackupJob {
+  readonly source: string;
+  readonly target: string;
+  /** The previous backup, whose unchanged files are reused. */
+  readonly previous: string | undefined;
+  readonly files: Files;
+  readonly placing: BackupFiles;
+  readonly watch: BackupWatch;
+}
+
+export interface BackupWatch {
+  /** Reports progress. The backup chooses the unit of `done` and `total`. */
+  progress(done: number, total: number, subject: string): void;
+  /** Reports something that is missing from the backup, printed as "subject: what". */
+  problem(subject: string, what: string): void;
+  /** Reports an object that is known to be damaged. */
+  damage(subject: string): void;
+  /** Throttles the backup after `bytes` were copied. If it throws, the backup ends. */
+  pace(bytes: number): Promise<void>;
+}
+
+/** The contents of a backup. `linked` counts the hard-linked files, and `copied` the others. */
+export type BackupSummary =
+  & { readonly bytes: number; readonly linked: number; readonly copied: number }
+  & (
+    | { readonly kind: "files"; readonly buckets: number; readonly objects: number }
+    | { readonly kind: "content"; readonly blocks: number }
+  );
+
+/** A source file cannot be read. Unlike a failure of the target, this does not end a backup. */
+class UnreadableSource extends Error {}
+
+/** Runs an operation that only reads the source, and marks its failure for `reportUnreadable`. */
+export function readSource<T>(read: () => T): T {
+  try {
+    return read();
+  } catch (error) {
+    throw markUnreadable(error);
+  }
+}
+
+/** Reports a failure of `readSource` as a problem of the backup. Rethrows any other error. */
+export function reportUnreadable(watch: BackupWatch, subject: string, error: unknown): void {
+  if (!(error instanceof UnreadableSource)) throw error;
+  watch.problem(subject, `not copied, because it cannot be read: ${error.message}`);
+}
+
+function markUnreadable(error: unknown): unknown {
+  return isUnreadable(error) ? new UnreadableSource(systemReason(error), { cause: error }) : error;
+}
+
+/** Places immutable files into a backup, as hard links if possible and otherwise as copies. */
+export class BackupFiles {
+  readonly #files: Files;
+  readonly #watch: Pick<BackupWatch, "pace">;
+  linked = 0;
+  copied = 0;
+
+  constructor(files: Files, watch: Pick<BackupWatch, "pace">) {
+    this.#files = files;
+    this.#watch = watch;
+  }
+
+  /**
+   * Links or copies `from` to `to`. `isExpected` is called once the file is linked or open, to
+   * confirm that it is the wanted one. Returns false if it is not, or if the file is gone. A copy
+   * is unaffected by a concurrent replacement of `from`, and is durable when this resolves.
+   */
+  async place(
+    from: string,
+    to: string,
+    mtimeMs: number,
+    isExpected: () => boolean,
+  ): Promise<boolean> {
+    if (this.#files.link(from, to)) {
+      if (isExpected()) {
+        this.linked++;
+        return true;
+      }
+      this.#files.remove(to);
+      return false;
+    }
+    using source = readSource(() => this.#files.open(from));
+    if (source === undefined || !isExpected()) return false;
+    await this.#copy(source, to, mtimeMs);
+    this.copied++;
+    return true;
+  }
+
+  /**
+   * Copies a file that must not be hard-linked, because its unused ranges may still be written.
+   * Returns false if the file is gone.
+   */
+  async placeCopy(from: string, to: string, mtimeMs: number): Promise<boolean> {
+    using source = readSource(() => this.#files.open(from));
+    if (source === undefined) return false;
+    await this.#copy(source, to, mtimeMs);
+    return true;
+  }
+
+  async write(bytes: Uint8Array, to: string, mtimeMs: number): Promise<void> {
+    using target = this.#files.create(to);
+    await target.write(bytes);
+    target.setMtime(mtimeMs);
+    await target.sync();
+    this.copied++;
+  }
+
+  async #copy(source: OpenFile, to: string, mtimeMs: number): Promise<void> {
+    try {
+      using target = this.#files.create(to);
+      const buffer = new Uint8Array(LIMITS.writeBufferBytes);
+      const read = () =>
+        source.read(buffer).catch((error) => Promise.reject(markUnreadable(error)));
+      for (
+        let count = await read();
+        count > 0;
+        count = await read()
+      ) {
+        await target.write(buffer.subarray(0, count));
+        await this.#watch.pace(count);
+      }
+      target.setMtime(mtimeMs);
+      await target.sync();
+    } catch (error) {
+      this.#files.remove(to);
+      throw error;
+    }
+  }
+}
+
+/**
+ * Reports the objects that are known to be damaged, and marks them in the backup, so that a server
+ * that is restored from it does not serve them as good. That server clears the mark of a good copy.
+ */
+export function carryDamage(
+  { source, target }: Pick<BackupJob, "source" | "target">,
+  watch: BackupWatch,
+): void {
+  const marks = new DamagedObjects(target);
+  for (const object of new DamagedObjects(source).list()) {
+    marks.add(object, object.reason);
+    watch.damage(describeObject(object));
+  }
+}

@@ -1,0 +1,88 @@
+/** Defines what all integrity checks share: their reports and their resume points. */
+
+import { type ObjectIdentity, WRONG_HASH } from "../../store/damaged_objects.ts";
+
+/**
+ * The kind of problem that a check found.
+ *
+ * - `damaged`: the bytes are corrupt, although the file was not modified.
+ * - `unreadable`: reading the file fails.
+ * - `missing`: recorded data does not exist.
+ * - `changed`: the file differs from the recorded one.
+ * - `touched`: the bytes match the record, but the mtime does not.
+ * - `record`: the metadata cannot be read.
+ * - `unrecorded`: a noncurrent version has a file but no record.
+ * - `skipped`: an entry of the data directory cannot be a bucket or an object.
+ */
+export type ProblemKind =
+  | "damaged"
+  | "unreadable"
+  | "missing"
+  | "changed"
+  | "touched"
+  | "record"
+  | "unrecorded"
+  | "skipped";
+
+export interface CheckProblem {
+  readonly kind: ProblemKind;
+  /** The affected item, usually `bucket/key`. */
+  readonly subject: string;
+  /** The description, which is printed after the subject and a colon. */
+  readonly what: string;
+  readonly isRepaired: boolean;
+  /** Whether the running server reports the problem itself for as long as it lasts. */
+  readonly isTracked?: boolean;
+}
+
+/** A resume point of a check, with the counts up to that point. It is stored as JSON. */
+export interface CheckPoint {
+  readonly place: readonly string[];
+  readonly counts: { readonly [name: string]: number };
+  /** The problems, by subject, that will be reported once the affected objects are known. */
+  readonly untold?: { readonly [subject: string]: ProblemKind };
+}
+
+export interface Checkable {
+  /** Runs the check, resuming at `from` if given. Reports to `watch`, and rethrows its errors. */
+  check(watch: CheckWatch, from: CheckPoint | undefined): Promise<CheckSummary>;
+}
+
+export interface CheckWatch {
+  /** Reports progress. The check chooses the unit of `done` and `total`. */
+  progress(done: number, total: number, subject: string): void;
+  /** `object` is set if the problem is unrepaired damage to the bytes of that version. */
+  problem(problem: CheckProblem, object?: ObjectIdentity): void;
+  /** Throttles the check after each step, which read `bytes`. If it throws, the check ends. */
+  pace(bytes: number): Promise<void>;
+  /**
+   * Records that everything before `point` is checked and reported. If it throws, the check ends.
+   */
+  passed(point: CheckPoint): void;
+}
+
+/** The totals of a completed check. */
+export type CheckSummary =
+  | {
+    readonly kind: "files";
+    readonly buckets: number;
+    readonly objects: number;
+    readonly bytes: number;
+    /**
+     * The number of files without an index row, such as those added by hand. They are indexed when
+     * they are first listed or read.
+     */
+    readonly unrecorded: number;
+  }
+  | {
+    readonly kind: "content";
+    readonly blocks: number;
+    readonly bytes: number;
+    readonly records: number;
+    /** The number of referenced blocks that this node does not store. */
+    readonly blocksElsewhere: number;
+  };
+
+export function reasonOf({ kind, what }: CheckProblem): string {
+  return kind === "damaged" ? WRONG_HASH : what;
+}

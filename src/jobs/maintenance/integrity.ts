@@ -1,0 +1,58 @@
+/** Defines what the scrub and the repair job need from a running engine, and what they report. */
+
+import type { StoredObject } from "../../store/model.ts";
+import type { ObjectInfo, Target } from "../../store/object_store.ts";
+import type { CheckPoint, CheckWatch } from "./check.ts";
+import type { DamagedObjects } from "../../store/damaged_objects.ts";
+
+export interface Integrity<Blob = unknown> {
+  readonly damaged: DamagedObjects;
+  /** Runs the engine's `zs3 check` on the live store, and reports only lost or damaged data. */
+  check(watch: CheckWatch, from: CheckPoint | undefined): Promise<unknown>;
+  /**
+   * Adds the objects that use lost blocks to `damaged`. Returns whether a lost block has been found
+   * since the last call.
+   */
+  traceLostBlocks?(pace: CheckWatch["pace"]): Promise<boolean>;
+  /** Drops a cached body, which would hide the state of the bytes on disk. */
+  uncache?(target: Target): void;
+  /**
+   * Restores this node's copy of the object from its peers, and returns whether a peer's bytes were
+   * used. `aside` receives the damaged bytes.
+   */
+  repairFromPeers?(object: ObjectInfo, aside: () => string): Promise<boolean>;
+  /** Preserves the damaged bytes of an object at the path that `aside` creates. */
+  keepAside(object: StoredObject<Blob>, aside: () => string): Promise<void>;
+}
+
+/** The state of this server's scrub, not of its whole cluster. Times are in ISO 8601. */
+export interface ScrubStatus {
+  /** The pass in progress. `percent` is an estimate. */
+  readonly running: (PassStatus & { readonly percent: number }) | null;
+  readonly lastPass: (PassStatus & { readonly ended: string }) | null;
+  /** The time of the next pass, or null if one is running or none is scheduled. */
+  readonly nextPass: string | null;
+  /** The number of objects that are damaged now. */
+  readonly damagedCount: number;
+  /** The first `LIMITS.damagedObjectsShownMax` of those objects. */
+  readonly damaged: readonly DamagedStatus[];
+  /** The number of objects that were repaired since the server started. */
+  readonly repairedCount: number;
+}
+
+export interface PassStatus {
+  readonly started: string;
+  readonly bytes: number;
+  /** The number of damaged or unreadable items that the pass found, including repaired ones. */
+  readonly found: number;
+}
+
+export interface DamagedStatus {
+  readonly bucket: string;
+  readonly key: string;
+  readonly versionId: string | null;
+  readonly found: string;
+  readonly reason: string;
+  /** The reason why the latest repair failed, or null before the first attempt. */
+  readonly repairError: string | null;
+}

@@ -1,0 +1,226 @@
+/**
+ * The background job that repairs damaged objects from peers or from replication targets, and that
+ * forgets the damage of objects which were replaced or deleted.
+ */
+
+import { backoffMs } from "../../base/async/backoff.ts";
+import type { Timers } from "../../base/async/timers.ts";
+import { diskFiles, isUnreadable } from "../../base/disk/files.ts";
+import { messageOf, S3Error } from "../../base/errors.ts";
+import { LIMITS } from "../../base/limits.ts";
+import type { Log } from "../../base/log.ts";
+import { count } from "../../base/quantities.ts";
+import type { Pass } from "../scheduler.ts";
+import type { StoredObject } from "../../store/model.ts";
+import type { ObjectInfo, Target } from "../../store/object_store.ts";
+import { findTransportError } from "../remote/private_transport.ts";
+import { openCopy } from "../remote/read_copy.ts";
+import type { TargetStore } from "../replication/target_store.ts";
+import type { Store } from "../../store/store.ts";
+import type { CheckWatch } from "./check.ts";
+import { type DamagedObject, describeObject, identify } from "../../store/damaged_objects.ts";
+import type { Integrity, ScrubStatus } from "./integrity.ts";
+
+export interface RepairOptions {
+  readonly store: Store<unknown>;
+  readonly integrity: Integrity;
+  readonly targets: Pick<TargetStore, "openRemotes">;
+  readonly dataDir: string;
+  readonly createPace: (signal: AbortSignal) => CheckWatch["pace"];
+  readonly timers: Timers;
+  readonly log: Log;
+}
+
+interface Failure {
+  readonly message: string;
+  readonly retries: number;
+  retryMs: number;
+}
+
+/** The part of a key that names its file in `.damaged`. File names are limited to 255 bytes. */
+const ASIDE_NAME_LENGTH_MAX = 200;
+
+export class Repair {
+  readonly #options: RepairOptions;
+  readonly #failures = new WeakMap<DamagedObject, Failure>();
+  /** The position of the round-robin search for entries whose objects no longer exist. */
+  #cursor = 0;
+  #repairedCount = 0;
+
+  constructor(options: RepairOptions) {
+    this.#options = options;
+  }
+
+  async run({ signal }: Pass): Promise<void> {
+    const { integrity, createPace, timers } = this.#options;
+    const pace = createPace(signal);
+    integrity.damaged.refresh();
+    if (await integrity.traceLostBlocks?.(pace)) this.retryNow();
+    await this.#forgetReplaced();
+    for (const entry of [...integrity.damaged.list()]) {
+      const failure = this.#failures.get(entry);
+      if (failure !== undefined && timers.elapsed() < failure.retryMs) continue;
+      await this.#repair(entry, signal).catch((error) => {
+        signal.throwIfAborted();
+        this.#noteFailure(entry, messageOf(error));
+      });
+      await pace(0);
+    }
+  }
+
+  /** Ends the backoff of all failed repairs. */
+  retryNow(): void {
+    for (const entry of this.#options.integrity.damaged.list()) {
+      const failure = this.#failures.get(entry);
+      if (failure !== undefined) failure.retryMs = -Infinity;
+    }
+  }
+
+  status(): Pick<ScrubStatus, "damaged" | "damagedCount" | "repairedCount"> {
+    const { damaged } = this.#options.integrity;
+    const shown = damaged.list().take(LIMITS.damagedObjectsShownMax).map((entry) => ({
+      bucket: entry.bucket,
+      key: entry.key,
+      versionId: entry.versionId ?? null,
+      found: new Date(entry.foundMs).toISOString(),
+      reason: entry.reason,
+      repairError: this.#failures.get(entry)?.message ?? null,
+    }));
+    return { damaged: [...shown], damagedCount: damaged.size, repairedCount: this.#repairedCount };
+  }
+
+  /** Returns the messages for the operator about the objects that are damaged now. */
+  listProblems(): string[] {
+    const { damaged } = this.#options.integrity;
+    damaged.refresh();
+    const named = [...damaged.list().take(LIMITS.damagedObjectsNamedMax)].map((entry) => {
+      const failure = this.#failures.get(entry)?.message;
+      const outlook = failure === undefined
+        ? "A repair is pending"
+        : `It cannot be repaired, because ${failure}. Upload it again from a backup, or delete it`;
+      return `${describeObject(entry)} is damaged: ${entry.reason}. ${outlook}`;
+    });
+    const others = damaged.size - named.length;
+    if (others === 0) return named;
+    const list = "The files .index/damaged-* in the data directory name them all";
+    return [...named, `${count(others, "more object is", "more objects are")} damaged. ${list}`];
+  }
+
+  async #forgetReplaced(): Promise<void> {
+    const { damaged } = this.#options.integrity;
+    if (this.#cursor >= damaged.size) this.#cursor = 0;
+    const batch = [...damaged.list().drop(this.#cursor).take(LIMITS.damagedObjectsNamedMax)];
+    this.#cursor += batch.length;
+    for (const entry of batch) {
+      // The repair of the entry reports a failed lookup.
+      if (await this.#find(entry).catch(() => true) === undefined) damaged.remove(entry);
+    }
+  }
+
+  /** Removes the entry, or throws the reason why the object is still damaged. */
+  async #repair(entry: DamagedObject, signal: AbortSignal): Promise<void> {
+    const { integrity, log } = this.#options;
+    integrity.uncache?.(entry);
+    const found = await this.#find(entry);
+    if (found === undefined) return integrity.damaged.remove(entry);
+    const usedPeer = await integrity.repairFromPeers?.(
+      found.info,
+      () => this.#createAsidePath(entry),
+    );
+    const object = await this.#find(entry) ?? found;
+    const peer = usedPeer ? "another node" : undefined;
+    const source = await this.#isIntact(object, signal)
+      ? peer
+      : await this.#repairFromCopy(object, signal);
+    integrity.damaged.remove(entry);
+    this.#repairedCount++;
+    const outcome = source === undefined ? "is intact again" : `was repaired from ${source}`;
+    log.notice(`${describeObject(entry)} was damaged and ${outcome}`);
+  }
+
+  async #isIntact(object: StoredObject<unknown>, signal: AbortSignal): Promise<boolean> {
+    const { store, createPace } = this.#options;
+    try {
+      await store.verifyStored(object, createPace(signal));
+      return true;
+    } catch (error) {
+      if (error instanceof S3Error || isUnreadable(error)) return false;
+      throw error;
+    }
+  }
+
+  /**
+   * Returns the address of the target whose copy had the recorded hash. Throws if there is none.
+   */
+  async #repairFromCopy(object: StoredObject<unknown>, signal: AbortSignal): Promise<string> {
+    const { store, integrity, targets } = this.#options;
+    const { info } = object;
+    const remotes = await targets.openRemotes(info);
+    if (remotes.length === 0) throw new Error("it has no replication target");
+    using cleanup = new DisposableStack();
+    for (const remote of remotes) cleanup.use(remote);
+    const abort = () => cleanup.dispose();
+    signal.addEventListener("abort", abort);
+    cleanup.defer(() => signal.removeEventListener("abort", abort));
+    await this.#requireRepairable(info);
+    const keepAside = () => integrity.keepAside(object, () => this.#createAsidePath(info));
+    const failures: string[] = [];
+    for (const remote of remotes) {
+      const name = `${remote.client.origin}/${remote.bucket}`;
+      try {
+        const insecure = info.meta.encryption && findTransportError(remote.client.origin);
+        if (insecure) throw insecure;
+        using opened = await openCopy(remote, info.key);
+        if (opened === undefined) throw new Error("it does not exist");
+        if (opened.size !== info.size) throw new Error("it does not have the recorded size");
+        await store.replaceBytes(info, opened.body, keepAside);
+        return name;
+      } catch (error) {
+        failures.push(`the copy at ${name} cannot be used (${messageOf(error)})`);
+      }
+    }
+    throw new Error(failures.join(", and "));
+  }
+
+  async #requireRepairable(info: ObjectInfo): Promise<void> {
+    const { bucket, key, meta: { encryption } } = info;
+    if (encryption !== undefined && encryption.kind !== "AES256") {
+      throw new Error("no hash of the plaintext is recorded for SSE-KMS and SSE-C objects");
+    }
+    const current = await this.#options.store.index.find({ bucket, key });
+    if (current?.kind !== "object" || identify(current.info) !== identify(info)) {
+      throw new Error("only the current version is read from a replication target");
+    }
+  }
+
+  /** Returns the damaged version, or undefined if it no longer exists. */
+  async #find(entry: DamagedObject): Promise<StoredObject<unknown> | undefined> {
+    const { bucket, key, versionId } = entry;
+    // An object that had no version id becomes the null version when versioning is enabled.
+    for (const target of [{ bucket, key }, { bucket, key, versionId: versionId ?? "null" }]) {
+      const found = await this.#options.store.index.find(target).catch((error) => {
+        if (!(error instanceof S3Error && error.code === "NoSuchBucket")) throw error;
+      });
+      if (found?.kind === "object" && identify(found.info) === identify(entry)) return found;
+    }
+    return undefined;
+  }
+
+  #noteFailure(entry: DamagedObject, message: string): void {
+    const { timers, log } = this.#options;
+    const last = this.#failures.get(entry);
+    const retries = last === undefined ? 0 : last.retries + 1;
+    const delayMs = backoffMs(retries, LIMITS.damageRetryMs, LIMITS.damageRetryMsMax);
+    this.#failures.set(entry, { message, retries, retryMs: timers.elapsed() + delayMs });
+    if (last?.message === message) return;
+    log.notice(`${describeObject(entry)} is damaged and cannot be repaired, because ${message}`);
+  }
+
+  #createAsidePath({ bucket, key }: Target): string {
+    const root = `${this.#options.dataDir}/.damaged`;
+    for (const folder of [root, `${root}/${bucket}`]) diskFiles.makeDirectory(folder);
+    const time = new Date(this.#options.timers.now()).toISOString().replaceAll(":", "");
+    const name = key.replace(/[^\w.-]/g, "_").slice(-ASIDE_NAME_LENGTH_MAX);
+    return `${root}/${bucket}/${time}-${name}`;
+  }
+}

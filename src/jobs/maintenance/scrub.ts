@@ -1,0 +1,160 @@
+/**
+ * The background job that periodically reads all stored data. It saves its position in
+ * `.index/scrub.json`, and resumes there after a restart.
+ */
+
+import type { Timers } from "../../base/async/timers.ts";
+import { LIMITS } from "../../base/limits.ts";
+import type { Log } from "../../base/log.ts";
+import { count } from "../../base/quantities.ts";
+import type { Pass } from "../scheduler.ts";
+import { type CheckPoint, type CheckProblem, type CheckWatch, reasonOf } from "./check.ts";
+import { CHECK_FORMAT, CheckStateFile } from "./check_state.ts";
+import type { Integrity, PassStatus, ScrubStatus } from "./integrity.ts";
+
+export interface ScrubOptions {
+  readonly integrity: Pick<Integrity, "check" | "damaged">;
+  readonly dataDir: string;
+  /** The time between the starts of two passes, or Infinity to run only on request. */
+  readonly intervalMs: number;
+  readonly createPace: (signal: AbortSignal) => CheckWatch["pace"];
+  readonly timers: Timers;
+  readonly log: Log;
+}
+
+interface PassState {
+  readonly startedMs: number;
+  bytes: number;
+  found: number;
+  /** The number of problems that no repair will address, and the first of them. */
+  unrepairable: number;
+  firstUnrepairable?: string;
+  point?: CheckPoint | undefined;
+  percent: number;
+}
+
+interface ScrubState {
+  readonly format: typeof CHECK_FORMAT;
+  running?: PassState | undefined;
+  last?: PassState & { readonly endedMs: number };
+}
+
+export class Scrub {
+  readonly #options: ScrubOptions;
+  readonly #file: CheckStateFile<ScrubState>;
+  readonly #state: ScrubState;
+  /** The creation time of the oldest bucket, from which the first pass is scheduled. */
+  #firstDataMs: number | undefined;
+  #savedMs = -Infinity;
+  #retryMs = -Infinity;
+
+  constructor(options: ScrubOptions) {
+    this.#options = options;
+    this.#file = new CheckStateFile(`${options.dataDir}/.index/scrub.json`);
+    this.#state = this.#file.find() ?? { format: CHECK_FORMAT };
+  }
+
+  /** Makes a pass due now. Returns false if one is already in progress. */
+  start(): boolean {
+    this.#retryMs = -Infinity;
+    if (this.#state.running !== undefined) return false;
+    const startedMs = this.#options.timers.now();
+    this.#state.running = { startedMs, bytes: 0, found: 0, unrepairable: 0, percent: 0 };
+    return true;
+  }
+
+  /** Starts or resumes a pass if one is due, and resolves when it has ended. */
+  async run({ signal, listBuckets, report }: Pass): Promise<void> {
+    const { integrity, timers } = this.#options;
+    if (timers.elapsed() < this.#retryMs) return;
+    this.#firstDataMs ??= (await listBuckets())
+      .reduce((first, { createdMs }) => Math.min(first, createdMs), timers.now());
+    if (timers.now() >= this.#dueMs) this.start();
+    const { running } = this.#state;
+    if (running === undefined) return;
+    try {
+      await integrity.check(this.#watch(running, signal, report), running.point);
+      this.#state.last = { ...running, point: undefined, endedMs: timers.now() };
+      this.#state.running = undefined;
+    } catch (error) {
+      this.#retryMs = timers.elapsed() + LIMITS.scrubRetryMs;
+      throw error;
+    } finally {
+      this.#save(report);
+    }
+  }
+
+  status(): Pick<ScrubStatus, "running" | "lastPass" | "nextPass"> {
+    const { running, last } = this.#state;
+    const isScheduled = running === undefined && Number.isFinite(this.#dueMs);
+    return {
+      running: running ? { ...passStatus(running), percent: running.percent } : null,
+      lastPass: last ? { ...passStatus(last), ended: new Date(last.endedMs).toISOString() } : null,
+      nextPass: isScheduled ? new Date(this.#dueMs).toISOString() : null,
+    };
+  }
+
+  /** Returns a message for the operator about the problems that the repair job cannot address. */
+  listProblems(): string[] {
+    const { running, last } = this.#state;
+    const pass = running?.unrepairable ? running : last;
+    if (!pass?.unrepairable) return [];
+    const others = pass.unrepairable - 1;
+    return [
+      `the scrub found a problem with ${pass.firstUnrepairable}${
+        others > 0 ? ` (and ${count(others, "other problem")})` : ""
+      }. After you fix it, run zs3 scrub`,
+    ];
+  }
+
+  get #dueMs(): number {
+    const fromMs = this.#state.last?.startedMs ?? this.#firstDataMs ?? this.#options.timers.now();
+    return fromMs + this.#options.intervalMs;
+  }
+
+  #watch(pass: PassState, signal: AbortSignal, report: Pass["report"]): CheckWatch {
+    const { integrity: { damaged }, createPace, timers } = this.#options;
+    const pace = createPace(signal);
+    return {
+      progress: (done, total) => {
+        pass.percent = total > 0 ? Math.min(99, Math.floor(100 * done / total)) : 0;
+      },
+      problem: (problem, object) => {
+        if (object !== undefined) damaged.add(object, reasonOf(problem));
+        // The advice that `zs3 check` gives for damage does not apply, because a repair follows.
+        const what = object === undefined ? problem.what : reasonOf(problem);
+        this.#note(pass, { ...problem, what }, object !== undefined || problem.isTracked === true);
+      },
+      pace: (bytes) => {
+        pass.bytes += bytes;
+        return pace(bytes);
+      },
+      passed: (point) => {
+        pass.point = point;
+        if (timers.elapsed() - this.#savedMs >= LIMITS.checkSaveIntervalMs) this.#save(report);
+      },
+    };
+  }
+
+  #note(pass: PassState, { subject, what, isRepaired }: CheckProblem, isTracked: boolean): void {
+    pass.found++;
+    this.#options.log.notice(`scrub: ${subject}: ${what}${isRepaired ? " (repaired)" : ""}`);
+    if (isRepaired || isTracked) return;
+    pass.unrepairable++;
+    pass.firstUnrepairable ??= `${subject}: ${what}`;
+  }
+
+  /** Saves the state. A full or read-only disk does not stop the pass. */
+  #save(report: Pass["report"]): void {
+    this.#savedMs = this.#options.timers.elapsed();
+    try {
+      this.#file.save(this.#state);
+    } catch (error) {
+      report(`the position cannot be saved: ${error}`);
+    }
+  }
+}
+
+function passStatus({ startedMs, bytes, found }: PassState): PassStatus {
+  return { started: new Date(startedMs).toISOString(), bytes, found };
+}

@@ -1,0 +1,143 @@
+/**
+ * Reassembles an object's content from its shards. MinIO compresses a part, encrypts it, and cuts
+ * it into blocks. Each block is divided into data shards and extended with parity shards. A drive's
+ * part file holds one shard of every block, each preceded by its hash.
+ */
+
+import { concat } from "@std/bytes/concat";
+import { type HashCreator, HighwayHash } from "highwayhasher";
+import { decompressS2 } from "../../base/archive/s2_stream.ts";
+import { LIMITS } from "../../base/limits.ts";
+import { decryptPart } from "./dare.ts";
+import { reconstructShard } from "./reed_solomon.ts";
+import type { Shard, ShardedObject } from "./version_quorum.ts";
+import type { MinioPart } from "./xl_meta.ts";
+
+const HASH_BYTES = 32;
+/** The fixed HighwayHash key of all MinIO installations, from cmd/bitrot.go. */
+const HASH_KEY = Uint8Array.fromHex(
+  "4be734fa8e238acd263e83e6bb968552040f935da39f441497e09d1322de36a0",
+);
+
+interface ReadOptions {
+  /** Whether to verify the hashes even if there is no parity to repair the content with. */
+  readonly isProven?: boolean;
+  /** The object's key, if MinIO encrypted it. */
+  readonly objectKey?: Uint8Array | undefined;
+}
+
+/** Yields the content of a version. Throws if too few shards of some block are intact. */
+export async function* readObject(
+  version: ShardedObject,
+  { isProven = false, objectKey }: ReadOptions = {},
+): AsyncGenerator<Uint8Array<ArrayBuffer>> {
+  const { notes, parityShards } = version;
+  const hashes = isProven || parityShards > 0 ? await loadHashes() : undefined;
+  for (const part of version.parts) {
+    let bytes: AsyncIterable<Uint8Array> = readBlocks(version, part, hashes);
+    if (objectKey !== undefined) {
+      const number = notes.has("encrypted-multipart") ? part.number : undefined;
+      bytes = decryptPart(bytes, objectKey, number);
+    }
+    for await (const piece of notes.has("compression") ? decompressS2(bytes) : bytes) {
+      yield piece as Uint8Array<ArrayBuffer>;
+    }
+  }
+}
+
+/** Yields a file's content. */
+export async function* readFile(path: string): AsyncGenerator<Uint8Array> {
+  using file = await openRegularFile(path);
+  const buffer = new Uint8Array(LIMITS.readBufferBytes);
+  for (let count = await file.read(buffer); count !== null; count = await file.read(buffer)) {
+    yield buffer.slice(0, count);
+  }
+}
+
+let loadingHashes: Promise<HashCreator> | undefined;
+
+function loadHashes(): Promise<HashCreator> {
+  return loadingHashes ??= HighwayHash.loadModule();
+}
+
+/** Yields the stored bytes of a part. Parity is read only in place of a damaged or lost shard. */
+async function* readBlocks(
+  { shards, dataShards, blockBytes }: ShardedObject,
+  { number, storedSize }: MinioPart,
+  hashes: HashCreator | undefined,
+): AsyncGenerator<Uint8Array> {
+  using opened = new DisposableStack();
+  const readers = shards.map((shard) => opened.use(new ShardReader(shard, number, hashes)));
+  const stride = HASH_BYTES + Math.ceil(blockBytes / dataShards);
+  for (let block = 0; block * blockBytes < storedSize; block++) {
+    const length = Math.min(blockBytes, storedSize - block * blockBytes);
+    const intact = new Map<number, Uint8Array>();
+    let failure: unknown = new Error("too few of its drives are available");
+    for (const reader of readers) {
+      if (intact.size === dataShards) break;
+      try {
+        intact.set(reader.index, await reader.read(block * stride, Math.ceil(length / dataShards)));
+      } catch (error) {
+        failure = error;
+      }
+    }
+    if (intact.size < dataShards) throw failure;
+    const data = Array.from(
+      { length: dataShards },
+      (_, index) => intact.get(index) ?? reconstructShard(intact, index),
+    );
+    yield concat(data).subarray(0, length);
+  }
+}
+
+/** Reads one drive's shards of a part. The file is opened on first use. */
+class ShardReader implements Disposable {
+  readonly index: number;
+  readonly #path: string;
+  readonly #inline: Uint8Array | undefined;
+  readonly #hashes: HashCreator | undefined;
+  #file: Deno.FsFile | undefined;
+
+  constructor({ shardIndex, folder, inline }: Shard, part: number, hashes?: HashCreator) {
+    this.index = shardIndex;
+    this.#path = `${folder}/part.${part}`;
+    this.#inline = inline;
+    this.#hashes = hashes;
+  }
+
+  /** Returns the shard whose hash is at `offset`. Throws if it is unreadable or corrupt. */
+  async read(offset: number, length: number): Promise<Uint8Array> {
+    const stored = this.#inline?.subarray(offset, offset + HASH_BYTES + length) ??
+      await this.#readFile(offset, HASH_BYTES + length);
+    const shard = stored.subarray(HASH_BYTES);
+    const hash = this.#hashes?.create(HASH_KEY);
+    hash?.append(shard);
+    const isWrong = hash && hash.finalize256().toHex() !== stored.subarray(0, HASH_BYTES).toHex();
+    if (isWrong || shard.length < length) throw new Error("its content is corrupt");
+    return shard;
+  }
+
+  [Symbol.dispose](): void {
+    this.#file?.close();
+  }
+
+  async #readFile(offset: number, length: number): Promise<Uint8Array> {
+    this.#file ??= await openRegularFile(this.#path);
+    this.#file.seekSync(offset, Deno.SeekMode.Start);
+    const buffer = new Uint8Array(length);
+    let filled = 0;
+    while (filled < length) {
+      const count = await this.#file.read(buffer.subarray(filled));
+      if (count === null) break;
+      filled += count;
+    }
+    return buffer.subarray(0, filled);
+  }
+}
+
+/** Opens a file. Rejects symbolic links, which could point to any file on this machine. */
+async function openRegularFile(path: string): Promise<Deno.FsFile> {
+  const folder = await Deno.lstat(path.slice(0, path.lastIndexOf("/")));
+  if (folder.isSymlink || !(await Deno.lstat(path)).isFile) throw new Error("it isn't a file");
+  return await Deno.open(path);
+}

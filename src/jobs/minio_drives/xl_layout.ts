@@ -1,0 +1,120 @@
+/**
+ * Reads the "xl" format, in which each object is a directory on every drive of one erasure set. The
+ * directory holds an xl.meta and the drive's part files.
+ */
+
+import type { MasterKey } from "../../store/encryption/master_keys.ts";
+import type { Target } from "../../store/object_store.ts";
+import { type ErasureSet, isDeleted } from "./erasure_sets.ts";
+import { isEncrypted, unsealObject } from "./kms.ts";
+import type { FoundObject, Layout } from "./layout.ts";
+import { listNames, type OnSkipped, readBucketFolders, readEntries } from "./layout.ts";
+import { readObject } from "./object_bytes.ts";
+import { META, readVersions, type ShardedObject } from "./version_quorum.ts";
+
+/** The directory name suffix of a key that ends with a slash. */
+const FOLDER_KEY = "__XLDIR__";
+
+export function xlLayout(
+  sets: readonly ErasureSet[],
+  masterKeys: readonly MasterKey[] = [],
+): Layout {
+  return {
+    isVersioned: true,
+    buckets: async (onSkipped) => {
+      const lists = await Promise.all(sets.map((set) => bucketsOf(set, onSkipped)));
+      return new Map(lists.flat());
+    },
+    keys: (bucket, onSkipped) => keysOf(sets, bucket, onSkipped),
+    find: async (bucket, key) => {
+      const path = key.endsWith("/") ? `${key.slice(0, -1)}${FOLDER_KEY}` : key;
+      const versions = await readVersions(sets, `${bucket}/${path}`);
+      // Deno replaces the invalid bytes in a name, so that the directory appears to be missing.
+      if (versions.length === 0 && key.includes("\ufffd")) throw new Deno.errors.NotFound();
+      return versions.map((version) =>
+        version.kind === "marker" ? version : withBytes(version, { bucket, key }, masterKeys)
+      );
+    },
+    listSystem: async (path) => {
+      const folders = sets.flatMap(({ drives }) => drives.map((at) => `${at}/.minio.sys/${path}`));
+      return [...new Set((await Promise.all(folders.map(listNames))).flat())].sort();
+    },
+    findSystem: async (path) => {
+      const [version] = await readVersions(sets, `.minio.sys/${path}`);
+      if (version?.kind !== "object") return undefined;
+      return await new Response(ReadableStream.from(readObject(version))).bytes();
+    },
+  };
+}
+
+async function bucketsOf(set: ErasureSet, onSkipped: OnSkipped): Promise<[string, number][]> {
+  const lists = await Promise.all(set.drives.map((drive) => readBucketFolders(drive, onSkipped)));
+  const absentCount = (name: string) => lists.filter((list) => !list.has(name)).length;
+  return lists.flatMap((list) => [...list]).filter(([name]) => !isDeleted(set, absentCount(name)));
+}
+
+async function* keysOf(
+  sets: readonly ErasureSet[],
+  bucket: string,
+  onSkipped: OnSkipped,
+): AsyncGenerator<string> {
+  const seen = new Set<string>();
+  for (const { size, drives } of sets) {
+    // Every object is on a majority of its set, so it is found unless most drives fail to list it.
+    const failures = new Map<string, number>();
+    const onFailure: OnSkipped = (path, reason) => {
+      const failed = (failures.get(path) ?? size - drives.length) + 1;
+      failures.set(path, failed);
+      if (2 * failed > size) onSkipped(path, reason);
+    };
+    for (const drive of drives) {
+      for await (const key of walk(`${drive}/${bucket}`, "", onFailure)) {
+        if (!seen.has(key)) yield key;
+        seen.add(key);
+      }
+    }
+  }
+}
+
+function withBytes(
+  version: ShardedObject,
+  target: Target,
+  masterKeys: readonly MasterKey[],
+): FoundObject {
+  const readers = (objectKey?: Uint8Array) => ({
+    read: () => readObject(version, { objectKey }),
+    readProven: () => readObject(version, { objectKey, isProven: true }),
+  });
+  const found = { ...version, obstacle: findObstacle(version), ...readers() };
+  if (!isEncrypted(version)) return found;
+  try {
+    const { objectKey, ...unsealed } = unsealObject(version, target, masterKeys);
+    return { ...found, ...unsealed, ...readers(objectKey) };
+  } catch (error) {
+    return { ...found, checksums: undefined, obstacle: (error as Error).message };
+  }
+}
+
+function findObstacle({ notes, shards, dataShards, parts }: ShardedObject): string | undefined {
+  if (notes.get("transition-status") === "complete") return "MinIO has moved it to a remote tier";
+  if (shards.length >= dataShards || parts.every(({ storedSize }) => storedSize === 0)) return;
+  return `only ${shards.length} of the ${dataShards} drives that it needs have it`;
+}
+
+async function* walk(
+  root: string,
+  path: string,
+  onSkipped: OnSkipped,
+): AsyncGenerator<string> {
+  const folders: string[] = [];
+  const entries = await readEntries(root, path, onSkipped) ?? [];
+  const hasFile = (wanted: string) => entries.some(({ name, isFile }) => isFile && name === wanted);
+  if (hasFile("xl.json") && !hasFile(META)) onSkipped(path, "a MinIO from before 2021 wrote it");
+  for (const { name, isDirectory, isFile } of entries) {
+    if (isDirectory) folders.push(name);
+    if (!isFile || name !== META || path === "") continue;
+    const key = path.slice(0, -1);
+    yield key.endsWith(FOLDER_KEY) ? `${key.slice(0, -FOLDER_KEY.length)}/` : key;
+  }
+  for (const folder of folders) yield* walk(root, `${path}${folder}/`, onSkipped);
+}

@@ -1,0 +1,204 @@
+/**
+ * Makes one key on a target match its current state in the store. Both operations are idempotent.
+ *
+ * An older write never overwrites a newer one, because the target is read before the source, and
+ * the upload is conditional on what was read. Some servers ignore conditions, so the caller must
+ * also serialize the operations on each key.
+ */
+
+import { S3Error } from "../../base/errors.ts";
+import { LIMITS } from "../../base/limits.ts";
+import { findObject } from "../../store/find_object.ts";
+import type { ObjectInfo, Target, VersionTarget } from "../../store/object_store.ts";
+import { findChange, findNewRetention, type Updatable } from "./find_change.ts";
+import { findMarker, originalOf, originOf } from "./marker.ts";
+import { BYPASS_HEADER, LOCK_PERMISSION } from "./permissions.ts";
+import { findTransportError } from "./private_transport.ts";
+import type { RemoteBucket } from "./remote_bucket.ts";
+import { RemoteError, unlessStatus } from "./remote_error.ts";
+import { activeLock, type RemoteObject } from "./remote_object.ts";
+import { textElement } from "./response_xml.ts";
+import { isBuffered, readSource, sourceChanged, type SourceStore } from "./source_bytes.ts";
+import { uploadObject } from "./upload_object.ts";
+
+export interface CopyResult {
+  /**
+   * - "updated": only the tags or the lock were sent.
+   * - "newer": the target has a newer object from another writer, which was left in place.
+   * - "replica": the object came from this target.
+   * - "gone": the source has no current object.
+   */
+  readonly outcome: "copied" | "updated" | "unchanged" | "newer" | "replica" | "gone";
+  /** The number of object bytes that were sent. */
+  readonly bytes: number;
+}
+
+/**
+ * Copies the current version of a key. `isMissing` states that a listing has just shown the key to
+ * be absent from the target. Throws RemoteError and the errors of the store.
+ */
+export async function copyObject(
+  store: SourceStore,
+  { bucket, key }: Target,
+  remote: RemoteBucket,
+  { isMissing = false }: { readonly isMissing?: boolean } = {},
+): Promise<CopyResult> {
+  for (let attempt = 1;; attempt++) {
+    try {
+      const hint = attempt > 1 ? "present" : isMissing ? "missing" : "unknown";
+      return await attemptCopy(store, { bucket, key, isBackground: true }, remote, hint);
+    } catch (error) {
+      if (error instanceof S3Error && error.code === "NoSuchKey") return result("gone");
+      if (!isConflict(error)) throw error;
+      if (error.status === 412) remote.conditions = "enforced";
+      if (attempt < LIMITS.remoteConflictAttemptsMax) continue;
+      const message = "the object keeps changing during the copy";
+      throw new RemoteError("Conflict", message, { isRetryable: true, cause: error });
+    }
+  }
+}
+
+/**
+ * Deletes the copy of a key that has no current version in the store. An object that replication
+ * did not write is "kept", and so is one whose origin `isOthers`. Throws RemoteError and the errors
+ * of the store.
+ */
+export async function deleteCopy(
+  store: SourceStore,
+  { bucket, key }: Target,
+  remote: RemoteBucket,
+  isOthers: (origin: string) => Promise<boolean> = () => Promise.resolve(false),
+): Promise<"deleted" | "absent" | "kept"> {
+  const { origin } = await remote.features();
+  const copy = await remote.head(key);
+  if (copy === undefined) {
+    // A response to HEAD does not tell a missing key from a missing bucket.
+    await remote.ping();
+    return "absent";
+  }
+  if (copy.marker === undefined || await isOthers(copy.marker.origin)) return "kept";
+  if (await findObject(store, { bucket, key, isBackground: true })) return "kept";
+  const headers = origin === undefined ? {} : { "if-match": `"${copy.etag}"` };
+  const response = await unlessStatus(
+    [404, 412],
+    remote.call(key, { method: "DELETE", headers }),
+  );
+  return response === undefined ? "kept" : "deleted";
+}
+
+/** Returns the permanent error that forbids copying the object to this target, if there is one. */
+export async function findObstacle(
+  { meta: { encryption, lock } }: ObjectInfo,
+  remote: RemoteBucket,
+): Promise<RemoteError | undefined> {
+  const { retention, isHeld } = activeLock(lock);
+  if ((retention !== undefined || isHeld) && (await remote.features()).isLockDenied) {
+    const message = `the object is locked, and the target's credentials lack ${LOCK_PERMISSION}`;
+    return new RemoteError("LockDenied", message);
+  }
+  if (encryption === undefined) return undefined;
+  if (encryption.kind === "customer") {
+    const message = "the object is encrypted with SSE-C, and the server does not have its key";
+    return new RemoteError("CustomerKey", message);
+  }
+  const insecure = findTransportError(remote.client.origin);
+  if (insecure !== undefined) return insecure;
+  if (await remote.hasEncryption()) return undefined;
+  const message = "the object is encrypted, and the target does not support SSE-S3";
+  return new RemoteError("EncryptionUnsupported", message);
+}
+
+/** Returns whether the object is a replica whose original write was made on this target. */
+export async function cameFrom(remote: RemoteBucket, info: ObjectInfo): Promise<boolean> {
+  const marker = findMarker(info);
+  return marker !== undefined && marker.origin === (await remote.features()).origin;
+}
+
+/** Returns the identity of a local bucket in markers. Throws NoSuchBucket. */
+export async function findOrigin(store: SourceStore, bucket: string): Promise<string> {
+  const info = await store.findBucket(bucket);
+  if (info === undefined) throw new S3Error("NoSuchBucket");
+  return originOf(info);
+}
+
+async function attemptCopy(
+  store: SourceStore,
+  target: VersionTarget,
+  remote: RemoteBucket,
+  hint: "missing" | "present" | "unknown",
+): Promise<CopyResult> {
+  const features = await remote.features();
+  const origin = await findOrigin(store, target.bucket);
+  const first = await store.head(target);
+  if (await cameFrom(remote, first)) return result("replica");
+  const obstacle = await findObstacle(first, remote);
+  if (obstacle !== undefined) throw obstacle;
+  using _stream = isBuffered(first) ? undefined : await remote.streams.acquire(1, remote.signal);
+  // Most small objects are new, so a conditional PUT without a HEAD halves the requests.
+  const isEnforced = remote.conditions === "enforced" || features.origin !== undefined;
+  const skipsHead = first.size <= LIMITS.remoteOptimisticBytesMax &&
+    (hint === "missing" || (hint === "unknown" && isEnforced));
+  const copy = skipsHead ? undefined : await remote.head(target.key);
+  using object = await store.open(target).catch((error) => {
+    // A concurrent write has replaced the object with one that needs an SSE-C key.
+    throw error instanceof S3Error && error.code === "InvalidRequest" ? sourceChanged() : error;
+  });
+  const { info } = object;
+  const isAsChecked = info.meta.encryption?.kind === first.meta.encryption?.kind &&
+    findMarker(info)?.origin === findMarker(first)?.origin;
+  if (!isAsChecked) throw sourceChanged();
+  if (copy !== undefined) {
+    const change = await findChange(info, origin, copy, remote);
+    if (change === undefined) return result("unchanged");
+    if (change.kind === "newer") return result("newer");
+    if (change.kind === "update") {
+      for (const part of change.parts) await update(remote, info, copy, part);
+      return result("updated");
+    }
+  }
+  const bytes = await readSource(store, object, remote.signal);
+  const marker = originalOf(info, origin);
+  await uploadObject(remote, { info, bytes, marker, replaces: copy?.etag });
+  return { outcome: "copied", bytes: info.size };
+}
+
+async function update(
+  remote: RemoteBucket,
+  info: ObjectInfo,
+  copy: RemoteObject,
+  part: Updatable,
+): Promise<void> {
+  const { tags, lock } = info.meta;
+  const retention = findNewRetention(lock, copy);
+  const put = (resource: string, body: string, headers = {}) =>
+    remote.call(info.key, { method: "PUT", query: { [resource]: "" }, headers, body });
+  if (part === "tags") {
+    const list = Object.entries(tags)
+      .map(([key, value]) => `<Tag>${textElement("Key", key)}${textElement("Value", value)}</Tag>`);
+    if (list.length === 0) {
+      await remote.call(info.key, { method: "DELETE", query: { tagging: "" } });
+    } else await put("tagging", `<Tagging><TagSet>${list.join("")}</TagSet></Tagging>`);
+  } else if (part === "legal hold") {
+    await put(
+      "legal-hold",
+      `<LegalHold>${textElement("Status", lock?.isHeld ? "ON" : "OFF")}</LegalHold>`,
+    );
+  } else if (retention !== undefined) {
+    const until = textElement("RetainUntilDate", new Date(retention.untilMs).toISOString());
+    const body = `<Retention>${textElement("Mode", retention.mode)}${until}</Retention>`;
+    // MinIO requires the bypass for any change of the mode, even to the stricter one.
+    const { mode = retention.mode } = activeLock(copy.meta.lock).retention ?? {};
+    await put("retention", body, mode === retention.mode ? {} : { [BYPASS_HEADER]: "true" });
+  }
+}
+
+/** Returns whether either side changed between the reads and the write of one attempt. */
+function isConflict(error: unknown): error is RemoteError {
+  return error instanceof RemoteError &&
+    (error.status === 412 ||
+      ["ConditionalRequestConflict", "NoSuchKey", "SourceChanged"].includes(error.code));
+}
+
+function result(outcome: CopyResult["outcome"]): CopyResult {
+  return { outcome, bytes: 0 };
+}

@@ -1,0 +1,72 @@
+/**
+ * Finds out what another server supports. Some servers ignore the headers of a feature that they
+ * lack, so a successful write proves nothing.
+ */
+
+import type { Target } from "../../store/object_store.ts";
+import { ORIGIN_HEADER, REPLICATION_HEADER } from "./marker.ts";
+import { RemoteError, unlessStatus } from "./remote_error.ts";
+import { ENCRYPTION_HEADER } from "./remote_object.ts";
+import { findRoot, textOf } from "./response_xml.ts";
+import type { S3Client } from "./s3_client.ts";
+
+export interface Features {
+  readonly hasTags: boolean;
+  readonly hasLock: boolean;
+  /** Whether the credentials may not read the lock configuration, so `hasLock` is unknown. */
+  readonly isLockDenied: boolean;
+  /** The bucket's identity in markers, if the server is zs3. */
+  readonly origin: string | undefined;
+}
+
+/** A key that is never written. */
+const PROBE_KEY = "zs3-replication-probe";
+const UNSUPPORTED = [400, 405, 501];
+
+/** Probes with read-only requests. `root.key` is the prefix that the credentials may use. */
+export async function probeFeatures(client: S3Client, root: Target): Promise<Features> {
+  const { bucket } = root;
+  const headers = { [REPLICATION_HEADER]: "1" };
+  const head = await unlessStatus([403], client.call({ method: "HEAD", bucket, headers }));
+  const lockRequest = client.call({ method: "GET", bucket, query: { "object-lock": "" } });
+  const lockXml = await unlessStatus(
+    [403],
+    unlessStatus([404, ...UNSUPPORTED], lockRequest).then((response) => response?.text ?? ""),
+  );
+  const key = root.key + PROBE_KEY;
+  const tagging = client.call({ method: "GET", bucket, key, query: { tagging: "" } });
+  return {
+    hasTags: await unlessStatus(UNSUPPORTED, unlessStatus([403, 404], tagging).then(() => true)) ??
+      false,
+    hasLock: textOf(findRoot(lockXml ?? ""), "ObjectLockEnabled") === "Enabled",
+    isLockDenied: lockXml === undefined,
+    origin: head?.headers[ORIGIN_HEADER],
+  };
+}
+
+/**
+ * Returns whether the server confirms SSE-S3 for a multipart upload, which is then aborted. Throws
+ * if the bucket is not writable.
+ */
+export async function probeEncryption(client: S3Client, root: Target): Promise<boolean> {
+  const target = { bucket: root.bucket, key: root.key + PROBE_KEY };
+  const begin = (headers: Record<string, string>) =>
+    client.call({ method: "POST", ...target, query: { uploads: "" }, headers });
+  const { headers, text } =
+    await unlessStatus([403, ...UNSUPPORTED], begin({ [ENCRYPTION_HEADER]: "AES256" })) ??
+      await begin({});
+  const uploadId = textOf(findRoot(text), "UploadId");
+  if (!uploadId) {
+    const message = `${client.origin} did not start a multipart upload: check the URL`;
+    throw new RemoteError("NotS3", message, { isRetryable: true });
+  }
+  try {
+    // MinIO confirms the encryption only for a part.
+    const query = { partNumber: "1", uploadId };
+    const part = await client.call({ method: "PUT", ...target, query, body: "probe" });
+    return (headers[ENCRYPTION_HEADER] ?? part.headers[ENCRYPTION_HEADER]) !== undefined;
+  } finally {
+    const abort = client.call({ method: "DELETE", ...target, query: { uploadId } });
+    await unlessStatus([403, 404], abort);
+  }
+}

@@ -1,0 +1,34 @@
+/** Reads an object back from another server. */
+
+import type { Body } from "../../store/object_store.ts";
+import { DESCRIBE_HEADERS, type RemoteBucket } from "./remote_bucket.ts";
+import { unlessStatus } from "./remote_error.ts";
+import { parseRemoteObject } from "./remote_object.ts";
+
+export interface OpenCopy extends Disposable {
+  readonly size: number;
+  /** The source's ETag at the time of the copy, or the server's ETag if there is no marker. */
+  readonly etag: string;
+  /** The plaintext, which the caller must verify. It throws RemoteError if it is cut short. */
+  readonly body: Body;
+}
+
+/** Opens an object, or returns undefined if it does not exist. Throws RemoteError. */
+export async function openCopy(
+  remote: RemoteBucket,
+  key: string,
+): Promise<OpenCopy | undefined> {
+  const target = remote.locate(key);
+  // Without this header, a proxy could compress or decompress the body.
+  const headers = { ...DESCRIBE_HEADERS, "accept-encoding": "identity" };
+  const request = remote.client.open({ method: "GET", ...target, headers });
+  const response = await unlessStatus([404], request);
+  if (response === undefined) return undefined;
+  const object = parseRemoteObject(target, response.headers);
+  return {
+    size: object.size,
+    etag: object.marker?.etag ?? object.etag,
+    body: response.body,
+    [Symbol.dispose]: () => response[Symbol.dispose](),
+  };
+}

@@ -1,0 +1,144 @@
+/** Converts between an object's metadata and the headers of another S3 server. */
+
+import { CHECKSUM_ALGORITHMS, checksumHeaderName } from "../../base/hashes/checksum.ts";
+import { decodeWord, encodeWord } from "../../base/http/encoded_words.ts";
+import { isHeaderName, isHeaderValue } from "../../base/http/header_text.ts";
+import type { Checksum, ObjectLock, ObjectMeta, Target } from "../../store/object_store.ts";
+import { findMarker, type Marker, MODIFIED_HEADER, withoutMarker } from "./marker.ts";
+import type { ResponseHeaders } from "./s3_client.ts";
+
+/** An object on another server, as the response to a HEAD or GET describes it. */
+export interface RemoteObject {
+  readonly size: number;
+  readonly etag: string;
+  /** Whether the ETag is not derived from the MD5, as with SSE-KMS. */
+  readonly hasOpaqueEtag: boolean;
+  readonly modifiedMs: number;
+  /** The metadata, without the marker. */
+  readonly meta: Pick<ObjectMeta, "headers" | "user" | "lock" | "checksum">;
+  readonly hasTags: boolean;
+  readonly isEncrypted: boolean;
+  readonly marker: Marker | undefined;
+}
+
+export const USER_PREFIX = "x-amz-meta-";
+export const ENCRYPTION_HEADER = "x-amz-server-side-encryption";
+
+/** The stored headers that every server returns as it received them. */
+export const VERBATIM_HEADERS = [
+  "content-type",
+  "content-encoding",
+  "content-disposition",
+  "content-language",
+  "cache-control",
+];
+/** The storage class is not copied, because each server has its own classes. */
+const COPIED_HEADERS = [...VERBATIM_HEADERS, "expires", "x-amz-website-redirect-location"];
+
+/** Parses the response for the object at `target`, which names the remote bucket and key. */
+export function parseRemoteObject(target: Target, headers: ResponseHeaders): RemoteObject {
+  const size = Number(headers["content-length"]);
+  const etag = unquote(headers.etag);
+  const user = Object.fromEntries(
+    Object.entries(headers).filter(([name]) => name.startsWith(USER_PREFIX))
+      .map(([name, value = ""]) => [name.slice(USER_PREFIX.length), decodeWord(value)]),
+  );
+  const hasOpaqueEtag = headers[ENCRYPTION_HEADER]?.startsWith("aws:kms") === true ||
+    !/^[0-9a-f]{32}(?:-\d+)?$/.test(etag);
+  const lock = findLock(headers);
+  const marker = findMarker({ ...target, size, etag, meta: { user } }, hasOpaqueEtag);
+  const checksum = findChecksum(headers, marker);
+  return {
+    size,
+    etag,
+    hasOpaqueEtag,
+    modifiedMs: Number(headers[MODIFIED_HEADER] ?? Date.parse(headers["last-modified"] ?? "")),
+    meta: {
+      headers: copiedHeaders(headers),
+      user: withoutMarker(user),
+      ...(lock && { lock }),
+      ...(checksum && { checksum }),
+    },
+    hasTags: Number(headers["x-amz-tagging-count"] ?? 0) > 0,
+    isEncrypted: headers[ENCRYPTION_HEADER] !== undefined,
+    marker,
+  };
+}
+
+export function unquote(etag = ""): string {
+  return etag.replace(/^(?:W\/)?"|"$/g, "");
+}
+
+/**
+ * Returns the stored headers and user metadata to send. As in a response to GetObject, entries that
+ * are not valid headers are omitted.
+ */
+export function metadataHeaders(
+  meta: Pick<ObjectMeta, "headers" | "user">,
+): Record<string, string> {
+  const headers = copiedHeaders(meta.headers);
+  for (const [name, value] of Object.entries(withoutMarker(meta.user))) {
+    const header = USER_PREFIX + name;
+    if (isHeaderName(header) && isHeaderValue(value)) headers[header] = encodeWord(value);
+  }
+  return headers;
+}
+
+/** Percent-encodes the bytes of a header value that are outside ASCII. */
+export function escapeNonAscii(value = ""): string {
+  return value.replace(
+    /[\x80-\xff]/g,
+    (byte) => `%${byte.charCodeAt(0).toString(16).toUpperCase()}`,
+  );
+}
+
+/** Returns the part of a lock that still protects the object. S3 refuses a date in the past. */
+export function activeLock({ retention, isHeld }: ObjectLock = {}): ObjectLock {
+  const isRetained = retention !== undefined && retention.untilMs > Date.now();
+  return { ...(isRetained && { retention }), ...(isHeld && { isHeld }) };
+}
+
+export function lockHeaders({ retention, isHeld }: ObjectLock): Record<string, string> {
+  return {
+    ...(retention && {
+      "x-amz-object-lock-mode": retention.mode,
+      "x-amz-object-lock-retain-until-date": new Date(retention.untilMs).toISOString(),
+    }),
+    ...(isHeld && { "x-amz-object-lock-legal-hold": "ON" }),
+  };
+}
+
+function copiedHeaders(headers: ResponseHeaders): Record<string, string> {
+  const copied: Record<string, string> = {};
+  for (const name of COPIED_HEADERS) {
+    const value = headers[name];
+    if (value && isHeaderValue(value)) copied[name] = value;
+  }
+  return copied;
+}
+
+function findLock(headers: ResponseHeaders): ObjectLock | undefined {
+  const mode = headers["x-amz-object-lock-mode"];
+  const untilMs = Date.parse(headers["x-amz-object-lock-retain-until-date"] ?? "");
+  const hold = headers["x-amz-object-lock-legal-hold"];
+  const isRetained = (mode === "GOVERNANCE" || mode === "COMPLIANCE") && !Number.isNaN(untilMs);
+  if (!isRetained && !hold) return undefined;
+  return {
+    ...(isRetained && { retention: { mode, untilMs } }),
+    ...(hold && { isHeld: hold === "ON" }),
+  };
+}
+
+/** Omits a checksum of unknown type, because clients reject an object whose checksum is wrong. */
+function findChecksum(headers: ResponseHeaders, marker: Marker | undefined): Checksum | undefined {
+  const algorithm = CHECKSUM_ALGORITHMS.find((name) => checksumHeaderName(name) in headers);
+  if (algorithm === undefined) return undefined;
+  const [digest = "", suffix] = headers[checksumHeaderName(algorithm)]?.split("-") ?? [];
+  const partCount = suffix ?? unquote(headers.etag).split("-")[1];
+  const stated = suffix === undefined ? headers["x-amz-checksum-type"] : "COMPOSITE";
+  if (partCount !== undefined && stated === undefined && marker === undefined) return undefined;
+  const isComposite = stated === undefined ? marker?.isComposite : stated === "COMPOSITE";
+  return isComposite && partCount !== undefined
+    ? { algorithm, value: `${digest}-${partCount}`, type: "COMPOSITE" }
+    : { algorithm, value: digest, type: "FULL_OBJECT" };
+}

@@ -1,0 +1,166 @@
+/**
+ * Reads a local object for an upload. The whole object is verified against its recorded ETag before
+ * any byte is sent, so damage is never replicated. A large object is then read a second time, and
+ * the target checks each part against the MD5 from the first pass.
+ */
+
+import { createHash, hash } from "node:crypto";
+import { isChecksumTypeAllowed, openDigest } from "../../base/hashes/checksum.ts";
+import { LIMITS } from "../../base/limits.ts";
+import { EtagHash, isContentHash } from "../../store/etag_hash.ts";
+import type {
+  Body,
+  Checksum,
+  ObjectInfo,
+  ObjectStore,
+  OpenObject,
+} from "../../store/object_store.ts";
+import { multipartEtag } from "../../store/rules/multipart.ts";
+import { RemoteError } from "./remote_error.ts";
+
+export type SourceStore = Pick<ObjectStore, "findBucket" | "findParts" | "head" | "list" | "open">;
+
+export interface SourcePart {
+  readonly body: Uint8Array | { readonly size: number; open(): Body };
+  /** The MD5, in base64. */
+  readonly md5: string;
+  /** The part's checksum in the object's algorithm, if the object has a checksum. */
+  readonly checksum: string | undefined;
+}
+
+export interface SourceBytes {
+  readonly isMultipart: boolean;
+  readonly parts: readonly SourcePart[];
+}
+
+/** Returns whether the object is held in memory during its upload. */
+export function isBuffered({ size, partCount }: ObjectInfo): boolean {
+  return size <= LIMITS.remoteBufferedBytesMax && partCount === undefined;
+}
+
+/**
+ * Verifies the object and divides it into parts. A multipart object keeps its parts, and with them
+ * its ETag and composite checksum. Throws RemoteError with the code SourceDamaged.
+ */
+export async function readSource(
+  store: SourceStore,
+  object: OpenObject,
+  signal: AbortSignal,
+): Promise<SourceBytes> {
+  const { info } = object;
+  if (isBuffered(info)) return await readBuffered(object);
+  const target = { bucket: info.bucket, key: info.key, isBackground: true };
+  const stored = info.partCount === undefined ? undefined : await store.findParts(target);
+  if (stored !== undefined || info.partCount !== undefined) {
+    requireUnchanged(info, await store.head(target));
+  }
+  const sizes = stored?.map(({ size }) => size) ?? splitSizes(info);
+  const isSplit = stored === undefined && sizes.length > 1;
+  const whole = isSplit && isVerifiable(info) ? new EtagHash(undefined) : undefined;
+  const hashes = await hashParts(chunksOf(object.body()), sizes, info.meta.checksum, (chunk) => {
+    signal.throwIfAborted();
+    whole?.update(chunk);
+  });
+  if (hashes === undefined) throw damaged();
+  const digests = hashes.map(({ md5 }) => Uint8Array.fromBase64(md5).toHex());
+  const etag = stored === undefined ? whole?.digest() ?? digests[0] : multipartEtag(digests);
+  if (isVerifiable(info) && etag !== info.etag) throw damaged();
+  let end = 0;
+  const parts = hashes.map(({ size, ...hashes }) => {
+    const start = (end += size) - size;
+    return { ...hashes, body: { size, open: () => readRange(store, info, start, size) } };
+  });
+  return { isMultipart: stored !== undefined || isSplit, parts };
+}
+
+async function readBuffered(object: OpenObject): Promise<SourceBytes> {
+  const { etag, size, meta } = object.info;
+  const opened = object.body();
+  const body = opened instanceof Uint8Array ? opened : await new Response(opened).bytes();
+  const md5 = hash("md5", body, "buffer");
+  if (body.length !== size || (isVerifiable(object.info) && md5.toString("hex") !== etag)) {
+    throw damaged();
+  }
+  const part = { body, md5: md5.toString("base64"), checksum: meta.checksum?.value };
+  return { isMultipart: false, parts: [part] };
+}
+
+/**
+ * Returns whether the bytes must match the ETag. Decryption authenticates an encrypted object,
+ * whose ETag may come from another server and not be a hash.
+ */
+function isVerifiable({ etag, partCount, meta }: ObjectInfo): boolean {
+  return meta.encryption === undefined && isContentHash(etag, partCount);
+}
+
+/** Returns the part sizes for an object that was stored with a single PUT. */
+function splitSizes({ size, meta: { checksum } }: ObjectInfo): number[] {
+  // Only a CRC of the whole object survives a multipart upload.
+  const needsOnePart = checksum !== undefined && size <= LIMITS.remotePutBytesMax &&
+    !isChecksumTypeAllowed(checksum.algorithm, "FULL_OBJECT");
+  if (needsOnePart || size <= LIMITS.remotePartBytes) return [size];
+  const partSize = Math.max(LIMITS.remotePartBytes, Math.ceil(size / LIMITS.partNumberMax));
+  const length = Math.ceil(size / partSize);
+  return Array.from({ length }, (_, index) => Math.min(partSize, size - index * partSize));
+}
+
+/** Returns undefined if the body's length is not the sum of `sizes`. */
+async function hashParts(
+  body: Body,
+  sizes: readonly number[],
+  checksum: Checksum | undefined,
+  onChunk: (chunk: Uint8Array) => void,
+) {
+  const chunks = body[Symbol.asyncIterator]();
+  try {
+    const hashes = [];
+    let rest: Uint8Array = new Uint8Array();
+    for (const size of sizes) {
+      const md5 = createHash("md5");
+      const digest = checksum && openDigest(checksum.algorithm);
+      for (let left = size; left > 0;) {
+        if (rest.length === 0) {
+          const next = await chunks.next();
+          if (next.done) return undefined;
+          onChunk(rest = next.value);
+        }
+        const piece = rest.subarray(0, left);
+        md5.update(piece);
+        digest?.update(piece);
+        left -= piece.length;
+        rest = rest.subarray(piece.length);
+      }
+      hashes.push({ size, md5: md5.digest("base64"), checksum: digest?.base64() });
+    }
+    return rest.length === 0 && (await chunks.next()).done ? hashes : undefined;
+  } finally {
+    await chunks.return?.();
+  }
+}
+
+async function* readRange(store: SourceStore, info: ObjectInfo, start: number, size: number): Body {
+  if (size === 0) return;
+  using object = await store.open({ bucket: info.bucket, key: info.key, isBackground: true });
+  requireUnchanged(info, object.info);
+  yield* chunksOf(object.body({ start, end: start + size - 1 }));
+}
+
+async function* chunksOf(body: ReturnType<OpenObject["body"]>): Body {
+  if (body instanceof Uint8Array) yield body;
+  else yield* body;
+}
+
+function requireUnchanged(old: ObjectInfo, { etag, size }: ObjectInfo): void {
+  if (etag !== old.etag || size !== old.size) throw sourceChanged();
+}
+
+export function sourceChanged(): RemoteError {
+  return new RemoteError("SourceChanged", "the object changed during the copy", {
+    isRetryable: true,
+  });
+}
+
+function damaged(): RemoteError {
+  const message = "the object's bytes do not match its recorded hash, so it was not copied";
+  return new RemoteError("SourceDamaged", message);
+}

@@ -1,0 +1,197 @@
+/**
+ * Brings single keys up to date on one target, and decides what a failure means. An outage of
+ * either side pauses all work. A failure of one object is recorded and retried with backoff.
+ */
+
+import { backoffMs } from "../../base/async/backoff.ts";
+import { eachLimited } from "../../base/async/concurrency.ts";
+import { KeyedQueue } from "../../base/async/keyed_queue.ts";
+import { sleep, type Timers } from "../../base/async/timers.ts";
+import { messageOf } from "../../base/errors.ts";
+import { LIMITS } from "../../base/limits.ts";
+import type { Log } from "../../base/log.ts";
+import { DamagedBytes } from "../../store/encryption/decrypt_range.ts";
+import { copyObject, deleteCopy, findOrigin } from "../remote/copy_object.ts";
+import { originOf } from "../remote/marker.ts";
+import type { RemoteBucket } from "../remote/remote_bucket.ts";
+import { RemoteError } from "../remote/remote_error.ts";
+import type { Store } from "../../store/store.ts";
+import type { Progress } from "./progress.ts";
+import type { ChangeKind } from "../../store/rules/replication_queue.ts";
+import {
+  findRule,
+  type ReplicationTarget,
+  targetsOf,
+} from "../../store/rules/replication_targets.ts";
+
+/** The state that the components of one `Replicator` share. */
+export interface TargetContext {
+  readonly store: Store<unknown>;
+  readonly bucket: string;
+  readonly target: ReplicationTarget;
+  readonly remote: RemoteBucket;
+  readonly progress: Progress;
+  readonly timers: Timers;
+  readonly log: Log;
+  readonly signal: AbortSignal;
+}
+
+export interface DirtyKey {
+  readonly key: string;
+  readonly kind: ChangeKind;
+  /** Whether a comparison has just shown that the target does not have the key. */
+  readonly isMissing?: boolean;
+}
+
+const SUPERSEDED = "the target has another object that is not older, and it was left in place: " +
+  "upload the object again to replace that one, or restore it from the target";
+
+export class KeyCopier {
+  readonly #context: TargetContext;
+  /** Serializes the work on each key, so that an older state never lands after a newer one. */
+  readonly #keys = new KeyedQueue();
+  #probing: Promise<string | undefined> | undefined;
+  #pausing: Promise<void> | undefined;
+  /** The number of pauses since the last success, which determines the backoff. */
+  #pauses = 0;
+
+  constructor(context: TargetContext) {
+    this.#context = context;
+  }
+
+  /** Resolves when no outage is known. */
+  async ready(): Promise<void> {
+    await this.#pausing;
+  }
+
+  /**
+   * Makes the target match the key's current state, or records a failure in the progress. Returns
+   * false if it did neither, and the caller must try again. Never rejects.
+   */
+  sync(dirty: DirtyKey): Promise<boolean> {
+    const { progress, signal } = this.#context;
+    return this.#keys.run(dirty.key, async () => {
+      await this.#pausing;
+      if (signal.aborted) return false;
+      const failed = progress.failures.find(({ key }) => key === dirty.key);
+      // An update must not cancel a deletion that is still waiting for its retry.
+      const work = dirty.kind === "update" && failed?.kind === "delete" ? failed : dirty;
+      try {
+        await this.#transfer(work);
+        if (failed !== undefined) this.#forgetFailure(dirty.key);
+        this.#pauses = 0;
+        return true;
+      } catch (error) {
+        return !signal.aborted && await this.#noteError(work, error, failed?.attempts ?? 0);
+      }
+    });
+  }
+
+  /** Retries the recorded failures whose backoff has expired. */
+  async retryFailures(): Promise<void> {
+    const { progress, timers } = this.#context;
+    const due = progress.failures.filter(({ retryAtMs }) => retryAtMs <= timers.now());
+    await eachLimited(due, LIMITS.replicationConcurrency, async (failure) => {
+      if (progress.failures.includes(failure)) await this.sync(failure);
+    });
+  }
+
+  /** Probes both sides. If one is unavailable, pauses all work until it is back. */
+  async pauseIfDown(): Promise<boolean> {
+    const outage = await this.#probe();
+    if (outage !== undefined) this.#pause(outage);
+    return outage !== undefined;
+  }
+
+  async #transfer({ key, kind, isMissing = false }: DirtyKey): Promise<void> {
+    const { store, bucket, target, remote, progress } = this.#context;
+    const rule = findRule(target, key);
+    if (rule === undefined) return;
+    const { outcome, bytes } = await copyObject(store, { bucket, key }, remote, { isMissing });
+    if (outcome === "newer") throw new RemoteError("Superseded", SUPERSEDED);
+    if (outcome === "copied") progress.copiedObjects++;
+    progress.copiedBytes += bytes;
+    if (outcome === "gone" && kind === "delete" && rule.copiesDeletions) {
+      await deleteCopy(store, { bucket, key }, remote, (origin) => this.#isSibling(origin));
+    }
+  }
+
+  /** Returns whether `origin` is another bucket of this server that has the same target. */
+  async #isSibling(origin: string): Promise<boolean> {
+    const { store, bucket, target } = this.#context;
+    if (origin === await findOrigin(store, bucket)) return false;
+    const other = (await store.listBuckets()).find((each) => originOf(each) === origin);
+    return targetsOf(other?.settings).some(({ id }) => id === target.id);
+  }
+
+  async #noteError({ key, kind }: DirtyKey, error: unknown, attempts: number): Promise<boolean> {
+    const { store, bucket, progress, timers, signal } = this.#context;
+    const isDamaged = error instanceof DamagedBytes ||
+      (error instanceof RemoteError && error.code === "SourceDamaged");
+    // The store records the damage when it sees it, and then stops serving the object.
+    if (isDamaged) await store.verify({ bucket, key }).catch(() => {});
+    const isPermanent = error instanceof RemoteError && !error.isRetryable;
+    if ((!isPermanent && await this.pauseIfDown()) || signal.aborted) return false;
+    const reason = reasonOf(error);
+    this.#forgetFailure(key);
+    if (progress.failures.length < LIMITS.replicationFailuresMax) {
+      const retryAtMs = timers.now() +
+        backoffMs(attempts, LIMITS.replicationRetryMs, LIMITS.replicationObjectRetryMsMax);
+      progress.failures.push({ key, kind, reason, attempts: attempts + 1, retryAtMs });
+      return true;
+    }
+    // So many temporary failures suggest a target that answers reads but refuses writes.
+    if (!isPermanent) this.#pause(reason);
+    if (kind !== "delete") progress.unlistedFailures++;
+    else if (isPermanent) progress.lostDeletions++;
+    else return false;
+    return true;
+  }
+
+  #forgetFailure(key: string): void {
+    const { progress } = this.#context;
+    progress.failures = progress.failures.filter((failure) => failure.key !== key);
+  }
+
+  #pause(reason: string): void {
+    this.#pausing ??= this.#awaitRecovery(reason).finally(() => this.#pausing = undefined);
+  }
+
+  async #awaitRecovery(first: string): Promise<void> {
+    const { bucket, target, progress, timers, log, signal } = this.#context;
+    const name = `replication of ${bucket} to ${target.url}`;
+    let isLogged = false;
+    for (let reason: string | undefined = first; reason !== undefined;) {
+      progress.outage = reason;
+      await sleep(
+        timers,
+        backoffMs(this.#pauses++, LIMITS.replicationRetryMs, LIMITS.replicationProbeMsMax),
+        signal,
+      );
+      reason = await this.#probe();
+      if (signal.aborted) return;
+      if (reason !== undefined && !isLogged) log.notice(`${name} is interrupted: ${reason}`);
+      isLogged ||= reason !== undefined;
+    }
+    progress.outage = undefined;
+    if (isLogged) log.notice(`${name} has resumed`);
+  }
+
+  /** Returns the reason why nothing can be copied, if any. Concurrent calls share one probe. */
+  #probe(): Promise<string | undefined> {
+    return this.#probing ??= this.#findOutage().catch(reasonOf)
+      .finally(() => this.#probing = undefined);
+  }
+
+  async #findOutage(): Promise<string | undefined> {
+    const { store, bucket, remote } = this.#context;
+    const found = await store.findBucket(bucket);
+    if (found === undefined || found.isMissing) return "the source bucket's directory is missing";
+    await remote.ping();
+    return await store.findOutage("reads");
+  }
+}
+
+export function reasonOf(error: unknown): string {
+  return messageOf(error).slice(0, LIMITS.replicationReasonCharsMax);
+}

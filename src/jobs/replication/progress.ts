@@ -1,0 +1,215 @@
+/**
+ * Stores the progress of a target as an object in the system bucket. The node that does the work
+ * writes it. It is read after a restart or a takeover, and by other nodes and workers for reports.
+ */
+
+import { KeyedQueue } from "../../base/async/keyed_queue.ts";
+import { S3Error } from "../../base/errors.ts";
+import { LIMITS } from "../../base/limits.ts";
+import { ObjectDamaged } from "../../store/damaged_objects.ts";
+import { SYSTEM_BUCKET } from "../../store/names.ts";
+import type { ListPage, ListPosition, ObjectStore, Target } from "../../store/object_store.ts";
+import type { ChangeKind } from "../../store/rules/replication_queue.ts";
+import type { ReplicationTarget } from "../../store/rules/replication_targets.ts";
+
+/** The components of one `Replicator` share and update a single instance. */
+export interface Progress {
+  /** The target's address, which names the target if its rule is lost. */
+  readonly url: string;
+  /** The target's `addedMs` and `changedMs` that this progress refers to. */
+  addedMs: number;
+  changedMs: number;
+  /** Whether changes were not queued, and no comparison has caught up with them yet. */
+  isBehind: boolean;
+  /** Whether files were changed by hand, and the bucket has not been searched for more yet. */
+  hasFoundFiles: boolean;
+  /** The comparison that is running or was interrupted. */
+  comparison?: Comparison | undefined;
+  /** The time at which the last comparison ended. */
+  comparedMs: number;
+  /** The time up to which all queued changes have been processed. */
+  syncedMs: number;
+  /** The reason why nothing can be copied at the moment. */
+  outage?: string | undefined;
+  /** The objects that could not be copied, and are retried individually. */
+  failures: Failure[];
+  /** The number of failures that did not fit into `failures`. A comparison retries them. */
+  unlistedFailures: number;
+  /** The number of deletions and metadata changes that were dropped and will not be retried. */
+  lostDeletions: number;
+  copiedObjects: number;
+  copiedBytes: number;
+}
+
+export interface Comparison {
+  readonly startedMs: number;
+  /** The last key that was compared and copied. */
+  after?: string;
+  /**
+   * The value of `unlistedFailures` when this comparison started. The comparison resets that
+   * counter and recounts, so reports show the larger of the two numbers until it ends.
+   */
+  readonly unlistedBefore: number;
+  /** The reason why the comparison is not advancing. */
+  error?: string | undefined;
+}
+
+export interface Failure {
+  readonly key: string;
+  readonly kind: ChangeKind;
+  readonly reason: string;
+  readonly attempts: number;
+  readonly retryAtMs: number;
+}
+
+export interface StoredTarget {
+  readonly bucket: string;
+  readonly id: string;
+}
+
+const FOLDER = "replication/";
+/** Captures the bucket and the target id in the key of a progress object. */
+const PROGRESS_KEY = /\/(.+)\.(\w+)\.json$/;
+
+/** Returns the stored progress, or that of a new target if there is none. */
+export async function loadProgress(
+  store: Pick<ObjectStore, "open">,
+  bucket: string,
+  { id, url, addedMs, changedMs }: ReplicationTarget,
+): Promise<Progress> {
+  const stored = await findStored(store, placeOf(bucket, id));
+  if (stored?.addedMs === addedMs) {
+    if (stored.changedMs === changedMs) return stored;
+    return { ...stored, changedMs, isBehind: true, comparison: undefined };
+  }
+  return {
+    url,
+    addedMs,
+    changedMs,
+    isBehind: true,
+    hasFoundFiles: false,
+    comparedMs: 0,
+    syncedMs: 0,
+    // The comparison finds all other failures again.
+    failures: stored?.failures.filter(({ kind }) => kind === "delete") ?? [],
+    unlistedFailures: 0,
+    lostDeletions: 0,
+    copiedObjects: 0,
+    copiedBytes: 0,
+  };
+}
+
+/** Stores the progress of one target whenever it has changed. */
+export class ProgressWriter {
+  readonly #store: ObjectStore;
+  readonly #place: Target;
+  readonly #saves = new KeyedQueue();
+  #saved: { readonly text: string; readonly etag: string } | undefined;
+
+  constructor(store: ObjectStore, bucket: string, targetId: string) {
+    this.#store = store;
+    this.#place = placeOf(bucket, targetId);
+  }
+
+  /**
+   * Two nodes can briefly work on the same target. Each takes on the failures that the other has
+   * stored, because their queue entries are gone. Concurrent saves throw PreconditionFailed.
+   */
+  save(progress: Progress): Promise<void> {
+    return this.#saves.run("", async () => {
+      const store = this.#store;
+      const current = await store.head(this.#place)
+        .catch((error) => ignore(error, "NoSuchBucket", "NoSuchKey"));
+      if (current === undefined) await createSystemBucket(store);
+      const isOwn = current !== undefined && current.etag === this.#saved?.etag;
+      if (!isOwn) adoptFailures(progress, await findStored(store, this.#place));
+      const text = JSON.stringify(progress);
+      if (isOwn && text === this.#saved?.text) return;
+      const bytes = new TextEncoder().encode(text);
+      const headers = { "content-type": "application/json" };
+      const { etag } = await store.put({
+        ...this.#place,
+        body: ReadableStream.from([bytes]),
+        sizeHint: bytes.length,
+        seal: () => ({ headers, user: {}, tags: {}, acl: "private" }),
+        condition: current === undefined ? { ifAbsent: true } : { ifMatch: current.etag },
+      });
+      this.#saved = { text, etag };
+    });
+  }
+}
+
+export async function deleteProgress(
+  store: ObjectStore,
+  bucket: string,
+  targetId: string,
+): Promise<void> {
+  await store.delete(placeOf(bucket, targetId)).catch((error) => ignore(error, "NoSuchBucket"));
+}
+
+/** Returns the targets that have a stored progress. On one server, it outlives the catalog. */
+export async function listProgress(store: ObjectStore): Promise<StoredTarget[]> {
+  const found: StoredTarget[] = [];
+  if (await store.findBucket(SYSTEM_BUCKET) === undefined) return found;
+  const query = { prefix: FOLDER, delimiter: "", limit: LIMITS.listKeysMax };
+  for (let after: ListPosition | undefined = { kind: "start" }; after !== undefined;) {
+    const page: ListPage = await store.list(SYSTEM_BUCKET, { ...query, after });
+    for (const entry of page.entries) {
+      const [, bucket, id] = entry.kind === "object" && PROGRESS_KEY.exec(entry.object.key) || [];
+      if (bucket !== undefined && id !== undefined) found.push({ bucket, id });
+    }
+    after = page.next;
+  }
+  return found;
+}
+
+export function findProgress(
+  store: Pick<ObjectStore, "open">,
+  { bucket, id }: StoredTarget,
+): Promise<Progress | undefined> {
+  return findStored(store, placeOf(bucket, id));
+}
+
+/** Returns the number of objects that could not be copied. */
+export function countFailures({ failures, unlistedFailures, comparison }: Progress): number {
+  return failures.length + Math.max(unlistedFailures, comparison?.unlistedBefore ?? 0);
+}
+
+function adoptFailures(progress: Progress, other: Progress | undefined): void {
+  if (other?.addedMs !== progress.addedMs) return;
+  const known = new Set(progress.failures.map(({ key }) => key));
+  progress.failures.push(...other.failures.filter(({ key }) => !known.has(key)));
+  progress.lostDeletions = Math.max(progress.lostDeletions, other.lostDeletions);
+  if (other.unlistedFailures > countFailures(progress) - progress.failures.length) {
+    progress.unlistedFailures = other.unlistedFailures;
+  }
+}
+
+async function createSystemBucket(store: ObjectStore): Promise<void> {
+  if (await store.findBucket(SYSTEM_BUCKET) !== undefined) return;
+  await store.createBucket(SYSTEM_BUCKET, { owner: undefined, acl: "private" })
+    .catch((error) => ignore(error, "BucketAlreadyExists"));
+}
+
+function placeOf(bucket: string, targetId: string): Target {
+  return { bucket: SYSTEM_BUCKET, key: `${FOLDER}${bucket}.${targetId}.json` };
+}
+
+/** Treats damaged progress as missing, because a comparison rebuilds it. */
+async function findStored(
+  store: Pick<ObjectStore, "open">,
+  place: Target,
+): Promise<Progress | undefined> {
+  try {
+    using object = await store.open(place);
+    return JSON.parse(await new Response(object.body()).text());
+  } catch (error) {
+    const isDamaged = error instanceof SyntaxError || error instanceof ObjectDamaged;
+    if (!isDamaged) ignore(error, "NoSuchBucket", "NoSuchKey");
+    return undefined;
+  }
+}
+
+function ignore(error: unknown, ...codes: readonly S3Error["code"][]): undefined {
+  if (!(error instanceof S3Error && codes.includes(error.code))) throw error;
+}

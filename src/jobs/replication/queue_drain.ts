@@ -1,0 +1,111 @@
+/**
+ * Processes the queue of one target. Keys are copied concurrently and independently of the batch
+ * that they came in, so a large object does not delay the keys behind it.
+ */
+
+import type { Background } from "../../base/async/background.ts";
+import { Semaphore } from "../../base/async/semaphore.ts";
+import { sleep } from "../../base/async/timers.ts";
+import { LIMITS } from "../../base/limits.ts";
+import type { EventQueue, QueuedEvent } from "../../store/model.ts";
+import type { KeyCopier, TargetContext } from "./key_copier.ts";
+import { parseEntry, queueOf } from "../../store/rules/replication_queue.ts";
+
+export interface QueueDrainOptions extends TargetContext {
+  readonly copier: KeyCopier;
+  readonly background: Background;
+  /** Makes the progress durable. */
+  readonly save: () => Promise<void>;
+}
+
+export class QueueDrain {
+  readonly #options: QueueDrainOptions;
+  readonly #queue: EventQueue;
+  /** A small new object takes one slot. Others take several, because they may use more memory. */
+  readonly #slots = new Semaphore(LIMITS.replicationConcurrency * LIMITS.replicationSmallPerSlot);
+  /** The slots of large objects, most of which wait for one of the target's few streams. */
+  readonly #largeSlots = new Semaphore(LIMITS.replicationLargeWaitingMax);
+  /** The keys that are being copied, or whose entries have not been removed yet. */
+  readonly #busy = new Set<string>();
+  /** The entries that have been processed and can be removed. */
+  #finished: QueuedEvent[] = [];
+  /** The time of the latest change that has been processed. */
+  #latestMs = 0;
+  /** Whether entries were seen since `syncedMs` was last computed. */
+  #hasSeenEntries = true;
+
+  constructor(options: QueueDrainOptions) {
+    this.#options = options;
+    this.#queue = queueOf(options.bucket, options.target.id);
+  }
+
+  /** Starts to copy every queued key. Resolves when no entry is left to start. */
+  async run(): Promise<void> {
+    const { store: { index }, copier, timers, signal } = this.#options;
+    let after: QueuedEvent | undefined;
+    while (!signal.aborted) {
+      await this.#removeFinished();
+      await copier.ready();
+      const startMs = timers.elapsed();
+      const events = await index.listEvents(this.#queue, LIMITS.replicationBatchMax, after);
+      this.#hasSeenEntries ||= events.length > 0;
+      const idle = events.filter(({ key }) => !this.#busy.has(key));
+      for (const [key, ofKey] of Map.groupBy(idle, ({ key }) => key)) await this.#start(key, ofKey);
+      // Each sweep starts again at the front, where entries that were skipped or failed remain.
+      after = events.length < LIMITS.replicationBatchMax ? undefined : events.at(-1);
+      if (after !== undefined) continue;
+      if (idle.length === 0) return;
+      const restMs = startMs + LIMITS.replicationSweepMsMin - timers.elapsed();
+      if (restMs > 0) await sleep(timers, restMs, signal);
+    }
+  }
+
+  /** Advances `Progress.syncedMs` up to the oldest entry that is still queued. */
+  async updateSyncedTime(): Promise<void> {
+    const { store: { index }, progress } = this.#options;
+    if (!this.#hasSeenEntries) return;
+    const latestMs = Math.max(this.#latestMs, progress.syncedMs);
+    const [oldest] = await index.listEvents(this.#queue, 1);
+    progress.syncedMs = Math.min(latestMs, oldest ? parseEntry(oldest).timeMs - 1 : Infinity);
+    this.#latestMs = Math.max(this.#latestMs, latestMs);
+    this.#hasSeenEntries = oldest !== undefined || this.#latestMs > latestMs;
+  }
+
+  /** Waits for a free slot, and then copies the key in the background. */
+  async #start(key: string, events: readonly QueuedEvent[]): Promise<void> {
+    const { copier, background, progress, signal } = this.#options;
+    const entries = events.map(parseEntry);
+    const kind = entries.findLast(({ kind }) => kind !== "update")?.kind ?? "update";
+    if (entries.some(({ kind }) => kind === "found")) progress.hasFoundFiles = true;
+    const isLarge = entries.some(({ size }) => size > LIMITS.replicationLargeBytesMin);
+    const isSmall = kind === "write" &&
+      entries.every(({ size }) => size <= LIMITS.remoteOptimisticBytesMax);
+    const slot = isLarge
+      ? await this.#largeSlots.acquire(1, signal)
+      : await this.#slots.acquire(isSmall ? 1 : LIMITS.replicationSmallPerSlot, signal);
+    this.#busy.add(key);
+    background.run("replication", async () => {
+      using _slot = slot;
+      if (!await copier.sync({ key, kind })) return void this.#busy.delete(key);
+      this.#finished.push(...events);
+      this.#latestMs = Math.max(this.#latestMs, ...entries.map(({ timeMs }) => timeMs));
+    });
+  }
+
+  async #removeFinished(): Promise<void> {
+    const { store: { index }, progress, save } = this.#options;
+    const finished = this.#finished;
+    if (finished.length === 0) return;
+    this.#finished = [];
+    try {
+      // A failure must be durable before its entry is removed, or a crash would lose the change.
+      const keys = new Set(finished.map(({ key }) => key));
+      const hasFailures = progress.failures.some(({ key }) => keys.has(key)) ||
+        progress.unlistedFailures + progress.lostDeletions > 0;
+      if (hasFailures) await save();
+      await index.removeEvents(finished);
+    } finally {
+      for (const { key } of finished) this.#busy.delete(key);
+    }
+  }
+}

@@ -1,0 +1,278 @@
+/**
+ * The replication job, and the operations that administrators use. The job runs one `Replicator`
+ * for each active target of the buckets that this node is responsible for.
+ */
+
+import { KeyedQueue } from "../../base/async/keyed_queue.ts";
+import { S3Error } from "../../base/errors.ts";
+import { LIMITS } from "../../base/limits.ts";
+import type { Pass } from "../scheduler.ts";
+import type { EventQueue } from "../../store/model.ts";
+import type { BucketInfo } from "../../store/object_store.ts";
+import { reasonOf } from "./key_copier.ts";
+import { deleteProgress, listProgress, loadProgress } from "./progress.ts";
+import { isReplicationQueue, parseEntry, queueOf } from "../../store/rules/replication_queue.ts";
+import { Replicator, type ReplicatorOptions } from "./replicator.ts";
+import {
+  type Backlog,
+  reportLostTarget,
+  reportTarget,
+  type TargetReport,
+} from "./target_report.ts";
+import {
+  type CredentialCipher,
+  type DeclaredTarget,
+  markChanged,
+  TargetStore,
+} from "./target_store.ts";
+import {
+  isActive,
+  type ReplicationTarget,
+  targetsOf,
+} from "../../store/rules/replication_targets.ts";
+
+export interface ReplicationOptions
+  extends Pick<ReplicatorOptions, "store" | "timers" | "log" | "isAlone"> {
+  readonly cipher: CredentialCipher;
+  readonly declared: readonly DeclaredTarget[];
+  /** Selects the buckets that this node is responsible for. */
+  readonly isOwn: (bucket: string) => boolean;
+  /** The length at which a queue overflows, by default LIMITS.replicationQueueMax. */
+  readonly queueMax?: number;
+}
+
+interface BucketTarget {
+  readonly bucket: string;
+  readonly target: ReplicationTarget;
+}
+
+export class Replication implements AsyncDisposable {
+  readonly targets: TargetStore;
+  readonly #options: ReplicationOptions;
+  /** The running replicators, by the name of their queue. */
+  readonly #running = new Map<string, BucketTarget & { readonly replicator: Replicator }>();
+  /** The reasons why replicators could not start, by the name of their queue. */
+  readonly #startErrors = new Map<string, string>();
+  /** The buckets whose declared targets have been applied, with their creation times. */
+  readonly #declared = new Map<string, number>();
+  /** Serializes the changes to `#running`. */
+  readonly #updates = new KeyedQueue();
+  /** Whether any bucket may have a target. It is undefined until the job has listed them. */
+  #isUsed: boolean | undefined;
+  /** The number of calls to `refresh`, which reveals a change during a listing. */
+  #refreshes = 0;
+  /** The number of runs until a cluster without targets lists its buckets again. */
+  #runsToSkip = 0;
+  #isDisposed = false;
+  #backlog = 0;
+
+  constructor(options: ReplicationOptions) {
+    this.#options = options;
+    this.targets = new TargetStore(options.store, options.cipher);
+  }
+
+  /** The total length of the queues that this node is responsible for, as of the last `refresh`. */
+  get backlog(): number {
+    return this.#backlog;
+  }
+
+  /** Applies the configuration, and starts and stops replicators to match the bucket settings. */
+  async run(pass: Pick<Pass, "listBuckets" | "eachBucket">): Promise<void> {
+    const { store, declared, isOwn, isAlone } = this.#options;
+    // On a single server, targets appear only through calls that end in `refresh`.
+    if (this.#isUsed === false && (isAlone || this.#runsToSkip-- > 0)) return;
+    const refreshes = this.#refreshes;
+    const buckets = await pass.listBuckets();
+    this.#runsToSkip = Math.floor(buckets.length / LIMITS.replicationPolledBuckets);
+    this.#isUsed = this.#running.size + declared.length > 0 || this.#refreshes > refreshes ||
+      listTargets(buckets).length > 0 || (isAlone && (await listProgress(store)).length > 0);
+    await pass.eachBucket(async (bucket) => {
+      await this.#declare(bucket);
+      if (!isOwn(bucket.name)) return;
+      for (const target of targetsOf(bucket.settings)) {
+        await this.targets.renewCredentials(bucket.name, target);
+      }
+    });
+    if (this.#isUsed) await this.refresh();
+  }
+
+  /** Makes a change of the targets take effect on this node without waiting for the job. */
+  refresh(): Promise<void> {
+    this.#isUsed = true;
+    this.#refreshes++;
+    return this.#updates.run("", async () => {
+      if (this.#isDisposed) return;
+      const { store, isOwn } = this.#options;
+      const active = listTargets(await store.listBuckets()).filter(({ target }) =>
+        isActive(target)
+      );
+      const own = active.filter(({ bucket }) => isOwn(bucket));
+      await this.#stopOutdated(own, active);
+      this.#startErrors.clear();
+      for (const each of own) await this.#start(each);
+      await this.#limitQueues(own);
+    });
+  }
+
+  /** Reports the targets of one bucket or of all buckets. Any node can answer. */
+  async report(bucket?: string): Promise<TargetReport[]> {
+    const { store } = this.#options;
+    const all = bucket === undefined
+      ? listTargets(await store.listBuckets())
+      : (await this.targets.list(bucket)).map((target) => ({ bucket, target }));
+    const queues = all.length === 0 ? [] : await store.index.listEventQueues();
+    const reports: TargetReport[] = [];
+    for (const each of all) {
+      const { bucket, target } = each;
+      const running = this.#running.get(nameOf(each));
+      const progress = running?.target.changedMs === target.changedMs
+        ? running.replicator.progress
+        : await loadProgress(store, bucket, target);
+      const outage = this.#startErrors.get(nameOf(each)) ?? progress.outage;
+      const backlog = await this.#measure(queues.find((queue) => isQueueOf(queue, each)));
+      reports.push(reportTarget(bucket, target, { ...progress, outage }, backlog));
+    }
+    if (!this.#options.isAlone) return reports;
+    // A replicator stores its progress until the job notices that its target was removed.
+    const lost = (await this.targets.listLost(bucket))
+      .filter(({ bucket, id }) => !this.#running.has(nameOf({ bucket, target: { id } })));
+    return [...reports, ...lost.map(reportLostTarget)];
+  }
+
+  /** Returns the fields for `zs3 status`, also while the store is unavailable. */
+  async status(): Promise<{ replication?: TargetReport[]; problems: string[] }> {
+    if (!(this.#isUsed ?? this.#options.isAlone)) return { problems: [] };
+    try {
+      const replication = await this.report();
+      const unapplied = this.#options.declared
+        .filter((one) => !replication.some((it) => it.bucket === one.bucket && it.url === one.url))
+        .map(({ bucket, url }) =>
+          `replication of ${bucket} to ${url} is configured but has not started: ` +
+          "check that the bucket exists"
+        );
+      const problems = [...replication.flatMap(({ problems }) => problems), ...unapplied];
+      return { ...(replication.length > 0 && { replication }), problems };
+    } catch (error) {
+      if (!(error instanceof S3Error)) throw error;
+      return { problems: [`the state of replication is unknown: ${reasonOf(error)}`] };
+    }
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#isDisposed = true;
+    await this.#updates.run("", async () => {
+      const running = [...this.#running.values()];
+      await Promise.all(running.map(({ replicator }) => replicator[Symbol.asyncDispose]()));
+    });
+  }
+
+  /**
+   * Applies the configuration to a bucket once. Only the responsible node removes declared targets,
+   * so that starting one node without the setting does not always end the replication.
+   */
+  async #declare({ name, createdMs, settings }: BucketInfo): Promise<void> {
+    const specs = this.#options.declared.filter(({ bucket }) => bucket === name);
+    const isAffected = specs.length > 0 ||
+      (targetsOf(settings).some(({ isDeclared }) => isDeclared) && this.#options.isOwn(name));
+    const isApplied = this.#declared.get(name) === createdMs && settings?.replication !== undefined;
+    if (!isAffected || isApplied) return;
+    for (const url of await this.targets.declare(name, specs)) {
+      this.#options.log.notice(`replication of ${name} to ${url} is no longer configured`);
+    }
+    this.#declared.set(name, createdMs);
+  }
+
+  async #stopOutdated(
+    own: readonly BucketTarget[],
+    active: readonly BucketTarget[],
+  ): Promise<void> {
+    for (const [name, { bucket, target, replicator }] of this.#running) {
+      const wanted = own.find((each) => nameOf(each) === name);
+      if (wanted?.target.changedMs === target.changedMs) continue;
+      await replicator[Symbol.asyncDispose]();
+      this.#running.delete(name);
+      if (wanted !== undefined) await replicator.save();
+      else if (!active.some((each) => nameOf(each) === name)) {
+        this.#options.log.notice(`replication of ${bucket} to ${target.url} has ended`);
+        await deleteProgress(this.#options.store, bucket, target.id);
+      }
+    }
+  }
+
+  async #start(each: BucketTarget): Promise<void> {
+    const { bucket, target } = each;
+    if (this.#running.has(nameOf(each))) return;
+    try {
+      const progress = await loadProgress(this.#options.store, bucket, target);
+      const remote = await this.targets.openRemote(target);
+      const replicator = new Replicator({ ...this.#options, bucket, target, progress, remote });
+      this.#running.set(nameOf(each), { ...each, replicator });
+    } catch (error) {
+      if (!(error instanceof S3Error)) throw error;
+      this.#startErrors.set(nameOf(each), reasonOf(error));
+    }
+  }
+
+  /**
+   * Keeps the queues bounded. A full queue takes only deletions. When it has drained, it takes all
+   * changes again, and a comparison finds those that it missed.
+   */
+  async #limitQueues(own: readonly BucketTarget[]): Promise<void> {
+    const { store: { index }, isOwn, queueMax = LIMITS.replicationQueueMax } = this.#options;
+    const queues = (await index.listEventQueues())
+      .filter((queue) => isReplicationQueue(queue) && isOwn(queue.bucket));
+    this.#backlog = queues.reduce((sum, { waiting }) => sum + waiting, 0);
+    for (const each of own) {
+      const { bucket, target: { id, isOverflowed = false } } = each;
+      const waiting = queues.find((queue) => isQueueOf(queue, each))?.waiting ?? 0;
+      if (isOverflowed ? waiting <= queueMax / 10 : waiting > queueMax) {
+        await this.targets.change(bucket, (targets, nowMs) =>
+          targets.map((target) => {
+            if (target.id !== id) return target;
+            return isOverflowed ? markChanged(target, nowMs) : { ...target, isOverflowed: true };
+          }));
+      }
+      // The comparison that follows an overflow covers the writes among the dropped entries.
+      const excess = waiting - queueMax * LIMITS.replicationQueueStretch;
+      if (excess > 0) await this.#running.get(nameOf(each))?.replicator.dropEntries(excess);
+    }
+    for (const queue of queues) {
+      if (!own.some((each) => isQueueOf(queue, each))) await this.#discardIfUnused(queue);
+    }
+  }
+
+  /** Empties the queue of a target that was removed or disabled. */
+  async #discardIfUnused(queue: EventQueue): Promise<void> {
+    const { store } = this.#options;
+    const { bucket } = queue;
+    while (!this.#isDisposed) {
+      const events = await store.index.listEvents(queue, LIMITS.replicationBatchMax);
+      // The settings are read after the entries, because the target may just have been added.
+      const isUsed = targetsOf((await store.findBucket(bucket))?.settings)
+        .some((target) => isActive(target) && isQueueOf(queue, { bucket, target }));
+      if (events.length === 0 || isUsed) return;
+      await store.index.removeEvents(events);
+    }
+  }
+
+  async #measure(queue: EventQueue | undefined): Promise<Backlog> {
+    const { store, timers } = this.#options;
+    const [oldest] = queue === undefined ? [] : await store.index.listEvents(queue, 1);
+    if (queue === undefined || oldest === undefined) return { waiting: 0, lagMs: 0 };
+    return { waiting: queue.waiting, lagMs: Math.max(0, timers.now() - parseEntry(oldest).timeMs) };
+  }
+}
+
+function listTargets(buckets: readonly BucketInfo[]): BucketTarget[] {
+  return buckets.flatMap(({ name: bucket, settings }) =>
+    targetsOf(settings).map((target) => ({ bucket, target }))
+  );
+}
+
+function nameOf({ bucket, target }: { bucket: string; target: { id: string } }): string {
+  return `${bucket}/${target.id}`;
+}
+
+function isQueueOf(queue: EventQueue, { bucket, target }: BucketTarget): boolean {
+  return queue.bucket === bucket && queue.target === queueOf(bucket, target.id).target;
+}

@@ -1,0 +1,67 @@
+/** Runs the background tasks that keep one target of one bucket up to date. */
+
+import { type Background, storeBackground } from "../../base/async/background.ts";
+import { LIMITS } from "../../base/limits.ts";
+import { CatchUp } from "./catch_up.ts";
+import { KeyCopier, type TargetContext } from "./key_copier.ts";
+import { type Progress, ProgressWriter } from "./progress.ts";
+import { QueueDrain } from "./queue_drain.ts";
+import { parseEntry, queueOf } from "../../store/rules/replication_queue.ts";
+
+export interface ReplicatorOptions extends Omit<TargetContext, "signal"> {
+  /** Whether this is a single server, whose objects are files that other programs can change. */
+  readonly isAlone: boolean;
+}
+
+export class Replicator implements AsyncDisposable {
+  readonly #options: ReplicatorOptions;
+  readonly #background: Background;
+  /** Stores the progress now. It also works after disposal. */
+  readonly save: () => Promise<void>;
+
+  /** Starts the work, and takes ownership of `options.remote`. */
+  constructor(options: ReplicatorOptions) {
+    this.#options = options;
+    const writer = new ProgressWriter(options.store, options.bucket, options.target.id);
+    this.save = () => writer.save(options.progress);
+    const background = this.#background = storeBackground(options.timers, options.log);
+    const context = { ...options, signal: background.signal };
+    const copier = new KeyCopier(context);
+    const drain = new QueueDrain({ ...context, copier, background, save: this.save });
+    const settleMs = options.isAlone ? 0 : LIMITS.replicationSettleMs;
+    const catchUp = new CatchUp({ ...context, copier, settleMs });
+    const every = (ms: number, work: () => Promise<void>) =>
+      background.every("replication", ms, work);
+    options.progress.outage = undefined;
+    every(LIMITS.replicationPollMs, () => drain.run());
+    every(LIMITS.replicationPollMs, () => copier.retryFailures());
+    every(LIMITS.replicationPollMs, () => catchUp.compare());
+    if (options.isAlone) every(LIMITS.replicationSaveMs, () => catchUp.scanFiles());
+    every(LIMITS.replicationSaveMs, () => drain.updateSyncedTime().then(this.save));
+  }
+
+  get progress(): Readonly<Progress> {
+    return this.#options.progress;
+  }
+
+  /** Drops the oldest entries of the queue, and counts the deletions among them. */
+  async dropEntries(count: number): Promise<void> {
+    const { store: { index }, bucket, target, progress } = this.#options;
+    const queue = queueOf(bucket, target.id);
+    for (let left = count; left > 0 && !this.#background.isStopping;) {
+      const events = await index.listEvents(queue, Math.min(left, LIMITS.replicationBatchMax));
+      if (events.length === 0) return;
+      progress.lostDeletions += events.filter((each) => parseEntry(each).kind === "delete").length;
+      await this.save();
+      await index.removeEvents(events);
+      left -= events.length;
+    }
+  }
+
+  /** Aborts the requests in flight. Their entries stay in the queue. */
+  async [Symbol.asyncDispose](): Promise<void> {
+    const stopped = this.#background[Symbol.asyncDispose]();
+    this.#options.remote[Symbol.dispose]();
+    await stopped;
+  }
+}

@@ -1,0 +1,122 @@
+/** Describes the state of a target for the operator. A report never contains credentials. */
+
+import { LIMITS } from "../../base/limits.ts";
+import { count, formatDuration } from "../../base/quantities.ts";
+import { countFailures, type Progress } from "./progress.ts";
+import type { LostTarget } from "./target_store.ts";
+import { isActive, type ReplicationTarget } from "../../store/rules/replication_targets.ts";
+
+/** Scripts depend on this type, so fields are added but never changed. */
+export interface TargetReport
+  extends
+    Pick<ReplicationTarget, "id" | "url" | "region" | "bytesPerSecond" | "isDeclared" | "rules"> {
+  readonly bucket: string;
+  /**
+   * - `current`: nothing is waiting. Objects may have failed nevertheless.
+   * - `copying`: queued changes are being copied.
+   * - `behind`: some changes are not in the queue, and a comparison has to find them.
+   * - `down`: nothing can be copied at the moment.
+   * - `off`: the target has no enabled rule.
+   */
+  readonly state: "current" | "copying" | "behind" | "down" | "off";
+  /** The explanation of the states `behind` and `down`. */
+  readonly reason?: string | undefined;
+  /** Whether the target is behind, which it can also be while it is down. */
+  readonly isBehind: boolean;
+  /** The number of queued changes. */
+  readonly backlog: number;
+  /** The age of the oldest queued change. */
+  readonly lagSeconds: number;
+  readonly copiedObjects: number;
+  readonly copiedBytes: number;
+  readonly failedObjects: number;
+  /** The first LIMITS.replicationFailuresMax of the failed objects. */
+  readonly failures: readonly { readonly key: string; readonly reason: string }[];
+  /** Everything that needs the operator's attention. */
+  readonly problems: readonly string[];
+}
+
+export interface Backlog {
+  readonly waiting: number;
+  readonly lagMs: number;
+}
+
+export function reportTarget(
+  bucket: string,
+  target: ReplicationTarget,
+  progress: Readonly<Progress>,
+  { waiting, lagMs }: Backlog,
+): TargetReport {
+  const { id, url, region, bytesPerSecond, isDeclared, rules } = target;
+  const report = {
+    ...{ bucket, id, url, region, bytesPerSecond, isDeclared, rules },
+    ...stateOf(target, progress, waiting),
+    isBehind: isActive(target) && findBehindReason(target, progress) !== undefined,
+    backlog: waiting,
+    lagSeconds: lagMs / 1000,
+    copiedObjects: progress.copiedObjects,
+    copiedBytes: progress.copiedBytes,
+    failedObjects: countFailures(progress),
+    failures: progress.failures.map(({ key, reason }) => ({ key, reason })),
+  };
+  return { ...report, problems: report.state === "off" ? [] : [...problemsOf(report, progress)] };
+}
+
+/** Reports a target whose rules and credentials were lost with the catalog. */
+export function reportLostTarget({ bucket, id, url }: LostTarget): TargetReport {
+  const reason = "its rules were lost with the bucket's settings";
+  const problem = `replication of ${bucket} to ${url} has stopped, because ${reason}: ` +
+    "use zs3 replication add to resume it, or zs3 replication remove to end it";
+  return {
+    ...{ bucket, id, url, isDeclared: false, rules: [], state: "down", reason, isBehind: true },
+    ...{ backlog: 0, lagSeconds: 0, copiedObjects: 0, copiedBytes: 0, failedObjects: 0 },
+    failures: [],
+    problems: [problem],
+  };
+}
+
+/** Returns why changes are missing from the queue, or undefined if none are. */
+export function findBehindReason(
+  target: ReplicationTarget,
+  progress: Readonly<Progress>,
+): string | undefined {
+  if (target.isOverflowed) return "the queue is full, and a comparison will follow when it drains";
+  if (progress.isBehind) return "existing objects are being compared and copied";
+  return progress.hasFoundFiles ? "files were changed by hand, and are being copied" : undefined;
+}
+
+function stateOf(
+  target: ReplicationTarget,
+  progress: Readonly<Progress>,
+  waiting: number,
+): Pick<TargetReport, "state" | "reason"> {
+  if (!isActive(target)) return { state: "off" };
+  if (progress.outage !== undefined) return { state: "down", reason: progress.outage };
+  const reason = findBehindReason(target, progress);
+  if (reason !== undefined) return { state: "behind", reason };
+  return { state: waiting > 0 ? "copying" : "current" };
+}
+
+function* problemsOf(
+  report: Omit<TargetReport, "problems">,
+  { comparison, lostDeletions }: Readonly<Progress>,
+): Generator<string> {
+  const { bucket, url, state, reason, backlog, lagSeconds, failedObjects, failures } = report;
+  const name = `replication of ${bucket} to ${url}`;
+  const waiting = `${count(backlog, "change")} waiting`;
+  if (state === "down") yield `${name} is interrupted, with ${waiting}: ${reason}`;
+  else if (state === "behind") yield `${name} is behind: ${reason}`;
+  if (state !== "down" && lagSeconds * 1000 > LIMITS.replicationLagMsMax) {
+    yield `${name} lags by ${formatDuration(lagSeconds * 1000)}, with ${waiting}`;
+  }
+  if (comparison?.error !== undefined) yield `${name} cannot compare: ${comparison.error}`;
+  if (failedObjects > 0) {
+    const [first] = failures;
+    const example = first ? `, such as ${JSON.stringify(first.key)}: ${first.reason}` : "";
+    yield `${name} could not copy ${count(failedObjects, "object")}${example}`;
+  }
+  if (lostDeletions > 0) {
+    yield `${name} dropped ${count(lostDeletions, "deletion")}: zs3 replication verify names ` +
+      "the objects, and adding the target again clears this message";
+  }
+}

@@ -1,0 +1,32 @@
+/** Aborts multipart uploads that were left unfinished for longer than `--upload-max-age`. */
+
+import type { Clock } from "../base/async/clock.ts";
+import { S3Error } from "../base/errors.ts";
+import { allUploads } from "../store/all_versions.ts";
+import type { ObjectStore } from "../store/object_store.ts";
+import type { Pass } from "./scheduler.ts";
+
+export interface UploadExpiryOptions {
+  readonly store: Pick<ObjectStore, "listUploads" | "abortUpload">;
+  readonly clock: Clock;
+  readonly ageMsMax: number;
+  /** Selects the buckets that this server is responsible for. By default, all are. */
+  readonly isOwn?: ((bucket: string) => boolean) | undefined;
+}
+
+export function expireUploads(
+  { store, clock, ageMsMax, isOwn = () => true }: UploadExpiryOptions,
+  pass: Pick<Pass, "eachBucket" | "signal">,
+): Promise<void> {
+  return pass.eachBucket(async ({ name }) => {
+    if (!isOwn(name)) return;
+    for await (const upload of allUploads(store, name)) {
+      if (pass.signal.aborted) return;
+      if (clock.now() - upload.initiatedMs <= ageMsMax) continue;
+      await store.abortUpload(upload).catch((error) => {
+        // A client completed or aborted the upload after it was listed.
+        if (!(error instanceof S3Error && error.code === "NoSuchUpload")) throw error;
+      });
+    }
+  });
+}

@@ -1,0 +1,128 @@
+/** Registers the background jobs that every deployment runs on its store. */
+
+import type { SharedLoad } from "../../api/admission/shared_load.ts";
+import { AccessLogs } from "../../api/s3/access_log/access_logs.ts";
+import { type Clock, systemClock, systemRandom } from "../../base/async/clock.ts";
+import { systemTimers } from "../../base/async/timers.ts";
+import { LIMITS } from "../../base/limits.ts";
+import type { Log } from "../../base/log.ts";
+import type { Exposition } from "../../base/metrics/exposition.ts";
+import { EventDelivery } from "../../jobs/events/delivery.ts";
+import { Lifecycle } from "../../jobs/lifecycle.ts";
+import { Quotas } from "../../jobs/quotas/quotas.ts";
+import { type Job, Scheduler } from "../../jobs/scheduler.ts";
+import { expireUploads } from "../../jobs/upload_expiry.ts";
+import { type Config, DEFAULT_REGION } from "../config/config.ts";
+import type { Deployment } from "../deployments/deployment.ts";
+import { createIntegrityJobs, type IntegrityJobs } from "./integrity_jobs.ts";
+import { exposeEvents, exposeEvictions, exposeRemovals } from "../metrics/store_metrics.ts";
+import { SecretCipher } from "../../api/replication/secret_cipher.ts";
+import type { KeyPair } from "../../api/auth/keyring.ts";
+import { Replication } from "../../jobs/replication/replication.ts";
+
+export interface BackgroundJobs extends AsyncDisposable {
+  readonly scheduler: Scheduler;
+  readonly events: EventDelivery;
+  readonly accessLogs: AccessLogs;
+  readonly replication: Replication;
+  /** Passes reloaded credentials to the jobs whose stored secrets are encrypted with them. */
+  replaceKeys(pairs: readonly KeyPair[]): void;
+  readonly integrity: IntegrityJobs;
+  exposeMetrics(metrics: Exposition): void;
+}
+
+/** Also makes the store enforce quotas. Nothing runs until the scheduler is started. */
+export function openJobs(
+  config: Config,
+  deployment: Deployment,
+  log: Log,
+  load: SharedLoad,
+  clock: Clock = systemClock,
+): BackgroundJobs {
+  const { webhooks, region = DEFAULT_REGION, lifecycleDayMs: dayMs } = config;
+  const { store, cooperation: { ownsLifecycle, ownsEvents, reads } } = deployment;
+  const { index, listeners } = store;
+  const common = { store, clock, timers: systemTimers, log, region };
+  const opened = new AsyncDisposableStack();
+
+  const folder = `${config.dataDir}/.index/reads`;
+  const quotas = opened.use(
+    new Quotas({ ...common, folder, fetchPeerReads: reads?.ask.bind(reads) }),
+  );
+  store.quotas = quotas;
+  if (reads !== undefined) reads.own = (bucket) => quotas.readsOf(bucket);
+  const events = opened.use(
+    new EventDelivery({ ...common, index, listeners, webhooks, isOwn: ownsEvents }),
+  );
+  const accessLogs = opened.use(new AccessLogs({ ...common, random: systemRandom }));
+  const cipher = new SecretCipher(config.keyPairs, config.cluster?.clusterSecret);
+  const replication = opened.use(
+    new Replication({
+      ...common,
+      cipher,
+      declared: config.replicate,
+      isOwn: ownsEvents,
+      isAlone: deployment.cluster === undefined,
+    }),
+  );
+  const lifecycle = new Lifecycle({ ...common, dayMs, isOwn: ownsLifecycle });
+  const { targets } = replication;
+  const integrity = createIntegrityJobs({ config, deployment, load, log, targets });
+
+  const jobs: Job[] = [
+    {
+      name: "lifecycle",
+      intervalMs: Math.min(Math.max(dayMs / 10, 1000), LIMITS.lifecycleIntervalMsMax),
+      run: (pass) => lifecycle.run(pass),
+    },
+    {
+      name: "upload expiry",
+      intervalMs: LIMITS.uploadSweepIntervalMs,
+      run: (pass) =>
+        expireUploads({ ...common, ageMsMax: config.uploadAgeMsMax, isOwn: ownsLifecycle }, pass),
+    },
+    { name: "quotas", intervalMs: LIMITS.quotaIntervalMs, run: (pass) => quotas.run(pass) },
+    {
+      name: "access logs",
+      intervalMs: LIMITS.accessLogIntervalMs,
+      run: (pass) => accessLogs.run(pass),
+      backlog: () => accessLogs.waitingLines,
+    },
+    {
+      name: "replication",
+      intervalMs: LIMITS.replicationIntervalMs,
+      run: (pass) => replication.run(pass),
+      backlog: () => replication.backlog,
+    },
+    {
+      name: "events",
+      intervalMs: webhooks.length > 0 ? LIMITS.eventsPollMs : LIMITS.readNotificationsMs,
+      run: (pass) => events.run(pass),
+      backlog: () => events.counts.waiting.reduce((sum, { waiting }) => sum + waiting, 0),
+    },
+    ...integrity.jobs,
+    ...deployment.jobs ?? [],
+  ];
+  if (webhooks.length > 0) {
+    const run: Job["run"] = (pass) => events.refreshReadRules(pass);
+    jobs.push({ name: "read events", intervalMs: LIMITS.readNotificationsMs, run });
+  }
+
+  return {
+    scheduler: opened.use(new Scheduler(jobs, common)),
+    events,
+    accessLogs,
+    replication,
+    replaceKeys(pairs) {
+      cipher.replace(pairs);
+    },
+    integrity,
+    exposeMetrics(metrics) {
+      integrity.exposeMetrics(metrics);
+      exposeRemovals(metrics, lifecycle.removed);
+      exposeEvents(metrics, events.counts);
+      exposeEvictions(metrics, quotas.evicted);
+    },
+    [Symbol.asyncDispose]: () => opened.disposeAsync(),
+  };
+}

@@ -1,0 +1,61 @@
+/** Assembles the scrub and the repair job, with their status and metrics. */
+
+import { type SharedLoad, takeActivity } from "../../api/admission/shared_load.ts";
+import { systemTimers as timers } from "../../base/async/timers.ts";
+import { LIMITS } from "../../base/limits.ts";
+import type { Log } from "../../base/log.ts";
+import type { Exposition } from "../../base/metrics/exposition.ts";
+import type { Job } from "../../jobs/scheduler.ts";
+import type { ScrubStatus } from "../../jobs/maintenance/integrity.ts";
+import { Repair, type RepairOptions } from "../../jobs/maintenance/repair.ts";
+import { Scrub } from "../../jobs/maintenance/scrub.ts";
+import { createPace } from "../../jobs/maintenance/scrub_pace.ts";
+import type { Config } from "../config/config.ts";
+import type { Deployment } from "../deployments/deployment.ts";
+import { exposeScrub } from "../metrics/scrub_metrics.ts";
+
+export interface IntegrityJobsOptions {
+  readonly targets: RepairOptions["targets"];
+  readonly config: Config;
+  readonly deployment: Deployment;
+  readonly load: SharedLoad;
+  readonly log: Log;
+}
+
+export interface IntegrityJobs {
+  readonly jobs: readonly Job[];
+  /** Starts a pass and retries the failed repairs. Returns false if a pass was already running. */
+  startScrub(): boolean;
+  status(): ScrubStatus;
+  listProblems(): string[];
+  exposeMetrics(metrics: Exposition): void;
+}
+
+export function createIntegrityJobs(
+  { config, deployment: { store, integrity }, load, log, targets }: IntegrityJobsOptions,
+): IntegrityJobs {
+  const { dataDir, scrub: { intervalMs, bytesPerSecondMax } } = config;
+  const pacing = { timers, bytesPerSecondMax, wasBusy: () => takeActivity(load) };
+  const common = { integrity, dataDir, timers, log, createPace: createPace.bind(null, pacing) };
+  const scrub = new Scrub({ ...common, intervalMs });
+  const repair = new Repair({ ...common, store, targets });
+  const status = () => ({ ...scrub.status(), ...repair.status() });
+  return {
+    jobs: [
+      { name: "scrub", intervalMs: LIMITS.scrubPollMs, run: (pass) => scrub.run(pass) },
+      {
+        name: "object repair",
+        intervalMs: LIMITS.scrubPollMs,
+        run: (pass) => repair.run(pass),
+        backlog: () => integrity.damaged.size,
+      },
+    ],
+    startScrub() {
+      repair.retryNow();
+      return scrub.start();
+    },
+    status,
+    listProblems: () => [...repair.listProblems(), ...scrub.listProblems()],
+    exposeMetrics: (metrics) => exposeScrub(metrics, status()),
+  };
+}

@@ -1,0 +1,128 @@
+/** Creates, validates and identifies a data directory before a store opens it. */
+
+import { catalogPath, clusterPath, databaseIdPath } from "../../base/disk/data_dir.ts";
+import { isMissing } from "../../base/disk/files.ts";
+import { StartError, systemReason } from "../../base/start_error.ts";
+
+/**
+ * Creates the directory if it is missing, and returns its absolute path. Throws StartError if it
+ * cannot be created, is not writable, or holds data in MinIO's format. Leaves no files behind.
+ */
+export async function prepareDataDir(dataDir: string): Promise<string> {
+  if (await holdsMinioFormat(dataDir)) {
+    throw new StartError(
+      `the data directory ${dataDir} holds MinIO's data in a format that zs3 cannot serve: convert it with zs3 import ` +
+        `--from=${dataDir} --data-dir=NEW (MinIO does not need to run)`,
+    );
+  }
+  try {
+    await Deno.mkdir(dataDir, { recursive: true });
+    await Deno.remove(await Deno.makeTempFile({ dir: dataDir, prefix: ".zs3-probe-" }));
+    return await Deno.realPath(dataDir);
+  } catch (error) {
+    if (error instanceof Deno.errors.AlreadyExists || error instanceof Deno.errors.NotADirectory) {
+      throw new StartError(
+        `the data directory ${dataDir} cannot be created: a file is in its path`,
+        {
+          cause: error,
+        },
+      );
+    }
+    // The message names the uid, which is hard to find out in a container and often differs from
+    // the owner of a mounted host directory.
+    const isDenied = error instanceof Deno.errors.PermissionDenied && Deno.uid() !== null;
+    const who = isDenied ? ` by user ${Deno.uid()}` : "";
+    throw new StartError(
+      `the data directory ${dataDir} is not writable${who}: ${systemReason(error)}`,
+      {
+        cause: error,
+      },
+    );
+  }
+}
+
+/**
+ * Returns whether a directory holds objects in MinIO's "xl" format, whose files zs3 cannot serve as
+ * objects. MinIO's older "fs" format has plain files and is accepted, as is any directory that zs3
+ * has already used.
+ */
+async function holdsMinioFormat(dataDir: string): Promise<boolean> {
+  return await findMinioFormat(dataDir) === "xl";
+}
+
+/**
+ * Returns MinIO's storage format, or undefined if the directory is not MinIO's or already has a zs3
+ * catalog.
+ */
+export async function findMinioFormat(dataDir: string): Promise<"xl" | "fs" | undefined> {
+  const text = await Deno.readTextFile(`${dataDir}/.minio.sys/format.json`).catch(() => "");
+  const [, format] = /"format"\s*:\s*"(xl|fs)/.exec(text) ?? [];
+  if (format === undefined || await exists(catalogPath(dataDir))) return undefined;
+  return format === "xl" ? "xl" : "fs";
+}
+
+/** Returns the absolute path of an existing zs3 data directory, or throws StartError. */
+export async function findDataDir(dataDir: string): Promise<string> {
+  const path = await Deno.realPath(dataDir).catch((error) => {
+    throw new StartError(`the data directory ${dataDir} can't be read: ${systemReason(error)}`, {
+      cause: error,
+    });
+  });
+  const markers = [catalogPath(path), clusterPath(path), databaseIdPath(path)];
+  if ((await Promise.all(markers.map(exists))).includes(true)) return path;
+  throw new StartError(`${dataDir} is not a zs3 data directory: check --data-dir`);
+}
+
+/**
+ * Returns whether the data directory holds only blocks, whose metadata is in the `--index`
+ * database.
+ */
+export async function hasOnlyBlocks(dataDir: string): Promise<boolean> {
+  return await exists(databaseIdPath(dataDir));
+}
+
+/** Returns whether the data directory belongs to a node of a peer cluster. */
+export async function isPeerDataDir(dataDir: string): Promise<boolean> {
+  return await exists(clusterPath(dataDir));
+}
+
+/**
+ * Returns the absolute path of an import source. Throws StartError if it is not a data directory of
+ * zs3 or MinIO, or if the source and the target overlap.
+ */
+export async function findImportSource(from: string, target: string | undefined): Promise<string> {
+  const source = await Deno.realPath(from).catch((error) => {
+    throw new StartError(`the data directory ${from} can't be read: ${systemReason(error)}`, {
+      cause: error,
+    });
+  });
+  refuseOverlap(source, target);
+  const isKnown = await isPeerDataDir(source) || await exists(catalogPath(source)) ||
+    await findMinioFormat(source) !== undefined;
+  if (isKnown) return source;
+  throw new StartError(`${from} is not a data directory of zs3 or MinIO: nothing was imported`);
+}
+
+/** Throws StartError if one of the two absolute paths contains the other. */
+export function refuseOverlap(source: string, target: string | undefined): void {
+  if (target === undefined || !(isWithin(source, target) || isWithin(target, source))) return;
+  throw new StartError(
+    `${source} and ${target} must be separate directories, and neither may contain the other`,
+  );
+}
+
+/** Returns whether the absolute `path` is `folder` or lies inside it. */
+export function isWithin(folder: string, path: string): boolean {
+  return path === folder || path.startsWith(`${folder}/`);
+}
+
+/** Returns whether the path exists. A dangling symbolic link counts as existing. */
+export async function exists(path: string): Promise<boolean> {
+  try {
+    await Deno.lstat(path);
+    return true;
+  } catch (error) {
+    if (isMissing(error)) return false;
+    throw error;
+  }
+}

@@ -1,0 +1,143 @@
+/** The startup banner for the operator, and the ready line that scripts wait for. */
+
+import { resolve } from "node:path";
+import type { Config } from "../config/config.ts";
+import type { ClusterConfig } from "../config/cluster.ts";
+import { isWellKnown } from "../../api/auth/default_keys.ts";
+import { joinAddress } from "../../cluster/transport/address.ts";
+import { isLoopback } from "../../base/http/this_machine.ts";
+import { VERSION } from "../../base/version.ts";
+
+/** Returns the URL for clients on this machine. A wildcard address becomes the loopback address. */
+export function baseUrl(config: Pick<Config, "host" | "tls">, port: number): string {
+  const host = config.host === "0.0.0.0" ? "127.0.0.1" : config.host === "::" ? "::1" : config.host;
+  const scheme = config.tls === undefined ? "http" : "https";
+  return `${scheme}://${host.includes(":") ? `[${host}]` : host}:${port}`;
+}
+
+/**
+ * Returns the last line of the startup output on stdout, after which requests succeed. Scripts wait
+ * for this line, so its format must not change.
+ */
+export function readyLine(url: string): string {
+  return `zs3 ready ${url}`;
+}
+
+/** Returns the banner. It shows credentials only if they are the well-known defaults. */
+export function bannerLines(config: Config, url: string, consoleUrl?: string): string[] {
+  return [
+    `zs3 ${VERSION}`,
+    `  address   ${url}${isAnyAddress(config.host) ? " (listening on all interfaces)" : ""}`,
+    ...consoleLines(config, consoleUrl),
+    `  data      ${resolve(config.dataDir)} (${DURABILITY[config.durability]})`,
+    ...(config.cluster === undefined ? [] : [`  cluster   ${clusterText(config.cluster)}`]),
+    ...(config.buckets.length === 0 ? [] : [`  buckets   ${bucketList(config)}`]),
+    ...warningLines(config),
+    `  try       ${tryLine(config, url)}`,
+  ];
+}
+
+export function warningLines(config: Config): string[] {
+  return [...warnings(config), ...config.warnings, ...withoutEffectWarning(config)]
+    .map((text) => `  warning   ${text}`);
+}
+
+function consoleLines({ console }: Config, url: string | undefined): string[] {
+  if (url !== undefined) return [`  console   ${url}`];
+  if (console === undefined) return [];
+  return [`  console   none (port ${console.port} is in use; choose another with --console-port)`];
+}
+
+const DURABILITY = {
+  strict: "every write is flushed to disk before it is acknowledged",
+  relaxed: "--durability=relaxed: a power failure may lose the most recent writes",
+} satisfies Record<Config["durability"], string>;
+
+const SET_KEYS = "set ZS3_ACCESS_KEY and ZS3_SECRET_KEY";
+
+/** The recommended minimum length of a secret key, which is MinIO's required minimum. */
+const SECRET_CHARS_MIN = 8;
+
+function warnings(config: Config): string[] {
+  const { cluster, keyPairs } = config;
+  if (keyPairs.some(isWellKnown)) {
+    const secret = crypto.getRandomValues(new Uint8Array(16)).toHex();
+    return [
+      ...keysWarning(config, secret),
+      ...(cluster ? clusterWarning(config, cluster, secret) : []),
+    ];
+  }
+  const mayMakeBuckets = keyPairs.some(({ role }) => role === "admin" || role === "user");
+  const unused = mayMakeBuckets || config.buckets.length > 0
+    ? []
+    : [`none of the configured credentials may create buckets: ${SET_KEYS}, or use --buckets`];
+  const isWeak = keyPairs.some((pair) => pair.secretKey.length < SECRET_CHARS_MIN);
+  return isWeak
+    ? [...unused, `a secret key has fewer than ${SECRET_CHARS_MIN} characters and is easy to guess`]
+    : unused;
+}
+
+/** Warns about the default credentials. `secret` is a random value that the operator can copy. */
+function keysWarning({ host, cluster, usesDefaultKeys }: Config, secret: string): string[] {
+  const known = "the default credentials minioadmin/minioadmin are in use";
+  if (!isLoopback(host)) {
+    return [
+      `${known}, and anyone who can reach this port can use them: ${SET_KEYS}`,
+    ];
+  }
+  if (!usesDefaultKeys) return [];
+  const remedy = cluster === undefined
+    ? SET_KEYS
+    : `start every node with --access-key=admin --secret-key=${secret}`;
+  return [`${known}, so only this machine is served. To serve other machines, ${remedy}`];
+}
+
+/** Warns about a well-known cluster secret, unless `keysWarning` already gives the remedy. */
+function clusterWarning(
+  { host, usesDefaultKeys }: Config,
+  { isSecretKnown }: ClusterConfig,
+  secret: string,
+): string[] {
+  if (!isSecretKnown || (usesDefaultKeys && isLoopback(host))) return [];
+  return [
+    "the cluster secret is derived from the default credentials, so only nodes on this machine can join. To add other machines, start every node with " +
+    `--cluster-secret=${secret}`,
+  ];
+}
+
+function withoutEffectWarning({ withoutEffect }: Config): string[] {
+  if (withoutEffect.length === 0) return [];
+  return [`these settings have no effect: ${withoutEffect.join(", ")}`];
+}
+
+function tryLine(config: Config, url: string): string {
+  const keys = config.keyPairs.some(isWellKnown)
+    ? "AWS_ACCESS_KEY_ID=minioadmin AWS_SECRET_ACCESS_KEY=minioadmin "
+    : "AWS_ACCESS_KEY_ID=YOUR_KEY AWS_SECRET_ACCESS_KEY=YOUR_SECRET ";
+  const region = config.region === undefined ? "" : ` --region ${config.region}`;
+  return `${keys}aws --endpoint-url ${url}${region} s3 ls`;
+}
+
+/** Describes the replication settings and how the node finds its peers. */
+function clusterText(cluster: ClusterConfig): string {
+  const { replicas, writeQuorum, readQuorum, bootstrap, discovery, index } = cluster;
+  if (index !== undefined) {
+    const hosts = index.hosts.map(({ host, port }) => joinAddress(host, port)).join(" or ");
+    const copies = `replicas ${replicas}, write quorum ${writeQuorum}`;
+    return `${copies}; metadata and membership in PostgreSQL at ${hosts}`;
+  }
+  return [
+    `replicas ${replicas}, write quorum ${writeQuorum}, read quorum ${readQuorum}`,
+    ...(bootstrap.length === 0 ? [] : [`bootstrap nodes ${bootstrap.join(", ")}`]),
+    ...(discovery === "lan" ? ["LAN discovery enabled"] : []),
+  ].join("; ");
+}
+
+function bucketList(config: Config): string {
+  return config.buckets.map(({ name, isPublic }) => isPublic ? `${name} (public)` : name)
+    .join(", ");
+}
+
+function isAnyAddress(host: string): boolean {
+  return host === "0.0.0.0" || host === "::";
+}

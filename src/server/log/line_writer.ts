@@ -1,0 +1,83 @@
+/**
+ * Writes lines to a slow sink, such as a terminal or a pipe, without blocking requests. Lines are
+ * batched and stay in order, and the backlog is bounded.
+ */
+
+import { LIMITS } from "../../base/limits.ts";
+
+/** An output such as `Deno.stderr`. */
+export interface Sink {
+  /** Resolves with the number of bytes written, which may be fewer than were given. */
+  write(bytes: Uint8Array): Promise<number>;
+}
+
+/** Drops the lines that exceed LIMITS.logBacklogBytesMax, and writes their count instead. */
+export class LineWriter implements AsyncDisposable {
+  readonly #sink: Sink;
+  readonly #encoder = new TextEncoder();
+  #waiting: string[] = [];
+  #waitingChars = 0;
+  #dropped = 0;
+  #writing: Promise<void> | undefined;
+  #endPause: (() => void) | undefined;
+
+  constructor(sink: Sink) {
+    this.#sink = sink;
+  }
+
+  /** Queues a line, given without its line feed, and returns immediately. */
+  line(text: string): void {
+    if (this.#waitingChars + text.length > LIMITS.logBacklogBytesMax) {
+      this.#dropped++;
+      return;
+    }
+    this.#waiting.push(text);
+    this.#waitingChars += text.length;
+    this.#writing ??= this.#writeAll();
+  }
+
+  /** Resolves when all queued lines have been written or the sink has failed. */
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#endPause?.();
+    await this.#writing;
+  }
+
+  /** Writes the queued lines. Never rejects, because a broken log must not stop the server. */
+  async #writeAll(): Promise<void> {
+    // Waits to collect a batch. One write per line would add several percent to the time of a small
+    // request.
+    await this.#pause();
+    try {
+      while (this.#waiting.length > 0) await this.#write(this.#takeWaiting());
+    } catch {
+      this.#waiting = [];
+      this.#waitingChars = 0;
+    } finally {
+      this.#writing = undefined;
+    }
+  }
+
+  async #pause(): Promise<void> {
+    const { promise, resolve } = Promise.withResolvers<void>();
+    const timer = setTimeout(resolve, LIMITS.logPauseMs);
+    this.#endPause = resolve;
+    await promise;
+    clearTimeout(timer);
+    this.#endPause = undefined;
+  }
+
+  #takeWaiting(): Uint8Array {
+    const lines = this.#waiting;
+    if (this.#dropped > 0) lines.push(`(${this.#dropped} log lines dropped)`);
+    this.#waiting = [];
+    this.#waitingChars = 0;
+    this.#dropped = 0;
+    return this.#encoder.encode(lines.join("\n") + "\n");
+  }
+
+  async #write(bytes: Uint8Array): Promise<void> {
+    for (let done = 0; done < bytes.length;) {
+      done += await this.#sink.write(bytes.subarray(done));
+    }
+  }
+}

@@ -1,0 +1,155 @@
+/**
+ * Opens a port, with TLS if configured, and explains failures. The certificate can be replaced
+ * while the port is open.
+ */
+
+import type { Config } from "../config/config.ts";
+import { DEFAULT_CONSOLE_PORT } from "../config/console.ts";
+import {
+  type ConnectionCounts,
+  createConnectionCounts,
+} from "../../base/http/connection_counts.ts";
+import { type Handler, HttpPort } from "../../base/http/http_port.ts";
+import { systemTimers } from "../../base/async/timers.ts";
+import { StartError, systemReason } from "../../base/start_error.ts";
+import { hasTlsChanged, readTls, type TlsPem } from "./tls_files.ts";
+
+/** Without `http`, the listener is `Deno.serve`. */
+export type PortConfig = Pick<Config, "host" | "port" | "tls"> & Partial<Pick<Config, "http">>;
+
+/** The signature of `Deno.serve` that this module uses. */
+export type Serve = (
+  options: Deno.ServeTcpOptions | (Deno.ServeTcpOptions & Deno.TlsCertifiedKeyPem),
+  handler: Handler,
+) => Deno.HttpServer<Deno.NetAddr>;
+
+/**
+ * Whether two servers can listen on one port. Without `--unstable-net`, Deno terminates a process
+ * that tries. `listenDatagram` exists only with that flag, so it serves as the test.
+ */
+export const CAN_SHARE_PORT = Deno.build.os !== "windows" && "listenDatagram" in Deno;
+
+/** The operations that both listeners provide. */
+interface Listener extends Pick<HttpPort, "addr" | "shutdown" | "cutConnections"> {
+  /** Resolves when all new connections use this certificate. */
+  renewTls(tls: TlsPem): Promise<void>;
+}
+
+/** A listening port and its certificate. */
+export class OpenPort {
+  readonly http: Listener;
+  #tls: TlsPem | undefined;
+
+  /** Opens the port without checking whether another process shares it. */
+  static async open(
+    config: PortConfig,
+    tls: TlsPem | undefined,
+    serve: Serve,
+    handler: Handler,
+    onFault: (error: unknown) => void,
+    counts: ConnectionCounts = createConnectionCounts(),
+  ): Promise<OpenPort> {
+    if (config.http?.listener !== "node") {
+      return new OpenPort(openDenoListener(config, tls, serve, handler, onFault), tls);
+    }
+    // Loaded on demand, because `node:http` would slow down every start.
+    const { NodePort } = await import("../../base/http/node/node_port.ts");
+    const listener = await NodePort.open({
+      hostname: config.host,
+      port: config.port,
+      reusePort: CAN_SHARE_PORT && Deno.build.os === "linux",
+      tls,
+      limits: config.http,
+      counts,
+      handler,
+      onFault,
+      timers: systemTimers,
+    });
+    return new OpenPort(listener, tls);
+  }
+
+  private constructor(listener: Listener, tls: TlsPem | undefined) {
+    this.http = listener;
+    this.#tls = tls;
+  }
+
+  /** The current certificate. */
+  get tls(): TlsPem | undefined {
+    return this.#tls;
+  }
+
+  isNewTls(tls: TlsPem): boolean {
+    return hasTlsChanged(this.#tls, tls);
+  }
+
+  /** Resolves when all new connections use this certificate. */
+  async renewTls(tls: TlsPem): Promise<void> {
+    this.#tls = tls;
+    await this.http.renewTls(tls);
+  }
+}
+
+/**
+ * Opens the port. Throws StartError if the certificate is unreadable or invalid, the port is in
+ * use, or the address is not local. Later failures of the port are reported to `onFault`.
+ */
+export async function listen(
+  config: PortConfig,
+  serve: Serve,
+  handler: Handler,
+  onFault: (error: unknown) => void,
+  counts?: ConnectionCounts,
+): Promise<OpenPort> {
+  const tls = config.tls === undefined ? undefined : await readTls(config.tls);
+  const { host, port } = config;
+  try {
+    // An exclusive bind detects another zs3 on the port, and fails alike for both listeners.
+    Deno.listen({ hostname: host, port }).close();
+    return await OpenPort.open(config, tls, serve, handler, onFault, counts);
+  } catch (error) {
+    throw new StartError(listenFailure(config, error), { cause: error });
+  }
+}
+
+function openDenoListener(
+  { host, port }: PortConfig,
+  tls: TlsPem | undefined,
+  serve: Serve,
+  handler: Handler,
+  onFault: (error: unknown) => void,
+): Listener {
+  const common = { hostname: host, reusePort: CAN_SHARE_PORT, onListen: () => {} };
+  const http = new HttpPort({
+    serve: (port, signal, handler) => serve({ ...common, port, signal, ...tls }, handler),
+    port,
+    handler,
+    isShared: CAN_SHARE_PORT,
+    onFault,
+    timers: systemTimers,
+  });
+  return {
+    addr: http.addr,
+    shutdown: () => http.shutdown(),
+    cutConnections: () => http.cutConnections(),
+    renewTls: (renewed) => {
+      tls = renewed;
+      return http.replace();
+    },
+  };
+}
+
+function listenFailure({ host, port, tls }: PortConfig, error: unknown) {
+  if (error instanceof Deno.errors.AddrInUse) {
+    return `port ${port} on ${host} is taken by another program${
+      port === DEFAULT_CONSOLE_PORT ? ", perhaps by the console of another zs3" : ""
+    }`;
+  }
+  if (error instanceof Deno.errors.AddrNotAvailable) {
+    return `${host} is not an address of this machine`;
+  }
+  if (error instanceof Deno.errors.PermissionDenied) {
+    return `port ${port} on ${host} may not be opened by this user`;
+  }
+  const where = tls === undefined ? "" : ` with ${tls.certFile} and ${tls.keyFile}`;
+  return `can't listen on port ${port} of ${host}${where}: ${systemReason(error)}`;
+}

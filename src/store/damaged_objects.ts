@@ -1,0 +1,186 @@
+/**
+ * Tracks the object versions that are known to be damaged. Each has a marker file,
+ * `.index/damaged-ID`, so that the main thread, the workers and `zs3 check` can all add entries
+ * without a lock, and the entries survive a restart.
+ */
+
+import { hash } from "node:crypto";
+import { diskFiles, type Files, isMissing, isUnreadable } from "../base/disk/files.ts";
+import { S3Error } from "../base/errors.ts";
+import { LIMITS } from "../base/limits.ts";
+import type { ObjectInfo } from "./object_store.ts";
+
+/** The stored bytes of an object do not have the recorded hash. */
+export class ObjectDamaged extends S3Error {
+  constructor() {
+    super("InternalError", {
+      message: "The stored data of the object is damaged. `zs3 status` shows the details.",
+    });
+  }
+}
+
+/** The fields that identify a version. A new upload of the same bytes has another `modifiedMs`. */
+export type ObjectIdentity = Pick<
+  ObjectInfo,
+  "bucket" | "key" | "versionId" | "etag" | "modifiedMs"
+>;
+
+export interface DamagedObject extends ObjectIdentity {
+  readonly foundMs: number;
+  /** A clause that describes the damage, such as "its bytes do not have the recorded hash". */
+  readonly reason: string;
+}
+
+export const WRONG_HASH = "its bytes do not have the recorded hash";
+
+/** The index of the shared counter of changes to the marker files. */
+const REVISION = 0;
+/** The index of the shared flag that is set once a marker file could not be written. */
+const UNSAVED = 1;
+
+const MARKER_NAME = /^damaged-([0-9a-f]{64})$/;
+
+/** The coarsest resolution of directory modification times, which FAT has. */
+const MTIME_RESOLUTION_MS = 2000;
+
+export interface DamagedObjectsOptions {
+  /** On a worker, the `memory` of the main thread's instance. */
+  readonly memory?: SharedArrayBuffer;
+  /** The operations that create marker files. */
+  readonly files?: Pick<Files, "create">;
+}
+
+export class DamagedObjects {
+  /** The buffer to pass to workers. */
+  readonly memory: SharedArrayBuffer;
+  readonly #folder: string;
+  readonly #files: Pick<Files, "create">;
+  readonly #shared: Int32Array;
+  readonly #entries = new Map<string, DamagedObject>();
+  /** The ids of the entries that exist only in this thread's memory. */
+  readonly #unsaved = new Set<string>();
+  #revision: number | undefined;
+  #loadedMs = -Infinity;
+
+  constructor(dataDir: string, { memory, files = diskFiles }: DamagedObjectsOptions = {}) {
+    this.memory = memory ?? new SharedArrayBuffer(2 * Int32Array.BYTES_PER_ELEMENT);
+    this.#folder = `${dataDir}/.index`;
+    this.#files = files;
+    this.#shared = new Int32Array(this.memory);
+  }
+
+  /** Whether some thread knows of damage that the other threads cannot see. */
+  get hasUnsaved(): boolean {
+    return Atomics.load(this.#shared, UNSAVED) !== 0;
+  }
+
+  get size(): number {
+    return this.#current().size;
+  }
+
+  has(object: ObjectIdentity): boolean {
+    const entries = this.#current();
+    return entries.size > 0 && entries.has(identify(object));
+  }
+
+  list(): MapIterator<DamagedObject> {
+    return this.#current().values();
+  }
+
+  /** Returns the names of the first entries, for the reports that nodes send each other. */
+  listNames(): string[] {
+    return [...this.list().take(LIMITS.damagedObjectsNamedMax).map(describeObject)];
+  }
+
+  /** Records damage. If the disk refuses the marker file, the entry lasts until a restart. */
+  add(object: ObjectIdentity, reason: string): void {
+    if (this.has(object) || this.size >= LIMITS.damagedObjectsMax) return;
+    const { bucket, key, versionId, etag, modifiedMs } = object;
+    const entry = { bucket, key, versionId, etag, modifiedMs, reason, foundMs: Date.now() };
+    const id = identify(entry);
+    this.#entries.set(id, entry);
+    try {
+      this.#save(id, entry);
+      this.#publish();
+    } catch {
+      this.#unsaved.add(id);
+      Atomics.store(this.#shared, UNSAVED, 1);
+    }
+  }
+
+  remove(object: ObjectIdentity): void {
+    const id = identify(object);
+    if (!this.#unsaved.delete(id)) diskFiles.remove(this.#pathOf(id));
+    this.#entries.delete(id);
+    this.#publish();
+  }
+
+  /** Loads the changes of other processes, and notifies the other threads of them. */
+  refresh(): void {
+    const changedMs = diskFiles.stat(this.#folder)?.mtimeMs ?? -Infinity;
+    if (changedMs > this.#loadedMs - MTIME_RESOLUTION_MS) Atomics.add(this.#shared, REVISION, 1);
+  }
+
+  #publish(): void {
+    const before = Atomics.add(this.#shared, REVISION, 1);
+    if (before === this.#revision) this.#revision++;
+  }
+
+  #current(): Map<string, DamagedObject> {
+    const revision = Atomics.load(this.#shared, REVISION);
+    if (revision !== this.#revision) this.#load();
+    this.#revision = revision;
+    return this.#entries;
+  }
+
+  #load(): void {
+    this.#loadedMs = Date.now();
+    const files = diskFiles.readDirectorySync(this.#folder);
+    const ids = new Set(files.flatMap(({ name }) => MARKER_NAME.exec(name)?.[1] ?? []));
+    for (const id of this.#entries.keys()) {
+      if (!ids.delete(id) && !this.#unsaved.has(id)) this.#entries.delete(id);
+    }
+    for (const id of ids) {
+      const entry = this.#read(id);
+      if (entry !== undefined) this.#entries.set(id, entry);
+    }
+  }
+
+  /** Returns undefined for a marker that was just removed or is itself damaged. */
+  #read(id: string): DamagedObject | undefined {
+    try {
+      const entry: DamagedObject = JSON.parse(Deno.readTextFileSync(this.#pathOf(id)));
+      return identify(entry) === id ? entry : undefined;
+    } catch (error) {
+      if (isMissing(error) || isUnreadable(error) || error instanceof SyntaxError) return undefined;
+      throw error;
+    }
+  }
+
+  #save(id: string, entry: DamagedObject): void {
+    const temp = `${this.#folder}/${crypto.randomUUID()}.new`;
+    try {
+      using file = this.#files.create(temp);
+      file.writeSync(new TextEncoder().encode(`${JSON.stringify(entry)}\n`));
+      file.close();
+      diskFiles.rename(temp, this.#pathOf(id));
+    } finally {
+      diskFiles.remove(temp);
+    }
+  }
+
+  #pathOf(id: string): string {
+    return `${this.#folder}/damaged-${id}`;
+  }
+}
+
+/**
+ * Returns the id of a version. It omits the version id, which changes if a missing file returns.
+ */
+export function identify({ bucket, key, etag, modifiedMs }: ObjectIdentity): string {
+  return hash("sha256", `${bucket}/${key}\0${etag}\0${modifiedMs}`);
+}
+
+export function describeObject({ bucket, key, versionId }: ObjectIdentity): string {
+  return `${bucket}/${key}${versionId === undefined ? "" : ` (version ${versionId})`}`;
+}

@@ -1,0 +1,93 @@
+/**
+ * Queues changes for replication in the events outbox, which commits them atomically with the
+ * change. An entry only marks its key as dirty: the job always copies the key's current state.
+ */
+
+import type { Change, EventQueue, KeyState, NewEvent, Rule } from "../model.ts";
+import type { BucketSettings } from "../object_store.ts";
+import { versionIdOf } from "../version_id.ts";
+import { findRule, targetsOf } from "./replication_targets.ts";
+
+/**
+ * - `write`: a request stored a new object.
+ * - `found`: another program added or changed the object's file.
+ * - `update`: the metadata changed, or a noncurrent version became current.
+ * - `delete`: a request removed the current object. A file that disappears is never a deletion.
+ */
+export type ChangeKind = "write" | "found" | "update" | "delete";
+
+export interface QueueEntry {
+  readonly kind: ChangeKind;
+  readonly timeMs: number;
+  /** The size of a new object, or 0. */
+  readonly size: number;
+}
+
+const QUEUE_PREFIX = "replication:";
+
+export function queueOf(bucket: string, targetId: string): EventQueue {
+  return { bucket, target: QUEUE_PREFIX + targetId, waiting: 0 };
+}
+
+export function isReplicationQueue({ target }: Pick<EventQueue, "target">): boolean {
+  return target.startsWith(QUEUE_PREFIX);
+}
+
+/** Wraps a rule so that its change is also queued for the bucket's replication targets. */
+export function withReplication<Blob, Answer>(
+  rule: Rule<Blob, Answer>,
+  key: string,
+): Rule<Blob, Answer> {
+  return (state, stamp) => {
+    const decision = rule(state, stamp);
+    const { settings } = state.bucket;
+    if (settings?.replication === undefined) return decision;
+    const { change, answer } = decision;
+    const kind = findKind(state, change);
+    const size = change.add?.kind === "object" ? change.add.info.size : 0;
+    // Removing the current version can make a noncurrent version current.
+    const mayPromote = change.add === undefined && state.bucket.versioning !== undefined;
+    const entry = kind && { kind, timeMs: stamp.timeMs, size };
+    const entries = entry && newEntries(settings, key, entry, mayPromote);
+    if (entries === undefined || entries.length === 0) return decision;
+    return { answer, change: { ...change, events: change.events?.concat(entries) ?? entries } };
+  };
+}
+
+/** Returns one event for each target that needs the change. */
+export function newEntries(
+  settings: BucketSettings | undefined,
+  key: string,
+  { kind, timeMs, size }: QueueEntry,
+  mayPromote = false,
+): NewEvent[] {
+  const events: NewEvent[] = [];
+  for (const target of targetsOf(settings)) {
+    const rule = findRule(target, key);
+    if (rule === undefined) continue;
+    const queued = kind === "delete" && mayPromote && !rule.copiesDeletions ? "update" : kind;
+    if (queued === "delete" ? !rule.copiesDeletions : target.isOverflowed) continue;
+    events.push({ target: QUEUE_PREFIX + target.id, text: `${queued} ${timeMs} ${size}` });
+  }
+  return events;
+}
+
+export function parseEntry({ text }: NewEvent): QueueEntry {
+  const [kind, time, size] = text.split(" ");
+  return { kind: kind as ChangeKind, timeMs: Number(time), size: Number(size) };
+}
+
+/** Classifies a change. Returns undefined if it does not affect the current version. */
+function findKind<Blob>(
+  state: KeyState,
+  { add, update, remove }: Change<Blob>,
+): ChangeKind | undefined {
+  // This case comes first, because reading `state.newest` costs a lookup.
+  if (add?.kind === "object") return "write";
+  const { newest } = state;
+  if (newest === undefined) return undefined;
+  const currentId = versionIdOf(newest.info);
+  if (update !== undefined) return versionIdOf(update) === currentId ? "update" : undefined;
+  if (newest.kind === "marker") return remove === currentId ? "update" : undefined;
+  return add !== undefined || remove === currentId ? "delete" : undefined;
+}

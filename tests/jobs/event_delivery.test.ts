@@ -1,0 +1,86 @@
+/** Tests the handling of events that cannot be delivered. */
+
+import { assertEquals } from "@std/assert";
+import { systemTimers } from "../../src/base/async/timers.ts";
+import { EventDelivery } from "../../src/jobs/events/delivery.ts";
+import { LIMITS } from "../../src/base/limits.ts";
+import { silentLog } from "../../src/base/log.ts";
+import type { FileStore } from "../../src/standalone/file_store.ts";
+import { Listeners } from "../../src/store/listeners.ts";
+import type { BucketInfo } from "../../src/store/object_store.ts";
+import { openTestServer } from "../support/s3_client.ts";
+import { runJob } from "../support/run_job.ts";
+
+Deno.test("the queue of a removed webhook stays bounded", async () => {
+  const queue = { bucket: "bkt", target: "arn:minio:sqs::gone:webhook" };
+  const excess = 3;
+  let waiting = LIMITS.eventsWaitingMax + excess;
+  const dropped = Promise.withResolvers<void>();
+  const bucket = { name: "bkt", settings: { notification: "[]" } } as unknown as BucketInfo;
+  const event = { ...queue, key: "a", text: "{}", sequencer: "0" };
+  await using delivery = new EventDelivery({
+    index: {
+      listEventQueues: () => Promise.resolve([{ ...queue, waiting }]),
+      listEvents: (_, limit) => Promise.resolve(Array.from({ length: limit }, () => event)),
+      removeEvents: (events) => {
+        waiting -= events.length;
+        dropped.resolve();
+        return Promise.resolve();
+      },
+    },
+    listeners: new Listeners(),
+    webhooks: [],
+    region: "us-east-1",
+    timers: systemTimers,
+    log: silentLog,
+  });
+  await runJob(delivery, { listBuckets: () => Promise.resolve([bucket]) });
+  await dropped.promise;
+  assertEquals(waiting, LIMITS.eventsWaitingMax);
+});
+
+Deno.test("rejected events block no others, and are delivered once the webhook accepts them", async () => {
+  const received: string[] = [];
+  const isHeard = { good: Promise.withResolvers<void>(), all: Promise.withResolvers<void>() };
+  let refuses = true;
+  const count = 2 * LIMITS.eventBatchMax;
+  const options = { hostname: "127.0.0.1", port: 0, onListen: () => {} };
+  await using receiver = Deno.serve(options, async (request) => {
+    const { Records: [{ eventName, s3: { object } }] } = await request.json();
+    if (refuses && object.key !== "good") return new Response(null, { status: 400 });
+    received.push(`${object.key} ${eventName}`);
+    if (object.key === "good") isHeard.good.resolve();
+    if (received.length === count + 2) isHeard.all.resolve();
+    return new Response();
+  });
+  const url = `http://127.0.0.1:${receiver.addr.port}/`;
+  const webhooks = [{ name: "hook", url, token: undefined }];
+  const server = await openTestServer({ webhooks });
+  const send = server.as("admin");
+  await send("PUT", "/bkt");
+  const content = "<Queue>arn:minio:sqs::hook:webhook</Queue><Event>s3:ObjectCreated:*</Event>" +
+    "<Event>s3:ObjectRemoved:*</Event>";
+  const configuration = `<QueueConfiguration>${content}</QueueConfiguration>`;
+  const body = `<NotificationConfiguration>${configuration}</NotificationConfiguration>`;
+  assertEquals((await send("PUT", "/bkt?notification", { body })).status, 200);
+  for (let number = 0; number < count; number++) await send("PUT", `/bkt/${number}`, { body: "x" });
+  await send("PUT", "/bkt/good", { body: "x" });
+  await send("DELETE", "/bkt/0");
+  const { index, listeners } = server.store as FileStore;
+  await using delivery = new EventDelivery({
+    index,
+    listeners,
+    webhooks,
+    region: "us-east-1",
+    timers: systemTimers,
+    log: silentLog,
+  });
+  await runJob(delivery, server.store);
+  await isHeard.good.promise;
+  assertEquals(received, ["good ObjectCreated:Put"]);
+  refuses = false;
+  await isHeard.all.promise;
+  const ofFirst = received.filter((text) => text.startsWith("0 "));
+  assertEquals(ofFirst, ["0 ObjectCreated:Put", "0 ObjectRemoved:Delete"]);
+  assertEquals(new Set(received).size, count + 2);
+});

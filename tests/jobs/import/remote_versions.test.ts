@@ -1,0 +1,47 @@
+/** Tests the listing of remote versions with pages and ids such as those of AWS. */
+
+import { assert, assertEquals, assertRejects } from "@std/assert";
+import { listVersioned } from "../../../src/jobs/import/remote_versions.ts";
+import type { RemoteBucket } from "../../../src/jobs/remote/remote_bucket.ts";
+import { RemoteError } from "../../../src/jobs/remote/remote_error.ts";
+import { findRoot } from "../../../src/jobs/remote/response_xml.ts";
+import type { RemoteRequest } from "../../../src/jobs/remote/s3_client.ts";
+import { isVersionId } from "../../../src/store/version_id.ts";
+
+/** Keys and ids, newest first. All versions were written in the same second. */
+const VERSIONS = [["a", "m3"], ["a", "z2"], ["a", "b1"], ["b", "x2"], ["b", "y1"], ["c", "null"]];
+
+/** Serves `VERSIONS` in pages of two. */
+function fakeBucket(advances = true): RemoteBucket {
+  const callXml = ({ query = {} }: RemoteRequest) => {
+    const { "key-marker": key, "version-id-marker": id } = advances ? query : {};
+    const start = VERSIONS.findLastIndex(([k, i]) => k === key && (id ?? i) === i) + 1;
+    const page = VERSIONS.slice(start, start + 2);
+    const entries = page.map(([key, id]) =>
+      `<Version><Key>${key}</Key><VersionId>${id}</VersionId><Size>1</Size>` +
+      "<LastModified>2026-01-01T00:00:00.000Z</LastModified></Version>"
+    );
+    const [lastKey, lastId] = page.at(-1) ?? [];
+    return Promise.resolve(findRoot(
+      `<ListVersionsResult>${entries.join("")}<NextKeyMarker>${lastKey}</NextKeyMarker>` +
+        `<NextVersionIdMarker>${lastId}</NextVersionIdMarker>` +
+        `<IsTruncated>${start + 2 < VERSIONS.length}</IsTruncated></ListVersionsResult>`,
+    ));
+  };
+  return { bucket: "b", prefix: "", client: { callXml } } as unknown as RemoteBucket;
+}
+
+Deno.test("a page holds whole keys, whose local ids sort in the order of the versions", async () => {
+  const first = await listVersioned(fakeBucket());
+  const second = await listVersioned(fakeBucket(), "a");
+  assertEquals([first.isTruncated, second.isTruncated], [true, false]);
+  const all = [...first.versions, ...second.versions];
+  assertEquals(all.map(({ key, remoteId }) => [key, remoteId]), VERSIONS);
+  const ids = first.versions.map(({ versionId = "" }) => versionId);
+  assert(ids.every(isVersionId));
+  assertEquals(ids, [...new Set(ids)].sort().reverse());
+});
+
+Deno.test("a listing that does not advance is an error", async () => {
+  await assertRejects(() => listVersioned(fakeBucket(false)), RemoteError, "does not advance");
+});

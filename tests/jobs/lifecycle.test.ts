@@ -1,0 +1,97 @@
+/** Tests lifecycle rules against clients that make changes between evaluation and removal. */
+
+import { assertEquals } from "@std/assert";
+import { S3Error } from "../../src/base/errors.ts";
+import { Lifecycle } from "../../src/jobs/lifecycle.ts";
+import type { LifecycleRule } from "../../src/store/rules/lifecycle.ts";
+import type { ObjectStore } from "../../src/store/object_store.ts";
+import { findObject } from "../../src/store/find_object.ts";
+import { at, BUCKET, createBucket, PLAIN_META, put } from "../contract/object_store/support.ts";
+import { runJob } from "../support/run_job.ts";
+import { changedStore, openMemoryStore } from "../support/memory_store.ts";
+
+const DAY_MS = 86_400_000;
+const RULE = { id: "r", isEnabled: true, filter: {} };
+const AFTER_A_DAY = { ...RULE, expiration: { kind: "days", days: 1 } } as const;
+
+async function setUp(rule: LifecycleRule) {
+  const clock = { nowMs: Date.UTC(2026, 0, 1), now: () => clock.nowMs };
+  const store = await openMemoryStore({ clock });
+  const setRules = (name: string) =>
+    store.updateBucket(name, { settings: { lifecycle: JSON.stringify([rule]) } });
+  await createBucket(store, BUCKET);
+  await setRules(BUCKET);
+  /**
+   * Runs the rules three days later. `changes` overrides store methods to inject concurrent
+   * changes.
+   */
+  const run = async (changes: (store: ObjectStore) => Partial<ObjectStore>) => {
+    clock.nowMs += 3 * DAY_MS;
+    const log = { notice: () => {}, request: () => {}, fault: () => {} };
+    const changed = changedStore(store, changes(store));
+    await runJob(new Lifecycle({ clock, log, dayMs: DAY_MS, store: changed }), changed);
+  };
+  const runWith = (between: () => Promise<unknown>) =>
+    run((store) => ({
+      async listVersions(bucket, query) {
+        const page = await store.listVersions(bucket, query);
+        await between();
+        return page;
+      },
+    }));
+  const isThere = async (key: string) => await findObject(store, at(key)) !== undefined;
+  return { store, run, runWith, isThere, setRules };
+}
+
+Deno.test("lifecycle: an object that replaces a delete marker is not removed", async () => {
+  const { store, runWith, isThere } = await setUp({ ...RULE, expiration: { kind: "markers" } });
+  await store.updateBucket(BUCKET, { versioning: "Suspended" });
+  await store.delete(at("k"));
+  await runWith(() => put(store, "k", "new"));
+  assertEquals(await isThere("k"), true);
+});
+
+Deno.test("lifecycle: an object is kept if its tag or the rule is removed during a run", async () => {
+  const changes = [
+    (store: ObjectStore) => store.update(at("k"), { tags: {} }),
+    (store: ObjectStore) => store.updateBucket(BUCKET, { settings: { lifecycle: null } }),
+  ];
+  for (const change of [undefined, ...changes]) {
+    const { store, runWith, isThere } = await setUp({
+      ...AFTER_A_DAY,
+      filter: { tags: { a: "b" } },
+    });
+    await put(store, "k", "x", { meta: { ...PLAIN_META, tags: { a: "b" } } });
+    await runWith(async () => await change?.(store));
+    assertEquals(await isThere("k"), change !== undefined);
+  }
+});
+
+Deno.test("lifecycle: a key keeps all its versions if it is written during a run", async () => {
+  for (const versioning of [undefined, "Enabled"] as const) {
+    const expiration = { kind: "days", days: 1, isAllVersions: true } as const;
+    const { store, run, runWith } = await setUp({ ...RULE, expiration });
+    const query = { prefix: "", delimiter: "", after: undefined, limit: 10 };
+    const count = async () => (await store.listVersions(BUCKET, query)).entries.length;
+    if (versioning) await store.updateBucket(BUCKET, { versioning });
+    for (const text of ["1", "2"]) await put(store, "k", text);
+    await runWith(() => put(store, "k", "2"));
+    assertEquals(await count(), versioning ? 3 : 1);
+    await run(() => ({}));
+    assertEquals(await count(), 0);
+  }
+});
+
+Deno.test("lifecycle: an unreadable bucket does not block other buckets", async () => {
+  const { store, run, setRules, isThere } = await setUp(AFTER_A_DAY);
+  await createBucket(store, "a-first");
+  await setRules("a-first");
+  await put(store, "k", "x");
+  await run((store) => ({
+    listVersions(bucket, query) {
+      if (bucket === "a-first") throw new S3Error("ServiceUnavailable");
+      return store.listVersions(bucket, query);
+    },
+  }));
+  assertEquals(await isThere("k"), false);
+});
