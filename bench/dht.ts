@@ -11,9 +11,12 @@
 import { parseArgs } from "@std/cli/parse-args";
 import type { DhtKey } from "../src/cluster/dht/dht.ts";
 import { nearest } from "../src/cluster/dht/distance.ts";
-import { Kademlia } from "../src/cluster/dht/kademlia.ts";
+import {
+  DHT_BUCKET_CONTACTS_MAX,
+  DHT_LOOKUP_CONCURRENCY,
+  Kademlia,
+} from "../src/cluster/dht/kademlia.ts";
 import type { LookupReport } from "../src/cluster/dht/lookup.ts";
-import { LIMITS } from "../src/base/limits.ts";
 import type { Contact } from "../src/cluster/transport/transport.ts";
 import { SeededRandom } from "../tests/support/seed.ts";
 import { EventLoop } from "../tests/sim/event_loop.ts";
@@ -64,7 +67,7 @@ const MINUTE_MS = 60_000;
 const JOIN_EVERY_MS = 20;
 const LATENCY_MS = [5, 75] as const;
 const LOSS_ONE_IN = 100;
-const k = LIMITS.dhtBucketContactsMax;
+const k = DHT_BUCKET_CONTACTS_MAX;
 
 const loop = new EventLoop();
 const timers = new VirtualTimers(loop);
@@ -94,7 +97,7 @@ const result = {
   bench: "dht",
   nodes: options.nodes,
   k,
-  alpha: LIMITS.dhtLookupConcurrency,
+  alpha: DHT_LOOKUP_CONCURRENCY,
   latencyMs: LATENCY_MS,
   lossOneIn: LOSS_ONE_IN,
   minutes: options.minutes,

@@ -7,10 +7,10 @@
  */
 
 import { parseArgs } from "@std/cli/parse-args";
-import { LIMITS } from "../src/base/limits.ts";
 import { type FileStore, openFileStore } from "../src/standalone/file_store.ts";
 import type { ListPosition } from "../src/store/object_store.ts";
 import { median } from "./speed/median.ts";
+import { FILE_RECHECK_MS } from "../src/standalone/files/folder_names.ts";
 
 interface Shape {
   readonly bucket: string;
@@ -71,7 +71,7 @@ async function measureAll(): Promise<Row[]> {
     const firstPageMs = performance.now() - started;
     await listPages(store, shape, Infinity);
     const takeInMs = performance.now() - started;
-    const coldPageMs = median(await listPages(store, shape, options.pages, LIMITS.fileRecheckMs));
+    const coldPageMs = median(await listPages(store, shape, options.pages, FILE_RECHECK_MS));
     const hotPageMs = median(await listPages(store, { ...shape, keys: 5000 }, options.pages));
     const first = rows[0] ?? { coldPageMs, hotPageMs };
     const ratios = {

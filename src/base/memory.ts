@@ -4,9 +4,18 @@
  */
 
 import process from "node:process";
-import { LIMITS } from "./limits.ts";
+import { GiB, KiB, LIMITS, MiB } from "./limits.ts";
 
-let budgetBytes: number = LIMITS.usualBudgetBytes;
+export const BODY_READ_BUFFER_BYTES = 256 * KiB; // large, because each read has a fixed cost
+const TIGHT_READ_BUFFER_BYTES = 64 * KiB; // the read buffer size if memory is tight
+// The memory budget with the default --max-body-memory. The sizes of the caches apply to it.
+export const USUAL_BUDGET_BYTES = 1 * GiB;
+const BUDGET_SCALE_MIN = 1 / 8;
+const BUDGET_SCALE_MAX = 8;
+// Up to this budget, bodies get smaller buffers and no MD5 worker, which saves 25 MB.
+export const TIGHT_BUDGET_BYTES = 256 * MiB;
+
+let budgetBytes: number = USUAL_BUDGET_BYTES;
 
 /**
  * Returns the bytes that this process may use: the machine's memory, or its cgroup's limit. The
@@ -21,7 +30,7 @@ export function memoryLimit(): number {
 
 /** Returns the budget for a value of `--max-body-memory`, which is at most the memory limit. */
 export function memoryBudget(bodyBytesMax: number, memoryBytes: number): number {
-  return Math.min(memoryBytes, LIMITS.usualBudgetBytes * bodyBytesMax / LIMITS.bodyMemoryBytesMax);
+  return Math.min(memoryBytes, USUAL_BUDGET_BYTES * bodyBytesMax / LIMITS.bodyMemoryBytesMax);
 }
 
 /** Sets the calling thread's budget. Call it before a store is opened. */
@@ -31,13 +40,13 @@ export function setMemoryBudget(bytes: number): void {
 
 /** Scales an amount that suits the usual budget in proportion to the actual one, within bounds. */
 export function scaleToBudget(usual: number): number {
-  const ratio = budgetBytes / LIMITS.usualBudgetBytes;
-  return Math.ceil(usual * Math.max(LIMITS.budgetScaleMin, Math.min(ratio, LIMITS.budgetScaleMax)));
+  const ratio = budgetBytes / USUAL_BUDGET_BYTES;
+  return Math.ceil(usual * Math.max(BUDGET_SCALE_MIN, Math.min(ratio, BUDGET_SCALE_MAX)));
 }
 
 /** Returns whether the budget is so small that saving memory takes priority over speed. */
 export function isMemoryTight(): boolean {
-  return budgetBytes <= LIMITS.tightBudgetBytes;
+  return budgetBytes <= TIGHT_BUDGET_BYTES;
 }
 
 /**
@@ -46,5 +55,5 @@ export function isMemoryTight(): boolean {
  * the excess without limit, and moves that excess in memory on every later read.
  */
 export function bodyReadBytes(): number {
-  return isMemoryTight() ? LIMITS.tightReadBufferBytes : LIMITS.bodyReadBufferBytes;
+  return isMemoryTight() ? TIGHT_READ_BUFFER_BYTES : BODY_READ_BUFFER_BYTES;
 }

@@ -4,12 +4,13 @@
  */
 
 import { devNull } from "node:os";
-import { LIMITS } from "./limits.ts";
+
+const WORKER_FILES = 32; // free descriptors needed to start a worker; an idle one holds 9
 
 export function startWorker(url: string, name: string): Worker {
   {
     using files = new DisposableStack();
-    for (let n = 0; n < LIMITS.workerFiles; n++) files.use(Deno.openSync(devNull));
+    for (let n = 0; n < WORKER_FILES; n++) files.use(Deno.openSync(devNull));
   }
   return new Worker(url, { type: "module", name });
 }

@@ -1,7 +1,8 @@
-import { LIMITS } from "../base/limits.ts";
 import { bannerLines, readyLine, warningLines } from "../server/log/banner.ts";
 import type { Config } from "../server/config/config.ts";
 import type { ListeningServer } from "../server/start_server.ts";
+
+const SLOW_START_NOTICE_MS = 3_000; // the delay before a slow start is reported
 
 /**
  * Prints the banner when the server is ready, unless `stop` resolves first. Until then it reports
@@ -19,7 +20,7 @@ export async function announce(
     const obstacle = server.findObstacle();
     if (obstacle !== undefined && obstacle !== reported) print(`zs3 ${obstacle}`);
     reported = obstacle;
-  }, LIMITS.slowStartNoticeMs);
+  }, SLOW_START_NOTICE_MS);
   const isReady = await Promise.race([server.ready.then(() => true), stop.then(() => false)])
     .finally(() => clearInterval(timer));
   if (!isReady) return;

@@ -11,7 +11,10 @@ import {
   type ProviderDocuments,
   requireEndpoint,
 } from "../api/iam/provider_documents.ts";
-import { LIMITS } from "../base/limits.ts";
+import { KiB, LIMITS } from "../base/limits.ts";
+
+/** Holds the query of a redirect, whose code may be a long token. */
+const SIGN_ON_FORM_CHARS_MAX = 32 * KiB;
 
 export interface SignOn {
   readonly config: OpenIdConfig;
@@ -179,7 +182,7 @@ async function readForm({ body }: Request): Promise<URLSearchParams> {
   const collect = new WritableStream<string>({
     write(chunk) {
       text += chunk;
-      if (text.length > LIMITS.signOnFormCharsMax) throw new RangeError();
+      if (text.length > SIGN_ON_FORM_CHARS_MAX) throw new RangeError();
     },
   });
   await body?.pipeThrough(new TextDecoderStream()).pipeTo(collect, { signal }).catch(() => {

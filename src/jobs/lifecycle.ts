@@ -3,7 +3,6 @@
 import type { Clock } from "../base/async/clock.ts";
 import { eachLimited, TimeSlice } from "../base/async/concurrency.ts";
 import { S3Error } from "../base/errors.ts";
-import { LIMITS } from "../base/limits.ts";
 import type { Log } from "../base/log.ts";
 import {
   findRemovals,
@@ -18,6 +17,9 @@ import { allUploads, allVersions, infoOf } from "../store/all_versions.ts";
 import type { BucketInfo, ListedVersionEntry, ObjectStore } from "../store/object_store.ts";
 import { versionIdOf } from "../store/version_id.ts";
 import type { Pass } from "./scheduler.ts";
+
+const LIFECYCLE_BATCH = 32; // expired versions that are deleted in one batch
+const LIFECYCLE_CONCURRENCY = 4;
 
 export interface LifecycleOptions {
   readonly store: ObjectStore;
@@ -89,7 +91,7 @@ export class Lifecycle {
     const removeDue = async () => {
       if (due.length === 0) return;
       await this.#requireUnchangedRules(run);
-      await eachLimited(due, LIMITS.lifecycleConcurrency, async (removal) => {
+      await eachLimited(due, LIFECYCLE_CONCURRENCY, async (removal) => {
         if (await this.#remove(run, removal)) count(removal.rule);
       });
       due = [];
@@ -98,7 +100,7 @@ export class Lifecycle {
       if (run.signal.aborted) return;
       due.push(...findRemovals(versions, rules, { nowMs: clock.now(), dayMs }));
       // Small batches limit the time in which an object can change after it was evaluated.
-      if (due.length >= LIMITS.lifecycleBatch) await removeDue();
+      if (due.length >= LIFECYCLE_BATCH) await removeDue();
       if (turn.isOver) await turn.rest();
     }
     await removeDue();

@@ -6,6 +6,8 @@ import { allUploads } from "../store/all_versions.ts";
 import type { ObjectStore } from "../store/object_store.ts";
 import type { Pass } from "./scheduler.ts";
 
+export const UPLOAD_SWEEP_INTERVAL_MS = 3_600_000;
+
 export interface UploadExpiryOptions {
   readonly store: Pick<ObjectStore, "listUploads" | "abortUpload">;
   readonly clock: Clock;

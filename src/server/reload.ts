@@ -6,12 +6,13 @@ import type { KeyPair, ReplaceableKeyring } from "../api/auth/keyring.ts";
 import type { Config } from "./config/config.ts";
 import { FLAG_NAMES, type FlagName, isFileFlag } from "./config/flags/flags.ts";
 import type { Loaded } from "./config/load.ts";
-import { LIMITS } from "../base/limits.ts";
 import type { Log } from "../base/log.ts";
 import type { Workers } from "./workers/workers.ts";
 import type { OpenPort } from "./ports/listen.ts";
 import { StartError, systemReason } from "../base/start_error.ts";
 import { readTls, type TlsPem } from "./ports/tls_files.ts";
+
+const RELOADED_IDS_LOGGED_MAX = 20; // access keys named in the log line of a reload
 
 /** The parts of a running server that accept new credentials or a new certificate. */
 export type Reloadable = Pick<ReloadOptions, "keyring" | "threads" | "ports">;
@@ -149,7 +150,7 @@ export function describeKeys(before: readonly KeyPair[], next: readonly KeyPair[
 }
 
 function idsOf(pairs: readonly KeyPair[]): string {
-  const ids = pairs.slice(0, LIMITS.reloadedIdsLoggedMax).map(({ accessKeyId }) => accessKeyId);
+  const ids = pairs.slice(0, RELOADED_IDS_LOGGED_MAX).map(({ accessKeyId }) => accessKeyId);
   const more = pairs.length - ids.length;
   return ids.join(" ") + (more === 0 ? "" : ` and ${more} more`);
 }

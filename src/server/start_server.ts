@@ -32,6 +32,7 @@ import { countThreads } from "./workers/thread_count.ts";
 import { keepBlockingThread } from "./workers/keep_blocking_thread.ts";
 import { Workers } from "./workers/workers.ts";
 import { exposeReplication } from "./metrics/replication_metrics.ts";
+import { LEAVE_PORT_MS } from "../base/http/http_port.ts";
 
 export interface StartOptions {
   /** Defaults to `Deno.serve`. */
@@ -193,7 +194,7 @@ export async function openServer(
   log.shortage.onShortage = async () => {
     // The threads reopen their ports in turn, so that one port is always open. The wait is bounded
     // because the main thread may need descriptors that only the others can release.
-    await Promise.race([main.http.cutConnections(), sleep(systemTimers, LIMITS.leavePortMs)]);
+    await Promise.race([main.http.cutConnections(), sleep(systemTimers, LEAVE_PORT_MS)]);
     await Promise.all([workers.cutConnections(), consolePort?.http.cutConnections()]);
   };
 

@@ -4,7 +4,6 @@
  */
 
 import { type Clock, type Random, systemClock, systemRandom } from "../base/async/clock.ts";
-import { LIMITS } from "../base/limits.ts";
 import { BucketFolders } from "./catalog/bucket_folders.ts";
 import {
   Catalog,
@@ -33,6 +32,8 @@ import type { Changes } from "./workers/shared_store.ts";
 import { TreeWriter } from "./files/tree_writer.ts";
 import { VersionFiles } from "./files/version_files.ts";
 import { WriteFaults } from "./files/write_faults.ts";
+
+const MISSING_MS_MAX = 3_600_000; // how long the metadata of a missing file is retained
 
 export interface FileStoreOptions extends Partial<OutageLog> {
   /** The absolute path of an existing directory. */
@@ -69,7 +70,7 @@ export type FileStore = Store<FileBlob, FileIndex> & { readonly blobs: FileBlobs
  */
 export async function openFileStore(options: FileStoreOptions): Promise<FileStore> {
   const { dataDir, files = diskFiles } = options;
-  const { missingMsMax = LIMITS.missingMsMax } = options;
+  const { missingMsMax = MISSING_MS_MAX } = options;
   files.makeDirectory(`${dataDir}/.index`);
   const lock = lockDataDir(dataDir, files);
   try {

@@ -11,6 +11,8 @@ import type {
   VersionQuery,
 } from "./object_store.ts";
 
+export const RESCAN_BATCH = 1000;
+
 /** Yields the versions of each key, newest first. */
 export async function* allVersions(
   store: Pick<ObjectStore, "listVersions">,

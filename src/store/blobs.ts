@@ -5,7 +5,6 @@
  */
 
 import { retryOn } from "../base/async/retry_on.ts";
-import { LIMITS } from "../base/limits.ts";
 import type {
   Body,
   BodyDigest,
@@ -14,6 +13,8 @@ import type {
   Target,
   UploadTarget,
 } from "./object_store.ts";
+
+const BLOB_ATTEMPTS_MAX = 20; // attempts to use a blob that keeps being replaced
 
 export interface BlobTarget extends Target {
   /** The expected length of the body, if known. It is only a hint. */
@@ -66,5 +67,5 @@ export class BlobGone extends Error {
 
 /** Retries the work after BlobGone. Throws SlowDown if the blob keeps being replaced. */
 export function retryOnBlobGone<T>(work: () => Promise<T>): Promise<T> {
-  return retryOn(BlobGone, LIMITS.blobAttemptsMax, work);
+  return retryOn(BlobGone, BLOB_ATTEMPTS_MAX, work);
 }

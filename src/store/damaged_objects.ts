@@ -10,6 +10,8 @@ import { S3Error } from "../base/errors.ts";
 import { LIMITS } from "../base/limits.ts";
 import type { ObjectInfo } from "./object_store.ts";
 
+export const DAMAGED_OBJECTS_NAMED_MAX = 10; // entries among the problems that `zs3 status` prints
+
 /** The stored bytes of an object do not have the recorded hash. */
 export class ObjectDamaged extends S3Error {
   constructor() {
@@ -89,7 +91,7 @@ export class DamagedObjects {
 
   /** Returns the names of the first entries, for the reports that nodes send each other. */
   listNames(): string[] {
-    return [...this.list().take(LIMITS.damagedObjectsNamedMax).map(describeObject)];
+    return [...this.list().take(DAMAGED_OBJECTS_NAMED_MAX).map(describeObject)];
   }
 
   /** Records damage. If the disk refuses the marker file, the entry lasts until a restart. */

@@ -3,6 +3,10 @@
 import { hash } from "node:crypto";
 import { concat } from "@std/bytes/concat";
 import type { Body, BodyDigest } from "./object_store.ts";
+import { KiB } from "../base/limits.ts";
+
+export const INLINE_BODY_BYTES_MAX = 64 * KiB; // a body up to this size is read whole into memory
+export const READ_WHOLE_BYTES_MAX = 64 * KiB; // a response body up to this size is not streamed
 
 export class HashedBody implements Body {
   constructor(readonly bytes: Uint8Array<ArrayBuffer>, readonly digest: BodyDigest) {}

@@ -2,8 +2,7 @@
 
 import { createCipheriv, createHash } from "node:crypto";
 import type { Random } from "../base/async/clock.ts";
-import { LIMITS } from "../base/limits.ts";
-import { diskFiles, type OpenFile } from "../base/disk/files.ts";
+import { diskFiles, type OpenFile, READ_BUFFER_BYTES } from "../base/disk/files.ts";
 import type { Body, BodyDigest } from "./object_store.ts";
 import { DiskReserve } from "../base/disk/disk_reserve.ts";
 
@@ -70,7 +69,7 @@ async function write(
 async function* read(file: OpenFile, key: Uint8Array): AsyncGenerator<Uint8Array> {
   file.seekSync(0);
   for (let position = 0;;) {
-    const buffer = new Uint8Array(LIMITS.readBufferBytes);
+    const buffer = new Uint8Array(READ_BUFFER_BYTES);
     const count = await file.read(buffer);
     if (count === 0) return;
     yield crypt(key, position, buffer.subarray(0, count));

@@ -1,5 +1,7 @@
 /** Object counts and sizes per bucket, as status and metrics report them. */
 
+export const SURVEY_PAGE = 10_000; // records scanned per batch when measuring a bucket
+
 export interface BucketTotal {
   objects: number;
   bytes: number;

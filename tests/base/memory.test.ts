@@ -1,7 +1,7 @@
 import { assertEquals } from "@std/assert";
-import { LIMITS } from "../../src/base/limits.ts";
 import { isMemoryTight, memoryBudget, scaleToBudget } from "../../src/base/memory.ts";
 import { useMemoryBudget } from "../support/memory_budget.ts";
+import { HOT_BYTES_MAX } from "../../src/standalone/catalog/hot_objects.ts";
 
 const MiB = 1024 ** 2;
 
@@ -17,6 +17,6 @@ Deno.test("caches follow --max-body-memory, as far as the machine's memory allow
   ] as const;
   for (const [bodyMiB, machineMiB, cacheMiB, isTight] of cases) {
     using _budget = useMemoryBudget(memoryBudget(bodyMiB * MiB, machineMiB * MiB));
-    assertEquals([scaleToBudget(LIMITS.hotBytesMax) / MiB, isMemoryTight()], [cacheMiB, isTight]);
+    assertEquals([scaleToBudget(HOT_BYTES_MAX) / MiB, isMemoryTight()], [cacheMiB, isTight]);
   }
 });

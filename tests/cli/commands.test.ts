@@ -5,10 +5,9 @@ import {
   type CheckReport,
   checkStore,
 } from "../../src/cli/commands/check_command.ts";
-import { CheckStateFile } from "../../src/jobs/maintenance/check_state.ts";
+import { CHECK_SAVE_INTERVAL_MS, CheckStateFile } from "../../src/jobs/maintenance/check_state.ts";
 import { ReadRateLimiter } from "../../src/base/async/read_rate_limiter.ts";
 import { systemClock } from "../../src/base/async/clock.ts";
-import { LIMITS } from "../../src/base/limits.ts";
 import type { CheckPoint, CheckSummary, CheckWatch } from "../../src/jobs/maintenance/check.ts";
 import { TempDir } from "../support/temp_dir.ts";
 import { printIndex } from "../../src/cli/commands/index_command.ts";
@@ -189,7 +188,7 @@ Deno.test("check --restart starts over", async () => {
   await using temp = await TempDir.make();
   const state = new CheckStateFile(`${temp.path}/state`);
   let nowMs = 0;
-  const clock = { now: () => nowMs += LIMITS.checkSaveIntervalMs };
+  const clock = { now: () => nowMs += CHECK_SAVE_INTERVAL_MS };
   const dies = (watch: CheckWatch) => {
     watch.passed({ place: ["b"], counts: {} });
     throw new Error("killed");

@@ -3,7 +3,6 @@
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { checksumOf } from "../../src/base/hashes/checksum.ts";
 import { toHeaderText } from "../../src/base/http/header_text.ts";
-import { LIMITS } from "../../src/base/limits.ts";
 import { compareBucket } from "../../src/jobs/remote/compare_bucket.ts";
 import { copyObject, deleteCopy } from "../../src/jobs/remote/copy_object.ts";
 import { openCopy } from "../../src/jobs/remote/read_copy.ts";
@@ -16,6 +15,7 @@ import type { OtherServer } from "../support/other_servers.ts";
 import { createRemoteBucket, findTarget, openRemote } from "../support/remote_targets.ts";
 import { TempDir } from "../support/temp_dir.ts";
 import type { Tool } from "../support/tools.ts";
+import { REMOTE_PART_BYTES } from "../../src/jobs/remote/source_bytes.ts";
 
 const MiB = 1024 * 1024;
 const mcTool = findMc();
@@ -192,7 +192,7 @@ for (const name of ["zs3", "MinIO", "Garage"] as const) {
     }
 
     await step("sends large objects in parts, with their checksums", async () => {
-      const large = patternBytes(LIMITS.remotePartBytes + 3);
+      const large = patternBytes(REMOTE_PART_BYTES + 3);
       const value = checksumOf("CRC32", large);
       const checksum = { algorithm: "CRC32", value, type: "FULL_OBJECT" } as const;
       await local.put("large/one", large, { checksum });

@@ -3,10 +3,10 @@
 import { GetObjectCommand, PutObjectCommand } from "@aws-sdk/client-s3";
 import { getSignedUrl } from "@aws-sdk/s3-request-presigner";
 import { assertEquals, assertMatch } from "@std/assert";
-import { LIMITS } from "../../src/base/limits.ts";
 import { AwsClient } from "../support/aws_client.ts";
 import { Program } from "../support/program.ts";
 import { exchange } from "../support/raw_http.ts";
+import { EXPECTED_BODY_MS } from "../../src/base/http/expect_continue.ts";
 
 interface Sent {
   readonly name: string;
@@ -78,7 +78,7 @@ Deno.test("with Deno.serve, a refusal comes after the 100, not with it", async (
     await connection.write(encode(`${head.join("\r\n")}\r\nContent-Length: 5\r\n\r\n`));
     const first = await read(connection);
     // The server has stopped waiting for the body, so a round this slow proves nothing.
-    if (performance.now() - startMs > LIMITS.expectedBodyMs) continue;
+    if (performance.now() - startMs > EXPECTED_BODY_MS) continue;
     round++;
     assertEquals(first, "HTTP/1.1 100 Continue\r\n\r\n");
     await connection.write(encode("hello"));

@@ -1,12 +1,12 @@
 /** Tests the flags that limit concurrent requests, body memory and body timeouts. */
 
 import { assert, assertEquals } from "@std/assert";
-import { LIMITS } from "../../src/base/limits.ts";
 import { readMetric } from "../support/metric.ts";
 import { Program } from "../support/program.ts";
 import { serialize, signed } from "../support/raw_request.ts";
 import { untilReceiving } from "../support/receiving.ts";
 import { until } from "../support/until.ts";
+import { BODY_MEMORY_WAIT_MS } from "../../src/api/admission/body_memory.ts";
 
 const KiB = 1024;
 
@@ -115,7 +115,7 @@ Deno.test("a request over --max-body-memory waits, and then gets SlowDown", asyn
   const startMs = performance.now();
   const refused = await putNow(program, "small", 10);
   assert(refused.startsWith("HTTP/1.1 503") && refused.includes("SlowDown"), refused);
-  assert(performance.now() - startMs > LIMITS.bodyMemoryWaitMs * 0.9, "it didn't wait");
+  assert(performance.now() - startMs > BODY_MEMORY_WAIT_MS * 0.9, "it didn't wait");
   for (const stalled of [large, other, third]) {
     assert((await stalled.end()).startsWith("HTTP/1.1 200"));
   }

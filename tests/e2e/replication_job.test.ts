@@ -9,7 +9,11 @@ import { silentLog } from "../../src/base/log.ts";
 import { openFileStore } from "../../src/standalone/file_store.ts";
 import { ObjectStatuses } from "../../src/jobs/replication/object_status.ts";
 import { listProgress, loadProgress, ProgressWriter } from "../../src/jobs/replication/progress.ts";
-import { Replication, type ReplicationOptions } from "../../src/jobs/replication/replication.ts";
+import {
+  Replication,
+  REPLICATION_QUEUE_STRETCH,
+  type ReplicationOptions,
+} from "../../src/jobs/replication/replication.ts";
 import type { TargetReport } from "../../src/jobs/replication/target_report.ts";
 import type { Store } from "../../src/store/store.ts";
 import { flipByte } from "../support/flip_byte.ts";
@@ -21,6 +25,9 @@ import { openRemote, startZs3 } from "../support/remote_targets.ts";
 import { runJob } from "../support/run_job.ts";
 import { TempDir } from "../support/temp_dir.ts";
 import { until } from "../support/until.ts";
+import { REPLICATION_CONCURRENCY } from "../../src/jobs/replication/key_copier.ts";
+import { REPLICATION_LARGE_BYTES_MIN } from "../../src/jobs/replication/queue_drain.ts";
+import { REPLICATION_SETTLE_MS } from "../../src/jobs/replication/replicator.ts";
 
 const bucket = "photos";
 const META = { headers: {}, user: {}, tags: {}, acl: "private" };
@@ -127,7 +134,7 @@ for (const [name, open] of Object.entries(CLUSTERS)) {
     await one.createBucket(bucket, { owner: undefined, acl: "private" });
     await put(one, "existing");
     let owner = one;
-    const timers = { ...FAST, now: () => Date.now() + LIMITS.replicationSettleMs };
+    const timers = { ...FAST, now: () => Date.now() + REPLICATION_SETTLE_MS };
     await using standby = openJob(two, { isAlone: false, timers, isOwn: () => owner === two });
     {
       await using first = openJob(one, { isAlone: false, timers });
@@ -267,8 +274,8 @@ test("large objects that are still being sent do not delay small ones", async ()
   await source.add();
   await source.awaitCurrent();
   await target.inject({ keyPrefix: `${prefix}/large`, fault: { kind: "delay", ms: 600_000 } });
-  const bytes = new Uint8Array(LIMITS.replicationLargeBytesMin + 1);
-  for (let n = 0; n <= LIMITS.replicationConcurrency; n++) await local.put(`large-${n}`, bytes);
+  const bytes = new Uint8Array(REPLICATION_LARGE_BYTES_MIN + 1);
+  for (let n = 0; n <= REPLICATION_CONCURRENCY; n++) await local.put(`large-${n}`, bytes);
   await put(local.store, "small");
   const report = await source.awaitReport(({ copiedObjects }) => copiedObjects === 1);
   assertEquals([report.failedObjects, await readTarget()], [0, { small: "small" }]);
@@ -298,7 +305,7 @@ test("an outage is reported, and a full queue is caught up by a comparison", asy
 test("deletions that a full queue drops are reported", async () => {
   await using local = await openLocalBucket();
   await using source = openJob(local.store, { queueMax: 1 });
-  const keys = Array.from({ length: LIMITS.replicationQueueStretch + 2 }, (_, n) => `k${n}`);
+  const keys = Array.from({ length: REPLICATION_QUEUE_STRETCH + 2 }, (_, n) => `k${n}`);
   for (const key of keys) await put(local.store, key);
   await breakTarget();
   await source.add({ copiesDeletions: true });

@@ -6,7 +6,6 @@
 
 import { existsSync } from "node:fs";
 import { assert, assertEquals } from "@std/assert";
-import { LIMITS } from "../../src/base/limits.ts";
 import { openFileStore } from "../../src/standalone/file_store.ts";
 import { diskFiles, type Files } from "../../src/base/disk/files.ts";
 import type { ObjectMeta, ObjectStore } from "../../src/store/object_store.ts";
@@ -14,10 +13,11 @@ import { md5Of, pattern, readBytes } from "../contract/object_store/support.ts";
 import { IS_EXHAUSTIVE } from "../support/exhaustive.ts";
 import { otherDisk, type OtherSystem } from "../support/other_disk.ts";
 import { type FaultMode, FaultyDisk } from "./faulty.ts";
+import { INLINE_BODY_BYTES_MAX } from "../../src/store/hashed_body.ts";
 
 const BUCKET = "bucket";
 const SMALL = pattern(1000, 1);
-const LARGE = pattern(LIMITS.inlineBodyBytesMax + 1000, 2);
+const LARGE = pattern(INLINE_BODY_BYTES_MAX + 1000, 2);
 
 /**
  * The expected data by key. Each object's metadata identifies its data. `a#1` is the version of `a`

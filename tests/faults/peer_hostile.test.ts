@@ -4,7 +4,6 @@
  */
 
 import { assert, assertEquals, assertMatch } from "@std/assert";
-import { LIMITS } from "../../src/base/limits.ts";
 import { encodeFrame, FRAME_BYTES_MAX } from "../../src/cluster/transport/frame.ts";
 import { PROTOCOLS } from "../../src/cluster/transport/hello.ts";
 import { CALL_PATH, HELLO_PATH } from "../../src/cluster/transport/paths.ts";
@@ -13,6 +12,9 @@ import type { JsonObject } from "../../src/base/json.ts";
 import { LONG_TIMEOUT_MS, PeerNode, testKey, TestTimers } from "../support/peer_node.ts";
 import { exchange } from "../support/raw_http.ts";
 import { type SeededRandom, withSeed } from "../support/seed.ts";
+import { PEER_HELLO_BYTES_MAX } from "../../src/cluster/transport/http_transport.ts";
+import { PEER_READ_WHOLE_BYTES_MAX } from "../../src/cluster/transport/receive.ts";
+import { PEER_RECEIVE_MEMORY_BYTES_MAX } from "../../src/cluster/transport/peer_endpoint.ts";
 
 const SHA256 = "0".repeat(64);
 const PATHS = [HELLO_PATH, CALL_PATH];
@@ -84,7 +86,7 @@ for (const path of PATHS) {
     await using node = new PeerNode({ name: "b" });
     const url = `http://${node.address}`;
     const words = path === HELLO_PATH ? [] : [node.self.id, await askToken(node), "1"];
-    const bodyBytes = (path === HELLO_PATH ? LIMITS.peerHelloBytesMax : FRAME_BYTES_MAX) + 1;
+    const bodyBytes = (path === HELLO_PATH ? PEER_HELLO_BYTES_MAX : FRAME_BYTES_MAX) + 1;
     const request = rawPost(path, headOf(path, words, bodyBytes), bodyBytes);
     assertMatch(await exchange({ url }, request, /^HTTP/), /^HTTP\/1\.1 (403|200) /);
     assertEquals(node.received.length, 0);
@@ -94,8 +96,8 @@ for (const path of PATHS) {
     await using node = new PeerNode({ name: "b", timers: new TestTimers(HURRY) });
     const url = `http://${node.address}`;
     const words = path === HELLO_PATH ? [] : [node.self.id, await askToken(node), "1"];
-    for (const bodyBytes of [100, LIMITS.peerReadWholeBytesMax + 1]) {
-      if (path === HELLO_PATH && bodyBytes > LIMITS.peerHelloBytesMax) continue;
+    for (const bodyBytes of [100, PEER_READ_WHOLE_BYTES_MAX + 1]) {
+      if (path === HELLO_PATH && bodyBytes > PEER_HELLO_BYTES_MAX) continue;
       words.splice(2, 1, ...words.slice(2).map((counter) => String(Number(counter) + 1)));
       const request = rawPost(path, headOf(path, words, bodyBytes), bodyBytes, "half of it");
       const answer = await exchange({ url }, request, /\r\n\r\n/);
@@ -131,7 +133,7 @@ Deno.test("stalled large requests never block small ones, and delay large ones o
   await using a = new PeerNode({ name: "a" });
   const token = await askToken(node);
   const url = `http://${node.address}`;
-  const count = Math.ceil(LIMITS.peerReceiveMemoryBytesMax / FRAME_BYTES_MAX) + 2;
+  const count = Math.ceil(PEER_RECEIVE_MEMORY_BYTES_MAX / FRAME_BYTES_MAX) + 2;
   const greedy = Array.from({ length: count }, (_, at) => {
     const head = headOf(CALL_PATH, [node.self.id, token, String(at + 1)], FRAME_BYTES_MAX);
     return exchange({ url }, rawPost(CALL_PATH, head, FRAME_BYTES_MAX), /^HTTP/);
@@ -139,7 +141,7 @@ Deno.test("stalled large requests never block small ones, and delay large ones o
   const message = { kind: "test.honest", data: { a: 1 } };
   assertEquals(await a.transport.call(node.contact, message, LONG_TIMEOUT_MS), { data: { a: 1 } });
   for (const answer of await Promise.all(greedy)) assertMatch(answer, /^HTTP\/1\.1 200 /);
-  const large = { ...message, body: new Uint8Array(LIMITS.peerReadWholeBytesMax) };
+  const large = { ...message, body: new Uint8Array(PEER_READ_WHOLE_BYTES_MAX) };
   assertEquals((await a.transport.call(node.contact, large, LONG_TIMEOUT_MS)).body, large.body);
   assertEquals(node.received.length, 2);
 });

@@ -3,7 +3,6 @@
  */
 
 import { assert, assertEquals, assertRejects } from "@std/assert";
-import { LIMITS } from "../../src/base/limits.ts";
 import { decodeFrame } from "../../src/cluster/transport/frame.ts";
 import { CALL_PATH, HELLO_PATH } from "../../src/cluster/transport/paths.ts";
 import { seal, SEAL_HEADER } from "../../src/cluster/transport/seal.ts";
@@ -21,6 +20,7 @@ import {
   TamperingProxy,
 } from "../support/tampering_proxy.ts";
 import { LONG_TIMEOUT_MS, PeerNode, testKey } from "../support/peer_node.ts";
+import { PEER_REPLAY_WINDOW } from "../../src/cluster/transport/link/session_table.ts";
 
 const PING: Message = { kind: "test.ping", data: { count: 1 }, body: Uint8Array.of(1, 2, 3) };
 
@@ -82,7 +82,7 @@ Deno.test("a replayed call is not delivered after thousands of later calls", asy
   const copy = captured(meddler, CALL_PATH);
   // Continues the session that was established through the meddler, but calls b directly.
   const [to = "", token = ""] = copy.seal?.split(" ") ?? [];
-  const counters = Array.from({ length: LIMITS.peerReplayWindow * 2 }, (_, at) => at + 2);
+  const counters = Array.from({ length: PEER_REPLAY_WINDOW * 2 }, (_, at) => at + 2);
   await eachLimited(counters, 32, async (counter) => {
     const words = [to, token, String(counter)];
     const { text } = seal(testKey(), "call", [CALL_PATH], words, copy.body);

@@ -3,7 +3,7 @@
 import { assertEquals, equal } from "@std/assert";
 import { AwsClient } from "aws4fetch";
 import { diskFiles } from "../../src/base/disk/files.ts";
-import { LIMITS } from "../../src/base/limits.ts";
+import { JOURNAL } from "../../src/standalone/journal/materializer.ts";
 import { parseConfig } from "../../src/server/config/config.ts";
 import { startServer } from "../../src/server/start_server.ts";
 import { mayMount, Mount } from "../support/mount.ts";
@@ -63,11 +63,11 @@ for (const limit of ["size=1m", "nr_inodes=1"]) {
 Deno.test("a full journal that cannot be synced is an outage of writes", async () => {
   await using temp = await TempDir.make();
   const { sync } = diskFiles;
-  const { journalEntriesMax, journalAdmitRoundsMax } = LIMITS;
+  const { entriesMax, admitRoundsMax } = JOURNAL;
   using restore = new DisposableStack();
-  restore.defer(() => Object.assign(LIMITS, { journalEntriesMax, journalAdmitRoundsMax }));
+  restore.defer(() => Object.assign(JOURNAL, { entriesMax, admitRoundsMax }));
   restore.defer(() => diskFiles.sync = sync);
-  Object.assign(LIMITS, { journalEntriesMax: 8, journalAdmitRoundsMax: 3 });
+  Object.assign(JOURNAL, { entriesMax: 8, admitRoundsMax: 3 });
   let isFailing = false;
   diskFiles.sync = (path) =>
     isFailing && path.includes("/own/") ? Promise.reject(new Error("EIO")) : sync(path);

@@ -4,7 +4,6 @@
  */
 
 import { assertEquals, assertMatch } from "@std/assert";
-import { LIMITS } from "../../src/base/limits.ts";
 import { diskFiles, type Files } from "../../src/base/disk/files.ts";
 import { type FileStore, openFileStore } from "../../src/standalone/file_store.ts";
 import {
@@ -16,6 +15,7 @@ import {
   put,
   readText,
 } from "../contract/object_store/support.ts";
+import { STUCK_KEYS_PER_BUCKET_MAX } from "../../src/standalone/files/write_faults.ts";
 
 const OTHER = "other";
 
@@ -82,7 +82,7 @@ test("a single stuck key refuses writes but can be read and deleted", async ({ s
 });
 
 test("many stuck keys block writes to their own bucket only", async ({ store, dataDir, reports, lock }) => {
-  const keys = Array.from({ length: LIMITS.stuckKeysPerBucketMax }, (_, n) => `locked/${n}`);
+  const keys = Array.from({ length: STUCK_KEYS_PER_BUCKET_MAX }, (_, n) => `locked/${n}`);
   for (const key of keys) await put(store, key, key);
   while (!await isRefused(put(store, "locked/more", "x"))) await pause();
   await assertCode(put(store, "elsewhere", "x"), "ServiceUnavailable");

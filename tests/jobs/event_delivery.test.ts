@@ -2,7 +2,7 @@
 
 import { assertEquals } from "@std/assert";
 import { systemTimers } from "../../src/base/async/timers.ts";
-import { EventDelivery } from "../../src/jobs/events/delivery.ts";
+import { EVENT_BATCH_MAX, EventDelivery } from "../../src/jobs/events/delivery.ts";
 import { LIMITS } from "../../src/base/limits.ts";
 import { silentLog } from "../../src/base/log.ts";
 import type { FileStore } from "../../src/standalone/file_store.ts";
@@ -43,7 +43,7 @@ Deno.test("rejected events block no others, and are delivered once the webhook a
   const received: string[] = [];
   const isHeard = { good: Promise.withResolvers<void>(), all: Promise.withResolvers<void>() };
   let refuses = true;
-  const count = 2 * LIMITS.eventBatchMax;
+  const count = 2 * EVENT_BATCH_MAX;
   const options = { hostname: "127.0.0.1", port: 0, onListen: () => {} };
   await using receiver = Deno.serve(options, async (request) => {
     const { Records: [{ eventName, s3: { object } }] } = await request.json();

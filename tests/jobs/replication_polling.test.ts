@@ -1,11 +1,10 @@
 import { assertEquals } from "@std/assert";
 import { systemTimers } from "../../src/base/async/timers.ts";
-import { LIMITS } from "../../src/base/limits.ts";
 import { silentLog } from "../../src/base/log.ts";
-import { Replication } from "../../src/jobs/replication/replication.ts";
+import { Replication, REPLICATION_POLLED_BUCKETS } from "../../src/jobs/replication/replication.ts";
 
 Deno.test("a cluster without targets lists its buckets less often when it has many", async () => {
-  for (const [count, expected] of [[10, 6], [2 * LIMITS.replicationPolledBuckets, 2]]) {
+  for (const [count, expected] of [[10, 6], [2 * REPLICATION_POLLED_BUCKETS, 2]]) {
     const options = { timers: systemTimers, log: silentLog, declared: [], isAlone: false };
     await using job = new Replication(options);
     const buckets = Array.from({ length: count }, (_, number) => ({ name: `bucket-${number}` }));

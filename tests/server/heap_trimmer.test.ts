@@ -1,6 +1,11 @@
 import { assert, assertEquals } from "@std/assert";
-import { LIMITS } from "../../src/base/limits.ts";
-import { HeapTrimmer, v8Heap } from "../../src/server/memory/heap_trimmer.ts";
+import {
+  HeapTrimmer,
+  TRIM_GROWTH_BYTES_MIN,
+  TRIM_LIVE_BYTES_MAX,
+  TRIM_SHARE,
+  v8Heap,
+} from "../../src/server/memory/heap_trimmer.ts";
 
 const MiB = 1024 ** 2;
 const TARGET = 200 * MiB;
@@ -26,19 +31,19 @@ function simulate(liveBytes: number) {
 Deno.test("a heap is trimmed only above the target, and only if it has grown", () => {
   const isTrimmed = simulate(20 * MiB);
   assertEquals(isTrimmed(100 * MiB, TARGET), false);
-  assertEquals(isTrimmed(LIMITS.trimGrowthBytesMin - 1, 2 * TARGET), false);
-  assertEquals(isTrimmed(LIMITS.trimGrowthBytesMin, TARGET + 1), true);
+  assertEquals(isTrimmed(TRIM_GROWTH_BYTES_MIN - 1, 2 * TARGET), false);
+  assertEquals(isTrimmed(TRIM_GROWTH_BYTES_MIN, TARGET + 1), true);
 });
 
 Deno.test("trimming takes a bounded share of the time", () => {
   const isTrimmed = simulate(20 * MiB);
   assertEquals(isTrimmed(100 * MiB, 2 * TARGET), true);
-  assertEquals(isTrimmed(100 * MiB, 2 * TARGET, (LIMITS.trimShare - 1) * PAUSE_MS - 1), false);
+  assertEquals(isTrimmed(100 * MiB, 2 * TARGET, (TRIM_SHARE - 1) * PAUSE_MS - 1), false);
   assertEquals(isTrimmed(100 * MiB, 2 * TARGET, 1), true);
 });
 
 Deno.test("a heap with much live data is never trimmed", () => {
-  assertEquals(simulate(LIMITS.trimLiveBytesMax + 1)(100 * MiB, 2 * TARGET), false);
+  assertEquals(simulate(TRIM_LIVE_BYTES_MAX + 1)(100 * MiB, 2 * TARGET), false);
 });
 
 Deno.test("the runtime counts dead buffers, and collects them on request", () => {

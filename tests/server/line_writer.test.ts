@@ -1,6 +1,5 @@
 import { assertEquals, assertMatch } from "@std/assert";
-import { LineWriter } from "../../src/server/log/line_writer.ts";
-import { LIMITS } from "../../src/base/limits.ts";
+import { LineWriter, LOG_BACKLOG_BYTES_MAX } from "../../src/server/log/line_writer.ts";
 
 /** A sink that accepts only a few bytes per write, like a full pipe. */
 class SlowSink {
@@ -41,9 +40,9 @@ Deno.test("the backlog is bounded, and the number of dropped lines is reported",
   {
     await using writer = new LineWriter(sink);
     const line = "x".repeat(1024);
-    for (let i = 0; i < 2 * LIMITS.logBacklogBytesMax / line.length; i++) writer.line(line);
+    for (let i = 0; i < 2 * LOG_BACKLOG_BYTES_MAX / line.length; i++) writer.line(line);
   }
-  assertEquals(sink.text.length < LIMITS.logBacklogBytesMax * 1.1, true);
+  assertEquals(sink.text.length < LOG_BACKLOG_BYTES_MAX * 1.1, true);
   assertMatch(sink.text, /\n\(1024 log lines dropped\)\n$/);
 });
 

@@ -2,11 +2,12 @@
 
 import { assertAlmostEquals, assertEquals } from "@std/assert";
 import { ConsoleAddress, isFromConsole } from "../../src/api/protocol/console_address.ts";
-import { LIMITS } from "../../src/base/limits.ts";
 import { silentLog } from "../../src/base/log.ts";
 import { watchActivity } from "../../src/server/metrics/activity.ts";
 import { ServerMetrics } from "../../src/server/metrics/server_metrics.ts";
 import { StepTimers } from "../support/step_timers.ts";
+import { RECENT_LINES_MAX } from "../../src/api/admin/recent_log.ts";
+import { HISTORY_MS } from "../../src/server/metrics/request_history.ts";
 
 function watchTwoThreads() {
   const timers = new StepTimers();
@@ -41,7 +42,7 @@ Deno.test("the history has the rates of all threads, without monitoring requests
 Deno.test("the history covers one hour, and omits the interval of a worker's restart", async () => {
   using server = watchTwoThreads();
   server.count(1, {}, 5);
-  await server.timers.pass(LIMITS.historyMs + 600_000);
+  await server.timers.pass(HISTORY_MS + 600_000);
   const points = await server.findHistory();
   assertEquals([points.length, points[0].timeMs], [360, 610_000]);
   server.threads[1] = new ServerMetrics();
@@ -52,7 +53,7 @@ Deno.test("the history covers one hour, and omits the interval of a worker's res
 
 Deno.test("recent requests are in time order, and the console's evict no others", async () => {
   using server = watchTwoThreads();
-  const max = LIMITS.recentLinesMax;
+  const max = RECENT_LINES_MAX;
   const read = async (seen) => (await server.findRecent()).after(seen);
   const timesOf = (lines) => lines.map(({ time }) => Date.parse(time));
   for (const timeMs of [1003, 1001]) server.count(0, { timeMs });

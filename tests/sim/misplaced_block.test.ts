@@ -3,12 +3,12 @@
 import { assert, assertEquals } from "@std/assert";
 import { placeOfBlock } from "../../src/cluster/blocks/placement.ts";
 import { nearest } from "../../src/cluster/dht/distance.ts";
-import { LIMITS } from "../../src/base/limits.ts";
 import { SeededRandom } from "../support/seed.ts";
 import { clusterNodes, SIM_TERMS } from "./cluster_nodes.ts";
 import { Contents } from "./contents.ts";
 import { putContent, readContent } from "./object_steps.ts";
 import { addressOf, SimCluster } from "./sim_cluster.ts";
+import { DHT_LOOKUP_CONCURRENCY } from "../../src/cluster/dht/kademlia.ts";
 
 const NAMES = Array.from({ length: 30 }, (_, index) => `n${index + 1}`);
 const TARGET = { bucket: "main", key: "key" };
@@ -61,7 +61,7 @@ Deno.test("simulator: 30 nodes find a misplaced block without a broadcast", asyn
       assertEquals(sent.filter((kind) => kind === "block.get").length, holders.length + 1, reader);
       const lookups = sent.filter((kind) => kind === "dht.findProviders").length;
       assert(
-        lookups <= 2 * LIMITS.dhtLookupConcurrency,
+        lookups <= 2 * DHT_LOOKUP_CONCURRENCY,
         `${reader} sent ${lookups} lookup messages`,
       );
       lookupCalls += lookups;

@@ -6,12 +6,12 @@ import { assert, assertEquals, assertRejects } from "@std/assert";
 import { systemClock } from "../../src/base/async/clock.ts";
 import { systemTimers } from "../../src/base/async/timers.ts";
 import { diskFiles } from "../../src/base/disk/files.ts";
-import { LIMITS } from "../../src/base/limits.ts";
 import { silentLog } from "../../src/base/log.ts";
 import { openFileStore } from "../../src/standalone/file_store.ts";
 import { Lifecycle } from "../../src/jobs/lifecycle.ts";
 import { Quotas } from "../../src/jobs/quotas/quotas.ts";
 import { listObjects } from "../../src/store/listing.ts";
+import { SCAN_WINDOWS } from "../../src/standalone/catalog/directory_scan.ts";
 import { compareUtf8 } from "../../src/store/names.ts";
 import { put } from "../contract/object_store/support.ts";
 import { runJob } from "../support/run_job.ts";
@@ -19,7 +19,7 @@ import { withSeed } from "../support/seed.ts";
 import { TempDir } from "../support/temp_dir.ts";
 
 // Small windows make a directory of a few files behave like a huge one.
-Object.assign(LIMITS, { listWindow: 3, indexWindow: 8 });
+Object.assign(SCAN_WINDOWS, { listing: 3, indexing: 8 });
 
 const START = { prefix: "", delimiter: "", after: { kind: "start" }, limit: 2 };
 
@@ -57,7 +57,7 @@ Deno.test("a page of a large folder indexes only its window, and the indexer doe
   const after = { kind: "key", key: "file150" };
   assertEquals(namesOf(await store.list("bucket", { ...START, after })), ["file151", "file152"]);
   assertEquals(world.openedKeys().sort(), ["file151", "file152"]);
-  assert(indexer.progress.filesAdded <= 2 * LIMITS.listWindow);
+  assert(indexer.progress.filesAdded <= 2 * SCAN_WINDOWS.listing);
   assertEquals(indexer.progress.foldersLeft, 1);
 
   await runJob(indexer, store);

@@ -2,7 +2,6 @@
 
 import { assert, assertEquals } from "@std/assert";
 import type { Clock } from "../../src/base/async/clock.ts";
-import { LIMITS } from "../../src/base/limits.ts";
 import { type FileStore, openFileStore } from "../../src/standalone/file_store.ts";
 import { diskFiles } from "../../src/base/disk/files.ts";
 import type { ListQuery } from "../../src/store/object_store.ts";
@@ -18,6 +17,8 @@ import {
   put,
   readText,
 } from "../contract/object_store/support.ts";
+import { FILE_RECHECK_MS } from "../../src/standalone/files/folder_names.ts";
+import { FOLDER_RECHECK_MS } from "../../src/standalone/files/verified_folders.ts";
 
 /** A clock that a test can advance. */
 class TestClock implements Clock {
@@ -199,7 +200,7 @@ test("listings show an in-place edit within seconds", async ({ store, clock, pat
   };
   assertEquals(await etag(), md5Of("before"));
   Deno.writeTextFileSync(path("a"), "after!");
-  clock.pass(LIMITS.fileRecheckMs);
+  clock.pass(FILE_RECHECK_MS);
   assertEquals(await etag(), md5Of("after!"));
 });
 
@@ -275,7 +276,7 @@ test("nothing behind a directory that became a symlink is read, changed or remov
   Deno.symlinkSync(outside, path("moved"));
   Deno.mkdirSync(`${outside}/empty`);
   const before = describeTree(outside);
-  clock.pass(LIMITS.folderRecheckMs);
+  clock.pass(FOLDER_RECHECK_MS);
 
   await store.delete(at("moved/deep/b"));
   for (const key of ["moved/a", "moved/deep/b", "moved/deep/c"]) {

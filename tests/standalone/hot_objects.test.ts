@@ -1,7 +1,11 @@
 import { assert, assertEquals } from "@std/assert";
-import { LIMITS } from "../../src/base/limits.ts";
-import { HotObjects } from "../../src/standalone/catalog/hot_objects.ts";
+import {
+  HOT_BYTES_MAX,
+  HOT_ROW_BYTES,
+  HotObjects,
+} from "../../src/standalone/catalog/hot_objects.ts";
 import type { ObjectRow } from "../../src/store/rows/catalog_rows.ts";
+import { READ_WHOLE_BYTES_MAX } from "../../src/store/hashed_body.ts";
 
 function row(key: string): ObjectRow {
   const facts = {
@@ -47,19 +51,19 @@ Deno.test("a body is cached when it is read for the second time", () => {
 Deno.test("the cache evicts the least recently used entries and is bounded in count and bytes", () => {
   const hot = new HotObjects();
   hot.add(row("used"), null, 0);
-  for (let n = 0; n < 3 * LIMITS.hotBytesMax / LIMITS.hotRowBytes; n++) {
+  for (let n = 0; n < 3 * HOT_BYTES_MAX / HOT_ROW_BYTES; n++) {
     hot.add(row(`n${n}`), null, 0);
     assert(hot.find("bkt", "used") !== undefined);
   }
   assertEquals(hot.find("bkt", "n0"), undefined);
 
-  const body = new Uint8Array(LIMITS.readWholeBytesMax);
-  const bodies = 3 * LIMITS.hotBytesMax / body.length;
+  const body = new Uint8Array(READ_WHOLE_BYTES_MAX);
+  const bodies = 3 * HOT_BYTES_MAX / body.length;
   for (let n = 0; n < bodies; n++) {
     const added = hot.add(row(`b${n}`), null, 0);
     for (let read = 1; read <= 2; read++) hot.cacheBytes(added, body);
   }
   let kept = 0;
   for (let n = 0; n < bodies; n++) kept += hot.find("bkt", `b${n}`)?.bytes?.length ?? 0;
-  assert(kept > 0 && kept <= LIMITS.hotBytesMax, `${kept} bytes`);
+  assert(kept > 0 && kept <= HOT_BYTES_MAX, `${kept} bytes`);
 });

@@ -4,7 +4,6 @@
  */
 
 import { assert, assertEquals } from "@std/assert";
-import { LIMITS } from "../../src/base/limits.ts";
 import { type FileStore, openFileStore } from "../../src/standalone/file_store.ts";
 import { diskFiles, type Files } from "../../src/base/disk/files.ts";
 import {
@@ -16,6 +15,10 @@ import {
   readText,
 } from "../contract/object_store/support.ts";
 import { TempDir } from "../support/temp_dir.ts";
+import {
+  EAGER_MATERIALIZE_BURST,
+  MATERIALIZE_IDLE_MS,
+} from "../../src/standalone/journal/materializer.ts";
 
 const PATIENCE_MS = 60_000;
 
@@ -63,7 +66,7 @@ function test(name: string, run: (fixture: Fixture) => Promise<void>): void {
 
 const KEYS = Array.from({ length: 50 }, (_, n) => `k${n}`);
 /** Enough rounds to far exceed the budget for immediate materialization. */
-const ROUNDS = 10 * LIMITS.eagerMaterializeBurst / KEYS.length;
+const ROUNDS = 10 * EAGER_MATERIALIZE_BURST / KEYS.length;
 const LAST = `text ${Math.floor(ROUNDS)}`;
 
 /** Overwrites all keys repeatedly. Their final content is LAST. */
@@ -77,7 +80,7 @@ async function burst(store: FileStore): Promise<void> {
 async function soon(holds: () => boolean): Promise<void> {
   for (const end = performance.now() + PATIENCE_MS; !holds();) {
     assert(performance.now() < end, "it never came to hold");
-    await new Promise((resolve) => setTimeout(resolve, LIMITS.materializeIdleMs));
+    await new Promise((resolve) => setTimeout(resolve, MATERIALIZE_IDLE_MS));
   }
 }
 

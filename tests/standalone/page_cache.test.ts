@@ -1,9 +1,10 @@
 import { assertLess, assertRejects } from "@std/assert";
-import { LIMITS } from "../../src/base/limits.ts";
 import { openFileStore } from "../../src/standalone/file_store.ts";
 import { at, BUCKET, createBucket, listNames, put } from "../contract/object_store/support.ts";
 import { TempDir } from "../support/temp_dir.ts";
 import { until } from "../support/until.ts";
+import { INLINE_BODY_BYTES_MAX } from "../../src/store/hashed_body.ts";
+import { PAGE_CACHE_BYTES_MAX } from "../../src/base/disk/database.ts";
 
 /** Returns the number of read system calls that this thread has made. */
 function countReads(): number {
@@ -28,13 +29,13 @@ Deno.test({
   const keysOf = (prefix: string, count: number) =>
     Array.from({ length: count }, (_, n) => `${prefix}-${n}`);
   const meta = { user: { filler: "x".repeat(700) } };
-  const rows = keysOf("row", LIMITS.pageCacheBytesMax / 2048);
+  const rows = keysOf("row", PAGE_CACHE_BYTES_MAX / 2048);
   await Promise.all(rows.map((key) => put(store, key, "", { meta })));
 
   // A listing fills half of the reader's cache, and a large commit takes those pages. It takes
   // several rounds to exhaust the pool, because Deno's own connections add unused pages to it.
-  const body = new Uint8Array(LIMITS.inlineBodyBytesMax);
-  const bodies = keysOf("body", 5 * LIMITS.pageCacheBytesMax / body.length);
+  const body = new Uint8Array(INLINE_BODY_BYTES_MAX);
+  const bodies = keysOf("body", 5 * PAGE_CACHE_BYTES_MAX / body.length);
   for (let round = 0; round < 10; round++) {
     await listNames(store, { prefix: "row", limit: rows.length });
     await Promise.all(bodies.map((key) => put(store, key, body)));

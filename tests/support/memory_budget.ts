@@ -1,8 +1,7 @@
-import { LIMITS } from "../../src/base/limits.ts";
-import { setMemoryBudget } from "../../src/base/memory.ts";
+import { setMemoryBudget, USUAL_BUDGET_BYTES } from "../../src/base/memory.ts";
 
 /** Sets this thread's memory budget until the result is disposed. */
 export function useMemoryBudget(bytes: number): Disposable {
   setMemoryBudget(bytes);
-  return { [Symbol.dispose]: () => setMemoryBudget(LIMITS.usualBudgetBytes) };
+  return { [Symbol.dispose]: () => setMemoryBudget(USUAL_BUDGET_BYTES) };
 }

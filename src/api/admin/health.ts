@@ -6,9 +6,10 @@
 
 import { S3Error } from "../../base/errors.ts";
 import type { IncomingRequest } from "../../base/http/incoming_request.ts";
-import { LIMITS } from "../../base/limits.ts";
 import { Reply } from "../protocol/reply.ts";
 import type { ObjectStore } from "../../store/object_store.ts";
+
+export const HEALTH_MS = 1_000; // how long a health check result is cached
 
 type Need = Parameters<ObjectStore["findOutage"]>[0];
 
@@ -73,11 +74,11 @@ export class HealthCheck {
     });
   }
 
-  /** Queries the store and caches the result for LIMITS.healthMs. */
+  /** Queries the store and caches the result for HEALTH_MS. */
   #find(need: Need): Promise<string | undefined> {
     const cached = this.#probes.get(need);
     const now = this.#elapsed();
-    if (cached !== undefined && now - cached.startedAt < LIMITS.healthMs) return cached.outage;
+    if (cached !== undefined && now - cached.startedAt < HEALTH_MS) return cached.outage;
     const outage = this.#store.findOutage(need);
     this.#probes.set(need, { startedAt: now, outage });
     return outage;

@@ -1,8 +1,10 @@
 /** Retains recent log entries for the console. Entries are formatted only on request. */
 
-import { LIMITS } from "../../base/limits.ts";
 import type { RequestRecord } from "../../base/log.ts";
 import type { JsonObject } from "../../base/json.ts";
+
+/** Log lines retained for the console, and as many of its own requests. */
+export const RECENT_LINES_MAX = 200;
 
 /** A request record or a server message. */
 export type RecentLine =
@@ -15,12 +17,12 @@ export class LineBuffer {
   #count = 0;
 
   add(line: RecentLine): void {
-    this.#lines[this.#count++ % LIMITS.recentLinesMax] = line;
+    this.#lines[this.#count++ % RECENT_LINES_MAX] = line;
   }
 
   /** Removes and returns all lines, in the order in which they were added. */
   take(): RecentLine[] {
-    const [lines, oldest] = [this.#lines, this.#count % LIMITS.recentLinesMax];
+    const [lines, oldest] = [this.#lines, this.#count % RECENT_LINES_MAX];
     [this.#lines, this.#count] = [[], 0];
     return [...lines.slice(oldest), ...lines.slice(0, oldest)];
   }
@@ -39,7 +41,7 @@ export class RecentLog {
     const all = [...this.#entries, ...lines.map((line) => ({ number: ++this.#count, line }))]
       .sort((a, b) => a.line.timeMs - b.line.timeMs);
     const groups = Map.groupBy(all, ({ line }) => "text" in line || !line.isConsole);
-    const retained = new Set([...groups.values()].flatMap((g) => g.slice(-LIMITS.recentLinesMax)));
+    const retained = new Set([...groups.values()].flatMap((g) => g.slice(-RECENT_LINES_MAX)));
     this.#entries = all.filter((entry) => retained.has(entry));
   }
 

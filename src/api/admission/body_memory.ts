@@ -3,10 +3,13 @@
 import type { Caller } from "../auth/keyring.ts";
 import { Semaphore } from "../../base/async/semaphore.ts";
 import { S3Error } from "../../base/errors.ts";
-import { LIMITS } from "../../base/limits.ts";
+import { KiB } from "../../base/limits.ts";
 import { type SharedLoad, USER_COUNTERS } from "./shared_load.ts";
 import { ANONYMOUS, findUserCounter } from "./user_shares.ts";
 
+/** Per streamed body, whose buffers take 320 KiB if memory is tight. */
+export const BODY_BYTES_IN_MEMORY = 384 * KiB;
+export const BODY_MEMORY_WAIT_MS = 5_000;
 const KIB = 1024;
 
 interface Share {
@@ -34,12 +37,12 @@ export class BodyMemory {
   /**
    * Reserves memory for receiving a body of `length` bytes (undefined if unknown). A large body is
    * streamed, so it reserves only `bufferBytes`. Throws SlowDown if the memory does not become
-   * available within LIMITS.bodyMemoryWaitMs.
+   * available within BODY_MEMORY_WAIT_MS.
    */
   async take(
     length: number | undefined,
     caller: Caller,
-    bufferBytes: number = LIMITS.bodyBytesInMemory,
+    bufferBytes: number = BODY_BYTES_IN_MEMORY,
   ): Promise<DisposableStack> {
     // A request without a body, such as CopyObject, does not queue behind uploads.
     if (length === 0) return new DisposableStack();
@@ -73,7 +76,7 @@ async function acquireWithTimeout(semaphore: Semaphore, amount: number): Promise
   const taken = semaphore.tryAcquire(amount);
   if (taken !== undefined) return taken;
   try {
-    return await semaphore.acquire(amount, AbortSignal.timeout(LIMITS.bodyMemoryWaitMs));
+    return await semaphore.acquire(amount, AbortSignal.timeout(BODY_MEMORY_WAIT_MS));
   } catch (cause) {
     throw new S3Error("SlowDown", { cause });
   }

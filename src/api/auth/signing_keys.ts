@@ -1,12 +1,13 @@
 /** Caches derived signing keys, because each derivation takes four HMACs. */
 
 import { LRUCache } from "lru-cache";
-import { LIMITS } from "../../base/limits.ts";
 import { deriveSigningKey } from "./signature.ts";
+
+export const SIGNING_KEYS_CACHED_MAX = 1000;
 
 export class SigningKeys {
   readonly #keys = new LRUCache<string, { readonly secretKey: string; readonly key: Uint8Array }>({
-    max: LIMITS.signingKeysCachedMax,
+    max: SIGNING_KEYS_CACHED_MAX,
   });
 
   get(

@@ -14,7 +14,6 @@ import type {
 } from "../auth/keyring.ts";
 import { SigningKeys } from "../auth/signing_keys.ts";
 import { S3Error } from "../../base/errors.ts";
-import { LIMITS } from "../../base/limits.ts";
 import { mergeTags } from "./actions/input.ts";
 import {
   type AccessKey,
@@ -32,6 +31,8 @@ import type { OpenIdConfig } from "./openid_config.ts";
 import { unseal } from "./secret_box.ts";
 import { findRole, isOriginValid, openSession, type Session } from "./session_token.ts";
 
+const SESSIONS_CACHED_MAX = 1000; // cached session tokens
+
 /**
  * How long a request may reuse the caller's policies before it reloads them. One request can
  * authorize a thousand objects, and can run for hours.
@@ -48,7 +49,7 @@ export class IdentityKeyring implements Keyring {
   readonly #sessions = new LRUCache<
     string,
     { readonly dataKey: Uint8Array; readonly session: Session }
-  >({ max: LIMITS.sessionsCachedMax });
+  >({ max: SESSIONS_CACHED_MAX });
   /** The access keys that have been used since the snapshot was read, by access key ID. */
   #keys: { readonly of: Snapshot; readonly found: Map<string, UsableKey> } | undefined;
   /** A cache of each holder's policy list, by snapshot, because snapshots share their holders. */

@@ -5,9 +5,12 @@
 
 import { createRemoteJWKSet, customFetch } from "jose";
 import { openTrustingClient } from "../../base/http/trusting_client.ts";
-import { LIMITS } from "../../base/limits.ts";
+import { KiB, LIMITS } from "../../base/limits.ts";
 import type { Log } from "../../base/log.ts";
 import { DISCOVERY_PATH } from "./openid_config.ts";
+
+const IDENTITY_KEYS_BYTES_MAX = 256 * KiB; // a document fetched from an identity provider
+const DISCOVERY_MS_MAX = 3_600_000; // the cache lifetime of OpenID discovery results
 
 /** How long a failed discovery is cached, and how often a provider's failures are logged. */
 const RETRY_MS = 5000;
@@ -59,13 +62,11 @@ export class ProviderDocuments {
     const name = JSON.stringify([url, issuer]);
     const known = this.#known.get(name);
     const nowMs = performance.now();
-    if (known !== undefined && nowMs - known.atMs < LIMITS.discoveryMsMax) return known.found;
+    if (known !== undefined && nowMs - known.atMs < DISCOVERY_MS_MAX) return known.found;
     const found = discover(url, issuer);
     this.#known.set(name, { atMs: nowMs, found });
     // Backdate a failed discovery, so that it expires after RETRY_MS.
-    found.catch(() =>
-      this.#known.set(name, { atMs: nowMs - LIMITS.discoveryMsMax + RETRY_MS, found })
-    );
+    found.catch(() => this.#known.set(name, { atMs: nowMs - DISCOVERY_MS_MAX + RETRY_MS, found }));
     return found;
   }
 }
@@ -92,7 +93,7 @@ export async function fetchFromProvider(url: string, options: RequestInit): Prom
   const limit = new TransformStream<Uint8Array<ArrayBuffer>, Uint8Array<ArrayBuffer>>({
     transform(chunk, controller) {
       bytes += chunk.length;
-      if (bytes > LIMITS.identityKeysBytesMax) controller.error(new Error(`${url} is too large`));
+      if (bytes > IDENTITY_KEYS_BYTES_MAX) controller.error(new Error(`${url} is too large`));
       else controller.enqueue(chunk);
     },
   });

@@ -3,7 +3,10 @@
 import { Buffer } from "node:buffer";
 import type { S3Error } from "../../base/errors.ts";
 import { streamResponse } from "../../base/http/chunk_stream.ts";
-import { LIMITS } from "../../base/limits.ts";
+import { KiB } from "../../base/limits.ts";
+
+/** A longer text response is streamed in chunks of this size. */
+export const REPLY_CHUNK_BYTES = 256 * KiB;
 
 /**
  * Response headers, with lowercase names and Latin-1 values. The exception is `ETag`, whose case
@@ -50,7 +53,7 @@ export class Reply {
    */
   get heldBytes(): number | undefined {
     const { body } = this;
-    if (typeof body !== "string" || body.length <= LIMITS.replyChunkBytes) return undefined;
+    if (typeof body !== "string" || body.length <= REPLY_CHUNK_BYTES) return undefined;
     return Buffer.byteLength(body);
   }
 
@@ -73,9 +76,9 @@ export class Reply {
 }
 
 function* chunksOf(bytes: Uint8Array): Generator<Uint8Array<ArrayBuffer>> {
-  for (let at = 0; at < bytes.length; at += LIMITS.replyChunkBytes) {
+  for (let at = 0; at < bytes.length; at += REPLY_CHUNK_BYTES) {
     // Copies the chunk, because a subarray would keep the whole buffer alive.
-    yield Uint8Array.from(bytes.subarray(at, at + LIMITS.replyChunkBytes));
+    yield Uint8Array.from(bytes.subarray(at, at + REPLY_CHUNK_BYTES));
   }
 }
 

@@ -4,11 +4,11 @@
  */
 
 import { LRUCache } from "lru-cache";
-import { LIMITS } from "../../base/limits.ts";
 import type { CredentialCipher } from "../../jobs/replication/target_store.ts";
 import type { KeyPair } from "../auth/keyring.ts";
 import { secretsOf } from "../iam/identity_services.ts";
 import { unwrapKey, wrapKey } from "../iam/secret_box.ts";
+import { REPLICATION_CACHED_MAX } from "../../store/rules/replication_targets.ts";
 
 type Decrypted = ReturnType<CredentialCipher["decrypt"]>;
 
@@ -17,7 +17,7 @@ export class SecretCipher implements CredentialCipher {
   /** The secrets that may decrypt. The first one encrypts. */
   #secrets: readonly string[];
   /** The results of `decrypt`, whose key derivation is deliberately slow. */
-  readonly #cache = new LRUCache<string, Decrypted>({ max: LIMITS.replicationCachedMax });
+  readonly #cache = new LRUCache<string, Decrypted>({ max: REPLICATION_CACHED_MAX });
 
   constructor(pairs: readonly KeyPair[], clusterSecret: string | undefined) {
     this.#clusterSecret = clusterSecret;

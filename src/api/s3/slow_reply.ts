@@ -6,11 +6,13 @@
  */
 
 import type { IncomingRequest } from "../../base/http/incoming_request.ts";
-import { LIMITS } from "../../base/limits.ts";
 import type { Log } from "../../base/log.ts";
 import { errorDocument, toS3Error } from "../protocol/error_reply.ts";
 import { Reply } from "../protocol/reply.ts";
 import { XML_DECLARATION } from "../protocol/xml.ts";
+
+const REPLY_GRACE_MS = 4_000; // the wait before a slow operation starts to send keep-alive bytes
+const REPLY_KEEP_ALIVE_MS = 4_000; // the interval between the keep-alive bytes
 
 export interface SlowReplyTiming {
   /** The delay before the 200 is sent. An error within this period keeps its own status. */
@@ -19,7 +21,7 @@ export interface SlowReplyTiming {
   readonly beatMs: number;
 }
 
-const TIMING: SlowReplyTiming = { graceMs: LIMITS.replyGraceMs, beatMs: LIMITS.replyKeepAliveMs };
+const TIMING: SlowReplyTiming = { graceMs: REPLY_GRACE_MS, beatMs: REPLY_KEEP_ALIVE_MS };
 const encoder = new TextEncoder();
 
 /**

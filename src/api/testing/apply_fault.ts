@@ -4,13 +4,14 @@ import { Buffer } from "node:buffer";
 import { sleep, systemTimers } from "../../base/async/timers.ts";
 import { S3Error, type S3ErrorCode } from "../../base/errors.ts";
 import type { RequestInfo } from "../../base/http/http_port.ts";
-import { LIMITS } from "../../base/limits.ts";
 import type { Call } from "../s3/call.ts";
 import { errorDocument } from "../protocol/error_reply.ts";
 import type { Recognized } from "../s3/recognize.ts";
 import { Reply } from "../protocol/reply.ts";
 import type { Exchange } from "../server_state.ts";
 import { EARLY_STATUS_OPERATIONS, type Fault } from "./fault_rule.ts";
+
+const TESTING_THROTTLE_STEP_MS = 20; // the interval between the slices of a throttled body
 
 /** An authorized request whose handler has not run yet. */
 export interface PendingCall {
@@ -109,14 +110,14 @@ async function* throttle(
   bytesPerSecond: number,
   signal: AbortSignal,
 ): AsyncGenerator<Uint8Array> {
-  const sliceBytes = Math.ceil(bytesPerSecond * LIMITS.testingThrottleStepMs / 1000);
+  const sliceBytes = Math.ceil(bytesPerSecond * TESTING_THROTTLE_STEP_MS / 1000);
   let dueMs = 0;
   for await (const chunk of chunks) {
     for (let at = 0; at < chunk.length; at += sliceBytes) {
       const slice = chunk.subarray(at, at + sliceBytes);
       const nowMs = performance.now();
       // Makes up for a late timer, but does not save up the time during which the peer stalled.
-      const isStalled = nowMs - dueMs > LIMITS.testingThrottleStepMs;
+      const isStalled = nowMs - dueMs > TESTING_THROTTLE_STEP_MS;
       dueMs = (isStalled ? nowMs : dueMs) + slice.length * 1000 / bytesPerSecond;
       if (dueMs > nowMs) await pause(dueMs - nowMs, signal);
       yield slice;

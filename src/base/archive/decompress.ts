@@ -3,8 +3,8 @@
 import { pipeline, type Transform } from "node:stream";
 import { createGunzip, createZstdDecompress } from "node:zlib";
 import { S3Error } from "../errors.ts";
-import { LIMITS } from "../limits.ts";
 import { decompressS2 } from "./s2_stream.ts";
+import { READ_BUFFER_BYTES } from "../disk/files.ts";
 
 type Bytes = AsyncIterable<Uint8Array>;
 
@@ -15,7 +15,7 @@ interface Format {
   readonly decompress: ((compressed: Bytes) => Bytes) | undefined;
 }
 
-const chunkSize = LIMITS.readBufferBytes;
+const chunkSize = READ_BUFFER_BYTES;
 
 /** The tar end-of-archive marker: two blocks of zeros. */
 const END = new Uint8Array(1024);

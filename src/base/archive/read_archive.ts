@@ -2,9 +2,11 @@
 
 import { createTarDecoder, type ParsedTarEntry } from "modern-tar";
 import { S3Error } from "../errors.ts";
-import { LIMITS } from "../limits.ts";
+import { MiB } from "../limits.ts";
 import { yieldToEventLoop } from "../async/concurrency.ts";
 import { decompress } from "./decompress.ts";
+
+const ARCHIVE_BYTES_PER_TURN = 1 * MiB; // bytes extracted before yielding to the event loop
 
 export type ArchiveEntry = ParsedTarEntry;
 
@@ -76,7 +78,7 @@ async function* limit(
     size += chunk.length;
     // Decompression never yields to the event loop by itself. Without this, 1 GB of zeros blocks
     // other requests for 0.6 s.
-    if (size > (turns + 1) * LIMITS.archiveBytesPerTurn) {
+    if (size > (turns + 1) * ARCHIVE_BYTES_PER_TURN) {
       turns++;
       await yieldToEventLoop();
     }

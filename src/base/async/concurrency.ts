@@ -1,5 +1,6 @@
 import { setImmediate } from "node:timers";
-import { LIMITS } from "../limits.ts";
+
+export const TURN_MS_MAX = 10; // how long a loop runs before it yields to the event loop
 
 /** Yields to callbacks that are ready to run. Costs about 12 µs. */
 export function nextTurn(): Promise<void> {
@@ -29,7 +30,7 @@ export function yieldToEventLoop(): Promise<void> {
  * anything between the check and the step.
  */
 export class TimeSlice {
-  #endMs = performance.now() + LIMITS.turnMsMax;
+  #endMs = performance.now() + TURN_MS_MAX;
   #rest: Promise<void> | undefined;
 
   get isOver(): boolean {
@@ -40,7 +41,7 @@ export class TimeSlice {
   rest(): Promise<void> {
     return this.#rest ??= yieldToEventLoop().then(() => {
       this.#rest = undefined;
-      this.#endMs = performance.now() + LIMITS.turnMsMax;
+      this.#endMs = performance.now() + TURN_MS_MAX;
     });
   }
 }

@@ -1,4 +1,4 @@
-import { LIMITS } from "../limits.ts";
+const SHARED_POLL_MS = 10; // the polling interval of a semaphore that threads share
 
 interface Waiter {
   readonly amount: number;
@@ -96,7 +96,7 @@ export class Semaphore {
   /** Polls a shared counter, because a release on another thread does not notify this one. */
   #startPolling(): void {
     if (!(this.#taken.buffer instanceof SharedArrayBuffer)) return;
-    this.#pollTimer ??= setInterval(() => this.#serve(), LIMITS.sharedPollMs);
+    this.#pollTimer ??= setInterval(() => this.#serve(), SHARED_POLL_MS);
   }
 
   #take(amount: number): boolean {

@@ -3,7 +3,8 @@
  * in the background.
  */
 
-import { LIMITS } from "../limits.ts";
+const SURVEY_EVERY_MS_MIN = 10_000;
+const SURVEY_SHARE = 100; // the interval between measurements, as a multiple of their duration
 
 interface Computed<T> {
   readonly value: T;
@@ -47,5 +48,5 @@ export class StaleWhileRevalidate<T> {
 }
 
 function isStale({ atMs, tookMs }: { readonly atMs: number; readonly tookMs: number }): boolean {
-  return performance.now() - atMs >= Math.max(LIMITS.surveyEveryMsMin, tookMs * LIMITS.surveyShare);
+  return performance.now() - atMs >= Math.max(SURVEY_EVERY_MS_MIN, tookMs * SURVEY_SHARE);
 }

@@ -3,8 +3,13 @@
  * switches threads twice, which takes a third of the CPU time of a download.
  */
 
-import { LIMITS } from "../limits.ts";
+import { MiB } from "../limits.ts";
 import type { OpenFile } from "./files.ts";
+
+/** A slower read has probably waited for the disk. */
+export const CACHED_READ_BYTES_PER_MS_MIN = 1 * MiB;
+// After a slow read, reads are asynchronous for this multiple of the slow read's duration.
+export const SLOW_READ_BACKOFF_FACTOR = 10;
 
 export class CachedReads {
   readonly #nowMs: () => number;
@@ -27,8 +32,8 @@ export class CachedReads {
       return file.readSync(buffer);
     } finally {
       const tookMs = this.#nowMs() - startMs;
-      if (tookMs > buffer.length / LIMITS.cachedReadBytesPerMsMin) {
-        this.#asynchronousUntilMs = startMs + tookMs * LIMITS.slowReadBackoffFactor;
+      if (tookMs > buffer.length / CACHED_READ_BYTES_PER_MS_MIN) {
+        this.#asynchronousUntilMs = startMs + tookMs * SLOW_READ_BACKOFF_FACTOR;
       }
     }
   }

@@ -1,8 +1,11 @@
 /** The subset of SQLite's API that zs3 uses, and schema migration. */
 
 import { backup, DatabaseSync } from "node:sqlite";
-import { LIMITS } from "../limits.ts";
+import { MiB } from "../limits.ts";
 import { scaleToBudget } from "../memory.ts";
+
+/** Per SQLite connection; the kernel caches the file too. */
+export const PAGE_CACHE_BYTES_MAX = 4 * MiB;
 
 /** A connection: `DatabaseSync` of node:sqlite, or a fault-injecting replacement in tests. */
 export interface Database {
@@ -36,7 +39,7 @@ const BUSY_MS_MAX = 10_000;
 
 /** Returns the statement that sizes a connection's page cache. A negative size is in KiB. */
 export function pageCachePragma(): string {
-  return `PRAGMA cache_size = -${Math.ceil(scaleToBudget(LIMITS.pageCacheBytesMax) / 1024)}`;
+  return `PRAGMA cache_size = -${Math.ceil(scaleToBudget(PAGE_CACHE_BYTES_MAX) / 1024)}`;
 }
 
 /**

@@ -5,8 +5,13 @@
  */
 
 import { S3Error } from "../errors.ts";
-import { LIMITS } from "../limits.ts";
+import { LIMITS, MiB } from "../limits.ts";
 import type { DiskSpace, Files } from "./files.ts";
+
+const DISK_RESERVE_BYTES_MIN = 1 * MiB; // the reserve is 1/32 of the disk, within these bounds
+const DISK_RESERVE_BYTES_MAX = 64 * MiB;
+const DISK_RESERVE_FILES_MAX = 1000; // reserved inodes
+const DISK_RESERVE_RECHECK_MS = 100;
 
 export class DiskReserve {
   readonly #files: Files;
@@ -24,10 +29,10 @@ export class DiskReserve {
     const { totalBytes, totalFiles } = files.space(path);
     this.#reserve = {
       freeBytes: extraBytes + Math.min(
-        Math.max(Math.floor(totalBytes / 32), LIMITS.diskReserveBytesMin),
-        LIMITS.diskReserveBytesMax,
+        Math.max(Math.floor(totalBytes / 32), DISK_RESERVE_BYTES_MIN),
+        DISK_RESERVE_BYTES_MAX,
       ),
-      freeFiles: Math.min(Math.floor(totalFiles / 32), LIMITS.diskReserveFilesMax),
+      freeFiles: Math.min(Math.floor(totalFiles / 32), DISK_RESERVE_FILES_MAX),
     };
   }
 
@@ -71,7 +76,7 @@ export class DiskReserve {
    * row of a small PUT.
    */
   #measureIfNeeded(bytes: number): void {
-    const isOld = performance.now() - this.#measuredAt > LIMITS.diskReserveRecheckMs;
+    const isOld = performance.now() - this.#measuredAt > DISK_RESERVE_RECHECK_MS;
     if (!isOld && this.#fits(2 * bytes, 2)) return;
     const { freeBytes, freeFiles } = this.#files.space(this.#path);
     this.#freeBytes = freeBytes;

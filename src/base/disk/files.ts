@@ -5,6 +5,12 @@
 
 import { existsSync, rmdirSync, statfsSync } from "node:fs";
 import { S3Error } from "../errors.ts";
+import { KiB } from "../limits.ts";
+
+export const WRITE_BUFFER_BYTES = 512 * KiB; // the buffer size for copying files
+export const READ_BUFFER_BYTES = 256 * KiB;
+export const FSYNC_CONCURRENCY = 16;
+export const DISCARD_CONCURRENCY = 16;
 
 export interface FileStat {
   readonly kind: "file" | "directory" | "symlink" | "other";

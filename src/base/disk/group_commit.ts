@@ -10,7 +10,6 @@
 
 import { nextTurn } from "../async/concurrency.ts";
 import { S3Error } from "../errors.ts";
-import { LIMITS } from "../limits.ts";
 import { Histogram } from "../metrics/histogram.ts";
 import { systemReason } from "../start_error.ts";
 import {
@@ -22,6 +21,8 @@ import {
 } from "./database.ts";
 import { asStorageError, type Files, isDiskFull, type OpenFile } from "./files.ts";
 import { Statements } from "./statements.ts";
+
+const COMMIT_GATHER_MS_MAX = 10; // the longest delay for collecting a group commit
 
 export type Durability = "strict" | "relaxed";
 
@@ -282,7 +283,7 @@ export class GroupCommit {
     const { changes, endMs, tookMs } = this.#last;
     const nowMs = performance.now();
     if (nowMs > endMs + tookMs) return; // Those clients have had enough time.
-    const untilMs = nowMs + Math.min(tookMs / 4, LIMITS.commitGatherMsMax);
+    const untilMs = nowMs + Math.min(tookMs / 4, COMMIT_GATHER_MS_MAX);
     while ((this.#waiters?.length ?? 0) < changes && performance.now() < untilMs) {
       await nextTurn();
     }

@@ -6,8 +6,12 @@
  * exchange no messages.
  */
 
-import { LIMITS } from "../limits.ts";
+import { KiB } from "../limits.ts";
 import { PAGE_BYTES } from "./wasm_code.ts";
+
+export const MD5_SLOT_BYTES = 256 * KiB;
+/** The MD5 worker's memory; a body that finds no free slot is hashed inline. */
+export const MD5_SLOTS = 256;
 
 /** The positions of the control words, as indexes into an Int32Array over the whole memory. */
 export const MD5_WORDS = {
@@ -18,7 +22,7 @@ export const MD5_WORDS = {
   /** The first word of the first slot. */
   slots: 2064,
   wordsPerSlot: 16,
-  slotCount: LIMITS.md5Slots,
+  slotCount: MD5_SLOTS,
 } as const;
 
 /**
@@ -41,11 +45,11 @@ export const SLOT_WORDS = {
 } as const;
 
 /** The size of the memory in WebAssembly pages. A page becomes resident when it is first used. */
-export const MD5_PAGES = slotAddress(LIMITS.md5Slots) / PAGE_BYTES;
+export const MD5_PAGES = slotAddress(MD5_SLOTS) / PAGE_BYTES;
 
 /** Returns the address of a slot's data. The first page holds the state and the control words. */
 export function slotAddress(slot: number): number {
-  return PAGE_BYTES + slot * LIMITS.md5SlotBytes;
+  return PAGE_BYTES + slot * MD5_SLOT_BYTES;
 }
 
 export function slotWords({ buffer }: Int32Array, slot: number): Int32Array {
@@ -77,7 +81,7 @@ export function wakeWorker(words: Int32Array): void {
 /** Marks the worker as stopped, and wakes the bodies that wait for it. */
 export function markStopped(words: Int32Array): void {
   Atomics.store(words, MD5_WORDS.isStopped, 1);
-  for (let slot = 0; slot < LIMITS.md5Slots; slot++) {
+  for (let slot = 0; slot < MD5_SLOTS; slot++) {
     const control = slotWords(words, slot);
     // Changing the value also reaches a body that has read it but is not waiting yet.
     Atomics.sub(control, SLOT_WORDS.pending, 1);

@@ -1,12 +1,15 @@
 /** Manages the worker that computes the MD5 of large bodies while they are being received. */
 
 import { isShortage } from "../http/descriptor_shortage.ts";
-import { LIMITS } from "../limits.ts";
+import { KiB } from "../limits.ts";
 import { isMemoryTight } from "../memory.ts";
 import { startWorker } from "../start_worker.ts";
 import { MD5_LAYOUT, md5Kernels } from "./md5_kernel.ts";
 import { markStopped, MD5_PAGES, MD5_WORDS, SLOT_WORDS, wakeWorker } from "./md5_memory.ts";
 import { type Md5Start, runMd5Program } from "./md5_program.ts";
+
+/** A body up to this size is hashed without the MD5 worker. */
+export const MD5_INLINE_BYTES_MAX = 128 * KiB;
 
 /** The worker starts on first use, and is replaced together with its memory after a failure. */
 export class Md5Thread implements Disposable {
@@ -19,7 +22,7 @@ export class Md5Thread implements Disposable {
    * body or if memory is tight.
    */
   share(sizeHint: number | undefined): SharedArrayBuffer | undefined {
-    const isShort = sizeHint !== undefined && sizeHint <= LIMITS.md5InlineBytesMax;
+    const isShort = sizeHint !== undefined && sizeHint <= MD5_INLINE_BYTES_MAX;
     if (isShort || isMemoryTight() || this.#isDisposed) return undefined;
     try {
       if (this.#running === undefined) this.#start();

@@ -3,8 +3,13 @@
  * to the garbage collector, a download at full speed accumulates about 70 MB of them per thread.
  */
 
-import { LIMITS } from "../limits.ts";
+import { KiB, MiB } from "../limits.ts";
 import { scaleToBudget } from "../memory.ts";
+
+const RESPONSE_CHUNKS_BYTES = 4 * MiB; // per thread: one chunk of each file that is being streamed
+export const RESPONSE_CHUNK_BYTES_MIN = 64 * KiB;
+/** Small enough to stay in the CPU's cache until it is sent. */
+export const RESPONSE_CHUNK_BYTES_MAX = 256 * KiB;
 
 /** A source of a known number of bytes. */
 export interface ChunkSource {
@@ -122,6 +127,6 @@ class ChunkReader implements UnderlyingDefaultSource<Uint8Array<ArrayBuffer>> {
 
 /** Returns a power of two that divides the thread's budget among its open streams. */
 function chunkBytes(): number {
-  const share = 2 ** Math.floor(Math.log2(scaleToBudget(LIMITS.responseChunksBytes) / openReaders));
-  return Math.max(LIMITS.responseChunkBytesMin, Math.min(share, LIMITS.responseChunkBytesMax));
+  const share = 2 ** Math.floor(Math.log2(scaleToBudget(RESPONSE_CHUNKS_BYTES) / openReaders));
+  return Math.max(RESPONSE_CHUNK_BYTES_MIN, Math.min(share, RESPONSE_CHUNK_BYTES_MAX));
 }

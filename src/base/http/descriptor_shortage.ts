@@ -5,8 +5,8 @@
  */
 
 import type { Log } from "../log.ts";
-import { LIMITS } from "../limits.ts";
 import { systemTimers, type Timers } from "../async/timers.ts";
+import { LEAVE_PORT_MS } from "./http_port.ts";
 
 export class DescriptorShortage {
   /** The callback that closes the connections. */
@@ -35,7 +35,7 @@ export class DescriptorShortage {
   note(): void {
     if (this.#isScheduled) return;
     this.#isScheduled = true;
-    this.#timers.after(LIMITS.leavePortMs, () => {
+    this.#timers.after(LEAVE_PORT_MS, () => {
       this.#isScheduled = false;
       this.onShortage();
     });

@@ -3,7 +3,7 @@
  * hang nor misread a response.
  */
 
-import { LIMITS } from "../limits.ts";
+export const EXPECTED_BODY_MS = 1_000; // the wait for the first body bytes of a rejected request
 
 /**
  * Returns whether the body is empty, in which case Deno correctly sends no 100 Continue. botocore
@@ -27,7 +27,7 @@ export async function awaitFirstBytes(body: Request["body"]): Promise<void> {
   // Deno drains a body only if it is cancelled or was never read. Draining is necessary because
   // many clients send the whole body before they read the response.
   const drop = () => void reader.cancel().catch(() => {});
-  const timer = setTimeout(drop, LIMITS.expectedBodyMs);
+  const timer = setTimeout(drop, EXPECTED_BODY_MS);
   await reader.read().catch(() => {}); // The client has disconnected.
   clearTimeout(timer);
   drop();

@@ -4,9 +4,14 @@
  * instance replaces it.
  */
 
-import { LIMITS } from "../limits.ts";
 import { sleep, type Timers } from "../async/timers.ts";
 import { recycleChunks } from "./chunk_stream.ts";
+import { RESTART_BACKOFF_MS_MAX } from "../async/backoff.ts";
+
+export const LINGER_MS = 2_000; // the grace period for open connections when a listener closes
+export const OLD_SERVER_MS_MIN = 1_000; // the bounds on how long a replaced listener keeps running
+export const OLD_SERVER_MS_MAX = 3_600_000;
+export const LEAVE_PORT_MS = 50; // the time for pending responses before a listener is replaced
 
 /** The connection details that the listener supplies with a request. */
 export interface RequestInfo {
@@ -52,7 +57,7 @@ export class HttpPort {
 
   /**
    * Replaces the server in order to change the certificate. The old server stops once it has no
-   * request with a body in flight, or after LIMITS.oldServerMsMax, which aborts the remaining
+   * request with a body in flight, or after OLD_SERVER_MS_MAX, which aborts the remaining
    * uploads. Resolves when only the new server is listening.
    */
   async replace(): Promise<void> {
@@ -65,7 +70,7 @@ export class HttpPort {
   /** Closes the port, and closes each connection once its response has been sent. */
   async shutdown(): Promise<void> {
     this.#stop.abort();
-    await this.#current.shutdown(LIMITS.lingerMs);
+    await this.#current.shutdown(LINGER_MS);
   }
 
   /**
@@ -99,9 +104,9 @@ export class HttpPort {
       try {
         this.#current = this.#start(this.addr.port);
       } catch (error) {
-        if (backoffMs === LIMITS.restartBackoffMsMax) onFault(error);
+        if (backoffMs === RESTART_BACKOFF_MS_MAX) onFault(error);
         await sleep(timers, backoffMs, this.#stop.signal);
-        backoffMs = Math.min(2 * backoffMs, LIMITS.restartBackoffMsMax);
+        backoffMs = Math.min(2 * backoffMs, RESTART_BACKOFF_MS_MAX);
       }
     }
   }
@@ -160,13 +165,13 @@ class ServerRun {
   async drain(stop: AbortSignal): Promise<void> {
     const { timers } = this.#options;
     this.#isDraining = true;
-    await sleep(timers, LIMITS.oldServerMsMin, stop);
+    await sleep(timers, OLD_SERVER_MS_MIN, stop);
     if (this.#unanswered > 0) {
       const answered = new AbortController();
       this.#onAnswered = () => answered.abort();
-      await sleep(timers, LIMITS.oldServerMsMax, AbortSignal.any([stop, answered.signal]));
+      await sleep(timers, OLD_SERVER_MS_MAX, AbortSignal.any([stop, answered.signal]));
     }
-    await this.shutdown(LIMITS.leavePortMs);
+    await this.shutdown(LEAVE_PORT_MS);
   }
 
   /** Closes the port. Resolves when all responses have been sent, or after `msMax`. */

@@ -15,6 +15,7 @@ import {
 } from "../../jobs/maintenance/check.ts";
 import {
   CHECK_FORMAT,
+  CHECK_SAVE_INTERVAL_MS,
   type CheckState,
   type CheckStateFile,
 } from "../../jobs/maintenance/check_state.ts";
@@ -160,7 +161,7 @@ class Check {
     const { clock, state } = this.#options;
     this.#state.point = point;
     const now = clock.now();
-    if (now - this.#savedAtMs < LIMITS.checkSaveIntervalMs) return;
+    if (now - this.#savedAtMs < CHECK_SAVE_INTERVAL_MS) return;
     this.#savedAtMs = now;
     state.save(this.#state);
   }

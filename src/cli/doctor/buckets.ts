@@ -4,12 +4,13 @@ import { systemReason } from "../../base/start_error.ts";
 import { CatalogView } from "../../standalone/catalog/catalog_view.ts";
 import { catalogPath } from "../../base/disk/data_dir.ts";
 import { diskFiles } from "../../base/disk/files.ts";
-import { LIMITS } from "../../base/limits.ts";
 import { SkippedFiles } from "../../standalone/files/skipped_files.ts";
 import { isStoredBucketName, SYSTEM_BUCKET } from "../../store/names.ts";
 import type { BucketRow } from "../../store/rows/catalog_rows.ts";
 import type { Finding } from "./finding.ts";
 
+/** Files that `doctor` opens to find unreadable ones, which takes about two seconds. */
+const DOCTOR_WALK_ENTRIES_MAX = 100_000;
 const NAMED_MAX = 5;
 
 export async function examineBuckets(dataDir: string): Promise<Finding> {
@@ -38,7 +39,7 @@ export async function examineBuckets(dataDir: string): Promise<Finding> {
 
 /** Returns a finding for each file or directory that a server would not serve. */
 export async function examineFiles(dataDir: string): Promise<Finding[]> {
-  const sentences = await new SkippedFiles(diskFiles, dataDir).list(LIMITS.doctorWalkEntriesMax);
+  const sentences = await new SkippedFiles(diskFiles, dataDir).list(DOCTOR_WALK_ENTRIES_MAX);
   return sentences.map((text) => ({ subject: "files", state: "bad", text }));
 }
 

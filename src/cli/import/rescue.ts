@@ -7,13 +7,13 @@
 import { count } from "../../base/quantities.ts";
 import type { ProgressBar } from "../../base/progress_bar.ts";
 import { oneLine } from "../../base/one_line.ts";
-import { LIMITS } from "../../base/limits.ts";
 import type { ContentStore, RecordStore } from "../../cluster/peers/records/content_store.ts";
 import type { ContentView } from "../../cluster/peers/records/content_view.ts";
 import { recordPages } from "../../cluster/peers/records/record_ranges.ts";
 import type { ClusterRecord } from "../../cluster/peers/records/record.ts";
 import { SYSTEM_BUCKET } from "../../store/names.ts";
 import type { BlockRef } from "../../cluster/blocks/block.ts";
+import { REAPER_PAGE } from "../../cluster/peers/consensus/record_codec.ts";
 
 /**
  * Merges the sources into `target`, and prints each incomplete object and a summary. Can be
@@ -49,7 +49,7 @@ export async function rescueNodes(
 /** Counts the objects and buckets, without the system bucket and its contents. */
 function describeContents({ records }: ContentStore): string {
   const scan: RecordStore["scanHeads"] = (range, limit) => records.scanHeads(range, limit);
-  const internal = [...recordPages(scan, "object", SYSTEM_BUCKET, LIMITS.reaperPage)].flat();
+  const internal = [...recordPages(scan, "object", SYSTEM_BUCKET, REAPER_PAGE)].flat();
   const objects = records.stats().live.object - internal.length;
   const buckets = records.listBuckets().filter(({ bucket }) => bucket !== SYSTEM_BUCKET).length;
   return `${count(objects, "object")} in ${count(buckets, "bucket")}`;
@@ -66,10 +66,10 @@ export async function mergeRecords(
   for (const source of sources) {
     for (const isDeleted of [false, true]) {
       for (let after = "";;) {
-        const names = source.names(isDeleted, after, LIMITS.reaperPage);
+        const names = source.names(isDeleted, after, REAPER_PAGE);
         await records.apply(names.flatMap((name) => source.find(isDeleted, name) ?? []));
         const last = names.at(-1);
-        if (last === undefined || names.length < LIMITS.reaperPage) break;
+        if (last === undefined || names.length < REAPER_PAGE) break;
         after = last;
       }
     }
@@ -86,7 +86,7 @@ async function copyBlocks(
   const total = records.stats().distinctBytes;
   let done = 0;
   for (let page: readonly BlockRef[] = [], after = "";; after = page.at(-1)?.hash ?? "") {
-    page = records.references(after, LIMITS.reaperPage);
+    page = records.references(after, REAPER_PAGE);
     for (const { hash, size } of page) {
       done += size;
       bar.show({ done, total }, "blocks");
@@ -95,7 +95,7 @@ async function copyBlocks(
       if (bytes === undefined) missing.add(hash);
       else await blocks.write(hash, bytes, true);
     }
-    if (page.length < LIMITS.reaperPage) return missing;
+    if (page.length < REAPER_PAGE) return missing;
   }
 }
 
@@ -116,7 +116,7 @@ function* objects({ records }: ContentStore): Generator<ClusterRecord> {
   for (const { bucket } of records.listBuckets()) {
     for (const kind of ["object", "version"] as const) {
       const scan: RecordStore["scan"] = (range, limit) => records.scan(range, limit);
-      for (const page of recordPages(scan, kind, bucket, LIMITS.reaperPage)) yield* page;
+      for (const page of recordPages(scan, kind, bucket, REAPER_PAGE)) yield* page;
     }
   }
 }

@@ -10,7 +10,7 @@ import { LIMITS } from "../../base/limits.ts";
 import { count } from "../../base/quantities.ts";
 import { type Message, PeerError, PeerFault, type Reply } from "../transport/transport.ts";
 import { type BlockRef, type BlockStore, findRefusal } from "./block.ts";
-import { searchBlock, type SearchOptions } from "./block_search.ts";
+import { BLOCK_CALL_MS, searchBlock, type SearchOptions } from "./block_search.ts";
 import type { JsonObject } from "../../base/json.ts";
 import type { Dht } from "../dht/dht.ts";
 import type { RunInBackground } from "../../base/async/background.ts";
@@ -27,6 +27,11 @@ import {
   succeeds,
   unavailable,
 } from "../members/unavailable.ts";
+import { WRITE_CALL_MS } from "../members/peers.ts";
+
+const HASHES_PER_MESSAGE_MAX = 10_000;
+export const BLOCK_LAG_MS = 1_000; // how long a write waits for holders beyond the quorum
+const BLOCK_PUSH_CONCURRENCY = 8; // per member
 
 export interface BlockExchangeOptions extends SearchOptions {
   readonly placement: Pick<BlockPlacement, "holders" | "spares">;
@@ -72,7 +77,7 @@ export class BlockExchange {
 
   /**
    * Stores the block on its holders, or on spares in place of the full ones. Waits until a write
-   * quorum has it on disk, and then up to `LIMITS.blockLagMs` for the other holders. `hash` must be
+   * quorum has it on disk, and then up to `BLOCK_LAG_MS` for the other holders. `hash` must be
    * the hash of `bytes`, and is not recomputed. Throws ServiceUnavailable or StorageFull.
    */
   async store(hash: string, bytes: Uint8Array<ArrayBuffer>): Promise<void> {
@@ -98,7 +103,7 @@ export class BlockExchange {
       done.catch(() => run("storing a block", () => done)).finally(() => open.delete(member))
     );
     await new Promise<void>((resolve) => {
-      const cancel = timers.after(LIMITS.blockLagMs, () => {
+      const cancel = timers.after(BLOCK_LAG_MS, () => {
         for (const member of open) peers.suspect(member);
         resolve();
       });
@@ -216,7 +221,7 @@ export class BlockExchange {
     const data = { hashes: [...hashes], ...(mode === "peek" && { isPeek: true }) };
     const answer = member === membership.self
       ? this.answerRenew(data)
-      : (await peers.call(member, { kind: "block.renew", data }, LIMITS.writeCallMs)).data;
+      : (await peers.call(member, { kind: "block.renew", data }, WRITE_CALL_MS)).data;
     return decodeHashes(answer["missing"], hashes.length);
   }
 
@@ -258,7 +263,7 @@ export class BlockExchange {
    */
   answerRenew(data: JsonObject): JsonObject {
     const { blocks, leases } = this.#options;
-    const hashes = decodeHashes(data["hashes"], LIMITS.hashesPerMessageMax);
+    const hashes = decodeHashes(data["hashes"], HASHES_PER_MESSAGE_MAX);
     // The health check uses this message because every release answers it.
     if (data["isProbe"] === true) return { missing: [], outage: findRefusal(blocks) ?? null };
     const isPeek = data["isPeek"] === true;
@@ -277,7 +282,7 @@ export class BlockExchange {
 
   /**
    * Pushes the block to every holder that is not busy. Busy holders receive it only if the others
-   * are too few for a quorum, if one of the others fails, or after `LIMITS.blockLagMs`. Calling
+   * are too few for a quorum, if one of the others fails, or after `BLOCK_LAG_MS`. Calling
    * `skip` before then cancels the pushes to the busy holders.
    */
   #storeOnAll(
@@ -288,7 +293,7 @@ export class BlockExchange {
     const eager = holders.filter((member) => !this.#isBusy(member));
     const late = holders.filter((member) => this.#isBusy(member));
     const { promise, resolve } = Promise.withResolvers<"push" | "skip">();
-    const cancel = this.#options.timers.after(LIMITS.blockLagMs, () => resolve("push"));
+    const cancel = this.#options.timers.after(BLOCK_LAG_MS, () => resolve("push"));
     const start = (order: "push" | "skip") => {
       cancel();
       resolve(order);
@@ -312,7 +317,7 @@ export class BlockExchange {
 
   #isBusy(member: MemberKey): boolean {
     return this.#options.peers.isSuspect(member) ||
-      (this.#pushing.get(member) ?? 0) >= LIMITS.blockPushConcurrency;
+      (this.#pushing.get(member) ?? 0) >= BLOCK_PUSH_CONCURRENCY;
   }
 
   /** Stores the block on the holder or, if the holder is full, on the next spare that takes it. */
@@ -375,7 +380,7 @@ export class BlockExchange {
         counters.add("blocks_deduplicated");
         return;
       }
-      await peers.call(member, put, LIMITS.blockCallMs);
+      await peers.call(member, put, BLOCK_CALL_MS);
       counters.add("blocks_pushed");
     } finally {
       this.#pushing.set(member, (this.#pushing.get(member) ?? 1) - 1);
@@ -384,7 +389,7 @@ export class BlockExchange {
 
   async #isHeldBy(member: MemberKey, hash: string): Promise<boolean> {
     const offer = { kind: "block.offer", data: { hash } };
-    const { data } = await this.#options.peers.call(member, offer, LIMITS.blockCallMs);
+    const { data } = await this.#options.peers.call(member, offer, BLOCK_CALL_MS);
     return data["isHeld"] === true;
   }
 
@@ -393,8 +398,8 @@ export class BlockExchange {
     hashes: readonly string[],
     isHeld: (hash: string) => void,
   ): Promise<void> {
-    for (let start = 0; start < hashes.length; start += LIMITS.hashesPerMessageMax) {
-      const part = hashes.slice(start, start + LIMITS.hashesPerMessageMax);
+    for (let start = 0; start < hashes.length; start += HASHES_PER_MESSAGE_MAX) {
+      const part = hashes.slice(start, start + HASHES_PER_MESSAGE_MAX);
       const missing = new Set(await this.missingOn(member, part, "lease"));
       for (const hash of part) if (!missing.has(hash)) isHeld(hash);
     }

@@ -2,13 +2,16 @@
 
 import type { Timers } from "../../base/async/timers.ts";
 import { blake3Hex } from "../../base/hashes/blake3.ts";
-import { LIMITS } from "../../base/limits.ts";
 import type { Dht } from "../dht/dht.ts";
 import type { Counters } from "../members/counters.ts";
 import { type MemberKey, type Members, nodeOf } from "../members/member.ts";
 import type { Peers } from "../members/peers.ts";
 import { PeerError } from "../transport/transport.ts";
 import { type BlockPlacement, placeOfBlock } from "./placement.ts";
+
+const PROVIDERS_ASKED = 3; // providers tried for one block
+export const BLOCK_CALL_MS = 10_000;
+export const BLOCK_HEDGE_MS = 500; // the delay before a block is also requested from another holder
 
 export interface SearchOptions {
   readonly membership: Pick<Members, "self" | "others">;
@@ -38,7 +41,7 @@ export function searchBlock(options: SearchOptions, hash: string): Promise<Searc
         const attempt = getFrom(options, member, hash).then(accept, () => {});
         attempts.set(member, attempt);
         const slow = Promise.withResolvers<void>();
-        const cancel = options.timers.after(LIMITS.blockHedgeMs, slow.resolve);
+        const cancel = options.timers.after(BLOCK_HEDGE_MS, slow.resolve);
         await Promise.race([attempt, result.promise, slow.promise]).finally(cancel);
       }
       if (isFound) return;
@@ -69,7 +72,7 @@ async function* candidates(
   // Each DHT lookup stops at the first provider that it finds, and is repeated if that provider
   // cannot deliver the block.
   const untried = new Set(rest.map(nodeOf));
-  for (let asked = 0; asked < LIMITS.providersAsked && untried.size > 0; asked++) {
+  for (let asked = 0; asked < PROVIDERS_ASKED && untried.size > 0; asked++) {
     const [provider] = await dht.findProviders(place, 1, ({ id }) => untried.has(id));
     if (provider === undefined) break;
     untried.delete(provider.id);
@@ -85,7 +88,7 @@ async function getFrom(
 ): Promise<Uint8Array<ArrayBuffer>> {
   const { peers, counters } = options;
   const message = { kind: "block.get", data: { hash } };
-  const { body, bodyHash } = await peers.call(member, message, LIMITS.blockCallMs);
+  const { body, bodyHash } = await peers.call(member, message, BLOCK_CALL_MS);
   if (body === undefined || (bodyHash ?? blake3Hex(body)) !== hash) {
     counters.add("blocks_refused");
     throw new PeerError("failed", "the block that it sent is damaged");

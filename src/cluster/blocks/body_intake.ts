@@ -8,12 +8,15 @@ import { type BodyMd5, openBodyMd5 } from "../../base/hashes/body_md5.ts";
 import type { Md5Thread } from "../../base/hashes/md5_thread.ts";
 import type { Semaphore } from "../../base/async/semaphore.ts";
 import { S3Error } from "../../base/errors.ts";
-import { LIMITS } from "../../base/limits.ts";
+import { LIMITS, MiB } from "../../base/limits.ts";
 import type { BlockRef } from "./block.ts";
 import type { Body, BodyDigest } from "../../store/object_store.ts";
 import { forEachChunk } from "../../store/for_each_chunk.ts";
 import type { Timers } from "../../base/async/timers.ts";
 import type { BlockExchange } from "./block_exchange.ts";
+import { BODY_READ_BUFFER_BYTES } from "../../base/memory.ts";
+
+export const BLOCK_BYTES_IN_FLIGHT_PER_UPLOAD = 4 * MiB;
 
 /** The contents of an object or part, as represented in its record. */
 export interface Content {
@@ -51,7 +54,7 @@ export async function storeBody(
 ): Promise<Intake> {
   const intake = new BodyIntake(options, blockBytesFor(sizeHint), sizeHint);
   // A short body arrives in one or two chunks, so reusing a read buffer would gain nothing.
-  const isLong = (sizeHint ?? Infinity) > LIMITS.bodyReadBufferBytes;
+  const isLong = (sizeHint ?? Infinity) > BODY_READ_BUFFER_BYTES;
   try {
     await forEachChunk(body, (chunk) => intake.take(chunk), () => isLong);
     return await intake.end();
@@ -133,7 +136,7 @@ class BodyIntake {
     if (this.#blocks.length >= LIMITS.objectBlocksMax) throw new S3Error("EntityTooLarge");
     // A block is buffered several times on its way to the peers, so the bytes in flight are
     // limited. The next block is received concurrently.
-    const concurrency = LIMITS.blockBytesInFlightPerUpload / this.#blockBytes;
+    const concurrency = BLOCK_BYTES_IN_FLIGHT_PER_UPLOAD / this.#blockBytes;
     while (this.#storing.size >= concurrency) await Promise.race(this.#storing);
     // Only complete blocks count against the memory budget, so a slow client cannot starve others.
     const grant = await this.#options.memory.acquire(this.#bufferedBytes);

@@ -1,7 +1,8 @@
 /** Leases protect blocks from garbage collection until the write that references them commits. */
 
-import { LIMITS } from "../../base/limits.ts";
 import type { Timers } from "../../base/async/timers.ts";
+
+const LEASES_MAX = 1_000_000;
 
 export class Leases {
   /** Called for every lease that is taken or renewed. */
@@ -44,13 +45,13 @@ export class Leases {
   }
 
   /**
-   * Drops expired leases, and the oldest ones beyond `LIMITS.leasesMax`. Only a bug or an attacker
+   * Drops expired leases, and the oldest ones beyond `LEASES_MAX`. Only a bug or an attacker
    * with the cluster secret can exceed that limit within one grace period.
    */
   #dropExpired(): void {
     const now = this.#timers.elapsed();
     for (const [hash, end] of this.#ends) {
-      if (end > now && this.#ends.size <= LIMITS.leasesMax) return;
+      if (end > now && this.#ends.size <= LEASES_MAX) return;
       this.#ends.delete(hash);
     }
   }

@@ -4,9 +4,12 @@
  */
 
 import { eachLimited } from "../../base/async/concurrency.ts";
-import { LIMITS } from "../../base/limits.ts";
 import { succeeds } from "../members/unavailable.ts";
 import type { References } from "./references.ts";
+
+export const REPAIR_CONCURRENCY = 4;
+/** Lost blocks that a node tracks, and searches for again in every repair pass. */
+const LOST_BLOCKS_MAX = 500;
 
 export class LostBlocks {
   readonly #hashes = new Set<string>();
@@ -20,7 +23,7 @@ export class LostBlocks {
   }
 
   add(hash: string): void {
-    if (this.#hashes.size < LIMITS.lostBlocksMax) this.#hashes.add(hash);
+    if (this.#hashes.size < LOST_BLOCKS_MAX) this.#hashes.add(hash);
   }
 
   /** Forgets the blocks that are no longer referenced, and those that `fetch` now finds. */
@@ -32,7 +35,7 @@ export class LostBlocks {
     if (this.#hashes.size === 0) return;
     const hashes = [...this.#hashes];
     const referenced = await references.find(hashes);
-    await eachLimited(hashes, LIMITS.repairConcurrency, async (hash) => {
+    await eachLimited(hashes, REPAIR_CONCURRENCY, async (hash) => {
       if (signal.aborted) return;
       if (!referenced.has(hash) || await succeeds(fetch(hash))) this.#hashes.delete(hash);
     });

@@ -7,8 +7,7 @@ import { DiskBlocks } from "./disk_blocks.ts";
 import { databaseIdPath, lockDataDir, requireDatabaseNode } from "../../base/disk/data_dir.ts";
 import { DiskReserve } from "../../base/disk/disk_reserve.ts";
 import { eachLimited } from "../../base/async/concurrency.ts";
-import { LIMITS } from "../../base/limits.ts";
-import { diskFiles, type Files } from "../../base/disk/files.ts";
+import { DISCARD_CONCURRENCY, diskFiles, type Files } from "../../base/disk/files.ts";
 import type { Durability } from "../../base/disk/group_commit.ts";
 
 export interface NodeBlocksOptions {
@@ -76,5 +75,5 @@ export async function emptyTemp(path: string, files: Files): Promise<void> {
   for await (const { name, kind } of files.readDirectory(path)) {
     if (kind === "file") names.push(name);
   }
-  await eachLimited(names, LIMITS.discardConcurrency, (name) => files.discard(`${path}/${name}`));
+  await eachLimited(names, DISCARD_CONCURRENCY, (name) => files.discard(`${path}/${name}`));
 }

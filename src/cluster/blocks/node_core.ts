@@ -5,7 +5,6 @@ import { Semaphore } from "../../base/async/semaphore.ts";
 import type { Random } from "../../base/async/clock.ts";
 import type { Timers } from "../../base/async/timers.ts";
 import type { Md5Thread } from "../../base/hashes/md5_thread.ts";
-import { LIMITS } from "../../base/limits.ts";
 import { type MasterKey, MasterKeys } from "../../store/encryption/master_keys.ts";
 import type { KeyIndex } from "../../store/key_index.ts";
 import { Store } from "../../store/store.ts";
@@ -19,7 +18,8 @@ import { type BlockBlob, BlockBlobs, type BlockBlobsOptions } from "./block_blob
 import { BlockExchange, type BlockExchangeOptions } from "./block_exchange.ts";
 import type { BodyIntakeOptions } from "./body_intake.ts";
 import { Leases } from "./leases.ts";
-import { Upkeep, type UpkeepOptions } from "./upkeep.ts";
+import { REPAIR_DELAY_MS, Upkeep, type UpkeepOptions } from "./upkeep.ts";
+import { BLOCK_MEMORY_BYTES_MAX, RECORD_INLINE_BYTES_MAX } from "./block.ts";
 
 /** The options that peer nodes and PostgreSQL nodes have in common. */
 export interface NodeOptions {
@@ -75,8 +75,8 @@ export class NodeCore {
     });
     this.upkeep = new Upkeep({ ...parts, exchange, signal: this.background.signal });
     this.upkeepIntervalMs = Math.min(Math.max(gcGraceMs / 4, 1_000), 60_000);
-    const memory = new Semaphore(LIMITS.blockMemoryBytesMax);
-    const inlineBytes = LIMITS.recordInlineBytesMax;
+    const memory = new Semaphore(BLOCK_MEMORY_BYTES_MAX);
+    const inlineBytes = RECORD_INLINE_BYTES_MAX;
     this.intake = { exchange, memory, timers, leaseMs: gcGraceMs, inlineBytes, md5Thread };
   }
 
@@ -106,11 +106,11 @@ export class NodeCore {
   startUpkeep(isReady: () => boolean, scanIntervalMsMax = Infinity): () => void {
     const whenReady = (work: () => Promise<void>) => () => isReady() ? work() : Promise.resolve();
     const intervalMs = Math.min(this.upkeepIntervalMs, scanIntervalMsMax);
-    this.every("repairing blocks", LIMITS.repairDelayMs, whenReady(() => this.upkeep.repair()));
+    this.every("repairing blocks", REPAIR_DELAY_MS, whenReady(() => this.upkeep.repair()));
     const { exchange, background: { signal } } = this;
     const recheck = () =>
       exchange.lost.recheck(this.#options.references, (hash) => exchange.fetch({ hash }), signal);
-    this.every("searching for lost blocks", LIMITS.repairDelayMs, whenReady(recheck));
+    this.every("searching for lost blocks", REPAIR_DELAY_MS, whenReady(recheck));
     return this.every("scanning blocks", intervalMs, whenReady(() => this.upkeep.scan()));
   }
 }

@@ -1,7 +1,6 @@
 /** Finds the objects of a cluster whose blocks are lost or whose inline bytes are damaged. */
 
 import { S3Error } from "../../base/errors.ts";
-import { LIMITS } from "../../base/limits.ts";
 import { allVersions, infoOf } from "../../store/all_versions.ts";
 import type { CheckPoint, CheckWatch } from "../../jobs/maintenance/check.ts";
 import { type DamagedObjects, describeObject, WRONG_HASH } from "../../store/damaged_objects.ts";
@@ -12,6 +11,7 @@ import type { Store } from "../../store/store.ts";
 import type { BlockBlob } from "./block_blobs.ts";
 import { isInlineDamaged } from "./inline_hash.ts";
 import type { LostBlocks } from "./lost_blocks.ts";
+import { RECORD_INLINE_BYTES_MAX } from "./block.ts";
 
 type BlockStoreOfObjects = Pick<Store<BlockBlob>, "index" | "listBuckets" | "listVersions">;
 
@@ -51,7 +51,7 @@ export async function checkInlineObjects(
   from: CheckPoint | undefined,
 ): Promise<void> {
   const [, fromBucket = "", fromKey = ""] = from?.place[0] === INLINE_PHASE ? from.place : [];
-  const isSmall = ({ size }: ObjectInfo) => size <= LIMITS.recordInlineBytesMax;
+  const isSmall = ({ size }: ObjectInfo) => size <= RECORD_INLINE_BYTES_MAX;
   for (const bucket of await listBucketNames(store)) {
     if (bucket < fromBucket || !isOwn(bucket)) continue;
     let last = bucket === fromBucket ? fromKey : "";

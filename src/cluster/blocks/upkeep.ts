@@ -10,7 +10,6 @@
 import { eachLimited } from "../../base/async/concurrency.ts";
 import { sleep, type Timers } from "../../base/async/timers.ts";
 import { S3Error } from "../../base/errors.ts";
-import { LIMITS } from "../../base/limits.ts";
 import type { JobStatus } from "../../jobs/scheduler.ts";
 import type { Dht } from "../dht/dht.ts";
 import type { Counters } from "../members/counters.ts";
@@ -23,6 +22,12 @@ import type { Leases } from "./leases.ts";
 import { findUncovered, passOn } from "./overflow.ts";
 import { type BlockPlacement, placeOfBlock } from "./placement.ts";
 import type { References } from "./references.ts";
+import { REPAIR_CONCURRENCY } from "./lost_blocks.ts";
+
+const UPKEEP_SHARE = 4; // a block scan pauses for at least this multiple of its working time
+export const REPAIR_DELAY_MS = 2_000;
+const REPAIRS_WAITING_MAX = 100_000;
+const GARBAGE_MAX = 100_000; // unreferenced blocks tracked for deletion
 
 export interface UpkeepOptions {
   readonly membership: Pick<Members, "self" | "others">;
@@ -166,7 +171,7 @@ export class Upkeep {
       for (const hash of hashes) {
         const isInUse = referenced.has(hash) || leased.has(hash) || isLeased(hash);
         if (isInUse) this.#unreferenced.delete(hash);
-        else if (this.#unreferenced.size < LIMITS.garbageMax && !this.#unreferenced.has(hash)) {
+        else if (this.#unreferenced.size < GARBAGE_MAX && !this.#unreferenced.has(hash)) {
           this.#unreferenced.set(hash, timers.elapsed());
         }
       }
@@ -183,10 +188,10 @@ export class Upkeep {
 
   async #repair(): Promise<void> {
     const { membership, references, exchange, blocks, timers, counters, signal } = this.#options;
-    const dueMs = timers.elapsed() - LIMITS.repairDelayMs;
+    const dueMs = timers.elapsed() - REPAIR_DELAY_MS;
     const due = [...this.#queue].filter(([, { foundMs }]) => foundMs <= dueMs);
     const failed = new Set<MemberKey>();
-    await eachLimited(due, LIMITS.repairConcurrency, async ([key, { hash, member }]) => {
+    await eachLimited(due, REPAIR_CONCURRENCY, async ([key, { hash, member }]) => {
       if (signal.aborted || failed.has(member)) return;
       const isPull = member === membership.self;
       // A pull is needed only while this node lacks the block, and a push only while it has it.
@@ -219,7 +224,7 @@ export class Upkeep {
     work: (hashes: readonly string[]) => Promise<void> | void,
   ): Promise<void> {
     const { membership, timers, signal } = this.#options;
-    const share = Math.max(LIMITS.upkeepShare, membership.others().length);
+    const share = Math.max(UPKEEP_SHARE, membership.others().length);
     let busyMs = 0;
     for await (const hashes of hashBatches(list, timers)) {
       if (busyMs > 0 && this.isCurrent) await sleep(timers, share * busyMs, signal);
@@ -335,7 +340,7 @@ export class Upkeep {
 
   #enqueue(hash: string, member: MemberKey): void {
     const key = copyKey(hash, member);
-    if (this.#queue.has(key) || this.#queue.size >= LIMITS.repairsWaitingMax) return;
+    if (this.#queue.has(key) || this.#queue.size >= REPAIRS_WAITING_MAX) return;
     this.#queue.set(key, { hash, member, foundMs: this.#options.timers.elapsed() });
   }
 

@@ -4,12 +4,17 @@
  * lookup and the transport.
  */
 
-import { LIMITS } from "../../base/limits.ts";
 import type { Contact, NodeId } from "../transport/transport.ts";
 import { eachLimited } from "../../base/async/concurrency.ts";
 import type { Timers } from "../../base/async/timers.ts";
 import type { DhtKey } from "./dht.ts";
 import { commonPrefixBits, nearest } from "./distance.ts";
+
+export const DHT_ANNOUNCED_KEYS_MAX = 1000; // keys per announcement message
+export const DHT_ANNOUNCE_DELAY_MS = 100;
+const DHT_ANNOUNCE_BATCH_MAX = 10_000;
+export const DHT_ANNOUNCEMENTS_MAX = 100_000; // queued announcements
+export const DHT_UPKEEP_CONCURRENCY = 8;
 
 /** The nodes closest to a key. */
 export interface Neighborhood {
@@ -27,7 +32,7 @@ export interface AnnouncerOptions {
   readonly timers: Timers;
   findAround(key: DhtKey): Promise<Neighborhood>;
   /**
-   * Sends at most `LIMITS.dhtAnnouncedKeysMax` keys, and returns whether the node accepted them.
+   * Sends at most `DHT_ANNOUNCED_KEYS_MAX` keys, and returns whether the node accepted them.
    */
   send(to: Contact, keys: readonly DhtKey[]): Promise<boolean>;
   /** Stores a provider record locally, when this node is itself among the closest to the key. */
@@ -43,7 +48,7 @@ interface Delivery {
 }
 
 /**
- * Queues at most `LIMITS.dhtAnnouncementsMax` keys and drops the oldest beyond that. Dropping is
+ * Queues at most `DHT_ANNOUNCEMENTS_MAX` keys and drops the oldest beyond that. Dropping is
  * safe, because the caller republishes all keys before their records expire.
  */
 export class Announcer {
@@ -97,7 +102,7 @@ export class Announcer {
 
   #flushSoon(): void {
     if (this.#cancelTimer !== undefined || !this.#canFlush()) return;
-    this.#cancelTimer = this.#options.timers.after(LIMITS.dhtAnnounceDelayMs, () => {
+    this.#cancelTimer = this.#options.timers.after(DHT_ANNOUNCE_DELAY_MS, () => {
       this.#cancelTimer = undefined;
       if (!this.#isFlushing) this.#options.run(this.#flush());
     });
@@ -122,7 +127,7 @@ export class Announcer {
     const settle = (settled: readonly DhtKey[], change: number) => {
       for (const key of settled) balance.set(key, (balance.get(key) ?? 0) + change);
     };
-    await eachLimited(await this.#plan(keys), LIMITS.dhtUpkeepConcurrency, async (delivery) => {
+    await eachLimited(await this.#plan(keys), DHT_UPKEEP_CONCURRENCY, async (delivery) => {
       const { to, keys } = delivery;
       if (to.id === this.#options.self.id) keys.forEach((key) => this.#options.keep(key));
       const isAccepted = to.id === this.#options.self.id || await this.#options.send(to, keys);
@@ -154,7 +159,7 @@ export class Announcer {
 }
 
 function inMessages({ to, keys }: Delivery): Delivery[] {
-  const size = LIMITS.dhtAnnouncedKeysMax;
+  const size = DHT_ANNOUNCED_KEYS_MAX;
   const messages = Math.ceil(keys.length / size);
   return Array.from({ length: messages }, (_, index) => ({
     to,
@@ -166,7 +171,7 @@ function inMessages({ to, keys }: Delivery): Delivery[] {
 function takeSorted(due: Set<DhtKey>): DhtKey[] {
   const keys: DhtKey[] = [];
   for (const key of due) {
-    if (keys.length === LIMITS.dhtAnnounceBatchMax) break;
+    if (keys.length === DHT_ANNOUNCE_BATCH_MAX) break;
     keys.push(key);
     due.delete(key);
   }
@@ -177,7 +182,7 @@ function addBounded(keys: Set<DhtKey>, key: DhtKey): void {
   keys.delete(key);
   keys.add(key);
   for (const oldest of keys) {
-    if (keys.size <= LIMITS.dhtAnnouncementsMax) return;
+    if (keys.size <= DHT_ANNOUNCEMENTS_MAX) return;
     keys.delete(oldest);
   }
 }

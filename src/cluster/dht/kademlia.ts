@@ -11,7 +11,6 @@
  */
 
 import type { Random } from "../../base/async/clock.ts";
-import { LIMITS } from "../../base/limits.ts";
 import {
   type Contact,
   type Message,
@@ -23,13 +22,21 @@ import {
 } from "../transport/transport.ts";
 import { eachLimited } from "../../base/async/concurrency.ts";
 import type { Timers } from "../../base/async/timers.ts";
-import { Announcer, type Neighborhood } from "./announcer.ts";
+import { Announcer, DHT_UPKEEP_CONCURRENCY, type Neighborhood } from "./announcer.ts";
 import type { Dht, DhtKey } from "./dht.ts";
 import { commonPrefixBits, isId } from "./distance.ts";
 import { driveLookup, Lookup, type LookupReport } from "./lookup.ts";
 import * as messages from "./messages.ts";
 import { Providers } from "./providers.ts";
 import { RoutingTable } from "./routing_table.ts";
+
+export const DHT_BUCKET_CONTACTS_MAX = 20; // k
+export const DHT_LOOKUP_CONCURRENCY = 3; // α
+export const DHT_CALL_MS = 2_000;
+const DHT_SLOW_MS = 300; // a lookup stops waiting for a call that takes longer
+export const DHT_IDLE_MS = 3_600_000; // a bucket unused for this long is refreshed
+const DHT_PROVIDER_MS = 24 * 3_600_000; // the lifetime of a provider record
+export const DHT_PROVIDERS_FOUND_MAX = 64;
 
 export interface KademliaOptions {
   readonly self: Contact;
@@ -70,12 +77,12 @@ export interface KademliaStats {
 }
 
 const DEFAULTS = {
-  k: LIMITS.dhtBucketContactsMax,
-  alpha: LIMITS.dhtLookupConcurrency,
-  callTimeoutMs: LIMITS.dhtCallMs,
-  slowMs: LIMITS.dhtSlowMs,
-  providerTtlMs: LIMITS.dhtProviderMs,
-  idleMs: LIMITS.dhtIdleMs,
+  k: DHT_BUCKET_CONTACTS_MAX,
+  alpha: DHT_LOOKUP_CONCURRENCY,
+  callTimeoutMs: DHT_CALL_MS,
+  slowMs: DHT_SLOW_MS,
+  providerTtlMs: DHT_PROVIDER_MS,
+  idleMs: DHT_IDLE_MS,
   onLookup: (_report: LookupReport) => {},
 };
 
@@ -135,7 +142,7 @@ export class Kademlia implements Dht, AsyncDisposable {
     enough = Infinity,
     isWanted: (provider: Contact) => boolean = () => true,
   ): Promise<readonly Contact[]> {
-    const max = Math.min(enough, LIMITS.dhtProvidersFoundMax);
+    const max = Math.min(enough, DHT_PROVIDERS_FOUND_MAX);
     const { self } = this.#options;
     const known = this.#providers.find(key, self.id).filter(isWanted);
     const providers = new Map(known.map((found) => [found.id, found]));
@@ -194,7 +201,7 @@ export class Kademlia implements Dht, AsyncDisposable {
     this.#providers.expire();
     await eachLimited(
       this.#table.contactsToPing(this.#options.idleMs),
-      LIMITS.dhtUpkeepConcurrency,
+      DHT_UPKEEP_CONCURRENCY,
       (contact) => this.#ping(contact),
     );
     for (const bucket of this.#table.idleBuckets(this.#options.idleMs)) {

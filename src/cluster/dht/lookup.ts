@@ -3,11 +3,14 @@
  * that decides which nodes to query and when to stop. `driveLookup` sends the requests.
  */
 
-import { LIMITS } from "../../base/limits.ts";
 import type { Contact, NodeId } from "../transport/transport.ts";
 import type { Timers } from "../../base/async/timers.ts";
 import type { DhtKey } from "./dht.ts";
 import { insertByDistance } from "./distance.ts";
+
+export const DHT_LOOKUP_MESSAGES_MAX = 200;
+export const DHT_ADDRESSES_TRIED_MAX = 3;
+export const DHT_ANSWER_CONTACTS_MAX = 64;
 
 /**
  * The state of a candidate:
@@ -73,7 +76,7 @@ export class Lookup {
 
   constructor(target: DhtKey, options: LookupOptions) {
     this.#target = target;
-    this.#options = { messagesMax: LIMITS.dhtLookupMessagesMax, ...options };
+    this.#options = { messagesMax: DHT_LOOKUP_MESSAGES_MAX, ...options };
   }
 
   /** Adds the initial candidates. */
@@ -101,7 +104,7 @@ export class Lookup {
     if (candidate === undefined || candidate.state === "answered") return;
     candidate.state = "answered";
     this.#endedSinceNearer++;
-    for (const contact of contacts.slice(0, LIMITS.dhtAnswerContactsMax)) {
+    for (const contact of contacts.slice(0, DHT_ANSWER_CONTACTS_MAX)) {
       this.#addCandidate(contact, candidate.hops + 1);
     }
   }
@@ -186,7 +189,7 @@ function contactOf({ id, addresses, failed }: Candidate): Contact {
 
 function addAddress(known: Candidate, address: string): void {
   if (known.addresses.includes(address)) return;
-  if (known.addresses.length >= LIMITS.dhtAddressesTriedMax) return;
+  if (known.addresses.length >= DHT_ADDRESSES_TRIED_MAX) return;
   known.addresses.push(address);
   if (known.state === "failed") known.state = "new";
 }

@@ -1,10 +1,13 @@
 /** Builds and parses the DHT's messages. Parsing is strict, because a peer may send anything. */
 
-import { LIMITS } from "../../base/limits.ts";
 import { type Contact, type Message, PeerFault, type Reply } from "../transport/transport.ts";
 import type { Json, JsonObject } from "../../base/json.ts";
 import type { DhtKey } from "./dht.ts";
 import { isId } from "./distance.ts";
+import { DHT_ANSWER_CONTACTS_MAX } from "./lookup.ts";
+import { DHT_ANNOUNCED_KEYS_MAX } from "./announcer.ts";
+
+const DHT_ADDRESS_CHARS_MAX = 262;
 
 export const PING: Message = { kind: "dht.ping", data: {} };
 
@@ -44,9 +47,9 @@ export function parseKey(data: JsonObject): DhtKey {
   return parseId(data["key"]);
 }
 
-/** Parses a list of 1 to `LIMITS.dhtAnnouncedKeysMax` keys. */
+/** Parses a list of 1 to `DHT_ANNOUNCED_KEYS_MAX` keys. */
 export function parseKeys(data: JsonObject): readonly DhtKey[] {
-  const keys = parseList(data["keys"], LIMITS.dhtAnnouncedKeysMax);
+  const keys = parseList(data["keys"], DHT_ANNOUNCED_KEYS_MAX);
   if (keys.length === 0) throw malformed("no keys");
   return keys.map(parseId);
 }
@@ -68,7 +71,7 @@ function pairOf({ id, address }: Contact): Json {
 }
 
 function parseContacts(value: Json | undefined): readonly Contact[] {
-  return parseList(value, LIMITS.dhtAnswerContactsMax).map((element) => {
+  return parseList(value, DHT_ANSWER_CONTACTS_MAX).map((element) => {
     const [id, address] = parseList(element, 2);
     if (!isAddress(address)) throw malformed("not a contact");
     return { id: parseId(id), address };
@@ -95,7 +98,7 @@ const ADDRESS = /^(?:[0-9A-Za-z._-]+|\[[0-9A-Fa-f:.]+(?:%[0-9A-Za-z._-]+)?\]):[1
 
 /** Accepts `host:port` or `[v6]:port`. */
 function isAddress(value: Json | undefined): value is string {
-  if (typeof value !== "string" || value.length > LIMITS.dhtAddressCharsMax) return false;
+  if (typeof value !== "string" || value.length > DHT_ADDRESS_CHARS_MAX) return false;
   return ADDRESS.test(value) && Number(value.slice(value.lastIndexOf(":") + 1)) <= 65_535;
 }
 

@@ -3,10 +3,12 @@
  * providers republish their records.
  */
 
-import { LIMITS } from "../../base/limits.ts";
 import type { Contact, NodeId } from "../transport/transport.ts";
 import type { Timers } from "../../base/async/timers.ts";
 import type { DhtKey } from "./dht.ts";
+
+const DHT_PROVIDERS_PER_KEY_MAX = 20;
+export const DHT_PROVIDER_RECORDS_MAX = 250_000;
 
 interface ProviderRecord {
   readonly contact: Contact;
@@ -19,8 +21,8 @@ export interface ProviderBounds {
 }
 
 const BOUNDS: ProviderBounds = {
-  perKeyMax: LIMITS.dhtProvidersPerKeyMax,
-  recordsMax: LIMITS.dhtProviderRecordsMax,
+  perKeyMax: DHT_PROVIDERS_PER_KEY_MAX,
+  recordsMax: DHT_PROVIDER_RECORDS_MAX,
 };
 
 /**

@@ -4,11 +4,14 @@
  */
 
 import type { Random } from "../../base/async/clock.ts";
-import { LIMITS } from "../../base/limits.ts";
 import type { Contact, NodeId } from "../transport/transport.ts";
 import type { Timers } from "../../base/async/timers.ts";
 import type { DhtKey } from "./dht.ts";
 import { commonPrefixBits, ID_BITS, nearest, randomIdSharing } from "./distance.ts";
+
+export const DHT_REPLACEMENTS_MAX = 20; // the replacement cache of each bucket
+export const DHT_FRESH_MS = 15 * 60_000; // a contact seen this recently is not pinged
+export const DHT_FAILING_MS = 60_000; // how long a contact must fail before it is dropped
 
 export interface SeenContact {
   readonly contact: Contact;
@@ -40,7 +43,7 @@ interface Bucket {
  * also holds those that share more. Only the last bucket is split when it is full, as in the
  * paper's tree, where only the branch with the node's own id is split.
  *
- * The table has at most 160 buckets, each with k contacts and `LIMITS.dhtReplacementsMax`
+ * The table has at most 160 buckets, each with k contacts and `DHT_REPLACEMENTS_MAX`
  * replacements. In a network of n nodes with random ids, it holds about k·log2(n/k) contacts.
  */
 export class RoutingTable {
@@ -188,7 +191,7 @@ export class RoutingTable {
       return undefined;
     }
     bucket.replacements.push(entry);
-    if (bucket.replacements.length > LIMITS.dhtReplacementsMax) bucket.replacements.shift();
+    if (bucket.replacements.length > DHT_REPLACEMENTS_MAX) bucket.replacements.shift();
     return this.#entryToCheck(bucket);
   }
 
@@ -217,7 +220,7 @@ export class RoutingTable {
   #entryToCheck(bucket: Bucket): Contact | undefined {
     const oldest = bucket.entries[0];
     if (oldest === undefined || bucket.checking !== undefined) return undefined;
-    if (this.#timers.elapsed() - oldest.seenAt < LIMITS.dhtFreshMs) return undefined;
+    if (this.#timers.elapsed() - oldest.seenAt < DHT_FRESH_MS) return undefined;
     bucket.checking = oldest.contact.id;
     return oldest.contact;
   }
@@ -227,7 +230,7 @@ export class RoutingTable {
    * probably partitioned, so none is evicted.
    */
   #isGone(failingSince: number): boolean {
-    if (this.#timers.elapsed() - failingSince < LIMITS.dhtFailingMs) return false;
+    if (this.#timers.elapsed() - failingSince < DHT_FAILING_MS) return false;
     return this.#buckets.some(({ entries }) =>
       entries.some((entry) => entry.failingSince === undefined)
     );

@@ -4,7 +4,6 @@
  */
 
 import { sleep, type Timers } from "../../base/async/timers.ts";
-import { LIMITS } from "../../base/limits.ts";
 import type { ObjectEvent } from "../../store/events.ts";
 import { type Listener, Listeners } from "../../store/listeners.ts";
 import type { Json, JsonObject } from "../../base/json.ts";
@@ -12,6 +11,12 @@ import type { RunInBackground } from "../../base/async/background.ts";
 import type { Peers } from "./peers.ts";
 import type { MemberKey, Members } from "./member.ts";
 import { ignoreUnavailable } from "./unavailable.ts";
+
+const LISTEN_CALL_MS = 5_000;
+const LISTEN_RETRY_MS = 1_000;
+const LISTEN_EXPIRY_MS = 15_000; // a peer's subscription expires if it is not polled
+const LISTEN_BATCH_MAX = 1_000; // events returned to a peer per poll
+const LISTEN_EVENTS_MAX = 10_000; // events buffered per peer subscription
 
 export interface EventSubscriptionsOptions {
   readonly membership: Pick<Members, "others">;
@@ -62,11 +67,11 @@ export class EventSubscriptions {
     if (known !== undefined && known.events.length === 0) {
       const woken = new AbortController();
       subscription.wake = () => woken.abort();
-      await sleep(timers, LIMITS.listenCallMs, woken.signal);
+      await sleep(timers, LISTEN_CALL_MS, woken.signal);
     }
-    const events = subscription.events.splice(0, LIMITS.listenBatchMax);
+    const events = subscription.events.splice(0, LISTEN_BATCH_MAX);
     subscription.cancelEnd = timers.after(
-      LIMITS.listenExpiryMs,
+      LISTEN_EXPIRY_MS,
       () => subscription[Symbol.dispose](),
     );
     return { isNew: known === undefined, events: events as unknown as Json };
@@ -78,7 +83,7 @@ export class EventSubscriptions {
       events.push(event);
       // Drops a subscriber that falls too far behind. Its next poll returns `isNew`, which reveals
       // that events were lost.
-      if (events.length > LIMITS.listenEventsMax) subscription[Symbol.dispose]();
+      if (events.length > LISTEN_EVENTS_MAX) subscription[Symbol.dispose]();
       subscription.wake();
     };
     const listening = this.#options.local.add({ notify, end: () => {} });
@@ -109,7 +114,7 @@ export class EventSubscriptions {
       while (!this.#subscribers.isEmpty && this.#options.membership.others().includes(member)) {
         const isAnswered = await this.#poll(member, isFirst);
         isFirst &&= !isAnswered;
-        if (!isAnswered) await sleep(this.#options.timers, LIMITS.listenRetryMs);
+        if (!isAnswered) await sleep(this.#options.timers, LISTEN_RETRY_MS);
       }
       this.#polled.delete(member);
     });
@@ -118,7 +123,7 @@ export class EventSubscriptions {
   async #poll(member: MemberKey, isFirst: boolean): Promise<boolean> {
     const message = { kind: "events.listen", data: {} };
     try {
-      const { data } = await this.#options.peers.call(member, message, 2 * LIMITS.listenCallMs);
+      const { data } = await this.#options.peers.call(member, message, 2 * LISTEN_CALL_MS);
       // Events were lost, because the member restarted or its queue overflowed.
       if (data["isNew"] === true && !isFirst) this.#subscribers.endAll();
       for (const event of data["events"] as unknown as readonly ObjectEvent[]) {

@@ -4,12 +4,16 @@
  */
 
 import type { JsonObject } from "../../base/json.ts";
-import { LIMITS } from "../../base/limits.ts";
 import { type Message, PeerError, type Reply, type Transport } from "../transport/transport.ts";
 import type { Timers } from "../../base/async/timers.ts";
 import type { Counters } from "./counters.ts";
 import type { MemberKey, Members } from "./member.ts";
 import { ignoreUnavailable } from "./unavailable.ts";
+
+const PEER_CALLS_MAX = 512;
+const PEER_SUSPECT_MS = 3_000; // how long a member is suspect after a failed call
+export const VIEW_CALL_MS = 2_000; // the timeout of a membership call
+export const WRITE_CALL_MS = 5_000;
 
 export interface PeersOptions {
   readonly transport: Transport;
@@ -38,7 +42,7 @@ export class Peers {
       throw new PeerError("unreachable", "the member's address is unknown");
     }
     const waiting = this.#waiting.get(member) ?? 0;
-    if (waiting >= LIMITS.peerCallsMax) {
+    if (waiting >= PEER_CALLS_MAX) {
       throw new PeerError("unreachable", "too many calls to the member are in flight");
     }
     this.#waiting.set(member, waiting + 1);
@@ -63,7 +67,7 @@ export class Peers {
 
   /** Makes a short call, and returns undefined if the member does not answer or refuses. */
   ask(member: MemberKey, kind: string, data: JsonObject = {}): Promise<Reply | undefined> {
-    return this.call(member, { kind, data }, LIMITS.viewCallMs)
+    return this.call(member, { kind, data }, VIEW_CALL_MS)
       .catch((error) => void ignoreUnavailable(error));
   }
 
@@ -92,9 +96,9 @@ export class Peers {
     return (this.#suspectUntil.get(member) ?? -Infinity) > this.#options.timers.elapsed();
   }
 
-  /** Marks the member as suspect for `LIMITS.peerSuspectMs`. */
+  /** Marks the member as suspect for `PEER_SUSPECT_MS`. */
   suspect(member: MemberKey): void {
-    this.#suspectUntil.set(member, this.#options.timers.elapsed() + LIMITS.peerSuspectMs);
+    this.#suspectUntil.set(member, this.#options.timers.elapsed() + PEER_SUSPECT_MS);
   }
 
   #recordFailure(self: MemberKey, member: MemberKey, error: unknown): void {

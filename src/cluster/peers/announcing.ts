@@ -4,12 +4,14 @@
  */
 
 import type { Kademlia } from "../dht/kademlia.ts";
-import { LIMITS } from "../../base/limits.ts";
 import type { BlockStore } from "../blocks/block.ts";
 import { sleep, type Timers } from "../../base/async/timers.ts";
 import type { Membership } from "./membership.ts";
 import { hashBatches } from "../blocks/hash_batches.ts";
 import { placeOfBlock } from "../blocks/placement.ts";
+
+const ANNOUNCEMENTS_AHEAD = 10_000; // queued announcements at which the announcer pauses
+const ANNOUNCE_PAUSE_MS = 1_000;
 
 export interface AnnouncingOptions {
   readonly dht: Pick<Kademlia, "join" | "announce" | "stats">;
@@ -27,9 +29,9 @@ export async function announceAll(
   for await (const page of hashBatches((after, limit) => blocks.list(after, limit), timers)) {
     dht.announce(page.map(placeOfBlock));
     // Applies backpressure, because the DHT drops announcements when its queue is full.
-    while (dht.stats().announcementsWaiting > LIMITS.announcementsAhead) {
+    while (dht.stats().announcementsWaiting > ANNOUNCEMENTS_AHEAD) {
       if (isStopping()) return;
-      await sleep(timers, LIMITS.announcePauseMs);
+      await sleep(timers, ANNOUNCE_PAUSE_MS);
     }
   }
 }

@@ -9,7 +9,6 @@ import { requireNamed, stillReachable } from "../members/named_node.ts";
 import { findObstacle } from "../members/problems.ts";
 import { Kademlia } from "../dht/kademlia.ts";
 import { S3Error } from "../../base/errors.ts";
-import { LIMITS } from "../../base/limits.ts";
 import {
   type Contact,
   type Message,
@@ -46,12 +45,19 @@ import { repairReceived } from "./maintenance/inline_repair.ts";
 import { Replica } from "./consensus/replica.ts";
 import { CLUSTER_RULES, type ClusterRules } from "./rules.ts";
 import { Placement, placeOf } from "./placement.ts";
-import { findReplacedAt } from "./replacement.ts";
+import { findReplacedAt, TAKE_OVER_MS, WATCH_INTERVAL_MS } from "./replacement.ts";
 import { STAGE } from "./stages.ts";
 import { isMemberKey, type MemberKey, nodeOf } from "../members/member.ts";
 import { Sync } from "./consensus/sync.ts";
 import { notReady, removed } from "../members/unavailable.ts";
 import { FailureDetector, isQuiet } from "./failure_detector.ts";
+import { UPLOAD_SWEEP_INTERVAL_MS } from "../../jobs/upload_expiry.ts";
+
+const TOMBSTONE_AGE_MS_MIN = 24 * 3_600_000; // the age before a tombstone may be purged
+const DHT_MAINTAIN_INTERVAL_MS = 60_000;
+const ANNOUNCE_INTERVAL_MS = 8 * 3_600_000;
+const MEET_INTERVAL_MS = 5_000; // the interval for contacting discovered nodes
+const REPAIR_EVERY_ROUNDS = 10; // gossip intervals between full repair passes
 
 export interface ClusterNodeOptions extends NodeOptions {
   readonly self: Contact;
@@ -147,7 +153,7 @@ export class ClusterNode implements AsyncDisposable {
     this.#membership = membership;
     this.#placement = placement;
     this.reads = new PeerReads(peers, () => membership.others());
-    const { goneAfterMs, tombstoneAgeMs = LIMITS.tombstoneAgeMsMin, onNotice = () => {} } = options;
+    const { goneAfterMs, tombstoneAgeMs = TOMBSTONE_AGE_MS_MIN, onNotice = () => {} } = options;
     this.#watch = new FailureDetector({ membership, peers, timers, goneAfterMs, onNotice });
     this.#discovery = new Discovery({ ...options, membership, dht: this.dht });
     const promises = new Promises(common);
@@ -353,7 +359,7 @@ export class ClusterNode implements AsyncDisposable {
   isNearestReachableTo(bucket: string): boolean {
     const { self } = this.#membership;
     const reachable = this.members().filter(({ heardAgoMs = Infinity }) =>
-      heardAgoMs < LIMITS.takeOverMs
+      heardAgoMs < TAKE_OVER_MS
     ).map(({ member }) => member);
     const nearest = this.#placement.holders(placeOf(bucketName(bucket)))
       .find((member) => member === self || reachable.includes(member));
@@ -408,24 +414,24 @@ export class ClusterNode implements AsyncDisposable {
     this.#joining.start();
     every(
       "contacting new nodes",
-      LIMITS.meetIntervalMs,
+      MEET_INTERVAL_MS,
       whenReady(() => this.#discovery.contactUnknown()),
     );
     this.#wakeUpkeep = [
       every("gossip", gossipIntervalMs, () => this.#gossipRound()),
-      this.#core.startUpkeep(() => this.isReady, gossipIntervalMs * LIMITS.repairEveryRounds),
+      this.#core.startUpkeep(() => this.isReady, gossipIntervalMs * REPAIR_EVERY_ROUNDS),
     ];
-    every("probing members", LIMITS.watchIntervalMs, whenReady(() => this.#watch.round()));
+    every("probing members", WATCH_INTERVAL_MS, whenReady(() => this.#watch.round()));
     every("reaping", gossipIntervalMs, whenReady(() => this.#reaper.round()));
     every(
       "sweeping",
-      LIMITS.uploadSweepIntervalMs,
+      UPLOAD_SWEEP_INTERVAL_MS,
       () => this.#onceReady(() => this.#reaper.sweep()),
     );
-    every("DHT maintenance", LIMITS.dhtMaintainIntervalMs, () => this.dht.maintain());
+    every("DHT maintenance", DHT_MAINTAIN_INTERVAL_MS, () => this.dht.maintain());
     every(
       "announcing",
-      LIMITS.announceIntervalMs,
+      ANNOUNCE_INTERVAL_MS,
       () => this.#onceReady(() => this.#announceAll()),
     );
   }

@@ -11,6 +11,9 @@ import { findRejection, isOtherNode } from "../transport/rejection.ts";
 import type { Timers } from "../../base/async/timers.ts";
 import type { Membership } from "./membership.ts";
 import { findTakenAddresses } from "./replacement.ts";
+import { VIEW_CALL_MS } from "../members/peers.ts";
+
+const ATTEMPTS_BEFORE_NOTICE = 3; // failed attempts to contact a node before that is logged
 
 export interface DiscoveryOptions {
   readonly self: Contact;
@@ -128,7 +131,7 @@ export class Discovery {
 
   async #identify(address: string): Promise<Contact | undefined> {
     try {
-      return await this.#options.transport.identify(address, LIMITS.viewCallMs);
+      return await this.#options.transport.identify(address, VIEW_CALL_MS);
     } catch (error) {
       ignoreUnavailable(error);
       this.#noteRefusal(address, error);
@@ -156,7 +159,7 @@ export class Discovery {
       isRejection: findRejection(error) !== undefined,
       times,
     });
-    if (times !== LIMITS.attemptsBeforeNotice) return;
+    if (times !== ATTEMPTS_BEFORE_NOTICE) return;
     this.#options.onFault(`no node of this cluster was reached at ${address} yet`, error);
   }
 
@@ -164,7 +167,7 @@ export class Discovery {
     const { transport, membership, dht } = this.#options;
     const message = { kind: "cluster.view", data: membership.view() };
     try {
-      const { data } = await transport.call(contact, message, LIMITS.viewCallMs);
+      const { data } = await transport.call(contact, message, VIEW_CALL_MS);
       dht.seen(contact);
       await membership.take(contact, data);
       if (this.#met.size < LIMITS.membersMax) this.#met.add(contact.address);

@@ -3,14 +3,14 @@
  * unreachable and when it recovers.
  */
 
-import { LIMITS } from "../../base/limits.ts";
 import type { Message } from "../transport/transport.ts";
 import type { Timers } from "../../base/async/timers.ts";
 import type { MemberInfo, Membership } from "./membership.ts";
-import type { Peers } from "../members/peers.ts";
+import { type Peers, VIEW_CALL_MS } from "../members/peers.ts";
 import { isOtherNode } from "../transport/rejection.ts";
 import { type MemberKey, nodeOf } from "../members/member.ts";
 import { ignoreUnavailable } from "../members/unavailable.ts";
+import { WATCH_INTERVAL_MS } from "./replacement.ts";
 
 /** The liveness probe, which is the smallest request that is served only to members. */
 export const LIVENESS_PROBE: Message = { kind: "record.read", data: { names: [] } };
@@ -41,7 +41,7 @@ export class FailureDetector {
     }
     const quiet = membership.list().filter(({ member }) => staying.has(member)).filter(isQuiet);
     await Promise.all(quiet.map(async ({ member }) => {
-      await peers.call(member, LIVENESS_PROBE, LIMITS.viewCallMs).catch((error) => {
+      await peers.call(member, LIVENESS_PROBE, VIEW_CALL_MS).catch((error) => {
         ignoreUnavailable(error);
         if (isOtherNode(error)) membership.displaced(nodeOf(member));
       });
@@ -72,5 +72,5 @@ export class FailureDetector {
 
 /** Returns whether a member has been out of contact long enough to need a probe. */
 export function isQuiet({ heardAgoMs }: Pick<MemberInfo, "heardAgoMs">): boolean {
-  return heardAgoMs === undefined || heardAgoMs >= LIMITS.watchIntervalMs;
+  return heardAgoMs === undefined || heardAgoMs >= WATCH_INTERVAL_MS;
 }

@@ -10,6 +10,8 @@ import type { RangeSync } from "./consensus/range_sync.ts";
 import type { Sync } from "./consensus/sync.ts";
 import { succeeds } from "../members/unavailable.ts";
 
+const JOIN_RETRY_MS = 1_000;
+
 export interface JoiningOptions {
   readonly membership: Membership;
   readonly discovery: Discovery;
@@ -92,7 +94,7 @@ export class Joining {
     while (!background.isStopping && !this.#isRetired) {
       await background.attempt("joining", () => this.#tryToJoin());
       if (this.#isReady) return;
-      await this.#pause(LIMITS.joinRetryMs);
+      await this.#pause(JOIN_RETRY_MS);
     }
   }
 

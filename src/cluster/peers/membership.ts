@@ -28,6 +28,8 @@ import {
   nodeOf,
 } from "../members/member.ts";
 
+export const MISSED_BEFORE_EVICTION = 3; // missed contacts before a member can be evicted
+
 export interface MembershipOptions {
   readonly self: Contact;
   readonly values: Pick<RecordStore, "getValue" | "setValue">;
@@ -361,7 +363,7 @@ export class Membership implements Members {
     const { timers, goneAfterMs } = this.#options;
     const lastContactAt = this.#lastContactAt.get(id) ?? this.#startContactTimer(id);
     return timers.elapsed() - lastContactAt > goneAfterMs &&
-      (this.#missed.get(id) ?? 0) >= LIMITS.missedBeforeEviction;
+      (this.#missed.get(id) ?? 0) >= MISSED_BEFORE_EVICTION;
   }
 
   #isReplaced(member: MemberKey): boolean {

@@ -7,7 +7,6 @@
 import type { BlockPlacement } from "../blocks/placement.ts";
 import { keyOfHash, nearest } from "../dht/distance.ts";
 import { blake3Hex } from "../../base/hashes/blake3.ts";
-import { LIMITS } from "../../base/limits.ts";
 import type { NodeId } from "../transport/transport.ts";
 import type { RecordName } from "./records/record.ts";
 import type { Membership } from "./membership.ts";
@@ -15,6 +14,8 @@ import type { ClusterRules } from "./rules.ts";
 import type { QuorumTerms } from "../members/quorum_terms.ts";
 import { isAsked, isVoter, STAGE, type Stage } from "./stages.ts";
 import { incarnationOf, type MemberKey, nodeOf } from "../members/member.ts";
+
+const PLACES_CACHED_MAX = 4096; // cached placement hashes of keys
 
 /**
  * A cache of recent positions, because each write looks up its bucket and key five times in total.
@@ -30,7 +31,7 @@ export function placeOf({ bucket, key }: RecordName): string {
   const known = places.get(path);
   if (known !== undefined) return known;
   const place = keyOfHash(blake3Hex(path));
-  if (places.size >= LIMITS.placesCachedMax) places.clear();
+  if (places.size >= PLACES_CACHED_MAX) places.clear();
   places.set(path, place);
   return place;
 }

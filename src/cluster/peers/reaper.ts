@@ -5,7 +5,6 @@
  */
 
 import { ignoreUnavailable } from "../members/unavailable.ts";
-import { LIMITS } from "../../base/limits.ts";
 import type { RecordStore } from "./records/content_store.ts";
 import {
   bucketName,
@@ -24,6 +23,7 @@ import type { PeerBuckets } from "./index/peer_buckets.ts";
 import { type Quorum } from "./consensus/quorum.ts";
 import type { ClusterRules } from "./rules.ts";
 import type { Sync } from "./consensus/sync.ts";
+import { REAPER_PAGE } from "./consensus/record_codec.ts";
 
 export interface ReaperOptions {
   readonly records: RecordStore;
@@ -82,7 +82,7 @@ export class Reaper {
       before: key + "\0",
     } as const;
     for (;;) {
-      const parts = this.#options.records.scan(range, LIMITS.reaperPage)
+      const parts = this.#options.records.scan(range, REAPER_PAGE)
         .filter((part) => part.sub.startsWith(`${sub}/`));
       if (parts.length === 0) return;
       await this.#deleteParts(parts, version);
@@ -132,7 +132,7 @@ export class Reaper {
       oldVersion: versionAt(timers.now() - tombstoneAgeMs),
     });
     for (let after = 0;;) {
-      const page = records.tombstones(after, untilSeq, before, LIMITS.reaperPage);
+      const page = records.tombstones(after, untilSeq, before, REAPER_PAGE);
       if (page.length === 0) return;
       await records.purge(
         page.filter(({ name }) => !this.#hidesVersions(name) && !hasEvents(records.find(name))),
@@ -163,10 +163,10 @@ export class Reaper {
     const until = { kind, bucket: "\u{10ffff}", key: "", sub: "" };
     let after: RecordName = { kind, bucket: "", key: "", sub: "" };
     for (;;) {
-      const page = this.#options.records.names(after, until, LIMITS.reaperPage);
+      const page = this.#options.records.names(after, until, REAPER_PAGE);
       for (const { name } of page) yield name;
       const last = page.at(-1);
-      if (last === undefined || page.length < LIMITS.reaperPage) return;
+      if (last === undefined || page.length < REAPER_PAGE) return;
       after = last.name;
     }
   }

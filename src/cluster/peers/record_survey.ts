@@ -6,9 +6,8 @@
 import { SYSTEM_BUCKET } from "../../store/names.ts";
 import { forEachBatch, TimeSlice } from "../../base/async/concurrency.ts";
 import { StaleWhileRevalidate } from "../../base/async/stale_while_revalidate.ts";
-import { LIMITS } from "../../base/limits.ts";
 import { objectInfo, versionOf } from "./index/object_record.ts";
-import { type BucketTotal, EMPTY_TOTAL } from "../../store/totals.ts";
+import { type BucketTotal, EMPTY_TOTAL, SURVEY_PAGE } from "../../store/totals.ts";
 import type { RecordStore } from "./records/content_store.ts";
 import { recordPages } from "./records/record_ranges.ts";
 import type { RecordHead } from "./records/record.ts";
@@ -29,7 +28,7 @@ export function surveyRecords(
       add: (record: RecordHead) => void,
     ) => {
       const scan: RecordStore["scanHeads"] = (range, limit) => records.scanHeads(range, limit);
-      const pages = recordPages(scan, kind, bucket, LIMITS.surveyPage);
+      const pages = recordPages(scan, kind, bucket, SURVEY_PAGE);
       tookMs.push(await forEachBatch(pages, (page) => page.forEach(add), turn));
     };
     for (const { bucket } of records.listBuckets()) {

@@ -4,10 +4,12 @@
  * so the others evict it without waiting for `--gone-after`. All functions are pure.
  */
 
-import { LIMITS } from "../../base/limits.ts";
 import { nodeOf } from "../members/member.ts";
 import type { MemberInfo } from "./membership.ts";
 import { isStaying, STAGE } from "./stages.ts";
+
+export const WATCH_INTERVAL_MS = 5_000;
+export const TAKE_OVER_MS = 15_000; // how long a member is unreachable before its jobs move
 
 /** Returns the addresses of members at which a node responds that is not a member yet. */
 export function findTakenAddresses(members: readonly MemberInfo[]): string[] {
@@ -22,7 +24,7 @@ export function findTakenAddresses(members: readonly MemberInfo[]): string[] {
  * replaced only while it is the only one missing, so that every such write is on a remaining node.
  */
 export function isReplaced(old: MemberInfo, members: readonly MemberInfo[]): boolean {
-  if (!old.isDisplaced || (old.heardAgoMs ?? Infinity) < LIMITS.watchIntervalMs) return false;
+  if (!old.isDisplaced || (old.heardAgoMs ?? Infinity) < WATCH_INTERVAL_MS) return false;
   const successor = findSuccessor(old, members);
   if (successor === undefined || successor.stage === STAGE.settled) return false;
   return old.stage === STAGE.known ||
@@ -40,7 +42,7 @@ export function findReplacedAt(
 ): MemberInfo | undefined {
   const here = members.filter((member) => member.address === address);
   const isLost = ({ stage, heardAgoMs = Infinity }: MemberInfo) =>
-    isStaying(stage) && heardAgoMs >= LIMITS.watchIntervalMs;
+    isStaying(stage) && heardAgoMs >= WATCH_INTERVAL_MS;
   if (here.some(isLost)) return undefined;
   return here.find(({ stage, isDisplaced, heardAgoMs = Infinity }) =>
     isDisplaced && !isStaying(stage) && heardAgoMs < withinMs
@@ -56,5 +58,5 @@ function findSuccessor(old: MemberInfo, members: readonly MemberInfo[]): MemberI
 
 function isMissing({ stage, isDisplaced, heardAgoMs = Infinity }: MemberInfo): boolean {
   if (stage === STAGE.known || stage === STAGE.gone) return false;
-  return !isStaying(stage) || isDisplaced || heardAgoMs >= LIMITS.takeOverMs;
+  return !isStaying(stage) || isDisplaced || heardAgoMs >= TAKE_OVER_MS;
 }

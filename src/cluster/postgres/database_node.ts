@@ -18,7 +18,6 @@ import { writesNeeded } from "../members/quorum_terms.ts";
 import { ignoreUnavailable, notReady, removed } from "../members/unavailable.ts";
 import { blake3Hex } from "../../base/hashes/blake3.ts";
 import { Md5Thread } from "../../base/hashes/md5_thread.ts";
-import { LIMITS } from "../../base/limits.ts";
 import type { Contact, Message, NodeId, Reply } from "../transport/transport.ts";
 import { PeerFault } from "../transport/transport.ts";
 import type { BlockBlob } from "../blocks/block_blobs.ts";
@@ -30,6 +29,11 @@ import { type BlockStore, findRefusal } from "../blocks/block.ts";
 import { isJsonObject, type JsonObject } from "../../base/json.ts";
 import type { Store } from "../../store/store.ts";
 import { answerPeer, findHandler, type PeerAnswer } from "../members/answer_peer.ts";
+import { UPLOAD_SWEEP_INTERVAL_MS } from "../../jobs/upload_expiry.ts";
+import { VIEW_CALL_MS } from "../members/peers.ts";
+
+export const BUCKETS_POLL_MS = 3_000;
+const HEARTBEAT_MS = 5_000;
 
 export interface DatabaseNodeOptions extends Omit<NodeOptions, "md5Thread"> {
   readonly database: Database;
@@ -111,17 +115,17 @@ export class DatabaseNode implements AsyncDisposable {
     this.#isReady = true;
     const { database } = this.#options;
     const { every, upkeepIntervalMs: upkeepMs } = this.#core;
-    every("reporting to the database", LIMITS.heartbeatMs, async () => {
+    every("reporting to the database", HEARTBEAT_MS, async () => {
       await this.#report();
       if (!this.upkeep.isCurrent) this.#scanNow();
     });
-    every("reading buckets", LIMITS.bucketsPollMs, () => this.#buckets.refresh());
+    every("reading buckets", BUCKETS_POLL_MS, () => this.#buckets.refresh());
     this.#scanNow = this.#core.startUpkeep(() => true);
     every("releasing block references", upkeepMs, () => this.#references.forget());
     every("deleting expired receipts", upkeepMs, () => database.deleteExpiredReceipts());
     every(
       "deleting the records of completed uploads",
-      LIMITS.uploadSweepIntervalMs,
+      UPLOAD_SWEEP_INTERVAL_MS,
       () => this.store.index.uploads.forgetCompleted(),
     );
   }
@@ -131,7 +135,7 @@ export class DatabaseNode implements AsyncDisposable {
     await this.registry.refresh();
     await this.#buckets.refresh();
     this.#isReady = true;
-    this.#core.every("looking for nodes", LIMITS.heartbeatMs, () => this.registry.refresh());
+    this.#core.every("looking for nodes", HEARTBEAT_MS, () => this.registry.refresh());
   }
 
   /**
@@ -222,7 +226,7 @@ export class DatabaseNode implements AsyncDisposable {
    */
   async #notifyBucketChanged(name: string): Promise<void> {
     const replies = await this.#askOthers("bucket.changed", { name });
-    if (replies.includes(undefined)) await sleep(this.#options.timers, LIMITS.bucketsPollMs);
+    if (replies.includes(undefined)) await sleep(this.#options.timers, BUCKETS_POLL_MS);
   }
 
   /** Returns a reason if too few nodes can store a block to form a write quorum. */
@@ -256,7 +260,7 @@ export class DatabaseNode implements AsyncDisposable {
    */
   async #reportMissing(): Promise<JsonObject> {
     const { timers } = this.#options;
-    const waitMs = LIMITS.viewCallMs / 2; // The caller gives up after `viewCallMs`.
+    const waitMs = VIEW_CALL_MS / 2; // The caller gives up after `VIEW_CALL_MS`.
     const endMs = timers.elapsed() + waitMs;
     await this.registry.refresh().catch(ignoreUnavailable);
     while (!this.upkeep.isCurrent && timers.elapsed() < endMs) {

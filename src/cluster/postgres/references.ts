@@ -1,12 +1,13 @@
 /** Tracks which blocks the index references. */
 
 import { Buffer } from "node:buffer";
-import { LIMITS } from "../../base/limits.ts";
 import type { References } from "../blocks/references.ts";
 import { type Database, retryConflicts } from "./index/database.ts";
 import { bindQuery, statement } from "./index/statement.ts";
 import { decodeBlocks, hashesOf } from "./index/rows.ts";
 import type { Registry } from "./registry.ts";
+
+const BODY_PURGE_BATCH = 100; // rows of unreferenced bodies deleted per statement
 
 const FIND = statement(
   `SELECT hash FROM unnest($1::bytea[]) AS hash WHERE EXISTS(SELECT 1 FROM refs WHERE refs.hash = hash.hash)`,
@@ -40,9 +41,9 @@ export class PostgresReferences implements References {
 
   /** Deletes the block references of deleted versions and parts. */
   async forget(): Promise<void> {
-    for (let count = Infinity; count >= LIMITS.bodyPurgeBatch;) {
+    for (let count = Infinity; count >= BODY_PURGE_BATCH;) {
       count = await retryConflicts(() =>
-        this.#database.transact([bindQuery(FORGOTTEN, LIMITS.bodyPurgeBatch)], ([found]) => {
+        this.#database.transact([bindQuery(FORGOTTEN, BODY_PURGE_BATCH)], ([found]) => {
           const rows = found?.rows ?? [];
           const writes = rows.flatMap(({ body, blocks }) => [
             bindQuery(REMOVE_REFS, hashesOf(decodeBlocks(blocks)), body),

@@ -13,6 +13,8 @@ import { type MemberKey, memberKey, type Members, nodeOf } from "../members/memb
 import type { BlockPlacement } from "../blocks/placement.ts";
 import { chooseNodes, type StorageNode } from "./placement.ts";
 
+const NODE_FULL_SHARE = 0.05; // a node is full when only this fraction of its disk is free
+
 export interface RegisteredNode extends StorageNode, Contact {
   readonly version: string;
   readonly freeBytes: number;
@@ -156,7 +158,7 @@ export class Registry implements Members, BlockPlacement {
 }
 
 function isWritable({ silentMs, freeBytes, totalBytes }: RegisteredNode): boolean {
-  return silentMs < LIMITS.nodeUnreachableMs && freeBytes > LIMITS.nodeFullShare * totalBytes;
+  return silentMs < LIMITS.nodeUnreachableMs && freeBytes > NODE_FULL_SHARE * totalBytes;
 }
 
 function registeredNode(row: Row): RegisteredNode {

@@ -4,12 +4,18 @@
  * does not make its sender a member.
  */
 
-import { LIMITS } from "../../base/limits.ts";
 import { sleep, type Timers } from "../../base/async/timers.ts";
 import { beaconAddress, encodeBeacon, findBeacon } from "./beacon_packet.ts";
 import type { SelfNode } from "./hello.ts";
 import { Multicast, type MulticastGroup } from "./multicast.ts";
 import type { ProofKey } from "./proof_key.ts";
+
+const BEACON_PORT = 9099;
+const BEACON_INTERVAL_MS = 10_000;
+export const BEACON_ANSWER_MS = 250; // the minimum interval between beacons sent as replies
+const BEACON_REPEAT_MS = 5_000; // repeated beacons of one sender are ignored for this long
+const BEACON_SENDERS_MAX = 1024;
+const BEACON_INTERFACES_MAX = 64;
 
 export interface BeaconOptions {
   readonly self: SelfNode;
@@ -23,7 +29,7 @@ export interface BeaconOptions {
   readonly found: (address: string) => void;
   /** Receives each distinct send or receive error once. The beacon retries at every interval. */
   readonly onFault: (what: string, cause: unknown) => void;
-  /** The IPv4 multicast address. The port defaults to `LIMITS.beaconPort`. */
+  /** The IPv4 multicast address. The port defaults to `BEACON_PORT`. */
   readonly group?: string | undefined;
   readonly port?: number | undefined;
   readonly intervalMs?: number | undefined;
@@ -54,7 +60,7 @@ export class Beacon implements AsyncDisposable {
 
   constructor(options: BeaconOptions) {
     this.#options = options;
-    this.#group = { address: options.group ?? GROUP, port: options.port ?? LIMITS.beaconPort };
+    this.#group = { address: options.group ?? GROUP, port: options.port ?? BEACON_PORT };
   }
 
   /** Starts sending and listening. Call this once, after the node accepts connections. */
@@ -70,7 +76,7 @@ export class Beacon implements AsyncDisposable {
   }
 
   async #run(): Promise<void> {
-    const { timers, intervalMs = LIMITS.beaconIntervalMs } = this.#options;
+    const { timers, intervalMs = BEACON_INTERVAL_MS } = this.#options;
     for (let round = 0; !this.#stop.signal.aborted; round++) {
       await this.#rejoin();
       this.#send();
@@ -120,7 +126,7 @@ export class Beacon implements AsyncDisposable {
     const address = beaconAddress(packet);
     const name = `${address} ${packet.bootId}`;
     const lastMs = this.#foundMs.get(name);
-    if (lastMs !== undefined && timers.elapsed() - lastMs < LIMITS.beaconRepeatMs) return;
+    if (lastMs !== undefined && timers.elapsed() - lastMs < BEACON_REPEAT_MS) return;
     this.#remember(name);
     if (lastMs === undefined) this.#answer();
     found(address);
@@ -130,7 +136,7 @@ export class Beacon implements AsyncDisposable {
     this.#foundMs.delete(name);
     this.#foundMs.set(name, this.#options.timers.elapsed());
     for (const oldest of this.#foundMs.keys()) {
-      if (this.#foundMs.size <= LIMITS.beaconSendersMax) return;
+      if (this.#foundMs.size <= BEACON_SENDERS_MAX) return;
       this.#foundMs.delete(oldest);
     }
   }
@@ -142,7 +148,7 @@ export class Beacon implements AsyncDisposable {
   #answer(): void {
     if (this.#cancelAnswer !== undefined) return;
     const { timers } = this.#options;
-    const waitMs = this.#sentMs + LIMITS.beaconAnswerMs - timers.elapsed();
+    const waitMs = this.#sentMs + BEACON_ANSWER_MS - timers.elapsed();
     this.#cancelAnswer = timers.after(Math.max(0, waitMs), () => {
       this.#cancelAnswer = undefined;
       this.#send();
@@ -171,5 +177,5 @@ export function chooseInterfaces(
   }
   const all = [...byName.values()];
   const outward = all.filter((address) => !address.startsWith("127."));
-  return (outward.length > 0 ? outward : all).slice(0, LIMITS.beaconInterfacesMax);
+  return (outward.length > 0 ? outward : all).slice(0, BEACON_INTERFACES_MAX);
 }

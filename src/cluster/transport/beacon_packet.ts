@@ -2,11 +2,12 @@
  * The discovery datagram in which a node announces its address, authenticated by the cluster key.
  */
 
-import { LIMITS } from "../../base/limits.ts";
 import { joinAddress } from "./address.ts";
 import { isBootId, isNodeId } from "./hello.ts";
 import type { ProofKey } from "./proof_key.ts";
 import type { NodeId } from "./transport.ts";
+
+export const BEACON_BYTES_MAX = 512;
 
 export interface BeaconPacket {
   readonly id: NodeId;
@@ -35,7 +36,7 @@ export function findBeacon(
   bytes: Uint8Array,
   source: string,
 ): BeaconPacket | undefined {
-  if (bytes.length > LIMITS.beaconBytesMax) return undefined;
+  if (bytes.length > BEACON_BYTES_MAX) return undefined;
   const [magic, id, bootId, host, port = "", proof = "", ...rest] = new TextDecoder()
     .decode(bytes).split(" ");
   if (magic !== MAGIC || rest.length > 0 || !isNodeId(id) || !isBootId(bootId)) return undefined;

@@ -2,7 +2,8 @@
  * The HTTP client for peers. It bypasses proxies, and carries one call at a time per connection.
  */
 
-import { LIMITS } from "../../base/limits.ts";
+const PEER_IDLE_CONNECTIONS_MAX = 64;
+const PEER_IDLE_CONNECTION_MS = 10_000;
 
 export interface DirectClientOptions {
   /** The PEM certificates to trust in addition to the default roots. */
@@ -23,8 +24,8 @@ export function openDirectClient(
   return withoutProxies(() =>
     Deno.createHttpClient({
       http2: false,
-      poolMaxIdlePerHost: LIMITS.peerIdleConnectionsMax,
-      poolIdleTimeout: LIMITS.peerIdleConnectionMs,
+      poolMaxIdlePerHost: PEER_IDLE_CONNECTIONS_MAX,
+      poolIdleTimeout: PEER_IDLE_CONNECTION_MS,
       ...(caCerts === undefined ? {} : { caCerts: [...caCerts] }),
     })
   );

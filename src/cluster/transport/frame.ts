@@ -4,9 +4,12 @@
  * structure.
  */
 
-import { LIMITS } from "../../base/limits.ts";
+import { MiB } from "../../base/limits.ts";
 import { isJsonObject, type JsonObject } from "../../base/json.ts";
 import { PeerFault } from "./transport.ts";
+
+export const PEER_JSON_BYTES_MAX = 32 * MiB;
+export const PEER_BODY_BYTES_MAX = 5 * MiB;
 
 export interface Frame {
   readonly json: JsonObject;
@@ -18,7 +21,7 @@ const LENGTH_BYTES = 4;
 const encoder = new TextEncoder();
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
-export const FRAME_BYTES_MAX = LENGTH_BYTES + LIMITS.peerJsonBytesMax + LIMITS.peerBodyBytesMax;
+export const FRAME_BYTES_MAX = LENGTH_BYTES + PEER_JSON_BYTES_MAX + PEER_BODY_BYTES_MAX;
 
 /** Throws PeerFault "tooLarge". */
 export function encodeFrame(
@@ -27,7 +30,7 @@ export function encodeFrame(
 ): Uint8Array<ArrayBuffer> {
   const text = encoder.encode(JSON.stringify(json));
   const bodyBytes = body?.length ?? 0;
-  if (text.length > LIMITS.peerJsonBytesMax || bodyBytes > LIMITS.peerBodyBytesMax) {
+  if (text.length > PEER_JSON_BYTES_MAX || bodyBytes > PEER_BODY_BYTES_MAX) {
     throw new PeerFault("tooLarge", `${text.length} bytes of JSON and ${bodyBytes} of body`);
   }
   const bytes = new Uint8Array(LENGTH_BYTES + text.length + bodyBytes);
@@ -51,7 +54,7 @@ export function decodeFrame(bytes: Uint8Array<ArrayBuffer>): Frame {
   const end = bodyStart(bytes);
   const jsonBytes = end - LENGTH_BYTES;
   const bodyBytes = bytes.length - end;
-  if (jsonBytes > LIMITS.peerJsonBytesMax || bodyBytes > LIMITS.peerBodyBytesMax || bodyBytes < 0) {
+  if (jsonBytes > PEER_JSON_BYTES_MAX || bodyBytes > PEER_BODY_BYTES_MAX || bodyBytes < 0) {
     throw malformed();
   }
   const json = decodeJson(bytes.subarray(LENGTH_BYTES, end));

@@ -13,7 +13,7 @@
 
 import { Semaphore } from "../../base/async/semaphore.ts";
 import type { Random } from "../../base/async/clock.ts";
-import { LIMITS } from "../../base/limits.ts";
+import { KiB } from "../../base/limits.ts";
 import type { JsonObject } from "../../base/json.ts";
 import type { Timers } from "../../base/async/timers.ts";
 import { isAddress } from "./address.ts";
@@ -36,6 +36,12 @@ import {
   type Reply,
   type Transport,
 } from "./transport.ts";
+
+export const PEER_HELLO_BYTES_MAX = 4 * KiB;
+export const PEER_SESSIONS_MAX = 1024;
+const PEER_HELLO_MS_MAX = 5_000;
+export const PEER_CALLS_IN_FLIGHT_MAX = 256;
+const PEER_CALLS_WAITING_MAX = 4096;
 
 export interface HttpTransportOptions {
   readonly self: SelfNode;
@@ -118,7 +124,7 @@ export class HttpTransport implements Transport, AsyncDisposable {
 
   /**
    * Calls a peer. Besides the codes of the handler and of `identify`, a refusal can have these:
-   * - "tooLarge": the request or response exceeds `LIMITS.peerJsonBytesMax` or `peerBodyBytesMax`.
+   * - "tooLarge": the request or response exceeds `PEER_JSON_BYTES_MAX` or `PEER_BODY_BYTES_MAX`.
    * - "busy": the peer is receiving too much data concurrently.
    */
   async call(to: Contact, message: Message, timeoutMs: number): Promise<Reply> {
@@ -191,7 +197,7 @@ export class HttpTransport implements Transport, AsyncDisposable {
    */
   async #acquireSlot(address: string, signal: AbortSignal): Promise<Disposable> {
     const limiter = this.#limiters.get(address) ??
-      new Semaphore(LIMITS.peerCallsInFlightMax, LIMITS.peerCallsWaitingMax);
+      new Semaphore(PEER_CALLS_IN_FLIGHT_MAX, PEER_CALLS_WAITING_MAX);
     this.#limiters.set(address, limiter);
     const slot = await limiter.acquire(1, signal).catch((error) => {
       if (error instanceof PeerError) throw error;
@@ -221,7 +227,7 @@ export class HttpTransport implements Transport, AsyncDisposable {
     if (started !== undefined) return started;
     const hello = this.#within(
       address,
-      LIMITS.peerHelloMsMax,
+      PEER_HELLO_MS_MAX,
       (signal) => this.#hello(address, signal),
     )
       .finally(() => this.#hellos.delete(address));
@@ -252,7 +258,7 @@ export class HttpTransport implements Transport, AsyncDisposable {
     this.#sessions.delete(address);
     this.#sessions.set(address, session);
     for (const oldest of this.#sessions.keys()) {
-      if (this.#sessions.size <= LIMITS.peerSessionsMax) return;
+      if (this.#sessions.size <= PEER_SESSIONS_MAX) return;
       this.#sessions.delete(oldest);
     }
   }
@@ -342,7 +348,7 @@ function helloPost(body: Uint8Array<ArrayBuffer>): Post {
     answerPurpose: "welcome",
     words: [],
     body,
-    answerBytesMax: LIMITS.peerHelloBytesMax,
+    answerBytesMax: PEER_HELLO_BYTES_MAX,
   };
 }
 

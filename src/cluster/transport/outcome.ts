@@ -1,8 +1,9 @@
 /** The outcomes that an endpoint can return for an authenticated request. */
 
-import { LIMITS } from "../../base/limits.ts";
 import type { JsonObject } from "../../base/json.ts";
 import type { PeerFault } from "./transport.ts";
+
+const PEER_FAULT_CHARS_MAX = 1024; // the error message in a response to a peer
 
 export type Outcome =
   | { readonly outcome: "done"; readonly data: JsonObject }
@@ -21,5 +22,5 @@ export type Outcome =
   | { readonly outcome: "otherNode"; readonly id: string };
 
 export function refusal({ code, message }: PeerFault): Outcome {
-  return { outcome: "refused", code, message: message.slice(0, LIMITS.peerFaultCharsMax) };
+  return { outcome: "refused", code, message: message.slice(0, PEER_FAULT_CHARS_MAX) };
 }

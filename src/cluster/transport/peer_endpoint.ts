@@ -12,7 +12,7 @@
 import { Semaphore } from "../../base/async/semaphore.ts";
 import type { Random } from "../../base/async/clock.ts";
 import { splitUrl } from "../../base/http/incoming_request.ts";
-import { LIMITS } from "../../base/limits.ts";
+import { KiB, MiB } from "../../base/limits.ts";
 import type { JsonObject } from "../../base/json.ts";
 import type { Timers } from "../../base/async/timers.ts";
 import { joinAddress } from "./address.ts";
@@ -30,10 +30,16 @@ import {
 import { refusal } from "./outcome.ts";
 import { CALL_PATH, HELLO_PATH, isPeerPath } from "./paths.ts";
 import type { ProofKey } from "./proof_key.ts";
-import { findBytes, type Incoming } from "./receive.ts";
+import { findBytes, type Incoming, PEER_READ_WHOLE_BYTES_MAX } from "./receive.ts";
 import { findSeal, openSealed, type Seal, seal, SEAL_HEADER } from "./seal.ts";
-import { SessionTable } from "./link/session_table.ts";
+import { PEER_SESSION_MS_MAX, SessionTable } from "./link/session_table.ts";
 import { type Contact, type MessageHandler, PeerFault } from "./transport.ts";
+import { PEER_HELLO_BYTES_MAX } from "./http_transport.ts";
+
+export const PEER_RECEIVE_MEMORY_BYTES_MAX = 256 * MiB;
+const PEER_RECEIVES_WAITING_MAX = 1024;
+const PEER_RECEIVE_GRACE_MS = 15_000; // the base timeout, extended according to the message size
+const PEER_RECEIVE_BYTES_PER_SECOND_MIN = 256 * KiB;
 
 export interface PeerEndpointOptions {
   readonly self: SelfNode;
@@ -68,8 +74,8 @@ export class PeerEndpoint {
   readonly #sessions: SessionTable;
   /** The memory budget for call bodies, held from before a body is read until it is answered. */
   readonly #memory = new Semaphore(
-    LIMITS.peerReceiveMemoryBytesMax,
-    LIMITS.peerReceivesWaitingMax,
+    PEER_RECEIVE_MEMORY_BYTES_MAX,
+    PEER_RECEIVES_WAITING_MAX,
   );
 
   constructor(options: PeerEndpointOptions) {
@@ -77,7 +83,7 @@ export class PeerEndpoint {
     this.#sessions = new SessionTable(options.timers, options.random);
   }
 
-  /** The number of sessions in memory, which is at most `LIMITS.peerSessionsMax`. */
+  /** The number of sessions in memory, which is at most `PEER_SESSIONS_MAX`. */
   get sessionCount(): number {
     return this.#sessions.size;
   }
@@ -105,7 +111,7 @@ export class PeerEndpoint {
   async #answerHello(request: PeerRequest, remote: Deno.NetAddr): Promise<Response> {
     const { key, timers } = this.#options;
     const head = findSeal(key, "hello", [HELLO_PATH], request.headers.get(SEAL_HEADER));
-    if (head === undefined || head.bodyBytes > LIMITS.peerHelloBytesMax) {
+    if (head === undefined || head.bodyBytes > PEER_HELLO_BYTES_MAX) {
       throw new EmptyResponse(403);
     }
     using deadline = receiveDeadline(timers, head.bodyBytes);
@@ -135,7 +141,7 @@ export class PeerEndpoint {
       id: self.id,
       bootId: self.bootId,
       token: this.#sessions.issue(contact),
-      tokenMs: LIMITS.peerSessionMsMax,
+      tokenMs: PEER_SESSION_MS_MAX,
       seenAs: address,
     };
   }
@@ -186,14 +192,14 @@ export class PeerEndpoint {
    * cannot stall the cluster.
    */
   async #reserveMemory(bytes: number, signal: AbortSignal): Promise<Disposable> {
-    if (bytes <= LIMITS.peerReadWholeBytesMax) return NO_RESERVATION;
+    if (bytes <= PEER_READ_WHOLE_BYTES_MAX) return NO_RESERVATION;
     return await this.#memory.acquire(bytes, signal);
   }
 }
 
 /** Enforces a minimum transfer rate, so that a slow sender cannot hold its memory for hours. */
 function receiveDeadline(timers: Timers, bytes: number): Deadline {
-  const ms = LIMITS.peerReceiveGraceMs + bytes / LIMITS.peerReceiveBytesPerSecondMin * 1000;
+  const ms = PEER_RECEIVE_GRACE_MS + bytes / PEER_RECEIVE_BYTES_PER_SECOND_MIN * 1000;
   return new Deadline(timers, ms, () => new Error(`${bytes} bytes took longer than ${ms} ms`));
 }
 

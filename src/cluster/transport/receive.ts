@@ -1,8 +1,11 @@
 /** Reads the body of a request or response, and never buffers more than its declared length. */
 
 import { openReader } from "../../base/bytes.ts";
-import { LIMITS } from "../../base/limits.ts";
+import { KiB } from "../../base/limits.ts";
 import { abortable } from "@std/async/abortable";
+
+/** A message up to this size needs no memory reservation. */
+export const PEER_READ_WHOLE_BYTES_MAX = 64 * KiB;
 
 /** A Request or a Response. */
 export type Incoming = Pick<Request, "headers" | "body" | "arrayBuffer">;
@@ -18,7 +21,7 @@ export async function findBytes(
 ): Promise<Uint8Array<ArrayBuffer> | undefined> {
   if (signal.aborted) return undefined;
   try {
-    const isShort = length <= LIMITS.peerReadWholeBytesMax &&
+    const isShort = length <= PEER_READ_WHOLE_BYTES_MAX &&
       incoming.headers.get("content-length") === String(length);
     const bytes = isShort
       ? await readWhole(incoming, signal)

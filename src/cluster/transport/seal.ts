@@ -6,9 +6,10 @@
 
 import { createHash } from "node:crypto";
 import { blake3Hex } from "../../base/hashes/blake3.ts";
-import { LIMITS } from "../../base/limits.ts";
 import { bodyStart } from "./frame.ts";
 import type { ProofKey, ProofPurpose } from "./proof_key.ts";
+import { PEER_HEAD_CHARS_MAX } from "./link/link_ticket.ts";
+import { PEER_READ_WHOLE_BYTES_MAX } from "./receive.ts";
 
 /** The name of the HTTP header that carries the seal. */
 export const SEAL_HEADER = "x-zs3-peer";
@@ -51,7 +52,7 @@ export function findSeal(
   context: readonly string[],
   text: string | null,
 ): Seal | undefined {
-  if (text === null || text.length > LIMITS.peerHeadCharsMax) return undefined;
+  if (text === null || text.length > PEER_HEAD_CHARS_MAX) return undefined;
   const sealed = text.split(" ");
   const proof = sealed.pop() ?? "";
   if (!key.isProof(proof, purpose, [...context, ...sealed])) return undefined;
@@ -84,7 +85,7 @@ function digestOf(
   knownHash?: string,
 ): { readonly digest: string; readonly bodyHash: string | undefined } {
   const start = bodyStart(bytes);
-  if (bytes.length <= LIMITS.peerReadWholeBytesMax || start >= bytes.length) {
+  if (bytes.length <= PEER_READ_WHOLE_BYTES_MAX || start >= bytes.length) {
     return { digest: createHash("sha256").update(bytes).digest("hex"), bodyHash: undefined };
   }
   const bodyHash = knownHash ?? blake3Hex(bytes.subarray(start));

@@ -27,6 +27,13 @@ import { minioWebhookMessage, webhookMessage } from "./message.ts";
 import { findWebhook, type Webhook } from "./webhook.ts";
 import { isReplicationQueue } from "../../store/rules/replication_queue.ts";
 
+export const EVENT_BATCH_MAX = 100; // events read from a queue per batch
+const EVENT_REQUEST_CONCURRENCY = 8;
+const EVENT_REQUEST_MS = 10_000;
+const EVENTS_RETRY_MS = 1_000;
+const EVENTS_RETRY_MS_MAX = 60_000;
+const READ_EVENTS_IN_FLIGHT_MAX = 100; // ObjectAccessed events in flight; more are dropped
+
 type Queues = "listEventQueues" | "listEvents" | "removeEvents";
 
 export interface EventDeliveryOptions {
@@ -129,7 +136,7 @@ export class EventDelivery implements ReadEvents, AsyncDisposable {
     const sequencer = timeMs.toString(16).toUpperCase().padStart(16, "0");
     for (const notification of this.#readRules.get(bucket) ?? []) {
       if (!matchesEvent(notification, event)) continue;
-      if (this.#sending >= LIMITS.readEventsInFlightMax) {
+      if (this.#sending >= READ_EVENTS_IN_FLIGHT_MAX) {
         this.#dropped++;
         continue;
       }
@@ -193,7 +200,7 @@ export class EventDelivery implements ReadEvents, AsyncDisposable {
     let failures = 0;
     let round = newRound();
     while (!signal.aborted && isOwn(queue.bucket)) {
-      const events = await index.listEvents(queue, LIMITS.eventBatchMax, round.after);
+      const events = await index.listEvents(queue, EVENT_BATCH_MAX, round.after);
       const isEnd = events.length === 0;
       if (isEnd && round.after === undefined) {
         if (failures > 0) log.notice(`${name} are delivered again`);
@@ -209,12 +216,12 @@ export class EventDelivery implements ReadEvents, AsyncDisposable {
       if (failure?.isRefusal === false || isEnd) {
         failures = round.hasDelivered ? 1 : failures + 1;
         await this.#dropOldest(queue, name);
-        const waitMs = backoffMs(failures - 1, LIMITS.eventsRetryMs, LIMITS.eventsRetryMsMax);
+        const waitMs = backoffMs(failures - 1, EVENTS_RETRY_MS, EVENTS_RETRY_MS_MAX);
         await sleep(timers, waitMs, signal);
         round = newRound();
       } else if (failure !== undefined) {
         failures = Math.max(failures, 1);
-        if (delivered.size === 0) await sleep(timers, LIMITS.eventsRetryMs, signal);
+        if (delivered.size === 0) await sleep(timers, EVENTS_RETRY_MS, signal);
       }
     }
   }
@@ -232,7 +239,7 @@ export class EventDelivery implements ReadEvents, AsyncDisposable {
     const delivered = new Set<QueuedEvent>();
     let failure: Failure | undefined;
     const byKey = Map.groupBy(events.filter(({ key }) => !refused.has(key)), ({ key }) => key);
-    await eachLimited([...byKey.values()], LIMITS.eventRequestConcurrency, async (keyEvents) => {
+    await eachLimited([...byKey.values()], EVENT_REQUEST_CONCURRENCY, async (keyEvents) => {
       for (const event of keyEvents) {
         if (failure?.isRefusal === false && delivered.size === 0) return; // the webhook is down
         const reason = await this.#post(event);
@@ -271,7 +278,7 @@ export class EventDelivery implements ReadEvents, AsyncDisposable {
         redirect: "manual", // a redirect could lead to an address that is not configured
         signal: AbortSignal.any([
           this.#background.signal,
-          AbortSignal.timeout(LIMITS.eventRequestMs),
+          AbortSignal.timeout(EVENT_REQUEST_MS),
         ]),
       });
       await response.body?.cancel();
@@ -294,7 +301,7 @@ export class EventDelivery implements ReadEvents, AsyncDisposable {
     let excess = (found?.waiting ?? 0) - LIMITS.eventsWaitingMax;
     let dropped = 0;
     while (excess > 0 && !this.#background.signal.aborted) {
-      const events = await index.listEvents(queue, Math.min(excess, LIMITS.eventBatchMax));
+      const events = await index.listEvents(queue, Math.min(excess, EVENT_BATCH_MAX));
       if (events.length === 0) break;
       await index.removeEvents(events);
       excess -= events.length;

@@ -13,6 +13,8 @@ import type {
   VersionTarget,
 } from "../../store/object_store.ts";
 
+export const IMPORT_CONCURRENCY = 16;
+
 /**
  * The destination of an import. Its errors abort the import, except for AccessDenied and errors
  * from reading a body, which affect only one version.

@@ -5,7 +5,6 @@
  */
 
 import { S3Error } from "../../base/errors.ts";
-import { LIMITS } from "../../base/limits.ts";
 import { encryptedSize } from "../../store/encryption/chunk_format.ts";
 import { EtagHash, isContentHash } from "../../store/etag_hash.ts";
 import type {
@@ -22,7 +21,12 @@ import { NULL_VERSION } from "../../store/version_id.ts";
 import { allVersions, infoOf } from "../../store/all_versions.ts";
 import { count } from "../../base/quantities.ts";
 import { oneLine } from "../../base/one_line.ts";
-import { type ImportSink, type ImportSource, ImportStopped } from "./import_contract.ts";
+import {
+  IMPORT_CONCURRENCY,
+  type ImportSink,
+  type ImportSource,
+  ImportStopped,
+} from "./import_contract.ts";
 import type { ProgressBar } from "../../base/progress_bar.ts";
 import { findLeftovers } from "./import_leftovers.ts";
 import { systemReason } from "../../base/start_error.ts";
@@ -108,7 +112,7 @@ class Import {
       }
     };
     const outcomes = await Promise.allSettled(
-      Array.from({ length: LIMITS.importConcurrency }, importNext),
+      Array.from({ length: IMPORT_CONCURRENCY }, importNext),
     );
     for (const outcome of outcomes) if (outcome.status === "rejected") throw outcome.reason;
     await this.#handleLeftovers(bucket.name);

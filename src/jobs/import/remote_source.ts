@@ -11,7 +11,7 @@ import { DESCRIBE_HEADERS, type RemoteBucket } from "../remote/remote_bucket.ts"
 import { RemoteError, unlessStatus } from "../remote/remote_error.ts";
 import { parseRemoteObject, type RemoteObject } from "../remote/remote_object.ts";
 import type { ResponseHeaders } from "../remote/s3_client.ts";
-import { withRetries } from "../remote/with_retries.ts";
+import { REMOTE_READ_ATTEMPTS_MAX, withRetries } from "../remote/with_retries.ts";
 import { NULL_VERSION } from "../../store/version_id.ts";
 import { type ImportSource, ImportStopped } from "./import_contract.ts";
 import { listCurrent, listVersioned, type RemoteVersion } from "./remote_versions.ts";
@@ -181,7 +181,7 @@ async function* download(
       return;
     } catch (error) {
       failures = offset > start ? 0 : failures + 1;
-      if (failures === LIMITS.remoteReadAttemptsMax) throw asStop(error);
+      if (failures === REMOTE_READ_ATTEMPTS_MAX) throw asStop(error);
     }
   }
 }
@@ -189,7 +189,7 @@ async function* download(
 /** Retries a request, and stops the whole import if the server keeps failing. */
 async function read<T>(request: () => Promise<T>): Promise<T> {
   try {
-    return await withRetries(LIMITS.remoteReadAttemptsMax, request);
+    return await withRetries(REMOTE_READ_ATTEMPTS_MAX, request);
   } catch (error) {
     throw asStop(error);
   }

@@ -1,9 +1,15 @@
 /** Defines what all kinds of backup share: progress reporting and the placement of files. */
 
 import { systemReason } from "../../base/start_error.ts";
-import { LIMITS } from "../../base/limits.ts";
 import { DamagedObjects, describeObject } from "../../store/damaged_objects.ts";
-import { type Files, isUnreadable, type OpenFile } from "../../base/disk/files.ts";
+import {
+  type Files,
+  isUnreadable,
+  type OpenFile,
+  WRITE_BUFFER_BYTES,
+} from "../../base/disk/files.ts";
+
+export const BACKUP_CONCURRENCY = 8;
 
 /** One run of `zs3 backup`. All paths are absolute. */
 export interface BackupJob {
@@ -117,7 +123,7 @@ export class BackupFiles {
   async #copy(source: OpenFile, to: string, mtimeMs: number): Promise<void> {
     try {
       using target = this.#files.create(to);
-      const buffer = new Uint8Array(LIMITS.writeBufferBytes);
+      const buffer = new Uint8Array(WRITE_BUFFER_BYTES);
       const read = () =>
         source.read(buffer).catch((error) => Promise.reject(markUnreadable(error)));
       for (

@@ -6,6 +6,8 @@
 import { count } from "../../base/quantities.ts";
 import type { CheckPoint, CheckProblem } from "./check.ts";
 
+export const CHECK_SAVE_INTERVAL_MS = 5_000;
+
 /**
  * The format version of the state and the report. Increment it if older states cannot be resumed.
  */

@@ -18,8 +18,16 @@ import { openCopy } from "../remote/read_copy.ts";
 import type { TargetStore } from "../replication/target_store.ts";
 import type { Store } from "../../store/store.ts";
 import type { CheckWatch } from "./check.ts";
-import { type DamagedObject, describeObject, identify } from "../../store/damaged_objects.ts";
+import {
+  DAMAGED_OBJECTS_NAMED_MAX,
+  type DamagedObject,
+  describeObject,
+  identify,
+} from "../../store/damaged_objects.ts";
 import type { Integrity, ScrubStatus } from "./integrity.ts";
+
+const DAMAGE_RETRY_MS = 5_000; // the first wait after a failed repair, which then doubles
+const DAMAGE_RETRY_MS_MAX = 6 * 3_600_000; // each attempt may read the whole object twice
 
 export interface RepairOptions {
   readonly store: Store<unknown>;
@@ -93,7 +101,7 @@ export class Repair {
   listProblems(): string[] {
     const { damaged } = this.#options.integrity;
     damaged.refresh();
-    const named = [...damaged.list().take(LIMITS.damagedObjectsNamedMax)].map((entry) => {
+    const named = [...damaged.list().take(DAMAGED_OBJECTS_NAMED_MAX)].map((entry) => {
       const failure = this.#failures.get(entry)?.message;
       const outlook = failure === undefined
         ? "A repair is pending"
@@ -109,7 +117,7 @@ export class Repair {
   async #forgetReplaced(): Promise<void> {
     const { damaged } = this.#options.integrity;
     if (this.#cursor >= damaged.size) this.#cursor = 0;
-    const batch = [...damaged.list().drop(this.#cursor).take(LIMITS.damagedObjectsNamedMax)];
+    const batch = [...damaged.list().drop(this.#cursor).take(DAMAGED_OBJECTS_NAMED_MAX)];
     this.#cursor += batch.length;
     for (const entry of batch) {
       // The repair of the entry reports a failed lookup.
@@ -210,7 +218,7 @@ export class Repair {
     const { timers, log } = this.#options;
     const last = this.#failures.get(entry);
     const retries = last === undefined ? 0 : last.retries + 1;
-    const delayMs = backoffMs(retries, LIMITS.damageRetryMs, LIMITS.damageRetryMsMax);
+    const delayMs = backoffMs(retries, DAMAGE_RETRY_MS, DAMAGE_RETRY_MS_MAX);
     this.#failures.set(entry, { message, retries, retryMs: timers.elapsed() + delayMs });
     if (last?.message === message) return;
     log.notice(`${describeObject(entry)} is damaged and cannot be repaired, because ${message}`);

@@ -4,13 +4,14 @@
  */
 
 import type { Timers } from "../../base/async/timers.ts";
-import { LIMITS } from "../../base/limits.ts";
 import type { Log } from "../../base/log.ts";
 import { count } from "../../base/quantities.ts";
 import type { Pass } from "../scheduler.ts";
 import { type CheckPoint, type CheckProblem, type CheckWatch, reasonOf } from "./check.ts";
-import { CHECK_FORMAT, CheckStateFile } from "./check_state.ts";
+import { CHECK_FORMAT, CHECK_SAVE_INTERVAL_MS, CheckStateFile } from "./check_state.ts";
 import type { Integrity, PassStatus, ScrubStatus } from "./integrity.ts";
+
+const SCRUB_RETRY_MS = 60_000; // the wait before a failed pass resumes
 
 export interface ScrubOptions {
   readonly integrity: Pick<Integrity, "check" | "damaged">;
@@ -77,7 +78,7 @@ export class Scrub {
       this.#state.last = { ...running, point: undefined, endedMs: timers.now() };
       this.#state.running = undefined;
     } catch (error) {
-      this.#retryMs = timers.elapsed() + LIMITS.scrubRetryMs;
+      this.#retryMs = timers.elapsed() + SCRUB_RETRY_MS;
       throw error;
     } finally {
       this.#save(report);
@@ -131,7 +132,7 @@ export class Scrub {
       },
       passed: (point) => {
         pass.point = point;
-        if (timers.elapsed() - this.#savedMs >= LIMITS.checkSaveIntervalMs) this.#save(report);
+        if (timers.elapsed() - this.#savedMs >= CHECK_SAVE_INTERVAL_MS) this.#save(report);
       },
     };
   }

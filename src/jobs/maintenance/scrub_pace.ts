@@ -2,8 +2,12 @@
 
 import { ReadRateLimiter } from "../../base/async/read_rate_limiter.ts";
 import { sleep, type Timers } from "../../base/async/timers.ts";
-import { LIMITS } from "../../base/limits.ts";
 import type { CheckWatch } from "./check.ts";
+
+const SCRUB_SLICE_MS = 2; // the work between two rests, which bounds the delay that a request sees
+export const SCRUB_BUSY_SHARE = 0.04; // the scrub's share of the time while requests are arriving
+/** The longest rest, so that a saturated server still makes progress. */
+const SCRUB_REST_MS_MAX = 2_000;
 
 export interface PaceOptions {
   readonly timers: Timers;
@@ -28,10 +32,10 @@ export function createPace(
   let workedMs = 0;
   return async (bytes) => {
     workedMs += timers.elapsed() - resumedMs;
-    if (workedMs >= LIMITS.scrubSliceMs) {
-      const restMs = wasBusy() ? workedMs * (1 / LIMITS.scrubBusyShare - 1) : 0;
+    if (workedMs >= SCRUB_SLICE_MS) {
+      const restMs = wasBusy() ? workedMs * (1 / SCRUB_BUSY_SHARE - 1) : 0;
       workedMs = 0;
-      await rest(Math.min(restMs, LIMITS.scrubRestMsMax));
+      await rest(Math.min(restMs, SCRUB_REST_MS_MAX));
     }
     await limiter.spend(bytes, signal);
     signal.throwIfAborted();

@@ -7,11 +7,11 @@
 import { concat } from "@std/bytes/concat";
 import { type HashCreator, HighwayHash } from "highwayhasher";
 import { decompressS2 } from "../../base/archive/s2_stream.ts";
-import { LIMITS } from "../../base/limits.ts";
 import { decryptPart } from "./dare.ts";
 import { reconstructShard } from "./reed_solomon.ts";
 import type { Shard, ShardedObject } from "./version_quorum.ts";
 import type { MinioPart } from "./xl_meta.ts";
+import { READ_BUFFER_BYTES } from "../../base/disk/files.ts";
 
 const HASH_BYTES = 32;
 /** The fixed HighwayHash key of all MinIO installations, from cmd/bitrot.go. */
@@ -48,7 +48,7 @@ export async function* readObject(
 /** Yields a file's content. */
 export async function* readFile(path: string): AsyncGenerator<Uint8Array> {
   using file = await openRegularFile(path);
-  const buffer = new Uint8Array(LIMITS.readBufferBytes);
+  const buffer = new Uint8Array(READ_BUFFER_BYTES);
   for (let count = await file.read(buffer); count !== null; count = await file.read(buffer)) {
     yield buffer.slice(0, count);
   }

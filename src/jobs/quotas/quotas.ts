@@ -19,6 +19,12 @@ import type { Pass } from "../scheduler.ts";
 import { evict, sizeOf } from "./eviction.ts";
 import { ReadTimes } from "./read_times.ts";
 
+const QUOTA_FILLED_AFTER_EVICTION = 0.9; // eviction frees space down to this fraction
+/** The minimum interval between counts, as a multiple of their duration. */
+const QUOTA_COUNT_SHARE = 20;
+const QUOTA_IDLE_SHARE = 200; // the corresponding multiple for background counts
+const QUOTA_COUNT_WAIT_MS = 500; // the longest that a write waits for the next count to be due
+
 export interface QuotasOptions {
   readonly store: ObjectStore;
   readonly clock: Clock;
@@ -76,7 +82,7 @@ export class Quotas implements QuotaTracker, AsyncDisposable {
       if (!quotas.has(name)) return;
       if (quotas.get(name)?.whenFull === "evict") await this.#readsOf(name);
       const usage = this.#usageOf(name);
-      const dueAt = usage.countedAt + usage.tookMs * LIMITS.quotaIdleShare;
+      const dueAt = usage.countedAt + usage.tookMs * QUOTA_IDLE_SHARE;
       const isDue = dueAt < this.#options.timers.elapsed();
       if (usage.working === undefined && isDue) await this.#recount(name, usage);
     });
@@ -130,11 +136,11 @@ export class Quotas implements QuotaTracker, AsyncDisposable {
       await this.#recount(bucket, usage);
       const isStuck = usage.stuckUntil > this.#options.timers.elapsed();
       if (isFull() && quota.whenFull === "evict" && !isStuck) {
-        const goal = quota.bytes * LIMITS.quotaFilledAfterEviction;
+        const goal = quota.bytes * QUOTA_FILLED_AFTER_EVICTION;
         await this.#evict(bucket, sum(usage) + bytes - Math.max(goal, bytes));
         usage.countedAt = -Infinity;
         await this.#recount(bucket, usage);
-        if (isFull()) usage.stuckUntil = usage.countedAt + usage.tookMs * LIMITS.quotaCountShare;
+        if (isFull()) usage.stuckUntil = usage.countedAt + usage.tookMs * QUOTA_COUNT_SHARE;
       }
       if (isFull()) throw exceeded(quota);
     };
@@ -149,8 +155,8 @@ export class Quotas implements QuotaTracker, AsyncDisposable {
    */
   async #recount(bucket: string, usage: Usage): Promise<void> {
     const { timers } = this.#options;
-    const waitMs = usage.countedAt + usage.tookMs * LIMITS.quotaCountShare - timers.elapsed();
-    if (waitMs > LIMITS.quotaCountWaitMs) return;
+    const waitMs = usage.countedAt + usage.tookMs * QUOTA_COUNT_SHARE - timers.elapsed();
+    if (waitMs > QUOTA_COUNT_WAIT_MS) return;
     if (waitMs > 0) await sleep(timers, waitMs);
     const startMs = timers.elapsed();
     const before = usage.written;

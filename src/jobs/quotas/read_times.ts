@@ -3,11 +3,13 @@
  * time, so an object may be evicted too late but never too early.
  */
 
-import { LIMITS } from "../../base/limits.ts";
+import { KiB } from "../../base/limits.ts";
+
+const READ_TIME_SLOTS = 512 * KiB; // slots in a bucket's table of last read times
 
 export class ReadTimes {
   /** The read times, in seconds since the Unix epoch. */
-  readonly #seconds = new Uint32Array(LIMITS.readTimeSlots);
+  readonly #seconds = new Uint32Array(READ_TIME_SLOTS);
   isChanged = false;
 
   note(key: string, nowMs: number): void {
@@ -43,5 +45,5 @@ function slotOf(key: string): number {
   for (let at = 0; at < key.length; at++) {
     hash = Math.imul(hash ^ key.charCodeAt(at), 0x01000193);
   }
-  return (hash >>> 0) % LIMITS.readTimeSlots;
+  return (hash >>> 0) % READ_TIME_SLOTS;
 }

@@ -12,7 +12,9 @@ import { findChange } from "./find_change.ts";
 import type { RemoteBucket } from "./remote_bucket.ts";
 import { RemoteError } from "./remote_error.ts";
 import type { SourceStore } from "./source_bytes.ts";
-import { withRetries } from "./with_retries.ts";
+import { REMOTE_PART_ATTEMPTS_MAX, withRetries } from "./with_retries.ts";
+
+const REMOTE_COMPARE_CONCURRENCY = 16;
 
 export interface Difference {
   readonly key: string;
@@ -67,7 +69,7 @@ export async function* compareBucket(
   const compare = async (pairs: readonly Pair[]): Promise<ComparedBatch> => {
     const differences: Difference[] = [];
     const failures: unknown[] = [];
-    await eachLimited(pairs, LIMITS.remoteCompareConcurrency, async (pair) => {
+    await eachLimited(pairs, REMOTE_COMPARE_CONCURRENCY, async (pair) => {
       if (failures.length > 0) return;
       try {
         const sendsHead = pair.isListed || !query.trustsListing;
@@ -117,7 +119,7 @@ async function compareKey(
   attempt: () => Promise<Omit<Difference, "key"> | undefined>,
 ): Promise<Omit<Difference, "key"> | undefined> {
   try {
-    return await withRetries(LIMITS.remotePartAttemptsMax, attempt, remote.signal);
+    return await withRetries(REMOTE_PART_ATTEMPTS_MAX, attempt, remote.signal);
   } catch (error) {
     if (error instanceof S3Error && error.code !== "InternalError") throw error;
     if (!(error instanceof RemoteError) || error.isRetryable) await remote.ping();

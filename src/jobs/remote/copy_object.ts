@@ -7,7 +7,7 @@
  */
 
 import { S3Error } from "../../base/errors.ts";
-import { LIMITS } from "../../base/limits.ts";
+import { KiB } from "../../base/limits.ts";
 import { findObject } from "../../store/find_object.ts";
 import type { ObjectInfo, Target, VersionTarget } from "../../store/object_store.ts";
 import { findChange, findNewRetention, type Updatable } from "./find_change.ts";
@@ -20,6 +20,10 @@ import { activeLock, type RemoteObject } from "./remote_object.ts";
 import { textElement } from "./response_xml.ts";
 import { isBuffered, readSource, sourceChanged, type SourceStore } from "./source_bytes.ts";
 import { uploadObject } from "./upload_object.ts";
+
+/** Up to this size, a wasted PUT costs no more than a HEAD. */
+export const REMOTE_OPTIMISTIC_BYTES_MAX = 64 * KiB;
+const REMOTE_CONFLICT_ATTEMPTS_MAX = 4; // attempts to copy a key that changes concurrently
 
 export interface CopyResult {
   /**
@@ -51,7 +55,7 @@ export async function copyObject(
       if (error instanceof S3Error && error.code === "NoSuchKey") return result("gone");
       if (!isConflict(error)) throw error;
       if (error.status === 412) remote.conditions = "enforced";
-      if (attempt < LIMITS.remoteConflictAttemptsMax) continue;
+      if (attempt < REMOTE_CONFLICT_ATTEMPTS_MAX) continue;
       const message = "the object keeps changing during the copy";
       throw new RemoteError("Conflict", message, { isRetryable: true, cause: error });
     }
@@ -136,7 +140,7 @@ async function attemptCopy(
   using _stream = isBuffered(first) ? undefined : await remote.streams.acquire(1, remote.signal);
   // Most small objects are new, so a conditional PUT without a HEAD halves the requests.
   const isEnforced = remote.conditions === "enforced" || features.origin !== undefined;
-  const skipsHead = first.size <= LIMITS.remoteOptimisticBytesMax &&
+  const skipsHead = first.size <= REMOTE_OPTIMISTIC_BYTES_MAX &&
     (hint === "missing" || (hint === "unknown" && isEnforced));
   const copy = skipsHead ? undefined : await remote.head(target.key);
   using object = await store.open(target).catch((error) => {

@@ -3,7 +3,7 @@
 import { ReadRateLimiter } from "../../base/async/read_rate_limiter.ts";
 import { Semaphore } from "../../base/async/semaphore.ts";
 import { sleep, systemTimers, type Timers } from "../../base/async/timers.ts";
-import { LIMITS } from "../../base/limits.ts";
+import { KiB } from "../../base/limits.ts";
 import type { Body, Tags, Target } from "../../store/object_store.ts";
 import { REPLICATION_HEADER } from "./marker.ts";
 import { type Features, probeEncryption, probeFeatures } from "./probe_target.ts";
@@ -13,6 +13,10 @@ import { childrenOf, listedKey, textOf, type XmlElement } from "./response_xml.t
 import { type RemoteRequest, type RemoteResponse, S3Client } from "./s3_client.ts";
 import type { Credentials } from "./sign_request.ts";
 import { findTargetParts, type TargetParts } from "./target_url.ts";
+
+const REMOTE_FEATURES_MS = 60_000; // how long a target's probed features are cached
+const REMOTE_STREAM_CONCURRENCY = 4; // objects per target that are too large to buffer
+const REMOTE_SLICE_BYTES = 16 * KiB; // the unit in which a bandwidth limit is applied
 
 export interface RemoteTarget extends Credentials {
   /** `https://host/bucket`, optionally followed by `/prefix`. */
@@ -59,7 +63,7 @@ export class RemoteBucket implements Disposable {
   readonly bucket: string;
   readonly prefix: string;
   /** Limits the objects that are streamed concurrently, and with them the memory in use. */
-  readonly streams = new Semaphore(LIMITS.remoteStreamConcurrency);
+  readonly streams = new Semaphore(REMOTE_STREAM_CONCURRENCY);
   /** The observed support for If-Match and If-None-Match on writes. Some servers ignore them. */
   conditions: "unknown" | "enforced" | "refused" = "unknown";
   readonly #stop = new AbortController();
@@ -76,7 +80,7 @@ export class RemoteBucket implements Disposable {
     this.#throttle = bytesPerSecond === undefined ? undefined : {
       rate: new ReadRateLimiter(bytesPerSecond, timers, (ms, stop) => sleep(timers, ms, stop)),
       // Each running upload sends a slice per second, so that the server does not time it out.
-      slots: new Semaphore(Math.ceil(bytesPerSecond / LIMITS.remoteSliceBytes)),
+      slots: new Semaphore(Math.ceil(bytesPerSecond / REMOTE_SLICE_BYTES)),
     };
     signal?.addEventListener("abort", () => this[Symbol.dispose](), { signal: this.signal });
     if (signal?.aborted) this[Symbol.dispose]();
@@ -112,7 +116,7 @@ export class RemoteBucket implements Disposable {
   features(): Promise<Features> {
     if (this.#features === undefined || performance.now() > this.#features.expiresMs) {
       const value = this.ping().then(() => probeFeatures(this.client, this.locate("")));
-      this.#features = { value, expiresMs: performance.now() + LIMITS.remoteFeaturesMs };
+      this.#features = { value, expiresMs: performance.now() + REMOTE_FEATURES_MS };
       value.catch(() => this.#features = undefined);
     }
     return this.#features.value;
@@ -195,8 +199,8 @@ export class RemoteBucket implements Disposable {
 
   async *#throttled(body: Body | Iterable<Uint8Array>): Body {
     for await (const chunk of body) {
-      for (let at = 0; at < chunk.length; at += LIMITS.remoteSliceBytes) {
-        const slice = chunk.subarray(at, at + LIMITS.remoteSliceBytes);
+      for (let at = 0; at < chunk.length; at += REMOTE_SLICE_BYTES) {
+        const slice = chunk.subarray(at, at + REMOTE_SLICE_BYTES);
         await this.#throttle?.rate.spend(slice.length, this.signal);
         this.signal.throwIfAborted();
         yield slice;

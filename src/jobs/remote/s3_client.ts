@@ -10,7 +10,7 @@ import https from "node:https";
 import { pipeline } from "node:stream/promises";
 import { urlToHttpOptions } from "node:url";
 import { checkPublicServer, listPublicRoots } from "../../base/http/certificate_chain.ts";
-import { LIMITS } from "../../base/limits.ts";
+import { MiB } from "../../base/limits.ts";
 import { systemReason } from "../../base/start_error.ts";
 import type { Body } from "../../store/object_store.ts";
 import { permissionsOf } from "./permissions.ts";
@@ -18,6 +18,11 @@ import { isRetryableResponse, RemoteError } from "./remote_error.ts";
 import { findRoot, textOf, type XmlElement } from "./response_xml.ts";
 import { type Credentials, encodeComponent, encodeQuery, RequestSigner } from "./sign_request.ts";
 import { isRemoteRegion } from "./target_url.ts";
+
+const REMOTE_IDLE_MS = 60_000; // a connection without any traffic for this long has failed
+/** An XML response; 1,000 percent-encoded keys take up to 4 MiB. */
+const REMOTE_RESPONSE_BYTES_MAX = 16 * MiB;
+const REMOTE_MESSAGE_CHARS_MAX = 300; // the part of a server's error message that is reported
 
 export interface Endpoint extends Credentials {
   /** The scheme, host and port. */
@@ -66,7 +71,7 @@ export class S3Client implements Disposable {
   #region: string;
   #isClosed = false;
 
-  constructor(endpoint: Endpoint, idleMs: number = LIMITS.remoteIdleMs) {
+  constructor(endpoint: Endpoint, idleMs: number = REMOTE_IDLE_MS) {
     this.origin = endpoint.origin;
     this.#signer = new RequestSigner(endpoint);
     this.#region = endpoint.region ?? "us-east-1";
@@ -206,7 +211,7 @@ export class S3Client implements Disposable {
     const code = textOf(error, "Code") ?? `status ${status}`;
     const detail = [code + (hint && ` (${hint})`), textOf(error, "Message")]
       .filter((part) => part).join(": ")
-      .replace(/\p{Cc}+/gu, " ").slice(0, LIMITS.remoteMessageCharsMax);
+      .replace(/\p{Cc}+/gu, " ").slice(0, REMOTE_MESSAGE_CHARS_MAX);
     const isRetryable = isRetryableResponse(status, code);
     return new RemoteError(code, `${this.origin} responded with ${detail}`, {
       isRetryable,
@@ -256,7 +261,7 @@ async function readText({ body }: StreamedResponse): Promise<string> {
   let size = 0;
   for await (const chunk of body) {
     size += chunk.length;
-    if (size > LIMITS.remoteResponseBytesMax) {
+    if (size > REMOTE_RESPONSE_BYTES_MAX) {
       throw new RemoteError("NotS3", "the server's response is too large", { isRetryable: true });
     }
     chunks.push(chunk);

@@ -6,7 +6,7 @@
 
 import { createHash, hash } from "node:crypto";
 import { isChecksumTypeAllowed, openDigest } from "../../base/hashes/checksum.ts";
-import { LIMITS } from "../../base/limits.ts";
+import { LIMITS, MiB } from "../../base/limits.ts";
 import { EtagHash, isContentHash } from "../../store/etag_hash.ts";
 import type {
   Body,
@@ -17,6 +17,11 @@ import type {
 } from "../../store/object_store.ts";
 import { multipartEtag } from "../../store/rules/multipart.ts";
 import { RemoteError } from "./remote_error.ts";
+
+/** Larger objects are read twice instead of held in memory. */
+const REMOTE_BUFFERED_BYTES_MAX = 1 * MiB;
+export const REMOTE_PART_BYTES = 16 * MiB;
+const REMOTE_PUT_BYTES_MAX = 5_000_000_000; // the largest single PUT that other servers accept
 
 export type SourceStore = Pick<ObjectStore, "findBucket" | "findParts" | "head" | "list" | "open">;
 
@@ -35,7 +40,7 @@ export interface SourceBytes {
 
 /** Returns whether the object is held in memory during its upload. */
 export function isBuffered({ size, partCount }: ObjectInfo): boolean {
-  return size <= LIMITS.remoteBufferedBytesMax && partCount === undefined;
+  return size <= REMOTE_BUFFERED_BYTES_MAX && partCount === undefined;
 }
 
 /**
@@ -96,10 +101,10 @@ function isVerifiable({ etag, partCount, meta }: ObjectInfo): boolean {
 /** Returns the part sizes for an object that was stored with a single PUT. */
 function splitSizes({ size, meta: { checksum } }: ObjectInfo): number[] {
   // Only a CRC of the whole object survives a multipart upload.
-  const needsOnePart = checksum !== undefined && size <= LIMITS.remotePutBytesMax &&
+  const needsOnePart = checksum !== undefined && size <= REMOTE_PUT_BYTES_MAX &&
     !isChecksumTypeAllowed(checksum.algorithm, "FULL_OBJECT");
-  if (needsOnePart || size <= LIMITS.remotePartBytes) return [size];
-  const partSize = Math.max(LIMITS.remotePartBytes, Math.ceil(size / LIMITS.partNumberMax));
+  if (needsOnePart || size <= REMOTE_PART_BYTES) return [size];
+  const partSize = Math.max(REMOTE_PART_BYTES, Math.ceil(size / LIMITS.partNumberMax));
   const length = Math.ceil(size / partSize);
   return Array.from({ length }, (_, index) => Math.min(partSize, size - index * partSize));
 }

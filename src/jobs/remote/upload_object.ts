@@ -2,7 +2,6 @@
 
 import { mapValues } from "../../base/map_values.ts";
 import { checksumHeaderName, isChecksumTypeAllowed } from "../../base/hashes/checksum.ts";
-import { LIMITS } from "../../base/limits.ts";
 import type { Checksum, ObjectInfo } from "../../store/object_store.ts";
 import { formatMarker, type Marker, MARKER_NAME } from "./marker.ts";
 import type { RemoteBucket } from "./remote_bucket.ts";
@@ -18,7 +17,7 @@ import {
 import { findRoot, textElement, textOf } from "./response_xml.ts";
 import { encodeQuery } from "./sign_request.ts";
 import type { SourceBytes, SourcePart } from "./source_bytes.ts";
-import { withRetries } from "./with_retries.ts";
+import { REMOTE_PART_ATTEMPTS_MAX, withRetries } from "./with_retries.ts";
 
 export interface Upload {
   readonly info: ObjectInfo;
@@ -140,7 +139,7 @@ async function sendParts(
       const headers = integrityHeaders(part, checksum);
       const put = () => remote.call(key, { method: "PUT", query, headers, body: part.body });
       // One dropped connection must not restart a large object.
-      const response = await withRetries(LIMITS.remotePartAttemptsMax, put, remote.signal);
+      const response = await withRetries(REMOTE_PART_ATTEMPTS_MAX, put, remote.signal);
       const { etag = "" } = response.headers;
       const sum = checksum ? textElement(`Checksum${checksum.algorithm}`, part.checksum ?? "") : "";
       list += `<Part>${textElement("PartNumber", index + 1)}${

@@ -7,12 +7,26 @@
 import { backoffMs } from "../../base/async/backoff.ts";
 import { eachLimited, yieldToEventLoop } from "../../base/async/concurrency.ts";
 import { sleep } from "../../base/async/timers.ts";
-import { LIMITS } from "../../base/limits.ts";
 import type { ListPosition } from "../../store/object_store.ts";
 import { compareBucket } from "../remote/compare_bucket.ts";
-import { type KeyCopier, reasonOf, type TargetContext } from "./key_copier.ts";
+import {
+  type KeyCopier,
+  reasonOf,
+  REPLICATION_CONCURRENCY,
+  REPLICATION_PROBE_MS_MAX,
+  REPLICATION_RETRY_MS,
+  type TargetContext,
+} from "./key_copier.ts";
 import type { Comparison } from "./progress.ts";
 import { commonPrefix, findRule } from "../../store/rules/replication_targets.ts";
+import { RESCAN_BATCH } from "../../store/all_versions.ts";
+
+const REPLICATION_COMPARE_RETRY_MS_MAX = 86_400_000;
+/** The interval of routine comparisons. Each costs one request per object on the target. */
+const REPLICATION_COMPARE_INTERVAL_MS = 30 * 86_400_000;
+const REPLICATION_SCAN_MS_MIN = 60_000; // the shortest interval between searches for changed files
+const REPLICATION_SCAN_SHARE = 100; // the interval as a multiple of a search's duration
+const REPLICATION_RESCAN_SHARE = 10; // the corresponding multiple after a changed file was found
 
 export interface CatchUpOptions extends TargetContext {
   readonly copier: KeyCopier;
@@ -47,7 +61,7 @@ export class CatchUp {
       comparison.error = reasonOf(error);
       return await sleep(
         timers,
-        backoffMs(this.#retries++, LIMITS.replicationRetryMs, LIMITS.replicationProbeMsMax),
+        backoffMs(this.#retries++, REPLICATION_RETRY_MS, REPLICATION_PROBE_MS_MAX),
         signal,
       );
     }
@@ -66,11 +80,11 @@ export class CatchUp {
     const { store, bucket, target, progress, timers, signal } = this.#options;
     const { endedMs, tookMs } = this.#lastScan;
     const restMs = progress.hasFoundFiles
-      ? tookMs * LIMITS.replicationRescanShare
-      : Math.max(LIMITS.replicationScanMsMin, tookMs * LIMITS.replicationScanShare);
+      ? tookMs * REPLICATION_RESCAN_SHARE
+      : Math.max(REPLICATION_SCAN_MS_MIN, tookMs * REPLICATION_SCAN_SHARE);
     const startedMs = timers.elapsed();
     if (startedMs < endedMs + restMs) return;
-    const query = { prefix: commonPrefix(target), delimiter: "", limit: LIMITS.rescanBatch };
+    const query = { prefix: commonPrefix(target), delimiter: "", limit: RESCAN_BATCH };
     for (let after: ListPosition | undefined = { kind: "start" }; after !== undefined;) {
       signal.throwIfAborted();
       after = (await store.list(bucket, { ...query, after })).next;
@@ -84,8 +98,8 @@ export class CatchUp {
     const { progress, target, timers, settleMs } = this.#options;
     if (progress.isBehind) return Math.abs(timers.now() - target.changedMs) >= settleMs;
     const intervalMs = progress.unlistedFailures > 0
-      ? backoffMs(this.#retries, LIMITS.replicationRetryMs, LIMITS.replicationCompareRetryMsMax)
-      : LIMITS.replicationCompareIntervalMs;
+      ? backoffMs(this.#retries, REPLICATION_RETRY_MS, REPLICATION_COMPARE_RETRY_MS_MAX)
+      : REPLICATION_COMPARE_INTERVAL_MS;
     return Math.abs(timers.now() - progress.comparedMs) >= intervalMs;
   }
 
@@ -97,7 +111,7 @@ export class CatchUp {
       const outdated = differences.filter(({ key, kind }) =>
         kind !== "extra" && findRule(target, key) !== undefined
       );
-      await eachLimited(outdated, LIMITS.replicationConcurrency, async ({ key, kind }) => {
+      await eachLimited(outdated, REPLICATION_CONCURRENCY, async ({ key, kind }) => {
         let isMissing = kind === "missing";
         while (!signal.aborted && !await copier.sync({ key, kind: "write", isMissing })) {
           isMissing = false;

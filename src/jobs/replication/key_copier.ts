@@ -24,6 +24,13 @@ import {
   targetsOf,
 } from "../../store/rules/replication_targets.ts";
 
+export const REPLICATION_CONCURRENCY = 32; // objects copied at the same time
+const REPLICATION_REASON_CHARS_MAX = 300;
+export const REPLICATION_RETRY_MS = 250; // the first delay of each exponential backoff
+/** The longest delay between probes of a target that is down. */
+export const REPLICATION_PROBE_MS_MAX = 10_000;
+const REPLICATION_OBJECT_RETRY_MS_MAX = 900_000;
+
 /** The state that the components of one `Replicator` share. */
 export interface TargetContext {
   readonly store: Store<unknown>;
@@ -91,7 +98,7 @@ export class KeyCopier {
   async retryFailures(): Promise<void> {
     const { progress, timers } = this.#context;
     const due = progress.failures.filter(({ retryAtMs }) => retryAtMs <= timers.now());
-    await eachLimited(due, LIMITS.replicationConcurrency, async (failure) => {
+    await eachLimited(due, REPLICATION_CONCURRENCY, async (failure) => {
       if (progress.failures.includes(failure)) await this.sync(failure);
     });
   }
@@ -136,7 +143,7 @@ export class KeyCopier {
     this.#forgetFailure(key);
     if (progress.failures.length < LIMITS.replicationFailuresMax) {
       const retryAtMs = timers.now() +
-        backoffMs(attempts, LIMITS.replicationRetryMs, LIMITS.replicationObjectRetryMsMax);
+        backoffMs(attempts, REPLICATION_RETRY_MS, REPLICATION_OBJECT_RETRY_MS_MAX);
       progress.failures.push({ key, kind, reason, attempts: attempts + 1, retryAtMs });
       return true;
     }
@@ -165,7 +172,7 @@ export class KeyCopier {
       progress.outage = reason;
       await sleep(
         timers,
-        backoffMs(this.#pauses++, LIMITS.replicationRetryMs, LIMITS.replicationProbeMsMax),
+        backoffMs(this.#pauses++, REPLICATION_RETRY_MS, REPLICATION_PROBE_MS_MAX),
         signal,
       );
       reason = await this.#probe();
@@ -193,5 +200,5 @@ export class KeyCopier {
 }
 
 export function reasonOf(error: unknown): string {
-  return messageOf(error).slice(0, LIMITS.replicationReasonCharsMax);
+  return messageOf(error).slice(0, REPLICATION_REASON_CHARS_MAX);
 }

@@ -4,16 +4,18 @@
  */
 
 import { LRUCache } from "lru-cache";
-import { LIMITS } from "../../base/limits.ts";
 import type { ObjectInfo, ObjectStore } from "../../store/object_store.ts";
 import { isReplica } from "../remote/marker.ts";
 import { countFailures, loadProgress, type Progress } from "./progress.ts";
 import { findBehindReason } from "./target_report.ts";
 import {
   findRule,
+  REPLICATION_CACHED_MAX,
   type ReplicationTarget,
   targetsOf,
 } from "../../store/rules/replication_targets.ts";
+
+export const REPLICATION_SAVE_MS = 1_000; // the interval at which progress is stored and read again
 
 export type ObjectStatus = "FAILED" | "PENDING" | "COMPLETED" | "REPLICA";
 
@@ -22,7 +24,7 @@ const PRECEDENCE = ["FAILED", "PENDING", "COMPLETED"] as const;
 
 export class ObjectStatuses {
   readonly #store: Pick<ObjectStore, "open" | "knownSettings">;
-  readonly #cache = new LRUCache<string, CachedProgress>({ max: LIMITS.replicationCachedMax });
+  readonly #cache = new LRUCache<string, CachedProgress>({ max: REPLICATION_CACHED_MAX });
 
   constructor(store: Pick<ObjectStore, "open" | "knownSettings">) {
     this.#store = store;
@@ -43,7 +45,7 @@ export class ObjectStatuses {
     const id = `${bucket}/${target.id}/${target.changedMs}`;
     const nowMs = performance.now();
     const cached = this.#cache.get(id);
-    if (cached && nowMs - cached.loadedMs < LIMITS.replicationSaveMs) return cached.progress;
+    if (cached && nowMs - cached.loadedMs < REPLICATION_SAVE_MS) return cached.progress;
     const progress = loadProgress(this.#store, bucket, target).catch(() => undefined);
     this.#cache.set(id, { progress, loadedMs: nowMs });
     return progress;

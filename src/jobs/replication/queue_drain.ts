@@ -6,10 +6,21 @@
 import type { Background } from "../../base/async/background.ts";
 import { Semaphore } from "../../base/async/semaphore.ts";
 import { sleep } from "../../base/async/timers.ts";
-import { LIMITS } from "../../base/limits.ts";
+import { MiB } from "../../base/limits.ts";
 import type { EventQueue, QueuedEvent } from "../../store/model.ts";
-import type { KeyCopier, TargetContext } from "./key_copier.ts";
+import { type KeyCopier, REPLICATION_CONCURRENCY, type TargetContext } from "./key_copier.ts";
 import { parseEntry, queueOf } from "../../store/rules/replication_queue.ts";
+import { REMOTE_OPTIMISTIC_BYTES_MAX } from "../remote/copy_object.ts";
+
+/** Collects changes into bursts, which share commits on both sides. */
+const REPLICATION_SWEEP_MS_MIN = 100;
+export const REPLICATION_BATCH_MAX = 500; // entries read from a queue per batch
+// The number of small objects that count as one for the concurrency. Each copy waits for a
+// commit on the target, so 32 at a time cannot keep up with a high write rate.
+const REPLICATION_SMALL_PER_SLOT = 4;
+/** Large objects that may wait for their turn without delaying small ones. They use no memory. */
+const REPLICATION_LARGE_WAITING_MAX = 256;
+export const REPLICATION_LARGE_BYTES_MIN = 1 * MiB;
 
 export interface QueueDrainOptions extends TargetContext {
   readonly copier: KeyCopier;
@@ -22,9 +33,9 @@ export class QueueDrain {
   readonly #options: QueueDrainOptions;
   readonly #queue: EventQueue;
   /** A small new object takes one slot. Others take several, because they may use more memory. */
-  readonly #slots = new Semaphore(LIMITS.replicationConcurrency * LIMITS.replicationSmallPerSlot);
+  readonly #slots = new Semaphore(REPLICATION_CONCURRENCY * REPLICATION_SMALL_PER_SLOT);
   /** The slots of large objects, most of which wait for one of the target's few streams. */
-  readonly #largeSlots = new Semaphore(LIMITS.replicationLargeWaitingMax);
+  readonly #largeSlots = new Semaphore(REPLICATION_LARGE_WAITING_MAX);
   /** The keys that are being copied, or whose entries have not been removed yet. */
   readonly #busy = new Set<string>();
   /** The entries that have been processed and can be removed. */
@@ -47,15 +58,15 @@ export class QueueDrain {
       await this.#removeFinished();
       await copier.ready();
       const startMs = timers.elapsed();
-      const events = await index.listEvents(this.#queue, LIMITS.replicationBatchMax, after);
+      const events = await index.listEvents(this.#queue, REPLICATION_BATCH_MAX, after);
       this.#hasSeenEntries ||= events.length > 0;
       const idle = events.filter(({ key }) => !this.#busy.has(key));
       for (const [key, ofKey] of Map.groupBy(idle, ({ key }) => key)) await this.#start(key, ofKey);
       // Each sweep starts again at the front, where entries that were skipped or failed remain.
-      after = events.length < LIMITS.replicationBatchMax ? undefined : events.at(-1);
+      after = events.length < REPLICATION_BATCH_MAX ? undefined : events.at(-1);
       if (after !== undefined) continue;
       if (idle.length === 0) return;
-      const restMs = startMs + LIMITS.replicationSweepMsMin - timers.elapsed();
+      const restMs = startMs + REPLICATION_SWEEP_MS_MIN - timers.elapsed();
       if (restMs > 0) await sleep(timers, restMs, signal);
     }
   }
@@ -77,12 +88,12 @@ export class QueueDrain {
     const entries = events.map(parseEntry);
     const kind = entries.findLast(({ kind }) => kind !== "update")?.kind ?? "update";
     if (entries.some(({ kind }) => kind === "found")) progress.hasFoundFiles = true;
-    const isLarge = entries.some(({ size }) => size > LIMITS.replicationLargeBytesMin);
+    const isLarge = entries.some(({ size }) => size > REPLICATION_LARGE_BYTES_MIN);
     const isSmall = kind === "write" &&
-      entries.every(({ size }) => size <= LIMITS.remoteOptimisticBytesMax);
+      entries.every(({ size }) => size <= REMOTE_OPTIMISTIC_BYTES_MAX);
     const slot = isLarge
       ? await this.#largeSlots.acquire(1, signal)
-      : await this.#slots.acquire(isSmall ? 1 : LIMITS.replicationSmallPerSlot, signal);
+      : await this.#slots.acquire(isSmall ? 1 : REPLICATION_SMALL_PER_SLOT, signal);
     this.#busy.add(key);
     background.run("replication", async () => {
       using _slot = slot;

@@ -30,6 +30,15 @@ import {
   type ReplicationTarget,
   targetsOf,
 } from "../../store/rules/replication_targets.ts";
+import { REPLICATION_BATCH_MAX } from "./queue_drain.ts";
+
+/**
+ * A cluster without targets looks for new ones one interval later for each this many buckets,
+ * because listing them takes a cluster of peers about 40 ms of CPU time per node.
+ */
+export const REPLICATION_POLLED_BUCKETS = 1000;
+/** The multiple of `LIMITS.replicationQueueMax` beyond which entries are dropped. */
+export const REPLICATION_QUEUE_STRETCH = 5;
 
 export interface ReplicationOptions
   extends Pick<ReplicatorOptions, "store" | "timers" | "log" | "isAlone"> {
@@ -83,7 +92,7 @@ export class Replication implements AsyncDisposable {
     if (this.#isUsed === false && (isAlone || this.#runsToSkip-- > 0)) return;
     const refreshes = this.#refreshes;
     const buckets = await pass.listBuckets();
-    this.#runsToSkip = Math.floor(buckets.length / LIMITS.replicationPolledBuckets);
+    this.#runsToSkip = Math.floor(buckets.length / REPLICATION_POLLED_BUCKETS);
     this.#isUsed = this.#running.size + declared.length > 0 || this.#refreshes > refreshes ||
       listTargets(buckets).length > 0 || (isAlone && (await listProgress(store)).length > 0);
     await pass.eachBucket(async (bucket) => {
@@ -233,7 +242,7 @@ export class Replication implements AsyncDisposable {
           }));
       }
       // The comparison that follows an overflow covers the writes among the dropped entries.
-      const excess = waiting - queueMax * LIMITS.replicationQueueStretch;
+      const excess = waiting - queueMax * REPLICATION_QUEUE_STRETCH;
       if (excess > 0) await this.#running.get(nameOf(each))?.replicator.dropEntries(excess);
     }
     for (const queue of queues) {
@@ -246,7 +255,7 @@ export class Replication implements AsyncDisposable {
     const { store } = this.#options;
     const { bucket } = queue;
     while (!this.#isDisposed) {
-      const events = await store.index.listEvents(queue, LIMITS.replicationBatchMax);
+      const events = await store.index.listEvents(queue, REPLICATION_BATCH_MAX);
       // The settings are read after the entries, because the target may just have been added.
       const isUsed = targetsOf((await store.findBucket(bucket))?.settings)
         .some((target) => isActive(target) && isQueueOf(queue, { bucket, target }));

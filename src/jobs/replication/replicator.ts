@@ -1,12 +1,17 @@
 /** Runs the background tasks that keep one target of one bucket up to date. */
 
 import { type Background, storeBackground } from "../../base/async/background.ts";
-import { LIMITS } from "../../base/limits.ts";
 import { CatchUp } from "./catch_up.ts";
 import { KeyCopier, type TargetContext } from "./key_copier.ts";
 import { type Progress, ProgressWriter } from "./progress.ts";
-import { QueueDrain } from "./queue_drain.ts";
+import { QueueDrain, REPLICATION_BATCH_MAX } from "./queue_drain.ts";
 import { parseEntry, queueOf } from "../../store/rules/replication_queue.ts";
+import { REPLICATION_SAVE_MS } from "./object_status.ts";
+
+/** The polling interval of an idle queue, which bounds the usual lag. */
+const REPLICATION_POLL_MS = 250;
+/** The time for writes in a cluster to see a changed rule. */
+export const REPLICATION_SETTLE_MS = 3_000;
 
 export interface ReplicatorOptions extends Omit<TargetContext, "signal"> {
   /** Whether this is a single server, whose objects are files that other programs can change. */
@@ -28,16 +33,16 @@ export class Replicator implements AsyncDisposable {
     const context = { ...options, signal: background.signal };
     const copier = new KeyCopier(context);
     const drain = new QueueDrain({ ...context, copier, background, save: this.save });
-    const settleMs = options.isAlone ? 0 : LIMITS.replicationSettleMs;
+    const settleMs = options.isAlone ? 0 : REPLICATION_SETTLE_MS;
     const catchUp = new CatchUp({ ...context, copier, settleMs });
     const every = (ms: number, work: () => Promise<void>) =>
       background.every("replication", ms, work);
     options.progress.outage = undefined;
-    every(LIMITS.replicationPollMs, () => drain.run());
-    every(LIMITS.replicationPollMs, () => copier.retryFailures());
-    every(LIMITS.replicationPollMs, () => catchUp.compare());
-    if (options.isAlone) every(LIMITS.replicationSaveMs, () => catchUp.scanFiles());
-    every(LIMITS.replicationSaveMs, () => drain.updateSyncedTime().then(this.save));
+    every(REPLICATION_POLL_MS, () => drain.run());
+    every(REPLICATION_POLL_MS, () => copier.retryFailures());
+    every(REPLICATION_POLL_MS, () => catchUp.compare());
+    if (options.isAlone) every(REPLICATION_SAVE_MS, () => catchUp.scanFiles());
+    every(REPLICATION_SAVE_MS, () => drain.updateSyncedTime().then(this.save));
   }
 
   get progress(): Readonly<Progress> {
@@ -49,7 +54,7 @@ export class Replicator implements AsyncDisposable {
     const { store: { index }, bucket, target, progress } = this.#options;
     const queue = queueOf(bucket, target.id);
     for (let left = count; left > 0 && !this.#background.isStopping;) {
-      const events = await index.listEvents(queue, Math.min(left, LIMITS.replicationBatchMax));
+      const events = await index.listEvents(queue, Math.min(left, REPLICATION_BATCH_MAX));
       if (events.length === 0) return;
       progress.lostDeletions += events.filter((each) => parseEntry(each).kind === "delete").length;
       await this.save();

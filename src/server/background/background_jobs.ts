@@ -4,14 +4,13 @@ import type { SharedLoad } from "../../api/admission/shared_load.ts";
 import { AccessLogs } from "../../api/s3/access_log/access_logs.ts";
 import { type Clock, systemClock, systemRandom } from "../../base/async/clock.ts";
 import { systemTimers } from "../../base/async/timers.ts";
-import { LIMITS } from "../../base/limits.ts";
 import type { Log } from "../../base/log.ts";
 import type { Exposition } from "../../base/metrics/exposition.ts";
 import { EventDelivery } from "../../jobs/events/delivery.ts";
 import { Lifecycle } from "../../jobs/lifecycle.ts";
 import { Quotas } from "../../jobs/quotas/quotas.ts";
 import { type Job, Scheduler } from "../../jobs/scheduler.ts";
-import { expireUploads } from "../../jobs/upload_expiry.ts";
+import { expireUploads, UPLOAD_SWEEP_INTERVAL_MS } from "../../jobs/upload_expiry.ts";
 import { type Config, DEFAULT_REGION } from "../config/config.ts";
 import type { Deployment } from "../deployments/deployment.ts";
 import { createIntegrityJobs, type IntegrityJobs } from "./integrity_jobs.ts";
@@ -19,6 +18,13 @@ import { exposeEvents, exposeEvictions, exposeRemovals } from "../metrics/store_
 import { SecretCipher } from "../../api/replication/secret_cipher.ts";
 import type { KeyPair } from "../../api/auth/keyring.ts";
 import { Replication } from "../../jobs/replication/replication.ts";
+
+const LIFECYCLE_INTERVAL_MS_MAX = 3_600_000;
+const ACCESS_LOG_INTERVAL_MS = 60_000;
+const EVENTS_POLL_MS = 500; // the polling interval of the event queues
+const READ_NOTIFICATIONS_MS = 30_000; // the interval for reloading notification rules
+const REPLICATION_INTERVAL_MS = 5_000; // the interval for noticing takeovers and full queues
+const QUOTA_INTERVAL_MS = 60_000; // the interval of the quota job
 
 export interface BackgroundJobs extends AsyncDisposable {
   readonly scheduler: Scheduler;
@@ -72,31 +78,31 @@ export function openJobs(
   const jobs: Job[] = [
     {
       name: "lifecycle",
-      intervalMs: Math.min(Math.max(dayMs / 10, 1000), LIMITS.lifecycleIntervalMsMax),
+      intervalMs: Math.min(Math.max(dayMs / 10, 1000), LIFECYCLE_INTERVAL_MS_MAX),
       run: (pass) => lifecycle.run(pass),
     },
     {
       name: "upload expiry",
-      intervalMs: LIMITS.uploadSweepIntervalMs,
+      intervalMs: UPLOAD_SWEEP_INTERVAL_MS,
       run: (pass) =>
         expireUploads({ ...common, ageMsMax: config.uploadAgeMsMax, isOwn: ownsLifecycle }, pass),
     },
-    { name: "quotas", intervalMs: LIMITS.quotaIntervalMs, run: (pass) => quotas.run(pass) },
+    { name: "quotas", intervalMs: QUOTA_INTERVAL_MS, run: (pass) => quotas.run(pass) },
     {
       name: "access logs",
-      intervalMs: LIMITS.accessLogIntervalMs,
+      intervalMs: ACCESS_LOG_INTERVAL_MS,
       run: (pass) => accessLogs.run(pass),
       backlog: () => accessLogs.waitingLines,
     },
     {
       name: "replication",
-      intervalMs: LIMITS.replicationIntervalMs,
+      intervalMs: REPLICATION_INTERVAL_MS,
       run: (pass) => replication.run(pass),
       backlog: () => replication.backlog,
     },
     {
       name: "events",
-      intervalMs: webhooks.length > 0 ? LIMITS.eventsPollMs : LIMITS.readNotificationsMs,
+      intervalMs: webhooks.length > 0 ? EVENTS_POLL_MS : READ_NOTIFICATIONS_MS,
       run: (pass) => events.run(pass),
       backlog: () => events.counts.waiting.reduce((sum, { waiting }) => sum + waiting, 0),
     },
@@ -105,7 +111,7 @@ export function openJobs(
   ];
   if (webhooks.length > 0) {
     const run: Job["run"] = (pass) => events.refreshReadRules(pass);
-    jobs.push({ name: "read events", intervalMs: LIMITS.readNotificationsMs, run });
+    jobs.push({ name: "read events", intervalMs: READ_NOTIFICATIONS_MS, run });
   }
 
   return {

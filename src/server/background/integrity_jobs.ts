@@ -2,7 +2,6 @@
 
 import { type SharedLoad, takeActivity } from "../../api/admission/shared_load.ts";
 import { systemTimers as timers } from "../../base/async/timers.ts";
-import { LIMITS } from "../../base/limits.ts";
 import type { Log } from "../../base/log.ts";
 import type { Exposition } from "../../base/metrics/exposition.ts";
 import type { Job } from "../../jobs/scheduler.ts";
@@ -13,6 +12,8 @@ import { createPace } from "../../jobs/maintenance/scrub_pace.ts";
 import type { Config } from "../config/config.ts";
 import type { Deployment } from "../deployments/deployment.ts";
 import { exposeScrub } from "../metrics/scrub_metrics.ts";
+
+const SCRUB_POLL_MS = 1_000; // how soon a requested pass or a repair starts
 
 export interface IntegrityJobsOptions {
   readonly targets: RepairOptions["targets"];
@@ -42,10 +43,10 @@ export function createIntegrityJobs(
   const status = () => ({ ...scrub.status(), ...repair.status() });
   return {
     jobs: [
-      { name: "scrub", intervalMs: LIMITS.scrubPollMs, run: (pass) => scrub.run(pass) },
+      { name: "scrub", intervalMs: SCRUB_POLL_MS, run: (pass) => scrub.run(pass) },
       {
         name: "object repair",
-        intervalMs: LIMITS.scrubPollMs,
+        intervalMs: SCRUB_POLL_MS,
         run: (pass) => repair.run(pass),
         backlog: () => integrity.damaged.size,
       },

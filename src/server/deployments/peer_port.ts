@@ -12,7 +12,6 @@ import { readAuthority } from "../ports/tls_files.ts";
 import type { ClusterConfig } from "../config/cluster.ts";
 import type { Handler } from "../../base/http/http_port.ts";
 import { splitUrl } from "../../base/http/incoming_request.ts";
-import { LIMITS } from "../../base/limits.ts";
 import type { Log } from "../../base/log.ts";
 import { joinAddress } from "../../cluster/transport/address.ts";
 import { deriveClusterKey } from "../../cluster/transport/cluster_key.ts";
@@ -37,6 +36,7 @@ import {
   isLoopback,
   isThisMachine,
 } from "../../base/http/this_machine.ts";
+import { VIEW_CALL_MS } from "../../cluster/members/peers.ts";
 
 export interface PeerPortOptions {
   readonly config: Config;
@@ -144,7 +144,7 @@ export class PeerPort implements AsyncDisposable {
   ) {
     const known = this.#options.findAddress(id);
     if (known === undefined || known === address) return;
-    const occupant = await this.#http.meet(known, LIMITS.viewCallMs).catch(() => undefined);
+    const occupant = await this.#http.meet(known, VIEW_CALL_MS).catch(() => undefined);
     if (occupant?.id !== id || occupant.bootId === bootId) return;
     throw new PeerFault("duplicateId", `a node with the id ${id} is running already at ${known}`);
   }

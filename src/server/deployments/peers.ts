@@ -6,7 +6,6 @@ import { systemTimers } from "../../base/async/timers.ts";
 import { diskFiles } from "../../base/disk/files.ts";
 import { openNodeId } from "../../base/disk/node_id.ts";
 import { Md5Thread } from "../../base/hashes/md5_thread.ts";
-import { LIMITS } from "../../base/limits.ts";
 import type { Log } from "../../base/log.ts";
 import type { Exposition } from "../../base/metrics/exposition.ts";
 import { StartError } from "../../base/start_error.ts";
@@ -41,6 +40,8 @@ import {
 } from "./node_settings.ts";
 import { openContent, openListing, openOfflineNode } from "./peer_data_dir.ts";
 import { ownAddress, PeerPort, rejectRemoteBootstrap } from "./peer_port.ts";
+
+const DISCOVERY_MS = 2_000; // how long a starting node looks for others on the LAN
 
 export const PEERS: DeploymentKind = {
   isOfflineLocal: true,
@@ -80,7 +81,7 @@ async function open(config: Config, log: Log): Promise<Deployment> {
       content,
       transport: port.transport,
       bootstrap: cluster.bootstrap,
-      discoveryMs: cluster.discovery === "lan" ? LIMITS.discoveryMs : 0,
+      discoveryMs: cluster.discovery === "lan" ? DISCOVERY_MS : 0,
       gossipIntervalMs: cluster.gossipIntervalMs,
       md5Thread: opened.use(new Md5Thread()),
       onDamaged: (info) => damaged.add(info, WRONG_HASH),

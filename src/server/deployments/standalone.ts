@@ -4,7 +4,6 @@ import { resolve } from "node:path";
 import type { Clock } from "../../base/async/clock.ts";
 import { catalogPath } from "../../base/disk/data_dir.ts";
 import { diskFiles } from "../../base/disk/files.ts";
-import { LIMITS } from "../../base/limits.ts";
 import type { Log } from "../../base/log.ts";
 import { StartError } from "../../base/start_error.ts";
 import {
@@ -23,6 +22,7 @@ import { outageLog } from "../log/log.ts";
 import { exposeCommits, exposeJournal, exposeSurvey } from "../metrics/store_metrics.ts";
 import { countThreads } from "../workers/thread_count.ts";
 import type { Deployment, DeploymentKind, OfflineStore } from "./deployment.ts";
+import { UPLOAD_SWEEP_INTERVAL_MS } from "../../jobs/upload_expiry.ts";
 
 export const STANDALONE: DeploymentKind = {
   isOfflineLocal: true,
@@ -66,7 +66,7 @@ async function open(config: Config, log: Log, objectClock?: Clock): Promise<Depl
     cooperation: { ownsLifecycle: () => true, ownsEvents: () => true, listening: listeners },
     jobs: [
       index.indexer,
-      { name: "catalog sweep", intervalMs: LIMITS.uploadSweepIntervalMs, run: () => index.sweep() },
+      { name: "catalog sweep", intervalMs: UPLOAD_SWEEP_INTERVAL_MS, run: () => index.sweep() },
     ],
     sharing: files && { listeners: listeners.count, files },
     writer: storeWriter(store, store.blobs),

@@ -3,7 +3,10 @@
  * batched and stay in order, and the backlog is bounded.
  */
 
-import { LIMITS } from "../../base/limits.ts";
+import { MiB } from "../../base/limits.ts";
+
+export const LOG_BACKLOG_BYTES_MAX = 1 * MiB;
+const LOG_PAUSE_MS = 20; // the delay for batching log writes
 
 /** An output such as `Deno.stderr`. */
 export interface Sink {
@@ -11,7 +14,7 @@ export interface Sink {
   write(bytes: Uint8Array): Promise<number>;
 }
 
-/** Drops the lines that exceed LIMITS.logBacklogBytesMax, and writes their count instead. */
+/** Drops the lines that exceed LOG_BACKLOG_BYTES_MAX, and writes their count instead. */
 export class LineWriter implements AsyncDisposable {
   readonly #sink: Sink;
   readonly #encoder = new TextEncoder();
@@ -27,7 +30,7 @@ export class LineWriter implements AsyncDisposable {
 
   /** Queues a line, given without its line feed, and returns immediately. */
   line(text: string): void {
-    if (this.#waitingChars + text.length > LIMITS.logBacklogBytesMax) {
+    if (this.#waitingChars + text.length > LOG_BACKLOG_BYTES_MAX) {
       this.#dropped++;
       return;
     }
@@ -59,7 +62,7 @@ export class LineWriter implements AsyncDisposable {
 
   async #pause(): Promise<void> {
     const { promise, resolve } = Promise.withResolvers<void>();
-    const timer = setTimeout(resolve, LIMITS.logPauseMs);
+    const timer = setTimeout(resolve, LOG_PAUSE_MS);
     this.#endPause = resolve;
     await promise;
     clearTimeout(timer);

@@ -8,7 +8,12 @@
 
 import { getHeapStatistics, setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
-import { LIMITS } from "../../base/limits.ts";
+import { MiB } from "../../base/limits.ts";
+
+const TRIM_INTERVAL_MS = 100;
+export const TRIM_GROWTH_BYTES_MIN = 10 * MiB; // a heap that has grown less is not worth a pause
+export const TRIM_LIVE_BYTES_MAX = 128 * MiB;
+export const TRIM_SHARE = 5; // the minimum interval between trims, as a multiple of their duration
 
 /** The heap of one thread. */
 export interface Heap {
@@ -23,7 +28,7 @@ export interface Heap {
 /** Trims the calling thread's heap until the result is disposed. */
 export function startHeapTrimmer(targetBytes: number): Disposable {
   const trimmer = new HeapTrimmer(targetBytes, v8Heap);
-  const timer = setInterval(() => trimmer.check(), LIMITS.trimIntervalMs);
+  const timer = setInterval(() => trimmer.check(), TRIM_INTERVAL_MS);
   Deno.unrefTimer(timer);
   return { [Symbol.dispose]: () => clearInterval(timer) };
 }
@@ -45,14 +50,14 @@ export class HeapTrimmer {
     const heap = this.#heap;
     const size = heap.size();
     this.#liveBytes = Math.min(this.#liveBytes, size);
-    if (size - this.#liveBytes < LIMITS.trimGrowthBytesMin) return;
+    if (size - this.#liveBytes < TRIM_GROWTH_BYTES_MIN) return;
     // The pause is proportional to the live data, so a large heap is left to V8.
-    if (this.#liveBytes > LIMITS.trimLiveBytesMax) return;
+    if (this.#liveBytes > TRIM_LIVE_BYTES_MAX) return;
     const startMs = heap.nowMs();
     if (startMs < this.#restUntilMs || heap.residentBytes() <= this.#targetBytes) return;
     heap.collect();
     this.#liveBytes = heap.size();
-    this.#restUntilMs = startMs + (heap.nowMs() - startMs) * LIMITS.trimShare;
+    this.#restUntilMs = startMs + (heap.nowMs() - startMs) * TRIM_SHARE;
   }
 }
 

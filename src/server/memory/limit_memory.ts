@@ -1,10 +1,24 @@
 /** Applies a server's configuration to the memory use of the calling thread. */
 
-import { LIMITS } from "../../base/limits.ts";
-import { memoryBudget, memoryLimit, setMemoryBudget } from "../../base/memory.ts";
+import { MiB } from "../../base/limits.ts";
+import {
+  memoryBudget,
+  memoryLimit,
+  setMemoryBudget,
+  USUAL_BUDGET_BYTES,
+} from "../../base/memory.ts";
 import type { Config } from "../config/config.ts";
 import { startHeapTrimmer } from "./heap_trimmer.ts";
 import { countThreads } from "../workers/thread_count.ts";
+
+// The resident memory above which heaps are trimmed is the sum of these three. By default it is
+// 184 MiB for two threads, which leaves room for the growth between two checks.
+const TARGET_BASE_BYTES = 52 * MiB;
+const TARGET_THREAD_BYTES = 50 * MiB;
+const TARGET_BUDGET_SHARE = 1 / 32;
+// The lowest target for the usual budget. One thread that serves small requests needs about this
+// much, and trimming it further would cost a tenth of its CPU time.
+const USUAL_TARGET_BYTES_MIN = 158 * MiB;
 
 /**
  * Sizes the caches and buffers, and trims the heap until the result is disposed. The heap of a
@@ -19,9 +33,8 @@ export function limitMemory(config: Config): Disposable | undefined {
 
 /** Returns the resident memory above which the threads trim their heaps. */
 export function memoryTarget(threads: number, budgetBytes: number): number {
-  const { targetBaseBytes, targetThreadBytes, targetBudgetShare } = LIMITS;
   return Math.max(
-    targetBaseBytes + threads * targetThreadBytes + budgetBytes * targetBudgetShare,
-    LIMITS.usualTargetBytesMin * Math.min(1, budgetBytes / LIMITS.usualBudgetBytes),
+    TARGET_BASE_BYTES + threads * TARGET_THREAD_BYTES + budgetBytes * TARGET_BUDGET_SHARE,
+    USUAL_TARGET_BYTES_MIN * Math.min(1, budgetBytes / USUAL_BUDGET_BYTES),
   );
 }

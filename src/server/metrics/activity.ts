@@ -7,8 +7,7 @@ import type { OperatorView } from "../../api/admin/operator_endpoints.ts";
 import { RecentLog } from "../../api/admin/recent_log.ts";
 import { Background } from "../../base/async/background.ts";
 import type { Timers } from "../../base/async/timers.ts";
-import { LIMITS } from "../../base/limits.ts";
-import { RequestHistory } from "./request_history.ts";
+import { HISTORY_INTERVAL_MS, RequestHistory } from "./request_history.ts";
 import type { RequestCounts, WorkerMeasurements } from "./server_metrics.ts";
 
 export interface Activity extends Pick<OperatorView, "findRecent" | "findHistory">, Disposable {
@@ -30,7 +29,7 @@ export function watchActivity(
   };
   // Sampling fails only when a worker fails, which is logged where the worker is restarted.
   const background = new Background(timers, () => {});
-  background.every("sampling the request counters", LIMITS.historyIntervalMs, async () => {
+  background.every("sampling the request counters", HISTORY_INTERVAL_MS, async () => {
     const counts = await count();
     history.add(timers.now(), counts);
   });

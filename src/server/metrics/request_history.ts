@@ -1,8 +1,11 @@
 /** Retains the last hour of the request counters, and derives the rates of the console's charts. */
 
 import type { HistoryPoint } from "../../api/admin/status.ts";
-import { LIMITS } from "../../base/limits.ts";
 import { LATENCY_BOUNDS, type RequestCounts } from "./server_metrics.ts";
+
+export const HISTORY_MS = 3_600_000; // the period of the console's charts
+/** The resolution of the console's charts; 361 samples take about 100 KB. */
+export const HISTORY_INTERVAL_MS = 10_000;
 
 /** The counters of all threads and operations at one time. */
 interface Sample {
@@ -19,8 +22,8 @@ export class RequestHistory {
 
   /** Stores a sample, and drops those that have expired or that a clock change put after it. */
   add(timeMs: number, threads: readonly RequestCounts[]): void {
-    const retained = this.#between(timeMs - LIMITS.historyMs, timeMs)
-      .slice(-LIMITS.historyMs / LIMITS.historyIntervalMs);
+    const retained = this.#between(timeMs - HISTORY_MS, timeMs)
+      .slice(-HISTORY_MS / HISTORY_INTERVAL_MS);
     this.#samples = [...retained, sampleOf(timeMs, threads)];
   }
 
@@ -28,7 +31,7 @@ export class RequestHistory {
   read(timeMs: number, threads: readonly RequestCounts[]): HistoryPoint[] {
     // The newest interval is merged with the previous one while it is short, because a few requests
     // in a short interval would appear as a spike.
-    const settled = this.#between(timeMs - LIMITS.historyMs, timeMs - LIMITS.historyIntervalMs / 2);
+    const settled = this.#between(timeMs - HISTORY_MS, timeMs - HISTORY_INTERVAL_MS / 2);
     const stored = settled.length > 0 ? settled : this.#samples.slice(-1);
     const samples = [...stored, sampleOf(timeMs, threads)];
     return stored.flatMap((before, at) => findPoint(before, samples[at + 1] ?? before) ?? []);

@@ -9,12 +9,16 @@ import { SYSTEM_BUCKET } from "../../store/names.ts";
 import type { VersionTarget } from "../../store/object_store.ts";
 import { NULL_VERSION } from "../../store/version_id.ts";
 
+const TESTING_RESET_CONCURRENCY = 64; // concurrent deletions, which share their commits
+/** Attempts to delete a bucket that clients are still writing to. */
+const TESTING_RESET_ATTEMPTS_MAX = 10;
+
 /** Works on the index, because the rules of the store refuse to delete locked versions. */
 export async function emptyStore(index: KeyIndex<unknown>): Promise<void> {
   const names = new Set((await index.listBuckets()).map(({ name }) => name)).add(SYSTEM_BUCKET);
   await eachLimited(
     [...names],
-    LIMITS.testingResetConcurrency,
+    TESTING_RESET_CONCURRENCY,
     (name) => removeBucket(index, name),
   );
   for (const queue of await index.listEventQueues()) {
@@ -34,7 +38,7 @@ async function removeBucket(index: KeyIndex<unknown>, bucket: string): Promise<v
     } catch (error) {
       const code = error instanceof S3Error ? error.code : undefined;
       if (code === "NoSuchBucket") return;
-      if (code !== "BucketNotEmpty" || attempt === LIMITS.testingResetAttemptsMax) throw error;
+      if (code !== "BucketNotEmpty" || attempt === TESTING_RESET_ATTEMPTS_MAX) throw error;
     }
   }
 }
@@ -46,7 +50,7 @@ async function removeContents(index: KeyIndex<unknown>, bucket: string): Promise
   for await (const versions of allVersions(index, bucket)) {
     keys.push(versions.map(infoOf).reverse());
   }
-  await eachLimited(keys, LIMITS.testingResetConcurrency, async (versions) => {
+  await eachLimited(keys, TESTING_RESET_CONCURRENCY, async (versions) => {
     for (const { key, versionId = NULL_VERSION } of versions) {
       const removal = { change: { remove: versionId }, answer: undefined };
       await index.change({ bucket, key, versionId }, () => removal);

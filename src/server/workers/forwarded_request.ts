@@ -6,7 +6,6 @@
 import type { Handler, RequestInfo } from "../../base/http/http_port.ts";
 import { rawRequest } from "../../base/http/raw_request.ts";
 import { listHeaders } from "../../base/http/response_headers.ts";
-import { LIMITS } from "../../base/limits.ts";
 import { type Channel, Transfer } from "./channel.ts";
 import {
   type ByteStream,
@@ -14,6 +13,7 @@ import {
   SharedStreams,
   type StreamMethods,
 } from "./shared_streams.ts";
+import { READ_WHOLE_BYTES_MAX } from "../../store/hashed_body.ts";
 
 export interface ForwardedRequest {
   readonly method: string;
@@ -98,7 +98,7 @@ export function answeringThread(
       const reply = { status, headers: listHeaders(response) };
       const length = Number(response.headers.get("content-length") ?? Infinity);
       if (response.body === null) return new Transfer({ ...reply, body: null }, []);
-      if (length > LIMITS.readWholeBytesMax) {
+      if (length > READ_WHOLE_BYTES_MAX) {
         const body = streams.share(response.body);
         ended.promise.then(() => streams.forget(body));
         return new Transfer({ ...reply, body }, []);

@@ -7,7 +7,6 @@ import { systemRandom } from "../../base/async/clock.ts";
 import { Semaphore } from "../../base/async/semaphore.ts";
 import { systemTimers } from "../../base/async/timers.ts";
 import type { Config } from "../config/config.ts";
-import { LIMITS } from "../../base/limits.ts";
 import { type BlockBlob, BlockBlobs } from "../../cluster/blocks/block_blobs.ts";
 import { MasterKeys } from "../../store/encryption/master_keys.ts";
 import type { PostgresAddress } from "../../cluster/postgres/index/address.ts";
@@ -20,6 +19,8 @@ import { workerStore } from "../../store/worker_store.ts";
 import { needMainThread } from "../../base/main_thread_needed.ts";
 import type * as api from "../../store/object_store.ts";
 import { Store } from "../../store/store.ts";
+import { BUCKETS_POLL_MS } from "../../cluster/postgres/database_node.ts";
+import { BLOCK_MEMORY_BYTES_MAX, RECORD_INLINE_BYTES_MAX } from "../../cluster/blocks/block.ts";
 
 /** An upper bound on the bytes that encryption adds to a small object. */
 const TRAILER_BYTES_MAX = 1024;
@@ -37,13 +38,13 @@ export async function openPostgresWorkerStore(
   // Requests report a database outage themselves.
   const refresh = () => buckets.refresh().catch(() => {});
   await refresh();
-  setInterval(refresh, LIMITS.bucketsPollMs);
+  setInterval(refresh, BUCKETS_POLL_MS);
   const intake = {
     exchange: { store: needMainThread, renew: needMainThread },
-    memory: new Semaphore(LIMITS.blockMemoryBytesMax),
+    memory: new Semaphore(BLOCK_MEMORY_BYTES_MAX),
     timers: systemTimers,
     leaseMs: Infinity,
-    inlineBytes: LIMITS.recordInlineBytesMax,
+    inlineBytes: RECORD_INLINE_BYTES_MAX,
   };
   const blocks = new BlockBlobs({
     exchange: { fetch: needMainThread, requireStored: needMainThread },
@@ -65,7 +66,7 @@ export async function openPostgresWorkerStore(
   return workerStore(store, {
     put(request) {
       const bytesMax = (request.sizeHint ?? Infinity) + TRAILER_BYTES_MAX;
-      return bytesMax < LIMITS.recordInlineBytesMax ? store.put(request) : needMainThread();
+      return bytesMax < RECORD_INLINE_BYTES_MAX ? store.put(request) : needMainThread();
     },
     delete: store.delete.bind(store),
   });

@@ -15,7 +15,6 @@ import type { TlsPem } from "../ports/tls_files.ts";
 import type { Config } from "../config/config.ts";
 import { RequestGate } from "../../api/admission/request_gate.ts";
 import { systemReason } from "../../base/start_error.ts";
-import { LIMITS } from "../../base/limits.ts";
 import type { ServerMetrics, WorkerMeasurements } from "../metrics/server_metrics.ts";
 import type { KeyPair } from "../../api/auth/keyring.ts";
 import type { ObjectStore } from "../../store/object_store.ts";
@@ -26,6 +25,7 @@ import { keepBlockingThread } from "./keep_blocking_thread.ts";
 import { Channel, type Port } from "./channel.ts";
 import { type AnsweringThread, Forwarder } from "./forwarded_request.ts";
 import { SharedStreams, type StreamMethods } from "./shared_streams.ts";
+import { RESTART_BACKOFF_MS_MAX } from "../../base/async/backoff.ts";
 
 /** The entry module of workers: this file, or the bundle that contains it. */
 export const WORKER_MODULE = import.meta.url;
@@ -107,7 +107,7 @@ async function openStoreWithRetry(
     } catch (error) {
       // A TypeError is a bug, which the main thread logs.
       if (error instanceof TypeError) throw error;
-      await sleep(systemTimers, LIMITS.restartBackoffMsMax);
+      await sleep(systemTimers, RESTART_BACKOFF_MS_MAX);
     }
   }
 }

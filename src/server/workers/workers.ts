@@ -6,7 +6,6 @@ import type { StoreWriter } from "../../standalone/workers/store_writer.ts";
 import type { ServerLog } from "../log/server_log.ts";
 import type { WorkerMeasurements } from "../metrics/server_metrics.ts";
 import { hasTlsChanged, type TlsPem } from "../ports/tls_files.ts";
-import { LIMITS } from "../../base/limits.ts";
 import { startWorker } from "../../base/start_worker.ts";
 import { Channel } from "./channel.ts";
 import { answeringThread } from "./forwarded_request.ts";
@@ -17,6 +16,7 @@ import {
   type WorkerMethods,
   type WorkerStart,
 } from "./worker_program.ts";
+import { RESTART_BACKOFF_MS_MAX } from "../../base/async/backoff.ts";
 
 export interface WorkersOptions {
   readonly count: number;
@@ -101,7 +101,7 @@ export class Workers implements Disposable {
   }
 
   #addLater(): void {
-    setTimeout(() => this.#isStopping || this.#add(), LIMITS.restartBackoffMsMax);
+    setTimeout(() => this.#isStopping || this.#add(), RESTART_BACKOFF_MS_MAX);
   }
 
   #run(worker: Worker): void {

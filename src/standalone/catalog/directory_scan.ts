@@ -8,7 +8,6 @@
  */
 
 import { Semaphore } from "../../base/async/semaphore.ts";
-import { LIMITS } from "../../base/limits.ts";
 import type { CatalogChange } from "./catalog.ts";
 import type { DirectoryRow, ObjectRow, TextRange } from "../../store/rows/catalog_rows.ts";
 import type { FileStoreContext } from "../files/file_store_context.ts";
@@ -28,6 +27,12 @@ import { type DirectoryWindow, readWindow, type WindowQuery } from "./directory_
 import { earlier, findGap, type KeyRange } from "./key_ranges.ts";
 import type { FileReconciler } from "./file_reconciler.ts";
 import { yieldToEventLoop } from "../../base/async/concurrency.ts";
+import { COARSEST_DISK_CLOCK_MS } from "../files/folder_names.ts";
+import { RESCAN_BATCH } from "../../store/all_versions.ts";
+
+/** The entries of a large directory that are indexed at a time. Each window rereads it. */
+export const SCAN_WINDOWS = { listing: 2048, indexing: 50_000 };
+const SCANNED_RANGES_MAX = 1000; // windows remembered per directory
 
 /** The state of a directory whose scan has begun and is not complete. */
 interface Progress {
@@ -69,7 +74,10 @@ export class DirectoryScan {
    */
   async scan(directory: DirectoryRow, from: string): Promise<boolean> {
     this.#context.catalog.requireWriter();
-    const query = { from: this.#findUnscanned(directory, from) ?? from, size: LIMITS.listWindow };
+    const query = {
+      from: this.#findUnscanned(directory, from) ?? from,
+      size: SCAN_WINDOWS.listing,
+    };
     const id = `${idOf(directory)}\n${query.from}`;
     let scanning = this.#scanning.get(id);
     if (scanning === undefined) {
@@ -90,14 +98,14 @@ export class DirectoryScan {
     const next = () => this.#findUnscanned(directory, "") ?? "";
     let isReadable = await this.#tryScan(directory, {
       from: next(),
-      size: LIMITS.listWindow,
+      size: SCAN_WINDOWS.listing,
       signal,
     });
     for (let last = ""; isReadable && isUnscanned();) {
       using _turn = await this.#largeWindows.acquire(1);
       const from = next();
       if (compareUtf8(from, last) <= 0) break;
-      isReadable = await this.#tryScan(directory, { from, size: LIMITS.indexWindow, signal });
+      isReadable = await this.#tryScan(directory, { from, size: SCAN_WINDOWS.indexing, signal });
       last = from;
     }
     return !isUnscanned();
@@ -166,7 +174,7 @@ export class DirectoryScan {
     const window = await readWindow(tree, directory, query);
     await this.#removeMissing(bucket, prefix, "/", window);
     await this.#addFound(bucket, window, query.signal);
-    if (progress.scanned.push(window.range) > LIMITS.scannedRangesMax) {
+    if (progress.scanned.push(window.range) > SCANNED_RANGES_MAX) {
       progress.scanned.splice(1, 1);
     }
     await catalog.transact((change) => {
@@ -189,7 +197,7 @@ export class DirectoryScan {
     try {
       return tree.names.mark(path);
     } catch {
-      return clock.now() - mtimeMs > LIMITS.coarsestDiskClockMs ? mtimeMs : null;
+      return clock.now() - mtimeMs > COARSEST_DISK_CLOCK_MS ? mtimeMs : null;
     }
   }
 
@@ -211,7 +219,7 @@ export class DirectoryScan {
     while (from !== undefined) {
       const page: FoldedPage<ObjectRow> = foldListing<KeyPlace, ObjectRow>(
         scan,
-        { prefix, delimiter, from, limit: LIMITS.rescanBatch },
+        { prefix, delimiter, from, limit: RESCAN_BATCH },
       );
       const rows = page.entries.flatMap((entry) => entry.kind === "row" ? entry.row : []);
       const missing = rows.filter((row) => !window.keys.delete(row.key));
@@ -242,7 +250,7 @@ export class DirectoryScan {
         await this.#context.catalog.transact((change) =>
           batch.forEach((item) => each(change, item))
         );
-        if (batch.length === LIMITS.rescanBatch) await yieldToEventLoop();
+        if (batch.length === RESCAN_BATCH) await yieldToEventLoop();
       }
     };
     await add(keys, (change, key) => this.#addRow(change, bucket, key));
@@ -271,11 +279,11 @@ export class DirectoryScan {
     const range = { from: prefix, isFromIncluded: true, before: prefixEnd(prefix) };
     const isGone = (row: DirectoryRow) => tree.findFolder(bucket, row.path) === undefined;
     for (;;) {
-      const gone = catalog.read.scanDirectories(bucket, range, LIMITS.rescanBatch).filter(isGone);
+      const gone = catalog.read.scanDirectories(bucket, range, RESCAN_BATCH).filter(isGone);
       await catalog.transact((change) => {
         for (const row of gone) if (isGone(row)) change.deleteDirectory(bucket, row.prefix);
       });
-      if (gone.length < LIMITS.rescanBatch) return;
+      if (gone.length < RESCAN_BATCH) return;
     }
   }
 
@@ -299,7 +307,7 @@ function* batches<T>(items: Iterable<T>): Generator<T[]> {
   let batch: T[] = [];
   for (const item of items) {
     batch.push(item);
-    if (batch.length < LIMITS.rescanBatch) continue;
+    if (batch.length < RESCAN_BATCH) continue;
     yield batch;
     batch = [];
   }

@@ -5,7 +5,6 @@
 
 import { TimeSlice } from "../../base/async/concurrency.ts";
 import { S3Error } from "../../base/errors.ts";
-import { LIMITS } from "../../base/limits.ts";
 import type { CatalogChange } from "./catalog.ts";
 import type { BucketRow } from "../../store/rows/catalog_rows.ts";
 import type { FileStoreContext } from "../files/file_store_context.ts";
@@ -14,6 +13,7 @@ import { missingBucket } from "../../store/missing_bucket.ts";
 import { bucketInfo, bucketRow } from "../../store/rows/object_row.ts";
 import { createBucket } from "../../store/rules/changes.ts";
 import type { BucketInfo } from "../../store/object_store.ts";
+import { RESCAN_BATCH } from "../../store/all_versions.ts";
 
 export class FileBuckets {
   readonly #context: FileStoreContext;
@@ -105,7 +105,7 @@ export class FileBuckets {
       throw new S3Error("BucketNotEmpty");
     }
     change.deleteBucket(name);
-    change.deleteBucketContents(name, LIMITS.rescanBatch);
+    change.deleteBucketContents(name, RESCAN_BATCH);
     return this.#context.journal.plan(change, { bucket: name, key: "", action: "removeBucket" });
   }
 
@@ -142,7 +142,7 @@ export class FileBuckets {
     cancelled?.forEach((entry) => journal.scheduleFileChange(entry));
     while (cancelled !== undefined && catalog.read.findBucket(name) === undefined) {
       const isMore = await catalog.transact((change) =>
-        change.deleteBucketContents(name, LIMITS.rescanBatch)
+        change.deleteBucketContents(name, RESCAN_BATCH)
       );
       if (!isMore) return;
     }

@@ -54,6 +54,9 @@ import { StoreCheck } from "../maintenance/store_check.ts";
 import { createStoreRepair } from "../maintenance/store_repair.ts";
 import { StoreSurvey, type Survey } from "../maintenance/store_survey.ts";
 
+/** Files that one status request opens to find unreadable ones, at about 20 µs each. */
+const STATUS_WALK_ENTRIES_MAX = 1_000;
+
 export interface FileIndexOptions {
   readonly context: FileStoreContext;
   readonly buckets: FileBuckets;
@@ -114,7 +117,7 @@ export class FileIndex implements KeyIndex<FileBlob> {
    */
   async listProblems(): Promise<string[]> {
     const { folders, tree } = this.#context;
-    return [...folders.listProblems(), ...await tree.skipped.list(LIMITS.statusWalkEntriesMax)];
+    return [...folders.listProblems(), ...await tree.skipped.list(STATUS_WALK_ENTRIES_MAX)];
   }
 
   listBuckets(): Promise<readonly api.BucketInfo[]> {

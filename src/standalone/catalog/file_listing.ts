@@ -4,7 +4,7 @@
  * one stat per directory in its range, and periodically one stat per file.
  */
 
-import { LIMITS } from "../../base/limits.ts";
+import { LIMITS, MiB } from "../../base/limits.ts";
 import { type BucketRow, exactly, type ListedRow } from "../../store/rows/catalog_rows.ts";
 import type { CatalogSession } from "./catalog_session.ts";
 import { type DirectoryScan, textRange } from "./directory_scan.ts";
@@ -47,6 +47,11 @@ import type { ScannedVersion } from "./scanned_version.ts";
 import type { FileReconciler } from "./file_reconciler.ts";
 import { NULL_VERSION } from "../../store/version_id.ts";
 import { eachLimited } from "../../base/async/concurrency.ts";
+import { FILE_RECHECK_MS } from "../files/folder_names.ts";
+
+const PAGE_HASH_BYTES_MAX = 256 * MiB; // bytes of found files hashed for one list page
+const RECHECKED_PAGES_MAX = 4096;
+const REFRESH_CONCURRENCY = 64;
 
 /** A list page read from the catalog, with the rows that produced it. */
 interface CatalogPage {
@@ -210,8 +215,8 @@ export class FileListing {
     if (!await directories.reconcile(page, missing.map(({ key }) => key))) return false;
     const changed = [...this.#changedFiles(bucket, found, query), ...missing]
       .filter(({ key }) => !unreadable.has(key));
-    let unread = LIMITS.pageHashBytesMax;
-    await eachLimited(changed, LIMITS.refreshConcurrency, async ({ key, size }) => {
+    let unread = PAGE_HASH_BYTES_MAX;
+    await eachLimited(changed, REFRESH_CONCURRENCY, async ({ key, size }) => {
       unread -= size;
       try {
         await this.#reconciler.refresh(bucket, key, unread >= 0);
@@ -259,7 +264,7 @@ export class FileListing {
     const id = [bucket, objects.at(0)?.key, objects.at(-1)?.key, objects.length].join("\n");
     const now = this.#context.clock.now();
     const age = now - (this.#checkedAt.get(id) ?? -Infinity);
-    const isFresh = age >= 0 && age < LIMITS.fileRecheckMs;
+    const isFresh = age >= 0 && age < FILE_RECHECK_MS;
     const changed = objects.filter((object) =>
       (object.etag === "" && !query.skipsHashing) ||
       (!isFresh && !isProven(() => this.#isUnchanged(object)))
@@ -281,7 +286,7 @@ export class FileListing {
   #rememberCheck(id: string, now: number): void {
     this.#checkedAt.delete(id);
     this.#checkedAt.set(id, now);
-    if (this.#checkedAt.size <= LIMITS.recheckedPagesMax) return;
+    if (this.#checkedAt.size <= RECHECKED_PAGES_MAX) return;
     for (const oldest of this.#checkedAt.keys()) {
       this.#checkedAt.delete(oldest);
       return;

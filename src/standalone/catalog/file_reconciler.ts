@@ -6,10 +6,10 @@
 
 import { createHash } from "node:crypto";
 import { S3Error } from "../../base/errors.ts";
-import { LIMITS } from "../../base/limits.ts";
+import { MiB } from "../../base/limits.ts";
 import type { CatalogChange } from "./catalog.ts";
 import type { ObjectRow } from "../../store/rows/catalog_rows.ts";
-import type { Files, FileStat } from "../../base/disk/files.ts";
+import { type Files, type FileStat, READ_BUFFER_BYTES } from "../../base/disk/files.ts";
 import type { FoundFile } from "../files/file_tree.ts";
 import type { FileStoreContext } from "../files/file_store_context.ts";
 import type { HotObject } from "./hot_objects.ts";
@@ -29,6 +29,11 @@ import {
 } from "../../store/rows/object_row.ts";
 import { newVersionId } from "../../store/version_id.ts";
 import { newEntries } from "../../store/rules/replication_queue.ts";
+import { READ_WHOLE_BYTES_MAX } from "../../store/hashed_body.ts";
+import { RESCAN_BATCH } from "../../store/all_versions.ts";
+
+/** A larger file that was added by hand is not hashed. */
+export const ADOPTED_HASH_BYTES_MAX = 64 * MiB;
 
 export type Located =
   | { readonly kind: "absent" }
@@ -237,7 +242,7 @@ export class FileReconciler {
 
   /** Deletes the metadata of objects whose files went missing before `timeMs`. */
   async forgetMissing(timeMs: number): Promise<void> {
-    const forget = (change: CatalogChange) => change.forgetMissing(timeMs, LIMITS.rescanBatch);
+    const forget = (change: CatalogChange) => change.forgetMissing(timeMs, RESCAN_BATCH);
     while (await this.#context.catalog.transact(forget));
   }
 
@@ -252,7 +257,7 @@ export class FileReconciler {
     mayRead: boolean,
   ): Promise<FileFacts | undefined> {
     const { files } = this.#context;
-    const isRead = mayRead && stat.size <= LIMITS.adoptedHashBytesMax;
+    const isRead = mayRead && stat.size <= ADOPTED_HASH_BYTES_MAX;
     const unread = placeholderEtag(bucket, key, stat);
     const etag = isRead ? await md5OfFile(files, path, stat.size) : unread;
     return etag === undefined ? undefined : factsOfFile(files, { bucket, key }, path, stat, etag);
@@ -292,8 +297,8 @@ export async function md5OfFile(
   using file = files.open(path);
   if (file === undefined) return undefined;
   const md5 = createHash("md5");
-  const isSmall = size <= LIMITS.readWholeBytesMax;
-  const buffer = new Uint8Array(isSmall ? size + 1 : LIMITS.readBufferBytes);
+  const isSmall = size <= READ_WHOLE_BYTES_MAX;
+  const buffer = new Uint8Array(isSmall ? size + 1 : READ_BUFFER_BYTES);
   for (;;) {
     // For small files, an asynchronous read costs ten times as much as a synchronous one.
     const count = isSmall ? file.readSync(buffer) : await file.read(buffer);

@@ -4,12 +4,15 @@
  */
 
 import { LRUCache } from "lru-cache";
-import { LIMITS } from "../../base/limits.ts";
+import { KiB, MiB } from "../../base/limits.ts";
 import { scaleToBudget } from "../../base/memory.ts";
 import type { BucketRow, ObjectRow } from "../../store/rows/catalog_rows.ts";
 import { objectId } from "../../store/names.ts";
 import { objectInfo } from "../../store/rows/object_row.ts";
 import type { ObjectInfo } from "../../store/object_store.ts";
+
+export const HOT_BYTES_MAX = 8 * MiB; // per thread: the cache of recently used objects
+export const HOT_ROW_BYTES = 2 * KiB; // the approximate memory of a cached row and its metadata
 
 export interface HotObject {
   readonly row: ObjectRow;
@@ -29,8 +32,8 @@ export class HotObjects {
    * thread.
    */
   readonly #objects = new LRUCache<string, HotObject>({
-    maxSize: scaleToBudget(LIMITS.hotBytesMax),
-    sizeCalculation: ({ bytes }) => LIMITS.hotRowBytes + (bytes?.length ?? 0),
+    maxSize: scaleToBudget(HOT_BYTES_MAX),
+    sizeCalculation: ({ bytes }) => HOT_ROW_BYTES + (bytes?.length ?? 0),
   });
 
   find(bucket: string, key: string): HotObject | undefined {

@@ -5,10 +5,12 @@
  */
 
 import { allSettled } from "../../base/async/concurrency.ts";
-import { LIMITS } from "../../base/limits.ts";
 import type { Job, Pass } from "../../jobs/scheduler.ts";
 import type { Catalog } from "./catalog.ts";
 import type { DirectoryScan } from "./directory_scan.ts";
+
+const INDEXING_CONCURRENCY = 8;
+const INDEXING_INTERVAL_MS = 5_000;
 
 export interface IndexingProgress {
   /** The number of files that scans have added to the catalog since the server started. */
@@ -19,7 +21,7 @@ export interface IndexingProgress {
 
 export class Indexer implements Job {
   readonly name = "indexing";
-  readonly intervalMs = LIMITS.indexingIntervalMs;
+  readonly intervalMs = INDEXING_INTERVAL_MS;
   readonly #catalog: Catalog;
   readonly #scan: DirectoryScan;
   #isRunning = false;
@@ -57,8 +59,8 @@ export class Indexer implements Job {
     const failed = new Set<string>();
     for (let from = ""; !signal.aborted;) {
       const batch = this.#catalog.read
-        .listUnscanned(bucket, from, failed.size + LIMITS.indexingConcurrency)
-        .filter(({ prefix }) => !failed.has(prefix)).slice(0, LIMITS.indexingConcurrency);
+        .listUnscanned(bucket, from, failed.size + INDEXING_CONCURRENCY)
+        .filter(({ prefix }) => !failed.has(prefix)).slice(0, INDEXING_CONCURRENCY);
       if (batch[0] === undefined) return;
       from = batch[0].prefix;
       await allSettled(batch.map(async (directory) => {

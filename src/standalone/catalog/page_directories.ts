@@ -2,7 +2,6 @@
 
 import { allSettled, TimeSlice } from "../../base/async/concurrency.ts";
 import { parentsOf } from "../../base/disk/paths.ts";
-import { LIMITS } from "../../base/limits.ts";
 import {
   boundAfter,
   type FoldedEntry,
@@ -20,6 +19,10 @@ import type { CatalogSession } from "./catalog_session.ts";
 import { type DirectoryScan, textRange } from "./directory_scan.ts";
 import { earlier, type KeyRange } from "./key_ranges.ts";
 import { findFold } from "./skip_scan.ts";
+import { RESCAN_BATCH } from "../../store/all_versions.ts";
+
+const RESCAN_CONCURRENCY = 8;
+const SAMPLE_CONCURRENCY = 64; // common prefixes for which a listing seeks a file concurrently
 
 /** A page as the catalog has it. */
 export interface PageOutline {
@@ -73,7 +76,7 @@ export class PageDirectories {
       if (this.#unreadable.has(directory.prefix) || !this.#scan.isStale(directory, range)) continue;
       if (commonPrefix === undefined || this.#sampled.has(commonPrefix)) toScan.push(candidate);
       else toSample.set(commonPrefix, directory);
-      if (toScan.length >= LIMITS.rescanConcurrency || toSample.size >= LIMITS.sampleConcurrency) {
+      if (toScan.length >= RESCAN_CONCURRENCY || toSample.size >= SAMPLE_CONCURRENCY) {
         break;
       }
     }
@@ -132,7 +135,7 @@ function* foldAll<Row extends KeyPlace>(
 ): Generator<FoldedEntry<Row>> {
   let from: LowerBound<KeyPlace> | undefined = { kind: "from", key: start };
   while (from !== undefined) {
-    const limit = LIMITS.rescanBatch;
+    const limit = RESCAN_BATCH;
     const page: FoldedPage<Row> = foldRows(source, { prefix, delimiter, from, limit });
     yield* page.entries;
     from = page.isTruncated ? boundAfter(page.entries.at(-1)) : undefined;

@@ -6,7 +6,6 @@
 import { allSettled } from "../../base/async/concurrency.ts";
 import { S3Error } from "../../base/errors.ts";
 import { openBodyMd5 } from "../../base/hashes/body_md5.ts";
-import { LIMITS } from "../../base/limits.ts";
 import { BlobGone, type Blobs, type BlobTarget } from "../../store/blobs.ts";
 import { ObjectDamaged } from "../../store/damaged_objects.ts";
 import { findVerifier } from "../maintenance/read_verifier.ts";
@@ -14,7 +13,7 @@ import type { PartRow, VersionRow } from "../../store/rows/catalog_rows.ts";
 import type { FileBuckets } from "../catalog/file_buckets.ts";
 import { openBytes, openFileObject, readWhole } from "./file_object.ts";
 import type { FileStoreContext } from "./file_store_context.ts";
-import type { OpenFile } from "../../base/disk/files.ts";
+import { type OpenFile, WRITE_BUFFER_BYTES } from "../../base/disk/files.ts";
 import type { HotObject } from "../catalog/hot_objects.ts";
 import type {
   Body,
@@ -31,6 +30,7 @@ import { receiveBody, type ReceiveOptions } from "./receive.ts";
 import { backdatedMtime } from "./temp_files.ts";
 import { hasTrailer } from "../../store/encryption/found_file.ts";
 import { endsWithTrailer } from "../../store/encryption/trailer.ts";
+import { INLINE_BODY_BYTES_MAX, READ_WHOLE_BYTES_MAX } from "../../store/hashed_body.ts";
 
 export type FileBlob =
   | { readonly kind: "bytes"; readonly bytes: Uint8Array<ArrayBuffer> }
@@ -94,7 +94,7 @@ export class FileBlobs implements Blobs<FileBlob> {
     await this.#prepare(target);
     if (target.part !== undefined) return await this.#writePart(target, target.part, body);
     const options = this.#receiveOptions(target);
-    const received = await receiveBody(body, { ...options, bytesMax: LIMITS.inlineBodyBytesMax });
+    const received = await receiveBody(body, { ...options, bytesMax: INLINE_BODY_BYTES_MAX });
     const blob: FileBlob = received.kind === "bytes"
       ? received
       : { kind: "temp", temp: received.temp, mtime: options.mtime };
@@ -123,7 +123,7 @@ export class FileBlobs implements Blobs<FileBlob> {
     const size = this.#context.files.stat(path)?.size;
     if (size === undefined) throw new BlobGone();
     using file = this.#open(source, source.kind === "file" ? source.hot?.row : undefined);
-    if (size <= LIMITS.inlineBodyBytesMax) {
+    if (size <= INLINE_BODY_BYTES_MAX) {
       return { kind: "bytes", bytes: this.#readSmall({ ...to, size }, source, file) };
     }
     this.#context.folders.reserveOf(to.bucket).require(size);
@@ -154,7 +154,7 @@ export class FileBlobs implements Blobs<FileBlob> {
   // deno-lint-ignore require-await -- the interface requires a promise
   async open(info: ObjectInfo, blob: FileBlob, mustVerify = false): Promise<OpenObject> {
     if (blob.kind === "bytes") return openBytes(info, blob.bytes);
-    if (info.size > LIMITS.readWholeBytesMax) {
+    if (info.size > READ_WHOLE_BYTES_MAX) {
       const isVerified = (mustVerify || this.#context.verifiesReads) && blob.kind === "file";
       const verify = isVerified ? findVerifier(this.#context, blob) : undefined;
       return openFileObject(info, this.#open(blob, info), verify);
@@ -274,7 +274,7 @@ export class FileBlobs implements Blobs<FileBlob> {
     const { temp, offset } = placeOfPart(row);
     using source = this.#open({ kind: "temp", temp, mtime: 0 });
     source.seekSync(offset);
-    const buffer = new Uint8Array(LIMITS.writeBufferBytes);
+    const buffer = new Uint8Array(WRITE_BUFFER_BYTES);
     for (let left = row.size; left > 0;) {
       const count = await source.read(buffer.subarray(0, left));
       if (count === 0) throw new Error("the file of an uploaded part was truncated");

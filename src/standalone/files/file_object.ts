@@ -1,11 +1,11 @@
 /** Open objects of the FileStore, which serve one version from memory or from a file. */
 
-import { LIMITS } from "../../base/limits.ts";
 import { systemTimers } from "../../base/async/timers.ts";
 import { CachedReads } from "../../base/disk/cached_reads.ts";
 import type { OpenFile } from "../../base/disk/files.ts";
 import { openChunkStream } from "../../base/http/chunk_stream.ts";
 import type { ByteRange, ObjectInfo, OpenObject } from "../../store/object_store.ts";
+import { READ_WHOLE_BYTES_MAX } from "../../store/hashed_body.ts";
 
 /** One instance per thread, because it limits the time for which the thread blocks. */
 const cachedReads = new CachedReads(systemTimers.elapsed);
@@ -56,7 +56,7 @@ class FileObject implements OpenObject {
   body(range?: ByteRange): ReadableStream<Uint8Array<ArrayBuffer>> | Uint8Array<ArrayBuffer> {
     const start = range?.start ?? 0;
     const size = (range?.end ?? this.info.size - 1) - start + 1;
-    if (size <= LIMITS.readWholeBytesMax) return readSlice(this.info, this.#file, start, size);
+    if (size <= READ_WHOLE_BYTES_MAX) return readSlice(this.info, this.#file, start, size);
     if (start > 0) this.#file.seekSync(start);
     const verify = size === this.info.size ? this.#verify : undefined;
     const stream = readStream(this.#file, size, verify);

@@ -5,7 +5,6 @@
 
 import type { Clock, Random } from "../../base/async/clock.ts";
 import { S3Error } from "../../base/errors.ts";
-import { LIMITS } from "../../base/limits.ts";
 import { type DiskNames, isPortableName, probeDiskNames } from "../../base/disk/disk_names.ts";
 import {
   type Files,
@@ -23,6 +22,8 @@ import { SkippedFiles } from "./skipped_files.ts";
 import { type BucketRoot, hasInvalidName } from "./tree_walk.ts";
 import { TempFiles } from "./temp_files.ts";
 import { VerifiedFolders } from "./verified_folders.ts";
+
+const RECHECKED_DEPTH_MAX = 32;
 
 /** A regular file that holds an object's bytes. */
 export interface FoundFile {
@@ -353,7 +354,7 @@ export class FileTree {
   #isSymlinkFree(bucket: string, folder: string): boolean {
     if (this.#readable.has(folder)) return true;
     const names = folder.slice(this.bucketPath(bucket).length + 1).split("/");
-    const outer = names.slice(0, LIMITS.recheckedDepthMax).join("/");
+    const outer = names.slice(0, RECHECKED_DEPTH_MAX).join("/");
     if (this.findFolder(bucket, outer) === undefined) return false;
     this.#readable.add(folder);
     return true;

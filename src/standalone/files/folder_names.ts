@@ -9,9 +9,13 @@
  */
 
 import type { Clock } from "../../base/async/clock.ts";
-import { LIMITS } from "../../base/limits.ts";
 import type { Files } from "../../base/disk/files.ts";
 import { nameOf, parentOf } from "../../base/disk/paths.ts";
+
+export const FILE_RECHECK_MS = 5_000; // how long a list page is trusted without checking its files
+const FOLDER_NAMES_MAX = 1_000_000; // cached directory entries
+/** The coarsest mtime resolution of any file system (FAT). */
+export const COARSEST_DISK_CLOCK_MS = 2_000;
 
 interface Listing {
   readonly names: Set<string>;
@@ -70,7 +74,7 @@ export class FolderNames {
    * mtime.
    */
   mark(folder: string): number {
-    const tickMs = LIMITS.coarsestDiskClockMs;
+    const tickMs = COARSEST_DISK_CLOCK_MS;
     const mtime = Math.floor(this.#clock.now() / tickMs - 1) * tickMs;
     this.#files.setMtime(folder, mtime);
     this.#forget(folder);
@@ -98,14 +102,14 @@ export class FolderNames {
     const readAtMs = this.#clock.now();
     // A recently modified directory is not cached, because another change within the same timestamp
     // tick would go unnoticed.
-    if (mtimeMs === undefined || readAtMs - mtimeMs < LIMITS.coarsestDiskClockMs) return names;
+    if (mtimeMs === undefined || readAtMs - mtimeMs < COARSEST_DISK_CLOCK_MS) return names;
     // Some systems do not update a directory's mtime when a file is moved into it, so misses
     // expire. The interval limits rereading to 1% of the time.
-    const completeMs = Math.max(LIMITS.fileRecheckMs, 100 * (readAtMs - startMs));
+    const completeMs = Math.max(FILE_RECHECK_MS, 100 * (readAtMs - startMs));
     this.#listings.set(folder, { names, mtimeMs, completeUntilMs: readAtMs + completeMs });
     this.#count += names.size;
     for (const oldest of this.#listings.keys()) {
-      if (this.#count <= LIMITS.folderNamesMax || oldest === folder) break;
+      if (this.#count <= FOLDER_NAMES_MAX || oldest === folder) break;
       this.#forget(oldest);
     }
     return names;

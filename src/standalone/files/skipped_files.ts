@@ -6,7 +6,6 @@
 
 import type { Files } from "../../base/disk/files.ts";
 import { parentOf } from "../../base/disk/paths.ts";
-import { LIMITS } from "../../base/limits.ts";
 import { isStoredBucketName } from "../../store/names.ts";
 import {
   absolutePath,
@@ -20,6 +19,9 @@ import {
   unreadableEntry,
   walkBucket,
 } from "./tree_walk.ts";
+
+/** Unserved files that `status` and `doctor` name. `check` names all of them. */
+const SKIPPED_ENTRIES_NAMED_MAX = 20;
 
 /** Opening a directory costs about as much as opening this many files. */
 const FILES_PER_BUCKET = 10;
@@ -37,7 +39,7 @@ export class SkippedFiles {
 
   /** Remembers an entry that could not be served. `path` is relative to the bucket's directory. */
   note(bucket: string, path: string): void {
-    if (this.#noted.size >= LIMITS.skippedEntriesNamedMax) return;
+    if (this.#noted.size >= SKIPPED_ENTRIES_NAMED_MAX) return;
     this.#noted.set(`${bucket}/${path}`, { bucket, path });
   }
 
@@ -46,7 +48,7 @@ export class SkippedFiles {
     const sentences = new Set<string>();
     for await (const { subject, what } of this.#find(entriesMax)) {
       sentences.add(`${subject} is not served: ${what}`);
-      if (sentences.size < LIMITS.skippedEntriesNamedMax) continue;
+      if (sentences.size < SKIPPED_ENTRIES_NAMED_MAX) continue;
       return [...sentences, "more files may be affected; run zs3 check for the complete list"];
     }
     return [...sentences];

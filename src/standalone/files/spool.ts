@@ -1,12 +1,16 @@
 /** Streams a body to a temp file. Receiving, hashing and writing run concurrently. */
 
 import { S3Error } from "../../base/errors.ts";
-import { LIMITS } from "../../base/limits.ts";
+import { KiB, MiB } from "../../base/limits.ts";
 import type { Files, OpenFile } from "../../base/disk/files.ts";
 import type { BodyMd5 } from "../../base/hashes/body_md5.ts";
 import { type PartPlace, WHOLE_FILE } from "./part_places.ts";
 import type { DiskReserve } from "../../base/disk/disk_reserve.ts";
 import type { TempFiles } from "./temp_files.ts";
+
+const SYNC_AHEAD_BYTES = 8 * MiB; // a large write starts an fsync after this many new bytes
+/** The write buffer of a body that has no ring in the MD5 worker. */
+const SPOOL_BUFFER_BYTES = 256 * KiB;
 
 export interface SpoolOptions {
   readonly temps: TempFiles;
@@ -54,7 +58,7 @@ export class Spool {
     this.#options = options;
     this.#place = place;
     this.#md5 = openMd5();
-    this.#ring = this.#md5.ring ?? new Uint8Array(LIMITS.spoolBufferBytes);
+    this.#ring = this.#md5.ring ?? new Uint8Array(SPOOL_BUFFER_BYTES);
     this.#opening = openAt(files, temps.path(place.temp), place);
     this.#opening.catch(() => {});
   }
@@ -123,7 +127,7 @@ export class Spool {
    */
   #syncAhead(): void {
     const { files, temps, isSynced } = this.#options;
-    const isDue = this.#written - this.#syncedTo >= LIMITS.syncAheadBytes;
+    const isDue = this.#written - this.#syncedTo >= SYNC_AHEAD_BYTES;
     if (!isSynced || !isDue || this.#isSyncing) return;
     this.#isSyncing = true;
     this.#syncedTo = this.#written;

@@ -6,8 +6,7 @@
 
 import { eachLimited } from "../../base/async/concurrency.ts";
 import type { Clock, Random } from "../../base/async/clock.ts";
-import { LIMITS } from "../../base/limits.ts";
-import { type Files, isUnreadable } from "../../base/disk/files.ts";
+import { DISCARD_CONCURRENCY, type Files, isUnreadable } from "../../base/disk/files.ts";
 import { FolderSyncs } from "../../base/disk/folder_syncs.ts";
 import { parentOf } from "../../base/disk/paths.ts";
 
@@ -92,7 +91,7 @@ export class TempFiles {
    * start.
    */
   async discard(names: readonly string[]): Promise<void> {
-    await eachLimited(names, LIMITS.discardConcurrency, async (name) => {
+    await eachLimited(names, DISCARD_CONCURRENCY, async (name) => {
       try {
         await this.#options.files.discard(this.path(name));
       } catch {

@@ -1,7 +1,9 @@
 /** Remembers for a short time which directories were verified to have no symlink in their path. */
 
 import type { Clock } from "../../base/async/clock.ts";
-import { LIMITS } from "../../base/limits.ts";
+
+export const FOLDER_RECHECK_MS = 100; // how long a verified directory path is trusted
+const RECHECKED_FOLDERS_MAX = 4096;
 
 export class VerifiedFolders {
   readonly #clock: Clock;
@@ -14,11 +16,11 @@ export class VerifiedFolders {
 
   has(folder: string): boolean {
     const ageMs = this.#clock.now() - (this.#verifiedAtMs.get(folder) ?? -Infinity);
-    return ageMs >= 0 && ageMs < LIMITS.folderRecheckMs;
+    return ageMs >= 0 && ageMs < FOLDER_RECHECK_MS;
   }
 
   add(folder: string): void {
-    if (this.#verifiedAtMs.size >= LIMITS.recheckedFoldersMax) this.#verifiedAtMs.clear();
+    if (this.#verifiedAtMs.size >= RECHECKED_FOLDERS_MAX) this.#verifiedAtMs.clear();
     this.#verifiedAtMs.set(folder, this.#clock.now());
   }
 }

@@ -6,10 +6,13 @@
  */
 
 import { S3Error } from "../../base/errors.ts";
-import { LIMITS } from "../../base/limits.ts";
 import type { FileTree } from "./file_tree.ts";
 import { errorCodeOf, isDiskFull, isMissing } from "../../base/disk/files.ts";
 import type { Outages } from "../../base/disk/outages.ts";
+
+export const MATERIALIZE_RETRY_MS = 1_000; // the initial backoff after materializing fails
+const MATERIALIZE_RETRY_MS_MAX = 60_000;
+export const STUCK_KEYS_PER_BUCKET_MAX = 100; // keys that cannot be materialized
 
 interface BucketFault {
   /** The keys whose journal entries failed to materialize. */
@@ -64,7 +67,7 @@ export class WriteFaults {
     const fault = this.#faults.get(bucket);
     if (fault === undefined) return;
     // Removals get a higher limit, because they may free space on a full disk.
-    const waitingMax = LIMITS.stuckKeysPerBucketMax * (action === "remove" ? 2 : 1);
+    const waitingMax = STUCK_KEYS_PER_BUCKET_MAX * (action === "remove" ? 2 : 1);
     const isRefused = fault.isBucketBlocked ||
       (fault.waiting.has(key) ? action === "write" : fault.waiting.size >= waitingMax);
     if (isRefused) throw refusal(fault.error);
@@ -136,8 +139,8 @@ export class WriteFaults {
     fault.error = error;
     if (now >= fault.retryAtMs) {
       fault.backoffMs = Math.min(
-        Math.max(2 * fault.backoffMs, LIMITS.materializeRetryMs),
-        LIMITS.materializeRetryMsMax,
+        Math.max(2 * fault.backoffMs, MATERIALIZE_RETRY_MS),
+        MATERIALIZE_RETRY_MS_MAX,
       );
       fault.retryAtMs = now + fault.backoffMs;
     }

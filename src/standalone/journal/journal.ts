@@ -13,14 +13,13 @@
  */
 
 import { S3Error } from "../../base/errors.ts";
-import { LIMITS } from "../../base/limits.ts";
 import { objectId } from "../../store/names.ts";
 import type { JournalAction, JournalRow } from "../../store/rows/catalog_rows.ts";
 import type { CatalogChange, Durability } from "../catalog/catalog.ts";
 import type { ChangedKeys } from "../catalog/changed_keys.ts";
 import { directoryToPrefix } from "../files/key_path.ts";
 import type { TreeChange } from "../files/tree_writer.ts";
-import type { WriteFaults } from "../files/write_faults.ts";
+import { MATERIALIZE_RETRY_MS, type WriteFaults } from "../files/write_faults.ts";
 import { JournalEntries } from "./journal_entries.ts";
 import {
   type JournaledFiles,
@@ -29,9 +28,9 @@ import {
   type PlannedAction,
   writeEntry,
 } from "./journal_entry.ts";
-import { Materializer } from "./materializer.ts";
+import { JOURNAL, MATERIALIZE_SLICE_MS, Materializer } from "./materializer.ts";
 import { NewDirectories } from "./new_directories.ts";
-import { Settler } from "./settler.ts";
+import { SETTLE_INTERVAL_MS, Settler } from "./settler.ts";
 
 export interface JournalOptions extends JournaledFiles {
   /** Notifies workers which keys have files that lag behind the catalog. */
@@ -121,9 +120,9 @@ export class Journal {
   /** Waits while the journal is full. Throws SlowDown if it stays full. */
   async admit(): Promise<void> {
     for (let round = 0; this.isFull; round++) {
-      if (round >= LIMITS.journalAdmitRoundsMax) throw new S3Error("SlowDown");
+      if (round >= JOURNAL.admitRoundsMax) throw new S3Error("SlowDown");
       if (this.#settler.size === 0) {
-        this.#materializer.materializeWaiting(LIMITS.materializeSliceMs);
+        this.#materializer.materializeWaiting(MATERIALIZE_SLICE_MS);
       }
       await this.#settler.settleBatch();
     }
@@ -252,8 +251,8 @@ export class Journal {
     const delay = this.#hasSettleBacklog() && this.#settler.failure === undefined
       ? 0
       : this.#materializer.hasFailed
-      ? LIMITS.materializeRetryMs
-      : LIMITS.settleIntervalMs;
+      ? MATERIALIZE_RETRY_MS
+      : SETTLE_INTERVAL_MS;
     this.#settleTimer = setTimeout(() => {
       this.#settleTimer = undefined;
       void this.#settleAgain();
@@ -277,6 +276,6 @@ export class Journal {
   }
 
   #hasSettleBacklog(): boolean {
-    return this.#settler.size >= LIMITS.journalEntriesMax / 4 || this.#materializer.isLoaded(1 / 2);
+    return this.#settler.size >= JOURNAL.entriesMax / 4 || this.#materializer.isLoaded(1 / 2);
   }
 }

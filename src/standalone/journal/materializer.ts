@@ -8,11 +8,21 @@
 
 import { yieldToEventLoop } from "../../base/async/concurrency.ts";
 import { TokenBucket } from "../../base/async/token_bucket.ts";
-import { LIMITS } from "../../base/limits.ts";
+import { MiB } from "../../base/limits.ts";
 import type { TreeChange } from "../files/tree_writer.ts";
 import type { WriteFaults } from "../files/write_faults.ts";
 import type { JournalEntries } from "./journal_entries.ts";
 import { idOf, type JournaledFiles, type JournalEntry, materialize } from "./journal_entry.ts";
+
+/** The journal's capacity, and the waits for space in it before a write gets SlowDown. */
+export const JOURNAL = { entriesMax: 16_384, admitRoundsMax: 200 };
+const JOURNAL_BYTES_MAX = 128 * MiB;
+export const EAGER_MATERIALIZE_BURST = 64; // the burst of writes that are materialized immediately
+const EAGER_MATERIALIZE_PER_SECOND = 64; // the sustained rate of such writes
+export const MATERIALIZE_IDLE_MS = 50; // the idle time after which deferred writes are materialized
+const MATERIALIZE_BUSY_SLICE_MS = 2; // the time slice for materializing under load
+const MATERIALIZE_BUSY_DELAY_MS = 1_000; // the age at which a write is materialized under load
+export const MATERIALIZE_SLICE_MS = 5; // the time slice for materializing when idle
 
 export interface MaterializerOptions extends JournaledFiles {
   readonly entries: JournalEntries;
@@ -27,8 +37,8 @@ export class Materializer {
   readonly #waiting = new Map<string, JournalEntry>();
   /** The rate limit for materializing files before the response is sent. */
   readonly #immediateBudget = new TokenBucket(
-    LIMITS.eagerMaterializeBurst,
-    LIMITS.eagerMaterializePerSecond,
+    EAGER_MATERIALIZE_BURST,
+    EAGER_MATERIALIZE_PER_SECOND,
   );
   /** The entries whose materialization failed, until `retryFailed` queues them again. */
   readonly #failed: JournalEntry[] = [];
@@ -50,7 +60,7 @@ export class Materializer {
     this.#scheduledAtMs = performance.now();
     this.#waiting.set(idOf(entry), entry);
     if (this.#isImmediate(entry)) return this.materializeNow(entry);
-    // Retaining the bodies of a burst would cost up to LIMITS.journalBytesMax of memory.
+    // Retaining the bodies of a burst would cost up to JOURNAL_BYTES_MAX of memory.
     entry.body = undefined;
     if (this.isLoaded(1 / 2)) this.#draining ??= this.#drain();
     else this.#waitForIdle();
@@ -70,7 +80,7 @@ export class Materializer {
       if (faults.isDue(entry.bucket)) this.#waiting.set(idOf(entry), entry);
       else this.#failed.push(entry);
     }
-    if (this.#draining === undefined) this.materializeWaiting(LIMITS.materializeSliceMs);
+    if (this.#draining === undefined) this.materializeWaiting(MATERIALIZE_SLICE_MS);
   }
 
   /**
@@ -100,8 +110,8 @@ export class Materializer {
   isLoaded(part: number): boolean {
     const { entries } = this.#options;
     const failedBytes = this.#failed.reduce((sum, entry) => sum + entry.size, 0);
-    return entries.size - this.#failed.length >= part * LIMITS.journalEntriesMax ||
-      entries.bytes - failedBytes >= part * LIMITS.journalBytesMax;
+    return entries.size - this.#failed.length >= part * JOURNAL.entriesMax ||
+      entries.bytes - failedBytes >= part * JOURNAL_BYTES_MAX;
   }
 
   /** Stops deferring entries. Resolves when no background work remains. */
@@ -114,7 +124,7 @@ export class Materializer {
   /** Returns whether the whole queue should be materialized now. */
   #isDue(): boolean {
     return this.isLoaded(1 / 2) ||
-      performance.now() - this.#scheduledAtMs >= LIMITS.materializeIdleMs;
+      performance.now() - this.#scheduledAtMs >= MATERIALIZE_IDLE_MS;
   }
 
   /**
@@ -134,18 +144,18 @@ export class Materializer {
         this.#draining ??= this.#drain();
       } else {
         this.materializeWaiting(
-          LIMITS.materializeBusySliceMs,
-          performance.now() - LIMITS.materializeBusyDelayMs,
+          MATERIALIZE_BUSY_SLICE_MS,
+          performance.now() - MATERIALIZE_BUSY_DELAY_MS,
         );
         this.#waitForIdle();
       }
-    }, LIMITS.materializeIdleMs);
+    }, MATERIALIZE_IDLE_MS);
   }
 
   /** Materializes the queue in slices while it is due, yielding to requests in between. */
   async #drain(): Promise<void> {
     do {
-      this.materializeWaiting(LIMITS.materializeSliceMs);
+      this.materializeWaiting(MATERIALIZE_SLICE_MS);
       await yieldToEventLoop();
     } while (this.#waiting.size > 0 && this.#isDue());
     this.#draining = undefined;

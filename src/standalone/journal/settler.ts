@@ -2,11 +2,14 @@
 
 import { eachLimited } from "../../base/async/concurrency.ts";
 import { S3Error } from "../../base/errors.ts";
-import { LIMITS } from "../../base/limits.ts";
 import { systemReason } from "../../base/start_error.ts";
 import type { JournalEntries } from "./journal_entries.ts";
 import { idOf, type JournaledFiles, type JournalEntry } from "./journal_entry.ts";
 import type { NewDirectories } from "./new_directories.ts";
+import { FSYNC_CONCURRENCY } from "../../base/disk/files.ts";
+
+const SETTLE_BATCH_MAX = 512; // materialized files flushed per batch
+export const SETTLE_INTERVAL_MS = 1_000;
 
 export interface SettlerOptions extends Pick<JournaledFiles, "catalog" | "tree" | "files"> {
   readonly entries: JournalEntries;
@@ -53,7 +56,7 @@ export class Settler {
 
   /** Whether no entry has been added recently. */
   get isQuiet(): boolean {
-    return performance.now() - this.#addedAtMs >= LIMITS.settleIntervalMs;
+    return performance.now() - this.#addedAtMs >= SETTLE_INTERVAL_MS;
   }
 
   /** Queues a materialized entry. `touched` lists the directories that it modified. */
@@ -98,7 +101,7 @@ export class Settler {
 
   async #settle(): Promise<void> {
     const { catalog, entries, newDirectories, isStrict, onFault } = this.#options;
-    const batch = Array.from(this.#materialized.values().take(LIMITS.settleBatchMax));
+    const batch = Array.from(this.#materialized.values().take(SETTLE_BATCH_MAX));
     for (const { entry } of batch) this.#materialized.delete(idOf(entry));
     let failed = new Map<Materialized, unknown>();
     try {
@@ -140,11 +143,11 @@ export class Settler {
    */
   async #sync(batch: readonly Materialized[]): Promise<Map<Materialized, unknown>> {
     const failed = new Map<Materialized, unknown>();
-    await eachLimited(batch, LIMITS.fsyncConcurrency, async (materialized) => {
+    await eachLimited(batch, FSYNC_CONCURRENCY, async (materialized) => {
       await this.syncWritten(materialized.entry).catch((error) => failed.set(materialized, error));
     });
     const folders = new Set(batch.flatMap(({ touched }) => touched));
-    await eachLimited([...folders], LIMITS.fsyncConcurrency, async (path) => {
+    await eachLimited([...folders], FSYNC_CONCURRENCY, async (path) => {
       await this.#options.tree.folderSyncs.sync(path).catch((error) => {
         for (const materialized of batch) {
           if (materialized.touched.includes(path)) failed.set(materialized, error);

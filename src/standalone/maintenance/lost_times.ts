@@ -4,12 +4,12 @@
  * modification time.
  */
 
-import { LIMITS } from "../../base/limits.ts";
 import type { FileStoreContext } from "../files/file_store_context.ts";
-import { type Files, isUnreadable } from "../../base/disk/files.ts";
+import { type Files, isUnreadable, READ_BUFFER_BYTES } from "../../base/disk/files.ts";
 import { EtagHash, isContentHash } from "../../store/etag_hash.ts";
 import type { ObjectRow } from "../../store/rows/catalog_rows.ts";
 import { describesFile, filePartSizes } from "../../store/rows/object_row.ts";
+import { ADOPTED_HASH_BYTES_MAX } from "../catalog/file_reconciler.ts";
 
 /**
  * The sample size. The first file that matches its row ends the search, so a healthy data directory
@@ -42,7 +42,7 @@ export async function hasLostTimes(
   if (others.length < FILES_MIN) return false;
   for (const { row, path } of others) {
     const parts = read.findObjectParts(row.bucket, row.key);
-    const isRead = row.size <= LIMITS.adoptedHashBytesMax;
+    const isRead = row.size <= ADOPTED_HASH_BYTES_MAX;
     if (row.etag === null || !isRead || !isContentHash(row.etag, parts)) continue;
     const sizes = parts === undefined ? undefined : filePartSizes(parts, row.meta);
     if (await unlessUnreadable(() => etagOf(files, path, row.size, sizes)) === row.etag) {
@@ -71,7 +71,7 @@ async function etagOf(
   using file = files.open(path);
   if (file === undefined) return undefined;
   const hash = new EtagHash(partSizes);
-  const buffer = new Uint8Array(Math.min(size, LIMITS.readBufferBytes));
+  const buffer = new Uint8Array(Math.min(size, READ_BUFFER_BYTES));
   for (let left = size; left > 0;) {
     const count = await file.read(buffer.subarray(0, left));
     if (count === 0) return undefined;

@@ -10,6 +10,7 @@
 
 import { LIMITS } from "../../base/limits.ts";
 import {
+  BACKUP_CONCURRENCY,
   type BackupFiles,
   type BackupSummary,
   type BackupWatch,
@@ -20,7 +21,7 @@ import type { ObjectRow } from "../../store/rows/catalog_rows.ts";
 import { CatalogSession } from "../catalog/catalog_session.ts";
 import type { CatalogView } from "../catalog/catalog_view.ts";
 import type { Database } from "../../base/disk/database.ts";
-import type { Files } from "../../base/disk/files.ts";
+import { type Files, FSYNC_CONCURRENCY } from "../../base/disk/files.ts";
 import type { FileTree } from "../files/file_tree.ts";
 import { type TreeChange, TreeWriter } from "../files/tree_writer.ts";
 import { directoryToPrefix } from "../files/key_path.ts";
@@ -31,6 +32,9 @@ import { describesFile } from "../../store/rows/object_row.ts";
 import { Statements } from "../../base/disk/statements.ts";
 import { VersionFiles } from "../files/version_files.ts";
 import { eachLimited, nextTurn } from "../../base/async/concurrency.ts";
+import { RESCAN_BATCH } from "../../store/all_versions.ts";
+
+const BACKUP_ROUNDS_MAX = 50;
 
 export interface StoreBackupOptions {
   readonly source: { readonly view: CatalogView; readonly tree: FileTree };
@@ -136,7 +140,7 @@ export class StoreBackup {
       } else {
         watch.problem(name, "its directory is missing, so the bucket isn't in the backup");
         this.#write.deleteBucket(name);
-        while (this.#write.deleteBucketContents(name, LIMITS.rescanBatch)) { /* next batch */ }
+        while (this.#write.deleteBucketContents(name, RESCAN_BATCH)) { /* next batch */ }
       }
     }
     return buckets;
@@ -147,8 +151,8 @@ export class StoreBackup {
   }
 
   async #takeRecorded(bucket: string): Promise<void> {
-    for (const keys of this.#write.scanKeys(bucket, "", LIMITS.rescanBatch)) {
-      await eachLimited(keys, LIMITS.backupConcurrency, (key) => this.#take(bucket, key));
+    for (const keys of this.#write.scanKeys(bucket, "", RESCAN_BATCH)) {
+      await eachLimited(keys, BACKUP_CONCURRENCY, (key) => this.#take(bucket, key));
       await nextTurn(); // Hard links are made synchronously, which would delay a stop signal.
     }
   }
@@ -168,13 +172,13 @@ export class StoreBackup {
   async #takeUnrecorded(bucket: string): Promise<void> {
     const keys = new Set<string>();
     const takeKeys = async () => {
-      await eachLimited([...keys], LIMITS.backupConcurrency, (key) => this.#take(bucket, key));
+      await eachLimited([...keys], BACKUP_CONCURRENCY, (key) => this.#take(bucket, key));
       keys.clear();
     };
     for await (const entry of walkBucket(this.#options.source.tree.rootOf(bucket))) {
       if (entry.kind !== "file") this.#reportSkipped(entry);
       else if (!this.#isTaken(bucket, entry.key)) keys.add(entry.key);
-      if (keys.size >= LIMITS.rescanBatch) await takeKeys();
+      if (keys.size >= RESCAN_BATCH) await takeKeys();
     }
     await takeKeys();
   }
@@ -203,7 +207,7 @@ export class StoreBackup {
     const { watch, target } = this.#options;
     watch.progress(this.#bytes, this.#bytesTotal, `${bucket}/${key}`);
     await watch.pace(0);
-    for (let round = 0; round < LIMITS.backupRoundsMax; round++) {
+    for (let round = 0; round < BACKUP_ROUNDS_MAX; round++) {
       if (round > 0) await new Promise((resolve) => setTimeout(resolve, RETRY_DELAY_MS));
       const snapshot = this.#takeSnapshot(bucket, key);
       const outcome = await this.#find(bucket, key);
@@ -338,7 +342,7 @@ export class StoreBackup {
 
   async #takeUpload(id: string): Promise<void> {
     const { source: { view, tree }, target, files, placing } = this.#options;
-    for (let round = 0; round < LIMITS.backupRoundsMax; round++) {
+    for (let round = 0; round < BACKUP_ROUNDS_MAX; round++) {
       const upload = view.read.uploads.find(id);
       const parts = view.read.uploads.listParts(id, 0, LIMITS.partNumberMax);
       this.#write.uploads.delete(id);
@@ -382,7 +386,7 @@ export class StoreBackup {
     const { files } = this.#options;
     await eachLimited(
       [...this.#folders],
-      LIMITS.fsyncConcurrency,
+      FSYNC_CONCURRENCY,
       (path) => files.sync(path),
     );
   }

@@ -5,7 +5,6 @@
  * require exclusive use of the data directory.
  */
 
-import { LIMITS } from "../../base/limits.ts";
 import type { ObjectRow, VersionRow } from "../../store/rows/catalog_rows.ts";
 import type { CatalogSession } from "../catalog/catalog_session.ts";
 import type {
@@ -17,7 +16,7 @@ import type {
 import { EtagHash, isContentHash } from "../../store/etag_hash.ts";
 import type { ObjectIdentity } from "../../store/damaged_objects.ts";
 import { noncurrentInfo } from "./read_verifier.ts";
-import { errorCodeOf, type Files } from "../../base/disk/files.ts";
+import { errorCodeOf, type Files, READ_BUFFER_BYTES } from "../../base/disk/files.ts";
 import type { FileTree } from "../files/file_tree.ts";
 import {
   findUnreadable,
@@ -32,6 +31,7 @@ import { describesFile, filePartSizes, objectInfo } from "../../store/rows/objec
 
 import { yieldToEventLoop } from "../../base/async/concurrency.ts";
 import { VersionFiles, versionPlace } from "../files/version_files.ts";
+import { RESCAN_BATCH } from "../../store/all_versions.ts";
 
 export interface CheckedStore {
   readonly read: CatalogSession;
@@ -144,7 +144,7 @@ export class StoreCheck {
   /** Sums in batches, because one query would block a running server. */
   async #addToTotal(bucket: string): Promise<void> {
     for (let after: string | null = ""; after !== null;) {
-      const { bytes, key } = this.#store.read.sumObjects(bucket, after, LIMITS.rescanBatch);
+      const { bytes, key } = this.#store.read.sumObjects(bucket, after, RESCAN_BATCH);
       this.#bytesTotal += bytes;
       after = key;
       await this.#rest();
@@ -157,7 +157,7 @@ export class StoreCheck {
   }
 
   async #checkRows(bucket: string, after: string): Promise<void> {
-    for (const keys of this.#store.read.scanKeys(bucket, after, LIMITS.rescanBatch)) {
+    for (const keys of this.#store.read.scanKeys(bucket, after, RESCAN_BATCH)) {
       for (const key of keys) {
         const size = await this.#verify(bucket, key);
         if (size !== undefined) {
@@ -173,7 +173,7 @@ export class StoreCheck {
 
   async #checkVersions(bucket: string, from: string): Promise<void> {
     let key = from;
-    for (const rows of this.#store.read.allVersions(bucket, LIMITS.rescanBatch, from)) {
+    for (const rows of this.#store.read.allVersions(bucket, RESCAN_BATCH, from)) {
       for (const row of rows) {
         if (row.key !== key) this.#passed(bucket, "files", key = row.key);
         if (row.meta !== null) await this.#checkVersion(row);
@@ -370,7 +370,7 @@ export class StoreCheck {
     if (file === undefined) return undefined;
     const sizes = parts === undefined ? undefined : filePartSizes(parts, row.meta);
     const hash = new EtagHash(sizes);
-    const buffer = new Uint8Array(Math.min(row.size, LIMITS.readBufferBytes));
+    const buffer = new Uint8Array(Math.min(row.size, READ_BUFFER_BYTES));
     for (let done = 0; done < row.size;) {
       const piece = buffer.subarray(0, Math.min(row.size - done, buffer.length));
       const count = await file.read(piece);

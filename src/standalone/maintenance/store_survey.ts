@@ -3,14 +3,14 @@
  * their cost is negligible.
  */
 
-import { type BucketTotal, EMPTY_TOTAL } from "../../store/totals.ts";
+import { type BucketTotal, EMPTY_TOTAL, SURVEY_PAGE } from "../../store/totals.ts";
 import { SYSTEM_BUCKET } from "../../store/names.ts";
-import { LIMITS } from "../../base/limits.ts";
 import type { VersionRow } from "../../store/rows/catalog_rows.ts";
 import type { CatalogSession } from "../catalog/catalog_session.ts";
 import type { FileStoreContext } from "../files/file_store_context.ts";
 import { StaleWhileRevalidate } from "../../base/async/stale_while_revalidate.ts";
 import { forEachBatch, TimeSlice } from "../../base/async/concurrency.ts";
+import { RESCAN_BATCH } from "../../store/all_versions.ts";
 
 export interface Survey {
   /** The totals by bucket name. */
@@ -63,7 +63,7 @@ export class StoreSurvey {
         }
       };
       tookMs.push(await forEachBatch(objectSums(read, name), addObjects, turn));
-      const versions = versioning === null ? [] : read.allVersions(name, LIMITS.rescanBatch);
+      const versions = versioning === null ? [] : read.allVersions(name, RESCAN_BATCH);
       tookMs.push(await forEachBatch(versions, addVersions, turn));
       buckets.set(name, total);
     }
@@ -85,8 +85,8 @@ type ObjectSums = ReturnType<CatalogSession["sumObjects"]>;
 
 function* objectSums(read: CatalogSession, bucket: string): Generator<ObjectSums> {
   for (let after: string | undefined = ""; after !== undefined;) {
-    const page: ObjectSums = read.sumObjects(bucket, after, LIMITS.surveyPage);
+    const page: ObjectSums = read.sumObjects(bucket, after, SURVEY_PAGE);
     yield page;
-    after = page.objects < LIMITS.surveyPage ? undefined : page.key ?? undefined;
+    after = page.objects < SURVEY_PAGE ? undefined : page.key ?? undefined;
   }
 }

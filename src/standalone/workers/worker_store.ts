@@ -4,13 +4,12 @@
  */
 
 import { openBodyMd5 } from "../../base/hashes/body_md5.ts";
-import { LIMITS } from "../../base/limits.ts";
 import type { Blobs, BlobTarget } from "../../store/blobs.ts";
 import { type FileBlob, FileBlobs } from "../files/file_blobs.ts";
 import type { FileStoreContext } from "../files/file_store_context.ts";
 import { receiveBody } from "../files/receive.ts";
 import { encryptionOfNew } from "../../store/encryption/bucket_encryption.ts";
-import { hashBody } from "../../store/hashed_body.ts";
+import { hashBody, INLINE_BODY_BYTES_MAX } from "../../store/hashed_body.ts";
 import { FileBuckets } from "../catalog/file_buckets.ts";
 import { FileIndex } from "../catalog/file_index.ts";
 import type * as api from "../../store/object_store.ts";
@@ -50,7 +49,7 @@ export function openWorkerStore(shared: SharedStore, writer: StoreWriter): api.O
   return workerStore(store, {
     async put({ body, seal, sizeHint, ...request }) {
       const { bucket, key, encryption, condition } = request;
-      if (sizeHint !== undefined && sizeHint <= LIMITS.inlineBodyBytesMax) {
+      if (sizeHint !== undefined && sizeHint <= INLINE_BODY_BYTES_MAX) {
         const { bytes, digest } = await hashBody(body);
         return await writer.put({ ...request, body: bytes, digest, sealed: seal(digest) });
       }

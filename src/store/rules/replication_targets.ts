@@ -1,8 +1,10 @@
 /** Defines the replication targets and rules that are stored in a bucket's settings. */
 
 import { LRUCache } from "lru-cache";
-import { LIMITS } from "../../base/limits.ts";
 import type { BucketSettings } from "../object_store.ts";
+
+/** The entries in each cache of settings, credentials and progress. */
+export const REPLICATION_CACHED_MAX = 1000;
 
 /** A bucket on another S3 server, with the rules that select what is copied to it. */
 export interface ReplicationTarget {
@@ -42,7 +44,7 @@ const NO_TARGETS: readonly ReplicationTarget[] = [];
 
 /** The parsed settings, cached because every write to a replicated bucket needs them. */
 const parsed = new LRUCache<string, readonly ReplicationTarget[]>({
-  max: LIMITS.replicationCachedMax,
+  max: REPLICATION_CACHED_MAX,
 });
 
 export function targetsOf(settings: BucketSettings | undefined): readonly ReplicationTarget[] {

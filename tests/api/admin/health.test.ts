@@ -1,8 +1,7 @@
 /** Tests the health endpoints independently of the store's implementation. */
 
 import { assertEquals } from "@std/assert";
-import { HealthCheck } from "../../../src/api/admin/health.ts";
-import { LIMITS } from "../../../src/base/limits.ts";
+import { HEALTH_MS, HealthCheck } from "../../../src/api/admin/health.ts";
 import type { ObjectStore } from "../../../src/store/object_store.ts";
 import { changedStore, openMemoryStore } from "../../support/memory_store.ts";
 import { openTestServer } from "../../support/s3_client.ts";
@@ -58,7 +57,7 @@ Deno.test("health checks query the store at most once per second", async () => {
   const ask = () =>
     health.answer({ method: "GET", rawPath: "/minio/health/cluster/read", rawQuery: "" });
   await Promise.all(Array.from({ length: 100 }, ask));
-  nowMs += LIMITS.healthMs - 1;
+  nowMs += HEALTH_MS - 1;
   await ask();
   assertEquals(asked, 1);
   nowMs++;

@@ -1,10 +1,9 @@
 import { assertEquals, assertRejects } from "@std/assert";
 import type { Caller } from "../../../src/api/auth/keyring.ts";
-import { BodyMemory } from "../../../src/api/admission/body_memory.ts";
+import { BODY_BYTES_IN_MEMORY, BodyMemory } from "../../../src/api/admission/body_memory.ts";
 import { S3Error } from "../../../src/base/errors.ts";
-import { LIMITS } from "../../../src/base/limits.ts";
 
-const PIECE = LIMITS.bodyBytesInMemory;
+const PIECE = BODY_BYTES_IN_MEMORY;
 const SIGNED: Caller = { kind: "signed", accessKeyId: "KEY", role: "admin" };
 const USER: Caller = { kind: "signed", accessKeyId: "USER", role: "writer" };
 const ANONYMOUS: Caller = { kind: "anonymous" };

@@ -1,7 +1,7 @@
 import { assert, assertEquals, assertThrows } from "@std/assert";
 import { createKeyring, type KeyPair } from "../../../src/api/auth/keyring.ts";
-import { LIMITS } from "../../../src/base/limits.ts";
 import { EXAMPLE_PAIR } from "./support.ts";
+import { SIGNING_KEYS_CACHED_MAX } from "../../../src/api/auth/signing_keys.ts";
 
 Deno.test("credentials are looked up by access key", () => {
   const other: KeyPair = { accessKeyId: "other", secretKey: "s", role: "reader" };
@@ -27,7 +27,7 @@ Deno.test("the least recently used signing keys are evicted and derived again", 
   const keyOf = (region: string) => keyring.signingKey(EXAMPLE_PAIR, "20130524", region);
   const kept = keyOf("kept");
   const forgotten = keyOf("forgotten");
-  for (let at = 0; at < LIMITS.signingKeysCachedMax - 1; at++) {
+  for (let at = 0; at < SIGNING_KEYS_CACHED_MAX - 1; at++) {
     assert(keyOf("kept") === kept);
     keyOf(`region-${at}`);
   }

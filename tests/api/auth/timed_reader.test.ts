@@ -4,6 +4,7 @@ import { AwsChunkedReader } from "../../../src/api/auth/body/aws_chunked.ts";
 import { TimedReader } from "../../../src/api/auth/body/timed_reader.ts";
 import { LIMITS } from "../../../src/base/limits.ts";
 import { patternBytes, sha256 } from "../../support/bytes.ts";
+import { BODY_READ_BUFFER_BYTES } from "../../../src/base/memory.ts";
 
 const READS = 100;
 
@@ -41,13 +42,13 @@ Deno.test("every read requests the same size, whether or not buffers are reused"
     for (const reusesBuffers of [false, true]) {
       const { stream, asked } = requestBody(chunkBytes);
       await readChunks(stream, reusesBuffers);
-      assertEquals(new Set(asked), new Set([LIMITS.bodyReadBufferBytes]));
+      assertEquals(new Set(asked), new Set([BODY_READ_BUFFER_BYTES]));
     }
   }
 });
 
 Deno.test("retained chunks use at most twice their size in memory", async () => {
-  for (const chunkBytes of [1, 1500, LIMITS.bodyReadBufferBytes / 2 + 1]) {
+  for (const chunkBytes of [1, 1500, BODY_READ_BUFFER_BYTES / 2 + 1]) {
     const chunks = await readChunks(requestBody(chunkBytes).stream, false);
     const buffers = new Set(chunks.map((chunk) => chunk.buffer));
     const memory = [...buffers].reduce((sum, { byteLength }) => sum + byteLength, 0);

@@ -1,9 +1,8 @@
 import { assertEquals } from "@std/assert";
-import { LIMITS } from "../../../src/base/limits.ts";
-import { Reply } from "../../../src/api/protocol/reply.ts";
+import { Reply, REPLY_CHUNK_BYTES } from "../../../src/api/protocol/reply.ts";
 
 Deno.test("a large string body is streamed intact, in chunks that do not share a buffer", async () => {
-  const text = "<é>".repeat(LIMITS.replyChunkBytes);
+  const text = "<é>".repeat(REPLY_CHUNK_BYTES);
   const reply = new Reply(text, { headers: { "content-type": "application/xml" } });
   const bytes = new TextEncoder().encode(text);
   assertEquals(reply.heldBytes, bytes.length);
@@ -12,7 +11,7 @@ Deno.test("a large string body is streamed intact, in chunks that do not share a
   const pieces = await Array.fromAsync(response.body ?? []);
   assertEquals(
     pieces.map(({ buffer }) => buffer.byteLength),
-    Array(4).fill(LIMITS.replyChunkBytes),
+    Array(4).fill(REPLY_CHUNK_BYTES),
   );
   assertEquals(new TextDecoder().decode(await new Blob(pieces).arrayBuffer()), text);
 });

@@ -1,6 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { TimeSlice } from "../../../src/base/async/concurrency.ts";
-import { LIMITS } from "../../../src/base/limits.ts";
+import { TimeSlice, TURN_MS_MAX } from "../../../src/base/async/concurrency.ts";
 
 function keepBusy(ms: number): void {
   for (const endMs = performance.now() + ms; performance.now() < endMs;);
@@ -12,7 +11,7 @@ Deno.test("other tasks run between steps that together exceed a time slice", asy
   const pieces = Array.from({ length: 10 }, async () => {
     await Promise.resolve(); // All steps become ready together.
     while (turn.isOver) await turn.rest();
-    keepBusy(LIMITS.turnMsMax);
+    keepBusy(TURN_MS_MAX);
     done.push("piece");
   });
   setTimeout(() => done.push("other"), 0);

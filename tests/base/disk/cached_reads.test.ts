@@ -1,9 +1,13 @@
 import { assert, assertEquals, assertThrows } from "@std/assert";
-import { CachedReads } from "../../../src/base/disk/cached_reads.ts";
-import { LIMITS } from "../../../src/base/limits.ts";
+import {
+  CACHED_READ_BYTES_PER_MS_MIN,
+  CachedReads,
+  SLOW_READ_BACKOFF_FACTOR,
+} from "../../../src/base/disk/cached_reads.ts";
+import { RESPONSE_CHUNK_BYTES_MIN } from "../../../src/base/http/chunk_stream.ts";
 
-const BUFFER = new Uint8Array(LIMITS.responseChunkBytesMin);
-const CACHED_MS = BUFFER.length / LIMITS.cachedReadBytesPerMsMin / 2;
+const BUFFER = new Uint8Array(RESPONSE_CHUNK_BYTES_MIN);
+const CACHED_MS = BUFFER.length / CACHED_READ_BYTES_PER_MS_MIN / 2;
 
 /** Returns a file on a virtual clock, each of whose reads takes `readMs`. */
 function openDisk(readMs: number) {
@@ -33,7 +37,7 @@ Deno.test("an SSD or a hard disk blocks the thread only for a small share of the
   for (const readMs of [0.125, 15]) {
     const { disk, reads } = openDisk(readMs);
     for (let n = 0; n < 1000; n++) assertEquals(await reads.read(disk, BUFFER), BUFFER.length);
-    assertEquals(disk.blockedMs / disk.nowMs, 1 / LIMITS.slowReadBackoffFactor);
+    assertEquals(disk.blockedMs / disk.nowMs, 1 / SLOW_READ_BACKOFF_FACTOR);
   }
 });
 
@@ -42,7 +46,7 @@ Deno.test("reads become synchronous again after the disk has recovered", () => {
   reads.read(disk, BUFFER);
   disk.readMs = CACHED_MS;
   assert(reads.read(disk, BUFFER) instanceof Promise);
-  disk.nowMs = 15 * LIMITS.slowReadBackoffFactor;
+  disk.nowMs = 15 * SLOW_READ_BACKOFF_FACTOR;
   assertEquals(reads.read(disk, BUFFER), BUFFER.length);
 });
 

@@ -1,13 +1,14 @@
 import { assert, assertEquals, assertNotStrictEquals, assertRejects } from "@std/assert";
-import { type BodyMd5, openBodyMd5 } from "../../../src/base/hashes/body_md5.ts";
-import { Md5Thread } from "../../../src/base/hashes/md5_thread.ts";
-import { LIMITS } from "../../../src/base/limits.ts";
+import { type BodyMd5, MD5_WIDE_RINGS, openBodyMd5 } from "../../../src/base/hashes/body_md5.ts";
+import { MD5_INLINE_BYTES_MAX, Md5Thread } from "../../../src/base/hashes/md5_thread.ts";
 import { md5, patternBytes } from "../../support/bytes.ts";
 import { useMemoryBudget } from "../../support/memory_budget.ts";
 import { withSeed } from "../../support/seed.ts";
+import { MD5_SLOT_BYTES, MD5_SLOTS } from "../../../src/base/hashes/md5_memory.ts";
+import { TIGHT_BUDGET_BYTES } from "../../../src/base/memory.ts";
 
-const RING = LIMITS.md5SlotBytes;
-const [WIDEST, WIDE] = LIMITS.md5WideRings;
+const RING = MD5_SLOT_BYTES;
+const [WIDEST, WIDE] = MD5_WIDE_RINGS;
 const LONG = WIDEST.slots * RING + 1;
 
 function open(thread: Md5Thread, sizeHint = RING) {
@@ -74,7 +75,7 @@ Deno.test("MD5 of many concurrent bodies, some of which are aborted", () =>
 
 Deno.test("long bodies get ever narrower rings and then none, and no rings overlap", async () => {
   using thread = new Md5Thread();
-  const bodies = Array.from({ length: LIMITS.md5Slots }, () => open(thread, LONG));
+  const bodies = Array.from({ length: MD5_SLOTS }, () => open(thread, LONG));
   const rings = bodies.flatMap(({ ring }) => ring === undefined ? [] : [ring]);
   assertEquals([...new Set(rings.map(({ length }) => length / RING))], [
     WIDEST.slots,
@@ -87,7 +88,7 @@ Deno.test("long bodies get ever narrower rings and then none, and no rings overl
     assertEquals(byteOffset, end);
     end += length;
   }
-  assertEquals(end - start, LIMITS.md5Slots * RING);
+  assertEquals(end - start, MD5_SLOTS * RING);
   const lastRingAndInline = bodies.slice(rings.length - 1, rings.length + 1);
   for (const body of [...bodies.slice(0, 1), ...lastRingAndInline]) await assertHashes(body, LONG);
   for (const body of bodies) body[Symbol.dispose]();
@@ -121,13 +122,13 @@ Deno.test("the ring of an aborted body is reused once the worker is finished wit
 Deno.test("the worker is not started for a short body, or if memory is tight", () =>
   withWorkers(async (workers) => {
     using thread = new Md5Thread();
-    await assertHashes(open(thread, LIMITS.md5InlineBytesMax), LIMITS.md5InlineBytesMax);
+    await assertHashes(open(thread, MD5_INLINE_BYTES_MAX), MD5_INLINE_BYTES_MAX);
     {
-      using _budget = useMemoryBudget(LIMITS.tightBudgetBytes);
+      using _budget = useMemoryBudget(TIGHT_BUDGET_BYTES);
       await assertHashes(open(thread), RING);
     }
     assertEquals(workers.length, 0);
-    thread.share(LIMITS.md5InlineBytesMax + 1);
+    thread.share(MD5_INLINE_BYTES_MAX + 1);
     assertEquals(workers.length, 1);
   }));
 

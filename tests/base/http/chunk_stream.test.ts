@@ -2,12 +2,13 @@ import { assert, assertEquals, assertRejects } from "@std/assert";
 import {
   openChunkStream,
   recycleChunks,
+  RESPONSE_CHUNK_BYTES_MAX,
+  RESPONSE_CHUNK_BYTES_MIN,
   streamResponse,
 } from "../../../src/base/http/chunk_stream.ts";
-import { LIMITS } from "../../../src/base/limits.ts";
 import { patternBytes, sha256 } from "../../support/bytes.ts";
 
-const BYTES = patternBytes(2 * LIMITS.responseChunkBytesMax + 1);
+const BYTES = patternBytes(2 * RESPONSE_CHUNK_BYTES_MAX + 1);
 
 function open(failsAt = Infinity) {
   const state = { at: 0, closes: 0 };
@@ -71,9 +72,9 @@ Deno.test("a source may read synchronously only for Deno.serve", async () => {
 Deno.test("chunks shrink while many streams are open", async () => {
   const others = Array.from({ length: 100 }, () => open().stream);
   const reader = open().stream.getReader();
-  assertEquals((await reader.read()).value?.length, LIMITS.responseChunkBytesMin);
+  assertEquals((await reader.read()).value?.length, RESPONSE_CHUNK_BYTES_MIN);
   await Promise.all(others.map((stream) => stream.cancel()));
-  assertEquals((await reader.read()).value?.length, LIMITS.responseChunkBytesMax);
+  assertEquals((await reader.read()).value?.length, RESPONSE_CHUNK_BYTES_MAX);
   await reader.cancel();
 });
 

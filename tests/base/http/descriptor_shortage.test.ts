@@ -1,8 +1,8 @@
 import { assertEquals } from "@std/assert";
 import { DescriptorShortage } from "../../../src/base/http/descriptor_shortage.ts";
-import { LIMITS } from "../../../src/base/limits.ts";
 import { silentLog } from "../../../src/base/log.ts";
 import { StepTimers } from "../../support/step_timers.ts";
+import { LEAVE_PORT_MS } from "../../../src/base/http/http_port.ts";
 
 function emfile(): Error {
   return Object.assign(new Error("no more"), { code: "EMFILE" });
@@ -23,16 +23,16 @@ Deno.test("descriptor exhaustion closes connections once, after the responses ar
   ];
   for (const cause of causes) log.fault("1", cause);
   assertEquals([faults, cuts], [causes, 0]);
-  await timers.pass(LIMITS.leavePortMs);
+  await timers.pass(LEAVE_PORT_MS);
   assertEquals(cuts, 1);
   log.fault("2", new Error("disk full"));
   log.fault(
     "2",
     new Error("Permission denied (os error 13): open '/data/bkt/Too many open files'"),
   );
-  await timers.pass(LIMITS.leavePortMs);
+  await timers.pass(LEAVE_PORT_MS);
   assertEquals(cuts, 1);
   log.fault("3", emfile());
-  await timers.pass(LIMITS.leavePortMs);
+  await timers.pass(LEAVE_PORT_MS);
   assertEquals(cuts, 2);
 });

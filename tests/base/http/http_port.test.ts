@@ -1,7 +1,13 @@
 import { assertEquals, assertRejects } from "@std/assert";
-import { type Handler, HttpPort } from "../../../src/base/http/http_port.ts";
-import { LIMITS } from "../../../src/base/limits.ts";
+import {
+  type Handler,
+  HttpPort,
+  LEAVE_PORT_MS,
+  OLD_SERVER_MS_MAX,
+  OLD_SERVER_MS_MIN,
+} from "../../../src/base/http/http_port.ts";
 import { settle, StepTimers } from "../../support/step_timers.ts";
+import { RESTART_BACKOFF_MS_MAX } from "../../../src/base/async/backoff.ts";
 
 const INFO: Deno.ServeHandlerInfo<Deno.NetAddr> = {
   remoteAddr: { transport: "tcp", hostname: "127.0.0.1", port: 1 },
@@ -82,7 +88,7 @@ Deno.test("a new server starts on the port before the old one stops", async () =
   ]);
   assertEquals((await at(servers, 0).answer()).headers.get("connection"), "close");
   assertEquals((await at(servers, 1).answer()).headers.get("connection"), null);
-  await timers.pass(LIMITS.oldServerMsMin);
+  await timers.pass(OLD_SERVER_MS_MIN);
   await replaced;
   assertEquals(servers.map(({ hasLeft }) => hasLeft), [true, false]);
   await port.shutdown();
@@ -93,7 +99,7 @@ Deno.test("a port that cannot be shared is closed before its replacement opens",
   const { port, servers, timers } = world({ isShared: false });
   const replaced = port.replace();
   assertEquals(servers.length, 1);
-  await timers.pass(LIMITS.oldServerMsMin);
+  await timers.pass(OLD_SERVER_MS_MIN);
   await replaced;
   assertEquals(servers.map(({ hasLeft }) => hasLeft), [true, false]);
 });
@@ -104,8 +110,8 @@ Deno.test("a replaced server keeps running while a request is in flight", async 
   const old = at(servers, 0);
   const answer = old.answer();
   const replaced = port.replace();
-  await timers.pass(LIMITS.oldServerMsMin);
-  await timers.pass(LIMITS.oldServerMsMax - 1);
+  await timers.pass(OLD_SERVER_MS_MIN);
+  await timers.pass(OLD_SERVER_MS_MAX - 1);
   assertEquals(old.hasLeft, false);
   reply.resolve(new Response());
   await answer;
@@ -117,8 +123,8 @@ Deno.test("a replaced server eventually stops, even with requests in flight", as
   const { port, servers, timers } = world({ handler: () => new Promise(() => {}) });
   void at(servers, 0).answer();
   const replaced = port.replace();
-  await timers.pass(LIMITS.oldServerMsMin);
-  await timers.pass(LIMITS.oldServerMsMax);
+  await timers.pass(OLD_SERVER_MS_MIN);
+  await timers.pass(OLD_SERVER_MS_MAX);
   await replaced;
   assertEquals(at(servers, 0).hasLeft, true);
 });
@@ -129,9 +135,9 @@ Deno.test("when a server stops unexpectedly, its connections close and a new ser
   world_.obstacle = new Error("Too many open files");
   await at(servers, 0).fail();
   assertEquals([at(servers, 0).signal.aborted, faults.length, servers.length], [true, 1, 1]);
-  await timers.pass(LIMITS.restartBackoffMsMax);
+  await timers.pass(RESTART_BACKOFF_MS_MAX);
   world_.obstacle = undefined;
-  await timers.pass(LIMITS.restartBackoffMsMax);
+  await timers.pass(RESTART_BACKOFF_MS_MAX);
   assertEquals(servers.map(({ addr, hasLeft }) => [addr.port, hasLeft]), [
     [12_345, true],
     [12_345, false],
@@ -146,7 +152,7 @@ Deno.test("a port that is shut down starts no server", async () => {
   await at(servers, 0).fail();
   await port.shutdown();
   world_.obstacle = undefined;
-  await timers.pass(LIMITS.restartBackoffMsMax);
+  await timers.pass(RESTART_BACKOFF_MS_MAX);
   assertEquals(servers.length, 1);
 });
 
@@ -177,12 +183,12 @@ Deno.test("Deno.serve: a request's body survives a replacement, and the fakes' a
   await writer.write(new TextEncoder().encode("one "));
   await begun.promise;
   const replaced = port.replace();
-  await timers.pass(LIMITS.oldServerMsMin);
+  await timers.pass(OLD_SERVER_MS_MIN);
   await writer.write(new TextEncoder().encode("piece"));
   await writer.close();
   assertEquals(await (await reply).text(), "one piece");
   assertEquals(await received.promise, "one piece");
-  const passing = setInterval(() => void timers.pass(LIMITS.leavePortMs), 1);
+  const passing = setInterval(() => void timers.pass(LEAVE_PORT_MS), 1);
   await replaced;
   assertEquals(await (await fetch(url, { method: "PUT", body: "new" })).text(), "new");
   await port.shutdown();

@@ -7,6 +7,8 @@ import { S3Error } from "../../../src/base/errors.ts";
 import { LIMITS } from "../../../src/base/limits.ts";
 import { PeerFault } from "../../../src/cluster/transport/transport.ts";
 import { Bench, contactOf, indexOf, keyOf } from "../peers/bench.ts";
+import { BLOCK_HEDGE_MS } from "../../../src/cluster/blocks/block_search.ts";
+import { BLOCK_LAG_MS } from "../../../src/cluster/blocks/block_exchange.ts";
 
 const BYTES = new Uint8Array(10_000).fill(7);
 const HASH = blake3Hex(BYTES);
@@ -30,14 +32,14 @@ Deno.test("blocks: one hung node and a busy one don't stall a store", async () =
   bench.node(0).peers.suspect(keyOf(2));
   await bench.drive(bench.node(0).exchange.store(HASH, BYTES));
   assert(bench.node(2).blocks.has(HASH));
-  assert(bench.loop.nowMs <= 2 * LIMITS.blockLagMs + 100, `took ${bench.loop.nowMs} ms`);
+  assert(bench.loop.nowMs <= 2 * BLOCK_LAG_MS + 100, `took ${bench.loop.nowMs} ms`);
 });
 
 Deno.test("blocks: a hung node delays one store briefly, and the next not at all", async () => {
   const bench = new Bench(3);
   bench.hang(1);
   await bench.drive(bench.node(0).exchange.store(HASH, BYTES));
-  assert(bench.loop.nowMs >= LIMITS.blockLagMs && bench.loop.nowMs < LIMITS.blockLagMs + 100);
+  assert(bench.loop.nowMs >= BLOCK_LAG_MS && bench.loop.nowMs < BLOCK_LAG_MS + 100);
   const before = bench.loop.nowMs;
   const other = new Uint8Array(500).fill(1);
   await bench.drive(bench.node(0).exchange.store(blake3Hex(other), other));
@@ -115,7 +117,7 @@ Deno.test("blocks: a hung holder delays a read only by the hedging delay", async
   });
   const fetching = bench.node(0).exchange.fetch({ hash: HASH, size: BYTES.length });
   assertEquals(await bench.drive(fetching), BYTES);
-  assert(bench.loop.nowMs - start <= LIMITS.blockHedgeMs + 100, `${bench.loop.nowMs - start} ms`);
+  assert(bench.loop.nowMs - start <= BLOCK_HEDGE_MS + 100, `${bench.loop.nowMs - start} ms`);
 });
 
 Deno.test("blocks: concurrent reads of one block share a fetch", async () => {

@@ -4,6 +4,7 @@ import { assert, assertEquals, assertRejects } from "@std/assert";
 import { createHash } from "node:crypto";
 import { blake3Hex } from "../../../src/base/hashes/blake3.ts";
 import {
+  BLOCK_BYTES_IN_FLIGHT_PER_UPLOAD,
   blockBytesFor,
   type BodyIntakeOptions,
   storeBody,
@@ -14,6 +15,7 @@ import { LIMITS } from "../../../src/base/limits.ts";
 import { EventLoop } from "../../sim/event_loop.ts";
 import { VirtualTimers } from "../../sim/virtual_time.ts";
 import { bodyOf } from "../peers/node_bench.ts";
+import { RECORD_INLINE_BYTES_MAX } from "../../../src/cluster/blocks/block.ts";
 
 const MiB = 1024 * 1024;
 const LEASE_MS = 100_000;
@@ -46,7 +48,7 @@ class World {
     memory: new Semaphore(8 * MiB),
     timers: new VirtualTimers(this.loop),
     leaseMs: LEASE_MS,
-    inlineBytes: LIMITS.recordInlineBytesMax,
+    inlineBytes: RECORD_INLINE_BYTES_MAX,
   };
 
   /** Returns whether the whole memory budget is free. */
@@ -70,8 +72,8 @@ Deno.test("intake: a body is inline below the limit, and is otherwise split into
   const cases: [number, number[]][] = [
     [0, []],
     [1, []],
-    [LIMITS.recordInlineBytesMax - 1, []],
-    [LIMITS.recordInlineBytesMax, [LIMITS.recordInlineBytesMax]],
+    [RECORD_INLINE_BYTES_MAX - 1, []],
+    [RECORD_INLINE_BYTES_MAX, [RECORD_INLINE_BYTES_MAX]],
     [MiB - 1, [MiB - 1]],
     [MiB, [MiB]],
     [MiB + 1, [MiB, 1]],
@@ -107,7 +109,7 @@ Deno.test("intake: the bytes in flight are limited", async () => {
     const body = bodyOf(...Array.from({ length: 12 }, () => bytesOf(MiB)));
     await world.loop.drive(storeBody(body, sizeHint, world.options));
     const blockBytes = blockBytesFor(sizeHint);
-    assertEquals(world.openMax, LIMITS.blockBytesInFlightPerUpload / blockBytes);
+    assertEquals(world.openMax, BLOCK_BYTES_IN_FLIGHT_PER_UPLOAD / blockBytes);
   }
 });
 

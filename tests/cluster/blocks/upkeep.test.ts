@@ -4,10 +4,11 @@
 
 import { assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { blake3Hex } from "../../../src/base/hashes/blake3.ts";
-import { LIMITS } from "../../../src/base/limits.ts";
 import { placeOfBlock } from "../../../src/cluster/blocks/placement.ts";
 import { PeerError, PeerFault } from "../../../src/cluster/transport/transport.ts";
 import { Bench, indexOf, keyOf, LEASE_MS } from "../peers/bench.ts";
+import { REPAIR_DELAY_MS } from "../../../src/cluster/blocks/upkeep.ts";
+import { REPAIR_CONCURRENCY } from "../../../src/cluster/blocks/lost_blocks.ts";
 
 class World extends Bench {
   referenced = new Set();
@@ -41,7 +42,7 @@ class World extends Bench {
   }
 
   async repair() {
-    await this.pass(LIMITS.repairDelayMs);
+    await this.pass(REPAIR_DELAY_MS);
     for (const upkeep of this.upkeeps) await this.drive(upkeep.repair());
   }
 }
@@ -73,7 +74,7 @@ Deno.test("upkeep: a full member is tried once per pass, and its copies stay cou
   });
   await world.scan();
   await world.repair();
-  assertEquals(world.received(1, "block.put").length, LIMITS.repairConcurrency);
+  assertEquals(world.received(1, "block.put").length, REPAIR_CONCURRENCY);
   assertEquals(world.upkeeps[0].missing, 20);
 });
 

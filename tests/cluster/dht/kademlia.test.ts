@@ -1,13 +1,28 @@
 /** Tests a Kademlia node in small networks: messages, trust in peers, bounds and shutdown. */
 
 import { assert, assertEquals, assertRejects, assertThrows } from "@std/assert";
-import { Kademlia } from "../../../src/cluster/dht/kademlia.ts";
-import { LIMITS } from "../../../src/base/limits.ts";
+import {
+  DHT_BUCKET_CONTACTS_MAX,
+  DHT_CALL_MS,
+  DHT_IDLE_MS,
+  DHT_PROVIDERS_FOUND_MAX,
+  Kademlia,
+} from "../../../src/cluster/dht/kademlia.ts";
 import { type Message, PeerFault, type Reply } from "../../../src/cluster/transport/transport.ts";
 import type { Json } from "../../../src/base/json.ts";
 import { SeededRandom } from "../../support/seed.ts";
 import type { NetworkOptions } from "./network.ts";
 import { contactOf, idOf, idsOf, randomContact, TestWorld } from "./support.ts";
+import {
+  DHT_FAILING_MS,
+  DHT_FRESH_MS,
+  DHT_REPLACEMENTS_MAX,
+} from "../../../src/cluster/dht/routing_table.ts";
+import { DHT_PROVIDER_RECORDS_MAX } from "../../../src/cluster/dht/providers.ts";
+import {
+  DHT_ANNOUNCE_DELAY_MS,
+  DHT_ANNOUNCEMENTS_MAX,
+} from "../../../src/cluster/dht/announcer.ts";
 
 const KEY = idOf("abc");
 const MINUTE_MS = 60_000;
@@ -132,7 +147,7 @@ Deno.test("the announcement queue is bounded, and invalid keys are refused", () 
   const world = openWorld();
   const { dht } = world.add();
   for (let time = 0; time < 12; time++) dht.announce(randomKeys(world.random, 10_000));
-  assertEquals(dht.stats().announcementsWaiting, LIMITS.dhtAnnouncementsMax);
+  assertEquals(dht.stats().announcementsWaiting, DHT_ANNOUNCEMENTS_MAX);
   assertThrows(() => dht.announce([KEY, "x"]), RangeError);
 });
 
@@ -225,7 +240,7 @@ Deno.test("a reported contact is not trusted until it responds", async () => {
   assertEquals(idsOf(found).toSorted(), idsOf([...honest, liar.contact]).toSorted());
   assertEquals(node.dht.stats().contacts, 3);
   const providers = await world.loop.drive(node.dht.findProviders(KEY));
-  assert(providers.length <= LIMITS.dhtProvidersFoundMax);
+  assert(providers.length <= DHT_PROVIDERS_FOUND_MAX);
   assert(!idsOf(providers).includes(node.contact.id));
 });
 
@@ -236,7 +251,7 @@ Deno.test("a false address for a known node does not mark it as failing", async 
     return { data: { contacts: [[victim.id, "evil.test:1"]] } };
   });
   await world.loop.drive(node.dht.findNode(victim.id));
-  await world.pass(LIMITS.dhtCallMs);
+  await world.pass(DHT_CALL_MS);
   assertEquals(node.dht.closest(victim.id, 1), [victim]);
 });
 
@@ -249,7 +264,7 @@ Deno.test("a failed call does not count against a node that was seen since", asy
   await world.pass(1000);
   node.dht.seen(other.contact);
   await world.loop.drive(search);
-  await world.pass(LIMITS.dhtCallMs);
+  await world.pass(DHT_CALL_MS);
   assertEquals(node.dht.closest(other.contact.id, 1), [other.contact]);
 });
 
@@ -281,10 +296,10 @@ Deno.test("a dead contact is omitted after one failure and evicted later", async
   world.kill(dead);
   const found = await world.loop.drive(node.dht.findNode(dead.contact.id));
   assertEquals(found.length, 4);
-  await world.pass(LIMITS.dhtCallMs);
+  await world.pass(DHT_CALL_MS);
   assert(!idsOf(node.dht.closest(dead.contact.id, 10)).includes(dead.contact.id));
   assertEquals(node.dht.stats().contacts, 5);
-  await world.pass(LIMITS.dhtFailingMs);
+  await world.pass(DHT_FAILING_MS);
   await world.loop.drive(node.dht.maintain());
   assertEquals(node.dht.stats().contacts, 4);
 });
@@ -314,12 +329,12 @@ Deno.test("a new contact replaces a dead one, but not a live one", async () => {
     const oldest = world.add({}, contactOf(idOf("8")));
     node.dht.seen(oldest.contact);
     node.dht.seen(contactOf(idOf("9")));
-    await world.pass(LIMITS.dhtFreshMs);
+    await world.pass(DHT_FRESH_MS);
     if (isDead) world.kill(oldest);
     const newcomer = contactOf(idOf("a"));
     await node.dht.handle(newcomer, { kind: "dht.ping", data: {} });
     assertEquals(node.dht.stats().replacements, 1);
-    await world.pass(LIMITS.dhtCallMs + 1);
+    await world.pass(DHT_CALL_MS + 1);
     const expected = isDead ? ["9", "a"] : ["8", "9"];
     assertEquals(idsOf(node.dht.closest(idOf("8"), 10)), expected.map(idOf));
   }
@@ -329,7 +344,7 @@ Deno.test("maintenance refreshes only the k-buckets that were idle for an hour",
   const world = openWorld();
   const [node] = await world.chain(30, { k: 4 });
   const lookups = node.dht.stats().lookups;
-  await world.pass(LIMITS.dhtIdleMs - MINUTE_MS);
+  await world.pass(DHT_IDLE_MS - MINUTE_MS);
   await world.loop.drive(node.dht.maintain());
   assertEquals(node.dht.stats().lookups, lookups);
   await world.pass(MINUTE_MS);
@@ -355,7 +370,7 @@ Deno.test("a stopped node does no further work", async () => {
   node.dht.seen(randomContact(world.random));
   assertEquals(await world.loop.drive(node.dht.findNode(KEY)), []);
   await world.loop.drive(node.dht.maintain());
-  await world.pass(LIMITS.dhtCallMs);
+  await world.pass(DHT_CALL_MS);
   const events = world.loop.events;
   await world.pass(24 * 60 * MINUTE_MS);
   assertEquals([world.network.callCount, world.loop.events], [calls, events]);
@@ -375,10 +390,10 @@ Deno.test("stop waits for background work", async () => {
   const [a, b] = await world.chain(3);
   world.network.remove(b.contact);
   a.dht.announce([KEY]);
-  await world.pass(LIMITS.dhtAnnounceDelayMs);
+  await world.pass(DHT_ANNOUNCE_DELAY_MS);
   const startedAt = world.loop.nowMs;
   await world.loop.drive(a.dht.stop());
-  assertEquals(world.loop.nowMs, startedAt + LIMITS.dhtCallMs);
+  assertEquals(world.loop.nowMs, startedAt + DHT_CALL_MS);
 });
 
 Deno.test("memory stays bounded under arbitrary requests", async () => {
@@ -389,9 +404,9 @@ Deno.test("memory stays bounded under arbitrary requests", async () => {
     await dht.handle(randomContact(world.random), { kind: "dht.announce", data });
   }
   const { contacts, replacements, buckets, providerRecords } = dht.stats();
-  assertEquals(providerRecords, LIMITS.dhtProviderRecordsMax);
-  assert(contacts <= buckets * LIMITS.dhtBucketContactsMax && buckets < 20);
-  assert(replacements <= buckets * LIMITS.dhtReplacementsMax);
+  assertEquals(providerRecords, DHT_PROVIDER_RECORDS_MAX);
+  assert(contacts <= buckets * DHT_BUCKET_CONTACTS_MAX && buckets < 20);
+  assert(replacements <= buckets * DHT_REPLACEMENTS_MAX);
 });
 
 Deno.test("a local error propagates to the caller", async () => {

@@ -1,7 +1,12 @@
 import { assert, assertEquals, assertRejects } from "@std/assert";
-import { driveLookup, Lookup, type LookupOptions } from "../../../src/cluster/dht/lookup.ts";
+import {
+  DHT_ADDRESSES_TRIED_MAX,
+  DHT_LOOKUP_MESSAGES_MAX,
+  driveLookup,
+  Lookup,
+  type LookupOptions,
+} from "../../../src/cluster/dht/lookup.ts";
 import { RoutingTable } from "../../../src/cluster/dht/routing_table.ts";
-import { LIMITS } from "../../../src/base/limits.ts";
 import type { Contact } from "../../../src/cluster/transport/transport.ts";
 import { EventLoop } from "../../sim/event_loop.ts";
 import { VirtualTimers } from "../../sim/virtual_time.ts";
@@ -122,7 +127,7 @@ Deno.test("a failed call falls back to a bounded number of other addresses", () 
   const lookup = openLookup([at("10"), at("20")], { k: 2 });
   lookup.take();
   lookup.answered(at("20").id, [1, 1, 2, 3, 4, 5].map(elsewhere));
-  for (let tried = 1; tried < LIMITS.dhtAddressesTriedMax; tried++) {
+  for (let tried = 1; tried < DHT_ADDRESSES_TRIED_MAX; tried++) {
     lookup.failed(at("10").id);
     assertEquals(lookup.take(), [elsewhere(tried)]);
   }
@@ -158,7 +163,7 @@ Deno.test("a peer that invents ever closer nodes cannot prolong a lookup forever
     for (const { id } of taken) lookup.answered(id, Array.from({ length: 5000 }, nearer));
   }
   assert(lookup.isDone);
-  assertEquals(calls, LIMITS.dhtLookupMessagesMax);
+  assertEquals(calls, DHT_LOOKUP_MESSAGES_MAX);
 });
 
 /** Creates nodes that answer from routing tables which have seen all other nodes. */

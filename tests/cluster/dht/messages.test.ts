@@ -1,9 +1,10 @@
 import { assertEquals, assertThrows } from "@std/assert";
 import * as messages from "../../../src/cluster/dht/messages.ts";
-import { LIMITS } from "../../../src/base/limits.ts";
 import { PeerFault } from "../../../src/cluster/transport/transport.ts";
 import type { Json, JsonObject } from "../../../src/base/json.ts";
 import { contactOf, idOf } from "./support.ts";
+import { DHT_ANSWER_CONTACTS_MAX } from "../../../src/cluster/dht/lookup.ts";
+import { DHT_ANNOUNCED_KEYS_MAX } from "../../../src/cluster/dht/announcer.ts";
 
 const CONTACTS = [contactOf(idOf("1")), { id: idOf("2"), address: "[fe80::1%eth0]:9000" }];
 const ID = idOf("abc");
@@ -41,7 +42,7 @@ Deno.test("one invalid contact invalidates the whole list", () => {
     [["A".repeat(40), "a.test:1"]],
     [[ID.slice(1), "a.test:1"]],
     [[[ID], "a.test:1"]],
-    Array<Json>(LIMITS.dhtAnswerContactsMax + 1).fill(PAIR),
+    Array<Json>(DHT_ANSWER_CONTACTS_MAX + 1).fill(PAIR),
     Array<Json>(100_000).fill(null),
   ];
   for (const contacts of lists) {
@@ -80,12 +81,12 @@ Deno.test("addresses are a host and a port", () => {
 });
 
 Deno.test("keys are a bounded list of ids", () => {
-  const tooMany = Array<string>(LIMITS.dhtAnnouncedKeysMax + 1).fill(ID);
+  const tooMany = Array<string>(DHT_ANNOUNCED_KEYS_MAX + 1).fill(ID);
   for (const keys of [null, [], {}, ID, [ID, "x"], [ID, 1], [[ID]], tooMany]) {
     refuses(() => messages.parseKeys({ keys }));
   }
   refuses(() => messages.parseKeys({}));
-  assertEquals(messages.parseKeys({ keys: tooMany.slice(1) }).length, LIMITS.dhtAnnouncedKeysMax);
+  assertEquals(messages.parseKeys({ keys: tooMany.slice(1) }).length, DHT_ANNOUNCED_KEYS_MAX);
 });
 
 Deno.test("a target is an id", () => {

@@ -1,8 +1,12 @@
 import { assert, assertEquals } from "@std/assert";
 import * as fc from "fast-check";
 import { commonPrefixBits } from "../../../src/cluster/dht/distance.ts";
-import { RoutingTable } from "../../../src/cluster/dht/routing_table.ts";
-import { LIMITS } from "../../../src/base/limits.ts";
+import {
+  DHT_FAILING_MS,
+  DHT_FRESH_MS,
+  DHT_REPLACEMENTS_MAX,
+  RoutingTable,
+} from "../../../src/cluster/dht/routing_table.ts";
 import { SeededRandom } from "../../support/seed.ts";
 import { anyId, contactOf, idOf, idsOf, randomContact, sortedByDistance } from "./support.ts";
 
@@ -38,7 +42,7 @@ function openFullTable(): TestTable {
     assertEquals(opened.table.seen(contact), undefined);
     opened.pass(1000);
   }
-  opened.pass(LIMITS.dhtFreshMs);
+  opened.pass(DHT_FRESH_MS);
   return opened;
 }
 
@@ -107,7 +111,7 @@ Deno.test("a contact that fails the ping is replaced by the newest replacement",
 Deno.test("a new contact does not trigger a ping of a fresh one", () => {
   const { table, pass } = openTable();
   for (const contact of [first, second, third]) table.seen(contact);
-  pass(LIMITS.dhtFreshMs - 1);
+  pass(DHT_FRESH_MS - 1);
   assertEquals(table.seen(fourth), undefined);
   pass(1);
   assertEquals(table.seen(fourth), first);
@@ -127,7 +131,7 @@ Deno.test("a failing contact without a replacement is omitted, but can recover",
   table.failed(first.id);
   assertEquals(members(table), idsOf([second, third]));
   assertEquals(table.contactsToPing(Infinity), [first]);
-  pass(LIMITS.dhtFailingMs - 1);
+  pass(DHT_FAILING_MS - 1);
   table.failed(first.id);
   assertEquals(table.size, 3);
   table.seen(first);
@@ -139,15 +143,15 @@ Deno.test("a failing contact without a replacement is omitted, but can recover",
 
 Deno.test("contacts that have not been seen for a long time are due for a ping", () => {
   const { table } = openFullTable();
-  assertEquals(table.contactsToPing(LIMITS.dhtFreshMs + 2001), [first]);
+  assertEquals(table.contactsToPing(DHT_FRESH_MS + 2001), [first]);
   table.seen(first);
-  assertEquals(table.contactsToPing(LIMITS.dhtFreshMs + 1001), [second]);
+  assertEquals(table.contactsToPing(DHT_FRESH_MS + 1001), [second]);
 });
 
 Deno.test("a contact that keeps failing is evicted", () => {
   const { table, pass } = openFullTable();
   table.failed(first.id);
-  pass(LIMITS.dhtFailingMs);
+  pass(DHT_FAILING_MS);
   table.failed(first.id);
   assertEquals([table.size, table.contactsToPing(Infinity)], [2, []]);
 });
@@ -163,7 +167,7 @@ Deno.test("no contact is evicted when all fail, because this node is probably pa
   const { table, pass } = openFullTable();
   for (let round = 0; round < 3; round++) {
     for (const { id } of [first, second, third]) table.failed(id);
-    pass(LIMITS.dhtFailingMs);
+    pass(DHT_FAILING_MS);
   }
   assertEquals([table.closest(SELF, K), table.contactsToPing(Infinity).length], [[], 3]);
 });
@@ -201,5 +205,5 @@ Deno.test("the table stays bounded for arbitrary ids", () => {
   }
   assert(table.size <= 160 * 20, `${table.size} contacts`);
   assert(table.size > 150 * 20, "the test must try to fill it");
-  assert(table.replacements <= 160 * LIMITS.dhtReplacementsMax);
+  assert(table.replacements <= 160 * DHT_REPLACEMENTS_MAX);
 });

@@ -25,7 +25,6 @@ import { STAGE, type Stage } from "../../../src/cluster/peers/stages.ts";
 import { type MemberKey, memberKey, nodeOf } from "../../../src/cluster/members/member.ts";
 import { Sync } from "../../../src/cluster/peers/consensus/sync.ts";
 import type { Dht } from "../../../src/cluster/dht/dht.ts";
-import { LIMITS } from "../../../src/base/limits.ts";
 import {
   type Contact,
   type Message,
@@ -43,6 +42,7 @@ import type { JsonObject } from "../../../src/base/json.ts";
 import { EventLoop } from "../../sim/event_loop.ts";
 import { VirtualTimers } from "../../sim/virtual_time.ts";
 import { SeededRandom } from "../../support/seed.ts";
+import { BLOCK_MEMORY_BYTES_MAX } from "../../../src/cluster/blocks/block.ts";
 
 export const TERMS: QuorumTerms = { replicas: 3, writeQuorum: 2, readQuorum: 2 };
 export const LEASE_MS = 600_000;
@@ -190,7 +190,7 @@ export class BenchNode {
   readonly clock: HybridClock;
   readonly leases: Leases;
   readonly counters = new Counters();
-  readonly memory = new Semaphore(LIMITS.blockMemoryBytesMax);
+  readonly memory = new Semaphore(BLOCK_MEMORY_BYTES_MAX);
   readonly peers: Peers;
   readonly replica: Replica;
   readonly quorum: Quorum;

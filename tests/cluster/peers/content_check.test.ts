@@ -1,6 +1,5 @@
 import { assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { blake3Hex } from "../../../src/base/hashes/blake3.ts";
-import { LIMITS } from "../../../src/base/limits.ts";
 import type {
   CheckPoint,
   CheckProblem,
@@ -17,6 +16,7 @@ import { bucketName, objectName, partName } from "../../../src/cluster/peers/rec
 import { flipByte } from "../../support/flip_byte.ts";
 import { TempDir } from "../../support/temp_dir.ts";
 import { record } from "../../contract/content_store/support.ts";
+import { RESCAN_BATCH } from "../../../src/store/all_versions.ts";
 
 const TEXTS = ["one", "two", "three", "of nobody"];
 const HASHES = TEXTS.map((text) => blake3Hex(text));
@@ -205,7 +205,7 @@ Deno.test("an unreadable record is reported and does not stop the check", async 
 Deno.test("records beyond the first batch are checked", async () => {
   await using temp = await TempDir.make();
   await using content = await openDiskContent({ dataDir: temp.path, durability: "relaxed" });
-  const count = LIMITS.rescanBatch + 5;
+  const count = RESCAN_BATCH + 5;
   await content.records.apply(
     Array.from({ length: count }, (_, n) =>
       record({

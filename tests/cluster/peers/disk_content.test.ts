@@ -7,7 +7,6 @@ import { assert, assertEquals, assertNotEquals, assertRejects } from "@std/asser
 import { blake3Hex } from "../../../src/base/hashes/blake3.ts";
 import { systemRandom } from "../../../src/base/async/clock.ts";
 import { S3Error } from "../../../src/base/errors.ts";
-import { LIMITS } from "../../../src/base/limits.ts";
 import {
   type DiskContent,
   openDiskContent,
@@ -15,7 +14,7 @@ import {
 import { openFileStore } from "../../../src/standalone/file_store.ts";
 import { diskFiles, type Files } from "../../../src/base/disk/files.ts";
 import { type Durability, GroupCommit } from "../../../src/base/disk/group_commit.ts";
-import { RecordFeed } from "../../../src/cluster/peers/records/record_feed.ts";
+import { FEED_STEP, RecordFeed } from "../../../src/cluster/peers/records/record_feed.ts";
 import { RECORDS_MIGRATIONS } from "../../../src/cluster/peers/records/records_schema.ts";
 import { bytesOf, object } from "../../contract/content_store/support.ts";
 import { patternBytes } from "../../support/bytes.ts";
@@ -199,7 +198,7 @@ Deno.test("sequence numbers are not reused after a restart, even those of rolled
     assert(feed.lastSeq >= last);
     for (let round = 1; round <= ROUNDS; round++) {
       const given = group.transact(() => {
-        for (let n = 0; n < STEPS * LIMITS.feedStep / ROUNDS; n++) feed.next();
+        for (let n = 0; n < STEPS * FEED_STEP / ROUNDS; n++) feed.next();
         last = feed.lastSeq;
         // Rolls back just when the ceiling is due to be raised.
         if (isUndone && round / ROUNDS * STEPS % 0.5 < 0.1) throw new Error("undone");

@@ -8,6 +8,8 @@ import { LIMITS } from "../../../src/base/limits.ts";
 import { type Message, PeerError } from "../../../src/cluster/transport/transport.ts";
 import { putPart } from "../../contract/object_store/support.ts";
 import { META, NodeBench } from "./node_bench.ts";
+import { CLOCK_CEILING_STEP_MS } from "../../../src/cluster/peers/consensus/hybrid_clock.ts";
+import { PROMISE_MS } from "../../../src/cluster/peers/consensus/promises.ts";
 
 const TARGET = { bucket: "bucket", key: "key" };
 
@@ -20,7 +22,7 @@ Deno.test("a failed write from a clock that is ahead does not undo a later write
     await outcomeOf(bench.drive(bench.node(1).store.delete(TARGET))),
     "ServiceUnavailable",
   );
-  await bench.sleep(LIMITS.promiseMs + 1_000);
+  await bench.sleep(PROMISE_MS + 1_000);
   await bench.put(0, "other", "makes the nodes forget expired promises");
   await bench.put(0, "key", "new");
   bench.gate = () => undefined;
@@ -85,7 +87,7 @@ Deno.test("a multipart completion retried minutes later does not undo a newer wr
 
 Deno.test("a node can still write after repeated restarts", async () => {
   await using bench = await openCluster();
-  for (let n = 0; n < 2 * LIMITS.clockAheadMsMax / LIMITS.clockCeilingStepMs; n++) {
+  for (let n = 0; n < 2 * LIMITS.clockAheadMsMax / CLOCK_CEILING_STEP_MS; n++) {
     await restart(bench, 1);
     await bench.sleep(2_000);
     await bench.put(1, "key", `after restart ${n}`);
@@ -99,7 +101,7 @@ async function openCluster(): Promise<NodeBench> {
   return bench;
 }
 
-/** Restarts a node, which puts its hybrid logical clock up to LIMITS.clockCeilingStepMs ahead. */
+/** Restarts a node, which puts its hybrid logical clock up to CLOCK_CEILING_STEP_MS ahead. */
 async function restart(bench: NodeBench, index: number): Promise<void> {
   await bench.drive(bench.node(index)[Symbol.asyncDispose]());
   await bench.start(index);

@@ -1,7 +1,7 @@
 /** Tests one node's membership view: merging, gossip and eviction. */
 
 import { assert, assertEquals, assertRejects } from "@std/assert";
-import { Membership } from "../../../src/cluster/peers/membership.ts";
+import { Membership, MISSED_BEFORE_EVICTION } from "../../../src/cluster/peers/membership.ts";
 import { Counters } from "../../../src/cluster/members/counters.ts";
 import { Peers } from "../../../src/cluster/members/peers.ts";
 import { STAGE, type Stage } from "../../../src/cluster/peers/stages.ts";
@@ -193,9 +193,9 @@ Deno.test("membership: gossip adds only members' addresses and never replaces an
 
 Deno.test("membership: eviction requires both a timeout and failed probes", async () => {
   const cases = [
-    { silentMs: GONE_MS + 1, missed: LIMITS.missedBeforeEviction, shouldEvict: true },
-    { silentMs: GONE_MS - 1, missed: LIMITS.missedBeforeEviction, shouldEvict: false },
-    { silentMs: GONE_MS + 1, missed: LIMITS.missedBeforeEviction - 1, shouldEvict: false },
+    { silentMs: GONE_MS + 1, missed: MISSED_BEFORE_EVICTION, shouldEvict: true },
+    { silentMs: GONE_MS - 1, missed: MISSED_BEFORE_EVICTION, shouldEvict: false },
+    { silentMs: GONE_MS + 1, missed: MISSED_BEFORE_EVICTION - 1, shouldEvict: false },
     { silentMs: 10 * GONE_MS, missed: 0, shouldEvict: false },
   ];
   for (const { silentMs, missed, shouldEvict } of cases) {

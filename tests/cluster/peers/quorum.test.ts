@@ -13,6 +13,8 @@ import { encodeRecord } from "../../../src/cluster/peers/consensus/record_codec.
 import { LIMITS } from "../../../src/base/limits.ts";
 import { placeOf } from "../../../src/cluster/peers/placement.ts";
 import { Bench, indexOf, object, record } from "./bench.ts";
+import { READ_CALL_MS, READ_HEDGE_MS } from "../../../src/cluster/peers/consensus/read_calls.ts";
+import { READ_TURN_MS } from "../../../src/cluster/peers/consensus/quorum_reads.ts";
 
 const NAME = objectName("bucket", "key");
 const HOME = record(bucketName("bucket"), 1);
@@ -81,7 +83,7 @@ Deno.test("quorum: a read queries a minimal quorum, and the rest if a member doe
   bench.hang(first);
   const start = bench.loop.nowMs;
   await bench.drive(bench.node(0).quorum.find(NAME));
-  assert(bench.loop.nowMs - start <= 2 * LIMITS.readHedgeMs);
+  assert(bench.loop.nowMs - start <= 2 * READ_HEDGE_MS);
   assertEquals(asked().every((count) => count > 0), true);
 });
 
@@ -98,7 +100,7 @@ Deno.test("quorum: concurrent reads prefer the same node, and the preference rot
     await bench.drive(Promise.all(reads));
     const areAsked = asked().filter((calls, at) => calls !== before[at]);
     assertEquals(areAsked.length, 1);
-    await bench.loop.run(bench.loop.nowMs + LIMITS.readTurnMs);
+    await bench.loop.run(bench.loop.nowMs + READ_TURN_MS);
   }
   assert(asked().every((calls) => calls > 0), `${asked()}`);
 });
@@ -139,7 +141,7 @@ Deno.test("quorum: a read from unresponsive members fails at its timeout", async
   for (const index of [1, 2]) bench.hang(index);
   const start = bench.loop.nowMs;
   assertEquals(await bench.drive(failure(bench.node(0).quorum.find(NAME))), "ServiceUnavailable");
-  assert(bench.loop.nowMs - start <= LIMITS.readHedgeMs + LIMITS.readCallMs);
+  assert(bench.loop.nowMs - start <= READ_HEDGE_MS + READ_CALL_MS);
 });
 
 Deno.test("quorum: a write is durable on W nodes and on its coordinator", async () => {

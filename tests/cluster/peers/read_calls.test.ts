@@ -1,9 +1,8 @@
 /** Tests the batching of record reads. */
 
 import { assertEquals, assertRejects } from "@std/assert";
-import { ReadCalls } from "../../../src/cluster/peers/consensus/read_calls.ts";
+import { ReadCalls, RECORD_NAMES_MAX } from "../../../src/cluster/peers/consensus/read_calls.ts";
 import { memberKey } from "../../../src/cluster/members/member.ts";
-import { LIMITS } from "../../../src/base/limits.ts";
 import {
   type Message,
   PeerError,
@@ -47,7 +46,7 @@ Deno.test("reads do not wait for a slow call, and batches respect the size limit
   const peers = new SlowPeers();
   const reads = new ReadCalls(peers, systemTimers);
   const slow = reads.read(MEMBER, ["slow"]);
-  const half = Array.from({ length: LIMITS.recordNamesMax / 2 + 1 }, (_, index) => index);
+  const half = Array.from({ length: RECORD_NAMES_MAX / 2 + 1 }, (_, index) => index);
   const both = [reads.read(MEMBER, half), reads.read(MEMBER, half)];
   while (peers.calls.length < 3) await new Promise((resolve) => setTimeout(resolve, 1));
   for (const { answer } of peers.calls.slice(1)) answer();

@@ -18,6 +18,11 @@ import {
 import type { Json } from "../../../src/base/json.ts";
 import { object, record, version } from "./bench.ts";
 import { CODE_POINT } from "../../support/code_point.ts";
+import { RECORD_INLINE_BYTES_MAX } from "../../../src/cluster/blocks/block.ts";
+import {
+  RECORD_BATCH_BYTES,
+  RECORD_BATCH_MAX,
+} from "../../../src/cluster/peers/consensus/record_codec.ts";
 
 const KEY = fc.oneof(
   fc.string({ unit: CODE_POINT, minLength: 1, maxLength: 40 }),
@@ -131,7 +136,7 @@ Deno.test("codec: every field of a record is validated", () => {
     { b: hash + hash, z: [1] },
     { b: 5, z: [1] },
     { i: 5 },
-    { i: "a".repeat(2 * LIMITS.recordInlineBytesMax + 1) },
+    { i: "a".repeat(2 * RECORD_INLINE_BYTES_MAX + 1) },
   ];
   for (const change of bad) {
     const json = { ...good, ...change };
@@ -169,8 +174,8 @@ Deno.test("codec: batches preserve order and respect the size limit", () => {
   const batches = codec.batchRecords(given);
   assertEquals(batches.flat(), given);
   for (const batch of batches) {
-    assert(batch.length <= LIMITS.recordBatchMax);
+    assert(batch.length <= RECORD_BATCH_MAX);
     const bytes = JSON.stringify(batch.map(codec.encodeRecord)).length;
-    assert(batch.length === 1 || bytes <= LIMITS.recordBatchBytes, `${bytes} bytes`);
+    assert(batch.length === 1 || bytes <= RECORD_BATCH_BYTES, `${bytes} bytes`);
   }
 });

@@ -4,15 +4,24 @@ import { assertEquals, assertRejects } from "@std/assert";
 import { systemRandom } from "../../../src/base/async/clock.ts";
 import { systemTimers } from "../../../src/base/async/timers.ts";
 import { Preempted } from "../../../src/cluster/peers/consensus/contention.ts";
-import { HybridClock, versionAt } from "../../../src/cluster/peers/consensus/hybrid_clock.ts";
-import { Registers } from "../../../src/cluster/peers/consensus/registers.ts";
+import {
+  CLOCK_CEILING_STEP_MS,
+  HybridClock,
+  versionAt,
+} from "../../../src/cluster/peers/consensus/hybrid_clock.ts";
+import {
+  CHANGES_REMEMBERED_MAX,
+  Registers,
+} from "../../../src/cluster/peers/consensus/registers.ts";
 import { LIMITS } from "../../../src/base/limits.ts";
 import { tombstone } from "../../../src/cluster/peers/index/object_record.ts";
 import type { ClusterRecord, RecordName } from "../../../src/cluster/peers/records/record.ts";
 import { Bench } from "./bench.ts";
+import { READ_HEDGE_MS } from "../../../src/cluster/peers/consensus/read_calls.ts";
+import { PROMISE_MS } from "../../../src/cluster/peers/consensus/promises.ts";
 
 const NAME: RecordName = { kind: "object", bucket: "b", key: "k", sub: "" };
-const MANY = LIMITS.changesRememberedMax;
+const MANY = CHANGES_REMEMBERED_MAX;
 
 /**
  * A counter stored in one record. Its clock is ahead, as after a restart, so all ballots share one
@@ -82,10 +91,10 @@ for (const { isAccepted, others, outcome, added } of CASES) {
 
 Deno.test("a change is not lost when its node missed an earlier one from a clock that is ahead", async () => {
   const bench = new Bench(3);
-  bench.node(1).clock.observe(versionAt(bench.timers.now() + LIMITS.clockCeilingStepMs));
+  bench.node(1).clock.observe(versionAt(bench.timers.now() + CLOCK_CEILING_STEP_MS));
   bench.kill(0); // It can still call the other nodes.
   await write(bench, 1, "first");
-  await bench.drive(bench.loop.sleep(LIMITS.promiseMs));
+  await bench.drive(bench.loop.sleep(PROMISE_MS));
   await write(bench, 0, "second");
   assertEquals(await read(bench, 2), "second");
 });
@@ -94,7 +103,7 @@ Deno.test("a change replaces a future version that was replicated without a prom
   const bench = new Bench(3);
   const { clock } = bench.node(1);
   const version = await bench.drive(
-    clock.next(versionAt(bench.timers.now() + LIMITS.clockCeilingStepMs)),
+    clock.next(versionAt(bench.timers.now() + CLOCK_CEILING_STEP_MS)),
   );
   for (const index of [1, 2]) {
     await bench.drive(bench.node(index).replica.copy([tombstone(NAME, version)]));
@@ -111,7 +120,7 @@ Deno.test("a node whose clock is a day ahead cannot write, and does not block th
   bench.intercept(({ to, message }) =>
     to === 1 || message.kind !== "record.read"
       ? undefined
-      : bench.loop.sleep(2 * LIMITS.readHedgeMs).then(() => undefined)
+      : bench.loop.sleep(2 * READ_HEDGE_MS).then(() => undefined)
   );
   for (const index of [0, 2]) {
     await write(bench, index, `by ${index}`);

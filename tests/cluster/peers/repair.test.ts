@@ -6,7 +6,6 @@ import { tombstone } from "../../../src/cluster/peers/index/object_record.ts";
 import { placeOfBlock } from "../../../src/cluster/blocks/placement.ts";
 import { Reaper } from "../../../src/cluster/peers/reaper.ts";
 import { CLUSTER_RULES } from "../../../src/cluster/peers/rules.ts";
-import { LIMITS } from "../../../src/base/limits.ts";
 import {
   bucketName,
   objectName,
@@ -14,6 +13,7 @@ import {
   uploadName,
 } from "../../../src/cluster/peers/records/record.ts";
 import { Bench, indexOf, keyOf, object, record, version } from "./bench.ts";
+import { REPAIR_DELAY_MS } from "../../../src/cluster/blocks/upkeep.ts";
 
 const BYTES = new Uint8Array(5000).fill(9);
 const HASH = blake3Hex(BYTES);
@@ -23,7 +23,7 @@ const DAY_MS = 86_400_000;
 /** Scans, and then makes the copies that the scan has queued. */
 async function round(bench: Bench, upkeeps): Promise<void> {
   for (const upkeep of upkeeps) await bench.drive(upkeep.scan());
-  await bench.loop.run(bench.loop.nowMs + LIMITS.repairDelayMs);
+  await bench.loop.run(bench.loop.nowMs + REPAIR_DELAY_MS);
   for (const upkeep of upkeeps) await bench.drive(upkeep.repair());
 }
 
@@ -60,7 +60,7 @@ Deno.test("repair: a node fetches only the blocks assigned to it", async () => {
     await bench.drive(repair.repair());
     // Repair waits, because the writer of the record may still be sending the block.
     assert(!bench.node(index).blocks.has(HASH));
-    await bench.loop.run(bench.loop.nowMs + LIMITS.repairDelayMs);
+    await bench.loop.run(bench.loop.nowMs + REPAIR_DELAY_MS);
     await bench.drive(repair.repair());
     assertEquals(bench.node(index).blocks.has(HASH), index === lacking);
     assertEquals(repair.missing, 0);

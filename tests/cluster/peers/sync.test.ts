@@ -7,7 +7,6 @@ import { assert, assertEquals, assertRejects } from "@std/assert";
 import { encodeChange, encodeRecord } from "../../../src/cluster/peers/consensus/record_codec.ts";
 import { STAGE } from "../../../src/cluster/peers/stages.ts";
 import { S3Error } from "../../../src/base/errors.ts";
-import { LIMITS } from "../../../src/base/limits.ts";
 import { PeerFault } from "../../../src/cluster/transport/transport.ts";
 import {
   type ClusterRecord,
@@ -16,6 +15,8 @@ import {
 } from "../../../src/cluster/peers/records/record.ts";
 import { SeededRandom, withSeed } from "../../support/seed.ts";
 import { Bench, keyOf, object, TERMS, version } from "./bench.ts";
+import { RECORD_NAMES_MAX } from "../../../src/cluster/peers/consensus/read_calls.ts";
+import { CHANGES_PAGE_MAX } from "../../../src/cluster/peers/consensus/sync.ts";
 
 function list(bench: Bench, index: number): string[] {
   return bench.node(index).records.names(undefined, undefined, 100_000)
@@ -28,7 +29,7 @@ function objects(count: number, number = 1): ClusterRecord[] {
 
 Deno.test("sync: a pull fetches all batches, and the next pull fetches only new changes", async () => {
   const bench = new Bench(2);
-  await bench.drive(bench.node(1).records.apply(objects(2 * LIMITS.changesPageMax + 5)));
+  await bench.drive(bench.node(1).records.apply(objects(2 * CHANGES_PAGE_MAX + 5)));
   await bench.drive(bench.node(0).sync.pull(keyOf(1)));
   assertEquals(list(bench, 0), list(bench, 1));
   const before = bench.received(1, "record.fetch").length;
@@ -213,7 +214,7 @@ Deno.test("ranges: an evicted node drops old unknown records and pushes nothing"
 
 Deno.test("ranges: a nearly empty store catches up with a large one in batches", async () => {
   const bench = new Bench(2);
-  await bench.drive(bench.node(1).records.apply(objects(3 * LIMITS.recordNamesMax)));
+  await bench.drive(bench.node(1).records.apply(objects(3 * RECORD_NAMES_MAX)));
   await bench.drive(bench.node(0).rangeSync.compare(keyOf(1)));
   assertEquals(live(bench, 0), live(bench, 1));
   const kinds = bench.sent.map(({ message }) => message.kind);

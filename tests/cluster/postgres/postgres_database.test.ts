@@ -1,8 +1,11 @@
 import { assertEquals, assertRejects } from "@std/assert";
 import { S3Error } from "../../../src/base/errors.ts";
-import { LIMITS } from "../../../src/base/limits.ts";
 import { parsePostgresUrl } from "../../../src/cluster/postgres/index/address.ts";
-import { Database } from "../../../src/cluster/postgres/index/database.ts";
+import {
+  Database,
+  DATABASE_RETRY_MS,
+  DATABASE_WAIT_MS,
+} from "../../../src/cluster/postgres/index/database.ts";
 import { bindQuery, statement } from "../../../src/cluster/postgres/index/statement.ts";
 import { StepTimers } from "../../support/step_timers.ts";
 
@@ -30,7 +33,7 @@ function silent() {
 Deno.test("a request is not retried after waiting several seconds for the database", async () => {
   const { timers, connecting, database } = silent();
   const refused = assertRejects(() => database.read(READ), S3Error, "can't be reached");
-  await timers.pass(LIMITS.databaseWaitMs);
+  await timers.pass(DATABASE_WAIT_MS);
   connecting[0]?.reject(new Error("connection timeout"));
   await refused;
   assertEquals([connecting.length, timers.waiting], [1, 0]);
@@ -39,12 +42,12 @@ Deno.test("a request is not retried after waiting several seconds for the databa
 Deno.test("a request is retried if the process was suspended while it waited", async () => {
   const { timers, connecting, database } = silent();
   const refused = assertRejects(() => database.read(READ), S3Error, "can't be reached");
-  timers.pause(10 * LIMITS.databaseWaitMs);
+  timers.pause(10 * DATABASE_WAIT_MS);
   await timers.pass(0);
   connecting[0]?.reject(new Error("connection timeout"));
-  await timers.pass(LIMITS.databaseRetryMs);
+  await timers.pass(DATABASE_RETRY_MS);
   assertEquals(connecting.length, 2);
-  await timers.pass(LIMITS.databaseWaitMs);
+  await timers.pass(DATABASE_WAIT_MS);
   connecting[1]?.reject(new Error("connection timeout"));
   await refused;
 });

@@ -1,13 +1,13 @@
 /** Tests discovery by beacons on the loopback interface. */
 
 import { assertEquals, assertMatch } from "@std/assert";
-import { LIMITS } from "../../../src/base/limits.ts";
 import {
   Beacon,
+  BEACON_ANSWER_MS,
   type BeaconOptions,
   chooseInterfaces,
 } from "../../../src/cluster/transport/beacon.ts";
-import { findBeacon } from "../../../src/cluster/transport/beacon_packet.ts";
+import { BEACON_BYTES_MAX, findBeacon } from "../../../src/cluster/transport/beacon_packet.ts";
 import { systemTimers, type Timers } from "../../../src/base/async/timers.ts";
 import {
   freeUdpPort,
@@ -106,7 +106,7 @@ Deno.test("noise, forged beacons and replays from another address are ignored", 
     signedPacket(inventedPacket("b", 8), "other secret"),
     new TextEncoder().encode(text.replace(" 7 ", " 9 ")),
     new TextEncoder().encode(`${text} x`),
-    new TextEncoder().encode(text + "\0".repeat(LIMITS.beaconBytesMax)),
+    new TextEncoder().encode(text + "\0".repeat(BEACON_BYTES_MAX)),
     genuine.slice(0, -1),
   ];
   for (const bytes of noise) await group.send(bytes);
@@ -135,8 +135,7 @@ Deno.test("new nodes are answered immediately, with one beacon for concurrent ar
   // These timers suppress the periodic beacons.
   const timers: Timers = {
     ...systemTimers,
-    after: (ms, callback) =>
-      ms < LIMITS.beaconAnswerMs ? systemTimers.after(ms, callback) : () => {},
+    after: (ms, callback) => ms < BEACON_ANSWER_MS ? systemTimers.after(ms, callback) : () => {},
   };
   const { self: ourselves } = self("a");
   await using finder = new Finder({ self: ourselves }, port, { timers });

@@ -2,7 +2,6 @@
 
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { blake3Hex } from "../../../src/base/hashes/blake3.ts";
-import { LIMITS } from "../../../src/base/limits.ts";
 import {
   type Message,
   PeerError,
@@ -12,6 +11,10 @@ import {
 import { patternBytes } from "../../support/bytes.ts";
 import { makeCertificate } from "../../support/certificate.ts";
 import { LONG_TIMEOUT_MS, PeerNode, TestTimers } from "../../support/peer_node.ts";
+import { PEER_BODY_BYTES_MAX, PEER_JSON_BYTES_MAX } from "../../../src/cluster/transport/frame.ts";
+import { PEER_READ_WHOLE_BYTES_MAX } from "../../../src/cluster/transport/receive.ts";
+import { PEER_SESSION_MS_MAX } from "../../../src/cluster/transport/link/session_table.ts";
+import { PEER_CALLS_IN_FLIGHT_MAX } from "../../../src/cluster/transport/http_transport.ts";
 
 const PING: Message = { kind: "test.ping", data: { count: 1 } };
 
@@ -42,15 +45,15 @@ const BODIES: readonly { readonly name: string; readonly message: Message }[] = 
   { name: "64 KiB", message: { kind: "test.read", data: {}, body: patternBytes(65_536) } },
   {
     name: "the largest body",
-    message: { kind: "test.body", data: { a: 1 }, body: patternBytes(LIMITS.peerBodyBytesMax) },
+    message: { kind: "test.body", data: { a: 1 }, body: patternBytes(PEER_BODY_BYTES_MAX) },
   },
   {
     name: "the largest message",
     message: {
       kind: "test.both",
       // The rest of the JSON, `{"kind":"test.both","data":{"text":""}}`, takes 39 bytes.
-      data: { text: "x".repeat(LIMITS.peerJsonBytesMax - 39) },
-      body: patternBytes(LIMITS.peerBodyBytesMax),
+      data: { text: "x".repeat(PEER_JSON_BYTES_MAX - 39) },
+      body: patternBytes(PEER_BODY_BYTES_MAX),
     },
   },
 ];
@@ -63,7 +66,7 @@ for (const isTls of [false, true]) {
     for (const { name, message } of BODIES) {
       await test.step(name, async () => {
         const { kind, data, body } = message;
-        const isLong = (body?.length ?? 0) >= LIMITS.peerReadWholeBytesMax;
+        const isLong = (body?.length ?? 0) >= PEER_READ_WHOLE_BYTES_MAX;
         const content = {
           data,
           ...(body && { body }),
@@ -109,7 +112,7 @@ Deno.test("200 concurrent calls share one session and get their own responses", 
 });
 
 Deno.test("calls in flight to a peer are limited, and the queued ones all complete", async () => {
-  const max = LIMITS.peerCallsInFlightMax;
+  const max = PEER_CALLS_IN_FLIGHT_MAX;
   const full = Promise.withResolvers<void>();
   const gate = Promise.withResolvers<void>();
   await using a = new PeerNode({ name: "a" });
@@ -161,7 +164,7 @@ Deno.test("a refusal and a handler failure are distinguished, and internals are 
     handler: (_from, { kind }) => {
       if (kind === "test.refuse") throw new PeerFault("noRoom", "the disk is full");
       if (kind === "test.huge") {
-        return Promise.resolve({ data: {}, body: new Uint8Array(LIMITS.peerBodyBytesMax + 1) });
+        return Promise.resolve({ data: {}, body: new Uint8Array(PEER_BODY_BYTES_MAX + 1) });
       }
       return Promise.reject(new Error("secret path /etc/shadow"));
     },
@@ -181,9 +184,9 @@ Deno.test("a refusal and a handler failure are distinguished, and internals are 
 const TOO_LARGE: readonly { readonly name: string; readonly message: Message }[] = [
   {
     name: "body",
-    message: { kind: "test", data: {}, body: new Uint8Array(LIMITS.peerBodyBytesMax + 1) },
+    message: { kind: "test", data: {}, body: new Uint8Array(PEER_BODY_BYTES_MAX + 1) },
   },
-  { name: "JSON", message: { kind: "test", data: { x: "x".repeat(LIMITS.peerJsonBytesMax) } } },
+  { name: "JSON", message: { kind: "test", data: { x: "x".repeat(PEER_JSON_BYTES_MAX) } } },
 ];
 
 for (const { name, message } of TOO_LARGE) {
@@ -294,7 +297,7 @@ Deno.test("a restarted peer receives the call once, in a new session", async () 
   await before[Symbol.asyncDispose]();
   await using after = new PeerNode({ name: "b", port });
   // The "unknownSession" response arrives while a body of this size is still being sent.
-  const large = { ...PING, body: patternBytes(LIMITS.peerBodyBytesMax) };
+  const large = { ...PING, body: patternBytes(PEER_BODY_BYTES_MAX) };
   await Promise.all(Array.from({ length: 20 }, async () => {
     assertEquals((await a.transport.call(contact, large, LONG_TIMEOUT_MS)).data, PING.data);
   }));
@@ -311,10 +314,10 @@ Deno.test("a session is renewed before it expires, or when the receiver reports 
   await call();
   await call();
   assertEquals(hellos, 1);
-  timers.a.skip(LIMITS.peerSessionMsMax);
+  timers.a.skip(PEER_SESSION_MS_MAX);
   await call();
   assertEquals(hellos, 2);
-  timers.b.skip(LIMITS.peerSessionMsMax + 1);
+  timers.b.skip(PEER_SESSION_MS_MAX + 1);
   await call();
   assertEquals([hellos, b.received.length], [3, 4]);
 });

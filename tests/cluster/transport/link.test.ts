@@ -2,15 +2,23 @@
 
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { systemRandom } from "../../../src/base/async/clock.ts";
-import { LIMITS } from "../../../src/base/limits.ts";
 import {
   LinkBroken,
   LinkReader,
   LinkWriter,
 } from "../../../src/cluster/transport/link/link_codec.ts";
-import { LinkEndpoint } from "../../../src/cluster/transport/link/link_endpoint.ts";
-import { linkHead } from "../../../src/cluster/transport/link/link_ticket.ts";
 import {
+  LINK_CALL_BYTES_MAX,
+  LINK_RECEIVE_TIMEOUT_MS,
+  LinkEndpoint,
+} from "../../../src/cluster/transport/link/link_endpoint.ts";
+import {
+  LINK_TICKET_MS_MAX,
+  LINK_TICKETS_MAX,
+  linkHead,
+} from "../../../src/cluster/transport/link/link_ticket.ts";
+import {
+  LINK_IDLE_MS,
   LinkTransport,
   type StreamOpener,
 } from "../../../src/cluster/transport/link/link_transport.ts";
@@ -143,8 +151,8 @@ Deno.test("short calls use the link once it is open, and other calls use the inn
   await pair.connect();
   assertEquals(await pair.call(), { data: PING.data });
   assertEquals([pair.beneath, pair.received], [[], [PING]]);
-  const long = { ...PING, body: patternBytes(LIMITS.linkCallBytesMax) };
-  assertEquals((await pair.call(long)).body?.length, LIMITS.linkCallBytesMax);
+  const long = { ...PING, body: patternBytes(LINK_CALL_BYTES_MAX) };
+  assertEquals((await pair.call(long)).body?.length, LINK_CALL_BYTES_MAX);
   assertEquals(pair.beneath, ["test.ping"]);
 });
 
@@ -209,11 +217,11 @@ Deno.test("the caller does not reuse a long-idle link, and the receiver closes i
   const timers = new TestTimers(1000);
   await using pair = new Pair({ timers });
   await pair.connect();
-  timers.skip(LIMITS.linkIdleMs);
+  timers.skip(LINK_IDLE_MS);
   await pair.call();
   assertEquals(pair.beneath.includes("test.ping"), true);
   await pair.connect();
-  timers.skip(LIMITS.linkReceiveTimeoutMs + 1);
+  timers.skip(LINK_RECEIVE_TIMEOUT_MS + 1);
   while (pair.endpoint.linkCount > 0) await new Promise((resolve) => setTimeout(resolve, 1));
 });
 
@@ -294,10 +302,10 @@ Deno.test("tickets expire quickly, and their number is bounded", async () => {
       String((await pair.endpoint.handler(A, { kind: "peer.link", data: {} })).data["ticket"]),
     );
   const late = await ask();
-  timers.skip(LIMITS.linkTicketMsMax);
+  timers.skip(LINK_TICKET_MS_MAX);
   await assertRejects(() => pair.post(LINK_PATH, late, "x"), PeerError, "403");
   const pushedOut = await ask();
-  for (let count = 0; count < LIMITS.linkTicketsMax; count++) await ask();
+  for (let count = 0; count < LINK_TICKETS_MAX; count++) await ask();
   await assertRejects(() => pair.post(LINK_PATH, pushedOut, "x"), PeerError, "403");
 });
 

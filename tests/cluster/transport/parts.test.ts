@@ -3,13 +3,17 @@
  */
 
 import { assert, assertEquals, assertThrows } from "@std/assert";
-import { LIMITS } from "../../../src/base/limits.ts";
 import { isAddress, joinAddress } from "../../../src/cluster/transport/address.ts";
 import {
   type ClusterSecret,
   deriveClusterKey,
 } from "../../../src/cluster/transport/cluster_key.ts";
-import { decodeFrame, encodeFrame } from "../../../src/cluster/transport/frame.ts";
+import {
+  decodeFrame,
+  encodeFrame,
+  PEER_BODY_BYTES_MAX,
+  PEER_JSON_BYTES_MAX,
+} from "../../../src/cluster/transport/frame.ts";
 import { checkConfig, checkProtocols } from "../../../src/cluster/transport/hello.ts";
 import { PeerFault } from "../../../src/cluster/transport/transport.ts";
 import type { JsonObject } from "../../../src/base/json.ts";
@@ -145,14 +149,14 @@ const NO_FRAMES: readonly { readonly name: string; readonly bytes: Uint8Array<Ar
     name: "too large a body",
     bytes: frameOf(
       2,
-      new Uint8Array(LIMITS.peerBodyBytesMax + 3).fill(0x7b, 0, 1).fill(0x7d, 1, 2),
+      new Uint8Array(PEER_BODY_BYTES_MAX + 3).fill(0x7b, 0, 1).fill(0x7d, 1, 2),
     ),
   },
   {
     name: "too much JSON",
     bytes: frameOf(
-      LIMITS.peerJsonBytesMax + 1,
-      new Uint8Array(LIMITS.peerJsonBytesMax + 1).fill(0x20).fill(0x7b, 0, 1).fill(0x7d, 1, 2),
+      PEER_JSON_BYTES_MAX + 1,
+      new Uint8Array(PEER_JSON_BYTES_MAX + 1).fill(0x20).fill(0x7b, 0, 1).fill(0x7d, 1, 2),
     ),
   },
 ];

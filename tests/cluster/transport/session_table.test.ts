@@ -3,10 +3,13 @@
 import { assert, assertEquals } from "@std/assert";
 import * as fc from "fast-check";
 import { systemRandom } from "../../../src/base/async/clock.ts";
-import { LIMITS } from "../../../src/base/limits.ts";
 import { ReplayWindow } from "../../../src/cluster/transport/link/replay_window.ts";
-import { SessionTable } from "../../../src/cluster/transport/link/session_table.ts";
+import {
+  PEER_SESSION_MS_MAX,
+  SessionTable,
+} from "../../../src/cluster/transport/link/session_table.ts";
 import { TestTimers } from "../../support/peer_node.ts";
+import { PEER_SESSIONS_MAX } from "../../../src/cluster/transport/http_transport.ts";
 
 const FROM = { id: "a".repeat(40), address: "10.0.0.1:9000" };
 
@@ -73,7 +76,7 @@ Deno.test("a token expires, but replays of its admitted calls are still detected
   const table = new SessionTable(timers, systemRandom);
   const [token, unused] = [table.issue(FROM), table.issue(FROM)];
   assertEquals(table.admit(token, 1).kind, "admitted");
-  timers.skip(LIMITS.peerSessionMsMax + 1);
+  timers.skip(PEER_SESSION_MS_MAX + 1);
   assertEquals(table.admit(token, 2), { kind: "unknown" });
   assertEquals(table.admit(token, 1), { kind: "replayed" });
   assertEquals(table.admit(unused, 1), { kind: "unknown" });
@@ -82,9 +85,9 @@ Deno.test("a token expires, but replays of its admitted calls are still detected
 
 Deno.test("memory is bounded, and an evicted session cannot be reopened", () => {
   const table = new SessionTable(new TestTimers(), systemRandom);
-  const tokens = Array.from({ length: LIMITS.peerSessionsMax + 100 }, () => table.issue(FROM));
+  const tokens = Array.from({ length: PEER_SESSIONS_MAX + 100 }, () => table.issue(FROM));
   for (const token of tokens) assertEquals(table.admit(token, 1).kind, "admitted");
-  assertEquals(table.size, LIMITS.peerSessionsMax);
+  assertEquals(table.size, PEER_SESSIONS_MAX);
   const kinds = tokens.map((token) => table.admit(token, 1).kind);
   const expected = tokens.map((_, at) => at < 100 ? "unknown" : "replayed");
   assertEquals(kinds, expected);
@@ -93,7 +96,7 @@ Deno.test("memory is bounded, and an evicted session cannot be reopened", () => 
 Deno.test("an active session is retained when others are evicted", () => {
   const table = new SessionTable(new TestTimers(), systemRandom);
   const busy = table.issue(FROM);
-  for (let counter = 1; counter <= LIMITS.peerSessionsMax * 2; counter++) {
+  for (let counter = 1; counter <= PEER_SESSIONS_MAX * 2; counter++) {
     assertEquals(table.admit(busy, counter).kind, "admitted");
     assertEquals(table.admit(table.issue(FROM), 1).kind, "admitted");
   }
@@ -102,7 +105,7 @@ Deno.test("an active session is retained when others are evicted", () => {
 Deno.test("an unused token that is older than an evicted session is unknown", () => {
   const table = new SessionTable(new TestTimers(), systemRandom);
   const unused = table.issue(FROM);
-  for (let count = 0; count <= LIMITS.peerSessionsMax; count++) table.admit(table.issue(FROM), 1);
+  for (let count = 0; count <= PEER_SESSIONS_MAX; count++) table.admit(table.issue(FROM), 1);
   assertEquals(table.admit(unused, 1), { kind: "unknown" });
   assertEquals(table.admit(table.issue(FROM), 1).kind, "admitted");
 });

@@ -1,7 +1,6 @@
 import { assert, assertAlmostEquals, assertRejects } from "@std/assert";
 import type { Timers } from "../../../src/base/async/timers.ts";
-import { LIMITS } from "../../../src/base/limits.ts";
-import { createPace } from "../../../src/jobs/maintenance/scrub_pace.ts";
+import { createPace, SCRUB_BUSY_SHARE } from "../../../src/jobs/maintenance/scrub_pace.ts";
 
 const STEPS = 1000;
 const STEP_BYTES = 100_000;
@@ -30,6 +29,6 @@ async function measure(bytesPerSecondMax: number, isBusy: boolean, signal?: Abor
 Deno.test("the scrub runs at its rate on an idle server, and yields on a busy one", async () => {
   assertAlmostEquals(await measure(Infinity, false), STEPS, 1);
   assert(await measure(10_000_000, false) >= 0.99 * STEPS * STEP_BYTES / 10_000);
-  assertAlmostEquals(await measure(Infinity, true), STEPS / LIMITS.scrubBusyShare, 50);
+  assertAlmostEquals(await measure(Infinity, true), STEPS / SCRUB_BUSY_SHARE, 50);
   await assertRejects(() => measure(Infinity, true, AbortSignal.abort()), DOMException);
 });

@@ -1,10 +1,10 @@
 import { assertEquals, assertRejects } from "@std/assert";
-import { LIMITS } from "../../../src/base/limits.ts";
 import {
   type ByteStream,
   openShared,
   SharedStreams,
 } from "../../../src/server/workers/shared_streams.ts";
+import { BODY_READ_BUFFER_BYTES } from "../../../src/base/memory.ts";
 
 function shareEndless() {
   const streams = new SharedStreams();
@@ -47,7 +47,7 @@ Deno.test("a pending read fails when its request ends", async () => {
 });
 
 Deno.test("a forwarded body is read in the same size as any other body on its connection", async () => {
-  for (const chunkBytes of [10, LIMITS.bodyReadBufferBytes]) {
+  for (const chunkBytes of [10, BODY_READ_BUFFER_BYTES]) {
     const asked: number[] = [];
     const streams = new SharedStreams();
     const id = streams.share(
@@ -62,7 +62,7 @@ Deno.test("a forwarded body is read in the same size as any other body on its co
       }),
     );
     const { value, buffers } = await streams.methods.readStream(id);
-    assertEquals(asked, [LIMITS.bodyReadBufferBytes]);
+    assertEquals(asked, [BODY_READ_BUFFER_BYTES]);
     assertEquals([value?.length, buffers[0]?.byteLength], [chunkBytes, chunkBytes]);
     streams.forget(id);
   }

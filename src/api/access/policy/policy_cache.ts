@@ -2,11 +2,12 @@
 
 import { LRUCache } from "lru-cache";
 import { S3Error } from "../../../base/errors.ts";
-import { LIMITS } from "../../../base/limits.ts";
 import { parsePolicy, type Policy, type PolicyScope } from "./policy.ts";
 
+const POLICIES_CACHED_MAX = 1000; // cached parsed policies
+
 const cache = new LRUCache<string, { readonly policy: Policy | undefined }>({
-  max: LIMITS.policiesCachedMax,
+  max: POLICIES_CACHED_MAX,
 });
 
 /** Returns a parsed bucket policy, or undefined if this version of zs3 cannot parse it. */

@@ -2,10 +2,10 @@
 
 import { openReader } from "../../../base/bytes.ts";
 import { S3Error } from "../../../base/errors.ts";
-import { LIMITS } from "../../../base/limits.ts";
 import { bodyReadBytes } from "../../../base/memory.ts";
 import { systemTimers } from "../../../base/async/timers.ts";
 import type { ByteSource } from "./byte_cursor.ts";
+import { INLINE_BODY_BYTES_MAX } from "../../../store/hashed_body.ts";
 
 /**
  * Owns the stream. Disposal cancels the unread data and stops the timer.
@@ -102,7 +102,7 @@ export class TimedReader implements ByteSource, AsyncDisposable {
   /** Returns the size of a new buffer. A small body gets one that it fills exactly. */
   #bufferBytes(): number {
     const length = this.#length ?? Infinity;
-    if (length > LIMITS.inlineBodyBytesMax) return this.#readBytes;
+    if (length > INLINE_BODY_BYTES_MAX) return this.#readBytes;
     return Math.max(1, length - this.#received);
   }
 

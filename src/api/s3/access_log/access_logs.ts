@@ -7,7 +7,7 @@
 import type { Random } from "../../../base/async/clock.ts";
 import { afterExcludingPauses, type Timers } from "../../../base/async/timers.ts";
 import { S3Error } from "../../../base/errors.ts";
-import { LIMITS } from "../../../base/limits.ts";
+import { MiB } from "../../../base/limits.ts";
 import type { Log } from "../../../base/log.ts";
 import { DAY_MS } from "../../../base/quantities.ts";
 import { createRequestIds } from "../../protocol/request_ids.ts";
@@ -25,6 +25,10 @@ import {
 } from "./implied_accesses.ts";
 import { findLogKey } from "./log_key.ts";
 import { type Logging, parseStoredLogging } from "./logging_document.ts";
+
+const ACCESS_LOG_STOP_MS = 5_000; // the time allowed for flushing access logs at shutdown
+const ACCESS_LOG_OBJECT_CHARS = 1 * MiB; // the size at which a log object is written early
+export const ACCESS_LOG_CHARS_MAX = 16 * MiB; // all buffered access log lines
 
 export interface AccessLogsOptions {
   readonly store: ObjectStore;
@@ -92,12 +96,12 @@ export class AccessLogs implements AsyncDisposable {
     }
   }
 
-  /** Delivers the remaining lines, waiting at most `LIMITS.accessLogStopMs`. */
+  /** Delivers the remaining lines, waiting at most `ACCESS_LOG_STOP_MS`. */
   async [Symbol.asyncDispose](): Promise<void> {
     const timeout = Promise.withResolvers<void>();
     const cancel = afterExcludingPauses(
       this.#options.timers,
-      LIMITS.accessLogStopMs,
+      ACCESS_LOG_STOP_MS,
       timeout.resolve,
     );
     await Promise.race([this.deliver(), timeout.promise]);
@@ -149,14 +153,14 @@ export class AccessLogs implements AsyncDisposable {
     const chars = this.#append(`${name}/${day}`, { source, dayMs: day * DAY_MS, text: line });
     // Only the line that crosses the threshold triggers a delivery. Otherwise every later line
     // would immediately retry a failed delivery.
-    const isFull = chars >= LIMITS.accessLogObjectChars;
-    if (isFull && chars - line.length < LIMITS.accessLogObjectChars) this.deliver();
+    const isFull = chars >= ACCESS_LOG_OBJECT_CHARS;
+    if (isFull && chars - line.length < ACCESS_LOG_OBJECT_CHARS) this.deliver();
   }
 
   /** Appends lines to a batch, or drops them if the buffer is full. Returns the batch's length. */
   #append(id: string, { text, ...rest }: Batch): number {
     const batch = this.#batches.get(id) ?? { ...rest, text: "" };
-    if (this.#chars + text.length > LIMITS.accessLogCharsMax) {
+    if (this.#chars + text.length > ACCESS_LOG_CHARS_MAX) {
       this.#dropped += countLines(text);
       return batch.text.length;
     }

@@ -5,7 +5,6 @@
 
 import { eachLimited, TimeSlice } from "../../../base/async/concurrency.ts";
 import { findQuery } from "../../../base/http/incoming_request.ts";
-import { LIMITS } from "../../../base/limits.ts";
 import { minioMetadata } from "../../../store/minio_metadata.ts";
 import type {
   ListEntry,
@@ -19,6 +18,9 @@ import { lockHeaders } from "../lock/lock_headers.ts";
 import { formatTaggingHeader } from "../objects/tags.ts";
 import { nameFor } from "../../access/policy/actions.ts";
 import { group, leaf, markup, optionalLeaf, type Xml } from "../../protocol/xml.ts";
+
+/** Objects authorized at a time, which may each look up the bucket. */
+const LISTED_METADATA_CONCURRENCY = 32;
 
 /** The additional elements of each listed object. */
 export type ListedMetadata = ReadonlyMap<ObjectInfo, Xml>;
@@ -37,7 +39,7 @@ export async function findListedMetadata(
   if (findQuery(call.request, "metadata") !== "true") return undefined;
   const asking = { ...call, turn: new TimeSlice() };
   const listed = new Map<ObjectInfo, Xml>();
-  await eachLimited(entries, LIMITS.listedMetadataConcurrency, async (entry) => {
+  await eachLimited(entries, LISTED_METADATA_CONCURRENCY, async (entry) => {
     if (entry.kind !== "object") return;
     const isCurrent = !("isLatest" in entry) || entry.isLatest;
     listed.set(entry.object, await describe(asking, entry.object, isCurrent));

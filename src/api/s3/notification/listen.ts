@@ -7,7 +7,7 @@
 import { S3Error } from "../../../base/errors.ts";
 import { eventRecord } from "../../../jobs/events/message.ts";
 import { findQuery, type IncomingRequest } from "../../../base/http/incoming_request.ts";
-import { LIMITS } from "../../../base/limits.ts";
+import { LIMITS, MiB } from "../../../base/limits.ts";
 import {
   BUCKET_EVENT_NAMES,
   type EventFilter,
@@ -21,6 +21,9 @@ import { requireBucket } from "../buckets/bucket.ts";
 import type { Call, Handler, Services } from "../call.ts";
 import type { BucketOperation, ServiceOperation } from "../operation.ts";
 import { Reply } from "../../protocol/reply.ts";
+
+const LISTEN_KEEP_ALIVE_MS = 5_000; // the keep-alive interval of an event stream
+const LISTEN_BACKLOG_BYTES_MAX = 1 * MiB;
 
 export const listenBucketNotification: Handler<BucketOperation> = async (call) => {
   const { operation, services } = call;
@@ -124,7 +127,7 @@ function openLines(
   const readable = new ReadableStream<Uint8Array<ArrayBuffer>>({
     start: (controller) => {
       control = controller;
-      heartbeat = setInterval(() => send(" "), LIMITS.listenKeepAliveMs);
+      heartbeat = setInterval(() => send(" "), LISTEN_KEEP_ALIVE_MS);
       // Forces the client to reconnect, and therefore to authenticate again.
       limit = setTimeout(end, LIMITS.listenMsMax);
     },
@@ -132,7 +135,7 @@ function openLines(
       control = undefined;
       finish();
     },
-  }, new ByteLengthQueuingStrategy({ highWaterMark: LIMITS.listenBacklogBytesMax }));
+  }, new ByteLengthQueuingStrategy({ highWaterMark: LISTEN_BACKLOG_BYTES_MAX }));
   /** Lines held back until `confirm` resolves. */
   let waiting = "";
   const sendWaiting = () => {
@@ -144,7 +147,7 @@ function openLines(
     if (line === undefined) return;
     const isFirst = waiting === "";
     waiting += line;
-    if (waiting.length > LIMITS.listenBacklogBytesMax) end();
+    if (waiting.length > LISTEN_BACKLOG_BYTES_MAX) end();
     else if (isFirst) confirm().then(sendWaiting, end);
   };
   return { readable, listener: { notify, end } satisfies Listener, ended: ended.promise };

@@ -29,6 +29,9 @@ import {
   type XmlElement,
 } from "../../protocol/xml_reader.ts";
 
+/** Per request; more make the young generation grow within a second. */
+const PARALLEL_DELETES_MAX = 128;
+
 /** One unvalidated `Object` element. An invalid value fails only this key, not the request. */
 interface Deletion {
   readonly key: string;
@@ -123,7 +126,7 @@ async function mapBounded<T, R>(
   map: (item: T) => Promise<R>,
 ): Promise<R[]> {
   const results: R[] = [];
-  const size = Math.min(LIMITS.parallelDeletesMax, scaleToBudget(LIMITS.parallelDeletesMax));
+  const size = Math.min(PARALLEL_DELETES_MAX, scaleToBudget(PARALLEL_DELETES_MAX));
   for (let start = 0; start < items.length; start += size) {
     const batch = items.slice(start, start + size);
     results.push(...await Promise.all(batch.map(map)));

@@ -9,7 +9,6 @@ import { causeOf } from "../cause.ts";
 import type { EventName } from "../../../store/events.ts";
 import { S3Error } from "../../../base/errors.ts";
 import { findQuery, type IncomingRequest } from "../../../base/http/incoming_request.ts";
-import { LIMITS } from "../../../base/limits.ts";
 import { requireCustomerKey } from "../../../store/encryption/object_key.ts";
 import type { ByteRange, ObjectInfo } from "../../../store/object_store.ts";
 import { MODIFIED_HEADER, REPLICATION_HEADER } from "../../../jobs/remote/marker.ts";
@@ -31,6 +30,7 @@ import type { ObjectOperation } from "../operation.ts";
 import { contentRange, rangeLength } from "./ranges.ts";
 import { formatTaggingHeader } from "./tags.ts";
 import { Reply, type ReplyHeaders } from "../../protocol/reply.ts";
+import { READ_WHOLE_BYTES_MAX } from "../../../store/hashed_body.ts";
 
 /** A call without a payload, which reads do not have. */
 type ReadCall = Pick<Call<ObjectOperation>, "operation" | "request" | "caller" | "services">;
@@ -47,7 +47,7 @@ export async function getObject(call: ReadCall): Promise<Reply> {
   if (replicating !== undefined) await replicating;
   if (TAG_COUNT_HEADER in headers) await describeTags(call, object.info, headers);
   const body = object.body(range);
-  const isWhole = body instanceof ReadableStream && length <= LIMITS.readWholeBytesMax;
+  const isWhole = body instanceof ReadableStream && length <= READ_WHOLE_BYTES_MAX;
   return new Reply(isWhole ? await new Response(body).bytes() : body, plan);
 }
 

@@ -11,7 +11,7 @@ import { TimeSlice } from "../../../base/async/concurrency.ts";
 import { causeOf } from "../cause.ts";
 import { readArchive } from "../../../base/archive/read_archive.ts";
 import { S3Error } from "../../../base/errors.ts";
-import { LIMITS } from "../../../base/limits.ts";
+import { LIMITS, MiB } from "../../../base/limits.ts";
 import type { Body, ObjectStore, PutRequest } from "../../../store/object_store.ts";
 import type { StagedBody } from "../../../store/staging.ts";
 import {
@@ -30,6 +30,10 @@ import { checksumHeaders, quote } from "./object_headers.ts";
 import { writtenBy } from "./object_meta.ts";
 import type { ObjectOperation } from "../operation.ts";
 import { Reply } from "../../protocol/reply.ts";
+import { INLINE_BODY_BYTES_MAX } from "../../../store/hashed_body.ts";
+
+const ARCHIVE_BATCH_MAX = 64; // archive entries stored per batch
+const ARCHIVE_BATCH_BYTES = 1 * MiB;
 
 type EncryptedObject = ArchivedObject & Pick<PutRequest, "encryption">;
 
@@ -95,7 +99,7 @@ async function storeObjects(
   for await (const object of objects) {
     const { key, meta, size, body, encryption } = object;
     const put = { ...common, key, sizeHint: size, ...(encryption && { encryption }) };
-    if (size > LIMITS.inlineBodyBytesMax) {
+    if (size > INLINE_BODY_BYTES_MAX) {
       await storeBatch(batch, store);
       batchBytes = 0;
       await store.put({ ...put, ...receive(body, meta) });
@@ -105,7 +109,7 @@ async function storeObjects(
     const received = receive(ReadableStream.from([bytes]), meta);
     batch.set(key, { ...put, ...received });
     batchBytes += size;
-    if (batch.size < LIMITS.archiveBatchMax && batchBytes < LIMITS.archiveBatchBytes) continue;
+    if (batch.size < ARCHIVE_BATCH_MAX && batchBytes < ARCHIVE_BATCH_BYTES) continue;
     await storeBatch(batch, store);
     batchBytes = 0;
   }

@@ -6,7 +6,6 @@
  */
 
 import type { Timers } from "../../async/timers.ts";
-import { LIMITS } from "../../limits.ts";
 import {
   addCount,
   type CloseReason,
@@ -15,6 +14,12 @@ import {
   readCount,
 } from "../connection_counts.ts";
 import { Connection, type ConnectionTimeouts } from "./connection.ts";
+
+const CONNECTION_SWEEP_MS = 250; // the precision of the three connection timeouts
+/** Gives a connection that was just admitted time to send its request. */
+const EVICTABLE_IDLE_MS_MIN = 250;
+/** Per thread; each holds a file descriptor while it waits for a slot. */
+export const WAITING_CONNECTIONS_MAX = 512;
 
 export interface ConnectionLimits extends ConnectionTimeouts {
   readonly connectionsMax: number;
@@ -43,7 +48,7 @@ export class Connections {
 
   accept(accepted: Accepted): void {
     addCount(this.#counts.accepted, 1);
-    if (this.#waiting.length >= LIMITS.waitingConnectionsMax) {
+    if (this.#waiting.length >= WAITING_CONNECTIONS_MAX) {
       addCount(this.#counts.full, 1);
       return accepted.close();
     }
@@ -83,7 +88,7 @@ export class Connections {
   /** Returns false if no connection has been idle long enough to be evicted. */
   #evictLongestIdle(): boolean {
     let longest: Connection | undefined;
-    let longestMs: number = LIMITS.evictableIdleMsMin;
+    let longestMs: number = EVICTABLE_IDLE_MS_MIN;
     for (const connection of this.#open) {
       const { idleMs = 0 } = connection;
       if (idleMs > longestMs) [longest, longestMs] = [connection, idleMs];
@@ -111,7 +116,7 @@ export class Connections {
 
   #sweepLater(): void {
     if (this.#open.size + this.#waiting.length === 0) return;
-    this.#cancelSweep ??= this.#timers.after(LIMITS.connectionSweepMs, () => {
+    this.#cancelSweep ??= this.#timers.after(CONNECTION_SWEEP_MS, () => {
       this.#cancelSweep = undefined;
       this.#sweep();
       this.#sweepLater();

@@ -11,16 +11,21 @@ import http from "node:http";
 import https from "node:https";
 import net from "node:net";
 import { sleep, type Timers } from "../../async/timers.ts";
-import { LIMITS } from "../../limits.ts";
+import { KiB } from "../../limits.ts";
 import type { ConnectionCounts } from "../connection_counts.ts";
 import { isUnansweredExpectation } from "../expect_continue.ts";
-import type { Handler, RequestInfo } from "../http_port.ts";
+import { type Handler, LINGER_MS, type RequestInfo } from "../http_port.ts";
 import type { Connection } from "./connection.ts";
 import { type ConnectionLimits, Connections } from "./connections.ts";
 import { keepAccepting } from "./keep_accepting.ts";
 import { readRequest } from "./read_request.ts";
 import { correctTlsSocket, type ServerTlsSocket } from "./tls_socket.ts";
 import { writeResponse } from "./write_response.ts";
+
+/** More headers than fit into headerSectionBytesMax; `Headers` takes quadratic time. */
+const PARSED_HEADERS_MAX = 2000;
+/** Exceeds headerSectionBytesMax, so that S3's error is sent instead. */
+const PARSED_HEAD_BYTES_MAX = 64 * KiB;
 
 export interface NodePortOptions {
   readonly hostname: string;
@@ -88,12 +93,12 @@ export class NodePort {
     return Promise.resolve();
   }
 
-  /** Closes the port, and all connections once their responses are sent or LIMITS.lingerMs pass. */
+  /** Closes the port, and all connections once their responses are sent or LINGER_MS pass. */
   async shutdown(): Promise<void> {
     const closed = new AbortController();
     this.#tcp.close(() => closed.abort());
     this.#connections.close(({ idleMs }) => idleMs !== undefined);
-    await sleep(this.#options.timers, LIMITS.lingerMs, closed.signal);
+    await sleep(this.#options.timers, LINGER_MS, closed.signal);
     this.#connections.close();
   }
 
@@ -180,7 +185,7 @@ export class NodePort {
       });
       return handler(request, { ...info, completed });
     };
-    const response = incoming.rawHeaders.length > 2 * LIMITS.parsedHeadersMax
+    const response = incoming.rawHeaders.length > 2 * PARSED_HEADERS_MAX
       ? new Response(null, { status: 431, headers: { connection: "close" } })
       : await handle();
     // The client may or may not send the body now, so the start of its next request is unknown.
@@ -193,7 +198,7 @@ export class NodePort {
 
 function createHttpServer({ tls, limits }: NodePortOptions): http.Server | https.Server {
   const options = {
-    maxHeaderSize: LIMITS.parsedHeadBytesMax,
+    maxHeaderSize: PARSED_HEAD_BYTES_MAX,
     requireHostHeader: false,
     // `Connections` enforces the timeouts.
     headersTimeout: 0,

@@ -5,7 +5,6 @@
 
 import { mapValues } from "../../../base/map_values.ts";
 import { LRUCache } from "lru-cache";
-import { LIMITS } from "../../../base/limits.ts";
 import { isUnreadable } from "../../../base/disk/files.ts";
 import { systemReason } from "../../../base/start_error.ts";
 import { messageOf, S3Error } from "../../../base/errors.ts";
@@ -26,7 +25,7 @@ import type {
   VersionTarget,
 } from "../../../store/object_store.ts";
 import { importedVersionId, NULL_VERSION, toUuid, withoutUuid } from "../../../store/version_id.ts";
-import type { ImportSource } from "../../../jobs/import/import_contract.ts";
+import { IMPORT_CONCURRENCY, type ImportSource } from "../../../jobs/import/import_contract.ts";
 import { readBucket } from "./bucket_settings.ts";
 import { findChecksum } from "../../../jobs/minio_drives/checksum.ts";
 import type { FoundObject, Layout, OnSkipped } from "../../../jobs/minio_drives/layout.ts";
@@ -54,7 +53,7 @@ export class MinioDir implements ImportSource {
   /** The buckets that do not get the setting `fromMinio`. See `adaptTo`. */
   readonly #unmarked = new Set<string>();
   /** The versions of the keys being copied, so that each version does not reread all of them. */
-  readonly #opened = new LRUCache<string, Found[]>({ max: LIMITS.importConcurrency });
+  readonly #opened = new LRUCache<string, Found[]>({ max: IMPORT_CONCURRENCY });
 
   readonly #notes = new Set<string>();
   /** The unreadable objects, as `bucket/key`. */

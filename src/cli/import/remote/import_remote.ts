@@ -1,7 +1,6 @@
 /** `zs3 import --from=URL` and `zs3 replication restore`: copy from a running S3 server. */
 
 import { StartError } from "../../../base/start_error.ts";
-import { LIMITS } from "../../../base/limits.ts";
 import type { RemoteConfig } from "../../../server/config/remote.ts";
 import { findDeploymentKind } from "../../../server/deployments/deployment.ts";
 import { oneLine } from "../../../base/one_line.ts";
@@ -12,7 +11,7 @@ import type { ObjectStore } from "../../../store/object_store.ts";
 import { RemoteBucket, type RemoteTarget } from "../../../jobs/remote/remote_bucket.ts";
 import { childrenOf, textOf } from "../../../jobs/remote/response_xml.ts";
 import { S3Client } from "../../../jobs/remote/s3_client.ts";
-import { withRetries } from "../../../jobs/remote/with_retries.ts";
+import { REMOTE_PART_ATTEMPTS_MAX, withRetries } from "../../../jobs/remote/with_retries.ts";
 import { importStore } from "../../../jobs/import/import_store.ts";
 import type { ImportSink } from "../../../jobs/import/import_contract.ts";
 import { ProgressBar } from "../../../base/progress_bar.ts";
@@ -44,7 +43,7 @@ export async function importRemote(
       report(`${name}: the bucket cannot be imported, because its name is not valid`);
       continue;
     }
-    await withRetries(LIMITS.remotePartAttemptsMax, () => remote.ping());
+    await withRetries(REMOTE_PART_ATTEMPTS_MAX, () => remote.ping());
     if (restoredBucket !== undefined && await isEmpty(remote)) {
       throw new StartError(`${url} has no objects to restore: check the bucket and the prefix`);
     }
@@ -67,7 +66,7 @@ export async function importRemote(
 }
 
 async function isEmpty(remote: RemoteBucket): Promise<boolean> {
-  const first = await withRetries(LIMITS.remotePartAttemptsMax, () => remote.list("").next());
+  const first = await withRetries(REMOTE_PART_ATTEMPTS_MAX, () => remote.list("").next());
   return first.done === true;
 }
 
@@ -76,7 +75,7 @@ async function listBucketUrls(target: RemoteTarget): Promise<string[]> {
   if (pathname !== "/") return [target.url];
   using client = new S3Client({ ...target, origin });
   const list = () => client.callXml({ method: "GET" }, "ListAllMyBucketsResult");
-  const [buckets] = childrenOf(await withRetries(LIMITS.remotePartAttemptsMax, list), "Buckets");
+  const [buckets] = childrenOf(await withRetries(REMOTE_PART_ATTEMPTS_MAX, list), "Buckets");
   const names = childrenOf(buckets, "Bucket").map((bucket) => textOf(bucket, "Name") ?? "");
   if (names.length > 0) return names.map((name) => `${origin}/${encodeURIComponent(name)}`);
   throw new StartError(`${origin} lists no bucket for these credentials: add a bucket to the URL`);

@@ -17,7 +17,7 @@ import { isWebhookArn } from "../../../jobs/events/webhook.ts";
 import type { BucketInfo } from "../../../store/object_store.ts";
 import type { RemoteBucket } from "../../../jobs/remote/remote_bucket.ts";
 import { RemoteError, unlessStatus } from "../../../jobs/remote/remote_error.ts";
-import { withRetries } from "../../../jobs/remote/with_retries.ts";
+import { REMOTE_READ_ATTEMPTS_MAX, withRetries } from "../../../jobs/remote/with_retries.ts";
 
 export type RemoteSettings = Pick<
   BucketInfo,
@@ -96,9 +96,8 @@ async function findDocument(
   resource: string,
 ): Promise<Uint8Array | undefined> {
   const read = () => client.call({ method: "GET", bucket, query: { [resource]: "" } });
-  const { text = "" } =
-    await unlessStatus(ABSENT, withRetries(LIMITS.remoteReadAttemptsMax, read)) ??
-      {};
+  const { text = "" } = await unlessStatus(ABSENT, withRetries(REMOTE_READ_ATTEMPTS_MAX, read)) ??
+    {};
   // A server that does not know the resource may ignore it, and list the bucket instead.
   const isListing = /^[^]{0,100}<ListBucketResult/.test(text);
   return text === "" || isListing ? undefined : new TextEncoder().encode(text);

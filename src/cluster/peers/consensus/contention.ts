@@ -7,8 +7,11 @@ import { backoffMs } from "../../../base/async/backoff.ts";
 import type { Random } from "../../../base/async/clock.ts";
 import { sleep, type Timers } from "../../../base/async/timers.ts";
 import { S3Error } from "../../../base/errors.ts";
-import { LIMITS } from "../../../base/limits.ts";
 import type { Timestamp } from "../records/record.ts";
+
+const PROPOSAL_PAUSE_MS = 10; // the initial backoff after a proposal is preempted
+const PROPOSAL_PAUSE_MS_MAX = 200;
+const SLOW_PROPOSAL_MS = 1_000; // caps the proposal duration that scales the backoff
 
 /** Thrown when a proposal is preempted by one with a higher ballot. */
 export class Preempted extends Error {
@@ -37,9 +40,9 @@ export function backOff(
   attempt: number,
   tookMs: number,
 ): Promise<void> {
-  const slowMs = Math.min(tookMs, LIMITS.slowProposalMs);
-  const firstMs = Math.max(LIMITS.proposalPauseMs, slowMs / 2);
-  const msMax = backoffMs(attempt, firstMs, Math.max(LIMITS.proposalPauseMsMax, 2 * slowMs));
+  const slowMs = Math.min(tookMs, SLOW_PROPOSAL_MS);
+  const firstMs = Math.max(PROPOSAL_PAUSE_MS, slowMs / 2);
+  const msMax = backoffMs(attempt, firstMs, Math.max(PROPOSAL_PAUSE_MS_MAX, 2 * slowMs));
   const [byte = 0] = random.bytes(1);
   return sleep(timers, msMax * byte / 256);
 }

@@ -10,6 +10,8 @@ import type { RecordStore } from "../records/content_store.ts";
 import type { Timestamp } from "../records/record.ts";
 import type { Timers } from "../../../base/async/timers.ts";
 
+export const CLOCK_CEILING_STEP_MS = 60_000; // how far ahead the persisted clock ceiling is set
+const CLOCK_CEILING_STEP_MS_MIN = 1_000;
 const MS_DIGITS = 12;
 const COUNTER_DIGITS = 6;
 const COUNTER_MAX = 16 ** COUNTER_DIGITS - 1;
@@ -84,8 +86,8 @@ export class HybridClock implements VersionClock {
       // The step is added to real time. Otherwise, each restart would move the clock another full
       // step ahead.
       const ceiling = Math.max(
-        this.#timers.now() + LIMITS.clockCeilingStepMs,
-        this.#ms + LIMITS.clockCeilingStepMsMin,
+        this.#timers.now() + CLOCK_CEILING_STEP_MS,
+        this.#ms + CLOCK_CEILING_STEP_MS_MIN,
       );
       await this.#values.setValue(CEILING, ceiling);
       this.#ceiling = ceiling;

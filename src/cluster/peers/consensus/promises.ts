@@ -5,17 +5,19 @@
  * Promises are held in memory. No promise exceeds a ceiling that is stored on disk, and after a
  * restart the node treats that ceiling as promised for every record.
  *
- * A promise stops blocking writes after LIMITS.promiseMs, because its proposer gives up after
- * LIMITS.proposalMsMax. A lower ballot is still never promised: another node may have accepted the
+ * A promise stops blocking writes after PROMISE_MS, because its proposer gives up after
+ * PROPOSAL_MS_MAX. A lower ballot is still never promised: another node may have accepted the
  * higher one, and that record would win when the node returns.
  */
 
-import { LIMITS } from "../../../base/limits.ts";
 import type { RecordStore } from "../records/content_store.ts";
 import { type ClusterRecord, nameKey, type RecordName, type Timestamp } from "../records/record.ts";
 import type { Timers } from "../../../base/async/timers.ts";
 import { versionAt, versionMs } from "./hybrid_clock.ts";
 import type { ClusterRules } from "../rules.ts";
+
+export const PROMISE_MS = 30_000; // how long a promise blocks records with lower ballots
+const PROMISE_STEP_MS = 250; // how far ahead of a ballot the promise ceiling is set
 
 interface PromisedBallot {
   readonly ballot: Timestamp;
@@ -76,13 +78,13 @@ export class Promises {
     const { timers } = this.#options;
     const now = timers.elapsed();
     const given = this.#given.get(nameKey(name));
-    if (given !== undefined && now - given.atMs < LIMITS.promiseMs) return given.ballot;
-    return now - this.#startedMs < LIMITS.promiseMs && this.#floor !== "" ? this.#floor : undefined;
+    if (given !== undefined && now - given.atMs < PROMISE_MS) return given.ballot;
+    return now - this.#startedMs < PROMISE_MS && this.#floor !== "" ? this.#floor : undefined;
   }
 
   async #raise(ballot: Timestamp): Promise<void> {
     try {
-      const ceiling = versionAt(versionMs(ballot) + LIMITS.promiseStepMs);
+      const ceiling = versionAt(versionMs(ballot) + PROMISE_STEP_MS);
       await this.#options.records.setValue(CEILING, ceiling);
       this.#ceiling = ceiling;
     } finally {
@@ -93,7 +95,7 @@ export class Promises {
   #forgetOld(): void {
     const now = this.#options.timers.elapsed();
     for (const [key, { ballot, atMs }] of this.#given) {
-      if (now - atMs < LIMITS.promiseMs) return;
+      if (now - atMs < PROMISE_MS) return;
       if (ballot > this.#forgotten) this.#forgotten = ballot;
       this.#given.delete(key);
     }

@@ -9,7 +9,6 @@
 
 import type { RunInBackground } from "../../../base/async/background.ts";
 import { S3Error } from "../../../base/errors.ts";
-import { LIMITS } from "../../../base/limits.ts";
 import { type Message, PeerError, PeerFault } from "../../transport/transport.ts";
 import {
   type ClusterRecord,
@@ -18,7 +17,7 @@ import {
   type Timestamp,
 } from "../records/record.ts";
 import type { Membership } from "../membership.ts";
-import type { Peers } from "../../members/peers.ts";
+import { type Peers, WRITE_CALL_MS } from "../../members/peers.ts";
 import { type Placement, placeOf } from "../placement.ts";
 import type { ClusterRules } from "../rules.ts";
 import { probeQuorum, tooFewWritable } from "../../members/quorum_probe.ts";
@@ -35,6 +34,7 @@ import type { VersionClock } from "./hybrid_clock.ts";
 import { type Answer, QuorumReads, type QuorumReadsOptions } from "./quorum_reads.ts";
 import { encodeRecord } from "./record_codec.ts";
 import type { Replica, ReplicaWrite } from "./replica.ts";
+import { READ_CALL_MS, READ_HEDGE_MS } from "./read_calls.ts";
 
 export interface QuorumOptions extends QuorumReadsOptions {
   readonly membership: Pick<Membership, "self" | "others">;
@@ -89,7 +89,7 @@ export class Quorum {
     const roomNeeded = of === "writes" ? placement.writers(nodeOf(membership.self)).needed : 0;
     const probe = async (member: MemberKey) => {
       if (member === membership.self) return { data: { isFull } };
-      return await peers.call(member, message, LIMITS.readCallMs)
+      return await peers.call(member, message, READ_CALL_MS)
         .catch((error) => void ignoreUnavailable(error));
     };
     const { responded, working, withRoom } = await probeQuorum(members, needed, probe, roomNeeded);
@@ -259,7 +259,7 @@ export class Quorum {
       for (const member of pending) {
         const sent = member === self
           ? replica.write(write)
-          : peers.call(member, message, LIMITS.writeCallMs);
+          : peers.call(member, message, WRITE_CALL_MS);
         sent.then(() => acked.add(member), (fault) => {
           faults.push(fault);
           if (isStorageFull(fault)) full.add(member);
@@ -268,7 +268,7 @@ export class Quorum {
           const stop = () => reject(new Preempted(undefined));
           if (!isOpen || !isPreempted(fault)) return;
           cancel();
-          cancel = timers.after(LIMITS.readHedgeMs, stop);
+          cancel = timers.after(READ_HEDGE_MS, stop);
         }).finally(() => {
           pending.delete(member);
           checkQuorum();

@@ -6,7 +6,6 @@
 import type { Random } from "../../../base/async/clock.ts";
 import type { Timers } from "../../../base/async/timers.ts";
 import { compareDistance } from "../../dht/distance.ts";
-import { LIMITS } from "../../../base/limits.ts";
 import type { RecordStore } from "../records/content_store.ts";
 import {
   type ClusterRecord,
@@ -25,9 +24,11 @@ import { ignoreUnavailable, unavailable } from "../../members/unavailable.ts";
 import { Preempted } from "./contention.ts";
 import { isVersion, type VersionClock } from "./hybrid_clock.ts";
 import type { Promises } from "./promises.ts";
-import { ReadCalls } from "./read_calls.ts";
+import { ReadCalls, RECORD_NAMES_MAX } from "./read_calls.ts";
 import { decodeRecord, encodeName } from "./record_codec.ts";
 import { malformed } from "../../transport/message_fields.ts";
+
+export const READ_TURN_MS = 100; // how long concurrent reads prefer the same members
 
 export interface QuorumReadsOptions {
   readonly membership: Pick<Membership, "self">;
@@ -194,14 +195,14 @@ export class QuorumReads {
   }
 
   /**
-   * Returns a random position in the id space that changes every LIMITS.readTurnMs. Concurrent
+   * Returns a random position in the id space that changes every READ_TURN_MS. Concurrent
    * reads thus prefer the same members and can be batched, while the load evens out over time.
    */
   #placeOfTurn(): string {
     const { timers, random } = this.#options;
     const now = timers.elapsed();
     if (now >= this.#turn.endMs) {
-      this.#turn = { place: random.bytes(20).toHex(), endMs: now + LIMITS.readTurnMs };
+      this.#turn = { place: random.bytes(20).toHex(), endMs: now + READ_TURN_MS };
     }
     return this.#turn.place;
   }
@@ -211,8 +212,8 @@ export class QuorumReads {
     readings: readonly PendingRead[],
     onLate: () => void,
   ): Promise<void> {
-    for (let start = 0; start < readings.length; start += LIMITS.recordNamesMax) {
-      const batch = readings.slice(start, start + LIMITS.recordNamesMax);
+    for (let start = 0; start < readings.length; start += RECORD_NAMES_MAX) {
+      const batch = readings.slice(start, start + RECORD_NAMES_MAX);
       const names = batch.map(({ name, newest, ballot }) => [
         encodeName(name),
         newest === undefined ? null : stampOf(newest),

@@ -6,7 +6,6 @@
  */
 
 import { ignoreUnavailable } from "../../members/unavailable.ts";
-import { LIMITS } from "../../../base/limits.ts";
 import type { Change, NameBound, RangeDigest, RecordStore } from "../records/content_store.ts";
 import {
   type ClusterRecord,
@@ -29,7 +28,12 @@ import {
 } from "./record_codec.ts";
 import { isCount, malformed } from "../../transport/message_fields.ts";
 import type { MemberKey } from "../../members/member.ts";
-import type { Sync } from "./sync.ts";
+import { type Sync, SYNC_CALL_MS } from "./sync.ts";
+import { RECORD_NAMES_MAX } from "./read_calls.ts";
+
+const RANGE_LEAF_MAX = 500; // range reconciliation splits a range that has more records
+const RANGE_PARTS = 16; // subranges per split
+const RANGE_EVERY_ROUNDS = 10; // sync rounds between range reconciliations
 
 export interface RangeSyncOptions {
   readonly peers: Peers;
@@ -59,15 +63,15 @@ export class RangeSync {
   }
 
   /**
-   * Runs once per gossip round. Every LIMITS.rangeEveryRounds rounds, it compares records with the
+   * Runs once per gossip round. Every RANGE_EVERY_ROUNDS rounds, it compares records with the
    * next member in turn. Differences are expected only if a change feed missed something.
    */
   async round(): Promise<void> {
     this.#rounds++;
-    if (this.#rounds % LIMITS.rangeEveryRounds !== 1) return;
+    if (this.#rounds % RANGE_EVERY_ROUNDS !== 1) return;
     const { membership, counters } = this.#options;
     const members = membership.staying();
-    const member = members[Math.floor(this.#rounds / LIMITS.rangeEveryRounds) % members.length];
+    const member = members[Math.floor(this.#rounds / RANGE_EVERY_ROUNDS) % members.length];
     if (member === undefined) return;
     try {
       const { fetched, pushed } = await this.compare(member);
@@ -93,7 +97,7 @@ export class RangeSync {
       const other = await this.#askDigest(member, range);
       if (own.count === other.count && own.sum === other.sum) continue;
       const pieces = this.#split(range, own.count);
-      if (Math.max(own.count, other.count) > LIMITS.rangeLeafMax && pieces.length > 1) {
+      if (Math.max(own.count, other.count) > RANGE_LEAF_MAX && pieces.length > 1) {
         ranges.push(...pieces);
         continue;
       }
@@ -119,14 +123,14 @@ export class RangeSync {
     const names = this.#options.records.names(
       decodeBound(data["after"]),
       decodeBound(data["until"]),
-      LIMITS.recordNamesMax,
+      RECORD_NAMES_MAX,
     );
     return { names: names.map(encodeChange) };
   }
 
   #split(range: Range, count: number): Range[] {
     if (count <= 1) return [range];
-    const cuts = this.#options.records.split(range.after, range.until, LIMITS.rangeParts);
+    const cuts = this.#options.records.split(range.after, range.until, RANGE_PARTS);
     const bounds = [range.after, ...cuts, range.until];
     return bounds.slice(1).map((until, index) => ({ after: bounds[index], until }));
   }
@@ -136,7 +140,7 @@ export class RangeSync {
     const reply = await this.#options.peers.call(
       member,
       { kind: "record.digest", data },
-      LIMITS.syncCallMs,
+      SYNC_CALL_MS,
     );
     const { count, sum } = reply.data;
     if (!isCount(count) || !isCount(sum)) throw malformed("a digest");
@@ -154,7 +158,7 @@ export class RangeSync {
     for (let from = range.after;;) {
       const theirs = await this.#askNames(member, { after: from, until: range.until });
       const last = theirs.at(-1)?.name;
-      const isLast = last === undefined || theirs.length < LIMITS.recordNamesMax;
+      const isLast = last === undefined || theirs.length < RECORD_NAMES_MAX;
       const page = { after: from, until: isLast ? range.until : last };
       const { fetched, pushed, dropped } = await this.#reconcileBatch(
         member,
@@ -225,9 +229,9 @@ export class RangeSync {
   *#ownNames({ after, until }: Range) {
     let from = after;
     for (;;) {
-      const names = this.#options.records.names(from, until, LIMITS.recordNamesMax);
+      const names = this.#options.records.names(from, until, RECORD_NAMES_MAX);
       yield* names;
-      if (names.length < LIMITS.recordNamesMax) return;
+      if (names.length < RECORD_NAMES_MAX) return;
       from = names.at(-1)?.name;
     }
   }
@@ -238,14 +242,14 @@ export class RangeSync {
   ): Promise<readonly Omit<Change, "seq">[]> {
     const data = { after: encodeBound(after), until: encodeBound(until) };
     const message = { kind: "record.names", data };
-    const reply = await this.#options.peers.call(member, message, LIMITS.syncCallMs);
-    return decodeChanges(reply.data["names"], LIMITS.recordNamesMax);
+    const reply = await this.#options.peers.call(member, message, SYNC_CALL_MS);
+    return decodeChanges(reply.data["names"], RECORD_NAMES_MAX);
   }
 
   async #push(member: MemberKey, records: readonly ClusterRecord[]): Promise<void> {
     for (const batch of batchRecords(records)) {
       const data = { records: batch.map(encodeRecord), unchecked: true, copies: true };
-      await this.#options.peers.call(member, { kind: "record.write", data }, LIMITS.syncCallMs);
+      await this.#options.peers.call(member, { kind: "record.write", data }, SYNC_CALL_MS);
     }
   }
 }

@@ -1,15 +1,19 @@
 /**
  * Batches record reads per member. Reads that arrive while a call is in flight wait for it to
- * finish, for at most LIMITS.readGatherMs, and are then sent together. Under load, many reads thus
+ * finish, for at most READ_GATHER_MS, and are then sent together. Under load, many reads thus
  * share the cost of one call.
  */
 
-import { LIMITS } from "../../../base/limits.ts";
 import type { Json } from "../../../base/json.ts";
 import type { Timers } from "../../../base/async/timers.ts";
 import type { Peers } from "../../members/peers.ts";
 import { isArray, malformed } from "../../transport/message_fields.ts";
 import type { MemberKey } from "../../members/member.ts";
+
+export const RECORD_NAMES_MAX = 1000; // records requested per read call
+export const READ_CALL_MS = 2_000;
+export const READ_HEDGE_MS = 50; // the delay before a read is also sent to another member
+const READ_GATHER_MS = 2; // the delay for batching reads to one member
 
 interface Read {
   readonly names: readonly Json[];
@@ -36,9 +40,9 @@ export class ReadCalls {
   }
 
   /**
-   * Returns the member's responses for at most LIMITS.recordNamesMax names, in order. The read
+   * Returns the member's responses for at most RECORD_NAMES_MAX names, in order. The read
    * never joins a request that was already sent. Calls `onLate` if the request takes longer than
-   * LIMITS.readHedgeMs.
+   * READ_HEDGE_MS.
    */
   read(
     member: MemberKey,
@@ -51,8 +55,7 @@ export class ReadCalls {
       this.#queues.set(member, queue);
       queue.waiting.push({ names, onLate, resolve, reject });
       if (queue.callsInFlight === 0) this.#send(member, queue);
-      else {queue.cancel ??= this.#timers.after(LIMITS.readGatherMs, () =>
-          this.#send(member, queue));}
+      else queue.cancel ??= this.#timers.after(READ_GATHER_MS, () => this.#send(member, queue));
     });
   }
 
@@ -74,13 +77,13 @@ export class ReadCalls {
 
   /** Sends one batch and settles its reads. Never rejects. */
   async #call(member: MemberKey, batch: readonly Read[]): Promise<void> {
-    const cancel = this.#timers.after(LIMITS.readHedgeMs, () => {
+    const cancel = this.#timers.after(READ_HEDGE_MS, () => {
       for (const { onLate } of batch) onLate();
     });
     try {
       const names = batch.flatMap((read) => read.names);
       const message = { kind: "record.read", data: { names } };
-      const { data: { records } } = await this.#peers.call(member, message, LIMITS.readCallMs);
+      const { data: { records } } = await this.#peers.call(member, message, READ_CALL_MS);
       if (!isArray(records) || records.length !== names.length) throw malformed("records");
       let at = 0;
       for (const read of batch) read.resolve(records.slice(at, at += read.names.length));
@@ -97,7 +100,7 @@ function batches(reads: readonly Read[]): Read[][] {
   let count = Infinity;
   for (const read of reads) {
     count += read.names.length;
-    if (count > LIMITS.recordNamesMax) {
+    if (count > RECORD_NAMES_MAX) {
       batches.push([]);
       count = read.names.length;
     }

@@ -4,13 +4,17 @@
  */
 
 import { HASH, isArray, isCount, list, malformed } from "../../transport/message_fields.ts";
-import { LIMITS } from "../../../base/limits.ts";
+import { LIMITS, MiB } from "../../../base/limits.ts";
 import type { Change } from "../records/content_store.ts";
 import { isKey, isStoredBucketName } from "../../../store/names.ts";
 import type { ClusterRecord, Patch, RecordKind, RecordName } from "../records/record.ts";
-import type { BlockRef } from "../../blocks/block.ts";
+import { type BlockRef, RECORD_INLINE_BYTES_MAX } from "../../blocks/block.ts";
 import { isJsonObject, type Json } from "../../../base/json.ts";
 import { isVersion } from "./hybrid_clock.ts";
+
+export const RECORD_BATCH_MAX = 200;
+export const RECORD_BATCH_BYTES = 4 * MiB;
+export const REAPER_PAGE = 500; // names scanned per batch
 
 const KINDS: readonly RecordKind[] = ["bucket", "object", "part", "upload", "version"];
 const FIELD = /^[a-z]{1,16}$/;
@@ -119,8 +123,8 @@ export function batchRecords(records: readonly ClusterRecord[]): ClusterRecord[]
     const size = recordBytes(record);
     const last = batches.at(-1);
     if (
-      last === undefined || bytes + size > LIMITS.recordBatchBytes ||
-      last.length >= LIMITS.recordBatchMax
+      last === undefined || bytes + size > RECORD_BATCH_BYTES ||
+      last.length >= RECORD_BATCH_MAX
     ) {
       batches.push([record]);
       bytes = size;
@@ -163,7 +167,7 @@ function decodeBlocks(hashes: Json | undefined, sizes: Json | undefined): BlockR
 
 function decodeInline(json: Json | undefined): Uint8Array<ArrayBuffer> | undefined {
   if (json === undefined) return undefined;
-  if (typeof json !== "string" || json.length > 2 * LIMITS.recordInlineBytesMax) {
+  if (typeof json !== "string" || json.length > 2 * RECORD_INLINE_BYTES_MAX) {
     throw malformed("inline bytes");
   }
   try {

@@ -21,7 +21,6 @@
 import type { Random } from "../../../base/async/clock.ts";
 import { KeyedQueue } from "../../../base/async/keyed_queue.ts";
 import { S3Error } from "../../../base/errors.ts";
-import { LIMITS } from "../../../base/limits.ts";
 import { type ClusterRecord, nameKey, type RecordName, type Timestamp } from "../records/record.ts";
 import type { Timers } from "../../../base/async/timers.ts";
 import { type VersionClock, versionMs } from "./hybrid_clock.ts";
@@ -31,6 +30,9 @@ import { backOff, busy, Preempted } from "./contention.ts";
 import type { Prepared, Quorum } from "./quorum.ts";
 import type { MemberKey } from "../../members/member.ts";
 import { BucketClosing, unknownOutcome } from "../../members/unavailable.ts";
+
+const PROPOSAL_MS_MAX = 10_000;
+export const CHANGES_REMEMBERED_MAX = 32; // change ids per record, for detecting retries
 
 export interface RegistersOptions {
   readonly quorum: Pick<Quorum, "prepare" | "accept">;
@@ -122,7 +124,7 @@ export class Registers {
         const facts = await quorum.prepare(name, ballot, others);
         const { current, isChosen } = facts;
         // Promises expire, so the proposal must end before they do.
-        const mustStop = () => timers.elapsed() - startMs > LIMITS.proposalMsMax;
+        const mustStop = () => timers.elapsed() - startMs > PROPOSAL_MS_MAX;
         if (mustStop()) throw busy(undefined);
         const done = sent.find(({ id }) => hasChange(current, id));
         if (done !== undefined && current !== undefined) {
@@ -165,7 +167,7 @@ export class Registers {
         if (!(error instanceof Preempted)) throw error;
         // Always allows a few retries, because a stalled machine may have used up the time on its
         // first attempts.
-        const isLate = timers.elapsed() - startMs > LIMITS.proposalMsMax / 2;
+        const isLate = timers.elapsed() - startMs > PROPOSAL_MS_MAX / 2;
         if (isLate && attempt >= ATTEMPTS_MIN) throw busy(error);
         if (error.ballot !== undefined) clock.observe(error.ballot);
       }
@@ -257,11 +259,11 @@ function noteChange(
   ballot: Timestamp,
 ): ClusterRecord {
   const { forgotten, latest } = changesOf(before);
-  const sinceMs = versionMs(ballot) - 2 * LIMITS.proposalMsMax;
+  const sinceMs = versionMs(ballot) - 2 * PROPOSAL_MS_MAX;
   // `forgotten` records the time of the newest dropped entry. With clock skew, an entry that looks
   // old may be recent, and its proposer may still need to know whether it took effect.
   const kept = latest.filter((change) => parseInt(timeOf(change), 16) >= sinceMs)
-    .slice(1 - LIMITS.changesRememberedMax);
+    .slice(1 - CHANGES_REMEMBERED_MAX);
   const times = latest.filter((change) => !kept.includes(change)).map(timeOf);
   const last = [forgotten, ...times].sort().at(-1) ?? "";
   const changes = [last, ...kept, id + ballot.slice(0, TIME_LENGTH)].join(" ").trimStart();

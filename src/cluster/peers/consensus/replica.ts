@@ -3,7 +3,6 @@
  * rejects versions that would break a promise or that are far ahead of the local clock.
  */
 
-import { LIMITS } from "../../../base/limits.ts";
 import { PeerFault } from "../../transport/transport.ts";
 import { isClosing } from "../index/object_record.ts";
 import type { RecordStore } from "../records/content_store.ts";
@@ -21,6 +20,7 @@ import { isVersion, type VersionClock } from "./hybrid_clock.ts";
 import type { Promises } from "./promises.ts";
 import { decodeName, decodeRecord, decodeRecords, encodeRecord } from "./record_codec.ts";
 import { isArray, malformed } from "../../transport/message_fields.ts";
+import { RECORD_NAMES_MAX } from "./read_calls.ts";
 
 export interface ReplicaOptions {
   readonly records: Pick<RecordStore, "find" | "apply">;
@@ -56,7 +56,7 @@ export class Replica {
   /** Handles `record.read`. */
   async answerRead(data: JsonObject): Promise<JsonObject> {
     const { names } = data;
-    if (!isArray(names) || names.length > LIMITS.recordNamesMax) throw malformed("names");
+    if (!isArray(names) || names.length > RECORD_NAMES_MAX) throw malformed("names");
     const records: Json[] = [];
     for (const entry of names) records.push(await this.#answerName(entry));
     return { records };
@@ -64,7 +64,7 @@ export class Replica {
 
   /** Handles `record.write`. Resolves when the records are on disk. */
   async answerWrite(data: JsonObject): Promise<void> {
-    const records = decodeRecords(data["records"], LIMITS.recordNamesMax);
+    const records = decodeRecords(data["records"], RECORD_NAMES_MAX);
     if (data["copies"] === true) {
       await this.copy(records);
       return;

@@ -6,7 +6,6 @@
  */
 
 import { eachLimited } from "../../../base/async/concurrency.ts";
-import { LIMITS } from "../../../base/limits.ts";
 import type { Change, RecordStore } from "../records/content_store.ts";
 import { type ClusterRecord, nameKey, type RecordName, stampOf } from "../records/record.ts";
 import { isJsonObject, type JsonObject } from "../../../base/json.ts";
@@ -20,12 +19,20 @@ import {
   encodeChange,
   encodeName,
   encodeRecord,
+  RECORD_BATCH_BYTES,
+  RECORD_BATCH_MAX,
   recordBytes,
 } from "./record_codec.ts";
 import { isCount, malformed } from "../../transport/message_fields.ts";
 import type { Replica } from "./replica.ts";
 import type { MemberKey } from "../../members/member.ts";
 import { ignoreUnavailable, unavailable } from "../../members/unavailable.ts";
+import { READ_CALL_MS } from "./read_calls.ts";
+
+export const CHANGES_PAGE_MAX = 1000;
+export const SYNC_CALL_MS = 10_000;
+const UNSHARED_MAX = 5_000; // recent changes examined for those not yet on a write quorum
+const RENEWAL_CONCURRENCY = 16;
 
 export interface SyncOptions {
   readonly membership: Membership;
@@ -112,7 +119,7 @@ export class Sync {
    */
   async #settleWithheld(): Promise<void> {
     const { records, membership, renew } = this.#options;
-    await eachLimited([...this.#withheld], LIMITS.renewalConcurrency, async ([key, record]) => {
+    await eachLimited([...this.#withheld], RENEWAL_CONCURRENCY, async ([key, record]) => {
       const held = records.find(record);
       const isOld = held !== undefined && held.version >= record.version;
       if (!isOld && !await this.#applyCopies([record])) {
@@ -178,8 +185,8 @@ export class Sync {
       .sort((a, b) => a - b);
     const { members, needed } = placement.writers(membership.contact.id);
     const shared = followed[members.length - needed] ?? records.lastSeq;
-    const after = Math.max(shared, records.lastSeq - LIMITS.unsharedMax);
-    return records.changesAfter(after, LIMITS.unsharedMax);
+    const after = Math.max(shared, records.lastSeq - UNSHARED_MAX);
+    return records.changesAfter(after, UNSHARED_MAX);
   }
 
   /** The number of entries in other members' feeds that this node knows it has not pulled. */
@@ -207,7 +214,7 @@ export class Sync {
     const isCurrent = feedId === records.feedId && after <= records.lastSeq;
     const from = isCurrent ? after : 0;
     if (isCurrent) this.#followed.set(as, after);
-    const changes = records.changesAfter(from, LIMITS.changesPageMax);
+    const changes = records.changesAfter(from, CHANGES_PAGE_MAX);
     return {
       feedId: records.feedId,
       after: from,
@@ -221,7 +228,7 @@ export class Sync {
    * message, and at least one.
    */
   answerFetch(data: JsonObject): JsonObject {
-    const names = decodeNames(data["names"], LIMITS.changesPageMax);
+    const names = decodeNames(data["names"], CHANGES_PAGE_MAX);
     const batch: ClusterRecord[] = [];
     let bytes = 0;
     let taken = 0;
@@ -230,7 +237,7 @@ export class Sync {
       const record = this.#options.records.find(name);
       if (record !== undefined) {
         bytes += recordBytes(record);
-        const isFull = bytes > LIMITS.recordBatchBytes || batch.length >= LIMITS.recordBatchMax;
+        const isFull = bytes > RECORD_BATCH_BYTES || batch.length >= RECORD_BATCH_MAX;
         if (batch.length > 0 && isFull) break;
         batch.push(record);
       }
@@ -252,9 +259,9 @@ export class Sync {
   async fetch(member: MemberKey, names: readonly RecordName[]): Promise<void> {
     const { peers } = this.#options;
     for (let start = 0; start < names.length;) {
-      const batch = names.slice(start, start + LIMITS.recordBatchMax);
+      const batch = names.slice(start, start + RECORD_BATCH_MAX);
       const message = { kind: "record.fetch", data: { names: batch.map(encodeName) } };
-      const { data } = await peers.call(member, message, LIMITS.syncCallMs);
+      const { data } = await peers.call(member, message, SYNC_CALL_MS);
       const records = decodeRecords(data["records"], batch.length);
       if (!isCount(data["taken"]) || data["taken"] === 0) throw malformed("a count");
       start += data["taken"];
@@ -283,12 +290,12 @@ export class Sync {
     for (;;) {
       const { feedId = "", seq = 0 } = this.#cursors.get(member) ?? {};
       const message = { kind: "record.changes", data: { feedId, after: seq } };
-      const { data } = await peers.call(member, message, LIMITS.readCallMs);
+      const { data } = await peers.call(member, message, READ_CALL_MS);
       const { feedId: feed, after, last } = data;
       if (typeof feed !== "string" || !isCount(after) || !isCount(last)) {
         throw malformed("a feed position");
       }
-      const changes = decodeChanges(data["changes"], LIMITS.changesPageMax);
+      const changes = decodeChanges(data["changes"], CHANGES_PAGE_MAX);
       if (feed !== feedId) until = undefined;
       until ??= last;
       this.#behind.set(member, Math.max(0, last - after));

@@ -2,7 +2,6 @@
 
 import type { Random } from "../../../base/async/clock.ts";
 import { S3Error } from "../../../base/errors.ts";
-import { LIMITS } from "../../../base/limits.ts";
 import type { RecordStore } from "../records/content_store.ts";
 import type { BucketInfo } from "../../../store/object_store.ts";
 import { bucketName, type ClusterRecord, nameOf, type RecordName } from "../records/record.ts";
@@ -13,6 +12,9 @@ import { type Quorum } from "../consensus/quorum.ts";
 import type { Registers } from "../consensus/registers.ts";
 import type { Sync } from "../consensus/sync.ts";
 import { BucketClosing, ignoreUnavailable } from "../../members/unavailable.ts";
+import { REAPER_PAGE } from "../consensus/record_codec.ts";
+
+const CLOSING_MS_MAX = 2_000; // a bucket deletion that takes longer counts as interrupted
 
 export interface PeerBucketsOptions {
   readonly quorum: Quorum;
@@ -128,7 +130,7 @@ export class PeerBuckets {
   /** Reopens buckets whose deletion was interrupted. */
   async reopen(): Promise<void> {
     const { registers, timers } = this.#options;
-    const due = timers.elapsed() - LIMITS.closingMsMax;
+    const due = timers.elapsed() - CLOSING_MS_MAX;
     for (const [name, closing] of this.#closing) {
       if (closing.sinceMs > due) continue;
       // Waits one more pass. If the machines were suspended, the deleting node is only now
@@ -153,10 +155,10 @@ export class PeerBuckets {
     const until = bucketName("\u{10ffff}");
     const names: RecordName[] = [];
     for (let after = bucketName("");;) {
-      const page = this.#options.records.names(after, until, LIMITS.reaperPage);
+      const page = this.#options.records.names(after, until, REAPER_PAGE);
       names.push(...page.map(({ name }) => nameOf(name)));
       const last = page.at(-1);
-      if (last === undefined || page.length < LIMITS.reaperPage) return names;
+      if (last === undefined || page.length < REAPER_PAGE) return names;
       after = last.name;
     }
   }

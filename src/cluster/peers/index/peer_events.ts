@@ -4,7 +4,6 @@
  */
 
 import { sleep, type Timers } from "../../../base/async/timers.ts";
-import { LIMITS } from "../../../base/limits.ts";
 import type { Quorum } from "../consensus/quorum.ts";
 import type { Registers } from "../consensus/registers.ts";
 import type { EventQueue, QueuedEvent } from "../../../store/model.ts";
@@ -17,6 +16,7 @@ import {
   type RecordName,
 } from "../records/record.ts";
 import { eventsOf, hasEvents, withEvents } from "./record_events.ts";
+import { REAPER_PAGE } from "../consensus/record_codec.ts";
 
 export interface PeerEventsOptions {
   readonly records: RecordStore;
@@ -137,7 +137,7 @@ export class PeerEvents {
   *#nameBatches(): Generator<readonly RecordName[]> {
     const until = objectName("\u{10ffff}", "");
     for (let after = objectName("", "");;) {
-      const page = this.#options.records.names(after, until, LIMITS.reaperPage);
+      const page = this.#options.records.names(after, until, REAPER_PAGE);
       yield page.map(({ name }) => nameOf(name));
       const last = page.at(-1);
       if (last === undefined) return;

@@ -6,7 +6,6 @@
 
 import type { Random } from "../../../base/async/clock.ts";
 import { S3Error } from "../../../base/errors.ts";
-import { LIMITS } from "../../../base/limits.ts";
 import type { RecordRange, RecordStore } from "../records/content_store.ts";
 import type { KeyIndex } from "../../../store/key_index.ts";
 import { listUploads, type ScanRange, type UploadPlace } from "../../../store/listing.ts";
@@ -57,6 +56,8 @@ import type { PeerEvents } from "./peer_events.ts";
 import type { Quorum } from "../consensus/quorum.ts";
 import type { Registers } from "../consensus/registers.ts";
 import type { Sync } from "../consensus/sync.ts";
+
+const LIST_ATTEMPTS_MAX = 5;
 
 export interface PeersIndexOptions {
   readonly quorum: Quorum;
@@ -376,7 +377,7 @@ export class PeersIndex implements KeyIndex<BlockBlob> {
       const newer = found.filter((record, index) => {
         return record !== undefined && stampOf(record) !== changes[index]?.stamp;
       }) as ClusterRecord[];
-      if (newer.length === 0 || attempt === LIMITS.listAttemptsMax) return page;
+      if (newer.length === 0 || attempt === LIST_ATTEMPTS_MAX) return page;
       await records.apply(newer);
       this.#options.events.note(newer);
     }

@@ -4,8 +4,8 @@
  * up new ones. Unreferenced blocks remain for `--gc-grace`, which leaves time to copy them.
  */
 
-import { LIMITS } from "../../../base/limits.ts";
 import {
+  BACKUP_CONCURRENCY,
   type BackupFiles,
   type BackupSummary,
   type BackupWatch,
@@ -14,7 +14,7 @@ import {
 } from "../../../jobs/maintenance/backup.ts";
 import { FOLDERS } from "../../blocks/block_files.ts";
 import type { ContentView } from "../records/content_view.ts";
-import type { Files } from "../../../base/disk/files.ts";
+import { type Files, FSYNC_CONCURRENCY } from "../../../base/disk/files.ts";
 import { eachLimited } from "../../../base/async/concurrency.ts";
 
 export interface ContentBackupOptions {
@@ -51,7 +51,7 @@ export class ContentBackup {
     const folders = FOLDERS.map((folder) => `${target}/.cas/${folder}`);
     await eachLimited(
       [...folders, `${target}/.cas`],
-      LIMITS.fsyncConcurrency,
+      FSYNC_CONCURRENCY,
       (path) => files.sync(path),
     );
     const { linked, copied } = placing;
@@ -65,7 +65,7 @@ export class ContentBackup {
       await this.#unlessUnreadable(`.cas/${folder}`, async () => {
         const hashes = readSource(() => view.listFolder(folder));
         if (hashes.length > 0) files.makeDirectory(`${target}/.cas/${folder}`);
-        await eachLimited(hashes, LIMITS.backupConcurrency, async (hash) => {
+        await eachLimited(hashes, BACKUP_CONCURRENCY, async (hash) => {
           watch.progress(done + index, 2 * FOLDERS.length, `block ${hash}`);
           await watch.pace(0);
           const path = `.cas/${folder}/${hash}.blob`;

@@ -6,7 +6,6 @@
 
 import { isUnreadable } from "../../../base/disk/files.ts";
 import { systemReason } from "../../../base/start_error.ts";
-import { LIMITS } from "../../../base/limits.ts";
 import { FOLDERS } from "../../blocks/block_files.ts";
 import type {
   CheckPoint,
@@ -19,6 +18,9 @@ import { findInlineDamage } from "./inline_repair.ts";
 import type { ContentView } from "../records/content_view.ts";
 import { textToName } from "../records/name_text.ts";
 import type { ClusterRecord, RecordName } from "../records/record.ts";
+import { RESCAN_BATCH } from "../../../store/all_versions.ts";
+
+const UNSOUND_BLOCKS_NAMED_MAX = 10_000;
 
 export interface ContentCheckOptions {
   /** Whether to quarantine damaged blocks and unregister missing ones. The node must be stopped. */
@@ -44,7 +46,7 @@ export class ContentCheck {
   readonly #isRepair: boolean;
   readonly #refetch: ContentCheckOptions["refetch"];
   /**
-   * The damaged and missing blocks, by hash. Blocks beyond LIMITS.unsoundBlocksNamedMax are
+   * The damaged and missing blocks, by hash. Blocks beyond UNSOUND_BLOCKS_NAMED_MAX are
    * reported immediately.
    */
   readonly #unsound = new Map<string, Users>();
@@ -136,7 +138,7 @@ export class ContentCheck {
     }
     if (this.#isRepair && kind === "damaged") this.#content.quarantine(hash);
     if (this.#isRepair && kind === "missing") this.#content.forget(hash);
-    if (this.#unsound.size < LIMITS.unsoundBlocksNamedMax) this.#note(hash, kind);
+    if (this.#unsound.size < UNSOUND_BLOCKS_NAMED_MAX) this.#note(hash, kind);
     else this.#reportBlock(hash, { kind, first: undefined, count: 0 });
   }
 
@@ -171,7 +173,7 @@ export class ContentCheck {
     let count = 0;
     for (const isDeleted of [false, true]) {
       for (let after = "";;) {
-        const page = this.#content.names(isDeleted, after, LIMITS.rescanBatch);
+        const page = this.#content.names(isDeleted, after, RESCAN_BATCH);
         for (const name of page) {
           const record = this.#readRecord(isDeleted, name);
           if (record !== undefined && !isDeleted) this.#examine(record);
@@ -222,7 +224,7 @@ export class ContentCheck {
   #countNotHeld(): number {
     let count = 0;
     for (let after = "";;) {
-      const page = this.#content.references(after, LIMITS.rescanBatch);
+      const page = this.#content.references(after, RESCAN_BATCH);
       for (const { hash } of page) if (!this.#content.hasFile(hash)) count++;
       const last = page.at(-1);
       if (last === undefined) return count;

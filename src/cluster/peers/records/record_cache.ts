@@ -4,10 +4,13 @@
  */
 
 import { LRUCache } from "lru-cache";
-import { LIMITS } from "../../../base/limits.ts";
+import { KiB, MiB } from "../../../base/limits.ts";
 import type { GroupCommit } from "../../../base/disk/group_commit.ts";
 import type { ClusterRecord } from "./record.ts";
 import { type BodyRow, type HeadRow, rowToRecord } from "./record_rows.ts";
+
+const RECORD_CACHE_BYTES_MAX = 32 * MiB; // the record cache
+const CACHED_RECORD_BYTES_MAX = 64 * KiB; // the largest record that is cached
 
 export interface CachedRecord {
   readonly record: ClusterRecord;
@@ -23,8 +26,8 @@ export class RecordCache {
   readonly #group: Pick<GroupCommit, "statements" | "abandoned">;
   /** The cached records by encoded name (name_text.ts). "none" caches the absence of a record. */
   readonly #known = new LRUCache<string, CachedRecord | "none">({
-    maxSize: LIMITS.recordCacheBytesMax,
-    maxEntrySize: LIMITS.cachedRecordBytesMax,
+    maxSize: RECORD_CACHE_BYTES_MAX,
+    maxEntrySize: CACHED_RECORD_BYTES_MAX,
     sizeCalculation: (known, name) => sizeOf(name, known),
   });
   #abandoned: number;

@@ -2,8 +2,9 @@
 
 import { Buffer } from "node:buffer";
 import type { Random } from "../../../base/async/clock.ts";
-import { LIMITS } from "../../../base/limits.ts";
 import type { GroupCommit } from "../../../base/disk/group_commit.ts";
+
+export const FEED_STEP = 1_000_000; // sequence numbers of the change feed reserved at a time
 
 interface FeedRow {
   readonly id: string;
@@ -28,7 +29,7 @@ export class RecordFeed {
     this.id = id;
     this.#group = group;
     this.#lastSeq = ceiling;
-    this.#ceiling = ceiling + LIMITS.feedStep;
+    this.#ceiling = ceiling + FEED_STEP;
   }
 
   static async open(group: GroupCommit, random: Random): Promise<RecordFeed> {
@@ -39,7 +40,7 @@ export class RecordFeed {
       if (known === undefined) {
         statements.run("INSERT INTO feed(id, ceiling) VALUES(?, 0)", row.id);
       }
-      statements.run("UPDATE feed SET ceiling = ?", row.ceiling + LIMITS.feedStep);
+      statements.run("UPDATE feed SET ceiling = ?", row.ceiling + FEED_STEP);
       return row;
     });
     return new RecordFeed(group, row);
@@ -52,12 +53,12 @@ export class RecordFeed {
   /** Returns the next sequence number. Must be called in the transaction that makes the change. */
   next(): number {
     this.#lastSeq++;
-    if (this.#ceiling - this.#lastSeq < LIMITS.feedStep / 2) this.#raiseCeiling();
+    if (this.#ceiling - this.#lastSeq < FEED_STEP / 2) this.#raiseCeiling();
     return this.#lastSeq;
   }
 
   #raiseCeiling(): void {
-    const ceiling = this.#lastSeq + LIMITS.feedStep;
+    const ceiling = this.#lastSeq + FEED_STEP;
     this.#group.statements.run("UPDATE feed SET ceiling = ?", ceiling);
     this.#group.onCommit(() => this.#ceiling = ceiling);
   }

@@ -7,11 +7,12 @@
  * pieces and scans the rows of only one.
  */
 
-import { LIMITS } from "../../../base/limits.ts";
 import type { RangeDigest } from "./content_store.ts";
 import { PAST_NAMES } from "./name_text.ts";
 import { addDigests, cutRanks, EMPTY_DIGEST, subtractDigests } from "./record_digest.ts";
 import type { Statements } from "../../../base/disk/statements.ts";
+
+const PIECE_RECORDS_MAX = 512; // a piece with more records is split in half
 
 /** The effect of one record's change on its piece. */
 export interface PieceChange {
@@ -73,7 +74,7 @@ export class RecordPieces {
       name,
     );
     if (piece === undefined) throw new Error(`no piece for ${JSON.stringify(name)}`);
-    if (piece.records > LIMITS.pieceRecordsMax) this.#halve(piece);
+    if (piece.records > PIECE_RECORDS_MAX) this.#halve(piece);
     if (piece.records === 0 && piece.first !== "") {
       this.#statements.run("DELETE FROM pieces WHERE first = ?", piece.first);
     }

@@ -7,7 +7,6 @@
  * change was committed. Otherwise the refusal guarantees that it never will be.
  */
 
-import { LIMITS } from "../../../base/limits.ts";
 import { retryOn } from "../../../base/async/retry_on.ts";
 import { afterExcludingPauses, sleep, type Timers } from "../../../base/async/timers.ts";
 import type { PostgresAddress } from "./address.ts";
@@ -15,6 +14,12 @@ import { Connector } from "./connector.ts";
 import { Conflict, isBroken, isTemporary, isUnusable, translateError } from "./database_errors.ts";
 import { type Connection, type Pool, SessionPool, SharedConnections } from "./pool.ts";
 import { bindQuery, type Query, type Row, type Statement, statement } from "./statement.ts";
+
+export const DATABASE_WAIT_MS = 3_000;
+export const DATABASE_RETRY_MS = 100;
+export const DATABASE_TRIES_MAX = 100; // attempts of a transaction that conflicts
+const RECEIPT_MS = 600_000; // how long the receipt of a committed write is retained
+const RECEIPT_PURGE_BATCH = 5_000; // expired receipts deleted per statement
 
 export interface Outcome {
   readonly rows: readonly Row[];
@@ -61,9 +66,9 @@ export function allOrNone(text: string, values: number, also?: string): Statemen
   );
 }
 
-/** Retries the work after a Conflict. Throws SlowDown after `LIMITS.databaseTriesMax` attempts. */
+/** Retries the work after a Conflict. Throws SlowDown after `DATABASE_TRIES_MAX` attempts. */
 export function retryConflicts<T>(work: () => Promise<T>): Promise<T> {
-  return retryOn(Conflict, LIMITS.databaseTriesMax, work);
+  return retryOn(Conflict, DATABASE_TRIES_MAX, work);
 }
 
 export class Database implements AsyncDisposable {
@@ -242,9 +247,9 @@ export class Database implements AsyncDisposable {
 
   /** Deletes expired receipts. Concurrent servers skip each other's rows. */
   async deleteExpiredReceipts(): Promise<void> {
-    const before = receiptAt(this.#timers.now() - LIMITS.receiptMs, 0);
-    const forget = bindQuery(FORGET_RECEIPTS, before, LIMITS.receiptPurgeBatch);
-    for (let count = Infinity; count >= LIMITS.receiptPurgeBatch;) {
+    const before = receiptAt(this.#timers.now() - RECEIPT_MS, 0);
+    const forget = bindQuery(FORGET_RECEIPTS, before, RECEIPT_PURGE_BATCH);
+    for (let count = Infinity; count >= RECEIPT_PURGE_BATCH;) {
       count = (await this.read(forget)).length;
     }
   }
@@ -278,18 +283,18 @@ export class Database implements AsyncDisposable {
   }
 
   /**
-   * Retries transient errors for up to `LIMITS.databaseWaitMs`, to ride out a restart or failover.
+   * Retries transient errors for up to `DATABASE_WAIT_MS`, to ride out a restart or failover.
    */
   async #withRetries<T>(work: () => Promise<T>): Promise<T> {
     let isLate = false;
-    const cancel = afterExcludingPauses(this.#timers, LIMITS.databaseWaitMs, () => isLate = true);
+    const cancel = afterExcludingPauses(this.#timers, DATABASE_WAIT_MS, () => isLate = true);
     try {
       for (;;) {
         try {
           return await work();
         } catch (error) {
           if (isLate || !isTemporary(error)) throw translateError(error);
-          await sleep(this.#timers, LIMITS.databaseRetryMs);
+          await sleep(this.#timers, DATABASE_RETRY_MS);
         }
       }
     } finally {

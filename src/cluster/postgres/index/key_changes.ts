@@ -8,12 +8,11 @@ import type { Random } from "../../../base/async/clock.ts";
 import { sleep } from "../../../base/async/timers.ts";
 import { S3Error } from "../../../base/errors.ts";
 import { blake3Hex } from "../../../base/hashes/blake3.ts";
-import { LIMITS } from "../../../base/limits.ts";
 import { type BlockBlob, renewLeases } from "../../blocks/block_blobs.ts";
 import type { BodyIntakeOptions } from "../../blocks/body_intake.ts";
 import type { Rule } from "../../../store/model.ts";
 import { NULL_VERSION } from "../../../store/version_id.ts";
-import type { Outcome } from "./database.ts";
+import { DATABASE_TRIES_MAX, type Outcome } from "./database.ts";
 import { Conflict } from "./database_errors.ts";
 import { bindQuery, type Query, statement } from "./statement.ts";
 import { type ChangeTarget, KeyFacts, type KeyFactsOptions } from "./key_facts.ts";
@@ -69,7 +68,7 @@ export class KeyChanges {
     const put = await this.#puts.change(target, rule);
     if (put !== undefined) return put.answer;
     const run = new Run(this.#options, target, rule);
-    for (let tries = 1; tries <= LIMITS.databaseTriesMax; tries++) {
+    for (let tries = 1; tries <= DATABASE_TRIES_MAX; tries++) {
       const attempt = await run.try();
       if (attempt !== undefined) {
         if (attempt.blob !== undefined) await renewLeases(attempt.blob, 2, this.#options.intake);

@@ -7,7 +7,6 @@ import { Batches } from "../../../base/async/batches.ts";
 import type { Random } from "../../../base/async/clock.ts";
 import type { Timers } from "../../../base/async/timers.ts";
 import { S3Error } from "../../../base/errors.ts";
-import { LIMITS } from "../../../base/limits.ts";
 import type { BlockBlob } from "../../blocks/block_blobs.ts";
 import type { Change, KeyState, NewEvent, Rule, Stamp } from "../../../store/model.ts";
 import { isReplicationQueue } from "../../../store/rules/replication_queue.ts";
@@ -19,6 +18,9 @@ import type { ChangeTarget } from "./key_facts.ts";
 import type { CachedBucket, PostgresBuckets } from "./postgres_buckets.ts";
 import { binaryArray, encodeKey, newNumber, numberArray } from "./rows.ts";
 import { bindQuery } from "./statement.ts";
+
+export const DATABASE_BATCH_MAX = 64;
+export const DATABASE_BATCH_CONCURRENCY = 2;
 
 /**
  * Upserts a batch in key order, to avoid deadlocks. It does not replace an object that has blocks,
@@ -59,8 +61,8 @@ export class PlainPuts {
   readonly #options: PlainPutsOptions;
   readonly #batches = new Batches<PlainPut, void>({
     run: (puts) => this.#write(puts),
-    concurrency: LIMITS.databaseBatchConcurrency,
-    itemsMax: LIMITS.databaseBatchMax,
+    concurrency: DATABASE_BATCH_CONCURRENCY,
+    itemsMax: DATABASE_BATCH_MAX,
   });
 
   constructor(options: PlainPutsOptions) {

@@ -6,10 +6,16 @@
  * although other connections become free.
  */
 
-import { LIMITS } from "../../../base/limits.ts";
 import type { Connector } from "./connector.ts";
 import type { RawOutcome, Session } from "./session.ts";
 import type { Query } from "./statement.ts";
+
+/**
+ * The lifetime of a connection to a pooler. In session mode each one occupies a server
+ * connection that other nodes may be waiting for. Shorter than `DATABASE_WAIT_MS`.
+ */
+const POOLER_SESSION_MS = 2_000;
+const DATABASE_SHARED_CONNECTIONS = 4;
 
 export interface Connection {
   query(order: Query): Promise<RawOutcome>;
@@ -97,7 +103,7 @@ export class SessionPool implements Pool {
       this.#expired.add(session);
       if (this.#idle.includes(session)) session.close();
     };
-    const timer = session.isBehindPooler ? setTimeout(expire, LIMITS.poolerSessionMs) : undefined;
+    const timer = session.isBehindPooler ? setTimeout(expire, POOLER_SESSION_MS) : undefined;
     this.#offer(session);
     await session.closed;
     clearTimeout(timer);
@@ -140,7 +146,7 @@ export class SharedConnections {
 
   constructor(connector: Connector) {
     this.#connector = connector;
-    this.#sessions = Array.from({ length: LIMITS.databaseSharedConnections });
+    this.#sessions = Array.from({ length: DATABASE_SHARED_CONNECTIONS });
   }
 
   async query(order: Query): Promise<RawOutcome> {

@@ -6,7 +6,6 @@
 import { Batches } from "../../../base/async/batches.ts";
 import { afterExcludingPauses } from "../../../base/async/timers.ts";
 import { S3Error } from "../../../base/errors.ts";
-import { LIMITS } from "../../../base/limits.ts";
 import type { BlockBlob } from "../../blocks/block_blobs.ts";
 import type {
   EventQueue,
@@ -35,6 +34,10 @@ import {
   METADATA_COLUMNS,
   placedRow,
 } from "./rows.ts";
+import { DATABASE_BATCH_CONCURRENCY, DATABASE_BATCH_MAX } from "./plain_puts.ts";
+
+/** Health reports an outage after a commit has waited this long. Exceeds `DATABASE_WAIT_MS`. */
+const DATABASE_PROBE_MS = 5_000;
 
 /** Reads a batch of keys. LIMIT prevents the planner from scanning whole buckets for the join. */
 const FIND = statement(
@@ -71,8 +74,8 @@ export class PostgresIndex implements KeyIndex<BlockBlob> {
   readonly #changes: KeyChanges;
   readonly #newest = new Batches<api.Target, Row | undefined>({
     run: (targets) => this.#findNewest(targets),
-    concurrency: LIMITS.databaseBatchConcurrency,
-    itemsMax: LIMITS.databaseBatchMax,
+    concurrency: DATABASE_BATCH_CONCURRENCY,
+    itemsMax: DATABASE_BATCH_MAX,
   });
   readonly uploads: PostgresUploads;
   /** The write probe in progress. Health checks share it, because it may block a connection. */
@@ -229,7 +232,7 @@ export class PostgresIndex implements KeyIndex<BlockBlob> {
     const late = Promise.withResolvers<string>();
     const cancel = afterExcludingPauses(
       timers,
-      LIMITS.databaseProbeMs,
+      DATABASE_PROBE_MS,
       () => late.resolve("the database does not confirm commits: check its synchronous standby"),
     );
     return await Promise.race([probe, late.promise]).finally(cancel);

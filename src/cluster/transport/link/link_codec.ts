@@ -14,8 +14,10 @@
 
 import { concat } from "@std/bytes/concat";
 import { isSameBytes } from "../../../base/hashes/constant_time.ts";
-import { LIMITS } from "../../../base/limits.ts";
+import { KiB } from "../../../base/limits.ts";
 import type { ProofKey } from "../proof_key.ts";
+
+const LINK_PIECE_BYTES_MAX = 256 * KiB;
 
 /** The direction of a stream. The MAC covers it, so a piece cannot be reflected to its sender. */
 export type LinkDirection = "calls" | "answers";
@@ -34,7 +36,7 @@ const LENGTH_BYTES = 4;
 const HEAD_BYTES = LENGTH_BYTES + PROOF_BYTES;
 const PART_HEAD_BYTES = 9;
 /** The maximum number of bytes that one message may occupy in a piece. */
-const PART_BYTES_MAX = LIMITS.linkPieceBytesMax / 4;
+const PART_BYTES_MAX = LINK_PIECE_BYTES_MAX / 4;
 
 interface Waiting {
   readonly number: number;
@@ -88,7 +90,7 @@ export class LinkWriter {
   #takeParts(): Part[] {
     const parts: Part[] = [];
     const unfinished: Waiting[] = [];
-    let freeBytes = LIMITS.linkPieceBytesMax;
+    let freeBytes = LINK_PIECE_BYTES_MAX;
     let taken = 0;
     for (const message of this.#waiting) {
       if (freeBytes <= PART_HEAD_BYTES) break;
@@ -151,7 +153,7 @@ export class LinkReader {
     const [first] = this.#held;
     let all = first !== undefined && first.length >= HEAD_BYTES ? first : this.#coalesce();
     const payload = viewOf(all).getUint32(0);
-    if (payload > LIMITS.linkPieceBytesMax) throw new LinkBroken("a piece is too long");
+    if (payload > LINK_PIECE_BYTES_MAX) throw new LinkBroken("a piece is too long");
     const length = HEAD_BYTES + payload;
     if (this.#heldBytes < length) return undefined;
     if (all.length < length) all = this.#coalesce();

@@ -4,7 +4,7 @@
  */
 
 import type { Random } from "../../../base/async/clock.ts";
-import { LIMITS } from "../../../base/limits.ts";
+import { KiB } from "../../../base/limits.ts";
 import type { Timers } from "../../../base/async/timers.ts";
 import { deliver, encodeOutcome } from "../delivery.ts";
 import type { LinkMessage } from "./link_codec.ts";
@@ -14,6 +14,11 @@ import { refusal } from "../outcome.ts";
 import type { ProofKey } from "../proof_key.ts";
 import { SEAL_HEADER } from "../seal.ts";
 import { type Contact, type MessageHandler, PeerFault } from "../transport.ts";
+import { PEER_CALLS_IN_FLIGHT_MAX } from "../http_transport.ts";
+
+export const LINK_CALL_BYTES_MAX = 64 * KiB;
+/** A link that receives nothing for this long is closed. */
+export const LINK_RECEIVE_TIMEOUT_MS = 60_000;
 
 export interface LinkEndpointOptions {
   readonly key: ProofKey;
@@ -84,8 +89,8 @@ class ServedLink {
     this.#end = new LinkEnd({
       key,
       sends: "answers",
-      messageBytesMax: LIMITS.linkCallBytesMax,
-      messagesMax: LIMITS.peerCallsInFlightMax,
+      messageBytesMax: LINK_CALL_BYTES_MAX,
+      messagesMax: PEER_CALLS_IN_FLIGHT_MAX,
     });
   }
 
@@ -125,7 +130,7 @@ class ServedLink {
   async #answer({ number, bytes }: LinkMessage): Promise<void> {
     if (this.#isClosing) return;
     this.#inFlight++;
-    const isBusy = this.#inFlight > LIMITS.peerCallsInFlightMax;
+    const isBusy = this.#inFlight > PEER_CALLS_IN_FLIGHT_MAX;
     const answer = isBusy
       ? encodeOutcome(refusal(new PeerFault("busy", "too many concurrent calls")))
       : await deliver(this.#options, this.#from, bytes);
@@ -142,8 +147,8 @@ class ServedLink {
     const { timers } = this.#options;
     let cancel = () => {};
     const check = () => {
-      if (timers.elapsed() - this.#receivedAt > LIMITS.linkReceiveTimeoutMs) this.close();
-      else cancel = timers.after(LIMITS.linkReceiveTimeoutMs / 2, check);
+      if (timers.elapsed() - this.#receivedAt > LINK_RECEIVE_TIMEOUT_MS) this.close();
+      else cancel = timers.after(LINK_RECEIVE_TIMEOUT_MS / 2, check);
     };
     check();
     return () => cancel();

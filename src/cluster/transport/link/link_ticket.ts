@@ -4,11 +4,14 @@
  */
 
 import type { Random } from "../../../base/async/clock.ts";
-import { LIMITS } from "../../../base/limits.ts";
 import type { Timers } from "../../../base/async/timers.ts";
 import { LINK_PATH } from "../paths.ts";
 import type { ProofKey } from "../proof_key.ts";
 import type { Contact } from "../transport.ts";
+
+export const PEER_HEAD_CHARS_MAX = 2048;
+export const LINK_TICKET_MS_MAX = 10_000;
+export const LINK_TICKETS_MAX = 1024;
 
 /** The message kind of a ticket request. */
 export const LINK_KIND = "peer.link";
@@ -22,7 +25,7 @@ export function linkHead(key: ProofKey, ticket: string): string {
 
 /** Returns the ticket in a header value, or undefined if its MAC is invalid. */
 export function findTicket(key: ProofKey, head: string | null): string | undefined {
-  if (head === null || head.length > LIMITS.peerHeadCharsMax) return undefined;
+  if (head === null || head.length > PEER_HEAD_CHARS_MAX) return undefined;
   const [ticket = "", proof = ""] = head.split(" ");
   return key.isProof(proof, "link", [LINK_PATH, ticket]) ? ticket : undefined;
 }
@@ -46,9 +49,9 @@ export class LinkTickets {
 
   issue(from: Contact): string {
     const ticket = this.#random.bytes(TICKET_BYTES).toHex();
-    this.#tickets.set(ticket, { from, endsMs: this.#timers.elapsed() + LIMITS.linkTicketMsMax });
+    this.#tickets.set(ticket, { from, endsMs: this.#timers.elapsed() + LINK_TICKET_MS_MAX });
     for (const oldest of this.#tickets.keys()) {
-      if (this.#tickets.size <= LIMITS.linkTicketsMax) break;
+      if (this.#tickets.size <= LINK_TICKETS_MAX) break;
       this.#tickets.delete(oldest);
     }
     return ticket;

@@ -9,7 +9,6 @@
  * recorded on one link cannot be replayed on another.
  */
 
-import { LIMITS } from "../../../base/limits.ts";
 import { afterExcludingPauses, type Timers } from "../../../base/async/timers.ts";
 import { decodeFrame, FRAME_BYTES_MAX } from "../frame.ts";
 import type { LinkMessage } from "./link_codec.ts";
@@ -19,6 +18,12 @@ import { decodeAnswer, encodeMessage, readReply } from "../message_bytes.ts";
 import { LINK_PATH } from "../paths.ts";
 import type { ProofKey } from "../proof_key.ts";
 import { type Contact, type Message, PeerError, type Reply, type Transport } from "../transport.ts";
+import { PEER_CALLS_IN_FLIGHT_MAX } from "../http_transport.ts";
+import { LINK_CALL_BYTES_MAX } from "./link_endpoint.ts";
+
+const LINK_OPEN_MS_MAX = 5_000;
+const LINK_RETRY_MS = 5_000;
+export const LINK_IDLE_MS = 10_000;
 
 export interface LinkTransportOptions {
   /** The underlying transport. Its owner must close it after this one. */
@@ -56,11 +61,11 @@ export class LinkTransport implements Transport, AsyncDisposable {
 
   async call(to: Contact, message: Message, timeoutMs: number): Promise<Reply> {
     const { inner } = this.#options;
-    const isLong = (message.body?.length ?? 0) > LIMITS.linkCallBytesMax;
+    const isLong = (message.body?.length ?? 0) > LINK_CALL_BYTES_MAX;
     const link = isLong ? undefined : this.#findLink(to);
     if (link === undefined) return await inner.call(to, message, timeoutMs);
     const bytes = encodeMessage(message);
-    if (bytes.length > LIMITS.linkCallBytesMax) return await inner.call(to, message, timeoutMs);
+    if (bytes.length > LINK_CALL_BYTES_MAX) return await inner.call(to, message, timeoutMs);
     return await link.call(bytes, timeoutMs);
   }
 
@@ -105,17 +110,17 @@ export class LinkTransport implements Transport, AsyncDisposable {
       if (this.#links.get(to.address) === link) this.#links.delete(to.address);
     } catch {
       // Calls fall back to the inner transport, which reports any persistent error.
-      this.#nextTry.set(to.address, timers.elapsed() + LIMITS.linkRetryMs);
+      this.#nextTry.set(to.address, timers.elapsed() + LINK_RETRY_MS);
     }
   }
 
   async #connect(to: Contact): Promise<Link> {
     const { inner, key, timers } = this.#options;
     const late = new AbortController();
-    const cancel = timers.after(LIMITS.linkOpenMsMax, () => late.abort(stopping()));
+    const cancel = timers.after(LINK_OPEN_MS_MAX, () => late.abort(stopping()));
     try {
       const ask = { kind: LINK_KIND, data: {} };
-      const { data: { ticket } } = await inner.call(to, ask, LIMITS.linkOpenMsMax);
+      const { data: { ticket } } = await inner.call(to, ask, LINK_OPEN_MS_MAX);
       if (typeof ticket !== "string") throw new PeerError("failed", "the peer returned no ticket");
       const link = new Link(to, linkKey(key, ticket), timers, this.#closing.signal);
       const head = linkHead(key, ticket);
@@ -158,7 +163,7 @@ class Link {
       key,
       sends: "calls",
       messageBytesMax: FRAME_BYTES_MAX,
-      messagesMax: LIMITS.peerCallsInFlightMax,
+      messagesMax: PEER_CALLS_IN_FLIGHT_MAX,
     });
     const close = () => this.#close();
     stop.addEventListener("abort", close);
@@ -177,11 +182,11 @@ class Link {
    */
   get isUsable(): boolean {
     const idleMs = this.#timers.elapsed() - this.#usedAt;
-    return !this.#isRetired && (this.#calls.size > 0 || idleMs < LIMITS.linkIdleMs);
+    return !this.#isRetired && (this.#calls.size > 0 || idleMs < LINK_IDLE_MS);
   }
 
   get isFull(): boolean {
-    return this.#calls.size >= LIMITS.peerCallsInFlightMax;
+    return this.#calls.size >= PEER_CALLS_IN_FLIGHT_MAX;
   }
 
   async call(bytes: Uint8Array<ArrayBuffer>, timeoutMs: number): Promise<Reply> {

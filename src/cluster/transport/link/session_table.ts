@@ -14,11 +14,14 @@
 import { Buffer } from "node:buffer";
 import { LRUCache } from "lru-cache";
 import type { Random } from "../../../base/async/clock.ts";
-import { LIMITS } from "../../../base/limits.ts";
 import type { Timers } from "../../../base/async/timers.ts";
 import { ProofKey } from "../proof_key.ts";
 import { ReplayWindow } from "./replay_window.ts";
 import type { Contact } from "../transport.ts";
+import { PEER_SESSIONS_MAX } from "../http_transport.ts";
+
+export const PEER_SESSION_MS_MAX = 3_600_000;
+export const PEER_REPLAY_WINDOW = 8192; // sequence numbers tracked per session
 
 export type Admission =
   | { readonly kind: "admitted"; readonly from: Contact }
@@ -41,7 +44,7 @@ export class SessionTable {
   readonly #key: ProofKey;
   /** The sessions, by token. */
   readonly #sessions = new LRUCache<string, Session>({
-    max: LIMITS.peerSessionsMax,
+    max: PEER_SESSIONS_MAX,
     dispose: ({ serial }, _token, reason) => {
       if (reason === "evict") this.#floor = Math.max(this.#floor, serial);
     },
@@ -60,7 +63,7 @@ export class SessionTable {
     return this.#sessions.size;
   }
 
-  /** Issues a token, which contains no spaces and is valid for `LIMITS.peerSessionMsMax`. */
+  /** Issues a token, which contains no spaces and is valid for `PEER_SESSION_MS_MAX`. */
   issue({ id, address }: Contact): string {
     const text = JSON.stringify([++this.#serial, this.#timers.elapsed(), id, address]);
     const encoded = Buffer.from(text).toString("base64url");
@@ -75,7 +78,7 @@ export class SessionTable {
     // caller send it again.
     if (!session.window.claim(counter)) return { kind: "replayed" };
     const ageMs = this.#timers.elapsed() - session.issuedMs;
-    if (ageMs > LIMITS.peerSessionMsMax) return { kind: "unknown" };
+    if (ageMs > PEER_SESSION_MS_MAX) return { kind: "unknown" };
     this.#sessions.set(token, session);
     return { kind: "admitted", from: session.from };
   }
@@ -91,7 +94,7 @@ export class SessionTable {
     const text = Buffer.from(encoded, "base64url").toString();
     const [serial, issuedMs, id, address]: [number, number, string, string] = JSON.parse(text);
     if (serial <= this.#floor) return undefined;
-    const window = new ReplayWindow(LIMITS.peerReplayWindow);
+    const window = new ReplayWindow(PEER_REPLAY_WINDOW);
     return { serial, issuedMs, from: { id, address }, window };
   }
 }

@@ -4,6 +4,7 @@ import { LIMITS } from "../../../../src/base/limits.ts";
 import type { PutRequest } from "../../../../src/store/object_store.ts";
 import { changedStore, openMemoryStore } from "../../../support/memory_store.ts";
 import { openTestServer, type TestServer, textOf, texts } from "../../../support/s3_client.ts";
+import { ACCESS_LOG_CHARS_MAX } from "../../../../src/api/s3/access_log/access_logs.ts";
 
 const status = (content: string) =>
   `<BucketLoggingStatus xmlns="http://s3.amazonaws.com/doc/2006-03-01/">${content}</BucketLoggingStatus>`;
@@ -190,7 +191,7 @@ Deno.test("failed deliveries are retried, up to the buffer limit", async () => {
   const request = new Request("http://s3.test/site/a", {
     headers: { "user-agent": "x".repeat(7000) },
   });
-  const count = Math.ceil(LIMITS.accessLogCharsMax / 7000) + 10;
+  const count = Math.ceil(ACCESS_LOG_CHARS_MAX / 7000) + 10;
   const sent = Promise.resolve();
   for (let number = 0; number < count; number++) {
     server.accessLogs.add({ record, request, replyHeaders: {} }, sent);
@@ -219,7 +220,7 @@ Deno.test("a log that its target rejects does not use the buffer of other logs",
   const headers = { "user-agent": "x".repeat(7000) };
   const request = new Request("http://s3.test/bobs/a", { headers });
   const sent = Promise.resolve();
-  for (let chars = 0; chars < LIMITS.accessLogCharsMax; chars += 7000) {
+  for (let chars = 0; chars < ACCESS_LOG_CHARS_MAX; chars += 7000) {
     server.accessLogs.add({ record, request, replyHeaders: {} }, sent);
   }
   await sent;

@@ -1,7 +1,10 @@
 import { assertEquals } from "@std/assert";
 import { createConnectionCounts, readCount } from "../../../../src/base/http/connection_counts.ts";
 import type { Connection } from "../../../../src/base/http/node/connection.ts";
-import { Connections } from "../../../../src/base/http/node/connections.ts";
+import {
+  Connections,
+  WAITING_CONNECTIONS_MAX,
+} from "../../../../src/base/http/node/connections.ts";
 import { LIMITS } from "../../../../src/base/limits.ts";
 import { settle, StepTimers } from "../../../support/step_timers.ts";
 
@@ -62,7 +65,7 @@ Deno.test("a connection waits while all are busy, also on another thread", async
 
 Deno.test("the queue of waiting connections is bounded, and closing leaves nothing", () => {
   const { timers, counts, first } = setUp();
-  for (let n = 0; n < 2 + LIMITS.waitingConnectionsMax; n++) connect(first);
+  for (let n = 0; n < 2 + WAITING_CONNECTIONS_MAX; n++) connect(first);
   assertEquals(connect(first).state, "closed");
   first.close();
   assertEquals([readCount(counts.open), readCount(counts.waiting), timers.waiting], [0, 0, 0]);
