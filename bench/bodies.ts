@@ -10,7 +10,7 @@ import { eachLimited } from "../src/base/async/concurrency.ts";
 import { openPayload } from "../src/api/auth/body/payload.ts";
 import { openIncomingRequest } from "../src/base/http/incoming_request.ts";
 import { openFileStore } from "../src/standalone/file_store.ts";
-import { forEachChunk } from "../src/store/for_each_chunk.ts";
+import { forEachChunk } from "../src/store/hashed_body.ts";
 import type { Body } from "../src/store/object_store.ts";
 import { patternBytes, sha256 } from "../tests/support/bytes.ts";
 

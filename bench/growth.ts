@@ -10,7 +10,7 @@
 
 import { parseArgs } from "@std/cli/parse-args";
 import { printOut } from "../src/cli/print.ts";
-import { alignColumns } from "../src/base/align_columns.ts";
+import { alignColumns } from "../src/base/one_line.ts";
 import { SCENARIOS, SLOW_SCENARIOS } from "./growth/scenarios.ts";
 
 const MAIN = `${import.meta.dirname}/../main.ts`;

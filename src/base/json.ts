@@ -1,4 +1,4 @@
-/** The types of JSON values, and the test for an object. */
+/** The types of JSON values, and functions on their objects. */
 
 export type Json =
   | null
@@ -13,4 +13,12 @@ export type JsonObject = { readonly [name: string]: Json };
 /** Returns whether a result of `JSON.parse` is an object. */
 export function isJsonObject(value: unknown): value is JsonObject {
   return typeof value === "object" && value !== null && !Array.isArray(value);
+}
+
+/** Returns a record with the same names, and with `map` applied to each value. */
+export function mapValues(
+  record: Readonly<Record<string, string>>,
+  map: (value: string) => string,
+): Record<string, string> {
+  return Object.fromEntries(Object.entries(record).map(([name, value]) => [name, map(value)]));
 }

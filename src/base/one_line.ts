@@ -1,6 +1,4 @@
-/**
- * Escapes untrusted text, such as an object key or an error, for one line of a terminal or a log.
- */
+/** Formats lines for a terminal or a log: escapes untrusted text, and aligns columns. */
 
 // Matches Unicode line breaks, terminal control characters and bidirectional controls.
 // deno-lint-ignore no-control-regex -- the pattern must match control characters
@@ -15,5 +13,15 @@ export function oneLine(text: string): string {
   return text.replace(
     UNPRINTABLE,
     (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`,
+  );
+}
+
+/** Formats rows as lines, and pads each column to the width of its longest cell. */
+export function alignColumns(rows: readonly (readonly string[])[]): string[] {
+  const widths = rows[0]?.map((_, column) =>
+    Math.max(...rows.map((row) => row[column]?.length ?? 0))
+  );
+  return rows.map((row) =>
+    row.map((cell, column) => cell.padEnd(widths?.[column] ?? 0)).join("  ").trimEnd()
   );
 }

@@ -7,11 +7,8 @@ import type { Log } from "../base/log.ts";
 import { StartError } from "../base/start_error.ts";
 import type { Config } from "../server/config/config.ts";
 import { findDataDir } from "../server/deployments/data_dir.ts";
-import {
-  findDeploymentKind,
-  findKindOfDataDir,
-  type Listing,
-} from "../server/deployments/deployment.ts";
+import { type Listing } from "../server/deployments/deployment.ts";
+import { findDeploymentKind, findKindOfDataDir } from "../server/deployments/deployment_kinds.ts";
 import { BackupFiles, carryDamage } from "../jobs/maintenance/backup.ts";
 import { CheckStateFile, checkStatePath } from "../jobs/maintenance/check_state.ts";
 import { DamagedObjects } from "../store/damaged_objects.ts";

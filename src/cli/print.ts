@@ -2,6 +2,9 @@
  * Prints command output synchronously, line by line. This is too slow for the log of a busy server.
  */
 
+import type { Config } from "../server/config/config.ts";
+import type { Log } from "../base/log.ts";
+
 interface SyncSink {
   writeSync(bytes: Uint8Array): number;
 }
@@ -14,4 +17,11 @@ export function printLine(sink: SyncSink, line: string): void {
 
 export function printOut(line: string): void {
   printLine(Deno.stdout, line);
+}
+
+/** The settings and the output of a command that moves data. */
+export interface Transfer {
+  readonly config: Config;
+  readonly log: Log;
+  readonly print: (line: string) => void;
 }

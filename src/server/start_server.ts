@@ -20,7 +20,7 @@ import { baseUrl } from "./log/banner.ts";
 import type { Config } from "./config/config.ts";
 import { createConfiguredServer } from "./configured_server.ts";
 import { openConsole } from "./ports/console_port.ts";
-import { findDeploymentKind } from "./deployments/deployment.ts";
+import { findDeploymentKind } from "./deployments/deployment_kinds.ts";
 import { drain } from "./ports/drain.ts";
 import { listen, type Serve } from "./ports/listen.ts";
 import { watchActivity } from "./metrics/activity.ts";

@@ -4,7 +4,7 @@
  * it.
  */
 
-import { retryOn } from "../base/async/retry_on.ts";
+import { retryOn } from "../base/async/backoff.ts";
 import type {
   Body,
   BodyDigest,

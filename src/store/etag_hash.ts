@@ -3,6 +3,7 @@
 import { createHash, type Hash } from "node:crypto";
 import type { FileStat } from "../base/disk/files.ts";
 import { multipartEtag } from "./rules/multipart.ts";
+import type { Body, ObjectInfo, ObjectPart } from "./object_store.ts";
 
 /**
  * Returns whether an ETag is a content hash. It is a placeholder if it has a multipart suffix but
@@ -61,4 +62,24 @@ export class EtagHash {
     this.#md5 = createHash("md5");
     this.#left = this.#sizes?.shift() ?? Infinity;
   }
+}
+
+/**
+ * Yields the object's bytes from `copy`. Throws before the last chunk unless they have its ETag.
+ */
+export async function* verifiedCopy(
+  copy: Body,
+  { size, etag }: ObjectInfo,
+  parts: readonly ObjectPart[] | undefined,
+): Body {
+  const hash = new EtagHash(parts?.map((part) => part.size));
+  let left = size;
+  for await (const chunk of copy) {
+    hash.update(chunk);
+    left -= chunk.length;
+    if (left < 0 || (left === 0 && hash.digest() !== etag)) break;
+    yield chunk;
+    if (left === 0) return;
+  }
+  if (size > 0) throw new Error("it does not have the recorded hash");
 }

@@ -15,3 +15,10 @@ export async function findObject(
     throw error;
   }
 }
+
+/** Returns the error that clients get while a bucket's directory is missing. */
+export function missingBucket(): S3Error {
+  return new S3Error("ServiceUnavailable", {
+    message: "The bucket's directory is missing on the server. Try again after it is restored.",
+  });
+}

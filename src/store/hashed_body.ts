@@ -1,4 +1,4 @@
-/** Holds a small, fully received body with its MD5, so that the engine need not hash it again. */
+/** Passes bodies to an engine. A small body carries its MD5, so it is not hashed again. */
 
 import { hash } from "node:crypto";
 import { concat } from "@std/bytes/concat";
@@ -44,4 +44,26 @@ function joined(chunks: readonly Uint8Array[]): Uint8Array<ArrayBuffer> {
     if (first.buffer.byteLength === first.length) return new Uint8Array(first.buffer);
   }
   return concat(chunks);
+}
+
+/**
+ * Passes each chunk of `body` to `consume`. If `canReuse` then returns true, the chunk is returned
+ * to the body so that its buffer is reused. Throws the errors of the body and of `consume`.
+ */
+export async function forEachChunk(
+  body: Body,
+  consume: (chunk: Uint8Array) => Promise<void>,
+  canReuse: () => boolean,
+): Promise<void> {
+  const chunks = body[Symbol.asyncIterator]();
+  let next = await chunks.next();
+  try {
+    while (next.done !== true) {
+      await consume(next.value);
+      next = await chunks.next(canReuse() ? next.value : undefined);
+    }
+  } catch (error) {
+    await chunks.return?.();
+    throw error;
+  }
 }

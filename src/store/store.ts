@@ -13,7 +13,7 @@ import type { EventName } from "./events.ts";
 import type { KeyIndex } from "./key_index.ts";
 import type { Listeners } from "./listeners.ts";
 import { identify } from "./damaged_objects.ts";
-import { verifiedCopy } from "./verified_copy.ts";
+import { verifiedCopy } from "./etag_hash.ts";
 import { withStoredVersionId } from "./minio_origin.ts";
 import type { NewObject, StoredObject } from "./model.ts";
 import type * as api from "./object_store.ts";

@@ -6,7 +6,7 @@
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { encodeFrame, FRAME_BYTES_MAX } from "../../src/cluster/transport/frame.ts";
 import { PROTOCOLS } from "../../src/cluster/transport/hello.ts";
-import { CALL_PATH, HELLO_PATH } from "../../src/cluster/transport/paths.ts";
+import { CALL_PATH, HELLO_PATH } from "../../src/cluster/transport/address.ts";
 import { seal, SEAL_HEADER } from "../../src/cluster/transport/seal.ts";
 import type { JsonObject } from "../../src/base/json.ts";
 import { LONG_TIMEOUT_MS, PeerNode, testKey, TestTimers } from "../support/peer_node.ts";

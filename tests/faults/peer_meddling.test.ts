@@ -4,7 +4,7 @@
 
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { decodeFrame } from "../../src/cluster/transport/frame.ts";
-import { CALL_PATH, HELLO_PATH } from "../../src/cluster/transport/paths.ts";
+import { CALL_PATH, HELLO_PATH } from "../../src/cluster/transport/address.ts";
 import { seal, SEAL_HEADER } from "../../src/cluster/transport/seal.ts";
 import {
   type Message,

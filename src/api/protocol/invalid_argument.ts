@@ -1,4 +1,4 @@
-/** Builds the error for a header, parameter or element with an unusable value. */
+/** Refuses a header, parameter or element with an unusable value. */
 
 import { S3Error } from "../../base/errors.ts";
 
@@ -9,4 +9,15 @@ export function invalidArgument(message: string, name?: string, value?: string):
     ...(value !== undefined && { ArgumentValue: value }),
   };
   return new S3Error("InvalidArgument", { message, details });
+}
+
+/**
+ * Parses an integer from 0 to 2^31 - 1. Returns `otherwise` if the string is missing or empty.
+ * Throws InvalidArgument.
+ */
+export function parseCount(name: string, text: string | undefined, otherwise: number): number {
+  if (text === undefined || text === "") return otherwise;
+  const count = /^\d{1,10}$/.test(text) ? Number(text) : Infinity;
+  if (count <= 0x7fffffff) return count;
+  throw invalidArgument(`Provided ${name} not an integer or within integer range`, name, text);
 }

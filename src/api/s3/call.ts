@@ -9,7 +9,7 @@ import type { IncomingRequest } from "../../base/http/incoming_request.ts";
 import type { ConsoleAddress } from "../protocol/console_address.ts";
 import type { IdentityStore } from "../iam/identity_store.ts";
 import type { Log } from "../../base/log.ts";
-import type { ObjectStore } from "../../store/object_store.ts";
+import type { Cause, ObjectStore } from "../../store/object_store.ts";
 import type { Staging } from "../../store/staging.ts";
 import type { AccessLogs } from "./access_log/access_logs.ts";
 import type { EventSource } from "../../store/listeners.ts";
@@ -89,3 +89,12 @@ export interface Call<O extends Operation = Operation> {
  * error_reply.ts converts thrown errors to responses.
  */
 export type Handler<O extends Operation = Operation> = (call: Call<O>) => Promise<Reply>;
+
+/** Returns the originator of a change, which event notifications report. */
+export function causeOf({ caller, request }: Pick<Call, "caller" | "request">): Cause {
+  return {
+    accessKeyId: caller.kind === "signed" ? caller.accessKeyId : undefined,
+    address: request.clientAddress,
+    requestId: request.id,
+  };
+}

@@ -4,7 +4,7 @@
  */
 
 import { S3Error } from "../../base/errors.ts";
-import { type IncomingRequest, percentDecode } from "../../base/http/incoming_request.ts";
+import { type IncomingRequest, percentDecode, splitUrl } from "../../base/http/incoming_request.ts";
 import { memoizeLast } from "../../base/memoize_last.ts";
 import { checkKey, isOperatorBucketName } from "../../store/names.ts";
 import type { Call } from "./call.ts";
@@ -191,4 +191,12 @@ function notImplemented({ name, subResource }: MissingEntry): S3Error {
     message: `The operation ${name} is not implemented. ${REFUSALS[subResource]}`,
     details: { Operation: name },
   });
+}
+
+/** Returns the bucket if the request's host is `bucket.domain` for one of the website domains. */
+export function findWebsite(
+  { headers, url }: Pick<Request, "headers" | "url">,
+  domains: readonly string[],
+): string | undefined {
+  return bucketOfHost(headers.get("host") ?? splitUrl(url).authority, domains);
 }

@@ -54,3 +54,11 @@ function latin1(bytes: Uint8Array): string {
   for (const byte of bytes) text += String.fromCharCode(byte);
   return text;
 }
+
+/**
+ * Lists the headers to send. `Headers` lowercases names, but some clients recognize only `ETag` in
+ * this spelling.
+ */
+export function listHeaders({ headers }: Response): [name: string, value: string][] {
+  return Array.from(headers, ([name, value]) => [name === "etag" ? "ETag" : name, value]);
+}

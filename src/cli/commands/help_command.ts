@@ -1,6 +1,6 @@
 /** `zs3 help [TOPIC]` and `zs3 [COMMAND] --help`. */
 
-import { alignColumns } from "../../base/align_columns.ts";
+import { alignColumns } from "../../base/one_line.ts";
 import { COMMANDS, type HelpRequest } from "../../server/config/arguments.ts";
 import { helpText, minioHelpText, overviewText } from "../../server/config/help.ts";
 import { findNearest } from "../../server/config/nearest.ts";

@@ -1,8 +1,7 @@
 /** `zs3 index`: prints one line per object in key order, holding one list page at a time. */
 
-import { allVersions, infoOf } from "../../store/all_versions.ts";
+import { allObjects, allVersions, infoOf } from "../../store/all_versions.ts";
 import type { ListedVersionEntry, ObjectInfo, ObjectStore } from "../../store/object_store.ts";
-import { allObjects } from "./all_objects.ts";
 import { oneLine } from "../../base/one_line.ts";
 
 /** Provides the content hashes of a content-addressed store. */

@@ -3,15 +3,14 @@
  */
 
 import { count, formatBytes, formatDuration } from "../../base/quantities.ts";
-import { alignColumns } from "../../base/align_columns.ts";
+import { alignColumns, oneLine } from "../../base/one_line.ts";
 import type { Config } from "../../server/config/config.ts";
 import type { RemoteConfig } from "../../server/config/remote.ts";
-import { oneLine } from "../../base/one_line.ts";
 import type { Difference } from "../../jobs/remote/compare_bucket.ts";
 import { LOCK_PERMISSION } from "../../jobs/remote/permissions.ts";
 import type { Capabilities } from "../../jobs/remote/remote_bucket.ts";
 import type { TargetReport } from "../../jobs/replication/target_report.ts";
-import type { Transfer } from "../import/transfer.ts";
+import type { Transfer } from "../print.ts";
 import { callAdminEndpoint } from "./admin_client.ts";
 import { ProgressBar } from "../../base/progress_bar.ts";
 

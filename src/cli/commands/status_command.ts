@@ -2,8 +2,7 @@
 
 import type { NodeStatus, Status } from "../../api/admin/status.ts";
 import { count, formatBytes, formatDuration } from "../../base/quantities.ts";
-import { alignColumns } from "../../base/align_columns.ts";
-import { oneLine } from "../../base/one_line.ts";
+import { alignColumns, oneLine } from "../../base/one_line.ts";
 import type { JobStatus } from "../../jobs/scheduler.ts";
 import type { ScrubStatus } from "../../jobs/maintenance/integrity.ts";
 import type { TargetReport } from "../../jobs/replication/target_report.ts";

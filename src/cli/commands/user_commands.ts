@@ -4,8 +4,7 @@
 
 import type { Config } from "../../server/config/config.ts";
 import { findText, parseXml, type XmlElement } from "../../api/protocol/xml_reader.ts";
-import { alignColumns } from "../../base/align_columns.ts";
-import { oneLine } from "../../base/one_line.ts";
+import { alignColumns, oneLine } from "../../base/one_line.ts";
 import { StartError, systemReason } from "../../base/start_error.ts";
 import { callIamAction } from "./admin_client.ts";
 import { dropLineEnd, readTextFile } from "../../base/text.ts";

@@ -10,7 +10,7 @@ import type { Config } from "../../server/config/config.ts";
 import type { Log } from "../../base/log.ts";
 import { diskFiles } from "../../base/disk/files.ts";
 import { ContentView } from "../../cluster/peers/records/content_view.ts";
-import { NO_BLOCKS } from "../../cluster/blocks/no_blocks.ts";
+import { NO_BLOCKS } from "../../cluster/blocks/block.ts";
 import { openAlone, openContent, openOfflineNode } from "../../server/deployments/peer_data_dir.ts";
 import { ProgressBar } from "../../base/progress_bar.ts";
 import { mergeRecords, readFrom, rescueNodes } from "./rescue.ts";

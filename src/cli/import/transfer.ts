@@ -14,23 +14,13 @@ import {
   prepareDataDir,
   refuseOverlap,
 } from "../../server/deployments/data_dir.ts";
-import {
-  type DeploymentKind,
-  findClusterKind,
-  findDeploymentKind,
-} from "../../server/deployments/deployment.ts";
+import { type DeploymentKind } from "../../server/deployments/deployment.ts";
+import { findClusterKind, findDeploymentKind } from "../../server/deployments/deployment_kinds.ts";
 import { openSnapshot, STANDALONE } from "../../server/deployments/standalone.ts";
-import type { Config } from "../../server/config/config.ts";
-import type { Log } from "../../base/log.ts";
 import { diskFiles } from "../../base/disk/files.ts";
 import { keyFilePath } from "../../store/encryption/key_file.ts";
 import { openStandaloneSource } from "./standalone_source.ts";
-
-export interface Transfer {
-  readonly config: Config;
-  readonly log: Log;
-  readonly print: (line: string) => void;
-}
+import type { Transfer } from "../print.ts";
 
 /** Copies the whole store into a standalone data directory. Returns the exit code. */
 export async function exportStore(kind: DeploymentKind, transfer: Transfer): Promise<number> {

@@ -71,3 +71,18 @@ export function hashToBytes(hash: string): Uint8Array {
 export function bytesToHash(bytes: Uint8Array): string {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString("hex");
 }
+
+/** An empty block store, for a process that has no data directory. */
+export const NO_BLOCKS: BlockStore = {
+  read: () => Promise.resolve(undefined),
+  write: () => Promise.resolve(),
+  has: () => false,
+  hasFile: () => false,
+  verify: () => Promise.resolve(false),
+  remove: () => Promise.resolve(),
+  list: () => [],
+  stats: () => ({ blocks: 0, bytes: 0, damaged: 0 }),
+  findOutage: () => undefined,
+  isFull: false,
+  [Symbol.asyncDispose]: () => Promise.resolve(),
+};

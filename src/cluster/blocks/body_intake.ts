@@ -11,7 +11,7 @@ import { S3Error } from "../../base/errors.ts";
 import { LIMITS, MiB } from "../../base/limits.ts";
 import type { BlockRef } from "./block.ts";
 import type { Body, BodyDigest } from "../../store/object_store.ts";
-import { forEachChunk } from "../../store/for_each_chunk.ts";
+import { forEachChunk } from "../../store/hashed_body.ts";
 import type { Timers } from "../../base/async/timers.ts";
 import type { BlockExchange } from "./block_exchange.ts";
 import { BODY_READ_BUFFER_BYTES } from "../../base/memory.ts";

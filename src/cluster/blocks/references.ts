@@ -1,5 +1,7 @@
 /** The view that the block layer has of the metadata index: which blocks are in use. */
 
+import { sleep, type Timers } from "../../base/async/timers.ts";
+
 export interface References {
   /** Returns the subset of `hashes` that an object or part references. The result may be stale. */
   find(hashes: readonly string[]): Promise<ReadonlySet<string>>;
@@ -13,4 +15,22 @@ export interface References {
    * on every node provides this.
    */
   readonly list?: (after: string, limit: number) => readonly string[];
+}
+
+const REPAIR_PAGE = 500; // blocks examined per batch
+
+/** Iterates over an ascending list of hashes in batches, yielding to the event loop. */
+export async function* hashBatches(
+  list: (after: string, limit: number) => readonly string[],
+  timers: Timers,
+): AsyncGenerator<readonly string[]> {
+  for (let after = "";;) {
+    const batch = list(after, REPAIR_PAGE);
+    const last = batch.at(-1);
+    if (last === undefined) return;
+    yield batch;
+    if (batch.length < REPAIR_PAGE) return;
+    after = last;
+    await sleep(timers, 0);
+  }
 }

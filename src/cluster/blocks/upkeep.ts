@@ -17,11 +17,10 @@ import type { MemberKey, Members } from "../members/member.ts";
 import { ignoreUnavailable, succeeds } from "../members/unavailable.ts";
 import type { BlockStore } from "./block.ts";
 import type { BlockExchange } from "./block_exchange.ts";
-import { hashBatches } from "./hash_batches.ts";
+import { hashBatches, type References } from "./references.ts";
 import type { Leases } from "./leases.ts";
 import { findUncovered, passOn } from "./overflow.ts";
 import { type BlockPlacement, placeOfBlock } from "./placement.ts";
-import type { References } from "./references.ts";
 import { REPAIR_CONCURRENCY } from "./lost_blocks.ts";
 
 const UPKEEP_SHARE = 4; // a block scan pauses for at least this multiple of its working time

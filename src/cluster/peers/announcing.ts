@@ -7,7 +7,7 @@ import type { Kademlia } from "../dht/kademlia.ts";
 import type { BlockStore } from "../blocks/block.ts";
 import { sleep, type Timers } from "../../base/async/timers.ts";
 import type { Membership } from "./membership.ts";
-import { hashBatches } from "../blocks/hash_batches.ts";
+import { hashBatches } from "../blocks/references.ts";
 import { placeOfBlock } from "../blocks/placement.ts";
 
 const ANNOUNCEMENTS_AHEAD = 10_000; // queued announcements at which the announcer pauses

@@ -17,7 +17,7 @@ import {
   PeerFault,
   type Reply,
 } from "../transport/transport.ts";
-import type { ContentStore } from "./records/content_store.ts";
+import { type ContentStore, recordReferences } from "./records/content_store.ts";
 import { bucketName, type ClusterRecord, type RecordName } from "./records/record.ts";
 import type { JsonObject } from "../../base/json.ts";
 import type { JobStatus } from "../../jobs/scheduler.ts";
@@ -29,7 +29,8 @@ import { HybridClock, type VersionClock } from "./consensus/hybrid_clock.ts";
 import { Joining } from "./joining.ts";
 import type { EventSubscriptions } from "../members/event_subscriptions.ts";
 import { Discovery } from "./discovery.ts";
-import { type MemberInfo, Membership } from "./membership.ts";
+import { Membership } from "./membership.ts";
+import type { MemberInfo } from "./membership_view.ts";
 import { PeerBuckets } from "./index/peer_buckets.ts";
 import { PeerEvents } from "./index/peer_events.ts";
 import { PeerReads } from "../members/peer_reads.ts";
@@ -39,7 +40,6 @@ import { Quorum } from "./consensus/quorum.ts";
 import { RangeSync } from "./consensus/range_sync.ts";
 import { Reaper } from "./reaper.ts";
 import { malformed } from "../transport/message_fields.ts";
-import { recordReferences } from "./record_references.ts";
 import { Registers } from "./consensus/registers.ts";
 import { repairReceived } from "./maintenance/inline_repair.ts";
 import { Replica } from "./consensus/replica.ts";

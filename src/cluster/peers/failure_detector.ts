@@ -5,7 +5,8 @@
 
 import type { Message } from "../transport/transport.ts";
 import type { Timers } from "../../base/async/timers.ts";
-import type { MemberInfo, Membership } from "./membership.ts";
+import type { Membership } from "./membership.ts";
+import type { MemberInfo } from "./membership_view.ts";
 import { type Peers, VIEW_CALL_MS } from "../members/peers.ts";
 import { isOtherNode } from "../transport/rejection.ts";
 import { type MemberKey, nodeOf } from "../members/member.ts";

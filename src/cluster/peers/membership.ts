@@ -5,7 +5,7 @@
 
 import { LIMITS } from "../../base/limits.ts";
 import type { Contact, NodeId } from "../transport/transport.ts";
-import { parseView } from "./membership_view.ts";
+import { type MemberInfo, parseView } from "./membership_view.ts";
 import type { RecordStore } from "./records/content_store.ts";
 import { isJsonObject, type JsonObject } from "../../base/json.ts";
 import type { Timers } from "../../base/async/timers.ts";
@@ -36,21 +36,6 @@ export interface MembershipOptions {
   readonly timers: Timers;
   /** The time after which a member that fails its probes is evicted. */
   readonly goneAfterMs: number;
-}
-
-export interface MemberInfo {
-  readonly member: MemberKey;
-  readonly address: string;
-  readonly stage: Stage;
-  /**
-   * The milliseconds since the last contact. It is 0 for this node, and undefined if there has been
-   * no contact since startup.
-   */
-  readonly heardAgoMs: number | undefined;
-  /** The reason why the member rejected this node's last attempt, if it did. */
-  readonly rejection?: string | undefined;
-  /** Whether another node has responded at the member's address since the last contact. */
-  readonly isDisplaced: boolean;
 }
 
 const VIEW = "cluster.view";

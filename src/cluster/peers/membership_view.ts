@@ -48,3 +48,18 @@ function parseAddress(json: Json): string {
   if (typeof json === "string" && /^[0-9A-Za-z.:[\]_%-]{1,255}:[0-9]{1,5}$/.test(json)) return json;
   throw malformed("an address");
 }
+
+export interface MemberInfo {
+  readonly member: MemberKey;
+  readonly address: string;
+  readonly stage: Stage;
+  /**
+   * The milliseconds since the last contact. It is 0 for this node, and undefined if there has been
+   * no contact since startup.
+   */
+  readonly heardAgoMs: number | undefined;
+  /** The reason why the member rejected this node's last attempt, if it did. */
+  readonly rejection?: string | undefined;
+  /** Whether another node has responded at the member's address since the last contact. */
+  readonly isDisplaced: boolean;
+}

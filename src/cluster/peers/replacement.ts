@@ -5,7 +5,7 @@
  */
 
 import { nodeOf } from "../members/member.ts";
-import type { MemberInfo } from "./membership.ts";
+import type { MemberInfo } from "./membership_view.ts";
 import { isStaying, STAGE } from "./stages.ts";
 
 export const WATCH_INTERVAL_MS = 5_000;

@@ -1,4 +1,4 @@
-/** Validates and formats node addresses, which are `host:port` or `[v6]:port`. */
+/** Node addresses, which are `host:port` or `[v6]:port`, and the paths of the peer protocol. */
 
 import { plainAddress } from "../../base/http/client_address.ts";
 
@@ -16,4 +16,14 @@ export function isAddress(text: string): boolean {
 export function joinAddress(host: string, port: number): string {
   const plain = plainAddress(host);
   return plain.includes(":") ? `[${plain}]:${port}` : `${plain}:${port}`;
+}
+
+/** The HTTP paths of the peer protocol. All of them accept only POST. */
+export const HELLO_PATH = "/_zs3/hello";
+export const CALL_PATH = "/_zs3/peer";
+export const LINK_PATH = "/_zs3/link";
+
+/** Returns whether a request's raw path belongs to the peer protocol. */
+export function isPeerPath(rawPath: string): boolean {
+  return rawPath === HELLO_PATH || rawPath === CALL_PATH || rawPath === LINK_PATH;
 }

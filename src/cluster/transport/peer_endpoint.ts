@@ -15,7 +15,7 @@ import { splitUrl } from "../../base/http/incoming_request.ts";
 import { KiB, MiB } from "../../base/limits.ts";
 import type { JsonObject } from "../../base/json.ts";
 import type { Timers } from "../../base/async/timers.ts";
-import { joinAddress } from "./address.ts";
+import { CALL_PATH, HELLO_PATH, isPeerPath, joinAddress } from "./address.ts";
 import { Deadline } from "./deadline.ts";
 import { type Answer, deliver, encodeOutcome, outcomeOfError } from "./delivery.ts";
 import { decodeJson, FRAME_BYTES_MAX } from "./frame.ts";
@@ -28,7 +28,6 @@ import {
   type Welcome,
 } from "./hello.ts";
 import { refusal } from "./outcome.ts";
-import { CALL_PATH, HELLO_PATH, isPeerPath } from "./paths.ts";
 import type { ProofKey } from "./proof_key.ts";
 import { findBytes, type Incoming, PEER_READ_WHOLE_BYTES_MAX } from "./receive.ts";
 import { findSeal, openSealed, type Seal, seal, SEAL_HEADER } from "./seal.ts";

@@ -13,7 +13,7 @@ import { count } from "../../base/quantities.ts";
 import type { Pass } from "../scheduler.ts";
 import type { StoredObject } from "../../store/model.ts";
 import type { ObjectInfo, Target } from "../../store/object_store.ts";
-import { findTransportError } from "../remote/private_transport.ts";
+import { findTransportError } from "../remote/remote_error.ts";
 import { openCopy } from "../remote/read_copy.ts";
 import type { TargetStore } from "../replication/target_store.ts";
 import type { Store } from "../../store/store.ts";

@@ -13,9 +13,8 @@ import type { ObjectInfo, Target, VersionTarget } from "../../store/object_store
 import { findChange, findNewRetention, type Updatable } from "./find_change.ts";
 import { findMarker, originalOf, originOf } from "./marker.ts";
 import { BYPASS_HEADER, LOCK_PERMISSION } from "./permissions.ts";
-import { findTransportError } from "./private_transport.ts";
+import { findTransportError, RemoteError, unlessStatus } from "./remote_error.ts";
 import type { RemoteBucket } from "./remote_bucket.ts";
-import { RemoteError, unlessStatus } from "./remote_error.ts";
 import { activeLock, type RemoteObject } from "./remote_object.ts";
 import { textElement } from "./response_xml.ts";
 import { isBuffered, readSource, sourceChanged, type SourceStore } from "./source_bytes.ts";

@@ -1,6 +1,6 @@
 /** Names the IAM actions that a request needs, because an AccessDenied response often does not. */
 
-import type { RemoteRequest } from "./s3_client.ts";
+import type { Body } from "../../store/object_store.ts";
 
 export const LOCK_PERMISSION = "s3:GetBucketObjectLockConfiguration";
 
@@ -36,4 +36,15 @@ export function permissionsOf({ method, key, query = {}, headers = {} }: RemoteR
     ...SUBRESOURCES.flatMap(([, name, header]) => header in headers ? `s3:PutObject${name}` : []),
     ...(BYPASS_HEADER in headers ? ["s3:BypassGovernanceRetention"] : []),
   ];
+}
+
+export interface RemoteRequest {
+  readonly method: "GET" | "HEAD" | "PUT" | "POST" | "DELETE";
+  readonly bucket?: string;
+  readonly key?: string;
+  readonly query?: Readonly<Record<string, string | undefined>>;
+  /** The headers, by lowercase name. */
+  readonly headers?: Readonly<Record<string, string>>;
+  /** An XML document, object bytes, or a stream that is opened again for each attempt. */
+  readonly body?: string | Uint8Array | { readonly size: number; open(): Body };
 }

@@ -10,7 +10,8 @@ import { type Features, probeEncryption, probeFeatures } from "./probe_target.ts
 import { RemoteError, unlessStatus } from "./remote_error.ts";
 import { parseRemoteObject, type RemoteObject, unquote } from "./remote_object.ts";
 import { childrenOf, listedKey, textOf, type XmlElement } from "./response_xml.ts";
-import { type RemoteRequest, type RemoteResponse, S3Client } from "./s3_client.ts";
+import { type RemoteResponse, S3Client } from "./s3_client.ts";
+import type { RemoteRequest } from "./permissions.ts";
 import type { Credentials } from "./sign_request.ts";
 import { findTargetParts, type TargetParts } from "./target_url.ts";
 

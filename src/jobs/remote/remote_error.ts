@@ -1,3 +1,5 @@
+import { isThisMachine } from "../../base/http/this_machine.ts";
+
 /** A failure to copy to or from another S3 server. Its message never contains credentials. */
 export class RemoteError extends Error {
   /** The server's S3 error code, or a code of this client such as "Unreachable". */
@@ -59,4 +61,12 @@ export async function unlessStatus<T>(
     if (isExpected) return undefined;
     throw error;
   }
+}
+
+/** Returns the error that forbids exchanging an encrypted object's plaintext with `origin`. */
+export function findTransportError(origin: string): RemoteError | undefined {
+  const { protocol, hostname } = new URL(origin);
+  if (protocol === "https:" || isThisMachine(hostname)) return undefined;
+  const message = "an encrypted object is not transferred over plain http: use an https URL";
+  return new RemoteError("InsecureTransport", message);
 }

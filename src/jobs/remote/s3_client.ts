@@ -13,7 +13,7 @@ import { checkPublicServer, listPublicRoots } from "../../base/http/certificate_
 import { MiB } from "../../base/limits.ts";
 import { systemReason } from "../../base/start_error.ts";
 import type { Body } from "../../store/object_store.ts";
-import { permissionsOf } from "./permissions.ts";
+import { permissionsOf, type RemoteRequest } from "./permissions.ts";
 import { isRetryableResponse, RemoteError } from "./remote_error.ts";
 import { findRoot, textOf, type XmlElement } from "./response_xml.ts";
 import { type Credentials, encodeComponent, encodeQuery, RequestSigner } from "./sign_request.ts";
@@ -29,17 +29,6 @@ export interface Endpoint extends Credentials {
   readonly origin: string;
   /** The region to try first. The server's error response corrects it. */
   readonly region?: string | undefined;
-}
-
-export interface RemoteRequest {
-  readonly method: "GET" | "HEAD" | "PUT" | "POST" | "DELETE";
-  readonly bucket?: string;
-  readonly key?: string;
-  readonly query?: Readonly<Record<string, string | undefined>>;
-  /** The headers, by lowercase name. */
-  readonly headers?: Readonly<Record<string, string>>;
-  /** An XML document, object bytes, or a stream that is opened again for each attempt. */
-  readonly body?: string | Uint8Array | { readonly size: number; open(): Body };
 }
 
 export type ResponseHeaders = Readonly<Record<string, string | undefined>>;

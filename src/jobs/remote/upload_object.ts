@@ -1,6 +1,6 @@
 /** Uploads a verified object to a target, with one PUT or in parts. */
 
-import { mapValues } from "../../base/map_values.ts";
+import { mapValues } from "../../base/json.ts";
 import { checksumHeaderName, isChecksumTypeAllowed } from "../../base/hashes/checksum.ts";
 import type { Checksum, ObjectInfo } from "../../store/object_store.ts";
 import { formatMarker, type Marker, MARKER_NAME } from "./marker.ts";

@@ -6,7 +6,8 @@ import { parseArgs } from "@std/cli/parse-args";
 import { FLAG_NAMES, type FlagName, flagOf, isSwitch, REMOVED_FLAG_NAMES } from "./flags/flags.ts";
 import { findNearest } from "./nearest.ts";
 import { UsageError } from "./usage_error.ts";
-import { type Environment, Settings } from "./settings.ts";
+import { Settings } from "./settings.ts";
+import type { Environment } from "./flags/flag.ts";
 import { type MinioOptions, takeMinioFlags, translateMinioCommand } from "./minio/command.ts";
 
 export const COMMANDS = [

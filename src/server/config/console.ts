@@ -2,7 +2,8 @@
 
 import { parseHost } from "./flags/values.ts";
 import { isBrowserOff, splitAddress } from "./minio/variables.ts";
-import type { Environment, Settings } from "./settings.ts";
+import type { Settings } from "./settings.ts";
+import type { Environment } from "./flags/flag.ts";
 
 /** The port that MinIO's console uses by convention. */
 export const DEFAULT_CONSOLE_PORT = 9001;

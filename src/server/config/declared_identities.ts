@@ -15,7 +15,8 @@ import { S3Error } from "../../base/errors.ts";
 import { isJsonObject } from "../../base/json.ts";
 import { dropLineEnd, readTextFile, TextError } from "../../base/text.ts";
 import { resolvePath } from "./paths.ts";
-import type { Environment, Settings } from "./settings.ts";
+import type { Settings } from "./settings.ts";
+import type { Environment } from "./flags/flag.ts";
 import { UsageError, ValueError } from "./usage_error.ts";
 
 const SECRET_FIELDS = ["secretKey", "secretKeyFile", "secretKeyVariable"];

@@ -7,7 +7,8 @@ import { type Config, parseConfig } from "./config.ts";
 import { parseArguments } from "./arguments.ts";
 import { readEnvFile } from "./minio/env_file.ts";
 import { readSecretFiles } from "./secret_files.ts";
-import { type Environment, Settings } from "./settings.ts";
+import { Settings } from "./settings.ts";
+import type { Environment } from "./flags/flag.ts";
 import { FLAG_NAMES, SECRET_FILE_VARIABLES, variablesOf } from "./flags/flags.ts";
 import { UsageError } from "./usage_error.ts";
 

@@ -1,7 +1,7 @@
 /** Resolves the paths in settings, and recognizes those that a shell was expected to process. */
 
 import { join } from "node:path";
-import type { Environment } from "./settings.ts";
+import type { Environment } from "./flags/flag.ts";
 import { ValueError } from "./usage_error.ts";
 
 const HOME_PREFIX = /^~(?=$|[/\\])/;

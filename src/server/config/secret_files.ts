@@ -3,7 +3,7 @@
 import { dropLineEnd, readTextFile, TextError } from "../../base/text.ts";
 import { SECRET_FILE_VARIABLES } from "./flags/flags.ts";
 import { pathExists, resolvePath } from "./paths.ts";
-import type { Environment } from "./settings.ts";
+import type { Environment } from "./flags/flag.ts";
 import { UsageError, ValueError } from "./usage_error.ts";
 
 const DOCKER_SECRETS = "/run/secrets";

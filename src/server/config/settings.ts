@@ -19,16 +19,7 @@ import { UsageError, ValueError } from "./usage_error.ts";
 import { type Parser, splitList } from "./flags/values.ts";
 import { findTranslated, isDisabledOpenId, listHarmlessVariables } from "./minio/variables.ts";
 import { resolvePath } from "./paths.ts";
-
-export type Environment = Readonly<Record<string, string | undefined>>;
-
-/**
- * A setting's raw value and its source, such as `--port`, `MINIO_ROOT_USER` or `zs3.json: port`.
- */
-export interface Given {
-  readonly text: string;
-  readonly origin: string;
-}
+import type { Environment, Given } from "./flags/flag.ts";
 
 export class Settings {
   readonly #flags: ReadonlyMap<FlagName, string>;

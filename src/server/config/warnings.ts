@@ -3,7 +3,8 @@
 import { resolve } from "node:path";
 import { FLAG_NAMES, type FlagName, flagOf } from "./flags/flags.ts";
 import { isLiteralTilde } from "./paths.ts";
-import type { Environment, Settings } from "./settings.ts";
+import type { Settings } from "./settings.ts";
+import type { Environment } from "./flags/flag.ts";
 
 /** These characters can belong to a secret, so they are reported instead of removed. */
 const ODDITIES: readonly (readonly [pattern: RegExp, problem: string])[] = [

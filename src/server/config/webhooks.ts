@@ -2,7 +2,8 @@
 
 import { dropLineEnd } from "../../base/text.ts";
 import type { Webhook } from "../../jobs/events/webhook.ts";
-import type { Environment, Settings } from "./settings.ts";
+import type { Settings } from "./settings.ts";
+import type { Environment } from "./flags/flag.ts";
 import { UsageError, ValueError } from "./usage_error.ts";
 import { parseSecretKey, parseSwitch, parseWebhookName, parseWebhookUrl } from "./flags/values.ts";
 

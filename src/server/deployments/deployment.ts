@@ -1,4 +1,4 @@
-/** The interface that the three deployments implement, and the only code that chooses one. */
+/** The interface that the three deployments implement. */
 
 import type { ClusterView } from "../../api/admin/node_endpoints.ts";
 import type { Status } from "../../api/admin/status.ts";
@@ -15,9 +15,7 @@ import type { Integrity } from "../../jobs/maintenance/integrity.ts";
 import type { ObjectInfo, ObjectStore } from "../../store/object_store.ts";
 import type { Store } from "../../store/store.ts";
 import type { Config } from "../config/config.ts";
-import { hasOnlyBlocks, isPeerDataDir } from "./data_dir.ts";
-import type { Sharing } from "../workers/worker_program.ts";
-import { STANDALONE } from "./standalone.ts";
+import type { SharedStore } from "../../standalone/workers/shared_store.ts";
 
 /** The ways to open one kind of deployment. Each throws StartError for an unusable store. */
 export interface DeploymentKind {
@@ -82,27 +80,10 @@ export interface Listing extends AsyncDisposable {
   readonly hashes?: { findHash(object: ObjectInfo): string | undefined };
 }
 
-/** Returns the kind that the configuration asks for. */
-export async function findDeploymentKind(config: Config): Promise<DeploymentKind> {
-  return config.cluster === undefined ? STANDALONE : await findClusterKind(config);
-}
-
-/** Returns the kind that created a data directory, for commands that need no cluster flags. */
-export async function findKindOfDataDir(dataDir: string): Promise<DeploymentKind> {
-  if (await hasOnlyBlocks(dataDir)) return await loadPostgres();
-  return await isPeerDataDir(dataDir) ? await loadPeers() : STANDALONE;
-}
-
-/** Returns the configured kind of cluster, or peers if the configuration names no cluster. */
-export function findClusterKind({ cluster }: Config): Promise<DeploymentKind> {
-  return cluster?.index === undefined ? loadPeers() : loadPostgres();
-}
-
-// Without the cluster modules, a server starts in two thirds of the time and uses 7 MB less.
-async function loadPeers(): Promise<DeploymentKind> {
-  return (await import("./peers.ts")).PEERS;
-}
-
-async function loadPostgres(): Promise<DeploymentKind> {
-  return (await import("./postgres.ts")).POSTGRES;
+/** The shared state that lets a worker handle requests itself. */
+export interface Sharing {
+  /** The number of event subscribers, from `Listeners.count`. */
+  readonly listeners: Int32Array;
+  /** The state of a standalone store. Absent if the metadata is in PostgreSQL. */
+  readonly files?: SharedStore;
 }

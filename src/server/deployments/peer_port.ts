@@ -13,14 +13,13 @@ import type { ClusterConfig } from "../config/cluster.ts";
 import type { Handler } from "../../base/http/http_port.ts";
 import { splitUrl } from "../../base/http/incoming_request.ts";
 import type { Log } from "../../base/log.ts";
-import { joinAddress } from "../../cluster/transport/address.ts";
+import { isPeerPath, joinAddress, LINK_PATH } from "../../cluster/transport/address.ts";
 import { deriveClusterKey } from "../../cluster/transport/cluster_key.ts";
 import { type Caller, createBootId, type SelfNode } from "../../cluster/transport/hello.ts";
 import { HttpTransport } from "../../cluster/transport/http_transport.ts";
 import { LinkEndpoint } from "../../cluster/transport/link/link_endpoint.ts";
 import { LinkTransport } from "../../cluster/transport/link/link_transport.ts";
 import { notReady } from "../../cluster/members/unavailable.ts";
-import { isPeerPath, LINK_PATH } from "../../cluster/transport/paths.ts";
 import { PeerEndpoint } from "../../cluster/transport/peer_endpoint.ts";
 import type { ProofKey } from "../../cluster/transport/proof_key.ts";
 import {

@@ -9,7 +9,7 @@ import { LIMITS } from "../../base/limits.ts";
 import type { Log } from "../../base/log.ts";
 import { StartError } from "../../base/start_error.ts";
 import { VERSION } from "../../base/version.ts";
-import { NO_BLOCKS } from "../../cluster/blocks/no_blocks.ts";
+import { NO_BLOCKS } from "../../cluster/blocks/block.ts";
 import { openNodeBlocks } from "../../cluster/blocks/node_blocks.ts";
 import { checkInlineObjects } from "../../cluster/blocks/object_search.ts";
 import { requireNamed, stillReachable } from "../../cluster/members/named_node.ts";

@@ -5,7 +5,7 @@
 
 import type { Handler, RequestInfo } from "../../base/http/http_port.ts";
 import { rawRequest } from "../../base/http/raw_request.ts";
-import { listHeaders } from "../../base/http/response_headers.ts";
+import { listHeaders } from "../../base/http/header_text.ts";
 import { type Channel, Transfer } from "./channel.ts";
 import {
   type ByteStream,

@@ -8,7 +8,7 @@ import type { SharedLoad } from "../../api/admission/shared_load.ts";
 import { limitMemory } from "../memory/limit_memory.ts";
 import { LineWriter } from "../log/line_writer.ts";
 import { OpenPort } from "../ports/listen.ts";
-import { findDeploymentKind } from "../deployments/deployment.ts";
+import { findDeploymentKind } from "../deployments/deployment_kinds.ts";
 import { createServerLog } from "../log/server_log.ts";
 import { catchStrayErrors } from "../log/stray_errors.ts";
 import type { TlsPem } from "../ports/tls_files.ts";
@@ -18,7 +18,6 @@ import { systemReason } from "../../base/start_error.ts";
 import type { ServerMetrics, WorkerMeasurements } from "../metrics/server_metrics.ts";
 import type { KeyPair } from "../../api/auth/keyring.ts";
 import type { ObjectStore } from "../../store/object_store.ts";
-import type { SharedStore } from "../../standalone/workers/shared_store.ts";
 import type { StoreWriter } from "../../standalone/workers/store_writer.ts";
 import { createWorkerHandler, type WorkerHandler } from "./worker_handler.ts";
 import { keepBlockingThread } from "./keep_blocking_thread.ts";
@@ -26,6 +25,7 @@ import { Channel, type Port } from "./channel.ts";
 import { type AnsweringThread, Forwarder } from "./forwarded_request.ts";
 import { SharedStreams, type StreamMethods } from "./shared_streams.ts";
 import { RESTART_BACKOFF_MS_MAX } from "../../base/async/backoff.ts";
+import type { Sharing } from "../deployments/deployment.ts";
 
 /** The entry module of workers: this file, or the bundle that contains it. */
 export const WORKER_MODULE = import.meta.url;
@@ -55,14 +55,6 @@ export interface WorkerStart {
   readonly load: SharedLoad;
   /** The shared state, or undefined if the main thread handles all requests. */
   readonly sharing: Sharing | undefined;
-}
-
-/** The shared state that lets a worker handle requests itself. */
-export interface Sharing {
-  /** The number of event subscribers, from `Listeners.count`. */
-  readonly listeners: Int32Array;
-  /** The state of a standalone store. Absent if the metadata is in PostgreSQL. */
-  readonly files?: SharedStore;
 }
 
 /** The methods that a worker exposes to the main thread. */

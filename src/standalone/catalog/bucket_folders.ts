@@ -9,7 +9,7 @@ import type { Catalog } from "./catalog.ts";
 import type { FileTree } from "../files/file_tree.ts";
 import type { Files, FileStat } from "../../base/disk/files.ts";
 import type { Journal } from "../journal/journal.ts";
-import { missingBucket } from "../../store/missing_bucket.ts";
+import { missingBucket } from "../../store/find_object.ts";
 import type { Outages } from "../../base/disk/outages.ts";
 import { DiskReserve } from "../../base/disk/disk_reserve.ts";
 import type { WriteFaults } from "../files/write_faults.ts";

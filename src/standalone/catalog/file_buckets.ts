@@ -9,7 +9,7 @@ import type { CatalogChange } from "./catalog.ts";
 import type { BucketRow } from "../../store/rows/catalog_rows.ts";
 import type { FileStoreContext } from "../files/file_store_context.ts";
 import type { JournalEntry } from "../journal/journal_entry.ts";
-import { missingBucket } from "../../store/missing_bucket.ts";
+import { missingBucket } from "../../store/find_object.ts";
 import { bucketInfo, bucketRow } from "../../store/rows/object_row.ts";
 import { createBucket } from "../../store/rules/changes.ts";
 import type { BucketInfo } from "../../store/object_store.ts";

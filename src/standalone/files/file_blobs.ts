@@ -24,8 +24,13 @@ import type {
   UploadTarget,
 } from "../../store/object_store.ts";
 import type { PartName } from "./part_files.ts";
-import { findJoined, type PartPlace, placeOfPart, WHOLE_FILE } from "./part_places.ts";
-import { ReceivedFile } from "./received_file.ts";
+import {
+  findJoined,
+  type PartPlace,
+  placeOfPart,
+  ReceivedFile,
+  WHOLE_FILE,
+} from "./part_places.ts";
 import { receiveBody, type ReceiveOptions } from "./receive.ts";
 import { backdatedMtime } from "./temp_files.ts";
 import { hasTrailer } from "../../store/encryption/found_file.ts";

@@ -6,8 +6,7 @@
 import type { BodyMd5 } from "../../base/hashes/body_md5.ts";
 import type { Body, BodyDigest } from "../../store/object_store.ts";
 import { Spool, type SpoolOptions } from "./spool.ts";
-import { forEachChunk } from "../../store/for_each_chunk.ts";
-import { hashBytes, HashedBody, HashedChunks } from "../../store/hashed_body.ts";
+import { forEachChunk, hashBytes, HashedBody, HashedChunks } from "../../store/hashed_body.ts";
 
 /** A completely received body. The caller owns its temp file, if it has one. */
 export type Received =

@@ -3,7 +3,7 @@
 import type { Files } from "../../base/disk/files.ts";
 import type { Catalog, CatalogChange } from "../catalog/catalog.ts";
 import type { JournalAction, JournalRow } from "../../store/rows/catalog_rows.ts";
-import { missingBucket } from "../../store/missing_bucket.ts";
+import { missingBucket } from "../../store/find_object.ts";
 import { objectId } from "../../store/names.ts";
 import type { FileTree } from "../files/file_tree.ts";
 import type { TreeChange, TreeWriter } from "../files/tree_writer.ts";

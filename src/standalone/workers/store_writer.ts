@@ -2,7 +2,7 @@
 
 import type { BlobTarget } from "../../store/blobs.ts";
 import { type BodyPlace, type FileBlobs, receivedBlob } from "../files/file_blobs.ts";
-import { ReceivedFile } from "../files/received_file.ts";
+import { ReceivedFile } from "../files/part_places.ts";
 import { HashedBody } from "../../store/hashed_body.ts";
 import type * as api from "../../store/object_store.ts";
 

@@ -5,7 +5,7 @@ import { createKeyring } from "../../../src/api/auth/keyring.ts";
 import type { ClusterView } from "../../../src/api/admin/node_endpoints.ts";
 import type { OperatorView } from "../../../src/api/admin/operator_endpoints.ts";
 import { notReady } from "../../../src/cluster/members/unavailable.ts";
-import { isPeerPath } from "../../../src/cluster/transport/paths.ts";
+import { isPeerPath } from "../../../src/cluster/transport/address.ts";
 import type { Contact } from "../../../src/cluster/transport/transport.ts";
 import { VERSION } from "../../../src/base/version.ts";
 import { KEY_PAIRS, type Message, openTestServer, type Who } from "../../support/s3_client.ts";

@@ -8,7 +8,7 @@ import { Semaphore } from "../../../src/base/async/semaphore.ts";
 import { BlockExchange } from "../../../src/cluster/blocks/block_exchange.ts";
 import type { References } from "../../../src/cluster/blocks/references.ts";
 import { Upkeep } from "../../../src/cluster/blocks/upkeep.ts";
-import { recordReferences } from "../../../src/cluster/peers/record_references.ts";
+import { recordReferences } from "../../../src/cluster/peers/records/content_store.ts";
 import { Counters } from "../../../src/cluster/members/counters.ts";
 import { HybridClock } from "../../../src/cluster/peers/consensus/hybrid_clock.ts";
 import { Leases } from "../../../src/cluster/blocks/leases.ts";

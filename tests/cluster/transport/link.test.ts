@@ -22,7 +22,7 @@ import {
   LinkTransport,
   type StreamOpener,
 } from "../../../src/cluster/transport/link/link_transport.ts";
-import { LINK_PATH } from "../../../src/cluster/transport/paths.ts";
+import { LINK_PATH } from "../../../src/cluster/transport/address.ts";
 import { SEAL_HEADER } from "../../../src/cluster/transport/seal.ts";
 import {
   type Contact,

@@ -5,7 +5,7 @@ import { listVersioned } from "../../../src/jobs/import/remote_versions.ts";
 import type { RemoteBucket } from "../../../src/jobs/remote/remote_bucket.ts";
 import { RemoteError } from "../../../src/jobs/remote/remote_error.ts";
 import { findRoot } from "../../../src/jobs/remote/response_xml.ts";
-import type { RemoteRequest } from "../../../src/jobs/remote/s3_client.ts";
+import type { RemoteRequest } from "../../../src/jobs/remote/permissions.ts";
 import { isVersionId } from "../../../src/store/version_id.ts";
 
 /** Keys and ids, newest first. All versions were written in the same second. */

@@ -5,7 +5,8 @@ import { parseArguments } from "../../../src/server/config/arguments.ts";
 import { parseConfigFile } from "../../../src/server/config/config_file.ts";
 import { FLAG_NAMES, flagOf, isFileFlag } from "../../../src/server/config/flags/flags.ts";
 import { configSchema } from "../../../src/server/config/schema.ts";
-import { type Environment, Settings } from "../../../src/server/config/settings.ts";
+import { Settings } from "../../../src/server/config/settings.ts";
+import type { Environment } from "../../../src/server/config/flags/flag.ts";
 import { UsageError } from "../../../src/server/config/usage_error.ts";
 
 const SECRET = "hush-hush-1";

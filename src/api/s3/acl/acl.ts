@@ -1,6 +1,6 @@
 /** GetBucketAcl, PutBucketAcl, GetObjectAcl and PutObjectAcl. ACLs are enforced in ../access.ts. */
 
-import { causeOf } from "../cause.ts";
+import { type Call, causeOf, type Handler } from "../call.ts";
 import { readSmallBody } from "../../auth/body/payload.ts";
 import { S3Error } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
@@ -8,7 +8,6 @@ import { ownerOfObject } from "../../../store/rules/object_owner.ts";
 import type { BucketInfo } from "../../../store/object_store.ts";
 import { authorizeBody } from "../authorize.ts";
 import { requireBucket } from "../buckets/bucket.ts";
-import type { Call, Handler } from "../call.ts";
 import { unlessAnonymous } from "../listing/owner.ts";
 import { versionHeader } from "../objects/object_headers.ts";
 import type { BucketOperation, ObjectOperation } from "../operation.ts";

@@ -2,7 +2,7 @@
 
 import type { Caller } from "../../auth/keyring.ts";
 import { S3Error } from "../../../base/errors.ts";
-import { missingBucket } from "../../../store/missing_bucket.ts";
+import { missingBucket } from "../../../store/find_object.ts";
 import { allowsObjectOwners, ownerOfObject } from "../../../store/rules/object_owner.ts";
 import type {
   BucketInfo,

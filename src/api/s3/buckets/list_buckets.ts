@@ -4,11 +4,10 @@ import { findQuery, type IncomingRequest } from "../../../base/http/incoming_req
 import { LIMITS } from "../../../base/limits.ts";
 import { isOperatorBucketName } from "../../../store/names.ts";
 import type { BucketInfo } from "../../../store/object_store.ts";
-import { invalidArgument } from "../../protocol/invalid_argument.ts";
+import { invalidArgument, parseCount } from "../../protocol/invalid_argument.ts";
 import { filterVisibleBuckets } from "../authorize.ts";
 import { bucketArn, regionOf } from "./bucket.ts";
 import type { Handler } from "../call.ts";
-import { parseCount } from "../listing/count_parameter.ts";
 import { formatXmlDate } from "../../protocol/http_date.ts";
 import { formatToken, parseToken } from "../listing/list_token.ts";
 import type { ServiceOperation } from "../operation.ts";

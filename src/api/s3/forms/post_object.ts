@@ -3,7 +3,7 @@
  */
 
 import { STATUS_CODE } from "@std/http/status";
-import { causeOf } from "../cause.ts";
+import { type Call, causeOf, type Handler } from "../call.ts";
 import { withKeyringRefresh } from "../../auth/authenticate.ts";
 import type { Caller } from "../../auth/keyring.ts";
 import { checkMd5 } from "../../auth/body/payload.ts";
@@ -19,7 +19,6 @@ import type { IncomingRequest } from "../../../base/http/incoming_request.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import type { Body, ObjectInfo, PutRequest } from "../../../store/object_store.ts";
 import { authorizeWrite } from "../authorize.ts";
-import type { Call, Handler } from "../call.ts";
 import { DEFAULT_ALGORITHM } from "../objects/checksum_headers.ts";
 import { computeChecksum, limitBody } from "../incoming_body.ts";
 import { encryptionHeaders, readEncryption } from "../objects/encryption_headers.ts";

@@ -7,11 +7,10 @@ import { findQuery } from "../../../base/http/incoming_request.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import type { Checksum, ObjectInfo } from "../../../store/object_store.ts";
 import { isFromMinio } from "../../../store/minio_origin.ts";
-import { invalidArgument } from "../../protocol/invalid_argument.ts";
+import { invalidArgument, parseCount } from "../../protocol/invalid_argument.ts";
 import type { Call } from "../call.ts";
 import type { BucketOperation } from "../operation.ts";
 import { formatXmlDate } from "../../protocol/http_date.ts";
-import { parseCount } from "./count_parameter.ts";
 import { leaf, markup, optionalLeaf, text, type Xml } from "../../protocol/xml.ts";
 import { storageClassOf } from "../objects/storage_class.ts";
 

@@ -4,7 +4,7 @@
  */
 
 import { invalidArgument } from "../../protocol/invalid_argument.ts";
-import { causeOf } from "../cause.ts";
+import { type Call, causeOf, type Handler } from "../call.ts";
 import { S3Error } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import type {
@@ -17,7 +17,6 @@ import type {
 } from "../../../store/object_store.ts";
 import type { CustomerKey, EncryptionRequest } from "../../../store/encryption/encryption.ts";
 import { authorizeRead, authorizeWrite, mayReadTags } from "../authorize.ts";
-import type { Call, Handler } from "../call.ts";
 import { findChecksumAlgorithm } from "./checksum_headers.ts";
 import { checksumLeaves } from "../checksum_xml.ts";
 import { checkCopySourceConditions, findWriteCondition } from "./conditions.ts";

@@ -1,10 +1,9 @@
 /** DeleteObject: removes an object or version, or adds a delete marker in a versioned bucket. */
 
 import { STATUS_CODE } from "@std/http/status";
-import { causeOf } from "../cause.ts";
+import { causeOf, type Handler } from "../call.ts";
 import type { Deletion } from "../../../store/object_store.ts";
 import { mayBypassGovernance } from "../authorize.ts";
-import type { Handler } from "../call.ts";
 import { findDeleteCondition } from "./conditions.ts";
 import { versionHeader } from "./object_headers.ts";
 import type { ObjectOperation } from "../operation.ts";

@@ -4,7 +4,7 @@
  */
 
 import { TimeSlice } from "../../../base/async/concurrency.ts";
-import { causeOf } from "../cause.ts";
+import { type Call, causeOf, type Handler } from "../call.ts";
 import { readSmallBody } from "../../auth/body/payload.ts";
 import { S3Error } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
@@ -14,7 +14,6 @@ import { publicVersionId } from "../../../store/version_id.ts";
 import { checkKey } from "../../../store/names.ts";
 import type { VersionTarget, WriteCondition } from "../../../store/object_store.ts";
 import { authorizeDeletion, mayBypassGovernance } from "../authorize.ts";
-import type { Call, Handler } from "../call.ts";
 import { deleteCondition } from "./conditions.ts";
 import { errorMessage } from "../../protocol/error_reply.ts";
 import type { BucketOperation } from "../operation.ts";

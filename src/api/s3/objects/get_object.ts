@@ -5,7 +5,7 @@
 
 import { STATUS_CODE } from "@std/http/status";
 import { preconditionFailed } from "../../../store/rules/condition.ts";
-import { causeOf } from "../cause.ts";
+import { type Call, causeOf } from "../call.ts";
 import type { EventName } from "../../../store/events.ts";
 import { S3Error } from "../../../base/errors.ts";
 import { findQuery, type IncomingRequest } from "../../../base/http/incoming_request.ts";
@@ -13,7 +13,6 @@ import { requireCustomerKey } from "../../../store/encryption/object_key.ts";
 import type { ByteRange, ObjectInfo } from "../../../store/object_store.ts";
 import { MODIFIED_HEADER, REPLICATION_HEADER } from "../../../jobs/remote/marker.ts";
 import { mayReadTags } from "../authorize.ts";
-import type { Call } from "../call.ts";
 import { findFailedCondition } from "./conditions.ts";
 import { readReaderKey } from "./encryption_headers.ts";
 import { checkHeaderText, toHeaderText } from "../../../base/http/header_text.ts";

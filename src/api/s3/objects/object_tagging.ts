@@ -4,11 +4,10 @@
  */
 
 import { STATUS_CODE } from "@std/http/status";
-import { causeOf } from "../cause.ts";
+import { causeOf, type Handler } from "../call.ts";
 import { readSmallBody } from "../../auth/body/payload.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import { authorizeBody } from "../authorize.ts";
-import type { Handler } from "../call.ts";
 import { versionHeader } from "./object_headers.ts";
 import type { ObjectOperation } from "../operation.ts";
 import { Reply } from "../../protocol/reply.ts";

@@ -8,7 +8,7 @@
  */
 
 import { TimeSlice } from "../../../base/async/concurrency.ts";
-import { causeOf } from "../cause.ts";
+import { type Call, causeOf, type Handler } from "../call.ts";
 import { readArchive } from "../../../base/archive/read_archive.ts";
 import { S3Error } from "../../../base/errors.ts";
 import { LIMITS, MiB } from "../../../base/limits.ts";
@@ -22,7 +22,6 @@ import {
 } from "./archived_object.ts";
 import { authorizeWrite } from "../authorize.ts";
 import { requireBucket } from "../buckets/bucket.ts";
-import type { Call, Handler } from "../call.ts";
 import { DEFAULT_ALGORITHM } from "./checksum_headers.ts";
 import { readEncryption } from "./encryption_headers.ts";
 import { computeChecksum, openIncomingBody } from "../incoming_body.ts";

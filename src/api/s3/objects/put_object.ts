@@ -2,11 +2,10 @@
  * PutObject: atomically writes one version, with metadata from the headers and data from the body.
  */
 
-import { causeOf } from "../cause.ts";
+import { causeOf, type Handler } from "../call.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import { requireAccepted } from "../acl/accept_acl.ts";
 import { isArchiveUpload } from "./archived_object.ts";
-import type { Handler } from "../call.ts";
 import { DEFAULT_ALGORITHM } from "./checksum_headers.ts";
 import { findWriteCondition } from "./conditions.ts";
 import { encryptionHeaders, readEncryption } from "./encryption_headers.ts";

@@ -1,13 +1,12 @@
 /** CompleteMultipartUpload: assembles an object from exactly the parts that the client lists. */
 
-import { causeOf } from "../cause.ts";
+import { type Call, causeOf, type Handler } from "../call.ts";
 import { readSmallBody } from "../../auth/body/payload.ts";
 import { atMostOneChecksum } from "../../auth/body/declared_checksum.ts";
 import { findAlgorithmOfHeader, parseChecksumValue } from "../../../base/hashes/checksum.ts";
 import { S3Error } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import type { CompletedPart, CompleteRequest } from "../../../store/object_store.ts";
-import type { Call, Handler } from "../call.ts";
 import { findChecksumType } from "../objects/checksum_headers.ts";
 import { CHECKSUM_ELEMENTS, checksumLeaves, findChecksum } from "../checksum_xml.ts";
 import { findWriteCondition, unquote } from "../objects/conditions.ts";

@@ -5,7 +5,7 @@ import { LIMITS } from "../../../base/limits.ts";
 import type { PartInfo } from "../../../store/object_store.ts";
 import type { Handler } from "../call.ts";
 import { checksumLeaves } from "../checksum_xml.ts";
-import { parseCount } from "../listing/count_parameter.ts";
+import { parseCount } from "../../protocol/invalid_argument.ts";
 import { formatXmlDate } from "../../protocol/http_date.ts";
 import { quote } from "../objects/object_headers.ts";
 import type { ObjectOperation } from "../operation.ts";

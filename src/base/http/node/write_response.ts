@@ -3,7 +3,7 @@
 import type { ServerResponse } from "node:http";
 import { nextTurn } from "../../async/concurrency.ts";
 import { recycleChunks } from "../chunk_stream.ts";
-import { listHeaders } from "../response_headers.ts";
+import { listHeaders } from "../header_text.ts";
 
 export interface ResponseOptions {
   /** Resolves when the response is sent or the connection is closed. */

@@ -3,7 +3,7 @@
  * be installed.
  */
 
-import { mapValues } from "../../../base/map_values.ts";
+import { mapValues } from "../../../base/json.ts";
 import { LRUCache } from "lru-cache";
 import { isUnreadable } from "../../../base/disk/files.ts";
 import { systemReason } from "../../../base/start_error.ts";

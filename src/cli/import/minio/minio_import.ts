@@ -5,7 +5,7 @@ import { importStore } from "../../../jobs/import/import_store.ts";
 import { importUsers } from "../../commands/import_users.ts";
 import { ProgressBar } from "../../../base/progress_bar.ts";
 import { storeSink } from "../../../jobs/import/store_sink.ts";
-import type { Transfer } from "../transfer.ts";
+import type { Transfer } from "../../print.ts";
 import { MinioDir } from "./minio_dir.ts";
 import { openLayout } from "./open_minio.ts";
 import { importReplication } from "./replication.ts";

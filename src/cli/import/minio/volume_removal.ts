@@ -13,7 +13,7 @@ import { allVersions, infoOf } from "../../../store/all_versions.ts";
 import { isOperatorBucketName } from "../../../store/names.ts";
 import type { ListedVersionEntry, OpenObject } from "../../../store/object_store.ts";
 import type { Store } from "../../../store/store.ts";
-import type { Transfer } from "../transfer.ts";
+import type { Transfer } from "../../print.ts";
 import { orMissing, readBucketFolders } from "../../../jobs/minio_drives/layout.ts";
 import { MinioDir } from "./minio_dir.ts";
 import { openLayout } from "./open_minio.ts";

@@ -2,7 +2,7 @@
 
 import { StartError } from "../../../base/start_error.ts";
 import type { RemoteConfig } from "../../../server/config/remote.ts";
-import { findDeploymentKind } from "../../../server/deployments/deployment.ts";
+import { findDeploymentKind } from "../../../server/deployments/deployment_kinds.ts";
 import { oneLine } from "../../../base/one_line.ts";
 import { infoOf } from "../../../store/all_versions.ts";
 import { findObject } from "../../../store/find_object.ts";
@@ -16,7 +16,7 @@ import { importStore } from "../../../jobs/import/import_store.ts";
 import type { ImportSink } from "../../../jobs/import/import_contract.ts";
 import { ProgressBar } from "../../../base/progress_bar.ts";
 import { storeSink } from "../../../jobs/import/store_sink.ts";
-import type { Transfer } from "../transfer.ts";
+import type { Transfer } from "../../print.ts";
 import { readAllSettings, readStorageSettings } from "./remote_settings.ts";
 import { RemoteSource, type SourceBucket } from "../../../jobs/import/remote_source.ts";
 

@@ -6,6 +6,7 @@
 import type { ClusterRecord, RecordHead, RecordKind, RecordName } from "./record.ts";
 import type { BlockRef, BlockStore } from "../../blocks/block.ts";
 import type { Json } from "../../../base/json.ts";
+import type { References } from "../../blocks/references.ts";
 
 /**
  * A range of records of one kind in one bucket, ordered by the UTF-8 bytes of `key` and then `sub`.
@@ -132,4 +133,13 @@ export interface RecordStore extends AsyncDisposable {
 export interface ContentStore extends AsyncDisposable {
   readonly records: RecordStore;
   readonly blocks: BlockStore;
+}
+
+/** Returns the block references of this node's replica of the records. */
+export function recordReferences(records: RecordStore, catchUp: () => Promise<void>): References {
+  return {
+    find: (hashes) => Promise.resolve(new Set(hashes.filter((hash) => records.isReferenced(hash)))),
+    catchUp,
+    list: (after, limit) => records.references(after, limit).map(({ hash }) => hash),
+  };
 }

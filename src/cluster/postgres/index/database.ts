@@ -7,7 +7,7 @@
  * change was committed. Otherwise the refusal guarantees that it never will be.
  */
 
-import { retryOn } from "../../../base/async/retry_on.ts";
+import { retryOn } from "../../../base/async/backoff.ts";
 import { afterExcludingPauses, sleep, type Timers } from "../../../base/async/timers.ts";
 import type { PostgresAddress } from "./address.ts";
 import { Connector } from "./connector.ts";

@@ -5,7 +5,7 @@
 
 import type { Random } from "../../../base/async/clock.ts";
 import type { Timers } from "../../../base/async/timers.ts";
-import { LINK_PATH } from "../paths.ts";
+import { LINK_PATH } from "../address.ts";
 import type { ProofKey } from "../proof_key.ts";
 import type { Contact } from "../transport.ts";
 

@@ -15,7 +15,7 @@ import type { LinkMessage } from "./link_codec.ts";
 import { LinkEnd } from "./link_end.ts";
 import { LINK_KIND, linkHead, linkKey } from "./link_ticket.ts";
 import { decodeAnswer, encodeMessage, readReply } from "../message_bytes.ts";
-import { LINK_PATH } from "../paths.ts";
+import { LINK_PATH } from "../address.ts";
 import type { ProofKey } from "../proof_key.ts";
 import { type Contact, type Message, PeerError, type Reply, type Transport } from "../transport.ts";
 import { PEER_CALLS_IN_FLIGHT_MAX } from "../http_transport.ts";

@@ -35,3 +35,13 @@ export interface Flag {
    */
   readonly isRemoved?: true;
 }
+
+export type Environment = Readonly<Record<string, string | undefined>>;
+
+/**
+ * A setting's raw value and its source, such as `--port`, `MINIO_ROOT_USER` or `zs3.json: port`.
+ */
+export interface Given {
+  readonly text: string;
+  readonly origin: string;
+}

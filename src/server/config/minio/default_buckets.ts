@@ -2,7 +2,7 @@
 
 import { isOperatorBucketName } from "../../../store/names.ts";
 import type { BucketSpec } from "../flags/values.ts";
-import type { Environment } from "../settings.ts";
+import type { Environment } from "../flags/flag.ts";
 import { UsageError } from "../usage_error.ts";
 import { findMinioValue } from "./variables.ts";
 

@@ -2,7 +2,7 @@
 
 import { readTextFile, TextError } from "../../../base/text.ts";
 import { pathExists } from "../paths.ts";
-import type { Environment } from "../settings.ts";
+import type { Environment } from "../flags/flag.ts";
 import { UsageError } from "../usage_error.ts";
 import { findMinioValue } from "./variables.ts";
 

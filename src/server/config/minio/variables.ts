@@ -5,7 +5,7 @@
 
 import { dropLineEnd } from "../../../base/text.ts";
 import type { FlagName } from "../flags/flags.ts";
-import type { Environment, Given } from "../settings.ts";
+import type { Environment, Given } from "../flags/flag.ts";
 import { UsageError } from "../usage_error.ts";
 import { describeRefusal, findVariableRow, OFF, ON } from "./table.ts";
 

@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { findWebsite } from "../../../../src/api/s3/website/website_host.ts";
+import { findWebsite } from "../../../../src/api/s3/recognize.ts";
 
 const HOSTS = {
   "site.web.test": "website",
