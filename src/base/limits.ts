@@ -108,6 +108,7 @@ export const LIMITS = {
   damagedObjectsMax: 100_000, // tracked objects, each with a marker file and an entry per thread
   damagedObjectsShownMax: 100, // entries in the status document
   checkProblemsMax: 10_000, // problems retained in the state file and the report
+  unverifiedPrintedMax: 20, // items that a command prints as not verified
 
   // Events.
   notificationsMax: 100, // notification rules per bucket
