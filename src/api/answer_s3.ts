@@ -12,7 +12,7 @@ import { authorize } from "./s3/authorize.ts";
 import { findTagsRequest } from "./s3/buckets/resource_tags.ts";
 import { findCorsDecision } from "./s3/cors.ts";
 import { applyHoistedHeaders } from "./s3/hoisted_headers.ts";
-import type { Address } from "./s3/operation.ts";
+import type { Address } from "./protocol/operation.ts";
 import { findHostBucket, parseAddress, recognize, type Recognized } from "./s3/recognize.ts";
 import { Reply } from "./protocol/reply.ts";
 import type { Progress } from "./s3/request_log.ts";

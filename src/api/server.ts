@@ -33,9 +33,9 @@ import { sandboxForeignLink } from "./s3/web_pages.ts";
 import { serveWebsite } from "./s3/website/website.ts";
 import { isObjectRequest } from "./shared_paths.ts";
 import type { Exchange, ServerOptions, ServerState } from "./server_state.ts";
-import { answerFolders } from "./folders.ts";
+import { answerFolders } from "./console/folders.ts";
 import { answerS3 } from "./answer_s3.ts";
-import { answerReplication, REPLICATION_PATH } from "./replication/endpoints.ts";
+import { answerReplication, REPLICATION_PATH } from "./admin/replication_endpoints.ts";
 
 /** Matches the URLs of zs3's own endpoints, MinIO's health and admin APIs, and S3 Control. */
 const OTHER_APIS = /^[^/]*\/\/[^/]*\/(?:_zs3|minio|v20180820)\//;
@@ -150,7 +150,7 @@ async function answerSharedPath(state: ServerState, exchange: Exchange): Promise
 
 async function answerZipRequest(state: ServerState, exchange: Exchange): Promise<Reply> {
   state.admin?.cluster?.requireReady();
-  const { answerZip } = await import("./zip/answer_zip.ts");
+  const { answerZip } = await import("./console/answer_zip.ts");
   const nextId = createRequestIds(state.services.random);
   return await answerZip(state, exchange, (raw, info) => respond(state, raw, info, nextId()));
 }

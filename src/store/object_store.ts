@@ -31,7 +31,7 @@ export interface BucketInfo {
   readonly createdMs: number;
   /** The creator's access key, or undefined for a directory that was created by hand. */
   readonly owner: string | undefined;
-  /** The ACL as serialized by api/s3/acl/grants.ts. "private" grants nothing to other users. */
+  /** The ACL as serialized by api/protocol/headers/grants.ts. "private" grants nothing to other users. */
   readonly acl: string;
   /** The region requested at creation, or undefined for the server's region. */
   readonly region: string | undefined;

@@ -2,7 +2,7 @@
 
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { hash } from "node:crypto";
-import { SecretCipher } from "../../src/api/replication/secret_cipher.ts";
+import { SecretCipher } from "../../src/api/access/identities/secret_cipher.ts";
 import { systemTimers, type Timers } from "../../src/base/async/timers.ts";
 import { LIMITS } from "../../src/base/limits.ts";
 import { silentLog } from "../../src/base/log.ts";

@@ -4,14 +4,14 @@
  * and nodes of earlier versions can evaluate it.
  */
 
-import { type Draft, newEntity } from "../iam/access_keys.ts";
+import { type Draft, newEntity } from "./identities/access_keys.ts";
 import {
   BUILT_IN,
   type Identities,
   type ManagedPolicy,
   policyArn,
   type PolicyText,
-} from "../iam/identities.ts";
+} from "./identities/identities.ts";
 import { translatePolicy } from "./translate_policy.ts";
 
 const Resource = ["arn:aws:s3:::*"];

@@ -16,7 +16,7 @@ import { S3Error } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
 import { decodeUtf8, parseForm, TextError } from "../../base/text.ts";
 import type { Call } from "../s3/call.ts";
-import type { ServiceOperation } from "../s3/operation.ts";
+import type { ServiceOperation } from "../protocol/operation.ts";
 import type { Reply } from "../protocol/reply.ts";
 import { xmlReply } from "../protocol/xml.ts";
 import type { Result, ServiceCall } from "./actions/action.ts";

@@ -8,7 +8,7 @@ import type { Policy } from "../access/policy/policy.ts";
 import { mergeOwnPolicies } from "../access/policy/policy_cache.ts";
 import type { ServiceCall } from "./actions/action.ts";
 import { listOf, tagsOf } from "./actions/input.ts";
-import { findByArn, type Identities } from "./identities.ts";
+import { findByArn, type Identities } from "../access/identities/identities.ts";
 
 /** An action such as "iam:CreateUser" on an ARN, with the condition keys of the operation. */
 export interface Right extends Pick<FactSources, "claims" | "resourceTags" | "written"> {

@@ -4,8 +4,8 @@ import { type Clock, systemRandom } from "../../base/async/clock.ts";
 import { messageOf, S3Error } from "../../base/errors.ts";
 import { StartError } from "../../base/start_error.ts";
 import { findAttachableArn, putPolicy } from "../access/named_policies.ts";
-import { type Draft, putUserKey } from "./access_keys.ts";
-import type { IdentityStore } from "./identity_store.ts";
+import { type Draft, putUserKey } from "../access/identities/access_keys.ts";
+import type { IdentityStore } from "../access/identities/identity_store.ts";
 
 export interface DeclaredIdentities {
   readonly policies: readonly { readonly name: string; readonly document: string }[];

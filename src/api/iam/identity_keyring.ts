@@ -25,10 +25,10 @@ import {
   policiesOf,
   type ServiceAccount,
   type User,
-} from "./identities.ts";
-import type { IdentityStore, Snapshot } from "./identity_store.ts";
+} from "../access/identities/identities.ts";
+import type { IdentityStore, Snapshot } from "../access/identities/identity_store.ts";
 import type { OpenIdConfig } from "./openid_config.ts";
-import { unseal } from "./secret_box.ts";
+import { unseal } from "../access/identities/secret_box.ts";
 import { findRole, isOriginValid, openSession, type Session } from "./session_token.ts";
 
 const SESSIONS_CACHED_MAX = 1000; // cached session tokens

@@ -10,7 +10,7 @@ import type { Services } from "../s3/call.ts";
 import type { ObjectStore } from "../../store/object_store.ts";
 import type { ServiceCall } from "./actions/action.ts";
 import { IdentityKeyring } from "./identity_keyring.ts";
-import { IdentityStore } from "./identity_store.ts";
+import { IdentityStore } from "../access/identities/identity_store.ts";
 import type { OpenIdConfig } from "./openid_config.ts";
 import type { ProviderDocuments } from "./provider_documents.ts";
 

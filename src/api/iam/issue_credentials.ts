@@ -5,7 +5,7 @@ import { S3Error } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
 import type { Result, ServiceCall } from "./actions/action.ts";
 import { secondsOf } from "./actions/input.ts";
-import type { Role } from "./identities.ts";
+import type { Role } from "../access/identities/identities.ts";
 import type { SessionAttributes } from "./session_attributes.ts";
 import {
   findUserKey,

@@ -9,7 +9,7 @@ import type { Claims } from "../auth/keyring.ts";
 import { CANNED_POLICIES, findAttachableArn, findNamedPolicy } from "../access/named_policies.ts";
 import { findIgnoringCase, normalised } from "../access/policy/facts.ts";
 import type { ServiceCall } from "./actions/action.ts";
-import { policyArn } from "./identities.ts";
+import { policyArn } from "../access/identities/identities.ts";
 import type { OpenIdConfig } from "./openid_config.ts";
 import { type OpenIdOrigin, proofOfOpenId } from "./session_token.ts";
 import type { WebIdentity } from "./web_identity.ts";

@@ -6,7 +6,7 @@ import { evaluatePolicy, type PolicyRequest } from "../access/policy/evaluate.ts
 import { findOwnPolicy } from "../access/policy/policy_cache.ts";
 import type { ServiceCall } from "./actions/action.ts";
 import { factsOf, type Right } from "./authorize_action.ts";
-import { arnOf, type Role } from "./identities.ts";
+import { arnOf, type Role } from "../access/identities/identities.ts";
 import type { RoleTerms } from "./issue_credentials.ts";
 
 /** Lists the permissions that a session needs. Tags and a source identity each need their own. */

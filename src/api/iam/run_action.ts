@@ -12,8 +12,8 @@ import { ROLE_ACTIONS } from "./actions/roles.ts";
 import { TAG_ACTIONS } from "./actions/tags.ts";
 import { STUB_ACTIONS, USER_ACTIONS } from "./actions/users.ts";
 import { authorizeAction } from "./authorize_action.ts";
-import type { Identities } from "./identities.ts";
-import { seal } from "./secret_box.ts";
+import type { Identities } from "../access/identities/identities.ts";
+import { seal } from "../access/identities/secret_box.ts";
 
 export const IAM_ACTIONS: Actions = {
   ...USER_ACTIONS,

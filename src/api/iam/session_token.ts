@@ -7,11 +7,11 @@ import { createHmac } from "node:crypto";
 import type { Random } from "../../base/async/clock.ts";
 import type { Tags } from "../../store/object_store.ts";
 import type { Claims, Keyring } from "../auth/keyring.ts";
-import type { AccessKey, Identities, Role } from "./identities.ts";
-import { providerArn } from "./identities.ts";
-import { newId, newSecret } from "./ids.ts";
+import type { AccessKey, Identities, Role } from "../access/identities/identities.ts";
+import { providerArn } from "../access/identities/identities.ts";
+import { newId, newSecret } from "../access/identities/ids.ts";
 import type { OpenIdConfig } from "./openid_config.ts";
-import { seal, unseal } from "./secret_box.ts";
+import { seal, unseal } from "../access/identities/secret_box.ts";
 
 export interface Session {
   readonly accessKeyId: string;

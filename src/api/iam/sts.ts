@@ -21,7 +21,7 @@ import {
   policyArn,
   providerArn,
   providerName,
-} from "./identities.ts";
+} from "../access/identities/identities.ts";
 import { HOUR, issue, issueForRole, issueOwn, originOf, sessionArn } from "./issue_credentials.ts";
 import type { OpenIdConfig } from "./openid_config.ts";
 import { originOfUser } from "./openid_session.ts";

@@ -8,7 +8,7 @@ import type { Claims } from "../auth/keyring.ts";
 import { S3Error } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
 import { normalised } from "../access/policy/facts.ts";
-import { type Provider, providerName } from "./identities.ts";
+import { type Provider, providerName } from "../access/identities/identities.ts";
 import type { OpenIdConfig } from "./openid_config.ts";
 import {
   type Discovery,

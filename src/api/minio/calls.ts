@@ -36,7 +36,7 @@ import {
   listUsers,
   setUserStatus,
 } from "./users.ts";
-import { REPLICATION_CALLS } from "../replication/minio_calls.ts";
+import { REPLICATION_CALLS } from "./remote_targets.ts";
 
 const ASSOCIATING = anyAction("UpdatePolicyAssociation", "AttachUserOrGroupPolicy");
 

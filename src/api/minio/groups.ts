@@ -1,7 +1,7 @@
 /** The calls of `mc admin group`. */
 
 import { S3Error } from "../../base/errors.ts";
-import { newEntity } from "../iam/access_keys.ts";
+import { newEntity } from "../access/identities/access_keys.ts";
 import { type AdminCall, requireParameter } from "./call.ts";
 import {
   changeIdentities,

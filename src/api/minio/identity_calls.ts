@@ -1,9 +1,9 @@
 /** Reads and changes the identities on behalf of an admin call. */
 
 import { S3Error } from "../../base/errors.ts";
-import { type Draft, isSecretKey, SECRET_KEY_RULE } from "../iam/access_keys.ts";
+import { type Draft, isSecretKey, SECRET_KEY_RULE } from "../access/identities/access_keys.ts";
 import { isName } from "../iam/actions/input.ts";
-import type { Group, Identities, User } from "../iam/identities.ts";
+import type { Group, Identities, User } from "../access/identities/identities.ts";
 import { refuseSession } from "../iam/run_action.ts";
 import { evaluateAction, notAuthorized } from "../access/authorize_admin.ts";
 import {

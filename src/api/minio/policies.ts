@@ -2,8 +2,13 @@
 
 import { S3Error } from "../../base/errors.ts";
 import { findQuery } from "../../base/http/incoming_request.ts";
-import type { Draft } from "../iam/access_keys.ts";
-import { type Holder, type Identities, policyArn, type PolicyText } from "../iam/identities.ts";
+import type { Draft } from "../access/identities/access_keys.ts";
+import {
+  type Holder,
+  type Identities,
+  policyArn,
+  type PolicyText,
+} from "../access/identities/identities.ts";
 import { type AdminCall, invalidAdminArgument, listParameter, requireParameter } from "./call.ts";
 import {
   changeIdentities,

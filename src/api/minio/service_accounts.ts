@@ -4,10 +4,19 @@ import { S3Error } from "../../base/errors.ts";
 import { findQuery } from "../../base/http/incoming_request.ts";
 import { isJsonObject } from "../../base/json.ts";
 import { LIMITS } from "../../base/limits.ts";
-import { ACCESS_KEY_RULE, type Draft, isAccessKey, isKeyTaken } from "../iam/access_keys.ts";
-import { findManagedPolicy, type Identities, type ServiceAccount } from "../iam/identities.ts";
-import { newId, newSecret } from "../iam/ids.ts";
-import { seal } from "../iam/secret_box.ts";
+import {
+  ACCESS_KEY_RULE,
+  type Draft,
+  isAccessKey,
+  isKeyTaken,
+} from "../access/identities/access_keys.ts";
+import {
+  findManagedPolicy,
+  type Identities,
+  type ServiceAccount,
+} from "../access/identities/identities.ts";
+import { newId, newSecret } from "../access/identities/ids.ts";
+import { seal } from "../access/identities/secret_box.ts";
 import { requireAction } from "../access/authorize_admin.ts";
 import {
   type AdminCall,

@@ -2,8 +2,13 @@
 
 import { S3Error } from "../../base/errors.ts";
 import { findQuery } from "../../base/http/incoming_request.ts";
-import { ACCESS_KEY_RULE, isAccessKey, putUserKey } from "../iam/access_keys.ts";
-import { type Identities, isDisabled, removeUser, type User } from "../iam/identities.ts";
+import { ACCESS_KEY_RULE, isAccessKey, putUserKey } from "../access/identities/access_keys.ts";
+import {
+  type Identities,
+  isDisabled,
+  removeUser,
+  type User,
+} from "../access/identities/identities.ts";
 import {
   type AdminCall,
   type AdminContext,

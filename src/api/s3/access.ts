@@ -14,9 +14,9 @@ import { allowsObjectOwners } from "../../store/rules/object_owner.ts";
 import { isAllowedByAcl, isObjectAclAction } from "./acl/acl_rights.ts";
 import { findPublicAccess } from "./buckets/public_access.ts";
 import type { Services } from "./call.ts";
-import { encryptionHeaders } from "./objects/encryption_headers.ts";
+import { encryptionHeaders } from "../protocol/headers/encryption_headers.ts";
 import { accessKeyIdOf } from "./listing/owner.ts";
-import type { BucketNeed, Need } from "./operation.ts";
+import type { BucketNeed, Need } from "../protocol/operation.ts";
 import { type FactSources, RequestFacts, UNKNOWN } from "../access/policy/facts.ts";
 import {
   evaluateIdentity,

@@ -17,8 +17,8 @@ import type { IncomingRequest } from "../../base/http/incoming_request.ts";
 import { SYSTEM_BUCKET } from "../../store/names.ts";
 import type { BucketInfo, ObjectStore, Target, VersionTarget } from "../../store/object_store.ts";
 import { requireAccepted } from "./acl/accept_acl.ts";
-import { requireCopySource } from "./objects/copy_source.ts";
-import type { Need, Operation } from "./operation.ts";
+import { requireCopySource } from "../protocol/headers/copy_source.ts";
+import type { Need, Operation } from "../protocol/operation.ts";
 import { actionsOf, nameFor } from "../access/policy/actions.ts";
 import { UNKNOWN, type Written } from "../access/policy/facts.ts";
 

@@ -12,7 +12,7 @@ import {
   OPEN_RULES,
   parseStoredRules,
 } from "./buckets/cors_rules.ts";
-import type { Operation } from "./operation.ts";
+import type { Operation } from "../protocol/operation.ts";
 import { Reply, type ReplyHeaders } from "../protocol/reply.ts";
 
 /** The methods that a preflight may name. A bucket's rules can allow only the first five. */

@@ -91,7 +91,7 @@ import type {
   ObjectOperation,
   Operation,
   ServiceOperation,
-} from "./operation.ts";
+} from "../protocol/operation.ts";
 import { postObject } from "./forms/post_object.ts";
 import type { Reply } from "../protocol/reply.ts";
 import { putObject } from "./objects/put_object.ts";
@@ -105,12 +105,12 @@ import {
 } from "./website/bucket_website.ts";
 import type { RefusedResource } from "./refusals.ts";
 import { leaf } from "../protocol/xml.ts";
-import { getReplicationMetrics } from "../replication/minio_calls.ts";
+import { getReplicationMetrics } from "../minio/remote_targets.ts";
 import {
   deleteBucketReplication,
   getBucketReplication,
   putBucketReplication,
-} from "../replication/bucket_replication.ts";
+} from "./replication/bucket_replication.ts";
 
 export type Method = "GET" | "HEAD" | "PUT" | "POST" | "DELETE" | "OPTIONS";
 

@@ -9,7 +9,7 @@ import { memoizeLast } from "../../base/memoize_last.ts";
 import { checkKey, isOperatorBucketName } from "../../store/names.ts";
 import type { Call } from "./call.ts";
 import { refuseMinioHeaders } from "./minio_headers.ts";
-import type { Address, Need, Operation } from "./operation.ts";
+import type { Address, Need, Operation } from "../protocol/operation.ts";
 import {
   BUCKET_OPERATIONS,
   COPIES,
@@ -22,7 +22,7 @@ import {
 import { checkParameters } from "./parameters.ts";
 import { REFUSALS } from "./refusals.ts";
 import type { Reply } from "../protocol/reply.ts";
-import { findVersionId } from "./objects/version_id.ts";
+import { findVersionId } from "../protocol/headers/version_id.ts";
 
 // The characters of reg-names and IP literals (RFC 3986 §3.2). A "/" or "?" in the host would shift
 // the start of the path.

@@ -5,7 +5,7 @@ import type { S3Error } from "../../base/errors.ts";
 import type { IncomingRequest, Sender } from "../../base/http/incoming_request.ts";
 import type { RequestRecord } from "../../base/log.ts";
 import type { CorsDecision } from "./cors.ts";
-import type { Address } from "./operation.ts";
+import type { Address } from "../protocol/operation.ts";
 import type { Reply } from "../protocol/reply.ts";
 
 /**

@@ -3,7 +3,7 @@
 import { hash } from "node:crypto";
 import { LIMITS } from "../../base/limits.ts";
 import { invalidArgument } from "../protocol/invalid_argument.ts";
-import type { Operation } from "../s3/operation.ts";
+import type { Operation } from "../protocol/operation.ts";
 import type { Fault, FaultRule } from "./fault_rule.ts";
 
 interface ActiveRule {

@@ -15,7 +15,7 @@ import { type Config, DEFAULT_REGION } from "../config/config.ts";
 import type { Deployment } from "../deployments/deployment.ts";
 import { createIntegrityJobs, type IntegrityJobs } from "./integrity_jobs.ts";
 import { exposeEvents, exposeEvictions, exposeRemovals } from "../metrics/store_metrics.ts";
-import { SecretCipher } from "../../api/replication/secret_cipher.ts";
+import { SecretCipher } from "../../api/access/identities/secret_cipher.ts";
 import type { KeyPair } from "../../api/auth/keyring.ts";
 import { Replication } from "../../jobs/replication/replication.ts";
 

@@ -6,7 +6,7 @@ import {
   isAccessKey,
   isSecretKey,
   SECRET_KEY_RULE,
-} from "../../api/iam/access_keys.ts";
+} from "../../api/access/identities/access_keys.ts";
 import { checkDocument } from "../../api/iam/actions/documents.ts";
 import { isName } from "../../api/iam/actions/input.ts";
 import type { DeclaredIdentities, DeclaredUser } from "../../api/iam/declared_identities.ts";

@@ -6,7 +6,7 @@
 
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import { Input } from "../../../src/api/iam/actions/input.ts";
-import { noIdentities } from "../../../src/api/iam/identities.ts";
+import { noIdentities } from "../../../src/api/access/identities/identities.ts";
 import { IAM_ACTIONS } from "../../../src/api/iam/run_action.ts";
 import { STS_ACTIONS } from "../../../src/api/iam/sts.ts";
 import { systemRandom } from "../../../src/base/async/clock.ts";

@@ -2,7 +2,7 @@
 
 import { assert, assertEquals, assertMatch, assertNotEquals, assertThrows } from "@std/assert";
 import { S3Error } from "../../../src/base/errors.ts";
-import { IdentityStore } from "../../../src/api/iam/identity_store.ts";
+import { IdentityStore } from "../../../src/api/access/identities/identity_store.ts";
 import { openIdentityServices } from "../../../src/api/iam/identity_services.ts";
 import { createKeyring, type KeyPair } from "../../../src/api/auth/keyring.ts";
 import { EMPTY_SHA256, hmacHex, sha256Hex } from "../../../src/api/auth/signature.ts";

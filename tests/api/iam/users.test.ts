@@ -3,7 +3,7 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { assertEquals, assertMatch, assertNotMatch } from "@std/assert";
 import { REREAD_MS } from "../../../src/api/iam/identity_keyring.ts";
-import { IdentityStore } from "../../../src/api/iam/identity_store.ts";
+import { IdentityStore } from "../../../src/api/access/identities/identity_store.ts";
 import { LIMITS } from "../../../src/base/limits.ts";
 import {
   administrator,

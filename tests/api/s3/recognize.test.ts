@@ -1,7 +1,7 @@
 import { assertEquals, assertThrows } from "@std/assert";
 import { S3Error } from "../../../src/base/errors.ts";
 import { openIncomingRequest } from "../../../src/base/http/incoming_request.ts";
-import type { Operation } from "../../../src/api/s3/operation.ts";
+import type { Operation } from "../../../src/api/protocol/operation.ts";
 import { findHostBucket, parseAddress, recognize } from "../../../src/api/s3/recognize.ts";
 
 const DOMAINS = ["s3.example.com", "other.test"];

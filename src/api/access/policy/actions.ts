@@ -4,8 +4,8 @@
  */
 
 import type { IncomingRequest } from "../../../base/http/incoming_request.ts";
-import { hasAclHeader } from "../../s3/acl/acl_headers.ts";
-import type { BucketOperation, ObjectOperation } from "../../s3/operation.ts";
+import { hasAclHeader } from "../../protocol/headers/acl_headers.ts";
+import type { BucketOperation, ObjectOperation } from "../../protocol/operation.ts";
 
 /** The action of each operation whose action name differs from the operation name. */
 const NAMES: Readonly<Record<string, string>> = {

@@ -6,7 +6,7 @@
  */
 
 import { BlockList, isIP } from "node:net";
-import { KMS_KEY, parseKeyName } from "../../s3/objects/encryption_headers.ts";
+import { KMS_KEY, parseKeyName } from "../../protocol/headers/encryption_headers.ts";
 import { factOf, type Facts, UNKNOWN } from "./facts.ts";
 import { matchesPattern, readPattern, spend } from "./wildcards.ts";
 

@@ -16,11 +16,11 @@ import {
   type PolicyBudget,
 } from "../../../base/http/incoming_request.ts";
 import type { ObjectMeta, Retention, Tags } from "../../../store/object_store.ts";
-import { grantsOf, GROUPS, type Permission } from "../../s3/acl/grants.ts";
-import { readLock } from "../../s3/lock/lock_headers.ts";
-import { parseCopySource } from "../../s3/objects/copy_source.ts";
-import { ENCRYPTION_HEADER } from "../../s3/objects/encryption_headers.ts";
-import { parseTaggingHeader } from "../../s3/objects/tags.ts";
+import { grantsOf, GROUPS, type Permission } from "../../protocol/headers/grants.ts";
+import { readLock } from "../../protocol/headers/lock_headers.ts";
+import { parseCopySource } from "../../protocol/headers/copy_source.ts";
+import { ENCRYPTION_HEADER } from "../../protocol/headers/encryption_headers.ts";
+import { parseTaggingHeader } from "../../protocol/headers/tags.ts";
 
 /** The value of a key that the request may have, but that cannot be determined (yet). */
 export const UNKNOWN = Symbol("unknown");

@@ -1,6 +1,6 @@
 /** Operations that describe the whole account. */
 
-import type { Holder } from "../identities.ts";
+import type { Holder } from "../../access/identities/identities.ts";
 import { type ActionCall, type Actions, read, type Result } from "./action.ts";
 import { describeGroup } from "./groups.ts";
 import { listOf } from "./input.ts";

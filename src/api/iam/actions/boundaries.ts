@@ -1,6 +1,6 @@
 /** Permissions boundaries: managed policies that limit what users and roles can be granted. */
 
-import type { Holder } from "../identities.ts";
+import type { Holder } from "../../access/identities/identities.ts";
 import { type ActionCall, type Actions, change, type ResourceOf, type Result } from "./action.ts";
 import { absent } from "./entities.ts";
 import { requireString } from "./input.ts";

@@ -1,7 +1,7 @@
 /** Helpers that the IAM operations share to find, list and describe entities. */
 
 import { S3Error } from "../../../base/errors.ts";
-import { arnOf, type Entity, type EntityKind } from "../identities.ts";
+import { arnOf, type Entity, type EntityKind } from "../../access/identities/identities.ts";
 import type { Result, Value } from "./action.ts";
 import { type Input, requireName } from "./input.ts";
 

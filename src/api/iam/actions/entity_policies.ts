@@ -3,7 +3,7 @@
  * entity share one implementation.
  */
 
-import type { Holder, Identities } from "../identities.ts";
+import type { Holder, Identities } from "../../access/identities/identities.ts";
 import {
   type ActionCall,
   type Actions,

@@ -13,8 +13,8 @@ import {
   type ManagedPolicy,
   policyArn,
   type PolicyVersion,
-} from "../identities.ts";
-import { newId } from "../ids.ts";
+} from "../../access/identities/identities.ts";
+import { newId } from "../../access/identities/ids.ts";
 import {
   type ActionCall,
   type Actions,

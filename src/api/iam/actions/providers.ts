@@ -1,7 +1,12 @@
 /** Operations on OpenID Connect providers, whose tokens can be used to assume roles. */
 
 import { S3Error } from "../../../base/errors.ts";
-import { type Identities, type Provider, providerArn, providerName } from "../identities.ts";
+import {
+  type Identities,
+  type Provider,
+  providerArn,
+  providerName,
+} from "../../access/identities/identities.ts";
 import { isProviderUrl } from "../provider_documents.ts";
 import {
   type ActionCall,

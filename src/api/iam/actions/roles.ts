@@ -3,8 +3,8 @@
  */
 
 import { parsePolicy, principalNames } from "../../access/policy/policy.ts";
-import { arnOf, idsOf, type Role } from "../identities.ts";
-import { newId } from "../ids.ts";
+import { arnOf, idsOf, type Role } from "../../access/identities/identities.ts";
+import { newId } from "../../access/identities/ids.ts";
 import {
   type ActionCall,
   type Actions,

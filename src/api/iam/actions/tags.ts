@@ -1,6 +1,6 @@
 /** Operations on the tags of users, roles, policies and providers. */
 
-import type { Identities } from "../identities.ts";
+import type { Identities } from "../../access/identities/identities.ts";
 import { type ActionCall, type Actions, change, read, type Result } from "./action.ts";
 import { describeTags, page, requireNamed } from "./entities.ts";
 import { checkTags, type Input, listOf, mergeTags, tagsOf } from "./input.ts";

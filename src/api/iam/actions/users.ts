@@ -9,9 +9,9 @@ import {
   keyTaken,
   requireRoomForKey,
   SECRET_KEY_RULE,
-} from "../access_keys.ts";
-import { arnOf, removeUser, type User } from "../identities.ts";
-import { newId, newSecret } from "../ids.ts";
+} from "../../access/identities/access_keys.ts";
+import { arnOf, removeUser, type User } from "../../access/identities/identities.ts";
+import { newId, newSecret } from "../../access/identities/ids.ts";
 import {
   type ActionCall,
   type Actions,

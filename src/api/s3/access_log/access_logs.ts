@@ -13,7 +13,7 @@ import { DAY_MS } from "../../../base/quantities.ts";
 import { createRequestIds } from "../../protocol/request_ids.ts";
 import type { Pass } from "../../../jobs/scheduler.ts";
 import type { BucketInfo, ObjectStore } from "../../../store/object_store.ts";
-import { DEFAULT_ALGORITHM } from "../objects/checksum_headers.ts";
+import { DEFAULT_ALGORITHM } from "../../protocol/headers/checksum_headers.ts";
 import { statusOf } from "../../protocol/error_reply.ts";
 import { computeChecksum } from "../incoming_body.ts";
 import { accessLine } from "./access_line.ts";

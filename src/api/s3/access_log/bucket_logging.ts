@@ -6,7 +6,7 @@ import { LIMITS } from "../../../base/limits.ts";
 import { authorizeWrite } from "../authorize.ts";
 import { requireBucket } from "../buckets/bucket.ts";
 import type { Call, Handler } from "../call.ts";
-import type { BucketOperation } from "../operation.ts";
+import type { BucketOperation } from "../../protocol/operation.ts";
 import { Reply } from "../../protocol/reply.ts";
 import { xmlReply } from "../../protocol/xml.ts";
 import {

@@ -7,7 +7,7 @@
 import { S3Error } from "../../../base/errors.ts";
 import type { VersionTarget } from "../../../store/object_store.ts";
 import { statusOf } from "../../protocol/error_reply.ts";
-import { parseCopySource } from "../objects/copy_source.ts";
+import { parseCopySource } from "../../protocol/headers/copy_source.ts";
 import type { DeletedKey } from "../../protocol/reply.ts";
 import type { Access } from "./access_line.ts";
 

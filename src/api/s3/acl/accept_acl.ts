@@ -5,7 +5,7 @@ import { S3Error } from "../../../base/errors.ts";
 import type { BucketInfo, ObjectStore } from "../../../store/object_store.ts";
 import { invalidArgument } from "../../protocol/invalid_argument.ts";
 import { findPublicAccess } from "../buckets/public_access.ts";
-import { grantsOf, GROUPS, isOnlyForOwner, isPublicGrant } from "./grants.ts";
+import { grantsOf, GROUPS, isOnlyForOwner, isPublicGrant } from "../../protocol/headers/grants.ts";
 
 interface Services {
   readonly store: Pick<ObjectStore, "findBucket">;

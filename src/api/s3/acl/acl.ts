@@ -10,13 +10,13 @@ import { authorizeBody } from "../authorize.ts";
 import { requireBucket } from "../buckets/bucket.ts";
 import { unlessAnonymous } from "../listing/owner.ts";
 import { versionHeader } from "../objects/object_headers.ts";
-import type { BucketOperation, ObjectOperation } from "../operation.ts";
+import type { BucketOperation, ObjectOperation } from "../../protocol/operation.ts";
 import { Reply } from "../../protocol/reply.ts";
 import { type Xml, xmlReply } from "../../protocol/xml.ts";
 import { requireAcceptable } from "./accept_acl.ts";
 import { aclDocument, parseAclDocument } from "./acl_document.ts";
-import { findAcl } from "./acl_headers.ts";
-import { grantsOf, GROUPS } from "./grants.ts";
+import { findAcl } from "../../protocol/headers/acl_headers.ts";
+import { grantsOf, GROUPS } from "../../protocol/headers/grants.ts";
 import { refuseDeleteMarker } from "../objects/delete_marker.ts";
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_GetBucketAcl.html */

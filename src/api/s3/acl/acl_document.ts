@@ -11,8 +11,8 @@ import {
   parseXml,
 } from "../../protocol/xml_reader.ts";
 import type { XmlElement } from "../../protocol/xml_reader.ts";
-import { checkCount, checkGroup, emailGrantee } from "./acl_headers.ts";
-import { type Grant, GROUPS, PERMISSIONS, storedGrants } from "./grants.ts";
+import { checkCount, checkGroup, emailGrantee } from "../../protocol/headers/acl_headers.ts";
+import { type Grant, GROUPS, PERMISSIONS, storedGrants } from "../../protocol/headers/grants.ts";
 
 const XSI = 'xmlns:xsi="http://www.w3.org/2001/XMLSchema-instance" xsi:type=';
 

@@ -15,7 +15,7 @@ import {
   grantsOf,
   isPublicGrant,
   type Permission,
-} from "./grants.ts";
+} from "../../protocol/headers/grants.ts";
 
 export interface AclQuestion {
   readonly caller: Caller;

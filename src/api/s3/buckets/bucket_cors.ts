@@ -7,7 +7,7 @@ import { LIMITS } from "../../../base/limits.ts";
 import { requireBucket } from "./bucket.ts";
 import type { Handler } from "../call.ts";
 import { corsDocument, formatStoredRules, parseCorsXml, parseStoredRules } from "./cors_rules.ts";
-import type { BucketOperation } from "../operation.ts";
+import type { BucketOperation } from "../../protocol/operation.ts";
 import { Reply } from "../../protocol/reply.ts";
 import { xmlReply } from "../../protocol/xml.ts";
 

@@ -13,8 +13,8 @@ import {
 } from "../../../store/encryption/bucket_encryption.ts";
 import { invalidArgument } from "../../protocol/invalid_argument.ts";
 import type { Handler } from "../call.ts";
-import { parseKeyName } from "../objects/encryption_headers.ts";
-import type { BucketOperation } from "../operation.ts";
+import { parseKeyName } from "../../protocol/headers/encryption_headers.ts";
+import type { BucketOperation } from "../../protocol/operation.ts";
 import { Reply } from "../../protocol/reply.ts";
 import { group, leaf, optionalLeaf, xmlDocument, xmlReply } from "../../protocol/xml.ts";
 import {

@@ -7,7 +7,7 @@ import { findQuery, type IncomingRequest } from "../../../base/http/incoming_req
 import { LIMITS } from "../../../base/limits.ts";
 import { invalidArgument } from "../../protocol/invalid_argument.ts";
 import type { Handler } from "../call.ts";
-import type { BucketOperation } from "../operation.ts";
+import type { BucketOperation } from "../../protocol/operation.ts";
 import { Reply } from "../../protocol/reply.ts";
 import { storedXml, xmlReply } from "../../protocol/xml.ts";
 import { requireBucket } from "./bucket.ts";

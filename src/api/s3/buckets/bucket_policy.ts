@@ -8,7 +8,7 @@ import { readSmallBody } from "../../auth/body/payload.ts";
 import { S3Error } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import type { Handler } from "../call.ts";
-import type { BucketOperation } from "../operation.ts";
+import type { BucketOperation } from "../../protocol/operation.ts";
 import { isPublic } from "../../access/policy/evaluate.ts";
 import { findPolicy } from "../../access/policy/policy_cache.ts";
 import { parsePolicy, principalNames } from "../../access/policy/policy.ts";

@@ -7,7 +7,7 @@ import { readSmallBody } from "../../auth/body/payload.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import { parseQuota, type Quota } from "../../../store/quota.ts";
 import type { Handler } from "../call.ts";
-import type { BucketOperation } from "../operation.ts";
+import type { BucketOperation } from "../../protocol/operation.ts";
 import { Reply } from "../../protocol/reply.ts";
 import { leaf, xmlDocument, xmlReply } from "../../protocol/xml.ts";
 import { allowChildren, findText, malformed, parseXml } from "../../protocol/xml_reader.ts";

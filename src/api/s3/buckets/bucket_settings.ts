@@ -4,7 +4,7 @@ import { STATUS_CODE } from "@std/http/status";
 import { ORIGIN_HEADER, originOf, REPLICATION_HEADER } from "../../../jobs/remote/marker.ts";
 import { bucketArn, regionOf, requireBucket } from "./bucket.ts";
 import type { Handler } from "../call.ts";
-import type { BucketOperation } from "../operation.ts";
+import type { BucketOperation } from "../../protocol/operation.ts";
 import { Reply } from "../../protocol/reply.ts";
 import { text, xmlDocument, xmlReply } from "../../protocol/xml.ts";
 

@@ -7,9 +7,9 @@ import { LIMITS } from "../../../base/limits.ts";
 import { requireBucket } from "./bucket.ts";
 import { authorizeBody } from "../authorize.ts";
 import type { Handler } from "../call.ts";
-import type { BucketOperation } from "../operation.ts";
+import type { BucketOperation } from "../../protocol/operation.ts";
 import { Reply } from "../../protocol/reply.ts";
-import { parseTaggingXml, taggingDocument } from "../objects/tags.ts";
+import { parseTaggingXml, taggingDocument } from "../../protocol/headers/tags.ts";
 import { xmlReply } from "../../protocol/xml.ts";
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_GetBucketTagging.html */

@@ -10,7 +10,7 @@ import {
 } from "../../../store/rules/versioning_exclusions.ts";
 import { requireBucket } from "./bucket.ts";
 import type { Handler } from "../call.ts";
-import type { BucketOperation } from "../operation.ts";
+import type { BucketOperation } from "../../protocol/operation.ts";
 import { Reply } from "../../protocol/reply.ts";
 import { group, leaf, optionalLeaf, type Xml, xmlDocument, xmlReply } from "../../protocol/xml.ts";
 import {

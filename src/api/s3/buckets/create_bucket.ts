@@ -16,14 +16,14 @@ import { bucketArn, regionOf } from "./bucket.ts";
 import { authorizeBody } from "../authorize.ts";
 import type { Handler, Services } from "../call.ts";
 import { requireAcceptable } from "../acl/accept_acl.ts";
-import { findAcl } from "../acl/acl_headers.ts";
+import { findAcl } from "../../protocol/headers/acl_headers.ts";
 import { checkOwnership, isOwnership } from "./public_access.ts";
 import { LOCK_WITHOUT_RETENTION } from "../lock/bucket_lock.ts";
 import { refuseUnsupported } from "../objects/object_meta.ts";
-import type { BucketOperation } from "../operation.ts";
+import type { BucketOperation } from "../../protocol/operation.ts";
 import { accessKeyIdOf } from "../listing/owner.ts";
 import { Reply } from "../../protocol/reply.ts";
-import { parseTags } from "../objects/tags.ts";
+import { parseTags } from "../../protocol/headers/tags.ts";
 import { allowChildren, findChild, findText, parseXml } from "../../protocol/xml_reader.ts";
 
 const LOCK_HEADER = "x-amz-bucket-object-lock-enabled";

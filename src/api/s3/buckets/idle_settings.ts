@@ -9,7 +9,7 @@ import { S3Error } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import type { BucketSetting } from "../../../store/object_store.ts";
 import type { Handler } from "../call.ts";
-import type { BucketOperation } from "../operation.ts";
+import type { BucketOperation } from "../../protocol/operation.ts";
 import { Reply } from "../../protocol/reply.ts";
 import { leaf, xmlDocument, xmlReply } from "../../protocol/xml.ts";
 import { allowChildren, findText, malformed, parseXml } from "../../protocol/xml_reader.ts";

@@ -10,7 +10,7 @@ import { bucketArn, regionOf } from "./bucket.ts";
 import type { Handler } from "../call.ts";
 import { formatXmlDate } from "../../protocol/http_date.ts";
 import { formatToken, parseToken } from "../listing/list_token.ts";
-import type { ServiceOperation } from "../operation.ts";
+import type { ServiceOperation } from "../../protocol/operation.ts";
 import { accessKeyIdOf, ownerElement } from "../listing/owner.ts";
 import { group, leaf, optionalLeaf, type Xml, xmlDocument, xmlReply } from "../../protocol/xml.ts";
 

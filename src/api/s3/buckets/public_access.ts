@@ -8,9 +8,9 @@ import { readSmallBody } from "../../auth/body/payload.ts";
 import { S3Error } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import type { BucketInfo } from "../../../store/object_store.ts";
-import { grantsOf, isOnlyForOwner } from "../acl/grants.ts";
+import { grantsOf, isOnlyForOwner } from "../../protocol/headers/grants.ts";
 import type { Handler } from "../call.ts";
-import type { BucketOperation } from "../operation.ts";
+import type { BucketOperation } from "../../protocol/operation.ts";
 import { Reply } from "../../protocol/reply.ts";
 import { group, leaf, xmlDocument, xmlReply } from "../../protocol/xml.ts";
 import {

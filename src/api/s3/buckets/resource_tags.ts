@@ -11,8 +11,8 @@ import { type IncomingRequest, percentDecode } from "../../../base/http/incoming
 import { LIMITS } from "../../../base/limits.ts";
 import { authorizeBody } from "../authorize.ts";
 import type { Handler } from "../call.ts";
-import { checkTags, parseTags, tagElements } from "../objects/tags.ts";
-import type { BucketOperation } from "../operation.ts";
+import { checkTags, parseTags, tagElements } from "../../protocol/headers/tags.ts";
+import type { BucketOperation } from "../../protocol/operation.ts";
 import { Reply } from "../../protocol/reply.ts";
 import { group, plainXmlDocument, xmlReply } from "../../protocol/xml.ts";
 import { findChild, malformed, parseXml } from "../../protocol/xml_reader.ts";

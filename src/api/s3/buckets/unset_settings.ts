@@ -9,7 +9,7 @@ import { S3Error, type S3ErrorCode } from "../../../base/errors.ts";
 import { findQuery } from "../../../base/http/incoming_request.ts";
 import { requireBucket } from "./bucket.ts";
 import type { Handler } from "../call.ts";
-import type { BucketOperation } from "../operation.ts";
+import type { BucketOperation } from "../../protocol/operation.ts";
 import { leaf, type Xml, xmlDocument, xmlReply } from "../../protocol/xml.ts";
 
 export function refuseWith(code: S3ErrorCode): Handler<BucketOperation> {

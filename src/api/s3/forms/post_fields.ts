@@ -14,7 +14,7 @@ import { toHeaderText } from "../../../base/http/header_text.ts";
 import type { Form } from "./multipart_form.ts";
 import { refuseMinioHeaders } from "../minio_headers.ts";
 import { readObjectMeta } from "../objects/object_meta.ts";
-import { parseTaggingXml } from "../objects/tags.ts";
+import { parseTaggingXml } from "../../protocol/headers/tags.ts";
 
 type Fields = ReadonlyMap<string, string>;
 

@@ -19,15 +19,15 @@ import type { IncomingRequest } from "../../../base/http/incoming_request.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import type { Body, ObjectInfo, PutRequest } from "../../../store/object_store.ts";
 import { authorizeWrite } from "../authorize.ts";
-import { DEFAULT_ALGORITHM } from "../objects/checksum_headers.ts";
+import { DEFAULT_ALGORITHM } from "../../protocol/headers/checksum_headers.ts";
 import { computeChecksum, limitBody } from "../incoming_body.ts";
-import { encryptionHeaders, readEncryption } from "../objects/encryption_headers.ts";
+import { encryptionHeaders, readEncryption } from "../../protocol/headers/encryption_headers.ts";
 import { withStoredKey } from "../../../store/minio_origin.ts";
 import { keyUrl } from "../buckets/location.ts";
 import { openForm } from "./multipart_form.ts";
 import { checksumHeaders, newVersionHeader, quote } from "../objects/object_headers.ts";
 import { writtenBy } from "../objects/object_meta.ts";
-import type { BucketOperation } from "../operation.ts";
+import type { BucketOperation } from "../../protocol/operation.ts";
 import { UNKNOWN } from "../../access/policy/facts.ts";
 import {
   expandFilename,

@@ -17,8 +17,8 @@ import {
   parseListParameters,
 } from "./list_terms.ts";
 import { findListedMetadata, type ListedMetadata } from "./listed_metadata.ts";
-import type { BucketOperation } from "../operation.ts";
-import { checkVersionId } from "../objects/version_id.ts";
+import type { BucketOperation } from "../../protocol/operation.ts";
+import { checkVersionId } from "../../protocol/headers/version_id.ts";
 import {
   group,
   leaf,

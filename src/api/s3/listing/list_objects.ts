@@ -17,7 +17,7 @@ import {
 } from "./list_terms.ts";
 import { formatToken, parseToken } from "./list_token.ts";
 import { findListedMetadata, type ListedMetadata } from "./listed_metadata.ts";
-import type { BucketOperation } from "../operation.ts";
+import type { BucketOperation } from "../../protocol/operation.ts";
 import { leaf, markup, optionalLeaf, type Xml, xmlDocument, xmlReply } from "../../protocol/xml.ts";
 
 const START: ListPosition = { kind: "start" };

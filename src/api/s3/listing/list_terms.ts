@@ -9,7 +9,7 @@ import type { Checksum, ObjectInfo } from "../../../store/object_store.ts";
 import { isFromMinio } from "../../../store/minio_origin.ts";
 import { invalidArgument, parseCount } from "../../protocol/invalid_argument.ts";
 import type { Call } from "../call.ts";
-import type { BucketOperation } from "../operation.ts";
+import type { BucketOperation } from "../../protocol/operation.ts";
 import { formatXmlDate } from "../../protocol/http_date.ts";
 import { leaf, markup, optionalLeaf, text, type Xml } from "../../protocol/xml.ts";
 import { storageClassOf } from "../objects/storage_class.ts";

@@ -14,8 +14,8 @@ import type {
 } from "../../../store/object_store.ts";
 import { type AuthorizationContext, isAllowed } from "../access.ts";
 import { mayReadTags } from "../authorize.ts";
-import { lockHeaders } from "../lock/lock_headers.ts";
-import { formatTaggingHeader } from "../objects/tags.ts";
+import { lockHeaders } from "../../protocol/headers/lock_headers.ts";
+import { formatTaggingHeader } from "../../protocol/headers/tags.ts";
 import { nameFor } from "../../access/policy/actions.ts";
 import { group, leaf, markup, optionalLeaf, type Xml } from "../../protocol/xml.ts";
 

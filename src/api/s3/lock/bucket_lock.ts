@@ -9,7 +9,7 @@ import { LIMITS } from "../../../base/limits.ts";
 import { type DefaultRetention, findDefaultRetention } from "../../../store/rules/object_lock.ts";
 import { invalidArgument } from "../../protocol/invalid_argument.ts";
 import type { Handler } from "../call.ts";
-import type { BucketOperation } from "../operation.ts";
+import type { BucketOperation } from "../../protocol/operation.ts";
 import { Reply } from "../../protocol/reply.ts";
 import { group, leaf, xmlDocument, xmlReply } from "../../protocol/xml.ts";
 import {

@@ -10,11 +10,11 @@ import { objectLockDisabled } from "../../../store/rules/object_lock.ts";
 import type { LockPatch, ObjectLock } from "../../../store/object_store.ts";
 import { authorizeBody, mayBypassGovernance } from "../authorize.ts";
 import type { Call, Handler } from "../call.ts";
-import type { ObjectOperation } from "../operation.ts";
+import type { ObjectOperation } from "../../protocol/operation.ts";
 import { Reply } from "../../protocol/reply.ts";
 import { leaf, xmlDocument, xmlReply } from "../../protocol/xml.ts";
 import { allowChildren, findText, malformed, parseXml } from "../../protocol/xml_reader.ts";
-import { parseHold, parseRetention } from "./lock_headers.ts";
+import { parseHold, parseRetention } from "../../protocol/headers/lock_headers.ts";
 import { versionHeader } from "../objects/object_headers.ts";
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_GetObjectRetention.html */

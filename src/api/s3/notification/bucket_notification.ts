@@ -5,7 +5,7 @@ import { findWebhook } from "../../../jobs/events/webhook.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import { parseNotifications } from "../../../store/events.ts";
 import type { Handler } from "../call.ts";
-import type { BucketOperation } from "../operation.ts";
+import type { BucketOperation } from "../../protocol/operation.ts";
 import { Reply } from "../../protocol/reply.ts";
 import { xmlReply } from "../../protocol/xml.ts";
 import { requireBucket } from "../buckets/bucket.ts";

@@ -19,7 +19,7 @@ import { parseEventName } from "./notification_rules.ts";
 import { authorize } from "../authorize.ts";
 import { requireBucket } from "../buckets/bucket.ts";
 import type { Call, Handler, Services } from "../call.ts";
-import type { BucketOperation, ServiceOperation } from "../operation.ts";
+import type { BucketOperation, ServiceOperation } from "../../protocol/operation.ts";
 import { Reply } from "../../protocol/reply.ts";
 
 const LISTEN_KEEP_ALIVE_MS = 5_000; // the keep-alive interval of an event stream

@@ -17,16 +17,24 @@ import type {
 } from "../../../store/object_store.ts";
 import type { CustomerKey, EncryptionRequest } from "../../../store/encryption/encryption.ts";
 import { authorizeRead, authorizeWrite, mayReadTags } from "../authorize.ts";
-import { findChecksumAlgorithm } from "./checksum_headers.ts";
+import { findChecksumAlgorithm } from "../../protocol/headers/checksum_headers.ts";
 import { checksumLeaves } from "../checksum_xml.ts";
 import { checkCopySourceConditions, findWriteCondition } from "./conditions.ts";
 import { withStoredKey } from "../../../store/minio_origin.ts";
-import { checkCopySize, readCopySource, requireCopySource } from "./copy_source.ts";
-import { encryptionHeaders, readEncryption, readSourceKey } from "./encryption_headers.ts";
+import {
+  checkCopySize,
+  readCopySource,
+  requireCopySource,
+} from "../../protocol/headers/copy_source.ts";
+import {
+  encryptionHeaders,
+  readEncryption,
+  readSourceKey,
+} from "../../protocol/headers/encryption_headers.ts";
 import { formatXmlDate } from "../../protocol/http_date.ts";
 import { newVersionHeader, quote, sourceVersionHeader } from "./object_headers.ts";
 import { readObjectMeta, REDIRECT_HEADER, writtenBy } from "./object_meta.ts";
-import type { ObjectOperation } from "../operation.ts";
+import type { ObjectOperation } from "../../protocol/operation.ts";
 import type { Reply } from "../../protocol/reply.ts";
 import { slowXmlReply } from "../slow_reply.ts";
 import { leaf, optionalLeaf, xmlDocument, xmlReply } from "../../protocol/xml.ts";

@@ -6,7 +6,7 @@ import type { Deletion } from "../../../store/object_store.ts";
 import { mayBypassGovernance } from "../authorize.ts";
 import { findDeleteCondition } from "./conditions.ts";
 import { versionHeader } from "./object_headers.ts";
-import type { ObjectOperation } from "../operation.ts";
+import type { ObjectOperation } from "../../protocol/operation.ts";
 import { Reply, type ReplyHeaders } from "../../protocol/reply.ts";
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_DeleteObject.html */

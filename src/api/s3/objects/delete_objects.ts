@@ -16,9 +16,9 @@ import type { VersionTarget, WriteCondition } from "../../../store/object_store.
 import { authorizeDeletion, mayBypassGovernance } from "../authorize.ts";
 import { deleteCondition } from "./conditions.ts";
 import { errorMessage } from "../../protocol/error_reply.ts";
-import type { BucketOperation } from "../operation.ts";
+import type { BucketOperation } from "../../protocol/operation.ts";
 import type { DeletedKey } from "../../protocol/reply.ts";
-import { checkVersionId } from "./version_id.ts";
+import { checkVersionId } from "../../protocol/headers/version_id.ts";
 import { group, leaf, optionalLeaf, type Xml, xmlDocument, xmlReply } from "../../protocol/xml.ts";
 import {
   allowChildren,

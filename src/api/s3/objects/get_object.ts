@@ -14,7 +14,7 @@ import type { ByteRange, ObjectInfo } from "../../../store/object_store.ts";
 import { MODIFIED_HEADER, REPLICATION_HEADER } from "../../../jobs/remote/marker.ts";
 import { mayReadTags } from "../authorize.ts";
 import { findFailedCondition } from "./conditions.ts";
-import { readReaderKey } from "./encryption_headers.ts";
+import { readReaderKey } from "../../protocol/headers/encryption_headers.ts";
 import { checkHeaderText, toHeaderText } from "../../../base/http/header_text.ts";
 import {
   checksumHeaders,
@@ -25,9 +25,9 @@ import {
 } from "./object_headers.ts";
 import { refuseUnsupported } from "./object_meta.ts";
 import { readSliceRequest, sliceObject, type SliceRequest } from "./object_slice.ts";
-import type { ObjectOperation } from "../operation.ts";
+import type { ObjectOperation } from "../../protocol/operation.ts";
 import { contentRange, rangeLength } from "./ranges.ts";
-import { formatTaggingHeader } from "./tags.ts";
+import { formatTaggingHeader } from "../../protocol/headers/tags.ts";
 import { Reply, type ReplyHeaders } from "../../protocol/reply.ts";
 import { READ_WHOLE_BYTES_MAX } from "../../../store/hashed_body.ts";
 

@@ -13,10 +13,10 @@ import type { Handler } from "../call.ts";
 import { checksumLeaves } from "../checksum_xml.ts";
 import { formatHttpDate } from "../../protocol/http_date.ts";
 import { parsePartsMax } from "../uploads/list_parts.ts";
-import { readReaderKey } from "./encryption_headers.ts";
+import { readReaderKey } from "../../protocol/headers/encryption_headers.ts";
 import { versionHeader } from "./object_headers.ts";
 import { refuseUnsupported } from "./object_meta.ts";
-import type { ObjectOperation } from "../operation.ts";
+import type { ObjectOperation } from "../../protocol/operation.ts";
 import { group, leaf, type Xml, xmlDocument, xmlReply } from "../../protocol/xml.ts";
 import { storageClassOf } from "./storage_class.ts";
 

@@ -7,10 +7,10 @@ import { NULL_VERSION, publicVersionId } from "../../../store/version_id.ts";
 import type { Services } from "../call.ts";
 import { isHeaderName, isHeaderValue } from "../../../base/http/header_text.ts";
 import { formatHttpDate } from "../../protocol/http_date.ts";
-import { encryptionHeaders } from "./encryption_headers.ts";
+import { encryptionHeaders } from "../../protocol/headers/encryption_headers.ts";
 import { USER_METADATA_PREFIX } from "./object_meta.ts";
 import type { ReplyHeaders } from "../../protocol/reply.ts";
-import { lockHeaders } from "../lock/lock_headers.ts";
+import { lockHeaders } from "../../protocol/headers/lock_headers.ts";
 import { encodeWord } from "../../../base/http/encoded_words.ts";
 
 /** The tag count header, which is sent only to callers who may read the tags. */

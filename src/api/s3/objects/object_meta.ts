@@ -6,11 +6,11 @@ import { LIMITS } from "../../../base/limits.ts";
 import type { ObjectMeta, Tags } from "../../../store/object_store.ts";
 import { isMarkerEntry } from "../../../jobs/remote/marker.ts";
 import { invalidArgument } from "../../protocol/invalid_argument.ts";
-import { findAcl } from "../acl/acl_headers.ts";
+import { findAcl } from "../../protocol/headers/acl_headers.ts";
 import { accessKeyIdOf } from "../listing/owner.ts";
 import { checkHeaderText, isHeaderName } from "../../../base/http/header_text.ts";
-import { readLock } from "../lock/lock_headers.ts";
-import { parseTaggingHeader } from "./tags.ts";
+import { readLock } from "../../protocol/headers/lock_headers.ts";
+import { parseTaggingHeader } from "../../protocol/headers/tags.ts";
 import { decodeWord } from "../../../base/http/encoded_words.ts";
 import { readStorageClass, STORAGE_CLASS_HEADER } from "./storage_class.ts";
 

@@ -9,9 +9,9 @@ import { readSmallBody } from "../../auth/body/payload.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import { authorizeBody } from "../authorize.ts";
 import { versionHeader } from "./object_headers.ts";
-import type { ObjectOperation } from "../operation.ts";
+import type { ObjectOperation } from "../../protocol/operation.ts";
 import { Reply } from "../../protocol/reply.ts";
-import { parseTaggingXml, taggingDocument } from "./tags.ts";
+import { parseTaggingXml, taggingDocument } from "../../protocol/headers/tags.ts";
 import { xmlReply } from "../../protocol/xml.ts";
 import { refuseDeleteMarker } from "./delete_marker.ts";
 

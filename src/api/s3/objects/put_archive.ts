@@ -22,12 +22,12 @@ import {
 } from "./archived_object.ts";
 import { authorizeWrite } from "../authorize.ts";
 import { requireBucket } from "../buckets/bucket.ts";
-import { DEFAULT_ALGORITHM } from "./checksum_headers.ts";
-import { readEncryption } from "./encryption_headers.ts";
+import { DEFAULT_ALGORITHM } from "../../protocol/headers/checksum_headers.ts";
+import { readEncryption } from "../../protocol/headers/encryption_headers.ts";
 import { computeChecksum, openIncomingBody } from "../incoming_body.ts";
 import { checksumHeaders, quote } from "./object_headers.ts";
 import { writtenBy } from "./object_meta.ts";
-import type { ObjectOperation } from "../operation.ts";
+import type { ObjectOperation } from "../../protocol/operation.ts";
 import { Reply } from "../../protocol/reply.ts";
 import { INLINE_BODY_BYTES_MAX } from "../../../store/hashed_body.ts";
 

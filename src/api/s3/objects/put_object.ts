@@ -6,13 +6,13 @@ import { causeOf, type Handler } from "../call.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import { requireAccepted } from "../acl/accept_acl.ts";
 import { isArchiveUpload } from "./archived_object.ts";
-import { DEFAULT_ALGORITHM } from "./checksum_headers.ts";
+import { DEFAULT_ALGORITHM } from "../../protocol/headers/checksum_headers.ts";
 import { findWriteCondition } from "./conditions.ts";
-import { encryptionHeaders, readEncryption } from "./encryption_headers.ts";
+import { encryptionHeaders, readEncryption } from "../../protocol/headers/encryption_headers.ts";
 import { openIncomingBody } from "../incoming_body.ts";
 import { checksumHeaders, expirationHeader, newVersionHeader, quote } from "./object_headers.ts";
 import { readObjectMeta, writtenBy } from "./object_meta.ts";
-import type { ObjectOperation } from "../operation.ts";
+import type { ObjectOperation } from "../../protocol/operation.ts";
 import { putArchive } from "./put_archive.ts";
 import { Reply } from "../../protocol/reply.ts";
 

@@ -2,7 +2,7 @@
 
 import { STATUS_CODE } from "@std/http/status";
 import type { Handler } from "../call.ts";
-import type { ObjectOperation } from "../operation.ts";
+import type { ObjectOperation } from "../../protocol/operation.ts";
 import { Reply } from "../../protocol/reply.ts";
 import { checkInitiated, INITIATED_HEADER } from "../objects/conditions.ts";
 import { uploadTarget } from "./upload_target.ts";

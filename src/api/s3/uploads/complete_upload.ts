@@ -7,14 +7,14 @@ import { findAlgorithmOfHeader, parseChecksumValue } from "../../../base/hashes/
 import { S3Error } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import type { CompletedPart, CompleteRequest } from "../../../store/object_store.ts";
-import { findChecksumType } from "../objects/checksum_headers.ts";
+import { findChecksumType } from "../../protocol/headers/checksum_headers.ts";
 import { CHECKSUM_ELEMENTS, checksumLeaves, findChecksum } from "../checksum_xml.ts";
 import { findWriteCondition, unquote } from "../objects/conditions.ts";
 import { requestUrl } from "../buckets/location.ts";
-import { encryptionHeaders } from "../objects/encryption_headers.ts";
+import { encryptionHeaders } from "../../protocol/headers/encryption_headers.ts";
 import { newVersionHeader, quote } from "../objects/object_headers.ts";
 import { refuseUnsupported } from "../objects/object_meta.ts";
-import type { ObjectOperation } from "../operation.ts";
+import type { ObjectOperation } from "../../protocol/operation.ts";
 import type { Reply } from "../../protocol/reply.ts";
 import { slowXmlReply } from "../slow_reply.ts";
 import { parsePartNumber, uploadTarget } from "./upload_target.ts";

@@ -10,10 +10,10 @@ import {
   findChecksumAlgorithm,
   findChecksumType,
   TYPE_HEADER,
-} from "../objects/checksum_headers.ts";
-import { encryptionHeaders, readEncryption } from "../objects/encryption_headers.ts";
+} from "../../protocol/headers/checksum_headers.ts";
+import { encryptionHeaders, readEncryption } from "../../protocol/headers/encryption_headers.ts";
 import { readObjectMeta, writtenBy } from "../objects/object_meta.ts";
-import type { ObjectOperation } from "../operation.ts";
+import type { ObjectOperation } from "../../protocol/operation.ts";
 import { accessKeyIdOf } from "../listing/owner.ts";
 import { leaf, xmlDocument, xmlReply } from "../../protocol/xml.ts";
 

@@ -13,7 +13,7 @@ import {
   nameLeaf,
   parseListParameters,
 } from "../listing/list_terms.ts";
-import type { BucketOperation } from "../operation.ts";
+import type { BucketOperation } from "../../protocol/operation.ts";
 import { ownerElement, unlessAnonymous } from "../listing/owner.ts";
 import { group, leaf, optionalLeaf, type Xml, xmlDocument, xmlReply } from "../../protocol/xml.ts";
 import { storageClassOf } from "../objects/storage_class.ts";

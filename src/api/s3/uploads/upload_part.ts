@@ -5,16 +5,16 @@ import { S3Error } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import type { UploadInfo } from "../../../store/object_store.ts";
 import type { Handler } from "../call.ts";
-import { DEFAULT_ALGORITHM } from "../objects/checksum_headers.ts";
+import { DEFAULT_ALGORITHM } from "../../protocol/headers/checksum_headers.ts";
 import { computeChecksum, openIncomingBody } from "../incoming_body.ts";
 import {
   checkPartEncryption,
   encryptionHeaders,
   readCustomerKey,
-} from "../objects/encryption_headers.ts";
+} from "../../protocol/headers/encryption_headers.ts";
 import { checksumValueHeader, quote } from "../objects/object_headers.ts";
 import { refuseUnsupported } from "../objects/object_meta.ts";
-import type { ObjectOperation } from "../operation.ts";
+import type { ObjectOperation } from "../../protocol/operation.ts";
 import { Reply } from "../../protocol/reply.ts";
 import { requirePartNumber, uploadTarget } from "./upload_target.ts";
 

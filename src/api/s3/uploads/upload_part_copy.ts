@@ -8,17 +8,21 @@ import type { Call, Handler } from "../call.ts";
 import { checksumLeaves } from "../checksum_xml.ts";
 import { checkCopySourceConditions } from "../objects/conditions.ts";
 import { withStoredKey } from "../../../store/minio_origin.ts";
-import { checkCopySize, readCopySource, requireCopySource } from "../objects/copy_source.ts";
+import {
+  checkCopySize,
+  readCopySource,
+  requireCopySource,
+} from "../../protocol/headers/copy_source.ts";
 import {
   encryptionHeaders,
   readCustomerKey,
   readSourceKey,
-} from "../objects/encryption_headers.ts";
+} from "../../protocol/headers/encryption_headers.ts";
 import { formatXmlDate } from "../../protocol/http_date.ts";
 import { computeChecksum } from "../incoming_body.ts";
 import { quote, sourceVersionHeader } from "../objects/object_headers.ts";
 import { refuseUnsupported } from "../objects/object_meta.ts";
-import type { ObjectOperation } from "../operation.ts";
+import type { ObjectOperation } from "../../protocol/operation.ts";
 import { parseCopyRange, rangeLength } from "../objects/ranges.ts";
 import type { Reply } from "../../protocol/reply.ts";
 import { slowXmlReply } from "../slow_reply.ts";

@@ -6,7 +6,7 @@ import { LIMITS } from "../../../base/limits.ts";
 import type { UploadTarget } from "../../../store/object_store.ts";
 import { invalidArgument } from "../../protocol/invalid_argument.ts";
 import type { Call } from "../call.ts";
-import type { ObjectOperation } from "../operation.ts";
+import type { ObjectOperation } from "../../protocol/operation.ts";
 
 /** Returns the upload that the request names. Throws NoSuchUpload if `uploadId` is missing. */
 export function uploadTarget({ operation, request }: Call<ObjectOperation>): UploadTarget {

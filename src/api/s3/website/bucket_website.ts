@@ -7,7 +7,7 @@ import { LIMITS } from "../../../base/limits.ts";
 import type { ObjectStore } from "../../../store/object_store.ts";
 import { requireBucket } from "../buckets/bucket.ts";
 import type { Handler } from "../call.ts";
-import type { BucketOperation } from "../operation.ts";
+import type { BucketOperation } from "../../protocol/operation.ts";
 import { Reply } from "../../protocol/reply.ts";
 import { xmlReply } from "../../protocol/xml.ts";
 import {

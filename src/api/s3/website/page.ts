@@ -9,7 +9,7 @@ import type { Services } from "../call.ts";
 import { findCorsDecision } from "../cors.ts";
 import { getObject, headObject } from "../objects/get_object.ts";
 import { REDIRECT_HEADER } from "../objects/object_meta.ts";
-import type { ObjectOperation } from "../operation.ts";
+import type { ObjectOperation } from "../../protocol/operation.ts";
 import type { Reply } from "../../protocol/reply.ts";
 import type { Progress } from "../request_log.ts";
 import { refuseForeignPage } from "../web_pages.ts";

@@ -14,7 +14,7 @@ import {
   parseLifecycleXml,
 } from "../../../api/s3/buckets/lifecycle_rules.ts";
 import { parseNotificationXml } from "../../../api/s3/notification/notification_rules.ts";
-import { parseTaggingXml } from "../../../api/s3/objects/tags.ts";
+import { parseTaggingXml } from "../../../api/protocol/headers/tags.ts";
 import { parseVersioningXml } from "../../../api/s3/buckets/bucket_versioning.ts";
 import type { MinioOrigin } from "../../../store/minio_origin.ts";
 import type { BucketInfo, BucketSettings } from "../../../store/object_store.ts";

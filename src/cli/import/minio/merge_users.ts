@@ -1,8 +1,13 @@
 /** Adds MinIO's identities to zs3's, so that clients keep their credentials and permissions. */
 
-import { type Draft, newEntity } from "../../../api/iam/access_keys.ts";
-import { type AccessKey, type Group, removeUser, type User } from "../../../api/iam/identities.ts";
-import { seal } from "../../../api/iam/secret_box.ts";
+import { type Draft, newEntity } from "../../../api/access/identities/access_keys.ts";
+import {
+  type AccessKey,
+  type Group,
+  removeUser,
+  type User,
+} from "../../../api/access/identities/identities.ts";
+import { seal } from "../../../api/access/identities/secret_box.ts";
 import { findAttachableArn, putPolicy } from "../../../api/access/named_policies.ts";
 import type { MinioHolder, MinioKey, MinioUsers } from "./users.ts";
 

@@ -1,7 +1,7 @@
 /** Imports the targets and rules that were set up with `mc replicate add`. */
 
-import { parseReplicationXml } from "../../../api/replication/replication_document.ts";
-import { SecretCipher } from "../../../api/replication/secret_cipher.ts";
+import { parseReplicationXml } from "../../../api/s3/replication/replication_document.ts";
+import { SecretCipher } from "../../../api/access/identities/secret_cipher.ts";
 import { decodeUtf8 } from "../../../base/text.ts";
 import type { Config } from "../../../server/config/config.ts";
 import type { MasterKey } from "../../../store/encryption/master_keys.ts";

@@ -4,7 +4,7 @@
  */
 
 import { isName } from "../../../api/iam/actions/input.ts";
-import type { PolicyText, ServiceAccount } from "../../../api/iam/identities.ts";
+import type { PolicyText, ServiceAccount } from "../../../api/access/identities/identities.ts";
 import { CANNED_POLICIES, fromMinio } from "../../../api/access/named_policies.ts";
 import { S3Error } from "../../../base/errors.ts";
 import { decodeUtf8 } from "../../../base/text.ts";

@@ -7,7 +7,7 @@ import { formatLifecycle, parseLifecycleXml } from "../../../api/s3/buckets/life
 import { parsePublicAccessXml } from "../../../api/s3/buckets/public_access.ts";
 import { parseLockXml } from "../../../api/s3/lock/bucket_lock.ts";
 import { parseNotificationXml } from "../../../api/s3/notification/notification_rules.ts";
-import { parseTaggingXml } from "../../../api/s3/objects/tags.ts";
+import { parseTaggingXml } from "../../../api/protocol/headers/tags.ts";
 import { parsePolicy } from "../../../api/access/policy/policy.ts";
 import { formatStoredWebsite, parseWebsiteXml } from "../../../api/s3/website/website_document.ts";
 import { S3Error } from "../../../base/errors.ts";

@@ -1,0 +1,80 @@
+/** Creates access keys and service accounts, whose access key and secret key may be chosen. */
+
+import type { Random } from "../../../base/async/clock.ts";
+import { LIMITS } from "../../../base/limits.ts";
+import { S3Error } from "../../../base/errors.ts";
+import type { AccessKey, Identities, User } from "./identities.ts";
+import { type IdPrefix, newId } from "./ids.ts";
+import { seal, unseal } from "./secret_box.ts";
+
+/** A private copy of the identities, with the services that a change needs. */
+export interface Draft {
+  readonly identities: Identities;
+  readonly dataKey: Uint8Array;
+  readonly nowMs: number;
+  readonly random: Random;
+}
+
+/** The rules for chosen credentials, as phrases that complete "must …". */
+export const ACCESS_KEY_RULE =
+  "have 3 to 128 printable ASCII characters, without spaces, commas or equals signs";
+export const SECRET_KEY_RULE = "have 8 to 256 characters, without control characters";
+
+/** The excluded characters are separators in the Authorization header. */
+export function isAccessKey(text: string): boolean {
+  return /^[\x21-\x7e]{3,128}$/.test(text) && !/[=,]/.test(text);
+}
+
+export function isSecretKey(text: string): boolean {
+  return /^[^\p{Cc}\p{Cs}]{8,256}$/u.test(text);
+}
+
+/** Returns whether any user or service account has this access key. */
+export function isKeyTaken({ users, serviceAccounts = [] }: Identities, id: string): boolean {
+  const isSame = (key: AccessKey) => key.id === id;
+  return serviceAccounts.some(isSame) || users.some(({ keys }) => keys.some(isSame));
+}
+
+/** Returns the fields that every new user, group or policy has. */
+export function newEntity({ random, nowMs }: Draft, prefix: IdPrefix, name: string) {
+  return { id: newId(prefix, random), name, path: "/", createdMs: nowMs, tags: {} };
+}
+
+/**
+ * Gives the named user this access key and secret key, and creates the user if necessary. Changes
+ * nothing if the user already has them. Throws EntityAlreadyExists and LimitExceeded.
+ */
+export function putUserKey(
+  draft: Draft,
+  name: string,
+  id: string,
+  secretKey: string,
+): { readonly user: User; readonly key: AccessKey } {
+  const { identities, dataKey, nowMs } = draft;
+  let user = identities.users.find((each) => each.name === name);
+  if (user === undefined) {
+    user = { ...newEntity(draft, "AIDA", name), inline: [], attached: [], keys: [] };
+    identities.users.push(user);
+  }
+  let key = user.keys.find((each) => each.id === id);
+  if (key === undefined) {
+    requireRoomForKey(user);
+    if (isKeyTaken(identities, id)) throw keyTaken(id);
+    user.keys.push(key = { id, createdMs: nowMs, isActive: true, secret: "" });
+  }
+  if (unseal(dataKey, key.secret, id) !== secretKey) key.secret = seal(dataKey, secretKey, id);
+  return { user, key };
+}
+
+/** Throws LimitExceeded unless the user can be given another access key. */
+export function requireRoomForKey(user: User): void {
+  if (user.keys.length >= LIMITS.userKeysMax) {
+    throw new S3Error("LimitExceeded", {
+      message: `Cannot exceed quota for AccessKeysPerUser: ${LIMITS.userKeysMax}`,
+    });
+  }
+}
+
+export function keyTaken(id: string): S3Error {
+  return new S3Error("EntityAlreadyExists", { message: `The access key ${id} is already in use.` });
+}

@@ -1,0 +1,259 @@
+/**
+ * The data model of users, groups, roles, policies and identity providers. They form a single
+ * document, so that every change is atomic. Operations modify a private copy, and identity_store.ts
+ * persists it.
+ */
+
+import { ACCOUNT, type PrincipalIds } from "../../auth/keyring.ts";
+import type { WrappedKey } from "./secret_box.ts";
+
+export interface Identities {
+  /** The key that encrypts all secret keys in this document. It is created by the first change. */
+  dataKey?: WrappedKey;
+  users: User[];
+  groups: Group[];
+  roles: Role[];
+  policies: ManagedPolicy[];
+  providers: Provider[];
+  /**
+   * The service accounts. They are not among their users' `keys`, because a node of an earlier
+   * version would then ignore their restrictions. Such a node preserves this field, and rejects the
+   * access keys in it as unknown.
+   */
+  serviceAccounts?: ServiceAccount[];
+}
+
+export interface Entity {
+  /** A unique ID. Unlike names, IDs are never reused. */
+  readonly id: string;
+  name: string;
+  /** The IAM path, such as "/" or "/division/". */
+  path: string;
+  readonly createdMs: number;
+  tags: Readonly<Record<string, string>>;
+}
+
+/** An entity that can have policies: a user, group or role. */
+export interface Holder extends Entity {
+  inline: InlinePolicy[];
+  /** The ARNs of the attached managed policies. */
+  attached: string[];
+  /** The ARN of the managed policy that limits a user or role. */
+  boundary?: string | undefined;
+}
+
+export interface InlinePolicy {
+  readonly name: string;
+  document: string;
+}
+
+export interface User extends Holder {
+  keys: AccessKey[];
+}
+
+export interface AccessKey {
+  readonly id: string;
+  readonly createdMs: number;
+  isActive: boolean;
+  /** The secret key, encrypted with `seal`. */
+  secret: string;
+  /** Set while the access key is inactive only because its user is disabled. */
+  isSuspended?: true | undefined;
+  /** Set if the access key comes from the `users` setting. */
+  isDeclared?: true;
+}
+
+/** An access key that has the permissions of its parent, optionally restricted by a policy. */
+export interface ServiceAccount extends AccessKey {
+  /** A user by its ID, or configured credentials by their access key. */
+  readonly parent: { readonly kind: "user" | "key"; readonly id: string };
+  policy?: PolicyText | undefined;
+  name?: string | undefined;
+  description?: string | undefined;
+  expiresMs?: number | undefined;
+}
+
+export interface PolicyText {
+  /** The policy that is evaluated. */
+  readonly document: string;
+  /** The MinIO policy from which `document` was translated, if any. */
+  readonly source?: string;
+}
+
+export interface Group extends Holder {
+  /** The user IDs of the members. */
+  members: string[];
+  /**
+   * The members of a group that MinIO's admin API has disabled. `members` is empty meanwhile, so
+   * that the group grants nothing on nodes of any version.
+   */
+  suspendedMembers?: string[] | undefined;
+}
+
+export interface Role extends Holder {
+  description: string;
+  /** The trust policy, which determines who may assume the role. */
+  trust: string;
+  /**
+   * The IDs of the principals in the trust policy, so that a later principal with the same name is
+   * not trusted.
+   */
+  trustedIds?: PrincipalIds;
+  sessionSecondsMax: number;
+}
+
+export interface ManagedPolicy extends Entity {
+  readonly description: string;
+  versions: PolicyVersion[];
+  defaultVersion: string;
+}
+
+export interface PolicyVersion extends PolicyText {
+  /** The version ID, such as "v1". */
+  readonly id: string;
+  readonly createdMs: number;
+}
+
+/** An OpenID Connect identity provider. */
+export interface Provider {
+  /** The issuer URL, exactly as it appears in the `iss` claim. */
+  readonly url: string;
+  readonly createdMs: number;
+  /** The client IDs that are accepted as a token's audience. */
+  audiences: string[];
+  thumbprints: string[];
+  tags: Readonly<Record<string, string>>;
+}
+
+export type EntityKind = "user" | "group" | "role" | "policy";
+
+export function noIdentities(): Identities {
+  return { users: [], groups: [], roles: [], policies: [], providers: [] };
+}
+
+export function arnOf(kind: EntityKind, { path, name }: Pick<Entity, "path" | "name">): string {
+  return `arn:aws:iam::${ACCOUNT}:${kind}${path}${name}`;
+}
+
+/**
+ * Returns whether all of a user's access keys are inactive, which disables its service accounts.
+ */
+export function isDisabled({ keys }: User): boolean {
+  return keys.length > 0 && keys.every(({ isActive }) => !isActive);
+}
+
+/** Removes a user together with its service accounts and group memberships. */
+export function removeUser(identities: Identities, { id }: User): void {
+  identities.users = identities.users.filter((user) => user.id !== id);
+  identities.serviceAccounts &&= identities.serviceAccounts
+    .filter(({ parent }) => parent.kind !== "user" || parent.id !== id);
+  for (const group of identities.groups) {
+    group.members = group.members.filter((member) => member !== id);
+    group.suspendedMembers &&= group.suspendedMembers.filter((member) => member !== id);
+  }
+}
+
+/** Resolves the names of users, roles and configured access keys to IDs. Omits unknown names. */
+export function idsOf(
+  { users, roles }: Identities,
+  names: readonly string[],
+  isConfigured: (accessKeyId: string) => boolean,
+): PrincipalIds {
+  const keys = names.flatMap((name) => name.startsWith("user/") ? [name.slice(5)] : []);
+  const all = [
+    ...keys.filter(isConfigured).map((id) => [`user/${id}`, id] as const),
+    ...users.map(({ name, id }) => [`user/${name}`, id] as const),
+    ...roles.map(({ name, id }) => [`role/${name}`, id] as const),
+  ];
+  return Object.fromEntries(all.filter(([name]) => names.includes(name)));
+}
+
+/** Returns the provider's URL without the scheme, which is the prefix of its condition keys. */
+export function providerName({ url }: Pick<Provider, "url">): string {
+  return url.replace(/^https?:\/\//, "");
+}
+
+export function providerArn(provider: Pick<Provider, "url">): string {
+  return `arn:aws:iam::${ACCOUNT}:oidc-provider/${providerName(provider)}`;
+}
+
+/** Returns the documents of all of a holder's policies, including those of a user's groups. */
+export function policiesOf(identities: Identities, holder: Holder): readonly string[] {
+  const groups = identities.groups.filter(({ members }) => members.includes(holder.id));
+  return [holder, ...groups].flatMap(({ inline, attached }) => [
+    ...inline.map(({ document }) => document),
+    ...attached.map((arn) => documentOf(identities, arn)),
+  ]);
+}
+
+/** Returns the documents of a permissions boundary. A deleted policy allows nothing. */
+export function boundaryOf(identities: Identities, { boundary }: Holder): string[] | undefined {
+  if (boundary === undefined) return undefined;
+  return findManagedPolicy(identities, boundary) ? [documentOf(identities, boundary)] : [];
+}
+
+export function findManagedPolicy(
+  { policies }: Identities,
+  arn: string,
+): ManagedPolicy | undefined {
+  return [...policies, ...BUILT_IN].find((policy) => policyArn(policy) === arn);
+}
+
+/** Returns the default version of a managed policy. */
+export function documentOf(identities: Identities, arn: string): string {
+  const policy = findManagedPolicy(identities, arn);
+  const version = policy?.versions.find(({ id }) => id === policy.defaultVersion);
+  if (version === undefined) throw new Error(`the attached policy ${arn} does not exist`);
+  return version.document;
+}
+
+/** Returns the documents of those managed policies that still exist. */
+export function documentsOf(identities: Identities, arns: readonly string[]): string[] {
+  return arns.filter((arn) => findManagedPolicy(identities, arn) !== undefined)
+    .map((arn) => documentOf(identities, arn));
+}
+
+/** Finds the user, role, policy or provider that has this ARN. */
+export function findByArn(
+  identities: Identities,
+  arn: string,
+): Pick<Holder, "tags" | "boundary"> | undefined {
+  // The first test avoids building an ARN for each of thousands of users.
+  return identities.users.find((user) => arn.endsWith(user.name) && arnOf("user", user) === arn) ??
+    identities.roles.find((role) => arnOf("role", role) === arn) ??
+    identities.providers.find((provider) => providerArn(provider) === arn) ??
+    findManagedPolicy(identities, arn);
+}
+
+export function policyArn(policy: ManagedPolicy): string {
+  return BUILT_IN.includes(policy)
+    ? `arn:aws:iam::aws:policy/${policy.name}`
+    : arnOf("policy", policy);
+}
+
+/** The AWS managed policies that are commonly used for object storage, under their AWS names. */
+export const BUILT_IN: readonly ManagedPolicy[] = [
+  builtIn("AdministratorAccess", "Full access", ["*"]),
+  builtIn("AmazonS3FullAccess", "Full access to buckets and objects", ["s3:*"]),
+  builtIn("AmazonS3ReadOnlyAccess", "Read-only access to buckets and objects", [
+    "s3:Get*",
+    "s3:List*",
+  ]),
+  builtIn("IAMFullAccess", "Full access to IAM", ["iam:*"]),
+  builtIn("IAMReadOnlyAccess", "Read-only access to IAM", ["iam:Get*", "iam:List*"]),
+];
+
+function builtIn(name: string, description: string, actions: readonly string[]): ManagedPolicy {
+  const statement = { Effect: "Allow", Action: actions, Resource: "*" };
+  const document = JSON.stringify({ Version: "2012-10-17", Statement: [statement] });
+  return {
+    id: `ANPA${name.toUpperCase()}`,
+    name,
+    path: "/",
+    createdMs: 0,
+    tags: {},
+    description,
+    versions: [{ id: "v1", document, createdMs: 0 }],
+    defaultVersion: "v1",
+  };
+}

@@ -1,0 +1,288 @@
+/**
+ * Stores the identities as one object in a system bucket that requests cannot address, which works
+ * for every kind of store. The parsed object is cached and revalidated by ETag, so an access key
+ * that is revoked on one node is immediately rejected by the others.
+ */
+
+import { KeyedQueue } from "../../../base/async/keyed_queue.ts";
+import { S3Error } from "../../../base/errors.ts";
+import { LIMITS } from "../../../base/limits.ts";
+import type { Log } from "../../../base/log.ts";
+import { HashedChunks } from "../../../store/hashed_body.ts";
+import { SYSTEM_BUCKET } from "../../../store/names.ts";
+import type { ObjectStore, OpenObject } from "../../../store/object_store.ts";
+import { type AccessKey, type Identities, noIdentities } from "./identities.ts";
+import { ResumedMd5 } from "./resumed_md5.ts";
+import { newDataKey, seal, unseal, unwrapKey, wrapKey, type WrappedKey } from "./secret_box.ts";
+import { WorkingCopy } from "./working_copy.ts";
+
+const TARGET = { bucket: SYSTEM_BUCKET, key: "identities.json" };
+
+/** The identities at one point in time. Callers must not modify a snapshot. */
+export interface Snapshot {
+  /** The ETag of the stored object, or undefined before the first change. */
+  readonly etag: string | undefined;
+  /** The size of the stored object. */
+  readonly sizeBytes: number;
+  readonly identities: Identities;
+  /** The plaintext data key, or undefined if there is none or no configured secret decrypts it. */
+  readonly dataKey: Uint8Array | undefined;
+}
+
+const EMPTY: Snapshot = {
+  etag: undefined,
+  sizeBytes: 0,
+  identities: noIdentities(),
+  dataKey: undefined,
+};
+
+const ATTEMPTS_MAX = 20;
+const LOCKED = "IAM secret keys are encrypted with an earlier secret key of the administrator. " +
+  "Start the server once with the earlier credentials in --acl, with the admin role";
+
+export class IdentityStore {
+  readonly #store: ObjectStore;
+  /** The secrets that may have wrapped the data key. New data keys are wrapped with the first. */
+  #secrets: readonly string[];
+  #known = EMPTY;
+  /** The ETag of the last snapshot whose data key `refresh` has checked. */
+  #checkedEtag: string | undefined;
+  /** The working copy of the last change, which equals the snapshot `of`. */
+  #spare: { readonly of: Snapshot; readonly copy: WorkingCopy } | undefined;
+  #reading: Promise<Snapshot> | undefined;
+  #nextReading: Promise<Snapshot> | undefined;
+
+  readonly #md5 = new ResumedMd5();
+  readonly #log: Log;
+  /** Serializes local updates, so only other nodes can cause conflicts. */
+  readonly #changes = new KeyedQueue();
+
+  constructor(store: ObjectStore, secrets: readonly string[], log: Log) {
+    this.#store = store;
+    this.#secrets = secrets;
+    this.#log = log;
+  }
+
+  /** Returns the most recently read snapshot, which may be stale. */
+  get known(): Snapshot {
+    return this.#known;
+  }
+
+  /**
+   * Returns a snapshot that includes every change acknowledged by any node before the call.
+   * Concurrent calls share a read.
+   */
+  current(): Promise<Snapshot> {
+    if (this.#reading === undefined) return this.#startReading();
+    // The read in flight may have started before a change that this caller must see.
+    return this.#nextReading ??= this.#reading.catch(() => {}).then(() => {
+      this.#nextReading = undefined;
+      return this.#startReading();
+    });
+  }
+
+  /**
+   * Applies `change` to a copy of the identities and stores the result. Resolves once the change is
+   * visible to all nodes. A write conflict causes a retry, so `change` may run several times.
+   * `confirm` runs before each attempt, with the identities that are about to be changed.
+   *
+   * Throws LimitExceeded and any error from the callbacks.
+   */
+  change<Answer>(
+    change: (identities: Identities, dataKey: Uint8Array) => Answer,
+    confirm?: (identities: Identities) => Promise<void>,
+  ): Promise<Answer> {
+    return this.#changes.run("", () => this.#change(change, confirm));
+  }
+
+  async #change<Answer>(
+    change: (identities: Identities, dataKey: Uint8Array) => Answer,
+    confirm?: (identities: Identities) => Promise<void>,
+  ): Promise<Answer> {
+    for (let attempt = 1;; attempt++) {
+      const before = await this.current();
+      const { dataKey, identities } = before;
+      await confirm?.(identities);
+      const copy = this.#spare?.of === before ? this.#spare.copy : new WorkingCopy(identities);
+      // A change that fails may leave the copy partly modified.
+      this.#spare = undefined;
+      const draft = copy.identities;
+      const key = dataKey ?? await this.#renewDataKey(identities, draft);
+      const answer = change(draft, key);
+      try {
+        await this.#write(copy, before);
+        return answer;
+      } catch (error) {
+        const isConflict = error instanceof S3Error &&
+          ["PreconditionFailed", "NoSuchKey"].includes(error.code);
+        if (!isConflict) throw error;
+        if (attempt === ATTEMPTS_MAX) throw new S3Error("ServiceUnavailable", { cause: error });
+      }
+    }
+  }
+
+  /**
+   * Reloads the identities. If the data key is wrapped with an earlier secret, replaces the data
+   * key, which invalidates all sessions.
+   */
+  async refresh(): Promise<void> {
+    const { etag, dataKey } = await this.current();
+    if (etag === this.#checkedEtag) return;
+    if (dataKey !== undefined) await this.#rewrap();
+    const problem = this.findProblem();
+    if (problem !== undefined) this.#log.notice(problem);
+    this.#checkedEtag = etag;
+  }
+
+  /** Reports a lockout of all users. Uses the cached snapshot, so it works during an outage. */
+  findProblem(): string | undefined {
+    const { dataKey, identities } = this.#known;
+    const isLocked = dataKey === undefined && hasKeys(identities);
+    return isLocked ? `IAM users cannot authenticate: ${LOCKED}` : undefined;
+  }
+
+  /** Returns the data key, and creates it if there is none. */
+  async requireDataKey(): Promise<Uint8Array> {
+    return (await this.current()).dataKey ?? await this.change((_identities, dataKey) => dataKey);
+  }
+
+  /**
+   * Makes the first of `secrets` the wrapping secret. The other new secrets and all earlier ones
+   * are still tried for unwrapping.
+   */
+  async replaceSecrets(secrets: readonly string[]): Promise<void> {
+    this.#secrets = [...new Set([...secrets, ...this.#secrets])];
+    // Drop the cache, because a new secret may unwrap a data key that the old secrets could not.
+    if (this.#known.dataKey === undefined) this.#known = EMPTY;
+    this.#checkedEtag = undefined;
+    await this.refresh();
+  }
+
+  #startReading(): Promise<Snapshot> {
+    this.#reading = this.#read().finally(() => this.#reading = undefined);
+    return this.#reading;
+  }
+
+  async #read(): Promise<Snapshot> {
+    const { etag } = await undefinedIfMissing(this.#store.head(TARGET)) ?? {};
+    if (etag === this.#known.etag) return this.#known;
+    const object = etag === undefined
+      ? undefined
+      : await undefinedIfMissing(this.#store.open(TARGET));
+    if (object === undefined) return this.#known = EMPTY;
+    const identities: Identities = JSON.parse(await textOf(object));
+    const dataKey = await this.#openDataKey(identities.dataKey);
+    return this.#known = {
+      etag: object.info.etag,
+      sizeBytes: object.info.size,
+      identities,
+      dataKey,
+    };
+  }
+
+  async #openDataKey(wrapped: WrappedKey | undefined): Promise<Uint8Array | undefined> {
+    const { identities, dataKey } = this.#known;
+    if (wrapped === undefined) return undefined;
+    if (dataKey !== undefined && identities.dataKey?.sealed === wrapped.sealed) return dataKey;
+    for (const secret of this.#secrets) {
+      const opened = await unwrapKey(wrapped, secret);
+      if (opened !== undefined) return opened;
+    }
+    return undefined;
+  }
+
+  async #rewrap(): Promise<void> {
+    const [secret = ""] = this.#secrets;
+    const { dataKey, identities } = await this.current();
+    if (dataKey === undefined || identities.dataKey === undefined) return;
+    if (await unwrapKey(identities.dataKey, secret) !== undefined) return;
+    // Rotate the data key instead of only rewrapping it. Anyone with the former secret and an old
+    // copy of the identities could recover the old key and forge session tokens.
+    const next = newDataKey();
+    const wrapped = await wrapKey(next, secret);
+    await this.change((draft, old) => {
+      for (const key of allKeys(draft)) {
+        const secret = unseal(old, key.secret, key.id);
+        if (secret !== undefined) key.secret = seal(next, secret, key.id);
+      }
+      draft.dataKey = wrapped;
+    });
+  }
+
+  /**
+   * Creates the first data key, or replaces one that cannot be unwrapped. Throws ServiceFailure if
+   * stored secret keys still depend on the old data key.
+   */
+  async #renewDataKey(identities: Identities, draft: Identities): Promise<Uint8Array> {
+    if (hasKeys(identities)) throw new S3Error("ServiceFailure", { message: LOCKED });
+    const dataKey = newDataKey();
+    draft.dataKey = await wrapKey(dataKey, this.#secrets[0] ?? "");
+    return dataKey;
+  }
+
+  async #write(copy: WorkingCopy, before: Snapshot): Promise<void> {
+    const { etag, dataKey } = before;
+    const { identities, json } = copy.freeze();
+    const sizeBytes = json.reduce((sum, chunk) => sum + chunk.length, 0);
+    const isUnchanged = sizeBytes === before.sizeBytes &&
+      JSON.stringify(identities) === JSON.stringify(before.identities);
+    if (isUnchanged) return;
+    // Deactivating an access key adds a byte, and must succeed even at the size limit.
+    const isGrowing = sizeBytes > before.sizeBytes + "false".length;
+    if (isGrowing && sizeBytes > LIMITS.identitiesBytesMax) {
+      throw new S3Error("LimitExceeded", { message: "There are too many users and policies." });
+    }
+    const put = () =>
+      this.#store.put({
+        ...TARGET,
+        body: new HashedChunks(json, this.#md5.digest(json)),
+        sizeHint: sizeBytes,
+        seal: () => ({
+          headers: { "content-type": "application/json" },
+          user: {},
+          tags: {},
+          acl: "private",
+        }),
+        condition: etag === undefined ? { ifAbsent: true } : { ifMatch: etag },
+      });
+    if (await this.#store.findBucket(SYSTEM_BUCKET) === undefined) {
+      await this.#store.createBucket(SYSTEM_BUCKET, { owner: undefined, acl: "private" })
+        .catch(ignoreExisting);
+    }
+    const written = await put();
+    // Saves reading and parsing the object again, unless a concurrent read has already seen more.
+    if (
+      this.#known === before && identities.dataKey?.sealed === before.identities.dataKey?.sealed
+    ) {
+      this.#known = { etag: written.etag, sizeBytes, identities, dataKey };
+      this.#spare = { of: this.#known, copy };
+    }
+  }
+}
+
+function allKeys({ users, serviceAccounts = [] }: Identities): AccessKey[] {
+  return [...users.flatMap(({ keys }) => keys), ...serviceAccounts];
+}
+
+function hasKeys(identities: Identities): boolean {
+  return allKeys(identities).length > 0;
+}
+
+async function textOf(object: OpenObject): Promise<string> {
+  using _open = object;
+  return await new Response(object.body()).text();
+}
+
+async function undefinedIfMissing<T>(found: Promise<T>): Promise<T | undefined> {
+  try {
+    return await found;
+  } catch (error) {
+    const isAbsent = error instanceof S3Error && ["NoSuchBucket", "NoSuchKey"].includes(error.code);
+    if (isAbsent) return undefined;
+    throw error;
+  }
+}
+
+function ignoreExisting(error: unknown): void {
+  if (!(error instanceof S3Error && error.code === "BucketAlreadyExists")) throw error;
+}

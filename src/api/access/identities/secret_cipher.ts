@@ -1,0 +1,56 @@
+/**
+ * Encrypts the credentials of replication targets with the same configured secrets that protect the
+ * secret keys of IAM users.
+ */
+
+import { LRUCache } from "lru-cache";
+import type { CredentialCipher } from "../../../jobs/replication/target_store.ts";
+import type { KeyPair } from "../../auth/keyring.ts";
+import { secretsOf } from "../../iam/identity_services.ts";
+import { unwrapKey, wrapKey } from "./secret_box.ts";
+import { REPLICATION_CACHED_MAX } from "../../../store/rules/replication_targets.ts";
+
+type Decrypted = ReturnType<CredentialCipher["decrypt"]>;
+
+export class SecretCipher implements CredentialCipher {
+  readonly #clusterSecret: string | undefined;
+  /** The secrets that may decrypt. The first one encrypts. */
+  #secrets: readonly string[];
+  /** The results of `decrypt`, whose key derivation is deliberately slow. */
+  readonly #cache = new LRUCache<string, Decrypted>({ max: REPLICATION_CACHED_MAX });
+
+  constructor(pairs: readonly KeyPair[], clusterSecret: string | undefined) {
+    this.#clusterSecret = clusterSecret;
+    this.#secrets = secretsOf(pairs, clusterSecret);
+  }
+
+  /** Switches to reloaded credentials. The earlier secrets can still decrypt. */
+  replace(pairs: readonly KeyPair[]): void {
+    this.#secrets = [...new Set([...secretsOf(pairs, this.#clusterSecret), ...this.#secrets])];
+    this.#cache.clear();
+  }
+
+  async encrypt(text: string): Promise<string> {
+    const secrets = this.#secrets;
+    const { salt, sealed } = await wrapKey(new TextEncoder().encode(text), secrets[0] ?? "");
+    const result = `${salt} ${sealed}`;
+    const decrypted = { text, isOutdated: false };
+    if (secrets === this.#secrets) this.#cache.set(result, Promise.resolve(decrypted));
+    return result;
+  }
+
+  decrypt(sealed: string): Decrypted {
+    const decrypted = this.#cache.get(sealed) ?? this.#decrypt(sealed);
+    this.#cache.set(sealed, decrypted);
+    return decrypted;
+  }
+
+  async #decrypt(text: string): Decrypted {
+    const [salt = "", sealed = ""] = text.split(" ");
+    for (const [index, secret] of this.#secrets.entries()) {
+      const bytes = await unwrapKey({ salt, sealed }, secret);
+      if (bytes) return { text: new TextDecoder().decode(bytes), isOutdated: index > 0 };
+    }
+    return undefined;
+  }
+}

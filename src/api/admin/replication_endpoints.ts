@@ -1,0 +1,162 @@
+/** The endpoints under `/_zs3/replication`, for administrators. Replies and errors are JSON. */
+
+import { S3Error } from "../../base/errors.ts";
+import { openIncomingRequest } from "../../base/http/incoming_request.ts";
+import { LIMITS } from "../../base/limits.ts";
+import { isOperatorBucketName } from "../../store/names.ts";
+import { compareBucket } from "../../jobs/remote/compare_bucket.ts";
+import {
+  normalizeUrl,
+  requireTarget,
+  type TargetSpec,
+} from "../../jobs/replication/target_store.ts";
+import {
+  commonPrefix,
+  findRule,
+  type ReplicationTarget,
+} from "../../store/rules/replication_targets.ts";
+import {
+  type AdminRequest,
+  answerConsolePreflight,
+  COMMAND_HEADER,
+  jsonReply,
+  requireAdmin,
+  requireGetOrHead,
+} from "./admin_request.ts";
+import { requirePermission } from "./require_permission.ts";
+import { openPayload, readSmallBody } from "../auth/body/payload.ts";
+import { invalidArgument } from "../protocol/invalid_argument.ts";
+import { parseFields } from "../protocol/json_body.ts";
+import type { Services } from "../s3/call.ts";
+import { errorMessage, headersOf, statusOf, toS3Error } from "../protocol/error_reply.ts";
+import type { Reply } from "../protocol/reply.ts";
+import { Fields } from "../protocol/json_fields.ts";
+import { addTarget, explainRemoteError, requireReplication } from "../s3/replication/add_target.ts";
+
+export const REPLICATION_PATH = /^\/_zs3\/replication(?:\/(add|remove|verify))?$/;
+
+/** Answers a request whose path matches REPLICATION_PATH. Never rejects. */
+export async function answerReplication(services: Services, request: AdminRequest): Promise<Reply> {
+  const { raw, requestId, progress } = request;
+  progress.operation = "Replication";
+  try {
+    return answerConsolePreflight(request) ?? jsonReply(raw, await answer(services, request));
+  } catch (cause) {
+    const error = progress.error = toS3Error(cause, requestId, services.log);
+    const init = { status: statusOf(error), headers: headersOf(error) };
+    return jsonReply(raw, { error: errorMessage(error) }, init);
+  }
+}
+
+async function answer(services: Services, request: AdminRequest): Promise<unknown> {
+  const { raw, rawPath, requestId } = request;
+  const command = REPLICATION_PATH.exec(rawPath)?.[1];
+  if (command === "add" || command === "remove") requireCommand(raw);
+  else requireGetOrHead(raw);
+  // The server's status contains the same reports, so the same permission grants them.
+  if (command === undefined) await requirePermission(services, request, ["ServerInfo"]);
+  else requireAdmin(request);
+  const replication = requireReplication(services);
+  const { bucket, id, after, ...others } = Object.fromEntries(new URL(raw.url).searchParams);
+  // A misspelled `id` would otherwise remove all targets.
+  const unknown = Object.keys(others).find((name) => !/^x-amz-/i.test(name));
+  if (unknown !== undefined) {
+    throw invalidArgument(`There is no parameter ${JSON.stringify(unknown)}.`);
+  }
+  if (command === undefined && bucket === undefined) {
+    return { targets: await replication.report(), canChange: isAdmin(request) };
+  }
+  if (bucket === undefined || !isOperatorBucketName(bucket)) throw new S3Error("InvalidBucketName");
+  switch (command) {
+    case "add": {
+      const payload = openPayload(openIncomingRequest(raw, requestId), requireAdmin(request));
+      const body = await readSmallBody(payload, LIMITS.actionBytesMax);
+      const spec = parseSpec(body, await replication.targets.list(bucket));
+      const { id, capabilities } = await addTarget(services, bucket, spec);
+      const target = (await replication.report(bucket)).find((report) => report.id === id);
+      return { target, capabilities };
+    }
+    case "remove": {
+      const removed = await replication.targets.remove(bucket, id);
+      await replication.refresh();
+      return { removed };
+    }
+    case "verify":
+      return await explainRemoteError(verifyBatch(services, bucket, id, after));
+    default:
+      return { targets: await replication.report(bucket) };
+  }
+}
+
+/** Returns whether the caller may add and remove targets. The console hides its buttons if not. */
+function isAdmin(request: AdminRequest): boolean {
+  try {
+    requireAdmin(request);
+    return true;
+  } catch (error) {
+    if (error instanceof S3Error) return false;
+    throw error;
+  }
+}
+
+function requireCommand({ method, headers }: Request): void {
+  if (method !== "POST") throw new S3Error("MethodNotAllowed", { headers: { allow: "POST" } });
+  // A page on another site can make a browser send a POST, but cannot add a custom header.
+  if (!headers.has(COMMAND_HEADER)) throw new S3Error("AccessDenied");
+}
+
+/**
+ * Parses the body of `add`. Without a prefix, a known target keeps its prefixes, so that it never
+ * receives excluded keys. With a new prefix, it keeps its bandwidth limit unless another is given.
+ */
+function parseSpec(body: Uint8Array, known: readonly ReplicationTarget[]): TargetSpec {
+  const fields = new Fields(parseFields(body), "the body");
+  const copiesDeletions = fields.take("copiesDeletions") ?? false;
+  if (typeof copiesDeletions !== "boolean") {
+    throw invalidArgument("copiesDeletions must be true or false.");
+  }
+  const url = fields.string("url") ?? "";
+  const prefix = fields.string("prefix");
+  const old = known.find((target) => target.url === normalizeUrl(url));
+  const kept = old?.rules.filter(({ isEnabled }) => isEnabled).map((rule) => rule.prefix) ?? [];
+  const isNewPrefix = prefix !== undefined && kept.length > 0 && !kept.includes(prefix);
+  const prefixes = prefix === undefined && kept.length > 0 ? kept : [prefix ?? ""];
+  const spec = {
+    url,
+    accessKeyId: fields.string("accessKeyId") ?? "",
+    secretKey: fields.string("secretKey") ?? "",
+    region: fields.string("region"),
+    bytesPerSecond: fields.integer("bytesPerSecond", LIMITS.replicationBytesPerSecondMin) ??
+      (isNewPrefix ? old?.bytesPerSecond : undefined),
+    rules: prefixes.map((prefix) => ({ prefix, copiesDeletions })),
+  };
+  fields.refuseOthers();
+  return spec;
+}
+
+/**
+ * Compares the next batch of keys. An object that exists only on the target is a difference only if
+ * its rule copies deletions.
+ */
+async function verifyBatch(
+  services: Services,
+  bucket: string,
+  id: string | undefined,
+  after: string | undefined,
+): Promise<unknown> {
+  const { targets } = requireReplication(services);
+  const target = requireTarget(await targets.list(bucket), id);
+  const rules = target.rules.filter(({ isEnabled }) => isEnabled);
+  if (rules.length === 0) throw invalidArgument("The target has no enabled rule.");
+  const deletes = rules.some(({ copiesDeletions }) => copiesDeletions);
+  using remote = await targets.openRemote(target);
+  const range = { prefix: commonPrefix(target), after };
+  for await (const batch of compareBucket(services.store, bucket, remote, range)) {
+    const differences = batch.differences.filter(({ key, kind }) => {
+      const rule = findRule(target, key);
+      return rule !== undefined && (kind !== "extra" || rule.copiesDeletions);
+    });
+    return { differences, compared: batch.compared, next: batch.last, deletes };
+  }
+  return { differences: [], compared: 0, deletes };
+}

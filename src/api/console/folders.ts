@@ -1,0 +1,111 @@
+/**
+ * `GET /_zs3/folders` lists the folders that the caller's policies name and that the caller may
+ * list. S3 gives a user who is limited to a prefix no way to find it, so the console asks here.
+ */
+
+import { TimeSlice } from "../../base/async/concurrency.ts";
+import { S3Error } from "../../base/errors.ts";
+import { openIncomingRequest } from "../../base/http/incoming_request.ts";
+import { LIMITS } from "../../base/limits.ts";
+import { isOperatorBucketName } from "../../store/names.ts";
+import { jsonReply, requireGetOrHead } from "../admin/admin_request.ts";
+import { authenticate, withKeyringRefresh } from "../auth/authenticate.ts";
+import { type AuthorizationContext, grantsByRole, isAllowed } from "../s3/access.ts";
+import { findConsoleDecision } from "../s3/cors.ts";
+import { matchesAction } from "../access/policy/evaluate.ts";
+import { type Facts, RequestFacts, UNKNOWN } from "../access/policy/facts.ts";
+import { S3_ARN, type Statement } from "../access/policy/policy.ts";
+import { findPolicy, mergeOwnPolicies } from "../access/policy/policy_cache.ts";
+import { matchesPattern, readPattern } from "../access/policy/wildcards.ts";
+import type { Reply } from "../protocol/reply.ts";
+import type { Exchange, ServerState } from "../server_state.ts";
+
+interface Folder {
+  readonly bucket: string;
+  /** The prefix, which ends in a slash, or "" for the whole bucket. */
+  readonly prefix: string;
+}
+
+export async function answerFolders(
+  { services, users }: ServerState,
+  { raw, info, requestId, progress }: Exchange,
+): Promise<Reply> {
+  const { keyring, clock, signedRegion: region } = services;
+  progress.operation = "ListFolders";
+  progress.cors = findConsoleDecision(raw, services.console);
+  requireGetOrHead(raw);
+  const request = openIncomingRequest(raw, requestId, progress.sender);
+  const identify = () => authenticate(request, { keyring, clock, region });
+  const caller = progress.caller = (await withKeyringRefresh(keyring, identify)).caller;
+  if (caller.kind === "anonymous") throw new S3Error("AccessDenied");
+  users.admit(caller, info.completed);
+  const asking = { caller, request, services, turn: new TimeSlice() };
+  const folders: Folder[] = [];
+  for await (const folder of listCandidates(asking)) {
+    if (await mayList(asking, folder)) folders.push(folder);
+    if (folders.length === LIMITS.foldersListedMax) break;
+  }
+  return jsonReply(raw, { folders });
+}
+
+/** Yields the folders that Allow statements for s3:ListBucket mention. */
+async function* listCandidates(
+  { caller, request, services, turn }: AuthorizationContext,
+): AsyncGenerator<Folder> {
+  const { store, clock, region } = services;
+  const policies = caller.kind === "signed" ? await caller.identity?.findPolicies() : undefined;
+  if (policies === undefined && grantsByRole(caller, "list")) return;
+  const { own = [], session = [], boundary = [] } = policies ?? {};
+  const facts = new RequestFacts({ request, caller, nowMs: clock.now(), region });
+  const allowsListing = ({ isAllow, actions }: Statement) =>
+    isAllow && matchesAction(actions, "s3:ListBucket", facts.effort);
+  const ownStatements = mergeOwnPolicies([...own, ...session, ...boundary])?.statements
+    .filter(allowsListing) ?? [];
+  for (const { name: bucket, policy } of await store.listBuckets()) {
+    if (!isOperatorBucketName(bucket)) continue;
+    if (turn?.isOver) await turn.rest();
+    const granted = policy === undefined ? [] : findPolicy(policy, bucket)?.statements ?? [];
+    const covers = ({ resources: { isExcept, of } }: Statement) =>
+      isExcept || of.some((pattern) => matchesPattern(pattern, S3_ARN + bucket, facts) === true);
+    const prefixes = [
+      ...ownStatements.filter(covers).flatMap((each) => prefixesOf(each, facts) ?? []),
+      ...granted.filter(isPersonal).filter(allowsListing)
+        .flatMap((each) => prefixesOf(each, facts) ?? [""]),
+    ];
+    for (const prefix of [...new Set(prefixes)].sort()) yield { bucket, prefix };
+  }
+}
+
+/** Excludes public statements, so that users do not learn the names of all public buckets. */
+function isPersonal({ principals, conditions }: Statement): boolean {
+  return principals.of.every(({ kind }) => kind !== "everybody") ||
+    conditions.some(({ values }) => values.some((value) => value.includes("${")));
+}
+
+/** Returns the folders in a statement's s3:prefix conditions, or undefined if it has none. */
+function prefixesOf({ conditions }: Statement, facts: Facts): string[] | undefined {
+  const patterns = conditions.filter(({ fact }) => fact.toLowerCase() === "s3:prefix")
+    .flatMap(({ values }) => values);
+  if (patterns.length === 0) return undefined;
+  return patterns.flatMap((pattern) => {
+    const tokens = readPattern(pattern, facts);
+    if (tokens === undefined || tokens === UNKNOWN) return [];
+    const end = tokens.findIndex((token) => typeof token !== "string");
+    const literal = (end < 0 ? tokens : tokens.slice(0, end)).join("");
+    return literal === "" || literal.endsWith("/") ? literal : `${literal}/`;
+  });
+}
+
+/** Authorizes the listing that the console would request. All checks share one step budget. */
+async function mayList(asking: AuthorizationContext, { bucket, prefix }: Folder): Promise<boolean> {
+  const listing = Object.entries({ prefix, "delimiter": "/", "max-keys": "1000" })
+    .map(([name, value]) => ({ name, value }));
+  const request = { ...asking.request, query: [...listing, ...asking.request.query] };
+  try {
+    const access = { need: "list", actions: ["ListBucket"], bucket } as const;
+    return await isAllowed({ ...asking, request }, access);
+  } catch (error) {
+    if (error instanceof S3Error && error.code === "NoSuchBucket") return false;
+    throw error;
+  }
+}

@@ -1,0 +1,145 @@
+/**
+ * The calls that `mc replicate` makes in addition to the S3 operations. See
+ * https://pkg.go.dev/github.com/minio/madmin-go/v3#BucketTarget and
+ * https://pkg.go.dev/github.com/minio/minio-go/v7/pkg/replication#MetricsV2
+ */
+
+import { STATUS_CODE } from "@std/http/status";
+import { findQuery } from "../../base/http/incoming_request.ts";
+import { isJsonObject } from "../../base/json.ts";
+import { parseTargetUrl } from "../../jobs/remote/remote_bucket.ts";
+import type { TargetReport } from "../../jobs/replication/target_report.ts";
+import { normalizeUrl } from "../../jobs/replication/target_store.ts";
+import {
+  type AdminCall,
+  type AdminRoute,
+  invalidAdminArgument,
+  requireBucketName,
+  requireParameter,
+} from "./call.ts";
+import { findString, parseFields } from "../protocol/json_body.ts";
+import type { Handler } from "../s3/call.ts";
+import type { BucketOperation } from "../protocol/operation.ts";
+import { Reply } from "../protocol/reply.ts";
+import { addTarget, requireReplication } from "../s3/replication/add_target.ts";
+import { arnOf, resolveDestination } from "../s3/replication/replication_document.ts";
+
+export const REPLICATION_CALLS: Readonly<Record<string, AdminRoute>> = {
+  "PUT set-remote-target": {
+    name: "SetRemoteTarget",
+    access: "SetBucketTarget",
+    encrypted: "request",
+    handle: setRemoteTarget,
+  },
+  "GET list-remote-targets": {
+    name: "ListRemoteTargets",
+    access: "GetBucketTarget",
+    handle: listRemoteTargets,
+  },
+  "DELETE remove-remote-target": {
+    name: "RemoveRemoteTarget",
+    access: "SetBucketTarget",
+    status: STATUS_CODE.NoContent,
+    handle: removeRemoteTarget,
+  },
+};
+
+/** Answers MinIO's `?replication-metrics`. Version 2 wraps the statistics of version 1. */
+export const getReplicationMetrics: Handler<BucketOperation> = async (call) => {
+  const reports = await requireReplication(call.services).report(call.operation.bucket);
+  const stats = {
+    ...statsOf(reports),
+    Stats: Object.fromEntries(reports.map((report) => [
+      arnOf(report),
+      { ...statsOf([report]), limitInBits: report.bytesPerSecond ?? 0 },
+    ])),
+  };
+  const queueStats = { nodes: [] };
+  const uptime = Math.floor(performance.now() / 1000);
+  const isWrapped = findQuery(call.request, "replication-metrics") === "2";
+  return new Reply(JSON.stringify(isWrapped ? { uptime, currStats: stats, queueStats } : stats), {
+    headers: { "content-type": "application/json" },
+  });
+};
+
+/**
+ * Adds a target without rules, and returns the ARN by which PutBucketReplication names it. A target
+ * that has rules is never changed, because mc sends the new rule afterwards, which may be refused.
+ */
+async function setRemoteTarget(call: AdminCall): Promise<string> {
+  const fields = parseFields(call.body);
+  if (findQuery(call.request, "update") === "true") {
+    throw invalidAdminArgument("A target cannot be updated in part. Remove it and add it again.");
+  }
+  if (fields["replicationSync"] === true) {
+    throw invalidAdminArgument("zs3 replicates asynchronously. Add the target without --sync.");
+  }
+  const credentials = isJsonObject(fields["credentials"]) ? fields["credentials"] : {};
+  const scheme = fields["secure"] === true ? "https" : "http";
+  const [host = "", bucket = ""] = ["endpoint", "targetbucket"].map((n) => findString(fields, n));
+  const url = normalizeUrl(`${scheme}://${host}/${bucket}`);
+  await call.confirm();
+  const spec = {
+    url,
+    accessKeyId: findString(credentials, "accessKey") ?? "",
+    secretKey: findString(credentials, "secretKey") ?? "",
+    region: findString(fields, "region"),
+    bytesPerSecond: fields["bandwidthlimit"] ? Number(fields["bandwidthlimit"]) : undefined,
+    rules: [],
+  };
+  const source = requireBucketName(call);
+  const { targets } = requireReplication(call.services);
+  const used = (await targets.list(source)).find((each) =>
+    each.url === url && each.rules.length > 0
+  );
+  if (used === undefined) {
+    return arnOf({ id: (await addTarget(call.services, source, spec)).id, url });
+  }
+  const isSame = await targets.hasCredentials(used, spec) &&
+    (spec.bytesPerSecond ?? used.bytesPerSecond) === used.bytesPerSecond &&
+    (spec.region || used.region) === used.region;
+  if (isSame) return arnOf(used);
+  throw invalidAdminArgument(
+    "The bucket already replicates to this target with other credentials, another region or " +
+      "another bandwidth limit. Change them with `zs3 replication add`.",
+  );
+}
+
+async function listRemoteTargets(call: AdminCall): Promise<unknown> {
+  const name = findQuery(call.request, "bucket") ? requireBucketName(call) : undefined;
+  return (await requireReplication(call.services).report(name)).map((report) => {
+    const { origin, bucket } = parseTargetUrl(report.url);
+    return {
+      sourcebucket: report.bucket,
+      endpoint: new URL(origin).host,
+      credentials: {},
+      targetbucket: bucket,
+      secure: origin.startsWith("https:"),
+      arn: arnOf(report),
+      type: "replication",
+      region: report.region,
+      bandwidthlimit: report.bytesPerSecond,
+      isOnline: report.state !== "down",
+    };
+  });
+}
+
+/** Removes a target unless a rule still uses it. `mc replicate rm` calls this for every rule. */
+async function removeRemoteTarget(call: AdminCall): Promise<void> {
+  const arn = requireParameter(call, "arn");
+  await requireReplication(call.services).targets.change(requireBucketName(call), (targets) => {
+    const target = resolveDestination(targets, arn);
+    return target.rules.length > 0 ? targets : targets.filter((each) => each !== target);
+  });
+}
+
+function statsOf(reports: readonly TargetReport[]) {
+  const sum = (field: "copiedObjects" | "copiedBytes" | "failedObjects" | "backlog") =>
+    reports.reduce((total, report) => total + report[field], 0);
+  return {
+    replicationCount: sum("copiedObjects"),
+    completedReplicationSize: sum("copiedBytes"),
+    failed: { totals: { count: sum("failedObjects") } },
+    queued: { curr: { count: sum("backlog") } },
+  };
+}

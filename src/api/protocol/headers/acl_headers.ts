@@ -1,0 +1,92 @@
+/** Parses the ACL headers of a request: a canned ACL or explicit grants. */
+
+import { S3Error } from "../../../base/errors.ts";
+import { LIMITS } from "../../../base/limits.ts";
+import { invalidArgument } from "../invalid_argument.ts";
+import { type Grant, GROUPS, isCannedAcl, type Permission, storedGrants } from "./grants.ts";
+
+type Headers = ReadonlyMap<string, string>;
+
+const CANNED_HEADER = "x-amz-acl";
+const GRANT_HEADERS: readonly (readonly [name: string, permission: Permission])[] = [
+  ["x-amz-grant-full-control", "FULL_CONTROL"],
+  ["x-amz-grant-read", "READ"],
+  ["x-amz-grant-write", "WRITE"],
+  ["x-amz-grant-read-acp", "READ_ACP"],
+  ["x-amz-grant-write-acp", "WRITE_ACP"],
+];
+const GRANTEE = /^\s*(id|uri|emailAddress)\s*=\s*(?:"([^"]*)"|([^\s"]*))\s*$/i;
+
+export function hasAclHeader(headers: Headers): boolean {
+  return headers.has(CANNED_HEADER) || GRANT_HEADERS.some(([name]) => headers.has(name));
+}
+
+/**
+ * Returns the requested ACL in its stored form, or undefined if there are no ACL headers. Throws
+ * InvalidArgument, InvalidRequest or MethodNotAllowed.
+ */
+export function findAcl(headers: Headers): string | undefined {
+  if (!hasAclHeader(headers)) return undefined;
+  const canned = headers.get(CANNED_HEADER);
+  const grants = GRANT_HEADERS.flatMap(([name, permission]) => {
+    const value = headers.get(name);
+    return value === undefined ? [] : parseGrantees(name, value, permission);
+  });
+  if (canned !== undefined && grants.length === 0) return checkCanned(canned);
+  if (canned !== undefined) {
+    throw new S3Error("InvalidRequest", {
+      message: "Specifying both Canned ACLs and Header Grants is not allowed",
+    });
+  }
+  return storedGrants(checkCount(grants));
+}
+
+/**
+ * Throws InvalidRequest if there are too many grants:
+ * https://docs.aws.amazon.com/AmazonS3/latest/userguide/acl-overview.html#specifying-grantee
+ */
+export function checkCount(grants: readonly Grant[]): readonly Grant[] {
+  if (grants.length <= LIMITS.grantsMax) return grants;
+  throw new S3Error("InvalidRequest", {
+    message: `An ACL must not have more than ${LIMITS.grantsMax} grants.`,
+  });
+}
+
+/** Throws InvalidArgument unless `uri` is one of S3's predefined groups. */
+export function checkGroup(uri: string): string {
+  if (GROUPS.includes(uri)) return uri;
+  throw invalidArgument("Invalid group uri", "uri", uri);
+}
+
+/**
+ * Returns the error that S3 has given for email grantees since October 2025:
+ * https://docs.aws.amazon.com/AmazonS3/latest/API/API_PutObjectAcl.html
+ */
+export function emailGrantee(): S3Error {
+  return new S3Error("MethodNotAllowed", {
+    message: "Grants to e-mail addresses are not supported. Name the access key id.",
+  });
+}
+
+function checkCanned(name: string): string {
+  if (isCannedAcl(name)) return name;
+  throw invalidArgument("Unknown canned ACL.", CANNED_HEADER, name);
+}
+
+/** Parses a grant header of the form `id="…", uri="…"`. */
+function parseGrantees(name: string, value: string, permission: Permission): Grant[] {
+  return value.split(",").map((text) => {
+    const [, kind, quoted, bare = ""] = GRANTEE.exec(text) ?? [];
+    const grantee = quoted ?? bare;
+    switch (kind?.toLowerCase()) {
+      case "id":
+        return { grantee, permission };
+      case "uri":
+        return { grantee: checkGroup(grantee), permission };
+      case "emailaddress":
+        throw emailGrantee();
+      default:
+        throw invalidArgument("Argument format not recognized", name, value);
+    }
+  });
+}

@@ -1,0 +1,56 @@
+/** Parses and formats the Object Lock headers. */
+
+import type { ObjectLock, Retention } from "../../../store/object_store.ts";
+import { invalidArgument } from "../invalid_argument.ts";
+import type { ReplyHeaders } from "../reply.ts";
+
+type Headers = ReadonlyMap<string, string>;
+
+const MODE = "x-amz-object-lock-mode";
+const UNTIL = "x-amz-object-lock-retain-until-date";
+const HOLD = "x-amz-object-lock-legal-hold";
+
+/** Returns the lock that the headers request for a new object, if any. Throws InvalidArgument. */
+export function readLock(headers: Headers): ObjectLock | undefined {
+  // An empty header is treated as absent.
+  const [mode, until, hold] = [MODE, UNTIL, HOLD].map((name) => headers.get(name) || undefined);
+  const hasRetention = mode !== undefined || until !== undefined;
+  const retention = hasRetention ? parseRetention(mode, until) : undefined;
+  if (hasRetention && retention === undefined) {
+    throw invalidArgument(`${UNTIL} and ${MODE} must both be supplied`);
+  }
+  const isHeld = hold === undefined ? false : parseHold(hold);
+  if (isHeld === undefined) throw invalidArgument(`${HOLD} must be ON or OFF`);
+  if (retention === undefined && !isHeld) return undefined;
+  return { ...(retention && { retention }), ...(isHeld && { isHeld }) };
+}
+
+/** Returns the response headers that describe an object's lock. */
+export function lockHeaders({ retention, isHeld }: ObjectLock): ReplyHeaders {
+  return {
+    ...(retention && {
+      [MODE]: retention.mode,
+      [UNTIL]: new Date(retention.untilMs).toISOString(),
+    }),
+    ...(isHeld !== undefined && { [HOLD]: isHeld ? "ON" : "OFF" }),
+  };
+}
+
+/** Parses a retention. Returns undefined if the mode or date is missing. Throws InvalidArgument. */
+export function parseRetention(mode = "", until = ""): Retention | undefined {
+  const isTime = /^\d{4}-\d\d-\d\dT\d\d:\d\d(?::\d\d(?:\.\d+)?)?(?:Z|[+-]\d\d:?\d\d)$/.test(until);
+  const untilMs = isTime ? Date.parse(until) : NaN;
+  if (mode === "" || until === "") return undefined;
+  if (mode !== "GOVERNANCE" && mode !== "COMPLIANCE") {
+    throw invalidArgument("Unknown wormMode directive.");
+  }
+  if (Number.isNaN(untilMs)) {
+    throw invalidArgument("The retain until date must be provided in ISO 8601 format");
+  }
+  return { mode, untilMs };
+}
+
+/** Parses a legal hold status. Returns undefined unless it is ON or OFF. */
+export function parseHold(text: string | undefined): boolean | undefined {
+  return text === "ON" ? true : text === "OFF" ? false : undefined;
+}

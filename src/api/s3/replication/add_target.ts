@@ -1,0 +1,77 @@
+/** Validates a new replication target, tests it, and stores it. */
+
+import { S3Error } from "../../../base/errors.ts";
+import { LIMITS } from "../../../base/limits.ts";
+import { originOf } from "../../../jobs/remote/marker.ts";
+import { type Capabilities, RemoteBucket } from "../../../jobs/remote/remote_bucket.ts";
+import { RemoteError } from "../../../jobs/remote/remote_error.ts";
+import { isRemoteRegion } from "../../../jobs/remote/target_url.ts";
+import type { Replication } from "../../../jobs/replication/replication.ts";
+import { normalizeUrl, type TargetSpec } from "../../../jobs/replication/target_store.ts";
+import { invalidArgument } from "../../protocol/invalid_argument.ts";
+import { requireBucket } from "../buckets/bucket.ts";
+import type { Services } from "../call.ts";
+
+export interface AddedTarget {
+  readonly id: string;
+  readonly capabilities: Capabilities;
+}
+
+/** Throws InvalidArgument, and changes nothing, unless the target accepts writes. */
+export async function addTarget(
+  services: Pick<Services, "replication" | "store">,
+  bucket: string,
+  spec: TargetSpec,
+): Promise<AddedTarget> {
+  requireValid(spec);
+  const replication = requireReplication(services);
+  const source = await requireBucket(services.store, bucket);
+  using remote = new RemoteBucket(spec);
+  const capabilities = await explainRemoteError(remote.check());
+  if ((await explainRemoteError(remote.features())).origin === originOf(source)) {
+    throw invalidArgument("A bucket cannot be replicated to itself.");
+  }
+  const id = await replication.targets.add(bucket, spec);
+  await replication.refresh();
+  return { id, capabilities };
+}
+
+export function requireReplication({ replication }: Pick<Services, "replication">): Replication {
+  if (replication === undefined) throw new S3Error("NotImplemented");
+  return replication;
+}
+
+/** Converts an error of the target to one that the client sees. */
+export async function explainRemoteError<T>(work: Promise<T>): Promise<T> {
+  try {
+    return await work;
+  } catch (error) {
+    if (!(error instanceof RemoteError)) throw error;
+    throw invalidArgument(`The target cannot be used: ${error.message}`);
+  }
+}
+
+export function requirePrefix(prefix: string): string {
+  const { length } = new TextEncoder().encode(prefix);
+  if (prefix.isWellFormed() && length <= LIMITS.keyBytesMax) return prefix;
+  throw invalidArgument(`The prefix must be valid Unicode of at most ${LIMITS.keyBytesMax} bytes.`);
+}
+
+function requireValid({ url, accessKeyId, secretKey, region, bytesPerSecond, rules }: TargetSpec) {
+  normalizeUrl(url);
+  if (!/^[!-~]{1,256}$/.test(accessKeyId) || secretKey === "" || secretKey.length > 256) {
+    throw invalidArgument(
+      "The target needs an access key and a secret key of up to 256 characters each.",
+    );
+  }
+  if (region !== undefined && !isRemoteRegion(region)) {
+    throw invalidArgument("The region must be a name such as us-east-1.");
+  }
+  const min = LIMITS.replicationBytesPerSecondMin;
+  if (
+    bytesPerSecond !== undefined && !(Number.isSafeInteger(bytesPerSecond) && bytesPerSecond >= min)
+  ) {
+    throw invalidArgument(`The bandwidth limit must be at least ${min} bytes per second.`);
+  }
+  for (const { prefix } of rules) requirePrefix(prefix);
+}
