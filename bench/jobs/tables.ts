@@ -18,8 +18,7 @@ export interface JobsRecord {
 /** The servers of one ratio column. A cell shows zs3's lowest median ratio to any of them. */
 interface Baseline {
   readonly title: string;
-  /** The factor by which each server's speed is multiplied. */
-  readonly factors: Readonly<Record<string, number>>;
+  readonly servers: readonly string[];
 }
 
 /** The table generator for each page, keyed by its path from the repository root. */
@@ -31,8 +30,6 @@ export const RECORDED_TABLES: Readonly<Record<string, (run: JobsRecord) => strin
 const TITLES: Readonly<Record<string, string>> = { minio: "MinIO", garage: "Garage" };
 /** Matches the tables that follow the marker comment, which are separated by empty lines. */
 const TABLES = /(?<=<!-- Written by deno task bench:jobs --record -->\n)(?:\n(?:\|.*\n)+)+/;
-/** The factor by which zs3 aims to be faster than a peer. It aims to match any other peer. */
-const TARGET_FACTORS: Readonly<Record<string, number>> = { minio: 1.2, garage: 1.2 };
 
 /** Returns the page with the tables after the marker comment replaced. */
 export function replaceTables(page: string, tables: string): string {
@@ -76,10 +73,10 @@ function secondsTable(run: JobsRecord): string {
 
 /** Shows the speed of zs3 relative to each baseline: the median and the range of the rounds. */
 function ratioTable(run: JobsRecord, baselines: readonly Baseline[]): string {
-  const cell = (job: string, { factors }: Baseline) => {
+  const cell = (job: string, { servers }: Baseline) => {
     const own = valuesOf(run, "zs3", job, "seconds");
-    const ratiosByServer = Object.entries(factors).map(([server, factor]) =>
-      valuesOf(run, server, job, "seconds").map((seconds, n) => seconds / factor / (own[n] ?? NaN))
+    const ratiosByServer = servers.map((server) =>
+      valuesOf(run, server, job, "seconds").map((seconds, n) => seconds / (own[n] ?? NaN))
     );
     const ratios = ratiosByServer.reduce((a, b) => median(a) <= median(b) ? a : b);
     const [middle, low, high] = [median(ratios), Math.min(...ratios), Math.max(...ratios)];
@@ -96,17 +93,13 @@ function ratioTable(run: JobsRecord, baselines: readonly Baseline[]): string {
 
 /** Returns the baselines for which the run has zs3 and all the necessary servers. */
 function findBaselines({ rounds }: JobsRecord): Baseline[] {
-  const ofPeers = (factors: Baseline["factors"]) =>
-    Object.fromEntries(PEER_NAMES.map((name) => [name, factors[name] ?? 1]));
   const baselines: Baseline[] = [
-    { title: "the best peer", factors: ofPeers({}) },
-    { title: "the target", factors: ofPeers(TARGET_FACTORS) },
-    { title: "the floor", factors: { floor: 1 } },
-    { title: "the other build", factors: { before: 1 } },
+    { title: "MinIO", servers: ["minio"] },
+    { title: "the best peer", servers: PEER_NAMES },
+    { title: "the floor", servers: ["floor"] },
+    { title: "the other build", servers: ["before"] },
   ];
-  return baselines.filter(({ factors }) =>
-    ["zs3", ...Object.keys(factors)].every((server) => server in rounds)
-  );
+  return baselines.filter(({ servers }) => ["zs3", ...servers].every((name) => name in rounds));
 }
 
 function headlineTable(run: JobsRecord): string {

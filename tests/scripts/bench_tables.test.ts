@@ -25,12 +25,12 @@ Deno.test("ratios are taken within each round", () => {
   assertMatch(tables, /\| Delete everything +\| 2\.00 \(0\.50 to 3\.00\) \|/);
 });
 
-Deno.test("the target includes the lead over MinIO and Garage", () => {
+Deno.test("the best peer is the fastest one in each job", () => {
   const tables = tablesOf({ zs3: [1], minio: [1.14], versitygw: [1.1], garage: [2] });
-  assertMatch(tables, /\| the best peer +\| the target +\|\n/);
-  assertMatch(tables, /\| Delete everything +\| 1\.10 \(.*\) \| 0\.95 \(.*\) \|/);
+  assertMatch(tables, /\| MinIO +\| the best peer +\|\n/);
+  assertMatch(tables, /\| Delete everything +\| 1\.14 \(.*\) \| 1\.10 \(.*\) \|/);
 });
 
-Deno.test("a run without all peers has no ratio to them", () => {
-  assertNotMatch(tablesOf({ zs3: [1], minio: [2] }), /relative/);
+Deno.test("a run without all peers has no ratio to the best one", () => {
+  assertNotMatch(tablesOf({ zs3: [1], minio: [2] }), /best peer/);
 });
