@@ -131,7 +131,7 @@ export const LIMITS = {
   drainMsMax: 10_000, // how long shutdown waits for requests in flight
   // A configuration, policy, secret or PEM file. A bundle of all public CAs has about 250 KiB.
   textFileBytesMax: 4 * MiB,
-  // Each thread costs about 25 MB at rest, and all writes pass through the main thread, so more
+  // Each thread costs memory at rest, and all writes pass through the main thread, so more
   // threads are started only when --threads asks for them.
   defaultThreadsMax: 8,
   // The memory limit per default thread, which leaves most of it to request bodies and caches.

@@ -49,6 +49,7 @@ Deno.test("zs3 help lists every page by its first heading, and prints it", async
 
 Deno.test("zs3 help accepts other spellings and commands, and suggests a topic", async () => {
   assertEquals(await help("help", "S3-Operations.md"), await help("help", "s3_operations"));
+  assertEquals(await help("help", "minio_data"), await help("help", "import"));
   assertEquals(await help("help", "doctor"), await help("doctor", "--help"));
   await assertRejects(() => help("help", "setings"), UsageError, "did you mean settings?");
   await assertRejects(() => help("help", "../../README"), UsageError, "unknown topic");

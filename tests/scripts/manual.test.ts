@@ -8,7 +8,7 @@ const ROOT = new URL("../../", import.meta.url);
 const read = (path) => Deno.readTextFileSync(new URL(path, ROOT));
 
 function listFiles(extension) {
-  return ["bench", "scripts", "src", "tests"].flatMap((folder) =>
+  return [".github", "bench", "scripts", "src", "tests"].flatMap((folder) =>
     readdirSync(new URL(folder, ROOT), { recursive: true })
       .filter((name) => name.endsWith(extension))
       .map((name) => `${folder}/${name.replaceAll("\\", "/")}`)
@@ -41,6 +41,22 @@ Deno.test("every relative link in the documentation leads to a file and a headin
   }
   assertEquals(broken, []);
   assert(links > 50, `found only ${links} links`);
+});
+
+Deno.test("no relative link leads out of the manual, because zs3 help prints only its pages", () => {
+  const pages = listFiles(".md").filter((path) => path.startsWith("src/manual/"));
+  assertEquals(pages.flatMap((path) => read(path).match(/\]\((?!\w+:)[^)]*\/[^)]*\)/g) ?? []), []);
+});
+
+Deno.test("the design decisions name every package that the program imports", () => {
+  const sources = listFiles(".ts").concat(listFiles(".tsx"))
+    .filter((path) => path.startsWith("src/")).map(read).join("\n");
+  const packages = Object.keys(JSON.parse(read("deno.json")).imports)
+    .filter((name) => new RegExp(`(from |import\\()"${name}"`).test(sources))
+    .map((name) => /^(?:@[^/]+\/)?[^/]+/.exec(name)[0]);
+  assert(packages.includes("pg"));
+  const decisions = read("src/DECISIONS.md");
+  assertEquals(packages.filter((name) => !decisions.includes(`\`${name}\``)), []);
 });
 
 Deno.test("the README links to every page of the manual", () => {

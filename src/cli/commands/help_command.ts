@@ -16,7 +16,7 @@ export async function renderHelp(request: HelpRequest | undefined): Promise<stri
 
   // Links between pages name the file, so `s3_operations.md` must work as well as `s3-operations`.
   const normalize = (name: string) => name.toLowerCase().replace(/\.md$/, "").replaceAll("-", "_");
-  const topic = normalize(request.topic);
+  const topic = normalize(request.topic).replace(/^minio_data$/, "import"); // its name in 0.3.0
   const [, page] = [...pages].find(([name]) => normalize(name) === topic) ?? [];
   if (page !== undefined) return page.replace(/^<!--.*-->\n+/gm, "").trimEnd();
   const command = COMMANDS.find((name) => name === topic);
