@@ -5,7 +5,6 @@
 
 import { fileURLToPath } from "node:url";
 import { LIMITS } from "../src/base/limits.ts";
-import { OBJECTS_MAX } from "../src/console/app/api/limits.ts";
 import { MINIO_SETTINGS } from "../src/server/config/minio/table.ts";
 
 const MANUAL = new URL("../src/manual/", import.meta.url);
@@ -80,7 +79,7 @@ const USER_LIMITS: Readonly<Record<string, readonly (readonly [string, string])[
     ["Objects per ZIP download", count(LIMITS.zipEntriesMax)],
     ["Keys and signatures of one ZIP download", size(LIMITS.zipManifestBytesMax)],
     ["Size of a ZIP download", "None"],
-    ["Objects per move, rename, copy or restore", count(OBJECTS_MAX)],
+    ["Objects per move, rename, copy or restore", count(LIMITS.consoleObjectsMax)],
   ],
 };
 

@@ -39,7 +39,9 @@ const plugin: Deno.lint.Plugin = {
   rules: {
     layers: {
       create(context) {
-        const check = ({ source }: { source: Deno.lint.Expression | null }): void => {
+        const check = (node: { source: Deno.lint.Expression | null }): void => {
+          const { source } = node;
+          if (isSharedType(context.filename, node)) return;
           if (source?.type !== "Literal" || typeof source.value !== "string") return;
           const message = findViolation(context.filename, source.value);
           if (message !== undefined) context.report({ node: source, message });
@@ -49,12 +51,29 @@ const plugin: Deno.lint.Plugin = {
           ImportExpression: check,
           ExportAllDeclaration: check,
           ExportNamedDeclaration: check,
+          // The compiler cannot catch this, because the shared types need Deno's declarations.
+          'MemberExpression[object.name="Deno"]'(node: Deno.lint.MemberExpression) {
+            if (!isBrowserCode(context.filename)) return;
+            context.report({ node, message: "browser code must not use the Deno namespace" });
+          },
         };
       },
     },
   },
 };
 export default plugin;
+
+/**
+ * Returns whether `node` is an `import type` in browser code. Such a declaration may name any layer,
+ * because it adds nothing to the bundle.
+ */
+function isSharedType(file: string, node: object): boolean {
+  return "importKind" in node && node.importKind === "type" && isBrowserCode(file);
+}
+
+function isBrowserCode(file: string): boolean {
+  return findLayer(sourcePath(file)) === "console/app";
+}
 
 /** Returns why `file` must not import `specifier`, or undefined if the import is allowed. */
 function findViolation(file: string, specifier: string): string | undefined {

@@ -27,9 +27,10 @@ export const LIMITS = {
   partBytesMax: 5 * GiB,
   partNumberMax: 10_000,
   // A ZIP download holds its manifest and central directory in memory. client-zip writes a 16-bit
-  // entry count for files under 4 GiB. The console repeats both in api/server_constants.ts.
+  // entry count for files under 4 GiB.
   zipEntriesMax: 65_000,
   zipManifestBytesMax: 16 * MiB,
+  consoleObjectsMax: 500_000, // per operation of the console, which holds their keys in memory
   xmlBytesMax: 2 * MiB,
   xmlDepthMax: 16,
   xmlMarkupMax: 200_000, // a list of 10,000 parts with checksums needs 100,000

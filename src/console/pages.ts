@@ -12,6 +12,7 @@ import { splitUrl } from "../base/http/incoming_request.ts";
 import { CALLBACK_PATH } from "../api/iam/openid_config.ts";
 import { errorReply } from "../api/protocol/error_reply.ts";
 import { hostOf } from "../base/http/this_machine.ts";
+import { LIMITS } from "../base/limits.ts";
 import { VERSION } from "../base/version.ts";
 import { consoleFiles } from "./files.ts";
 import type { SignOn } from "./sign_on.ts";
@@ -101,8 +102,13 @@ function pageText(
   signOn?: SignOn,
 ): string {
   const provider = (signOn?.config.name ?? "").replace(/[&"<>]/g, (c) => `&#${c.charCodeAt(0)};`);
+  const limits = JSON.stringify(LIMITS, [
+    "zipEntriesMax",
+    "zipManifestBytesMax",
+    "consoleObjectsMax",
+  ]);
   return `<!doctype html>
-<html lang="en" data-port="${port}" data-url="${url}" data-region="${region}" data-version="${VERSION}" data-base="${basePath}" data-provider="${provider}">
+<html lang="en" data-port="${port}" data-url="${url}" data-region="${region}" data-version="${VERSION}" data-base="${basePath}" data-provider="${provider}" data-limits='${limits}'>
 <meta charset="utf-8">
 <meta name="viewport" content="width=device-width, initial-scale=1">
 <meta name="color-scheme" content="light dark">

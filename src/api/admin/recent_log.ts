@@ -1,7 +1,6 @@
 /** Retains recent log entries for the console. Entries are formatted only on request. */
 
 import type { RequestRecord } from "../../base/log.ts";
-import type { JsonObject } from "../../base/json.ts";
 
 /** Log lines retained for the console, and as many of its own requests. */
 export const RECENT_LINES_MAX = 200;
@@ -10,6 +9,20 @@ export const RECENT_LINES_MAX = 200;
 export type RecentLine =
   | RequestRecord
   | { readonly timeMs: number; readonly text: string; readonly isFault: boolean };
+
+/** A line as `/_zs3/log` lists it. */
+export type LogLine =
+  | { readonly time: string; readonly text: string; readonly isFault: boolean }
+  | (
+    & Readonly<Record<"time" | "operation" | "target" | "address", string>>
+    & Readonly<Record<"user" | "error" | "reason", string | null>>
+    & { readonly status: number; readonly durationMs: number; readonly isConsole: boolean }
+  );
+
+export interface LogPage {
+  readonly count: number;
+  readonly lines: readonly LogLine[];
+}
 
 /** A ring buffer for the latest lines of one thread, until the main thread collects them. */
 export class LineBuffer {
@@ -50,13 +63,13 @@ export class RecentLog {
    * passes the returned `count` as `seen` in its next call. A request is added when it ends and has
    * the time of its arrival, so it can be older than the lines of an earlier call.
    */
-  after(seen: number): JsonObject {
+  after(seen: number): LogPage {
     const entries = this.#entries.filter(({ number }) => number > seen);
     return { count: this.#count, lines: entries.map(({ line }) => lineJson(line)) };
   }
 }
 
-function lineJson(line: RecentLine): JsonObject {
+function lineJson(line: RecentLine): LogLine {
   const time = new Date(line.timeMs).toISOString();
   if ("text" in line) return { time, text: line.text, isFault: line.isFault };
   const target = [line.bucket, line.key].filter((name) => name !== undefined).join("/");

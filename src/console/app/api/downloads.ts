@@ -2,7 +2,7 @@
 
 import { type Client, pathOf } from "./client.ts";
 import { downloadLink, type VersionId } from "./objects.ts";
-import { ZIP_MANIFEST_BYTES_MAX } from "./server_constants.ts";
+import { SERVER } from "./server.ts";
 
 export interface ZipContents {
   /** The file name of the download. */
@@ -52,7 +52,7 @@ export async function startZipDownload(
     onSigned();
   }
   const manifest = JSON.stringify({ ...contents, query, objects: signed });
-  if (new Blob([`manifest=${manifest}\r\n`]).size > ZIP_MANIFEST_BYTES_MAX) {
+  if (new Blob([`manifest=${manifest}\r\n`]).size > SERVER.limits.zipManifestBytesMax) {
     throw new Error("The names are too long for one ZIP file. Select fewer objects.");
   }
   const action = await client.link({ method: "POST", path: "/_zs3/zip" });

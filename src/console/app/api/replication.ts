@@ -1,37 +1,14 @@
 /** Manages replication targets and their rules. No response contains a target's credentials. */
 
+import type { Capabilities } from "../../../jobs/remote/remote_bucket.ts";
+import type { TargetReport } from "../../../jobs/replication/target_report.ts";
+import type { ReplicationRule } from "../../../store/rules/replication_targets.ts";
 import { readSetting, writeSetting } from "./bucket_settings.ts";
 import type { Client } from "./client.ts";
 import { element, parseXml, textOf } from "./xml.ts";
 
-export interface Rule {
-  readonly id: string;
-  readonly prefix: string;
-  readonly copiesDeletions: boolean;
-  readonly isEnabled: boolean;
-}
-
-/** The part of the server's report on a target that the console shows. */
-export interface Target {
-  readonly bucket: string;
-  readonly id: string;
-  readonly url: string;
-  readonly bytesPerSecond?: number;
-  /** Whether the target comes from the server's configuration. */
-  readonly isDeclared: boolean;
-  readonly rules: readonly Rule[];
-  readonly state: "current" | "copying" | "behind" | "down" | "off";
-  readonly backlog: number;
-  readonly lagSeconds: number;
-  readonly copiedObjects: number;
-  readonly copiedBytes: number;
-  readonly failedObjects: number;
-  readonly failures: readonly { readonly key: string; readonly reason: string }[];
-  readonly problems: readonly string[];
-}
-
 export interface TargetList {
-  readonly targets: readonly Target[];
+  readonly targets: readonly TargetReport[];
   /** Whether the user may add and remove targets. */
   readonly canChange: boolean;
 }
@@ -46,10 +23,6 @@ export interface NewRule {
   readonly region: string | undefined;
   readonly bytesPerSecond: number | undefined;
 }
-
-export type Capabilities = Readonly<
-  Record<"hasTags" | "hasLock" | "isLockDenied" | "hasEncryption", boolean>
->;
 
 const PATH = "/_zs3/replication";
 
@@ -67,12 +40,16 @@ export async function addRule(
   return (await response.json()).capabilities;
 }
 
-export async function removeTarget(client: Client, { bucket, id }: Target): Promise<void> {
+export async function removeTarget(client: Client, { bucket, id }: TargetReport): Promise<void> {
   await command(client, "remove", { bucket, id });
 }
 
 /** Removes one of several rules of a bucket, and keeps the rule's target. */
-export async function removeRule(client: Client, bucket: string, { id }: Rule): Promise<void> {
+export async function removeRule(
+  client: Client,
+  bucket: string,
+  { id }: ReplicationRule,
+): Promise<void> {
   const document = await readSetting(client, bucket, "replication");
   if (document === undefined) return;
   const kept = Array.from(parseXml(document).children)

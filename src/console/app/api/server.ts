@@ -1,6 +1,10 @@
 /** The settings that the server embeds in the HTML page. */
 
-const { port, url, region = "us-east-1", version = "", base = "", provider } =
+import type { LIMITS } from "../../../base/limits.ts";
+
+type Limits = Pick<typeof LIMITS, "zipEntriesMax" | "zipManifestBytesMax" | "consoleObjectsMax">;
+
+const { port, url, region = "us-east-1", version = "", base = "", provider, limits = "{}" } =
   document.documentElement.dataset;
 
 export const SERVER = {
@@ -12,4 +16,5 @@ export const SERVER = {
   basePath: base,
   /** The name of the identity provider, or undefined without single sign-on. */
   provider: provider || undefined,
+  limits: JSON.parse(limits) as Limits,
 } as const;

@@ -1,7 +1,7 @@
 /** The browser's half of single sign-on. The server's half is src/console/sign_on.ts. */
 
+import type { CALLBACK_PATH } from "../../../api/iam/openid_config.ts";
 import { SERVER } from "./server.ts";
-import { CALLBACK_PATH } from "./server_constants.ts";
 import { toServerError } from "./server_error.ts";
 import type { Session } from "./session.ts";
 import { parseXml } from "./xml.ts";
@@ -36,7 +36,7 @@ export async function startSignOn(): Promise<void> {
 
 /** Returns whether the identity provider has just redirected the browser to the console. */
 export function isCallback(): boolean {
-  return location.pathname.endsWith(CALLBACK_PATH);
+  return location.pathname.endsWith("/oauth_callback" satisfies typeof CALLBACK_PATH);
 }
 
 /** Exchanges the provider's response for temporary credentials. Throws a message for the user. */

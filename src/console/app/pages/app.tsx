@@ -14,7 +14,7 @@ import { isCallback } from "../api/sign_on.ts";
 import { Button } from "../parts/button.tsx";
 import { ClientContext } from "../parts/client_context.ts";
 import { Icon, type IconName } from "../parts/icon.tsx";
-import { lazy } from "../parts/lazy.tsx";
+import { lazy } from "../parts/states.tsx";
 import { Notices } from "../parts/notices.tsx";
 import { linkTo, type PageName, type Route, useRoute } from "../parts/route.ts";
 import { ConflictDialog } from "../uploads/conflict_dialog.tsx";

@@ -1,8 +1,9 @@
 /** Placeholders for the empty, failed and loading states. */
 
-import type { ComponentChildren } from "preact";
+import type { ComponentChildren, FunctionComponent } from "preact";
 import { messageOf } from "../api/server_error.ts";
 import { Icon, type IconName } from "./icon.tsx";
+import { useLoad } from "./use_load.ts";
 
 export interface EmptyProps {
   readonly icon: IconName;
@@ -35,4 +36,19 @@ export function Failure(
 
 export function Loading() {
   return <div class="loading" role="status" aria-label="Loading" />;
+}
+
+/** Loads a rarely used component on demand, which keeps its code out of the first view. */
+export function lazy<Props extends object>(
+  load: () => Promise<FunctionComponent<Props>>,
+): FunctionComponent<Props> {
+  let Loaded: FunctionComponent<Props> | undefined;
+  return (props) => {
+    const { error } = useLoad(async () => Loaded ??= await load(), []);
+    if (Loaded !== undefined) return <Loaded {...props} />;
+    if (error === undefined) return <Loading />;
+    // Only a reload helps: browsers cache a failed import, and an upgrade renames the files.
+    const message = "This screen could not be loaded. The server may be down or upgraded.";
+    return <Failure error={message} onRetry={() => location.reload()} />;
+  };
 }

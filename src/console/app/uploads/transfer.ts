@@ -11,8 +11,8 @@ import {
   completeUpload,
   type MultipartUpload,
 } from "../api/multipart.ts";
+import { errorOf, toServerError } from "../api/server_error.ts";
 import type { Destination } from "./conflicts.ts";
-import { sendBody } from "./send_body.ts";
 
 const MB = 1024 * 1024;
 const WHOLE_BYTES_MAX = 16 * MB;
@@ -118,4 +118,39 @@ export class Transfer {
       throw error;
     }
   }
+}
+
+/**
+ * Sends `body` to a presigned URL and returns the ETag. The browser sends the type of `body` as the
+ * Content-Type. Throws ServerError, or AbortError if `signal` aborts.
+ */
+async function sendBody(
+  client: Client,
+  options: Pick<RequestOptions, "path" | "query">,
+  body: Blob,
+  signal: AbortSignal,
+  onSent: (bytes: number) => void,
+): Promise<string> {
+  const url = await client.link({ ...options, method: "PUT" });
+  signal.throwIfAborted();
+  const request = new XMLHttpRequest();
+  const stop = () => request.abort();
+  signal.addEventListener("abort", stop);
+  try {
+    await new Promise<void>((resolve, reject) => {
+      request.open("PUT", url);
+      request.upload.onprogress = ({ loaded }) => onSent(Math.min(loaded, body.size));
+      request.onload = () => resolve();
+      request.onerror = () => reject(new TypeError("no response"));
+      request.onabort = () => reject(new DOMException("upload aborted", "AbortError"));
+      request.send(body);
+    });
+  } catch (error) {
+    throw await toServerError(error);
+  } finally {
+    signal.removeEventListener("abort", stop);
+  }
+  if (request.status >= 300) throw errorOf(request.responseText, request.status);
+  onSent(body.size);
+  return request.getResponseHeader("etag") ?? "";
 }

@@ -4,7 +4,7 @@ import { useState } from "preact/hooks";
 import type { Client } from "../../api/client.ts";
 import { restoreVersion } from "../../api/copy.ts";
 import { historyPages, type KeyHistory, readVersioning } from "../../api/history.ts";
-import { OBJECTS_MAX } from "../../api/limits.ts";
+import { SERVER } from "../../api/server.ts";
 import { deleteObjects } from "../../api/objects.ts";
 import { useClient } from "../../parts/client_context.ts";
 import { Dialog } from "../../parts/dialog.tsx";
@@ -106,7 +106,8 @@ async function findKeys(
       signal.throwIfAborted();
       const own = page.filter((history) => isFolder || history.key === key);
       for (const history of own.filter(isWanted)) found.set(history.key, history);
-      if (found.size > OBJECTS_MAX) throw tooMany(OBJECTS_MAX);
+      const { consoleObjectsMax } = SERVER.limits;
+      if (found.size > consoleObjectsMax) throw tooMany(consoleObjectsMax);
       report({ text: `Found ${counted(found.size, "changed object")}…` });
       if (own.length < page.length) break;
     }

@@ -15,10 +15,9 @@ import { Menu } from "../../parts/menu.tsx";
 import { Failure, Loading } from "../../parts/states.tsx";
 import { useLoad } from "../../parts/use_load.ts";
 import type { Action } from "./action_dialog.tsx";
-import { MetadataEditor } from "./metadata_editor.tsx";
+import { MetadataEditor, TagEditor } from "./pairs_editor.tsx";
 import { Preview } from "./preview.tsx";
 import { ShareDialog } from "./share_dialog.tsx";
-import { TagEditor } from "./tag_editor.tsx";
 import { VersionList } from "./version_list.tsx";
 
 export interface ObjectPanelProps {

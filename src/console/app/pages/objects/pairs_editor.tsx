@@ -1,10 +1,18 @@
-/** Displays name-value pairs, such as tags or metadata, and edits them together in a dialog. */
+/** The editors for an object's metadata and tags, which are both lists of names and values. */
 
 import { useState } from "preact/hooks";
 import { Dialog } from "../../parts/dialog.tsx";
 import { Icon } from "../../parts/icon.tsx";
+import {
+  type ObjectDetails,
+  readTags,
+  writeMetadata,
+  writeTags,
+} from "../../api/object_details.ts";
+import { useClient } from "../../parts/client_context.ts";
+import { useLoad } from "../../parts/use_load.ts";
 
-export type Pairs = readonly (readonly [name: string, value: string])[];
+type Pairs = readonly (readonly [name: string, value: string])[];
 
 export interface PairsProps {
   /** The section heading, such as "Tags". */
@@ -15,7 +23,7 @@ export interface PairsProps {
   readonly onSave: (pairs: Pairs) => Promise<void>;
 }
 
-export function PairsEditor({ title, pairs, hint, onSave }: PairsProps) {
+function PairsEditor({ title, pairs, hint, onSave }: PairsProps) {
   const [draft, setDraft] = useState<Pairs>();
   const edit = () => setDraft(pairs.length === 0 ? [["", ""]] : pairs);
   return (
@@ -92,5 +100,60 @@ function PairRows({ pairs, onChange }: PairRowsProps) {
         Add another
       </button>
     </div>
+  );
+}
+
+export interface MetadataEditorProps {
+  readonly bucket: string;
+  readonly objectKey: string;
+  readonly details: ObjectDetails;
+  readonly onChange: () => void;
+}
+
+const TYPE = "content-type";
+
+export function MetadataEditor({ bucket, objectKey, details, onChange }: MetadataEditorProps) {
+  const client = useClient();
+  return (
+    <PairsEditor
+      title="Metadata"
+      pairs={[[TYPE, details.type], ...Object.entries(details.metadata)]}
+      hint=""
+      onSave={async (pairs) => {
+        const { [TYPE]: type = details.type, ...metadata } = Object.fromEntries(
+          pairs.map(([name, value]) => [name.trim().toLowerCase(), value]),
+        );
+        await writeMetadata(client, bucket, objectKey, { type, metadata });
+        onChange();
+      }}
+    />
+  );
+}
+
+export interface TagEditorProps {
+  readonly bucket: string;
+  readonly objectKey: string;
+  /** A counter that changes when the object may have changed. */
+  readonly revision: number;
+}
+
+export function TagEditor({ bucket, objectKey, revision }: TagEditorProps) {
+  const client = useClient();
+  const { value: tags, reload } = useLoad(
+    () => readTags(client, bucket, objectKey),
+    [objectKey],
+    revision,
+  );
+  if (tags === undefined) return null;
+  return (
+    <PairsEditor
+      title="Tags"
+      pairs={tags}
+      hint="No tags. Lifecycle rules and policies can filter by tags."
+      onSave={async (pairs) => {
+        await writeTags(client, bucket, objectKey, pairs);
+        reload();
+      }}
+    />
   );
 }

@@ -2,7 +2,7 @@
 
 import type { Client } from "../../api/client.ts";
 import { objectPagesAt } from "../../api/history.ts";
-import { OBJECTS_MAX } from "../../api/limits.ts";
+import { SERVER } from "../../api/server.ts";
 import { type Entry, entryPages } from "../../api/objects.ts";
 import { messageOf } from "../../api/server_error.ts";
 import { counted, formatCount } from "../../parts/format.ts";
@@ -47,7 +47,7 @@ export async function listSelection(
   client: Client,
   selection: Selection,
   { signal, report }: Task,
-  countMax: number = OBJECTS_MAX,
+  countMax: number = SERVER.limits.consoleObjectsMax,
 ): Promise<readonly Entry[]> {
   // A search can find both a folder and the objects in it.
   const objects = new Map<string, Entry>();

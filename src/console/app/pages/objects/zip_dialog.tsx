@@ -3,7 +3,7 @@
 import { useEffect } from "preact/hooks";
 import type { Client } from "../../api/client.ts";
 import { startZipDownload } from "../../api/downloads.ts";
-import { ZIP_ENTRIES_MAX } from "../../api/server_constants.ts";
+import { SERVER } from "../../api/server.ts";
 import { Button } from "../../parts/button.tsx";
 import { useClient } from "../../parts/client_context.ts";
 import { Dialog } from "../../parts/dialog.tsx";
@@ -43,7 +43,7 @@ export function ZipDialog({ selection, onClose }: SelectionDialogProps) {
 async function download(client: Client, selection: Selection, task: Task): Promise<void> {
   const { bucket, entries: [first, second] } = selection;
   const prefix = first?.isFolder && second === undefined ? first.key : selection.prefix;
-  const objects = (await listSelection(client, selection, task, ZIP_ENTRIES_MAX))
+  const objects = (await listSelection(client, selection, task, SERVER.limits.zipEntriesMax))
     .filter(({ key }) => key !== prefix);
   if (objects.length === 0) throw new Error("The folder is empty.");
   const name = `${prefix.split("/").at(-2) || bucket}.zip`;

@@ -1,8 +1,9 @@
 /** The dialog that adds a replication rule, together with its target. */
 
 import { useState } from "preact/hooks";
+import type { Capabilities } from "../../../../jobs/remote/remote_bucket.ts";
 import { listBuckets } from "../../api/buckets.ts";
-import { addRule, type Capabilities } from "../../api/replication.ts";
+import { addRule } from "../../api/replication.ts";
 import { useClient } from "../../parts/client_context.ts";
 import { Dialog } from "../../parts/dialog.tsx";
 import { Field, Switch } from "../../parts/field.tsx";

@@ -1,7 +1,8 @@
 /** The screen that shows the replication targets of all buckets, and refreshes their state. */
 
 import { useEffect, useState } from "preact/hooks";
-import { listTargets, type Target } from "../../api/replication.ts";
+import type { TargetReport } from "../../../../jobs/replication/target_report.ts";
+import { listTargets } from "../../api/replication.ts";
 import { hasCode } from "../../api/server_error.ts";
 import { Button } from "../../parts/button.tsx";
 import { useClient } from "../../parts/client_context.ts";
@@ -38,7 +39,7 @@ export function ReplicationPage() {
 }
 
 interface TargetsProps extends Omit<Loaded<unknown>, "value"> {
-  readonly targets: readonly Target[] | undefined;
+  readonly targets: readonly TargetReport[] | undefined;
   readonly canChange: boolean;
   readonly isDenied: boolean;
 }

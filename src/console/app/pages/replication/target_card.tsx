@@ -1,11 +1,13 @@
 /** Shows one replication target with its state, rules and failures. */
 
-import { removeRule, removeTarget, type Rule, type Target } from "../../api/replication.ts";
+import type { TargetReport } from "../../../../jobs/replication/target_report.ts";
+import type { ReplicationRule } from "../../../../store/rules/replication_targets.ts";
+import { removeRule, removeTarget } from "../../api/replication.ts";
 import { useClient } from "../../parts/client_context.ts";
 import { ConfirmButton } from "../../parts/confirm_button.tsx";
 import { counted, formatBytes, formatCount, formatSeconds } from "../../parts/format.ts";
 
-const STATES: Readonly<Record<Target["state"], string>> = {
+const STATES: Readonly<Record<TargetReport["state"], string>> = {
   current: "Up to date",
   copying: "Copying",
   behind: "Catching up",
@@ -14,7 +16,7 @@ const STATES: Readonly<Record<Target["state"], string>> = {
 };
 
 export interface TargetCardProps {
-  readonly target: Target;
+  readonly target: TargetReport;
   /** Whether the user may remove the target. */
   readonly canChange: boolean;
   readonly onChange: () => void;
@@ -86,7 +88,7 @@ function RuleList(
   { target: { bucket, url, rules, isDeclared }, onChange }: Omit<TargetCardProps, "canChange">,
 ) {
   const client = useClient();
-  const remove = async (rule: Rule) => {
+  const remove = async (rule: ReplicationRule) => {
     await removeRule(client, bucket, rule);
     onChange();
   };
@@ -114,7 +116,7 @@ function RuleList(
   );
 }
 
-function describe({ prefix, copiesDeletions, isEnabled }: Rule): string {
+function describe({ prefix, copiesDeletions, isEnabled }: ReplicationRule): string {
   const objects = prefix === "" ? "All objects" : `Keys that start with ${prefix}`;
   const deletions = copiesDeletions ? "with deletions" : "without deletions";
   return `${objects}, ${deletions}${isEnabled ? "" : " (disabled)"}`;

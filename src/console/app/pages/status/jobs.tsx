@@ -1,11 +1,8 @@
 /** The scrub and the other background jobs of the server. */
 
-import {
-  type JobStatus,
-  type PassStatus,
-  type ScrubStatus,
-  startScrub,
-} from "../../api/operator.ts";
+import type { PassStatus, ScrubStatus } from "../../../../jobs/maintenance/integrity.ts";
+import type { JobStatus } from "../../../../jobs/scheduler.ts";
+import { startScrub } from "../../api/operator.ts";
 import { Button } from "../../parts/button.tsx";
 import { useClient } from "../../parts/client_context.ts";
 import { counted, formatBytes, formatCount } from "../../parts/format.ts";

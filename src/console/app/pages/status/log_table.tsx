@@ -2,7 +2,8 @@
 
 import { useState } from "preact/hooks";
 import type { Client } from "../../api/client.ts";
-import { type LogLine, readLog, type RecentLog } from "../../api/operator.ts";
+import type { LogLine, LogPage } from "../../../../api/admin/recent_log.ts";
+import { readLog } from "../../api/operator.ts";
 import { useClient } from "../../parts/client_context.ts";
 import { Switch } from "../../parts/field.tsx";
 import { formatDate, formatDateTime } from "../../parts/format.ts";
@@ -17,7 +18,7 @@ export function LogTable() {
   const client = useClient();
   const [isFaultsOnly, setFaultsOnly] = useState(false);
   const [showsConsole, setShowsConsole] = useState(false);
-  const { value: log, error } = usePolling<RecentLog>(
+  const { value: log, error } = usePolling<LogPage>(
     (signal, previous) => readMore(client, previous, signal),
     EVERY_MS,
   );
@@ -65,9 +66,9 @@ export function LogTable() {
 /** Merges the server's new lines into `previous`, oldest first. */
 async function readMore(
   client: Client,
-  previous: RecentLog | undefined,
+  previous: LogPage | undefined,
   signal: AbortSignal,
-): Promise<RecentLog> {
+): Promise<LogPage> {
   const { count, lines } = await readLog(client, previous?.count ?? 0, signal);
   // The count decreases if the server has restarted.
   if (count < (previous?.count ?? 0)) return await readLog(client, 0, signal);

@@ -1,6 +1,6 @@
 /** The table of a cluster's nodes, with an explanation of each state that occurs in it. */
 
-import type { NodeStatus } from "../../api/operator.ts";
+import type { NodeStatus } from "../../../../api/admin/status.ts";
 import { formatBytes, formatCount } from "../../parts/format.ts";
 import { formatAge } from "./time.tsx";
 

@@ -1,11 +1,7 @@
 /** The status screen: nodes, problems, storage usage, activity and background jobs. */
 
-import {
-  type HistoryPoint,
-  readHistory,
-  readStatus,
-  type ServerStatus,
-} from "../../api/operator.ts";
+import type { HistoryPoint, Status } from "../../../../api/admin/status.ts";
+import { readHistory, readStatus } from "../../api/operator.ts";
 import { messageOf } from "../../api/server_error.ts";
 import { useClient } from "../../parts/client_context.ts";
 import { counted, formatBytes, formatCount } from "../../parts/format.ts";
@@ -22,7 +18,7 @@ const EVERY_MS = 5_000;
 
 export function StatusPage() {
   const client = useClient();
-  const { value: status, error, reload } = usePolling<ServerStatus>(
+  const { value: status, error, reload } = usePolling<Status>(
     (signal) => readStatus(client, signal),
     EVERY_MS,
   );
@@ -85,7 +81,7 @@ function Problems({ problems }: { readonly problems: readonly string[] }) {
   );
 }
 
-function Figures({ status }: { readonly status: ServerStatus }) {
+function Figures({ status }: { readonly status: Status }) {
   const { buckets = 0, objects, bytes = 0, olderVersions = 0, olderBytes = 0 } = status;
   const { freeBytes, totalBytes } = status;
   // With an index in PostgreSQL, the server does not count the objects.
