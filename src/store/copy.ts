@@ -4,6 +4,7 @@ import { encryptionOfNew } from "./encryption/bucket_encryption.ts";
 import type { Written } from "./encryption/encrypted_blobs.ts";
 import type { EncryptionRequest } from "./encryption/encryption.ts";
 import { requireCustomerKey, usesMasterKey } from "./encryption/object_key.ts";
+import { hashStateOf, UNPROVEN } from "./etag_hash.ts";
 import type { StoredObject } from "./model.ts";
 import type * as api from "./object_store.ts";
 import * as rules from "./rules/changes.ts";
@@ -71,7 +72,9 @@ async function copyHashed<Blob>(
   const writing = core.sealed.write({ ...request.to, sizeHint }, body, encryption);
   // A write that fails before it reads anything leaves the source stream open.
   const written = await writing.finally(() => cancelUnread(bytes));
-  const meta = { ...plan.meta, checksum: computed.checksum() };
+  // A new hash does not make doubtful bytes trustworthy.
+  const doubt = hashStateOf(source.info) === UNPROVEN && { contentHash: UNPROVEN };
+  const meta = { ...plan.meta, checksum: computed.checksum(), ...doubt };
   return await commitCopy(core, request, written, meta);
 }
 

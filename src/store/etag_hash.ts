@@ -1,16 +1,64 @@
-/** Computes ETags: an MD5, the MD5 of the parts' MD5s, or a placeholder for an unhashed file. */
+/**
+ * Computes ETags and content hashes. A content hash has the format of an ETag, and is computed by
+ * zs3 from the stored bytes, which are the ciphertext of an encrypted object. It usually equals the
+ * ETag. Where it does not, `ObjectMeta.contentHash` records it or the reason why there is none.
+ */
 
 import { createHash, type Hash } from "node:crypto";
 import type { FileStat } from "../base/disk/files.ts";
 import { multipartEtag } from "./rules/multipart.ts";
-import type { Body, ObjectInfo, ObjectPart } from "./object_store.ts";
+import type { Body, ObjectInfo, ObjectMeta, ObjectPart } from "./object_store.ts";
+
+/** The state of a file that was added by hand and has not been read yet. */
+export const NOT_HASHED = "pending";
+/**
+ * The state of an object that release 0.3.0 imported without a hash, which it also did after a hash
+ * mismatch. Hashing such bytes would prove nothing, so the state lasts until they are replaced.
+ */
+export const UNPROVEN = "unproven";
+
+type Hashed = Omit<ObjectInfo, "versionId">;
+
+/** Returns the hash of an object's stored bytes, or undefined if none is known. */
+export function findContentHash(info: Hashed): string | undefined {
+  const state = hashStateOf(info);
+  return state === NOT_HASHED || state === UNPROVEN ? undefined : state;
+}
+
+/** Returns the content hash, NOT_HASHED or UNPROVEN. */
+export function hashStateOf(info: Hashed): string {
+  return info.meta.contentHash ?? impliedHashState(info);
+}
+
+/** Returns the metadata that gives the object this content hash, or NOT_HASHED or UNPROVEN. */
+export function withHashState(info: Hashed, state: string): ObjectMeta {
+  const { contentHash: _, ...meta } = info.meta;
+  const isImplied = state === storedBytesOf(info).etag && state === impliedHashState(info);
+  return isImplied ? meta : { ...meta, contentHash: state };
+}
+
+/** Returns the reason why `findContentHash` returns undefined for the object. */
+export function explainMissingHash(info: Hashed): string {
+  return hashStateOf(info) === UNPROVEN
+    ? "an earlier release imported it without verifying its bytes; import or upload it again"
+    : "its file was added by hand and has not been hashed yet";
+}
+
+export function storedBytesOf(info: Hashed): Pick<ObjectInfo, "size" | "etag"> {
+  return info.meta.encryption?.bytes?.stored ?? info;
+}
 
 /**
- * Returns whether an ETag is a content hash. It is a placeholder if it has a multipart suffix but
- * the object has no parts.
+ * Returns the state of an object without `contentHash`. Releases up to 0.3.0 lack that field, and
+ * marked an ETag that is not a hash with a part count although the object has no parts.
  */
-export function isContentHash(etag: string, parts: unknown): boolean {
-  return (parts !== undefined && parts !== null) || !etag.includes("-");
+function impliedHashState(info: Hashed): string {
+  const { size, etag } = storedBytesOf(info);
+  if (etag === "") return NOT_HASHED;
+  if (info.partCount !== undefined || !info.etag.includes("-")) return etag;
+  const placeholder = placeholderEtag(info.bucket, info.key, { size, mtimeMs: info.modifiedMs });
+  if (info.etag !== placeholder) return UNPROVEN;
+  return etag === placeholder ? NOT_HASHED : etag;
 }
 
 /**
@@ -65,19 +113,22 @@ export class EtagHash {
 }
 
 /**
- * Yields the object's bytes from `copy`. Throws before the last chunk unless they have its ETag.
+ * Yields the object's plaintext from `copy`. Throws before the last chunk unless it has the recorded
+ * hash. An encrypted object records no hash of its plaintext, so its ETag must be that hash.
  */
 export async function* verifiedCopy(
   copy: Body,
-  { size, etag }: ObjectInfo,
+  info: ObjectInfo,
   parts: readonly ObjectPart[] | undefined,
 ): Body {
+  const { size } = info;
+  const expected = info.meta.encryption === undefined ? findContentHash(info) : info.etag;
   const hash = new EtagHash(parts?.map((part) => part.size));
   let left = size;
   for await (const chunk of copy) {
     hash.update(chunk);
     left -= chunk.length;
-    if (left < 0 || (left === 0 && hash.digest() !== etag)) break;
+    if (left < 0 || (left === 0 && hash.digest() !== expected)) break;
     yield chunk;
     if (left === 0) return;
   }

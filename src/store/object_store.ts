@@ -122,6 +122,8 @@ export interface ObjectMeta {
   readonly checksum?: Checksum;
   /** The encryption metadata, or undefined if the object is not encrypted. */
   readonly encryption?: Encryption;
+  /** The hash of the stored bytes, if the ETag is not that hash. Read it with `findContentHash`. */
+  readonly contentHash?: string;
 }
 
 /** The Object Lock state that protects a version from deletion. */

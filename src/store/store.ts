@@ -4,7 +4,7 @@
  * crash in between can leave unreferenced bytes, but never an entry without its bytes.
  */
 
-import { BlobGone, type Blobs } from "./blobs.ts";
+import type { Blobs } from "./blobs.ts";
 import { copy } from "./copy.ts";
 import { encryptionOfNew } from "./encryption/bucket_encryption.ts";
 import type { CustomerKey, EncryptionRequest } from "./encryption/encryption.ts";
@@ -12,13 +12,12 @@ import { MasterKeys } from "./encryption/master_keys.ts";
 import type { EventName } from "./events.ts";
 import type { KeyIndex } from "./key_index.ts";
 import type { Listeners } from "./listeners.ts";
-import { identify } from "./damaged_objects.ts";
-import { verifiedCopy } from "./etag_hash.ts";
+import { hashStateOf, withHashState } from "./etag_hash.ts";
 import { withStoredVersionId } from "./minio_origin.ts";
-import type { NewObject, StoredObject } from "./model.ts";
+import type { StoredObject } from "./model.ts";
 import type * as api from "./object_store.ts";
 import type { QuotaTracker } from "./quota.ts";
-import { withReplication } from "./rules/replication_queue.ts";
+import { replaceBytes, restore } from "./restore.ts";
 import * as rules from "./rules/changes.ts";
 import { digested } from "./rules/copy_plan.ts";
 import { objectOf, StoreCore } from "./store_core.ts";
@@ -97,12 +96,15 @@ export class Store<Blob, Index extends KeyIndex<Blob> = KeyIndex<Blob>> implemen
     );
   }
 
-  /** Opens an object without decrypting it, so that it can be copied verbatim. */
+  /**
+   * Opens an object without decrypting it, so that it can be copied verbatim. Its metadata states
+   * what is known about its hash, for `restore`.
+   */
   async openStored(target: api.VersionTarget): Promise<api.OpenObject> {
-    return await this.#core.withObject(
-      target,
-      ({ info, blob }) => this.#core.sealed.openStored(info, blob),
-    );
+    return await this.#core.withObject(target, ({ info, blob }) => {
+      const meta = withHashState(info, hashStateOf(info));
+      return this.#core.sealed.openStored(rules.withMeta(info, meta), blob);
+    });
   }
 
   /** Reads a whole object, and throws ObjectDamaged unless it has the recorded hash. */
@@ -120,36 +122,16 @@ export class Store<Blob, Index extends KeyIndex<Blob> = KeyIndex<Blob>> implemen
   }
 
   /**
-   * Replaces the bytes of a current version with `copy`, which must have the recorded ETag. The
+   * Replaces the bytes of a current version with `copy`, which must have the recorded hash. The
    * version keeps its id, time and metadata, and no event is sent. Throws BlobGone if the version
    * is no longer current.
    */
-  async replaceBytes(
+  replaceBytes(
     damaged: api.ObjectInfo,
     copy: api.Body,
     beforeCommit: () => Promise<void>,
   ): Promise<void> {
-    const { bucket, key, size, etag, modifiedMs, partCount } = damaged;
-    const parts = await this.index.findParts({ bucket, key });
-    const body = verifiedCopy(copy, damaged, parts);
-    const old = damaged.meta.encryption;
-    const { blob, encryption } = old === undefined
-      ? {
-        ...await this.#core.blobs.write({ bucket, key, sizeHint: size }, body),
-        encryption: undefined,
-      }
-      : await this.#core.sealed.writeRestored(damaged, old, parts, body);
-    await this.#core.orDiscard(blob, async () => {
-      await beforeCommit();
-      await this.index.change({ bucket, key }, ({ newest }) => {
-        const isCurrent = newest?.kind === "object" && identify(newest.info) === identify(damaged);
-        if (!isCurrent) throw new BlobGone();
-        const { versionId } = newest.info;
-        const meta = { ...newest.info.meta, ...(encryption && { encryption }) };
-        const info = { bucket, key, size, etag, modifiedMs, partCount, versionId, meta };
-        return { change: { add: { kind: "object", info, parts, blob } }, answer: undefined };
-      });
-    });
+    return replaceBytes(this.#core, damaged, copy, beforeCommit);
   }
 
   async findParts(target: api.VersionTarget): Promise<readonly api.ObjectPart[] | undefined> {
@@ -185,24 +167,18 @@ export class Store<Blob, Index extends KeyIndex<Blob> = KeyIndex<Blob>> implemen
   }
 
   /**
-   * Stores an object from another store, preserving its ETag, time and version id. The body of an
-   * encrypted object must be its ciphertext, as `openStored` returns it. If the encryption has no
-   * `bytes`, the body is plaintext instead, and is encrypted with a new key while it is written.
+   * Stores an object from another store, preserving its ETag, time and version id, and records the
+   * hash of the stored bytes. The caller must verify the body, because any ETag is accepted.
+   *
+   * The body of an encrypted object must be its ciphertext, as `openStored` returns it. If the
+   * encryption has no `bytes`, the body is plaintext instead, and is encrypted with a new key.
    */
-  async restore(
+  restore(
     info: api.ObjectInfo,
     parts: readonly api.ObjectPart[] | undefined,
     body: api.Body,
   ): Promise<void> {
-    const { bucket, key, size: sizeHint, meta } = info;
-    const { blob, encryption } = meta.encryption !== undefined && !meta.encryption.bytes
-      ? await this.#core.sealed.writeRestored(info, meta.encryption, parts, body)
-      : { ...await this.#core.blobs.write({ bucket, key, sizeHint }, body), encryption: undefined };
-    if (encryption !== undefined) info = { ...info, meta: { ...meta, encryption } };
-    const commit = (add: NewObject<Blob>) =>
-      this.index.change(info, withReplication(() => ({ change: { add }, answer: undefined }), key));
-    const object: NewObject<Blob> = { kind: "object", info, parts, blob };
-    await this.#core.orDiscard(blob, () => this.#core.commit(object, commit));
+    return restore(this.#core, info, parts, body);
   }
 
   /** Stores a delete marker from another store, preserving its time and version id. */

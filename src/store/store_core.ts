@@ -4,6 +4,7 @@ import { type Blobs, retryOnBlobGone } from "./blobs.ts";
 import { EncryptedBlobs, type SourcePart, type Written } from "./encryption/encrypted_blobs.ts";
 import type { BytesInfo } from "./encryption/encryption.ts";
 import type { MasterKeys } from "./encryption/master_keys.ts";
+import { UNPROVEN } from "./etag_hash.ts";
 import { type ChangeEffects, type EventName, withEvents } from "./events.ts";
 import type { KeyIndex } from "./key_index.ts";
 import { Listeners } from "./listeners.ts";
@@ -114,7 +115,14 @@ export class StoreCore<Blob> {
     return this.sealed.encrypt(draft.info, draft.blob, parts).then(({ blob, encryption }) =>
       this.orDiscard(blob, async () => {
         await this.blobs.discard(draft.blob);
-        const info = { ...draft.info, meta: { ...draft.info.meta, encryption } };
+        const { contentHash: plainHash, ...meta } = draft.info.meta;
+        const contentHash = plainHash === UNPROVEN
+          ? UNPROVEN
+          : plainHash && encryption.bytes?.stored.etag;
+        const info = {
+          ...draft.info,
+          meta: { ...meta, encryption, ...(contentHash && { contentHash }) },
+        };
         return await commit({ ...draft, info, blob });
       })
     );

@@ -7,6 +7,7 @@ import { S3Error } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
 import type { Blobs, BlobTarget } from "../../store/blobs.ts";
 import { ObjectDamaged } from "../../store/damaged_objects.ts";
+import { hashBytes } from "../../store/hashed_body.ts";
 import { isInlineDamaged } from "./inline_hash.ts";
 import type { Body, BodyDigest, ObjectInfo, OpenObject } from "../../store/object_store.ts";
 import type { BlockExchange } from "./block_exchange.ts";
@@ -88,6 +89,15 @@ export class BlockBlobs implements Blobs<BlockBlob> {
     if (!isInlineDamaged(info, inline)) return;
     this.#options.onDamaged?.(info);
     throw new ObjectDamaged();
+  }
+
+  /** Moves inline bytes into a block. */
+  async withOwnHash(blob: BlockBlob): Promise<BlockBlob> {
+    if (blob.inline === undefined) return blob;
+    const options = { ...this.#options.intake, inlineBytes: 0 };
+    const body = hashBytes([blob.inline]);
+    const { content, heldSince } = await storeBody(body, blob.inline.length, options);
+    return { ...content, heldSince };
   }
 
   discard(): Promise<void> {

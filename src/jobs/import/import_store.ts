@@ -6,7 +6,7 @@
 
 import { S3Error } from "../../base/errors.ts";
 import { encryptedSize } from "../../store/encryption/chunk_format.ts";
-import { EtagHash, isContentHash } from "../../store/etag_hash.ts";
+import { EtagHash, findContentHash } from "../../store/etag_hash.ts";
 import type {
   Body,
   BucketInfo,
@@ -239,13 +239,13 @@ class Import {
    */
   async *#verifiedBody(object: OpenObject, parts: readonly ObjectPart[] | undefined): Body {
     const { bucket, key, meta: { encryption } } = object.info;
-    const { etag, size } = encryption?.bytes?.stored ?? object.info;
+    const { size } = encryption?.bytes?.stored ?? object.info;
     const hash = new EtagHash(
       parts?.map((part) => encryption?.bytes ? encryptedSize(part.size) : part.size),
     );
     // The ETag of an object that another server has decrypted is not a hash of the plaintext.
     const isDecrypted = encryption !== undefined && encryption.bytes === undefined;
-    const isHashed = !isDecrypted && isContentHash(etag, parts);
+    const expected = isDecrypted ? undefined : findContentHash(object.info);
     let passed = 0;
     for await (const chunk of readAll(object)) {
       hash.update(chunk);
@@ -254,7 +254,7 @@ class Import {
       const done = this.#bytesDone + passed;
       this.#bar.show({ done, total: this.#bytesTotal }, oneLine(`${bucket}/${key}`));
     }
-    if (passed !== size || (isHashed && hash.digest() !== etag)) {
+    if (passed !== size || (expected !== undefined && hash.digest() !== expected)) {
       throw new WrongBytes("its content is corrupt");
     }
   }

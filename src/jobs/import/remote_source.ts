@@ -3,7 +3,7 @@
 import { hash } from "node:crypto";
 import { checksumHeaderName, compositeChecksum } from "../../base/hashes/checksum.ts";
 import { LIMITS } from "../../base/limits.ts";
-import { EtagHash, isContentHash } from "../../store/etag_hash.ts";
+import { EtagHash, findContentHash } from "../../store/etag_hash.ts";
 import { checkKey } from "../../store/names.ts";
 import type * as api from "../../store/object_store.ts";
 import { findTransportError, RemoteError, unlessStatus } from "../remote/remote_error.ts";
@@ -116,7 +116,7 @@ export class RemoteSource implements ImportSource {
     async function* body(): api.Body {
       // The import verifies only the objects that it stores unencrypted.
       const mustVerify = info.meta.encryption !== undefined && !object.hasOpaqueEtag &&
-        object.etag === info.etag && isContentHash(info.etag, parts);
+        object.etag === info.etag && findContentHash(info) !== undefined;
       const digest = mustVerify ? new EtagHash(parts?.map(({ size }) => size)) : undefined;
       for await (const chunk of download(remote, info.key, remoteId, object)) {
         digest?.update(chunk);

@@ -7,7 +7,7 @@
 import { createHash, hash } from "node:crypto";
 import { isChecksumTypeAllowed, openDigest } from "../../base/hashes/checksum.ts";
 import { LIMITS, MiB } from "../../base/limits.ts";
-import { EtagHash, isContentHash } from "../../store/etag_hash.ts";
+import { EtagHash, findContentHash } from "../../store/etag_hash.ts";
 import type {
   Body,
   Checksum,
@@ -61,7 +61,8 @@ export async function readSource(
   }
   const sizes = stored?.map(({ size }) => size) ?? splitSizes(info);
   const isSplit = stored === undefined && sizes.length > 1;
-  const whole = isSplit && isVerifiable(info) ? new EtagHash(undefined) : undefined;
+  const expected = findPlainHash(info);
+  const whole = isSplit && expected !== undefined ? new EtagHash(undefined) : undefined;
   const hashes = await hashParts(chunksOf(object.body()), sizes, info.meta.checksum, (chunk) => {
     signal.throwIfAborted();
     whole?.update(chunk);
@@ -69,7 +70,7 @@ export async function readSource(
   if (hashes === undefined) throw damaged();
   const digests = hashes.map(({ md5 }) => Uint8Array.fromBase64(md5).toHex());
   const etag = stored === undefined ? whole?.digest() ?? digests[0] : multipartEtag(digests);
-  if (isVerifiable(info) && etag !== info.etag) throw damaged();
+  if (expected !== undefined && etag !== expected) throw damaged();
   let end = 0;
   const parts = hashes.map(({ size, ...hashes }) => {
     const start = (end += size) - size;
@@ -79,23 +80,21 @@ export async function readSource(
 }
 
 async function readBuffered(object: OpenObject): Promise<SourceBytes> {
-  const { etag, size, meta } = object.info;
+  const { size, meta } = object.info;
+  const expected = findPlainHash(object.info);
   const opened = object.body();
   const body = opened instanceof Uint8Array ? opened : await new Response(opened).bytes();
   const md5 = hash("md5", body, "buffer");
-  if (body.length !== size || (isVerifiable(object.info) && md5.toString("hex") !== etag)) {
+  if (body.length !== size || (expected !== undefined && md5.toString("hex") !== expected)) {
     throw damaged();
   }
   const part = { body, md5: md5.toString("base64"), checksum: meta.checksum?.value };
   return { isMultipart: false, parts: [part] };
 }
 
-/**
- * Returns whether the bytes must match the ETag. Decryption authenticates an encrypted object,
- * whose ETag may come from another server and not be a hash.
- */
-function isVerifiable({ etag, partCount, meta }: ObjectInfo): boolean {
-  return meta.encryption === undefined && isContentHash(etag, partCount);
+/** Returns the hash that the bytes must have. Decryption authenticates an encrypted object. */
+function findPlainHash(info: ObjectInfo): string | undefined {
+  return info.meta.encryption === undefined ? findContentHash(info) : undefined;
 }
 
 /** Returns the part sizes for an object that was stored with a single PUT. */

@@ -6,9 +6,9 @@
 
 import type { FileStoreContext } from "../files/file_store_context.ts";
 import { type Files, isUnreadable, READ_BUFFER_BYTES } from "../../base/disk/files.ts";
-import { EtagHash, isContentHash } from "../../store/etag_hash.ts";
+import { EtagHash, findContentHash } from "../../store/etag_hash.ts";
 import type { ObjectRow } from "../../store/rows/catalog_rows.ts";
-import { describesFile, filePartSizes } from "../../store/rows/object_row.ts";
+import { describesFile, filePartSizes, objectInfo } from "../../store/rows/object_row.ts";
 import { ADOPTED_HASH_BYTES_MAX } from "../catalog/file_reconciler.ts";
 
 /**
@@ -42,10 +42,10 @@ export async function hasLostTimes(
   if (others.length < FILES_MIN) return false;
   for (const { row, path } of others) {
     const parts = read.findObjectParts(row.bucket, row.key);
-    const isRead = row.size <= ADOPTED_HASH_BYTES_MAX;
-    if (row.etag === null || !isRead || !isContentHash(row.etag, parts)) continue;
+    const expected = findContentHash(objectInfo(row, null));
+    if (expected === undefined || row.size > ADOPTED_HASH_BYTES_MAX) continue;
     const sizes = parts === undefined ? undefined : filePartSizes(parts, row.meta);
-    if (await unlessUnreadable(() => etagOf(files, path, row.size, sizes)) === row.etag) {
+    if (await unlessUnreadable(() => etagOf(files, path, row.size, sizes)) === expected) {
       return true;
     }
   }

@@ -2,7 +2,7 @@
 
 import { hash as hashAtOnce } from "node:crypto";
 import { BlobGone } from "../../store/blobs.ts";
-import { EtagHash, isContentHash } from "../../store/etag_hash.ts";
+import { EtagHash, findContentHash } from "../../store/etag_hash.ts";
 import { ObjectDamaged, WRONG_HASH } from "../../store/damaged_objects.ts";
 import { describesFile, filePartSizes, versionOf } from "../../store/rows/object_row.ts";
 import type { ObjectInfo } from "../../store/object_store.ts";
@@ -19,15 +19,16 @@ type Context = Pick<FileStoreContext, "catalog" | "files" | "damaged">;
  * the file was edited or replaced during the read.
  */
 export function findVerifier(context: Context, file: ObjectFile): Verifier | undefined {
-  const row = file.hot?.row ?? file.noncurrent;
-  if (typeof row?.etag !== "string" || !isContentHash(row.etag, row.part_count)) return undefined;
+  const info = file.hot?.info ?? (file.noncurrent && noncurrentInfo(file.noncurrent));
+  const expected = info && findContentHash(info);
+  if (expected === undefined) return undefined;
   const sizes = findPartSizes(context, file);
   let hash: EtagHash | undefined;
   return (chunk, isLast) => {
     // A one-shot hash avoids creating a native object for each small read.
     const isOneShot = isLast && hash === undefined && sizes === undefined;
     if (!isOneShot) (hash ??= new EtagHash(sizes)).update(chunk);
-    if (isLast && (hash?.digest() ?? hashAtOnce("md5", chunk)) !== row.etag) fail(context, file);
+    if (isLast && (hash?.digest() ?? hashAtOnce("md5", chunk)) !== expected) fail(context, file);
   };
 }
 

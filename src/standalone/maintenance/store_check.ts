@@ -13,7 +13,7 @@ import type {
   CheckWatch,
   ProblemKind,
 } from "../../jobs/maintenance/check.ts";
-import { EtagHash, isContentHash } from "../../store/etag_hash.ts";
+import { EtagHash, findContentHash } from "../../store/etag_hash.ts";
 import type { ObjectIdentity } from "../../store/damaged_objects.ts";
 import { noncurrentInfo } from "./read_verifier.ts";
 import { errorCodeOf, type Files, READ_BUFFER_BYTES } from "../../base/disk/files.ts";
@@ -235,16 +235,18 @@ export class StoreCheck {
   }
 
   async #versionFault(
-    { bucket, key, id, size, etag, meta }: VersionRow,
+    row: VersionRow,
     parts: string | undefined,
   ): Promise<Fault | undefined> {
+    const { bucket, key, id, size, meta } = row;
+    const info = noncurrentInfo(row);
+    const expected = info && findContentHash(info);
     try {
       const path = this.#versions.findExpected(bucket, key, id)?.path;
       if (path === undefined) return { kind: "missing", what: "its file is gone" };
-      if (etag === null) return undefined;
+      if (expected === undefined) return undefined;
       const found = await this.#hash({ bucket, key, size, meta: meta ?? "" }, parts, path);
-      const isUnread = parts === undefined && etag.includes("-");
-      return isUnread || found === etag ? undefined : damage({ etag }, found, "bytes");
+      return found === expected ? undefined : damage(expected, found, "bytes");
     } catch (error) {
       if (!isReadError(error)) throw error;
       return unreadable(error);
@@ -321,16 +323,17 @@ export class StoreCheck {
   }
 
   /** Checks an object whose body is still in the journal. */
-  #checkBody({ row, entry }: Snapshot): Fault | undefined {
+  #checkBody({ row, entry, parts }: Snapshot): Fault | undefined {
     const body = this.#store.read.findJournalBody(entry?.seq ?? 0);
     if (body === undefined) {
       return { kind: "missing", what: "its body is missing from the journal" };
     }
-    if (row.etag !== null && !isContentHash(row.etag, undefined)) return undefined;
-    const hash = new EtagHash(undefined);
+    const expected = findContentHash(objectInfo(row, null));
+    if (expected === undefined) return undefined;
+    const hash = new EtagHash(parts === undefined ? undefined : filePartSizes(parts, row.meta));
     hash.update(body);
     const etag = hash.digest();
-    return etag === row.etag ? undefined : damage(row, etag, "bytes in the journal");
+    return etag === expected ? undefined : damage(expected, etag, "bytes in the journal");
   }
 
   async #checkFile(snapshot: Snapshot): Promise<Fault | undefined> {
@@ -347,17 +350,18 @@ export class StoreCheck {
     const isDescribed = describesFile(row, stat);
     // A scan found the file, and it has not been hashed yet.
     if (row.etag === null) return undefined;
-    if (!isContentHash(row.etag, snapshot.parts)) return isDescribed ? undefined : changed();
+    const expected = findContentHash(objectInfo(row, null));
+    if (expected === undefined) return isDescribed ? undefined : changed();
     if (stat.size !== row.size) return changed(path);
     const etag = await this.#hash(row, snapshot.parts, path);
-    if (etag === row.etag) {
+    if (etag === expected) {
       return isDescribed ? undefined : {
         kind: "touched",
         what: "its file has a different modification time, but the content is intact",
         path,
       };
     }
-    return isDescribed ? { ...damage(row, etag, "bytes"), path } : changed(path);
+    return isDescribed ? { ...damage(expected, etag, "bytes"), path } : changed(path);
   }
 
   /** Computes the ETag of a file. Returns undefined if the file is missing or truncated. */
@@ -457,12 +461,12 @@ export class StoreCheck {
 }
 
 /** Describes a hash mismatch. `what` names the damaged data in the message. */
-function damage(row: Pick<ObjectRow, "etag">, etag: string | undefined, what: string): Fault {
+function damage(expected: string, etag: string | undefined, what: string): Fault {
   const found = etag === undefined ? "are truncated" : `have the hash ${etag}`;
   return {
     kind: "damaged",
     what:
-      `its ${what} are damaged: they ${found}, but the recorded hash is ${row.etag}; restore the object from a backup`,
+      `its ${what} are damaged: they ${found}, but the recorded hash is ${expected}; restore the object from a backup`,
     etag,
   };
 }

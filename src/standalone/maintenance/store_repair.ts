@@ -63,8 +63,8 @@ export function createStoreRepair(options: StoreRepairOptions): StoreRepair {
   };
 }
 
-/** Drops the checksum and the part count, which describe the original content. */
+/** Drops the hashes and the part count, which describe the original content. */
 function withoutChecksumAndParts(row: ObjectRow): ObjectRow {
-  const { checksum: _, ...meta } = decodeMeta(row.meta);
+  const { checksum: _, contentHash: __, ...meta } = decodeMeta(row.meta);
   return { ...row, part_count: null, meta: encodeMeta(meta) };
 }

@@ -37,6 +37,7 @@ interface StoredMeta {
   readonly a?: string;
   readonly o?: string;
   readonly l?: ObjectLock;
+  readonly x?: string;
   readonly c?: Checksum;
 }
 
@@ -49,6 +50,7 @@ export function encodeMeta(meta: ObjectMeta): string {
     a: meta.acl === "private" ? undefined : meta.acl,
     o: meta.owner,
     l: meta.lock,
+    x: meta.contentHash,
     c: meta.checksum,
   });
 }
@@ -84,14 +86,14 @@ export function decodeMeta(text: string): ObjectMeta {
 
 function decodeShared(text: string): ObjectMeta {
   if (lastDecoded?.text !== text) {
-    const { h = {}, u = {}, t = {}, a = "private", o, l, e }: Omit<StoredMeta, "c"> = JSON.parse(
-      text,
-    );
+    const stored: Omit<StoredMeta, "c"> = JSON.parse(text);
+    const { h = {}, u = {}, t = {}, a = "private", o, l, e, x } = stored;
     const meta = { headers: h, user: u, tags: t, acl: a };
     const optional = {
       ...(o !== undefined && { owner: o }),
       ...(l && { lock: l }),
       ...(e && { encryption: e }),
+      ...(x !== undefined && { contentHash: x }),
     };
     lastDecoded = { text, meta: { ...meta, ...optional } };
   }

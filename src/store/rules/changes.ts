@@ -156,7 +156,7 @@ export function updateObject<Blob>(
     const { tags = meta.tags, acl = meta.acl } = patch;
     const lock = patch.lock === undefined ? old : changedLock(old, patch.lock, bucket, timeMs);
     const next = { ...meta, tags, acl, ...(lock && { lock }) };
-    const updated = withMeta(info, next, info.modifiedMs);
+    const updated = withMeta(info, next);
     return { change: { update: updated }, answer: updated };
   };
 }
@@ -296,7 +296,11 @@ function isSameObject(a: ObjectInfo, b: ObjectInfo): boolean {
 }
 
 /** Copies the fields one by one, because spreading `info` would omit its getters. */
-function withMeta(info: ObjectInfo, meta: ObjectMeta, modifiedMs: number): ObjectInfo {
+export function withMeta(
+  info: ObjectInfo,
+  meta: ObjectMeta,
+  modifiedMs: number = info.modifiedMs,
+): ObjectInfo {
   const { bucket, key, size, etag, partCount, versionId } = info;
   return { bucket, key, size, etag, modifiedMs, meta, partCount, versionId };
 }

@@ -10,8 +10,9 @@ export function findReusableMeta(
   source: api.ObjectInfo,
   plan: api.CopyPlan,
 ): api.ObjectMeta | undefined {
-  const { checksum } = source.meta;
-  if (!HEX_MD5.test(source.etag) || checksum?.type !== "FULL_OBJECT") return undefined;
+  const { checksum, contentHash } = source.meta;
+  if (contentHash !== undefined || !HEX_MD5.test(source.etag)) return undefined;
+  if (checksum?.type !== "FULL_OBJECT") return undefined;
   if (plan.checksum !== "keep" && plan.checksum !== checksum.algorithm) return undefined;
   return { ...plan.meta, checksum };
 }
@@ -33,7 +34,7 @@ export function copyDigest(
 /** Yields the body unchanged while it updates `digest`. */
 export async function* digested(
   body: AsyncIterable<Uint8Array> | Uint8Array<ArrayBuffer>,
-  digest: Digest | undefined,
+  digest: Pick<Digest, "update"> | undefined,
 ): AsyncGenerator<Uint8Array> {
   for await (const chunk of body instanceof Uint8Array ? [body] : body) {
     digest?.update(chunk);

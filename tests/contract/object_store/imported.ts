@@ -1,14 +1,88 @@
 /** Tests versions that were imported from MinIO, which clients address by MinIO's UUIDs. */
 
-import { assertEquals } from "@std/assert";
+import { assertEquals, assertRejects } from "@std/assert";
 import { infoOf } from "../../../src/store/all_versions.ts";
+import { findContentHash, hashStateOf, UNPROVEN } from "../../../src/store/etag_hash.ts";
+import { multipartEtag } from "../../../src/store/rules/multipart.ts";
 import { importedVersionId, publicVersionId } from "../../../src/store/version_id.ts";
 import { assertCode, at, bodyOf, BUCKET, md5Of, PLAIN_META, readText } from "./support.ts";
 import type { Suite } from "./support.ts";
 
 const uuidOf = (number) => `${String(99 - number).repeat(4)}-0000-4000-8000-000000000000`;
 
+const CHECKSUM = { algorithm: "CRC32", value: "NhCmhg==", type: "FULL_OBJECT" };
+
+function foreign(key, etag, meta = {}, partCount?) {
+  return {
+    ...at(key),
+    size: 5,
+    etag,
+    modifiedMs: 1000,
+    partCount,
+    meta: { ...PLAIN_META, ...meta },
+  };
+}
+
+function copyTo(store, from, to) {
+  const plan = () => ({ meta: PLAIN_META, checksum: "keep" });
+  return store.copy({ from: at(from), to: at(to), plan });
+}
+
 export function importedTests(suite: Suite): void {
+  suite.testInBucket("an import records the hash if the ETag is not one", async (store) => {
+    const parts = [{ number: 1, size: 3 }, { number: 2, size: 2 }];
+    const cases = [
+      [md5Of("hello"), undefined, md5Of("hello")],
+      [md5Of("random"), undefined, md5Of("hello")],
+      [`${md5Of("random")}-2`, undefined, md5Of("hello")],
+      [`${md5Of("random")}-2`, parts, multipartEtag([md5Of("hel"), md5Of("lo")])],
+    ];
+    for (const [etag, parts, hash] of cases) {
+      const object = foreign("k", etag, { checksum: CHECKSUM }, parts?.length);
+      await store.restore(object, parts, bodyOf("hello"));
+      await store.update(at("k"), { tags: { a: "1" } });
+      await store.replaceBytes(await store.head(at("k")), bodyOf("hello"), async () => {});
+      const info = await store.head(at("k"));
+      assertEquals([info.etag, findContentHash(info), info.meta.tags], [etag, hash, { a: "1" }]);
+      await assertRejects(() => store.replaceBytes(info, bodyOf("jello"), async () => {}));
+      await store.verify(at("k"));
+      assertEquals(await readText(store, "k"), "hello");
+      for (const key of ["copy", "k"]) {
+        const copy = await copyTo(store, "k", key);
+        assertEquals([copy.etag, findContentHash(copy)], [md5Of("hello"), md5Of("hello")]);
+      }
+    }
+  }, "internals");
+
+  suite.testInBucket("an encrypted import records the hash of its ciphertext", async (store) => {
+    const encryption = { kind: "AES256", keyId: "", wrappedKey: "" };
+    await store.restore(
+      foreign("k", `${md5Of("x")}-2`, { encryption }),
+      undefined,
+      bodyOf("hello"),
+    );
+    using object = await store.openStored(at("k"));
+    const stored = await new Response(object.body()).bytes();
+    assertEquals(findContentHash(await store.head(at("k"))), md5Of(stored));
+    assertEquals(await readText(store, "k"), "hello");
+  }, "internals");
+
+  suite.testInBucket("unproven bytes stay unproven in copies and imports", async (store) => {
+    const legacy = foreign("k", `${md5Of("x")}-2`);
+    assertEquals(hashStateOf(legacy), UNPROVEN);
+    await store.restore(
+      foreign("k", legacy.etag, { contentHash: UNPROVEN }),
+      undefined,
+      bodyOf("hello"),
+    );
+    await copyTo(store, "k", "copy");
+    using object = await store.openStored(at("copy"));
+    await store.restore({ ...object.info, key: "again" }, undefined, bodyOf("hello"));
+    for (const key of ["k", "copy", "again"]) {
+      assertEquals(hashStateOf(await store.head(at(key))), UNPROVEN);
+    }
+  }, "internals");
+
   suite.testInBucket("imported versions keep their order and their UUIDs", async (store) => {
     await store.updateBucket(BUCKET, { versioning: "Enabled" });
     // The key has more versions than the first page of a search, and a null delete marker.

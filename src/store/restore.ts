@@ -1,0 +1,95 @@
+/** Stores bytes under an ETag that is already given, for imports and repairs. */
+
+import { BlobGone } from "./blobs.ts";
+import { identify } from "./damaged_objects.ts";
+import { encryptedSize } from "./encryption/chunk_format.ts";
+import { EtagHash, storedBytesOf, UNPROVEN, verifiedCopy, withHashState } from "./etag_hash.ts";
+import type { NewObject } from "./model.ts";
+import type { Body, ObjectInfo, ObjectPart } from "./object_store.ts";
+import { withMeta } from "./rules/changes.ts";
+import { digested } from "./rules/copy_plan.ts";
+import { withReplication } from "./rules/replication_queue.ts";
+import type { StoreCore } from "./store_core.ts";
+
+type Parts = readonly ObjectPart[] | undefined;
+
+export async function restore<Blob>(
+  core: StoreCore<Blob>,
+  info: ObjectInfo,
+  parts: Parts,
+  body: Body,
+): Promise<void> {
+  const object = await write(core, info, parts, body, info.meta.encryption?.bytes !== undefined);
+  const commit = (add: NewObject<Blob>) => {
+    const rule = withReplication<Blob, void>(
+      () => ({ change: { add }, answer: undefined }),
+      info.key,
+    );
+    return core.index.change(info, rule);
+  };
+  await core.orDiscard(object.blob, () => core.commit(object, commit));
+}
+
+export async function replaceBytes<Blob>(
+  core: StoreCore<Blob>,
+  damaged: ObjectInfo,
+  copy: Body,
+  beforeCommit: () => Promise<void>,
+): Promise<void> {
+  const { bucket, key } = damaged;
+  const parts = await core.index.findParts({ bucket, key });
+  const object = await write(core, damaged, parts, verifiedCopy(copy, damaged, parts), false);
+  const { encryption, contentHash } = object.info.meta;
+  await core.orDiscard(object.blob, async () => {
+    await beforeCommit();
+    await core.index.change({ bucket, key }, ({ newest }) => {
+      const isCurrent = newest?.kind === "object" && identify(newest.info) === identify(damaged);
+      if (!isCurrent) throw new BlobGone();
+      const { contentHash: _, ...others } = newest.info.meta;
+      const meta = {
+        ...others,
+        ...(encryption && { encryption }),
+        ...(contentHash && { contentHash }),
+      };
+      return {
+        change: { add: { ...object, info: withMeta(newest.info, meta) } },
+        answer: undefined,
+      };
+    });
+  });
+}
+
+/** Writes the body, and returns the object with the hash of the bytes that were stored. */
+async function write<Blob>(
+  core: StoreCore<Blob>,
+  given: ObjectInfo,
+  parts: Parts,
+  body: Body,
+  isCiphertext: boolean,
+): Promise<NewObject<Blob>> {
+  const { bucket, key, size: sizeHint, meta } = given;
+  const describe = (info: ObjectInfo, hash: string): ObjectInfo =>
+    withMeta(info, withHashState(info, meta.contentHash === UNPROVEN ? UNPROVEN : hash));
+  if (meta.encryption !== undefined && !isCiphertext) {
+    const { blob, encryption } = await core.sealed.writeRestored(
+      given,
+      meta.encryption,
+      parts,
+      body,
+    );
+    const info = withMeta(given, { ...meta, encryption });
+    return { kind: "object", info: describe(info, storedBytesOf(info).etag), parts, blob };
+  }
+  const hash = parts &&
+    new EtagHash(parts.map(({ size }) => isCiphertext ? encryptedSize(size) : size));
+  const written = await core.blobs.write(
+    { bucket, key, sizeHint },
+    hash ? digested(body, hash) : body,
+  );
+  const info = describe(given, hash?.digest() ?? written.digest.md5);
+  const isEtagEnough = info.meta.contentHash === undefined && parts === undefined;
+  const blob = isEtagEnough
+    ? written.blob
+    : await core.blobs.withOwnHash?.(written.blob) ?? written.blob;
+  return { kind: "object", info, parts, blob };
+}
