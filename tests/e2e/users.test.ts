@@ -83,7 +83,7 @@ Deno.test("zs3 user, key and policy manage the users of a running server", async
   const environment = { ZS3_ACCESS_KEY: ROOT.accessKeyId, ZS3_SECRET_KEY: ROOT.secretKey };
   const run = async (line: string) => {
     const { code, stdout, stderr } = await runProgram(
-      [...line.split(" "), `--port=${port}`],
+      [...line.split(" ").map((word) => word.replace("+", " ")), `--port=${port}`],
       environment,
     );
     return code === 0 ? stdout : `${code} ${stderr}`;
@@ -111,4 +111,10 @@ Deno.test("zs3 user, key and policy manage the users of a running server", async
   assertMatch(await run("policy remove buckets"), /^policy buckets is removed/);
   assertMatch(await run("key add ann"), /^1 zs3: .*ann cannot be found/);
   assertMatch(await run("key add"), /^2 zs3: usage: zs3 key list USER/);
+  assertMatch(await run("user add Ann+Lee"), /`zs3 key add 'Ann Lee'`/);
+  assertMatch(await run(`policy put staff/all:ro ${file}`), /^created policy staff\/all:ro/);
+  assertMatch(await run("policy attach staff/all:ro Ann+Lee"), /^user Ann Lee has policy/);
+  assertMatch(await run("user list"), /\nAnn Lee .* staff\/all:ro\n$/);
+  assertMatch(await run("user remove Ann+Lee"), /^removed user Ann Lee/);
+  assertMatch(await run("policy remove staff/all:ro"), /is removed/);
 });

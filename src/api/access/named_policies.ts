@@ -6,7 +6,9 @@
 
 import { type Draft, newEntity } from "./identities/access_keys.ts";
 import {
+  addManagedPolicy,
   BUILT_IN,
+  findManagedPolicy,
   type Identities,
   type ManagedPolicy,
   policyArn,
@@ -40,8 +42,8 @@ export function fromMinio(source: string): PolicyText {
 
 /** Creates the policy, or replaces all its versions. Changes nothing if it is already in effect. */
 export function putPolicy(draft: Draft, name: string, text: PolicyText): ManagedPolicy {
-  const { identities: { policies }, nowMs } = draft;
-  let policy = policies.find((each) => each.name === name);
+  const { identities, nowMs } = draft;
+  let policy = identities.policies.find((each) => each.name === name);
   if (policy === undefined) {
     policy = {
       ...newEntity(draft, "ANPA", name),
@@ -49,7 +51,7 @@ export function putPolicy(draft: Draft, name: string, text: PolicyText): Managed
       versions: [],
       defaultVersion: "",
     };
-    policies.push(policy);
+    addManagedPolicy(identities, policy);
   }
   const current = findDefaultVersion(policy);
   if (current?.document === text.document && current.source === text.source) return policy;
@@ -77,8 +79,8 @@ export function findDefaultVersion({ versions, defaultVersion }: ManagedPolicy) 
 }
 
 /** Returns the sorted names of the policies with these ARNs. */
-export function policyNames(arns: readonly string[]): string[] {
-  return arns.map((arn) => arn.slice(arn.lastIndexOf("/") + 1)).sort();
+export function policyNames(identities: Identities, arns: readonly string[]): string[] {
+  return arns.flatMap((arn) => findManagedPolicy(identities, arn)?.name ?? []).sort();
 }
 
 function canned(name: string, ...statements: readonly object[]): [string, string] {

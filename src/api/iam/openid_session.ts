@@ -40,7 +40,7 @@ export async function originOfUser(
   return {
     kind: "openid",
     id: `AOID${hash.slice(0, 32).toUpperCase()}`,
-    // No IAM name contains a colon, so a user cannot pose as a role.
+    // No role name contains a colon, so a user cannot pose as a role.
     name: `openid:${(name || subject).slice(0, 64).toWellFormed().replace(/[\p{Cc}/]/gu, "_")}`,
     attached,
     proof: proofOfOpenId(config, await call.store.requireDataKey()),

@@ -8,12 +8,13 @@ import { S3Error } from "../../base/errors.ts";
 import { findIgnoringCase, normalised } from "../access/policy/facts.ts";
 import type { Result, ServiceCall } from "./actions/action.ts";
 import { checkDocument } from "./actions/documents.ts";
-import { type Input, invalid, requireName, requireString, secondsOf } from "./actions/input.ts";
+import { type Input, invalid, requireRoleName, requireString, secondsOf } from "./actions/input.ts";
 import { requirePolicy } from "./actions/policies.ts";
 import { evaluateCaller } from "./authorize_action.ts";
 import {
   arnOf,
   boundaryOf,
+  callerArn,
   documentOf,
   documentsOf,
   type Identities,
@@ -47,7 +48,7 @@ async function getCallerIdentity(_call: ServiceCall, caller: SignedCaller): Prom
   const [, sessionName = id] = id.split(":");
   const arn = identity?.kind === "role"
     ? sessionArn(identity.name, sessionName)
-    : arnOf("user", identity ?? { path: "/", name: accessKeyId });
+    : callerArn(caller);
   return { Arn: arn, UserId: id, Account: ACCOUNT };
 }
 
@@ -72,7 +73,7 @@ async function assumeRole(call: ServiceCall, caller: SignedCaller): Promise<Resu
     return { Credentials, AssumedRoleUser: { AssumedRoleId: name, Arn } };
   }
   const role = identities.roles.find((role) => arnOf("role", role) === roleArn);
-  const sessionName = requireName(input, "RoleSessionName");
+  const sessionName = requireRoleName(input, "RoleSessionName");
   const attributes = parseRequestAttributes(input, caller.identity);
   if (role === undefined) throw notTrusted("sts:AssumeRole", roleArn);
   const externalId = input.get("ExternalId");
@@ -100,7 +101,9 @@ export async function assumeRoleWithWebIdentity(call: ServiceCall): Promise<Resu
   }
   const roleArn = requireString(input, "RoleArn");
   const token = requireString(input, "WebIdentityToken");
-  const sessionName = input.has("RoleSessionName") ? requireName(input, "RoleSessionName") : "web";
+  const sessionName = input.has("RoleSessionName")
+    ? requireRoleName(input, "RoleSessionName")
+    : "web";
   const verification = { token, nowMs, documents: await call.findDocuments() };
   const { issuer, subject, audience, claims, payload } = await verifyRegistered(
     verification,

@@ -51,7 +51,7 @@ export async function getGroup(call: AdminCall): Promise<unknown> {
     name: group.name,
     status: group.suspendedMembers === undefined ? "enabled" : "disabled",
     members: namesOf(identities.users.filter(({ id }) => members.has(id))),
-    policy: policyNames(group.attached).join(),
+    policy: policyNames(identities, group.attached).join(),
     updatedAt: new Date(group.createdMs),
   };
 }

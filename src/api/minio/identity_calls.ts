@@ -1,8 +1,8 @@
 /** Reads and changes the identities on behalf of an admin call. */
 
 import { S3Error } from "../../base/errors.ts";
-import { type Draft, isSecretKey, SECRET_KEY_RULE } from "../access/identities/access_keys.ts";
-import { isName } from "../iam/actions/input.ts";
+import type { Draft } from "../access/identities/access_keys.ts";
+import { isName, isSecretKey, NAME_RULE, SECRET_KEY_RULE } from "../access/identities/names.ts";
 import type { Group, Identities, User } from "../access/identities/identities.ts";
 import { refuseSession } from "../iam/run_action.ts";
 import { evaluateAction, notAuthorized } from "../access/authorize_admin.ts";
@@ -86,7 +86,7 @@ export function namesOf(entities: readonly { readonly name: string }[]): string[
 
 export function checkName(name: string): void {
   if (isName(name)) return;
-  throw invalidAdminArgument("A name must have 1 to 128 letters, digits and characters of +=,.@-_");
+  throw invalidAdminArgument(`A name must ${NAME_RULE}.`);
 }
 
 export function checkSecretKey(secretKey: string): void {

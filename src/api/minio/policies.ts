@@ -4,6 +4,7 @@ import { S3Error } from "../../base/errors.ts";
 import { findQuery } from "../../base/http/incoming_request.ts";
 import type { Draft } from "../access/identities/access_keys.ts";
 import {
+  findManagedPolicy,
   type Holder,
   type Identities,
   policyArn,
@@ -97,21 +98,22 @@ export async function listPolicyEntities(call: AdminCall): Promise<unknown> {
     listParameter(call, parameter).sort().flatMap((name) => all.find((e) => e.name === name) ?? []);
   const mappingsOf = (some: readonly Holder[]) =>
     some.filter(({ attached }) => attached.length > 0)
-      .map(({ name, attached }) => ({ group: name, policies: policyNames(attached) }));
+      .map(({ name, attached }) => ({ group: name, policies: policyNames(identities, attached) }));
   const userMappings = select(users, "user").map((user) => ({
     user: user.name,
-    policies: policyNames(user.attached),
+    policies: policyNames(identities, user.attached),
     memberOfMappings: mappingsOf(groupsOf(identities, user)),
   })).filter(({ policies, memberOfMappings }) => policies.length + memberOfMappings.length > 0);
 
   const wanted = listParameter(call, "policy");
   const isAll = ["user", "group", "policy"].every((name) => !findQuery(call.request, name));
-  const used = new Set(policyNames([...users, ...groups].flatMap(({ attached }) => attached)));
-  const policyMappings = [...used].filter((name) => isAll || wanted.includes(name))
+  const used = new Set([...users, ...groups].flatMap(({ attached }) => attached));
+  const policyMappings = [...used].flatMap((arn) => findManagedPolicy(identities, arn) ?? [])
+    .filter(({ name }) => isAll || wanted.includes(name)).sort((a, b) => a.name < b.name ? -1 : 1)
     .map((policy) => {
-      const has = ({ attached }: Holder) => policyNames(attached).includes(policy);
+      const has = ({ attached }: Holder) => attached.includes(policyArn(policy));
       const holders = (all: readonly Holder[]) => all.some(has) ? namesOf(all.filter(has)) : null;
-      return { policy, users: holders(users), groups: holders(groups) };
+      return { policy: policy.name, users: holders(users), groups: holders(groups) };
     });
   const timestamp = new Date(call.services.clock.now());
   const groupMappings = mappingsOf(select(groups, "group"));
@@ -144,7 +146,7 @@ function changeAttached(
     const changed = after.symmetricDifference(before);
     if (changed.size === 0) throw new S3Error("XMinioAdminPolicyChangeAlreadyApplied");
     holder.attached = [...after];
-    return policyNames([...changed]);
+    return policyNames(draft.identities, [...changed]);
   });
 }
 

@@ -4,12 +4,8 @@ import { S3Error } from "../../base/errors.ts";
 import { findQuery } from "../../base/http/incoming_request.ts";
 import { isJsonObject } from "../../base/json.ts";
 import { LIMITS } from "../../base/limits.ts";
-import {
-  ACCESS_KEY_RULE,
-  type Draft,
-  isAccessKey,
-  isKeyTaken,
-} from "../access/identities/access_keys.ts";
+import { type Draft, isKeyTaken } from "../access/identities/access_keys.ts";
+import { ACCESS_KEY_RULE, isAccessKey } from "../access/identities/names.ts";
 import {
   findManagedPolicy,
   type Identities,

@@ -2,7 +2,8 @@
 
 import { S3Error } from "../../base/errors.ts";
 import { findQuery } from "../../base/http/incoming_request.ts";
-import { ACCESS_KEY_RULE, isAccessKey, putUserKey } from "../access/identities/access_keys.ts";
+import { putUserKey } from "../access/identities/access_keys.ts";
+import { ACCESS_KEY_RULE, isAccessKey } from "../access/identities/names.ts";
 import {
   type Identities,
   isDisabled,
@@ -107,7 +108,7 @@ function setStatus(user: User, isEnabled: boolean): void {
 function describeUser(identities: Identities, user: User): unknown {
   return {
     status: isDisabled(user) ? "disabled" : "enabled",
-    policyName: policyNames(user.attached).join(),
+    policyName: policyNames(identities, user.attached).join(),
     memberOf: namesOf(groupsOf(identities, user)),
     updatedAt: new Date(user.createdMs),
   };

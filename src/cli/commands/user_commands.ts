@@ -70,18 +70,18 @@ async function listUsers(ask: Ask): Promise<readonly Row[]> {
   return itemsOf(details, "UserDetailList").map((user) => ({
     user: textOf(user, "UserName"),
     created: textOf(user, "CreateDate"),
-    groups: itemsOf(user, "GroupList").map(({ text }) => text).join(" "),
+    groups: itemsOf(user, "GroupList").map(({ text }) => asWord(text)).join(" "),
     policies: [
       ...itemsOf(user, "UserPolicyList"),
       ...itemsOf(user, "AttachedManagedPolicies"),
-    ].map((policy) => textOf(policy, "PolicyName")).join(" "),
+    ].map((policy) => asWord(textOf(policy, "PolicyName"))).join(" "),
   }));
 }
 
 async function addUser(ask: Ask, UserName: string): Promise<string> {
   await ask("CreateUser", { UserName });
-  return `created user ${UserName}. \`zs3 key add ${UserName}\` creates an access key, ` +
-    `\`zs3 policy attach AmazonS3ReadOnlyAccess ${UserName}\` grants read access`;
+  return `created user ${UserName}. \`zs3 key add ${asWord(UserName)}\` creates an access key, ` +
+    `\`zs3 policy attach AmazonS3ReadOnlyAccess ${asWord(UserName)}\` grants read access`;
 }
 
 /** Removes a user along with its access keys, policies and group memberships. */
@@ -187,7 +187,9 @@ async function putPolicy(ask: Ask, name: string, file: string): Promise<string> 
   const policy = await findPolicy(ask, name);
   if (policy === undefined) {
     await ask("CreatePolicy", { PolicyName: name, PolicyDocument });
-    return `created policy ${name}. \`zs3 policy attach ${name} USER\` attaches it to a user`;
+    return `created policy ${name}. \`zs3 policy attach ${
+      asWord(name)
+    } USER\` attaches it to a user`;
   }
   const PolicyArn = textOf(policy, "Arn");
   const versions = itemsOf(await ask("ListPolicyVersions", { PolicyArn }), "Versions");
@@ -234,6 +236,11 @@ async function attachPolicy(ask: Ask, name: string, UserName: string): Promise<s
 async function detachPolicy(ask: Ask, name: string, UserName: string): Promise<string> {
   await ask("DetachUserPolicy", { UserName, PolicyArn: await arnOf(ask, name) });
   return `user ${UserName} no longer has policy ${name}`;
+}
+
+/** Quotes a name for a shell, or for a list that is separated by spaces. */
+function asWord(name: string): string {
+  return /^[\w+=,.@:/-]+$/.test(name) ? name : `'${name.replaceAll("'", "'\\''")}'`;
 }
 
 /** Returns the children of the first descendant that has the given name. */

@@ -4,11 +4,12 @@ import type { KeyPair } from "../../api/auth/keyring.ts";
 import {
   ACCESS_KEY_RULE,
   isAccessKey,
+  isName,
   isSecretKey,
+  NAME_RULE,
   SECRET_KEY_RULE,
-} from "../../api/access/identities/access_keys.ts";
+} from "../../api/access/identities/names.ts";
 import { checkDocument } from "../../api/iam/actions/documents.ts";
-import { isName } from "../../api/iam/actions/input.ts";
 import type { DeclaredIdentities, DeclaredUser } from "../../api/iam/declared_identities.ts";
 import type { Fields } from "../../api/protocol/json_body.ts";
 import { S3Error } from "../../base/errors.ts";
@@ -53,9 +54,7 @@ function parseEach<T>(
 ): T[] {
   return Object.entries(settings.value(setting) ?? {}).map(([name, fields]) => {
     try {
-      if (!isName(name)) {
-        throw new ValueError("a name must have 1 to 128 letters, digits and characters of +=,.@-_");
-      }
+      if (!isName(name)) throw new ValueError(`a name must ${NAME_RULE}`);
       if (!isJsonObject(fields)) throw new ValueError("the value must be an object");
       return parse(name, fields);
     } catch (error) {

@@ -2,6 +2,7 @@
 
 import { assertEquals } from "@std/assert";
 import { administrator, allow, makeUser, policy, TestUser } from "../../support/actions.ts";
+import { adminClient } from "../../support/minio_admin.ts";
 import { KEY_PAIRS, openTestServer, type TestServer, textOf } from "../../support/s3_client.ts";
 
 const ACCOUNT = "arn:aws:iam::000000000000:";
@@ -110,4 +111,82 @@ Deno.test("permissions on some users, policies and providers do not extend to ot
   }
   assertEquals((await bob.act("UpdateUser", { UserName: "ann", NewUserName: "eve" })).status, 200);
   assertEquals((await admin.act("GetUser", { UserName: "eve" })).status, 200);
+});
+
+Deno.test("users, groups and policies can have the names that MinIO allows", async () => {
+  const { server, admin } = await openWorld();
+  const root = adminClient(server, KEY_PAIRS.admin);
+  const deny = { ...allow("s3:GetObject", "arn:aws:s3:::bkt/*"), Effect: "Deny" };
+  const names = ["staff/external", "/staff", "oidc:ops", "Domain Users", "Büro <&> 100%"];
+  for (const name of names) {
+    const query = encodeURIComponent(name);
+    const keys = { accessKeyId: name, secretKey: "long-enough" };
+    const attach = (fields) => root("POST idp/builtin/policy/attach", fields);
+    assertEquals(await root(`PUT add-user?accessKey=${query}`, keys), undefined, name);
+    assertEquals(await root(`PUT add-canned-policy?name=${query}`, policy(deny)), undefined);
+    await attach({ user: name, policies: ["readonly"] });
+    const user = new TestUser(server, keys);
+    // Header values are Latin-1 in JavaScript, so the test's signer cannot send other access keys.
+    const canSign = !name.includes("ü");
+    if (canSign) assertEquals(await read(user), 200, name);
+    await root("PUT update-group-members", { group: name, members: [name] });
+    assertEquals((await attach({ group: name, policies: [name] })).policiesAttached, [name]);
+    if (canSign) assertEquals(await read(user), 403, name);
+    assertEquals((await root(`GET group?group=${query}`)).policy, name);
+    const entities = await root(`GET idp/builtin/policy-entities?policy=${query}`);
+    assertEquals(entities.policyMappings, [{ policy: name, users: null, groups: [name] }]);
+
+    const attached = await admin.do("ListAttachedGroupPolicies", { GroupName: name });
+    const PolicyArn = `${ACCOUNT}policy/${name}`;
+    assertEquals(textOf(attached, "PolicyName"), name);
+    assertEquals(textOf(attached, "PolicyArn"), PolicyArn);
+    const below = { GroupName: name, PathPrefix: "/staff/" };
+    assertEquals((await admin.do("ListAttachedGroupPolicies", below)).includes("<member>"), false);
+    await admin.do("DetachGroupPolicy", { GroupName: name, PolicyArn });
+    await admin.do("RemoveUserFromGroup", { GroupName: name, UserName: name });
+    await admin.do("DeleteGroup", { GroupName: name });
+    await admin.do("CreateGroup", { GroupName: name });
+    await admin.do("DeletePolicy", { PolicyArn });
+    await admin.do("CreatePolicy", { PolicyName: name, PolicyDocument: policy(deny) });
+  }
+  for (const GroupName of [" a", "a ", "a\nb", "a\u2028b", "a\uffff", "a%2Fb", "a".repeat(256)]) {
+    assertEquals((await admin.act("CreateGroup", { GroupName })).code, "ValidationError");
+  }
+  const role = { RoleName: "openid:ann", AssumeRolePolicyDocument: "{}" };
+  assertEquals((await admin.act("CreateRole", role)).code, "ValidationError");
+});
+
+Deno.test("two policies cannot share an ARN", async () => {
+  const { server, admin } = await openWorld();
+  const PolicyDocument = policy(allow("s3:GetObject"));
+  const create = async (PolicyName, Path = "/") =>
+    (await admin.act("CreatePolicy", { PolicyName, Path, PolicyDocument })).code;
+  assertEquals([await create("a/b"), await create("b", "/a/")], [undefined, "EntityAlreadyExists"]);
+  assertEquals([await create("d", "/c/"), await create("c/d")], [undefined, "EntityAlreadyExists"]);
+  const root = adminClient(server, KEY_PAIRS.admin);
+  assertEquals(await root("PUT add-canned-policy?name=c/d", PolicyDocument), "EntityAlreadyExists");
+});
+
+Deno.test("a slash in a user's name is not taken for a path", async () => {
+  const { server, admin, setPolicy } = await openWorld();
+  const Resource = ["user/${aws:username}", "user/*/${aws:username}"].map((arn) => ACCOUNT + arn);
+  const ann = await makeUser(server, "ann", { ...allow("iam:ListAccessKeys"), Resource });
+  await admin.do("UpdateUser", { UserName: "ann", NewPath: "/team/" });
+  const other = await makeUser(server, "team/ann", { ...allow("iam:ListAccessKeys"), Resource });
+  const list = (UserName) =>
+    Promise.all(
+      [ann, other].map(async (by) => (await by.act("ListAccessKeys", { UserName })).status),
+    );
+  assertEquals([await list("ann"), await list("team/ann")], [[200, 403], [403, 200]]);
+  const arn = textOf(await other.do("GetCallerIdentity"), "Arn");
+  assertEquals(arn, `${ACCOUNT}user/team%2Fann`);
+  const grants = [
+    { Principal: { AWS: arn } },
+    { Principal: { AWS: "team/ann" } },
+    { Principal: "*", Condition: { ArnEquals: { "aws:PrincipalArn": arn } } },
+  ];
+  for (const grant of grants) {
+    await setPolicy({ Effect: "Allow", ...grant });
+    assertEquals([await read(ann), await read(other)], [403, 200]);
+  }
 });

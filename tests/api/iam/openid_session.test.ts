@@ -55,6 +55,16 @@ Deno.test("sessions of the configured provider", async (t) => {
     assertEquals(await put(limited), 403);
   });
 
+  await t.step("the claim can name policies with a slash, a colon or a space", async () => {
+    const PolicyDocument = policy({ ...allow("s3:PutObject"), Effect: "Deny" });
+    for (const PolicyName of ["/staff/external", "oidc:ops", "Domain Users"]) {
+      await admin.do("CreatePolicy", { PolicyName, PolicyDocument });
+      for (const names of [["own", PolicyName], `own, ${PolicyName}`]) {
+        assertEquals(await put(await signIn({ ...ANN, policy: names })), 403);
+      }
+    }
+  });
+
   await t.step("a bad token or a user without a policy gets no credentials", async () => {
     assertStringIncludes((await exchange({})).text, "is missing or empty");
     assertStringIncludes((await exchange({ policy: "none" })).text, "names no policy");

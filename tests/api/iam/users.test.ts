@@ -301,7 +301,7 @@ Deno.test("filling the identity store with tags cannot block revoking access key
 
 const BAD: readonly [action: string, parameters: Parameters, status: number, code: string][] = [
   ["CreateUser", {}, 400, "ValidationError"],
-  ["CreateUser", { UserName: "a/b" }, 400, "ValidationError"],
+  ["CreateUser", { UserName: "a\nb" }, 400, "ValidationError"],
   ["CreateUser", { UserName: "ANN" }, 409, "EntityAlreadyExists"],
   ["CreateUser", { UserName: "BOBKEY" }, 409, "EntityAlreadyExists"], // A configured access key.
   ["CreateAccessKey", { UserName: "nobody" }, 404, "NoSuchEntity"],

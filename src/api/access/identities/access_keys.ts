@@ -15,20 +15,6 @@ export interface Draft {
   readonly random: Random;
 }
 
-/** The rules for chosen credentials, as phrases that complete "must …". */
-export const ACCESS_KEY_RULE =
-  "have 3 to 128 printable ASCII characters, without spaces, commas or equals signs";
-export const SECRET_KEY_RULE = "have 8 to 256 characters, without control characters";
-
-/** The excluded characters are separators in the Authorization header. */
-export function isAccessKey(text: string): boolean {
-  return /^[\x21-\x7e]{3,128}$/.test(text) && !/[=,]/.test(text);
-}
-
-export function isSecretKey(text: string): boolean {
-  return /^[^\p{Cc}\p{Cs}]{8,256}$/u.test(text);
-}
-
 /** Returns whether any user or service account has this access key. */
 export function isKeyTaken({ users, serviceAccounts = [] }: Identities, id: string): boolean {
   const isSame = (key: AccessKey) => key.id === id;

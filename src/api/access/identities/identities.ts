@@ -4,8 +4,10 @@
  * persists it.
  */
 
-import { ACCOUNT, type PrincipalIds } from "../../auth/keyring.ts";
+import { S3Error } from "../../../base/errors.ts";
+import { ACCOUNT, type PrincipalIds, type SignedCaller } from "../../auth/keyring.ts";
 import type { WrappedKey } from "./secret_box.ts";
+import { escapeUserName } from "./names.ts";
 
 export interface Identities {
   /** The key that encrypts all secret keys in this document. It is created by the first change. */
@@ -132,7 +134,13 @@ export function noIdentities(): Identities {
 }
 
 export function arnOf(kind: EntityKind, { path, name }: Pick<Entity, "path" | "name">): string {
-  return `arn:aws:iam::${ACCOUNT}:${kind}${path}${name}`;
+  return `arn:aws:iam::${ACCOUNT}:${kind}${path}${kind === "user" ? escapeUserName(name) : name}`;
+}
+
+/** Returns the ARN of the user or the configured access key that a caller acts for. */
+export function callerArn({ identity, accessKeyId }: SignedCaller): string {
+  if (identity?.kind === "user") return arnOf("user", identity);
+  return `arn:aws:iam::${ACCOUNT}:user/${identity?.name ?? accessKeyId}`;
 }
 
 /**
@@ -199,6 +207,20 @@ export function findManagedPolicy(
   return [...policies, ...BUILT_IN].find((policy) => policyArn(policy) === arn);
 }
 
+/** Adds a policy. Throws EntityAlreadyExists, because `a/b` has the ARN of `b` in the path `/a/`. */
+export function addManagedPolicy(identities: Identities, policy: ManagedPolicy): void {
+  const arn = policyArn(policy);
+  if (findManagedPolicy(identities, arn) !== undefined) {
+    throw new S3Error("EntityAlreadyExists", { message: `Another policy has the ARN ${arn}.` });
+  }
+  identities.policies.push(policy);
+}
+
+/** Returns the managed policies that are attached to a holder. */
+export function attachedTo(identities: Identities, { attached }: Holder): ManagedPolicy[] {
+  return attached.flatMap((arn) => findManagedPolicy(identities, arn) ?? []);
+}
+
 /** Returns the default version of a managed policy. */
 export function documentOf(identities: Identities, arn: string): string {
   const policy = findManagedPolicy(identities, arn);
@@ -219,7 +241,8 @@ export function findByArn(
   arn: string,
 ): Pick<Holder, "tags" | "boundary"> | undefined {
   // The first test avoids building an ARN for each of thousands of users.
-  return identities.users.find((user) => arn.endsWith(user.name) && arnOf("user", user) === arn) ??
+  const plain = arn.replaceAll("%2F", "/");
+  return identities.users.find((u) => plain.endsWith(u.name) && arnOf("user", u) === arn) ??
     identities.roles.find((role) => arnOf("role", role) === arn) ??
     identities.providers.find((provider) => providerArn(provider) === arn) ??
     findManagedPolicy(identities, arn);

@@ -10,6 +10,7 @@ import { evaluateCondition, isSelective, networkOf } from "./conditions.ts";
 import { type Facts, UNKNOWN } from "./facts.ts";
 import type { Except, Policy, Principal, Statement } from "./policy.ts";
 import { matchesPattern, matchesText } from "./wildcards.ts";
+import { escapeUserName } from "../identities/names.ts";
 
 export interface PolicyRequest {
   readonly caller: Caller;
@@ -141,9 +142,19 @@ function coversResource(
   { resource, facts }: PolicyRequest,
 ): Match {
   if (resource === undefined) return isAllow;
-  const matches = of.map((pattern) => matchesPattern(pattern, resource, facts));
+  const variables = resource.startsWith("arn:aws:iam:") ? withEscapedUser(facts) : facts;
+  const matches = of.map((pattern) => matchesPattern(pattern, resource, variables));
   if (matches.includes(true)) return !isExcept;
   return matches.includes(UNKNOWN) ? UNKNOWN : isExcept;
+}
+
+/** Gives `${aws:username}` the form that the name has in the user's ARN. */
+function withEscapedUser(facts: Facts): Facts {
+  const get = (name: string) => {
+    const fact = facts.get(name);
+    return name === "aws:username" && Array.isArray(fact) ? fact.map(escapeUserName) : fact;
+  };
+  return { effort: facts.effort, get };
 }
 
 /**

@@ -21,6 +21,7 @@ import { readLock } from "../../protocol/headers/lock_headers.ts";
 import { parseCopySource } from "../../protocol/headers/copy_source.ts";
 import { ENCRYPTION_HEADER } from "../../protocol/headers/encryption_headers.ts";
 import { parseTaggingHeader } from "../../protocol/headers/tags.ts";
+import { escapeUserName } from "../identities/names.ts";
 
 /** The value of a key that the request may have, but that cannot be determined (yet). */
 export const UNKNOWN = Symbol("unknown");
@@ -311,7 +312,8 @@ function principalArn({ caller }: FactSources): Fact {
   if (caller.kind === "anonymous") return undefined;
   const { kind, name, path } = caller.identity ??
     { kind: "key", name: caller.accessKeyId, path: "/" };
-  return [`arn:aws:iam:::${kind === "role" ? "role" : "user"}${path}${name}`];
+  const last = kind === "user" ? escapeUserName(name) : name;
+  return [`arn:aws:iam:::${kind === "role" ? "role" : "user"}${path}${last}`];
 }
 
 function principalType({ caller }: FactSources): Fact {

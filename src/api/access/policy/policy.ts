@@ -252,7 +252,7 @@ function parsePrincipal(name: string, scope: PolicyScope): Principal {
     return { kind: "account" };
   }
   const [, kind, last] = /^arn:aws:iam::\d*:(user|role)\/(?:.*\/)?([^/]+)$/.exec(name) ?? [];
-  const own = last ?? name;
+  const own = last?.replaceAll("%2F", "/") ?? name;
   if (/[*?]/.test(own)) throw malformed("Invalid principal in policy", name);
   if (/^(?:arn:|\d{12}$)/.test(own)) {
     throw malformed(

@@ -1,6 +1,6 @@
 /** Operations that describe the whole account. */
 
-import type { Holder } from "../../access/identities/identities.ts";
+import { attachedTo, type Holder, type Identities } from "../../access/identities/identities.ts";
 import { type ActionCall, type Actions, read, type Result } from "./action.ts";
 import { describeGroup } from "./groups.ts";
 import { listOf } from "./input.ts";
@@ -22,16 +22,16 @@ function getAccountAuthorizationDetails({ input, identities }: ActionCall): Resu
   return {
     UserDetailList: ifWanted("User", users).map((user) => ({
       ...describeUser(user),
-      ...describePolicies("User", user),
+      ...describePolicies(identities, "User", user),
       GroupList: groups.filter(({ members }) => members.includes(user.id)).map(({ name }) => name),
     })),
     GroupDetailList: ifWanted("Group", groups).map((group) => ({
       ...describeGroup(group),
-      ...describePolicies("Group", group),
+      ...describePolicies(identities, "Group", group),
     })),
     RoleDetailList: ifWanted("Role", roles).map((role) => ({
       ...describeRole(role),
-      ...describePolicies("Role", role),
+      ...describePolicies(identities, "Role", role),
       InstanceProfileList: [],
     })),
     Policies: ifWanted("LocalManagedPolicy", policies).map((policy) => ({
@@ -42,9 +42,17 @@ function getAccountAuthorizationDetails({ input, identities }: ActionCall): Resu
   };
 }
 
-function describePolicies(noun: "User" | "Group" | "Role", { inline, attached }: Holder): Result {
-  const own = inline.map(({ name, document }) => ({ PolicyName: name, PolicyDocument: document }));
-  return { [`${noun}PolicyList`]: own, AttachedManagedPolicies: attached.map(describeAttached) };
+function describePolicies(
+  identities: Identities,
+  noun: "User" | "Group" | "Role",
+  holder: Holder,
+): Result {
+  const own = holder.inline.map(({ name, document }) => ({
+    PolicyName: name,
+    PolicyDocument: document,
+  }));
+  const AttachedManagedPolicies = attachedTo(identities, holder).map(describeAttached);
+  return { [`${noun}PolicyList`]: own, AttachedManagedPolicies };
 }
 
 function getAccountSummary({ identities }: ActionCall): Result {

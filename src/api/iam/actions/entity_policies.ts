@@ -3,7 +3,13 @@
  * entity share one implementation.
  */
 
-import type { Holder, Identities } from "../../access/identities/identities.ts";
+import {
+  attachedTo,
+  type Holder,
+  type Identities,
+  type ManagedPolicy,
+  policyArn,
+} from "../../access/identities/identities.ts";
 import {
   type ActionCall,
   type Actions,
@@ -81,12 +87,12 @@ function detachPolicy({ input }: ActionCall, holder: Holder): void {
   holder.attached = holder.attached.filter((arn) => arn !== removed);
 }
 
-function listAttachedPolicies({ input }: ActionCall, { attached }: Holder): Result {
+function listAttachedPolicies({ input, identities }: ActionCall, holder: Holder): Result {
   const prefix = pathOf(input, "PathPrefix");
-  const found = attached.filter((arn) => arn.startsWith(prefix, arn.indexOf("/")));
+  const found = attachedTo(identities, holder).filter(({ path }) => path.startsWith(prefix));
   return page(input, "AttachedPolicies", found.map(describeAttached));
 }
 
-export function describeAttached(arn: string): Result {
-  return { PolicyName: arn.slice(arn.lastIndexOf("/") + 1), PolicyArn: arn };
+export function describeAttached(policy: ManagedPolicy): Result {
+  return { PolicyName: policy.name, PolicyArn: policyArn(policy) };
 }

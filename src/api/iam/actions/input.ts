@@ -7,6 +7,7 @@ import { S3Error } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import type { Tags } from "../../../store/object_store.ts";
 import { findIgnoringCase } from "../../access/policy/facts.ts";
+import { isName, NAME_RULE } from "../../access/identities/names.ts";
 
 /** The parameters that no operation needs to read, because ignoring them cannot widen access. */
 const HARMLESS: readonly (readonly [actions: RegExp, parameters: RegExp])[] = [
@@ -65,7 +66,6 @@ export class Input {
   }
 }
 
-const NAME = /^[\w+=,.@-]{1,128}$/;
 const PATH = /^\/(?:[\x21-\x7e]{1,510}\/)?$/;
 
 export function requireString(input: Input, name: string): string {
@@ -74,15 +74,18 @@ export function requireString(input: Input, name: string): string {
   throw invalid(`The parameter ${name} is missing.`);
 }
 
-/** Returns a parameter that must be a valid IAM name, such as a user name or policy name. */
+/** Returns the name of a user, group or policy. */
 export function requireName(input: Input, parameter: string): string {
   const name = requireString(input, parameter);
   if (isName(name)) return name;
-  throw invalid(`${parameter} must have 1 to 128 letters, digits and characters of +=,.@-_`);
+  throw invalid(`${parameter} must ${NAME_RULE}.`);
 }
 
-export function isName(text: string): boolean {
-  return NAME.test(text);
+/** Returns the name of a role or session, whose ARNs and IDs use "/" and ":" as separators. */
+export function requireRoleName(input: Input, parameter: string): string {
+  const name = requireString(input, parameter);
+  if (/^[\w+=,.@-]{1,128}$/.test(name)) return name;
+  throw invalid(`${parameter} must have 1 to 128 letters, digits and characters of +=,.@-_`);
 }
 
 export function pathOf(input: Input, parameter = "Path"): string {

@@ -5,6 +5,7 @@
 
 import { S3Error } from "../../../base/errors.ts";
 import {
+  addManagedPolicy,
   arnOf,
   BUILT_IN,
   findManagedPolicy,
@@ -109,7 +110,7 @@ function createPolicy({ input, identities, nowMs, random }: ActionCall): Result 
     versions: [{ id: "v1", document, createdMs: nowMs }],
     defaultVersion: "v1",
   };
-  identities.policies.push(policy);
+  addManagedPolicy(identities, policy);
   return { Policy: describePolicy(identities, policy) };
 }
 

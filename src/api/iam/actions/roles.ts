@@ -16,7 +16,7 @@ import {
 import { boundaryActions, describeBoundary, findBoundary } from "./boundaries.ts";
 import { requireDocument } from "./documents.ts";
 import { arnOfNamed, describeTags, page, requireNamed, requireNew } from "./entities.ts";
-import { pathOf, requireName, secondsOf, tagsOf } from "./input.ts";
+import { pathOf, requireRoleName, secondsOf, tagsOf } from "./input.ts";
 import { emptyList, requireWithoutPolicies } from "./users.ts";
 
 const ROLE_SECONDS: readonly [number, number] = [3600, 43_200];
@@ -56,7 +56,7 @@ export function describeRole(role: Role): Result {
 
 function createRole(call: ActionCall): Result {
   const { input, identities, nowMs, random } = call;
-  const name = requireName(input, "RoleName");
+  const name = requireRoleName(input, "RoleName");
   requireNew(identities.roles, name);
   const role: Role = {
     id: newId("AROA", random),

@@ -1,16 +1,14 @@
 /** Operations on users and their access keys. */
 
 import { S3Error } from "../../../base/errors.ts";
+import { isKeyTaken, keyTaken, requireRoomForKey } from "../../access/identities/access_keys.ts";
 import {
   ACCESS_KEY_RULE,
   isAccessKey,
-  isKeyTaken,
   isSecretKey,
-  keyTaken,
-  requireRoomForKey,
   SECRET_KEY_RULE,
-} from "../../access/identities/access_keys.ts";
-import { arnOf, removeUser, type User } from "../../access/identities/identities.ts";
+} from "../../access/identities/names.ts";
+import { arnOf, callerArn, removeUser, type User } from "../../access/identities/identities.ts";
 import { newId, newSecret } from "../../access/identities/ids.ts";
 import {
   type ActionCall,
@@ -108,7 +106,9 @@ function getUser(call: ActionCall): Result {
     return { User: describeUser(findUser(call)) };
   }
   const name = identity?.name ?? accessKeyId;
-  const Arn = arnOf("user", { path: "/", name });
+  const Arn = identity?.kind === "role"
+    ? arnOf("user", { path: "/", name })
+    : callerArn(call.caller);
   return { User: { Path: "/", UserName: name, UserId: name, Arn, CreateDate: new Date(0) } };
 }
 

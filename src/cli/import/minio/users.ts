@@ -3,7 +3,7 @@
  * cmd/iam-object-store.go.
  */
 
-import { isName } from "../../../api/iam/actions/input.ts";
+import { isName } from "../../../api/access/identities/names.ts";
 import type { PolicyText, ServiceAccount } from "../../../api/access/identities/identities.ts";
 import { CANNED_POLICIES, fromMinio } from "../../../api/access/named_policies.ts";
 import { S3Error } from "../../../base/errors.ts";

@@ -78,7 +78,8 @@ export async function findOwnUser(client: Client): Promise<string | undefined> {
   const identity = await call(client, "GetCallerIdentity", { Version: "2011-06-15" });
   const arn = textOf(identity, "Arn");
   // Configured credentials use their access key as both the ID and the name.
-  return arn.endsWith(`/${textOf(identity, "UserId")}`) ? undefined : arn.split("/").at(-1);
+  if (arn.endsWith(`/${textOf(identity, "UserId")}`)) return undefined;
+  return arn.split("/").at(-1)?.replaceAll("%2F", "/");
 }
 
 export async function listKeys(client: Client, user: string): Promise<readonly AccessKey[]> {

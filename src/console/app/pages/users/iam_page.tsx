@@ -207,7 +207,7 @@ function CreateEntity(
         label="Name"
         value={name}
         onChange={setName}
-        hint={`Use letters, digits and +=,.@-_. You can add ${parts} and policies next.`}
+        hint={`You can add ${parts} and policies next.`}
         isFocused
       />
     </Dialog>
