@@ -1,11 +1,10 @@
 /** Imports the drives of a real MinIO that has two pools, one of them with two erasure sets. */
 
 import { assertEquals, assertRejects } from "@std/assert";
-import { importStore } from "../../src/jobs/import/import_store.ts";
+import { importAll } from "../support/import_all.ts";
 import { storeSink } from "../../src/jobs/import/store_sink.ts";
 import { MinioDir } from "../../src/cli/import/minio/minio_dir.ts";
 import { openLayout } from "../../src/cli/import/minio/open_minio.ts";
-import { ProgressBar } from "../../src/base/progress_bar.ts";
 import { StartError } from "../../src/base/start_error.ts";
 import { bytesOf } from "../contract/object_store/support.ts";
 import { patternBytes, sha256 } from "../support/bytes.ts";
@@ -27,8 +26,7 @@ async function importDrives(drives) {
   const print = (line) => void lines.push(line);
   const layout = await openLayout(drives, { encryptionKeys: [] }, () => {});
   const store = await openMemoryStore();
-  using bar = new ProgressBar({ isTerminal: () => false, writeSync: () => 0 });
-  await importStore(new MinioDir(layout, print), storeSink(store), bar, print);
+  await importAll(new MinioDir(layout, print), storeSink(store), { lines });
   const query = { prefix: "", delimiter: "", after: { kind: "start" }, limit: 1000 };
   const hashes = {};
   for (const { object: { key } } of (await store.list("data", query)).entries) {

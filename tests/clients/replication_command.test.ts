@@ -142,7 +142,7 @@ async function testLifeOfCopy(target: OtherServer, isFull: boolean) {
   await assertRejects(() => runInProcess(mistyped, credentials), Error, "no objects to restore");
   assertMatch(
     (await runInProcess(restore, credentials)).output,
-    /^imported \d objects .*: no problems$/,
+    /^imported \d objects .*: no problems /,
   );
   assertMatch((await runInProcess(restore, credentials)).output, /^imported 0 .* already present/);
   await using restored = await openStore(`${temp.path}/new`);

@@ -116,10 +116,11 @@ Deno.test("import creates a node's data directory and leaves the source unchange
   await fill(old);
   const parts = await addParts(old);
   const words = ["import", `--from=${old}`, `--data-dir=${fresh}`];
-  const all = "imported 4 objects of 3000015 bytes into 1 bucket: no problems\n";
+  const all =
+    "imported 4 objects of 3000015 bytes into 1 bucket: no problems (5 verified, 0 not verified, 0 left out, 0 failed)\n";
   assertEquals(await runProgram(words), { code: 0, stdout: all, stderr: "" });
   const again =
-    "imported 0 objects of 0 bytes into 1 bucket, 4 objects already present: no problems\n";
+    "imported 0 objects of 0 bytes into 1 bucket, 4 objects already present: no problems (5 verified, 0 not verified, 0 left out, 0 failed)\n";
   assertEquals(await runProgram(words), { code: 0, stdout: again, stderr: "" });
 
   const check = await runProgram(["check", `--data-dir=${fresh}`]);

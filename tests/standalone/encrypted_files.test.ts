@@ -4,8 +4,7 @@
  */
 
 import { assert, assertEquals, assertRejects } from "@std/assert";
-import { importStore } from "../../src/jobs/import/import_store.ts";
-import { ProgressBar } from "../../src/base/progress_bar.ts";
+import { importAll } from "../support/import_all.ts";
 import { storeSink, storeSource } from "../../src/jobs/import/store_sink.ts";
 import { keyFilePath } from "../../src/store/encryption/key_file.ts";
 import type { MasterKey } from "../../src/store/encryption/master_keys.ts";
@@ -188,8 +187,7 @@ Deno.test("encrypted objects are imported without their keys", async () => {
   }
   await using source = await open(from.path, [masterKey("another")]);
   await using target = await open(to.path, [key]);
-  const bar = new ProgressBar({ isTerminal: () => false, writeSync: () => 0 });
-  assertEquals(await importStore(storeSource(source), storeSink(target), bar, () => {}), 0);
+  assertEquals((await importAll(storeSource(source), storeSink(target))).code, 0);
   await assertReadable(target);
   assertEquals(await check(target), []);
 });

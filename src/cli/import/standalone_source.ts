@@ -1,24 +1,21 @@
 /** Presents a standalone data directory as the source of an import. */
 
-import { oneLine } from "../../base/one_line.ts";
 import { diskFiles } from "../../base/disk/files.ts";
 import { directoryToPrefix } from "../../standalone/files/key_path.ts";
 import { listNonBuckets, walkBucket } from "../../standalone/files/tree_walk.ts";
 import type { Store } from "../../store/store.ts";
+import type { Account } from "../../jobs/account.ts";
 import type { ImportSource } from "../../jobs/import/import_contract.ts";
 import { storeSource } from "../../jobs/import/store_sink.ts";
 
-/** Prints the entries that the store does not list. They count as problems of the import. */
+/** Enters the entries that the store does not list in the account, as left out. */
 export async function openStandaloneSource(
   store: Store<unknown>,
   dataDir: string,
-  print: (line: string) => void,
+  account: Account,
 ): Promise<ImportSource> {
-  let problems = 0;
-  const report = ({ subject, what }: { subject: string; what: string }) => {
-    problems++;
-    print(oneLine(`${subject}: not imported, because ${what}`));
-  };
+  const report = ({ subject, what }: { subject: string; what: string }) =>
+    account.add("leftOut", subject, `not imported, because ${what}`);
   listNonBuckets(diskFiles, dataDir, { includesFiles: true }).forEach(report);
   // `--delete` must not mistake the objects in an unreadable directory for deleted objects.
   const unreadablePrefixes: string[] = [];
@@ -33,7 +30,6 @@ export async function openStandaloneSource(
   }
   return {
     ...storeSource(store),
-    problems,
     isUnreadable: ({ bucket, key }) =>
       unreadablePrefixes.some((prefix) => `${bucket}/${key}`.startsWith(prefix)),
   };

@@ -4,8 +4,12 @@
  */
 
 import type { ImportSource } from "../../jobs/import/import_contract.ts";
-import { ProgressBar } from "../../base/progress_bar.ts";
-import { importStore } from "../../jobs/import/import_store.ts";
+import {
+  describeImport,
+  type ImportRun,
+  importStore,
+  type ImportTotals,
+} from "../../jobs/import/import_store.ts";
 import { storeSink, storeSource } from "../../jobs/import/store_sink.ts";
 import {
   findImportSource,
@@ -20,14 +24,19 @@ import { openSnapshot, STANDALONE } from "../../server/deployments/standalone.ts
 import { diskFiles } from "../../base/disk/files.ts";
 import { keyFilePath } from "../../store/encryption/key_file.ts";
 import { openStandaloneSource } from "./standalone_source.ts";
+import { runImport } from "./import_run.ts";
 import type { Transfer } from "../print.ts";
 
 /** Copies the whole store into a standalone data directory. Returns the exit code. */
 export async function exportStore(kind: DeploymentKind, transfer: Transfer): Promise<number> {
   const { config, log } = transfer;
   await using source = await kind.openOffline(config, log);
-  const target = { ...config, dataDir: config.backupTo ?? "" };
-  return await copy(storeSource(source.store), STANDALONE, { ...transfer, config: target });
+  const target = { ...transfer, config: { ...config, dataDir: config.backupTo ?? "" } };
+  return await runImport(
+    transfer,
+    describeImport,
+    (run) => copy(storeSource(source.store), STANDALONE, target, run),
+  );
 }
 
 /**
@@ -54,32 +63,37 @@ export async function importData(transfer: Transfer): Promise<number> {
   if (target === undefined && await isPeerDataDir(dataDir)) {
     const { openNodesSource } = await import("./nodes_source.ts");
     await using nodes = await openNodesSource(sources, config, log);
-    return await copy(nodes.source, kind, transfer);
+    return await runImport(
+      transfer,
+      describeImport,
+      (run) => copy(nodes.source, kind, transfer, run),
+    );
   }
   if (target !== undefined && (sources.length > 1 || await isPeerDataDir(dataDir))) {
     const { importNodes } = await import("./nodes_source.ts");
     return await importNodes(sources, config, log, print);
   }
   await using snapshot = await openSnapshot({ ...config, dataDir });
-  const source = await openStandaloneSource(snapshot.store, dataDir, print);
-  // A standalone data directory is always imported into a cluster, even without --distributed.
-  const code = await copy(source, await findClusterKind(config), transfer);
-  const keyFile = keyFilePath(dataDir);
-  if (diskFiles.stat(keyFile) !== undefined) {
-    print(
-      `some objects may be encrypted: start all nodes with ZS3_ENCRYPTION_KEYS_FILE=${keyFile}, or a copy of it`,
-    );
-  }
-  return code;
+  return await runImport(transfer, describeImport, async (run) => {
+    const source = await openStandaloneSource(snapshot.store, dataDir, run.account);
+    // A standalone data directory is always imported into a cluster, even without --distributed.
+    const totals = await copy(source, await findClusterKind(config), transfer, run);
+    const keyFile = keyFilePath(dataDir);
+    if (diskFiles.stat(keyFile) !== undefined) {
+      run.print(
+        `some objects may be encrypted: start all nodes with ZS3_ENCRYPTION_KEYS_FILE=${keyFile}, or a copy of it`,
+      );
+    }
+    return totals;
+  });
 }
 
 async function copy(
   source: ImportSource,
   kind: DeploymentKind,
-  { config, log, print }: Transfer,
-): Promise<number> {
+  { config, log }: Transfer,
+  run: ImportRun,
+): Promise<ImportTotals> {
   await using target = await kind.openOffline(config, log);
-  const { store } = target;
-  using bar = new ProgressBar(Deno.stdout);
-  return await importStore(source, storeSink(store), bar, print, { deletes: config.importDeletes });
+  return await importStore(source, storeSink(target.store), run);
 }

@@ -3,6 +3,7 @@
 import type {
   Body,
   BucketInfo,
+  Checksum,
   DeleteMarker,
   ListedVersionEntry,
   ObjectInfo,
@@ -20,13 +21,17 @@ export const IMPORT_CONCURRENCY = 16;
  * from reading a body, which affect only one version.
  */
 export interface ImportSink extends Pick<ObjectStore, "listBuckets" | "listVersions"> {
-  /** Creates the bucket, or updates an existing bucket to match `info`. */
-  createBucket(info: BucketInfo): Promise<void>;
+  /** Creates the bucket, or updates an existing bucket to match `info`. Returns it as stored. */
+  createBucket(info: BucketInfo): Promise<BucketInfo | undefined>;
   /**
    * Compares a source version with the destination. An object is "missing" unless its ETag, size
    * and timestamp match, and "changed" if only its tags, ACL or lock differ.
    */
   compare(version: ListedVersionEntry): Promise<"missing" | "changed" | "same">;
+  /** Opens the copy of `info`, which yields ciphertext if the source does. */
+  open(info: ObjectInfo): Promise<OpenObject>;
+  /** Returns the hash that was computed when the copy of `info` was stored, if there is one. */
+  findHash(info: ObjectInfo): Promise<string | undefined>;
   /**
    * Applies the tags, ACL and lock of `info` to an existing object. Throws S3Error if the existing
    * lock cannot be weakened.
@@ -46,23 +51,63 @@ export interface ImportSink extends Pick<ObjectStore, "listBuckets" | "listVersi
   importMarker(marker: DeleteMarker): Promise<void>;
 }
 
+/** A hash in ETag format of the bytes that an object's `body` yields. */
+export interface ExpectedHash {
+  readonly hash: string;
+  /** The sizes of the hashed parts. The default is the sizes of the object's parts. */
+  readonly partSizes?: readonly number[];
+}
+
 /**
- * The source of an import. `open` returns the ciphertext of an encrypted object, so no encryption
- * key is needed.
+ * The evidence that a source has for an object's content, declared before the content is read. An
+ * object that contradicts its evidence fails and is not stored.
+ *
+ * - `hash` and `checksum`: the import compares the bytes with the value.
+ * - `self`: the body throws unless it matches the source's own hashes.
+ * - `none`: the object is imported and counted as not verified, unless `candidate` matches.
+ *
+ * `candidate` is a value that may or may not be a hash, such as an ETag of unknown kind. A match
+ * verifies the object, and spares a later import from reading it. A mismatch proves nothing.
  */
-export interface ImportSource
-  extends Pick<ObjectStore, "listBuckets" | "listVersions" | "open" | "findParts"> {
-  /** The number of problems that the source itself has reported. */
-  readonly problems?: number;
+export type Evidence =
+  | ({ readonly kind: "hash" } & ExpectedHash)
+  | { readonly kind: "checksum"; readonly checksum: Checksum; readonly candidate?: ExpectedHash }
+  | { readonly kind: "self"; readonly candidate?: ExpectedHash }
+  | {
+    readonly kind: "none";
+    readonly reason: string;
+    readonly candidate?: ExpectedHash;
+    /** Transfers the bytes again if `candidate` does not match. Both transfers must agree. */
+    readonly readAgain?: () => Body;
+  };
+
+export interface SourceObject extends Disposable {
+  readonly info: ObjectInfo;
+  /** The parts, if `info.partCount` is set. */
+  readonly parts: readonly ObjectPart[] | undefined;
+  readonly evidence: Evidence;
+  /** Returns the ciphertext if `info.meta.encryption` has `bytes`, and otherwise the plaintext. */
+  body(): Body | Uint8Array;
+}
+
+/**
+ * The source of an import. The import enters every listed bucket, setting and version in the
+ * account. The source enters whatever it cannot list in the same account, as left out.
+ */
+export interface ImportSource extends Pick<ObjectStore, "listBuckets"> {
+  /** Yields all versions of each key, newest first. The keys may come in any order. */
+  listKeys(bucket: string): AsyncIterable<readonly ListedVersionEntry[]>;
   /** Completes a listed object, if listings lack metadata. `open` then receives the result. */
   describe?(listed: ObjectInfo): Promise<ObjectInfo>;
+  /** Opens an object. Should be cheap, because the body of a present object may not be read. */
+  open(target: VersionTarget): Promise<SourceObject>;
+  /**
+   * Looks up a version or delete marker without relying on `listKeys`. The import deletes only what
+   * the source denies having. Throws if the source cannot tell.
+   */
+  has(target: VersionTarget): Promise<boolean>;
   /** Returns whether the key may exist but is not listed because it cannot be read. */
   isUnreadable?(target: Target): boolean;
-  /**
-   * Opens an object whose ETag is not a hash of its bytes. The body throws if it does not match the
-   * source's own hashes. Returns undefined if the source has no such hashes.
-   */
-  openProven?(target: VersionTarget): Promise<OpenObject | undefined>;
 }
 
 /** A failure of the whole source, which aborts the import. */

@@ -1,28 +1,30 @@
-/** Finds the versions that exist in the destination of an import but not in its source. */
+/** Compares the listings of the source and the destination of an import. */
 
-import { allVersions, infoOf } from "../../store/all_versions.ts";
+import { infoOf } from "../../store/all_versions.ts";
 import { compareUtf8 } from "../../store/names.ts";
-import type { ListedVersionEntry, ObjectStore } from "../../store/object_store.ts";
+import type { ListedVersionEntry } from "../../store/object_store.ts";
 
-type Lister = Pick<ObjectStore, "listVersions">;
+type Listing = AsyncIterable<readonly ListedVersionEntry[]>;
 
 /**
- * Yields the versions that only `sink` has. Both stores list keys in the same order, so one pass
- * over each is enough.
+ * Yields every version of `sink`, and whether one pass over both listings matched it in `source`.
+ * A version that only `sink` has is never matched. If `source` is unordered or incomplete, other
+ * versions are unmatched too, so the caller must confirm each one with the source.
  */
-export async function* findLeftovers(
-  source: Lister,
-  sink: Lister,
-  bucket: string,
-): AsyncGenerator<ListedVersionEntry> {
-  const wanted = allVersions(source, bucket);
+export async function* matchListings(
+  source: Listing,
+  sink: Listing,
+): AsyncGenerator<{ version: ListedVersionEntry; isMatched: boolean }> {
+  const wanted = source[Symbol.asyncIterator]();
   let next = await wanted.next();
-  for await (const versions of allVersions(sink, bucket)) {
+  for await (const versions of sink) {
     const key = keyOf(versions);
     while (!next.done && compareUtf8(keyOf(next.value), key) < 0) next = await wanted.next();
     const inSource = next.done || keyOf(next.value) !== key ? [] : next.value;
     const ids = new Set(inSource.map((version) => infoOf(version).versionId));
-    for (const version of versions) if (!ids.has(infoOf(version).versionId)) yield version;
+    for (const version of versions) {
+      yield { version, isMatched: ids.has(infoOf(version).versionId) };
+    }
   }
 }
 

@@ -4,132 +4,173 @@
  * any time, and running it again copies only the differences.
  */
 
+import { isDeepStrictEqual } from "node:util";
 import { S3Error } from "../../base/errors.ts";
-import { encryptedSize } from "../../store/encryption/chunk_format.ts";
-import { EtagHash, findContentHash } from "../../store/etag_hash.ts";
-import type {
-  Body,
-  BucketInfo,
-  ListedVersionEntry,
-  ObjectInfo,
-  ObjectPart,
-  OpenObject,
-  VersionTarget,
-} from "../../store/object_store.ts";
-import { SYSTEM_BUCKET } from "../../store/names.ts";
-import { NULL_VERSION } from "../../store/version_id.ts";
-import { allVersions, infoOf } from "../../store/all_versions.ts";
-import { count } from "../../base/quantities.ts";
 import { oneLine } from "../../base/one_line.ts";
+import type { ProgressBar } from "../../base/progress_bar.ts";
+import { count } from "../../base/quantities.ts";
+import { allVersions, infoOf } from "../../store/all_versions.ts";
+import { SYSTEM_BUCKET } from "../../store/names.ts";
+import type { Body, BucketInfo, ListedVersionEntry, ObjectInfo } from "../../store/object_store.ts";
+import { NULL_VERSION } from "../../store/version_id.ts";
+import type { Account } from "../account.ts";
 import {
   IMPORT_CONCURRENCY,
   type ImportSink,
   type ImportSource,
   ImportStopped,
+  type SourceObject,
 } from "./import_contract.ts";
-import type { ProgressBar } from "../../base/progress_bar.ts";
-import { findLeftovers } from "./import_leftovers.ts";
-import { systemReason } from "../../base/start_error.ts";
+import { matchListings } from "./import_leftovers.ts";
+import { asProblem, ContentCheck, findExpected, ObjectProblem } from "./source_content.ts";
 
-export interface ImportOptions {
+/** The settings and the outputs that all steps of one import share. */
+export interface ImportRun {
+  readonly account: Account;
+  readonly bar: Pick<ProgressBar, "show" | "erase">;
+  /** Prints a remark that concerns no item of the source. */
+  readonly print: (line: string) => void;
   /** Whether to delete the versions that the source does not have. */
   readonly deletes: boolean;
 }
 
-/**
- * Imports all buckets, and prints each problem and a summary. Returns the exit code: 0 if
- * everything was imported, and otherwise 1.
- */
+/** The numbers of buckets and object versions, without the system bucket and its contents. */
+export interface ImportTotals {
+  buckets: number;
+  imported: number;
+  importedBytes: number;
+  present: number;
+  updated: number;
+  deleted: number;
+}
+
+type State = Awaited<ReturnType<ImportSink["compare"]>>;
+
+/** Imports all buckets, and enters each bucket, setting and version in the account. */
 export async function importStore(
   source: ImportSource,
   sink: ImportSink,
-  bar: Pick<ProgressBar, "show" | "erase">,
-  print: (line: string) => void,
-  options: ImportOptions = { deletes: false },
-): Promise<number> {
-  return await new Import(source, sink, bar, print, options).run();
+  run: ImportRun,
+): Promise<ImportTotals> {
+  return await new Import(source, sink, run).importAll();
 }
 
-/** A failure that affects one version and does not abort the import. */
-class ObjectProblem extends Error {}
-class WrongBytes extends ObjectProblem {}
+/** Describes the work for `Account.summarize`. */
+export function describeImport(totals: ImportTotals): string {
+  const { buckets, imported, importedBytes, present, updated, deleted } = totals;
+  const tallies = [
+    [present, "already present"],
+    [updated, "with new tags, ACL or lock"],
+    [deleted, "deleted"],
+  ] as const;
+  const others = tallies.map(([number, what]) =>
+    number === 0 ? "" : `, ${count(number, "object")} ${what}`
+  ).join("");
+  return `imported ${count(imported, "object")} of ${count(importedBytes, "byte")} ` +
+    `into ${count(buckets, "bucket")}${others}`;
+}
 
 class Import {
   readonly #source: ImportSource;
   readonly #sink: ImportSink;
-  readonly #bar: Pick<ProgressBar, "show" | "erase">;
-  readonly #print: (line: string) => void;
-  readonly #options: ImportOptions;
+  readonly #run: ImportRun;
+  readonly #totals: ImportTotals = {
+    buckets: 0,
+    imported: 0,
+    importedBytes: 0,
+    present: 0,
+    updated: 0,
+    deleted: 0,
+  };
   #bytesTotal = 0;
   /** The total size of the versions processed so far, including skipped ones. */
   #bytesDone = 0;
-  #imported = 0;
-  #importedBytes = 0;
-  #unchanged = 0;
-  #updated = 0;
-  #deleted = 0;
-  #problems = 0;
 
-  constructor(
-    source: ImportSource,
-    sink: ImportSink,
-    bar: Pick<ProgressBar, "show" | "erase">,
-    print: (line: string) => void,
-    options: ImportOptions,
-  ) {
-    this.#options = options;
+  constructor(source: ImportSource, sink: ImportSink, run: ImportRun) {
     this.#source = source;
     this.#sink = sink;
-    this.#bar = bar;
-    this.#print = print;
+    this.#run = run;
   }
 
-  async run(): Promise<number> {
+  async importAll(): Promise<ImportTotals> {
     const buckets = await this.#source.listBuckets();
     for (const { name } of buckets) {
-      for await (const versions of allVersions(this.#source, name)) {
+      for await (const versions of this.#source.listKeys(name)) {
         for (const version of versions) this.#bytesTotal += sizeOf(version);
       }
     }
-    for (const bucket of buckets) await this.#importBucket(bucket);
-    this.#bar.erase();
+    for (const bucket of buckets) {
+      await this.#importSettings(bucket);
+      await this.#handleLeftovers(bucket.name, await this.#importKeys(bucket.name));
+    }
+    this.#run.bar.erase();
     for (const { name } of await this.#sink.listBuckets()) {
       if (name === SYSTEM_BUCKET || buckets.some((bucket) => bucket.name === name)) continue;
-      this.#print(`${name}: this bucket is not in the source and was left unchanged`);
+      this.#run.print(`${name}: this bucket is not in the source and was left unchanged`);
     }
-    this.#print(this.#summary(buckets.filter(({ name }) => name !== SYSTEM_BUCKET).length));
-    return this.#problems + (this.#source.problems ?? 0) === 0 ? 0 : 1;
+    return this.#totals;
   }
 
-  /** Imports several keys concurrently, because small objects are bound by I/O latency. */
-  async #importBucket(bucket: BucketInfo): Promise<void> {
-    await this.#sink.createBucket(bucket);
-    const keys = allVersions(this.#source, bucket.name);
+  /** Creates the bucket, and verifies it and each of its settings by reading them back. */
+  async #importSettings(bucket: BucketInfo): Promise<void> {
+    const created = await this.#sink.createBucket(bucket);
+    if (created === undefined) throw new ImportStopped(`${bucket.name} was deleted concurrently`);
+    if (bucket.name === SYSTEM_BUCKET) return;
+    this.#totals.buckets++;
+    const stored = settingsOf(created);
+    for (const [name, value] of Object.entries(settingsOf(bucket))) {
+      if (value === undefined) continue;
+      if (isDeepStrictEqual(value, stored[name])) this.#run.account.addVerified();
+      else this.#run.account.add("failed", bucket.name, `its ${name} setting was not stored`);
+    }
+  }
+
+  /**
+   * Imports several keys concurrently, because small objects are bound by I/O latency. Returns the
+   * number of listed versions.
+   */
+  async #importKeys(bucket: string): Promise<number> {
+    const iterator = this.#source.listKeys(bucket)[Symbol.asyncIterator]();
+    let listed = 0;
     const importNext = async () => {
-      // An error in one loop closes the shared generator, which ends the other loops too.
-      for await (const versions of keys) {
-        await this.#importKey(await this.#describe(versions.reverse()));
+      // An error in one loop closes the shared iterator, which ends the other loops too.
+      for await (const versions of { [Symbol.asyncIterator]: () => iterator }) {
+        listed += versions.length;
+        await this.#importKey(await this.#describe(versions.toReversed()));
       }
     };
     const outcomes = await Promise.allSettled(
       Array.from({ length: IMPORT_CONCURRENCY }, importNext),
     );
     for (const outcome of outcomes) if (outcome.status === "rejected") throw outcome.reason;
-    await this.#handleLeftovers(bucket.name);
+    return listed;
   }
 
-  /** Deletes or reports the versions that exist only in the destination. */
-  async #handleLeftovers(bucket: string): Promise<void> {
+  /** Deletes or reports the versions that the source confirms it does not have. */
+  async #handleLeftovers(bucket: string, listed: number): Promise<void> {
+    const { account, bar, print, deletes } = this.#run;
     let kept = 0;
-    for await (const version of findLeftovers(this.#source, this.#sink, bucket)) {
-      if (this.#source.isUnreadable?.(infoOf(version)) === true) continue;
-      if (!this.#options.deletes) kept++;
-      else if (await this.#attempt(version, () => this.#sink.delete(version))) this.#deleted++;
+    let shared = 0;
+    const matches = matchListings(this.#source.listKeys(bucket), allVersions(this.#sink, bucket));
+    for await (const { version, isMatched } of matches) {
+      if (!isMatched && this.#source.isUnreadable?.(infoOf(version)) === true) continue;
+      await this.#attempt(version, async () => {
+        if (isMatched || await asProblem(this.#source.has(infoOf(version)))) shared++;
+        else if (!deletes) kept++;
+        else {
+          await this.#sink.delete(version);
+          this.#totals.deleted++;
+        }
+      });
+    }
+    bar.erase();
+    if (shared > listed) {
+      const omitted = count(shared - listed, "version");
+      account.add("leftOut", bucket, `the source's listing is incomplete: it omits ${omitted}`);
     }
     if (kept === 0) return;
-    this.#bar.erase();
     const what = `${count(kept, "version")} not in the source`;
-    this.#print(`${bucket}: kept ${what}: import with --delete to delete them`);
+    print(`${bucket}: kept ${what}: import with --delete to delete them`);
   }
 
   /** Returns the versions with their metadata, and reports those that cannot be described. */
@@ -148,131 +189,119 @@ class Import {
 
   /** Imports the versions of one key, oldest first, so that the last one ends up current. */
   async #importKey(versions: readonly ListedVersionEntry[]): Promise<void> {
-    const states: Awaited<ReturnType<ImportSink["compare"]>>[] = [];
+    const states: State[] = [];
     for (const version of versions) states.push(await this.#sink.compare(version));
     const newestPresent = states.findLastIndex((state) => state !== "missing");
     for (const [index, version] of versions.entries()) {
-      const state = states[index] ?? "missing";
-      await this.#attempt(
-        version,
-        () => this.#importVersion(version, state, index < newestPresent),
-      );
+      await this.#attempt(version, async () => {
+        const state = states[index] ?? "missing";
+        const doubt = await this.#importVersion(version, state, index < newestPresent);
+        if (doubt === undefined) this.#run.account.addVerified();
+        else this.#run.account.add("notVerified", nameOf(version), doubt);
+      });
       this.#bytesDone += sizeOf(version);
       const done = { done: this.#bytesDone, total: this.#bytesTotal };
-      this.#bar.show(done, oneLine(nameOf(version)));
+      this.#run.bar.show(done, oneLine(nameOf(version)));
     }
   }
 
+  /** Returns the reason why the version is not verified, or undefined if it is. */
   async #importVersion(
     version: ListedVersionEntry,
-    state: Awaited<ReturnType<ImportSink["compare"]>>,
+    state: State,
     isSuperseded: boolean,
-  ): Promise<void> {
-    if (version.kind === "marker") {
-      if (state === "missing") await this.#sink.importMarker(version.marker);
-    } else if (state === "same") {
-      if (version.object.bucket !== SYSTEM_BUCKET) this.#unchanged++;
-    } else if (state === "changed") {
-      await this.#sink.updateObject(version.object);
-      this.#updated++;
-    } else if (isSuperseded) {
+  ): Promise<string | undefined> {
+    if (state === "missing" && isSuperseded) {
       throw new ObjectProblem(
         "newer versions were imported before it, and it would hide them: import into a new data directory",
       );
-    } else {
-      await this.#copy(version.object);
     }
-  }
-
-  /**
-   * Runs `work` and returns whether it succeeded. A failure that affects only this version is
-   * reported instead of thrown.
-   */
-  async #attempt(version: ListedVersionEntry, work: () => Promise<void>): Promise<boolean> {
-    try {
-      await work();
-      return true;
-    } catch (error) {
-      const isLocked = error instanceof S3Error && error.code === "AccessDenied";
-      if (!(error instanceof ObjectProblem || isLocked)) throw error;
-      this.#problems++;
-      this.#bar.erase();
-      this.#print(oneLine(`${nameOf(version)}: ${error.message}`));
-      return false;
+    if (version.kind === "marker") {
+      if (state === "missing") await this.#sink.importMarker(version.marker);
+      return undefined;
     }
-  }
-
-  async #copy(target: VersionTarget): Promise<void> {
-    try {
-      await this.#copyByEtag(target);
-    } catch (error) {
-      if (!(error instanceof WrongBytes)) throw error;
-      const { openProven = () => Promise.resolve(undefined) } = this.#source;
-      using object = await asProblem(openProven.call(this.#source, target));
-      if (object === undefined) throw error;
-      await this.#sink.importObject(object.info, undefined, readAll(object));
-      this.#count(object.info);
-    }
-  }
-
-  async #copyByEtag(target: VersionTarget): Promise<void> {
-    using object = await asProblem(this.#source.open(target));
-    const { info } = object;
-    const parts = info.partCount === undefined
-      ? undefined
-      : await asProblem(this.#source.findParts(target));
-    if (parts?.length !== info.partCount) {
+    using object = await asProblem(this.#source.open(version.object));
+    const { info, evidence } = object;
+    if (object.parts?.length !== info.partCount) {
       throw new ObjectProblem("it changed during the import: run the import again");
     }
-    await this.#sink.importObject(info, parts, this.#verifiedBody(object, parts));
-    this.#count(info);
+    if (state === "changed") await this.#sink.updateObject(version.object);
+    const hash = state === "missing" ? await this.#copy(object) : await this.#recheck(object);
+    this.#count(info, state);
+    if (evidence.kind !== "none") return undefined;
+    return hash !== undefined && hash === evidence.candidate?.hash ? undefined : evidence.reason;
   }
 
-  #count({ bucket, size }: ObjectInfo): void {
-    if (bucket === SYSTEM_BUCKET) return;
-    this.#imported++;
-    this.#importedBytes += size;
+  /** Stores the object unless it contradicts its evidence, and returns its hash. */
+  async #copy(object: SourceObject): Promise<string | undefined> {
+    const check = new ContentCheck(object);
+    await this.#sink.importObject(object.info, object.parts, this.#transfer(object, check));
+    return check.hash;
   }
 
-  /**
-   * Yields the body, and throws WrongBytes at the end if it does not match the size or the ETag.
-   */
-  async *#verifiedBody(object: OpenObject, parts: readonly ObjectPart[] | undefined): Body {
-    const { bucket, key, meta: { encryption } } = object.info;
-    const { size } = encryption?.bytes?.stored ?? object.info;
-    const hash = new EtagHash(
-      parts?.map((part) => encryption?.bytes ? encryptedSize(part.size) : part.size),
-    );
-    // The ETag of an object that another server has decrypted is not a hash of the plaintext.
-    const isDecrypted = encryption !== undefined && encryption.bytes === undefined;
-    const expected = isDecrypted ? undefined : findContentHash(object.info);
+  async *#transfer(object: SourceObject, check: ContentCheck): Body {
+    const { info: { bucket, key }, evidence } = object;
     let passed = 0;
-    for await (const chunk of readAll(object)) {
-      hash.update(chunk);
+    for await (const chunk of check.pass(() => object.body())) {
       passed += chunk.length;
       yield chunk;
       const done = this.#bytesDone + passed;
-      this.#bar.show({ done, total: this.#bytesTotal }, oneLine(`${bucket}/${key}`));
+      this.#run.bar.show({ done, total: this.#bytesTotal }, oneLine(`${bucket}/${key}`));
     }
-    if (passed !== size || (expected !== undefined && hash.digest() !== expected)) {
-      throw new WrongBytes("its content is corrupt");
+    if (evidence.kind !== "none" || evidence.readAgain === undefined) return;
+    if (check.hash === evidence.candidate?.hash) return;
+    if (check.hash !== await new ContentCheck(object).drain(evidence.readAgain)) {
+      throw new ObjectProblem("two transfers of its content differ: run the import again");
     }
   }
 
-  #summary(buckets: number): string {
-    const total = this.#problems + (this.#source.problems ?? 0);
-    const problems = total === 0 ? "no problems" : count(total, "problem");
-    const tallies = [
-      [this.#unchanged, "already present"],
-      [this.#updated, "with new tags, ACL or lock"],
-      [this.#deleted, "deleted"],
-    ] as const;
-    const others = tallies.map(([number, what]) =>
-      number === 0 ? "" : `, ${count(number, "object")} ${what}`
-    ).join("");
-    return `imported ${count(this.#imported, "object")} of ${count(this.#importedBytes, "byte")} ` +
-      `into ${count(buckets, "bucket")}${others}: ${problems}`;
+  /**
+   * Compares an earlier copy with the source's evidence, and returns its hash if that is known.
+   * An equal ETag, size and time prove nothing, because the import copies them. The copy is read
+   * only if the hash that was recorded when it was stored does not settle the question.
+   */
+  async #recheck(object: SourceObject): Promise<string | undefined> {
+    const { info, evidence } = object;
+    const expected = findExpected(object)?.hash;
+    if (expected === undefined && evidence.kind === "none") return undefined;
+    if (expected !== undefined && expected === await this.#sink.findHash(info)) return expected;
+    const original = evidence.kind === "self"
+      ? await new ContentCheck(object).drain(() => object.body())
+      : undefined;
+    try {
+      using copy = await asProblem(this.#sink.open(info));
+      const hash = await new ContentCheck(object).drain(() => copy.body());
+      if (original === undefined || hash === original) return hash;
+      throw new ObjectProblem("its content differs from the source's");
+    } catch (cause) {
+      if (!(cause instanceof ObjectProblem)) throw cause;
+      const advice = "delete the copy and import again";
+      throw new ObjectProblem(`an earlier copy exists, but ${cause.message}: ${advice}`, { cause });
+    }
   }
+
+  #count({ bucket, size }: ObjectInfo, state: State): void {
+    if (bucket === SYSTEM_BUCKET) return;
+    this.#totals[({ missing: "imported", changed: "updated", same: "present" } as const)[state]]++;
+    if (state === "missing") this.#totals.importedBytes += size;
+  }
+
+  /** Runs `work`, and enters a failure that affects only this version in the account. */
+  async #attempt(version: ListedVersionEntry, work: () => Promise<void>): Promise<void> {
+    try {
+      await work();
+    } catch (error) {
+      const isLocked = error instanceof S3Error && error.code === "AccessDenied";
+      if (!(error instanceof ObjectProblem || isLocked)) throw error;
+      this.#run.account.add("failed", nameOf(version), error.message);
+    }
+  }
+}
+
+/** Returns a bucket's settings by name. Every bucket has an ACL, which stands for the bucket. */
+function settingsOf(bucket: BucketInfo): Record<string, unknown> {
+  const { acl, policy, cors, tags, versioning, settings } = bucket;
+  return { acl, policy, cors, tags, versioning, ...settings };
 }
 
 /** Returns `bucket/key` for messages, with the timestamp unless this is the null version. */
@@ -286,31 +315,4 @@ function nameOf(version: ListedVersionEntry): string {
 
 function sizeOf(version: ListedVersionEntry): number {
   return version.kind === "object" ? version.object.size : 0;
-}
-
-async function* readAll(object: OpenObject): Body {
-  try {
-    const body = object.body();
-    if (body instanceof Uint8Array) yield body;
-    else yield* body;
-  } catch (error) {
-    throw toProblem(error);
-  }
-}
-
-async function asProblem<T>(reading: Promise<T>): Promise<T> {
-  try {
-    return await reading;
-  } catch (error) {
-    throw toProblem(error);
-  }
-}
-
-function toProblem(error: unknown): Error {
-  if (error instanceof ImportStopped) return error;
-  const isGone = error instanceof S3Error && error.code === "NoSuchKey";
-  return new ObjectProblem(
-    isGone ? "it was deleted during the import" : `it can't be read: ${systemReason(error)}`,
-    { cause: error },
-  );
 }

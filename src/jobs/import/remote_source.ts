@@ -3,7 +3,7 @@
 import { hash } from "node:crypto";
 import { checksumHeaderName, compositeChecksum } from "../../base/hashes/checksum.ts";
 import { LIMITS } from "../../base/limits.ts";
-import { EtagHash, findContentHash } from "../../store/etag_hash.ts";
+import { allVersions } from "../../store/all_versions.ts";
 import { checkKey } from "../../store/names.ts";
 import type * as api from "../../store/object_store.ts";
 import { findTransportError, RemoteError, unlessStatus } from "../remote/remote_error.ts";
@@ -12,7 +12,12 @@ import { parseRemoteObject, type RemoteObject } from "../remote/remote_object.ts
 import type { ResponseHeaders } from "../remote/s3_client.ts";
 import { REMOTE_READ_ATTEMPTS_MAX, withRetries } from "../remote/with_retries.ts";
 import { NULL_VERSION } from "../../store/version_id.ts";
-import { type ImportSource, ImportStopped } from "./import_contract.ts";
+import {
+  type Evidence,
+  type ImportSource,
+  ImportStopped,
+  type SourceObject,
+} from "./import_contract.ts";
 import { listCurrent, listVersioned, type RemoteVersion } from "./remote_versions.ts";
 
 export interface SourceBucket {
@@ -37,17 +42,24 @@ const NO_META: api.ObjectMeta = { headers: {}, user: {}, tags: {}, acl: "private
 const TO_ENCRYPT = { kind: "AES256", keyId: "", wrappedKey: "" } as const;
 
 export class RemoteSource implements ImportSource {
-  readonly problems: number;
   readonly #buckets: ReadonlyMap<string, SourceBucket>;
   readonly #located = new WeakMap<api.VersionTarget, Located>();
 
-  constructor(buckets: readonly SourceBucket[], problems: number) {
+  constructor(buckets: readonly SourceBucket[]) {
     this.#buckets = new Map(buckets.map((bucket) => [bucket.info.name, bucket]));
-    this.problems = problems;
   }
 
   listBuckets(): Promise<readonly api.BucketInfo[]> {
     return Promise.resolve(Array.from(this.#buckets.values(), ({ info }) => info));
+  }
+
+  listKeys(bucket: string): AsyncIterable<readonly api.ListedVersionEntry[]> {
+    return allVersions(this, bucket);
+  }
+
+  async has({ bucket, key, versionId }: api.VersionTarget): Promise<boolean> {
+    const remote = this.#buckets.get(bucket)?.remote;
+    return versionId === undefined && await read(async () => await remote?.head(key)) !== undefined;
   }
 
   /** Lists whole keys, whatever the query's limit is. The objects lack their metadata. */
@@ -104,28 +116,18 @@ export class RemoteSource implements ImportSource {
     return info;
   }
 
-  findParts(target: api.VersionTarget): Promise<readonly api.ObjectPart[] | undefined> {
-    return Promise.resolve(this.#locate(target).described?.parts);
-  }
-
   /** Opens an object that `describe` has returned. The request is sent when the body is read. */
-  open(target: api.VersionTarget): Promise<api.OpenObject> {
+  open(target: api.VersionTarget): Promise<SourceObject> {
     const { remote, remoteId, described } = this.#locate(target);
     if (described === undefined) throw new TypeError("the object was not described");
     const { object, info, parts } = described;
-    async function* body(): api.Body {
-      // The import verifies only the objects that it stores unencrypted.
-      const mustVerify = info.meta.encryption !== undefined && !object.hasOpaqueEtag &&
-        object.etag === info.etag && findContentHash(info) !== undefined;
-      const digest = mustVerify ? new EtagHash(parts?.map(({ size }) => size)) : undefined;
-      for await (const chunk of download(remote, info.key, remoteId, object)) {
-        digest?.update(chunk);
-        yield chunk;
-      }
-      if (digest && digest.digest() !== info.etag) throw new Error("its content is corrupt");
-    }
-    const stream = () => ReadableStream.from(body() as AsyncIterable<Uint8Array<ArrayBuffer>>);
-    return Promise.resolve({ info, body: stream, [Symbol.dispose]() {} });
+    const isHashed = (parts !== undefined || !info.etag.includes("-")) &&
+      (info.meta.encryption === undefined || (!object.hasOpaqueEtag && object.etag === info.etag));
+    const evidence: Evidence = isHashed
+      ? { kind: "hash", hash: info.etag }
+      : { kind: "none", reason: "the server has no hash of it" };
+    const body = () => download(remote, info.key, remoteId, object);
+    return Promise.resolve({ info, parts, evidence, body, [Symbol.dispose]() {} });
   }
 
   #entryOf({ info, remote }: SourceBucket, version: RemoteVersion): api.ListedVersionEntry {

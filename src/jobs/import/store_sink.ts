@@ -1,20 +1,35 @@
 /** Adapts a zs3 store as the source or the destination of an import. */
 
 import { isDeepStrictEqual } from "node:util";
-import { infoOf } from "../../store/all_versions.ts";
+import { allVersions, infoOf } from "../../store/all_versions.ts";
+import { explainMissingHash, findContentHash } from "../../store/etag_hash.ts";
 import type { KeyIndex } from "../../store/key_index.ts";
 import type { BucketInfo, ObjectMeta, ObjectPatch } from "../../store/object_store.ts";
 import { createBucket } from "../../store/rules/changes.ts";
 import type { Store } from "../../store/store.ts";
 import { NULL_VERSION } from "../../store/version_id.ts";
-import type { ImportSink, ImportSource } from "./import_contract.ts";
+import type { Evidence, ImportSink, ImportSource } from "./import_contract.ts";
 
 export function storeSource<Blob>(store: Store<Blob, KeyIndex<Blob>>): ImportSource {
   return {
     listBuckets: () => store.listBuckets(),
-    listVersions: (bucket, query) => store.listVersions(bucket, query),
-    findParts: (target) => store.findParts(target),
-    open: (target) => store.openStored(target),
+    listKeys: (bucket) => allVersions(store, bucket),
+    has: async (target) => await store.index.find(target) !== undefined,
+    open: async (target) => {
+      const parts = await store.findParts(target);
+      const object = await store.openStored(target);
+      const hash = findContentHash(object.info);
+      const evidence: Evidence = hash === undefined
+        ? { kind: "none", reason: explainMissingHash(object.info) }
+        : { kind: "hash", hash };
+      return {
+        info: object.info,
+        parts,
+        evidence,
+        body: () => object.body(),
+        [Symbol.dispose]: () => object[Symbol.dispose](),
+      };
+    },
   };
 }
 
@@ -35,6 +50,11 @@ export function storeSink<Blob>(store: Store<Blob, KeyIndex<Blob>>): ImportSink 
       if (!isPresent) return "missing";
       return Object.keys(changesOf(meta, wanted.meta)).length === 0 ? "same" : "changed";
     },
+    open: (info) =>
+      info.meta.encryption?.bytes
+        ? store.openStored(info)
+        : store.open({ ...info, isBackground: true }),
+    findHash: async (info) => findContentHash(await store.head(info)),
     updateObject: async (info) => {
       await store.update(info, changesOf((await store.head(info)).meta, info.meta));
     },
@@ -57,7 +77,10 @@ function changesOf(old: ObjectMeta, { tags, acl, lock }: ObjectMeta): ObjectPatc
   };
 }
 
-async function makeBucket<Blob>(store: Store<Blob>, info: BucketInfo): Promise<void> {
+async function makeBucket<Blob>(
+  store: Store<Blob>,
+  info: BucketInfo,
+): Promise<BucketInfo | undefined> {
   const { name, acl, policy = null, cors = null, tags = null, versioning } = info;
   const existing = await store.findBucket(name);
   if (existing === undefined) {
@@ -76,4 +99,5 @@ async function makeBucket<Blob>(store: Store<Blob>, info: BucketInfo): Promise<v
     ...(versioning && { versioning }),
     settings,
   });
+  return await store.findBucket(name);
 }

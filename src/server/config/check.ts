@@ -32,7 +32,15 @@ const CHECK_FLAGS: readonly FlagName[] = [
 ];
 
 /** The other commands that accept `--json`. */
-const JSON_COMMANDS: readonly Command[] = ["status", "user", "key", "policy", "replication"];
+const JSON_COMMANDS: readonly Command[] = [
+  "status",
+  "user",
+  "key",
+  "policy",
+  "replication",
+  "import",
+  "backup",
+];
 
 const MB = 1_000_000;
 

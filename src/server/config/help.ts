@@ -57,7 +57,7 @@ export const COMMAND_HELP: Readonly<Record<Command, CommandHelp>> = {
     summary: "Copy the data directory. The server may keep running.",
     forms: ["--to=DIR"],
     example: "zs3 backup --data-dir=/srv/s3 --to=/mnt/backup/s3",
-    flags: [...DATA, ...PEERS, ...flagsIn("Backup")],
+    flags: [...DATA, ...PEERS, ...flagsIn("Backup"), "json"],
   },
   index: {
     summary: "Print every object with its ETag and size. Stop the server first.",
@@ -69,7 +69,7 @@ export const COMMAND_HELP: Readonly<Record<Command, CommandHelp>> = {
     summary: "Copy the data of any S3 server, or the directories of MinIO or zs3.",
     forms: ["--from=DIR --data-dir=NEW", "--from=URL --data-dir=NEW"],
     example: "zs3 import --from=/mnt/minio --data-dir=/srv/s3",
-    flags: [...DATA, ...PEERS, ...flagsIn("Import"), ...REMOTE],
+    flags: [...DATA, ...PEERS, ...flagsIn("Import"), ...REMOTE, "json"],
   },
   "rm-minio": {
     summary: "Verify the copy of an imported MinIO volume, and delete MinIO's files.",

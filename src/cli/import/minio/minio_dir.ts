@@ -10,6 +10,7 @@ import { systemReason } from "../../../base/start_error.ts";
 import { messageOf, S3Error } from "../../../base/errors.ts";
 import { readObjectMeta } from "../../../api/s3/objects/object_meta.ts";
 import { isHeaderValue, toHeaderText } from "../../../base/http/header_text.ts";
+import { allVersions, infoOf as entryInfo } from "../../../store/all_versions.ts";
 import { compareUtf8, isOperatorBucketName, objectId } from "../../../store/names.ts";
 import type {
   BucketInfo,
@@ -17,7 +18,6 @@ import type {
   ObjectInfo,
   ObjectPart,
   ObjectStore,
-  OpenObject,
   Target,
   VersionEntry,
   VersionPage,
@@ -25,10 +25,20 @@ import type {
   VersionTarget,
 } from "../../../store/object_store.ts";
 import { importedVersionId, NULL_VERSION, toUuid, withoutUuid } from "../../../store/version_id.ts";
-import { IMPORT_CONCURRENCY, type ImportSource } from "../../../jobs/import/import_contract.ts";
+import {
+  IMPORT_CONCURRENCY,
+  type ImportSource,
+  type SourceObject,
+} from "../../../jobs/import/import_contract.ts";
+import type { Account } from "../../../jobs/account.ts";
 import { readBucket } from "./bucket_settings.ts";
 import { findChecksum } from "../../../jobs/minio_drives/checksum.ts";
-import type { FoundObject, Layout, OnSkipped } from "../../../jobs/minio_drives/layout.ts";
+import {
+  type FoundObject,
+  type Layout,
+  type OnSkipped,
+  orMissing,
+} from "../../../jobs/minio_drives/layout.ts";
 import type { Secrets } from "./system_json.ts";
 import { type MinioUsers, readUsers } from "./users.ts";
 import {
@@ -40,6 +50,12 @@ import {
 interface Found {
   readonly entry: ListedVersionEntry;
   readonly version: FoundObject | MinioMarker;
+}
+
+/** Enters a note of the form `subject: reason` in the account, as left out. */
+export function leaveOut(account: Account, note: string): void {
+  const [subject = "", ...reason] = note.split(": ");
+  account.add("leftOut", subject, reason.join(": "));
 }
 
 export class MinioDir implements ImportSource {
@@ -65,10 +81,6 @@ export class MinioDir implements ImportSource {
   constructor(layout: Layout, onNote: (note: string) => void) {
     this.#layout = layout;
     this.#onNote = onNote;
-  }
-
-  get problems(): number {
-    return this.#notes.size;
   }
 
   #note(text: string): void {
@@ -106,6 +118,15 @@ export class MinioDir implements ImportSource {
       const { entries } = await destination.listVersions(name, query);
       if (entries.length > 0) this.#unmarked.add(name);
     }
+  }
+
+  listKeys(bucket: string): AsyncIterable<readonly ListedVersionEntry[]> {
+    return allVersions(this, bucket);
+  }
+
+  async has({ bucket, key, versionId }: VersionTarget): Promise<boolean> {
+    const found = await orMissing(this.#find(bucket, key)) ?? [];
+    return found.some(({ entry }) => entryInfo(entry).versionId === versionId);
   }
 
   /**
@@ -158,28 +179,26 @@ export class MinioDir implements ImportSource {
       this.#unreadableFolders.values().some((folder) => `${name}/`.startsWith(folder));
   }
 
-  async open(target: VersionTarget): Promise<OpenObject> {
+  async open(target: VersionTarget): Promise<SourceObject> {
     const { info, version } = await this.#require(target);
-    // `importStore` verifies the content against the ETag.
-    return { info, body: () => ReadableStream.from(version.read()), [Symbol.dispose]: () => {} };
-  }
-
-  /**
-   * Opens an object that has a random ETag, as MinIO generated with `--no-compat`. The object is
-   * treated as a single-part upload.
-   */
-  async openProven(target: VersionTarget): Promise<OpenObject | undefined> {
-    const { info, version: { readProven } } = await this.#require(target);
-    if (readProven === undefined || !info.etag.includes("-")) return undefined;
+    const { read, readProven } = version;
+    // With `--no-compat`, MinIO gives a single-part object a random ETag.
+    const isRandom = readProven !== undefined && info.partCount === 1;
+    const isPlaceholder = info.partCount === undefined && info.etag.includes("-");
     return {
-      info: { ...info, partCount: undefined },
-      body: () => ReadableStream.from(readProven()),
+      info,
+      parts: this.#partsOf(info, version),
+      evidence: isRandom
+        ? { kind: "self" }
+        : isPlaceholder
+        ? { kind: "none", reason: "MinIO has no hash of it" }
+        : { kind: "hash", hash: info.etag },
+      body: isRandom ? readProven : read,
       [Symbol.dispose]: () => {},
     };
   }
 
-  async findParts(target: VersionTarget): Promise<ObjectPart[] | undefined> {
-    const { info, version } = await this.#require(target);
+  #partsOf(info: ObjectInfo, version: FoundObject): ObjectPart[] | undefined {
     if (info.partCount === undefined) return undefined;
     const { parts: checksums = [] } = checksumOf(version) ?? {};
     return version.parts.map(({ number, size }, index) => {

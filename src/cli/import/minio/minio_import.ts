@@ -1,12 +1,12 @@
 /** `zs3 import` from MinIO's drives. */
 
 import type { DeploymentKind } from "../../../server/deployments/deployment.ts";
-import { importStore } from "../../../jobs/import/import_store.ts";
+import { describeImport, importStore } from "../../../jobs/import/import_store.ts";
 import { importUsers } from "../../commands/import_users.ts";
-import { ProgressBar } from "../../../base/progress_bar.ts";
+import { runImport } from "../import_run.ts";
 import { storeSink } from "../../../jobs/import/store_sink.ts";
 import type { Transfer } from "../../print.ts";
-import { MinioDir } from "./minio_dir.ts";
+import { leaveOut, MinioDir } from "./minio_dir.ts";
 import { openLayout } from "./open_minio.ts";
 import { importReplication } from "./replication.ts";
 import { findLostSettings } from "./server_settings.ts";
@@ -15,20 +15,21 @@ import { findLostSettings } from "./server_settings.ts";
 export async function importMinio(
   drives: readonly string[],
   kind: DeploymentKind,
-  { config, log, print }: Transfer,
+  transfer: Transfer,
 ): Promise<number> {
-  const layout = await openLayout(drives, config, print);
-  // These notes are not failures, because the settings can still be given to the server.
-  for (const note of await findLostSettings(layout, config)) print(note);
-  await using target = await kind.openOffline(config, log);
-  const { store } = target;
-  const source = new MinioDir(layout, print);
-  await source.adaptTo(store);
-  await importUsers(source, store, config, log, print);
-  using bar = new ProgressBar(Deno.stdout);
-  const options = { deletes: config.importDeletes };
-  const code = await importStore(source, storeSink(store), bar, print, options);
-  const notes = await importReplication(layout, store, config);
-  for (const note of notes) print(note);
-  return notes.length > 0 ? 1 : code;
+  const { config, log } = transfer;
+  return await runImport(transfer, describeImport, async (run) => {
+    const { account, print } = run;
+    const layout = await openLayout(drives, config, print);
+    // These notes are not failures, because the settings can still be given to the server.
+    for (const note of await findLostSettings(layout, config)) print(note);
+    await using target = await kind.openOffline(config, log);
+    const { store } = target;
+    const source = new MinioDir(layout, (note) => leaveOut(account, note));
+    await source.adaptTo(store);
+    await importUsers(source, store, config, log, print);
+    const totals = await importStore(source, storeSink(store), run);
+    for (const note of await importReplication(layout, store, config)) leaveOut(account, note);
+    return totals;
+  });
 }

@@ -15,12 +15,13 @@ import { exists, prepareDataDir } from "../../../server/deployments/data_dir.ts"
 import { STANDALONE } from "../../../server/deployments/standalone.ts";
 import { listen } from "../../../server/ports/listen.ts";
 import { allVersions } from "../../../store/all_versions.ts";
-import { importStore } from "../../../jobs/import/import_store.ts";
+import { Account } from "../../../jobs/account.ts";
+import { describeImport, importStore } from "../../../jobs/import/import_store.ts";
 import type { ImportSink } from "../../../jobs/import/import_contract.ts";
 import { importUsers } from "../../commands/import_users.ts";
 import type { Progress } from "../../../base/progress_bar.ts";
 import { storeSink } from "../../../jobs/import/store_sink.ts";
-import { MinioDir } from "./minio_dir.ts";
+import { leaveOut, MinioDir } from "./minio_dir.ts";
 import { openLayout } from "./open_minio.ts";
 import { importReplication } from "./replication.ts";
 import { findLostSettings } from "./server_settings.ts";
@@ -65,7 +66,8 @@ async function importVolume(volume: string, config: Config, log: Log): Promise<v
   {
     // The record of completion is durable, so the data must be durable too.
     await using target = await STANDALONE.openOffline({ ...config, durability: "strict" }, log);
-    const source = new MinioDir(layout, onProblem);
+    const account = new Account(onProblem);
+    const source = new MinioDir(layout, (note) => leaveOut(account, note));
     const sink = storeSink(target.store);
     (await findLostSettings(layout, config)).forEach(onProblem);
     const neededBytes = await measure(source, sink);
@@ -74,11 +76,8 @@ async function importVolume(volume: string, config: Config, log: Log): Promise<v
     if (!config.acceptsIncompleteImport) source.obstacles.forEach(onProblem);
     refuseProblems();
     requireSpace(folder, neededBytes);
-    const lines: string[] = [];
-    const print = (line: string) => void lines.push(line);
-    await importStore(source, sink, progressLog(log), print, { deletes: true });
-    const summary = lines.pop() ?? "";
-    lines.forEach(onProblem);
+    const run = { account, bar: progressLog(log), print: onProblem, deletes: true };
+    const summary = account.summarize(describeImport(await importStore(source, sink, run)));
     (await importReplication(layout, target.store, config)).forEach(onProblem);
     refuseProblems();
     for (const problem of problems) log.fault("-", problem);

@@ -11,7 +11,8 @@ import { MINIO_VOLUME_FOLDER } from "../../../server/deployments/minio_volume.ts
 import { oneLine } from "../../../base/one_line.ts";
 import { allVersions, infoOf } from "../../../store/all_versions.ts";
 import { isOperatorBucketName } from "../../../store/names.ts";
-import type { ListedVersionEntry, OpenObject } from "../../../store/object_store.ts";
+import type { ListedVersionEntry } from "../../../store/object_store.ts";
+import type { SourceObject } from "../../../jobs/import/import_contract.ts";
 import type { Store } from "../../../store/store.ts";
 import type { Transfer } from "../../print.ts";
 import { orMissing, readBucketFolders } from "../../../jobs/minio_drives/layout.ts";
@@ -161,7 +162,7 @@ async function compare<Blob>(
   return original.value === copy.value ? undefined : { kind: "damaged", text: "the copy differs" };
 }
 
-async function hashOf(opened: OpenObject): Promise<string> {
+async function hashOf(opened: Pick<SourceObject, "body"> & Disposable): Promise<string> {
   using object = opened;
   const hash = createHash("sha256");
   const body = object.body();

@@ -12,9 +12,14 @@ import { RemoteBucket, type RemoteTarget } from "../../../jobs/remote/remote_buc
 import { childrenOf, textOf } from "../../../jobs/remote/response_xml.ts";
 import { S3Client } from "../../../jobs/remote/s3_client.ts";
 import { REMOTE_PART_ATTEMPTS_MAX, withRetries } from "../../../jobs/remote/with_retries.ts";
-import { importStore } from "../../../jobs/import/import_store.ts";
+import {
+  describeImport,
+  type ImportRun,
+  importStore,
+  type ImportTotals,
+} from "../../../jobs/import/import_store.ts";
 import type { ImportSink } from "../../../jobs/import/import_contract.ts";
-import { ProgressBar } from "../../../base/progress_bar.ts";
+import { runImport } from "../import_run.ts";
 import { storeSink } from "../../../jobs/import/store_sink.ts";
 import type { Transfer } from "../../print.ts";
 import { readAllSettings, readStorageSettings } from "./remote_settings.ts";
@@ -25,22 +30,34 @@ import { RemoteSource, type SourceBucket } from "../../../jobs/import/remote_sou
  * restores that bucket from its replication target instead. Returns the exit code.
  */
 export async function importRemote(
-  { config, log, print }: Transfer,
+  transfer: Transfer,
   { target }: RemoteConfig,
   restoredBucket?: string,
 ): Promise<number> {
+  return await runImport(
+    transfer,
+    describeImport,
+    (run) => copyBuckets(transfer, target, restoredBucket, run),
+  );
+}
+
+async function copyBuckets(
+  { config, log }: Transfer,
+  target: RemoteTarget,
+  restoredBucket: string | undefined,
+  run: ImportRun,
+): Promise<ImportTotals> {
   using remotes = new DisposableStack();
-  let problems = 0;
-  const report = (message: string) => {
-    problems++;
-    print(oneLine(message));
-  };
   const buckets: SourceBucket[] = [];
   for (const url of await listBucketUrls(target)) {
     const remote = remotes.use(new RemoteBucket({ ...target, url }));
     const name = restoredBucket ?? remote.bucket;
     if (!isOperatorBucketName(name)) {
-      report(`${name}: the bucket cannot be imported, because its name is not valid`);
+      run.account.add(
+        "leftOut",
+        name,
+        "the bucket cannot be imported, because its name is not valid",
+      );
       continue;
     }
     await withRetries(REMOTE_PART_ATTEMPTS_MAX, () => remote.ping());
@@ -49,20 +66,17 @@ export async function importRemote(
     }
     // The policy and the lifecycle rules of a replication target are meant for the copy.
     const settings = restoredBucket === undefined
-      ? await readAllSettings(remote, report)
+      ? await readAllSettings(remote, run.account)
       : await readStorageSettings(remote);
     const fresh = { name, createdMs: Date.now(), owner: undefined, region: undefined };
     buckets.push({ remote, info: { ...fresh, acl: "private", ...settings } });
   }
   await using opened = await (await findDeploymentKind(config)).openOffline(config, log);
-  using bar = new ProgressBar(Deno.stdout);
   const plain = storeSink(opened.store);
-  const sink = restoredBucket === undefined ? plain : restoreSink(plain, opened.store, (line) => {
-    bar.erase();
-    print(oneLine(line));
-  });
-  const source = new RemoteSource(buckets, problems);
-  return await importStore(source, sink, bar, print, { deletes: config.importDeletes });
+  const sink = restoredBucket === undefined
+    ? plain
+    : restoreSink(plain, opened.store, (line) => run.print(oneLine(line)));
+  return await importStore(new RemoteSource(buckets), sink, run);
 }
 
 async function isEmpty(remote: RemoteBucket): Promise<boolean> {
@@ -100,6 +114,7 @@ function restoreSink(
           settings: { ...info.settings, ...old.settings },
         },
       );
+      return info;
     },
     async compare(version) {
       const state = await sink.compare(version);

@@ -13,6 +13,7 @@ import { formatStoredWebsite, parseWebsiteXml } from "../../../api/s3/website/we
 import { S3Error } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import { decodeUtf8 } from "../../../base/text.ts";
+import type { Account } from "../../../jobs/account.ts";
 import { isWebhookArn } from "../../../jobs/events/webhook.ts";
 import type { BucketInfo } from "../../../store/object_store.ts";
 import type { RemoteBucket } from "../../../jobs/remote/remote_bucket.ts";
@@ -45,10 +46,10 @@ export async function readStorageSettings(remote: RemoteBucket): Promise<RemoteS
   return { versioning, policy: undefined, cors: undefined, tags: undefined, settings };
 }
 
-/** Reads all settings, and passes a message to `report` for each one that cannot be imported. */
+/** Reads all settings, and enters each one that cannot be imported in the account. */
 export async function readAllSettings(
   remote: RemoteBucket,
-  report: (message: string) => void,
+  account: Account,
 ): Promise<RemoteSettings> {
   const { bucket } = remote;
   const { versioning, settings } = await readStorageSettings(remote);
@@ -60,7 +61,11 @@ export async function readAllSettings(
       const isLocal = error instanceof S3Error ||
         (error instanceof RemoteError && !error.isRetryable);
       if (!isLocal) throw error;
-      report(`${bucket}: its ${resource} setting cannot be imported: ${error.message}`);
+      account.add(
+        "leftOut",
+        bucket,
+        `its ${resource} setting cannot be imported: ${error.message}`,
+      );
       return undefined;
     }
   };

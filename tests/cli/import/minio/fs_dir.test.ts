@@ -22,7 +22,9 @@ Deno.test("plain files are imported with MinIO's metadata", async () => {
   await using temp = await TempDir.make();
   await makeDataDir(temp.path);
   const { store, lines, code } = await run(temp.path, "fs");
-  assertEquals(lines, ["imported 6 objects of 5243895 bytes into 2 buckets: no problems"]);
+  assertEquals(lines, [
+    "imported 6 objects of 5243895 bytes into 2 buckets: no problems (12 verified, 0 not verified, 0 left out, 0 failed)",
+  ]);
   assertEquals(code, 0);
 
   const { info, bytes } = await read(store, "photos", "dir/a.txt");
@@ -55,7 +57,8 @@ Deno.test("externally added files are imported, and damaged files are reported",
     "photos/link: it is a symbolic link, and its target is not imported",
     "photos/deep/er/k: its fs.json is damaged",
     "photos/dir/a.txt: its content is corrupt",
-    "imported 5 objects of 5243890 bytes into 2 buckets: 3 problems",
+    "photos/own.txt: not verified: MinIO has no hash of it",
+    "imported 5 objects of 5243890 bytes into 2 buckets: 3 problems (10 verified, 1 not verified, 2 left out, 1 failed)",
   ]);
   const { info, bytes } = await read(store, "photos", "own.txt");
   assertEquals(new TextDecoder().decode(bytes), "mine");
@@ -71,7 +74,7 @@ Deno.test("a second import applies changed tags", async () => {
   const { lines } = await run(temp.path, "fs", store);
   assertEquals(lines, [
     "imported 0 objects of 0 bytes into 2 buckets, 5 objects already present, " +
-    "1 object with new tags, ACL or lock: no problems",
+    "1 object with new tags, ACL or lock: no problems (12 verified, 0 not verified, 0 left out, 0 failed)",
   ]);
   assertEquals((await read(store, "photos", "dir/a.txt")).info.meta.tags, { x: "9", y: "2" });
 });

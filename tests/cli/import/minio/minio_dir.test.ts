@@ -48,7 +48,7 @@ Deno.test("MinIO's buckets, versions and metadata are imported", async () => {
   const { store, lines, code } = await run(temp.path, "xl");
   assertEquals(lines, [
     `plain/sealed: it can't be read: MinIO encrypted it with the key "k": set MINIO_KMS_SECRET_KEY`,
-    "imported 12 objects of 8253914 bytes into 3 buckets: 1 problem",
+    "imported 12 objects of 8253914 bytes into 3 buckets: 1 problem (26 verified, 0 not verified, 0 left out, 1 failed)",
   ]);
   assertEquals(code, 1);
 
@@ -96,12 +96,12 @@ Deno.test("damaged objects are reported, and the rest is imported", async () => 
   const bytes = await Deno.readFile(part);
   bytes[100] = (bytes[100] ?? 0) ^ 1;
   await Deno.writeFile(part, bytes);
-  const { lines, source } = await run(temp.path, "xl");
+  const { lines, code } = await run(temp.path, "xl");
+  assertEquals(code, 1);
   assertEquals(lines.slice(0, -1), [
     "kept/k: its xl.meta is damaged",
     "plain/large.bin: its content is corrupt",
   ]);
-  assertEquals(source.problems, 1);
 });
 
 Deno.test("older xl.meta formats parse to the same versions", () => {
@@ -155,10 +155,10 @@ Deno.test("a random ETag is preserved, and MinIO's hashes verify the content", a
   const { store, lines } = await run(temp.path, "xl");
   assertEquals(lines, [
     "bkt/b: it can't be read: its content is corrupt",
-    "imported 1 object of 5 bytes into 1 bucket: 1 problem",
+    "imported 1 object of 5 bytes into 1 bucket: 1 problem (4 verified, 0 not verified, 0 left out, 1 failed)",
   ]);
   const { info, bytes } = await read(store, "bkt", "a");
-  assertEquals([info.etag, info.partCount], [etag, undefined]);
+  assertEquals([info.etag, info.partCount], [etag, 1]);
   assertEquals(new TextDecoder().decode(bytes), "hello");
 });
 

@@ -1,11 +1,11 @@
 /** Helpers that write MinIO data directories and import them. */
 
-import { importStore } from "../../../../src/jobs/import/import_store.ts";
-import { ProgressBar } from "../../../../src/base/progress_bar.ts";
+import { Account } from "../../../../src/jobs/account.ts";
+import { importAll } from "../../../support/import_all.ts";
 import { storeSink } from "../../../../src/jobs/import/store_sink.ts";
 import { fsLayout } from "../../../../src/jobs/minio_drives/fs_layout.ts";
 import { xlLayout } from "../../../../src/jobs/minio_drives/xl_layout.ts";
-import { MinioDir } from "../../../../src/cli/import/minio/minio_dir.ts";
+import { leaveOut, MinioDir } from "../../../../src/cli/import/minio/minio_dir.ts";
 import type { ObjectStore } from "../../../../src/store/object_store.ts";
 import { bytesOf } from "../../../contract/object_store/support.ts";
 import { openMemoryStore } from "../../../support/memory_store.ts";
@@ -40,11 +40,10 @@ export async function run(
 ) {
   const store = given ?? await openMemoryStore();
   const lines: string[] = [];
-  const print = (line: string) => void lines.push(line);
-  const source = openSource(root, format, print);
+  const account = new Account((line) => void lines.push(line));
+  const source = openSource(root, format, (note) => leaveOut(account, note));
   await source.adaptTo(store);
-  using bar = new ProgressBar({ isTerminal: () => false, writeSync: () => 0 });
-  const code = await importStore(source, storeSink(store), bar, print);
+  const { code } = await importAll(source, storeSink(store), { account, lines });
   return { store, lines, code, source };
 }
 

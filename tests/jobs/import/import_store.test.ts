@@ -1,13 +1,12 @@
 import { assertEquals, assertMatch, assertRejects } from "@std/assert";
-import { type ImportOptions, importStore } from "../../src/jobs/import/import_store.ts";
-import type { ImportSink, ImportSource } from "../../src/jobs/import/import_contract.ts";
-import { storeSink } from "../../src/jobs/import/store_sink.ts";
-import type { ListedVersionEntry } from "../../src/store/object_store.ts";
-import { ProgressBar } from "../../src/base/progress_bar.ts";
-import { S3Error } from "../../src/base/errors.ts";
-import { type FileStore, openFileStore } from "../../src/standalone/file_store.ts";
-import { SYSTEM_BUCKET } from "../../src/store/names.ts";
-import { openMemoryStore } from "../support/memory_store.ts";
+import { importAll } from "../../support/import_all.ts";
+import type { ImportSink, ImportSource } from "../../../src/jobs/import/import_contract.ts";
+import { storeSink, storeSource } from "../../../src/jobs/import/store_sink.ts";
+import type { ListedVersionEntry } from "../../../src/store/object_store.ts";
+import { S3Error } from "../../../src/base/errors.ts";
+import { type FileStore, openFileStore } from "../../../src/standalone/file_store.ts";
+import { SYSTEM_BUCKET } from "../../../src/store/names.ts";
+import { openMemoryStore } from "../../support/memory_store.ts";
 import type {
   Body,
   BucketInfo,
@@ -18,16 +17,16 @@ import type {
   ObjectStore,
   Target,
   VersionPage,
-} from "../../src/store/object_store.ts";
+} from "../../../src/store/object_store.ts";
 import {
   assertBytes,
   assertSameInfo,
   bodyOf,
   joined,
   pattern,
-} from "../contract/object_store/support.ts";
-import { flipByte } from "../support/flip_byte.ts";
-import { TempDir } from "../support/temp_dir.ts";
+} from "../../contract/object_store/support.ts";
+import { flipByte } from "../../support/flip_byte.ts";
+import { TempDir } from "../../support/temp_dir.ts";
 
 const META: ObjectMeta = {
   headers: { "content-type": "text/plain" },
@@ -36,7 +35,6 @@ const META: ObjectMeta = {
   acl: "public-read",
   checksum: { algorithm: "CRC32", value: "AAAAAA==", type: "FULL_OBJECT" },
 };
-const NO_SCREEN = { isTerminal: () => false, writeSync: (bytes: Uint8Array) => bytes.length };
 
 interface Imported {
   readonly info: ObjectInfo;
@@ -53,9 +51,17 @@ class FakeSink implements ImportSink {
   /** The number of objects that the sink accepts before it fails. */
   room = Infinity;
 
-  createBucket(info: BucketInfo): Promise<void> {
+  createBucket(info: BucketInfo): Promise<BucketInfo> {
     this.buckets.set(info.name, info);
-    return Promise.resolve();
+    return Promise.resolve(info);
+  }
+
+  open(): never {
+    throw new Error("the recorded hash is enough");
+  }
+
+  findHash({ etag }: ObjectInfo): Promise<string> {
+    return Promise.resolve(etag);
   }
 
   compare(version: ListedVersionEntry): ReturnType<ImportSink["compare"]> {
@@ -103,17 +109,6 @@ class FakeSink implements ImportSink {
       bytes: joined(chunks),
     });
   }
-}
-
-async function importAll(
-  source: ImportSource,
-  sink: ImportSink,
-  options: ImportOptions = { deletes: false },
-): Promise<{ code: number; lines: string[] }> {
-  const lines: string[] = [];
-  const print = (line: string) => void lines.push(line);
-  const code = await importStore(source, sink, new ProgressBar(NO_SCREEN), print, options);
-  return { code, lines };
 }
 
 async function put(store: ObjectStore, target: Target, bytes: Uint8Array): Promise<ObjectInfo> {
@@ -192,8 +187,9 @@ Deno.test("import copies buckets and objects unchanged", async () => {
   for (const store of [await openMemoryStore(), files]) {
     const contents = await fill(store);
     const sink = new FakeSink();
-    const line = `imported 4 objects of ${BYTES} bytes into 2 buckets: no problems`;
-    assertEquals(await importAll(store, sink), { code: 0, lines: [line] });
+    const line =
+      `imported 4 objects of ${BYTES} bytes into 2 buckets: no problems (8 verified, 0 not verified, 0 left out, 0 failed)`;
+    assertEquals(await importAll(storeSource(store), sink), { code: 0, lines: [line] });
     await assertAllThere(store, contents, sink);
     assertMatch(sink.objects.get("two/parts")?.info.etag ?? "", /-2$/);
   }
@@ -212,6 +208,8 @@ Deno.test("import copies a key's versions oldest first, with their ids", async (
   const noting: ImportSink = {
     createBucket: (info) => sink.createBucket(info),
     compare: () => Promise.resolve("missing"),
+    open: () => sink.open(),
+    findHash: (info) => sink.findHash(info),
     listBuckets: () => sink.listBuckets(),
     updateObject: () => sink.updateObject(),
     delete: () => sink.delete(),
@@ -222,7 +220,7 @@ Deno.test("import copies a key's versions oldest first, with their ids", async (
       return sink.importObject(info, parts, body);
     },
   };
-  assertEquals((await importAll(store, noting)).code, 0);
+  assertEquals((await importAll(storeSource(store), noting)).code, 0);
   assertEquals(infos, [first.versionId, marker.versionId, second.versionId]);
   assertEquals(sink.buckets.get("one")?.versioning, "Enabled");
 });
@@ -231,12 +229,12 @@ Deno.test("a repeated import copies nothing", async () => {
   const store = await openMemoryStore();
   await fill(store);
   const sink = new FakeSink();
-  await importAll(store, sink);
+  await importAll(storeSource(store), sink);
   await put(store, { bucket: "one", key: "large" }, pattern(20, 9));
   sink.given.length = 0;
   const line =
-    "imported 1 object of 20 bytes into 2 buckets, 3 objects already present: no problems";
-  assertEquals(await importAll(store, sink), { code: 0, lines: [line] });
+    "imported 1 object of 20 bytes into 2 buckets, 3 objects already present: no problems (8 verified, 0 not verified, 0 left out, 0 failed)";
+  assertEquals(await importAll(storeSource(store), sink), { code: 0, lines: [line] });
   assertEquals(sink.given, ["one/large"]);
 });
 
@@ -246,13 +244,13 @@ Deno.test("an interrupted import resumes with the missing objects", async () => 
   for (let n = 0; n < 200; n++) await put(store, { bucket: "one", key: `k${n}` }, pattern(n, n));
   const sink = new FakeSink();
   sink.room = 50;
-  await assertRejects(() => importAll(store, sink), S3Error);
+  await assertRejects(() => importAll(storeSource(store), sink), S3Error);
   assertEquals(sink.objects.size, 50);
   assertEquals(sink.given.length <= 66, true, `${sink.given.length} were tried`);
   sink.room = Infinity;
-  const { code, lines } = await importAll(store, sink);
+  const { code, lines } = await importAll(storeSource(store), sink);
   assertEquals([code, sink.objects.size], [0, 200]);
-  assertMatch(lines.join(), /^imported 150 objects .* 50 objects already present: no problems$/);
+  assertMatch(lines.join(), /^imported 150 objects .* 50 objects already present: no problems /);
 });
 
 Deno.test("import reports and skips corrupt objects", async () => {
@@ -264,12 +262,12 @@ Deno.test("import reports and skips corrupt objects", async () => {
   for (const name of ["one/large", "two/parts"]) await flipByte(`${temp.path}/${name}`, 1000);
   await using store = await openFiles(temp.path);
   const sink = new FakeSink();
-  const { code, lines } = await importAll(store, sink);
+  const { code, lines } = await importAll(storeSource(store), sink);
   const what = "its content is corrupt";
   assertEquals([code, lines], [1, [
     `one/large: ${what}`,
     `two/parts: ${what}`,
-    "imported 2 objects of 10 bytes into 2 buckets: 2 problems",
+    "imported 2 objects of 10 bytes into 2 buckets: 2 problems (6 verified, 0 not verified, 0 left out, 2 failed)",
   ]]);
   assertEquals([...sink.objects.keys()].sort(), ["one/empty", "two/ü b"]);
 });
@@ -280,7 +278,7 @@ Deno.test("import includes externally added files", async () => {
   await Deno.writeTextFile(`${temp.path}/photos/2026/a.txt`, "hello");
   await using store = await openFiles(temp.path);
   const sink = new FakeSink();
-  assertEquals((await importAll(store, sink)).code, 0);
+  assertEquals((await importAll(storeSource(store), sink)).code, 0);
   const imported = sink.objects.get("photos/2026/a.txt");
   assertEquals(imported?.info.etag, "5d41402abc4b2a76b9719d911017c592");
   assertEquals(new TextDecoder().decode(imported?.bytes), "hello");
@@ -290,13 +288,11 @@ Deno.test("import continues after an unreadable object", async () => {
   const store = await openMemoryStore();
   await fill(store);
   const source: ImportSource = {
-    listBuckets: () => store.listBuckets(),
-    listVersions: (bucket, query) => store.listVersions(bucket, query),
-    findParts: (target) => store.findParts(target),
+    ...storeSource(store),
     open: async (target) => {
       if (target.key === "empty") throw new Deno.errors.PermissionDenied("no entry (os error 13)");
       if (target.key === "large") throw new S3Error("NoSuchKey");
-      return await store.open(target);
+      return await storeSource(store).open(target);
     },
   };
   const { code, lines } = await importAll(source, new FakeSink());
@@ -311,7 +307,7 @@ Deno.test("a second import copies changes, and deletes only with --delete", asyn
   const target = await openMemoryStore();
   const sink = storeSink(target);
   await fill(source);
-  await importAll(source, sink);
+  await importAll(storeSource(source), sink);
   await source.update({ bucket: "one", key: "large" }, { tags: { a: "new" }, acl: "private" });
   await source.delete({ bucket: "one", key: "empty" });
   await source.delete({ bucket: "two", key: "parts" });
@@ -320,7 +316,7 @@ Deno.test("a second import copies changes, and deletes only with --delete", asyn
   await target.createBucket("own", { owner: undefined, acl: "private" });
   const own = "own: this bucket is not in the source and was left unchanged";
 
-  const first = await importAll(source, sink);
+  const first = await importAll(storeSource(source), sink);
   assertEquals(first, {
     code: 0,
     lines: [
@@ -328,19 +324,19 @@ Deno.test("a second import copies changes, and deletes only with --delete", asyn
       "two: kept 1 version not in the source: import with --delete to delete them",
       own,
       "imported 0 objects of 0 bytes into 2 buckets, 1 object already present, " +
-      "1 object with new tags, ACL or lock: no problems",
+      "1 object with new tags, ACL or lock: no problems (5 verified, 0 not verified, 0 left out, 0 failed)",
     ],
   });
   const { meta } = await target.head({ bucket: "one", key: "large" });
   assertEquals([meta.tags, meta.acl, meta.user], [{ a: "new" }, "private", { colour: "red" }]);
   assertEquals((await target.findBucket("one"))?.tags, undefined);
 
-  const second = await importAll(source, sink, { deletes: true });
+  const second = await importAll(storeSource(source), sink, { deletes: true });
   assertEquals(second, {
     code: 0,
     lines: [
       own,
-      "imported 0 objects of 0 bytes into 2 buckets, 2 objects already present, 3 objects deleted: no problems",
+      "imported 0 objects of 0 bytes into 2 buckets, 2 objects already present, 3 objects deleted: no problems (5 verified, 0 not verified, 0 left out, 0 failed)",
     ],
   });
   for (const bucket of ["one", "two"]) {
@@ -364,14 +360,14 @@ Deno.test("import neither weakens a lock nor deletes a locked version", async ()
     settings: { lock: "null" },
   });
   const { versionId } = await put(source, { bucket: "one", key: "k" }, pattern(1, 1));
-  await importAll(source, sink);
+  await importAll(storeSource(source), sink);
   const locked = { bucket: "one", key: "k", versionId };
   const retention = { mode: "COMPLIANCE", untilMs: Date.now() + 86_400_000 } as const;
   await target.update(locked, { lock: { retention } });
   const why = "Access Denied because object protected by object lock.";
   for (const isDeleted of [false, true]) {
     if (isDeleted) await source.delete(locked);
-    const { code, lines } = await importAll(source, sink, { deletes: true });
+    const { code, lines } = await importAll(storeSource(source), sink, { deletes: true });
     assertEquals([code, lines.length, lines[0]?.endsWith(why)], [1, 2, true], lines.join());
     assertEquals((await target.head(locked)).meta.lock, { retention });
   }
@@ -381,17 +377,14 @@ Deno.test("--delete keeps objects that are unreadable in the source", async () =
   const store = await openMemoryStore();
   const sink = storeSink(await openMemoryStore());
   await fill(store);
-  await importAll(store, sink);
+  await importAll(storeSource(store), sink);
   await store.delete({ bucket: "one", key: "large" });
   const source: ImportSource = {
-    listBuckets: () => store.listBuckets(),
-    listVersions: (bucket, query) => store.listVersions(bucket, query),
-    findParts: (target) => store.findParts(target),
-    open: (target) => store.open(target),
+    ...storeSource(store),
     isUnreadable: ({ key }) => key === "large",
   };
   const { lines } = await importAll(source, sink, { deletes: true });
-  assertMatch(lines.join(), /3 objects already present: no problems$/);
+  assertMatch(lines.join(), /3 objects already present: no problems /);
   assertEquals(
     await sink.listVersions("one", { prefix: "", delimiter: "", after: undefined, limit: 9 })
       .then(({ entries }) => entries.length),
@@ -406,11 +399,11 @@ Deno.test("the summary counts neither the system bucket nor its object", async (
     await put(store, { bucket, key: "a" }, pattern(5, 1));
   }
   const sink = new FakeSink();
-  assertEquals((await importAll(store, sink)).lines, [
-    "imported 1 object of 5 bytes into 1 bucket: no problems",
+  assertEquals((await importAll(storeSource(store), sink)).lines, [
+    "imported 1 object of 5 bytes into 1 bucket: no problems (3 verified, 0 not verified, 0 left out, 0 failed)",
   ]);
   assertEquals(sink.objects.size, 2);
-  assertEquals((await importAll(store, sink)).lines, [
-    "imported 0 objects of 0 bytes into 1 bucket, 1 object already present: no problems",
+  assertEquals((await importAll(storeSource(store), sink)).lines, [
+    "imported 0 objects of 0 bytes into 1 bucket, 1 object already present: no problems (3 verified, 0 not verified, 0 left out, 0 failed)",
   ]);
 });
