@@ -4,12 +4,12 @@
  * files are recorded in the catalog.
  */
 
-import { createHash } from "node:crypto";
 import { S3Error } from "../../base/errors.ts";
 import { MiB } from "../../base/limits.ts";
 import type { CatalogChange } from "./catalog.ts";
 import type { ObjectRow } from "../../store/rows/catalog_rows.ts";
-import { type Files, type FileStat, READ_BUFFER_BYTES } from "../../base/disk/files.ts";
+import type { Files, FileStat } from "../../base/disk/files.ts";
+import { hashFile } from "../files/file_hash.ts";
 import type { FoundFile } from "../files/file_tree.ts";
 import type { FileStoreContext } from "../files/file_store_context.ts";
 import type { HotObject } from "./hot_objects.ts";
@@ -29,7 +29,6 @@ import {
 } from "../../store/rows/object_row.ts";
 import { newVersionId } from "../../store/version_id.ts";
 import { newEntries } from "../../store/rules/replication_queue.ts";
-import { READ_WHOLE_BYTES_MAX } from "../../store/hashed_body.ts";
 import { RESCAN_BATCH } from "../../store/all_versions.ts";
 
 /** A larger file that was added by hand is not hashed. */
@@ -259,7 +258,7 @@ export class FileReconciler {
     const { files } = this.#context;
     const isRead = mayRead && stat.size <= ADOPTED_HASH_BYTES_MAX;
     const unread = placeholderEtag(bucket, key, stat);
-    const etag = isRead ? await md5OfFile(files, path, stat.size) : unread;
+    const etag = isRead ? await hashFile(files, path, stat.size) : unread;
     return etag === undefined ? undefined : factsOfFile(files, { bucket, key }, path, stat, etag);
   }
 }
@@ -286,25 +285,6 @@ export function factsOfFile(
   const stored = { size: stat.size, etag };
   const encryption = findEncryption(files, path, stored, placeholderEtag(bucket, key, stat));
   return { etag, meta: encodeMeta({ ...guessedMeta(key), ...(encryption && { encryption }) }) };
-}
-
-/** Returns the MD5 of a file, or undefined if the file is missing. `size` is the expected size. */
-export async function md5OfFile(
-  files: Pick<Files, "open">,
-  path: string,
-  size: number,
-): Promise<string | undefined> {
-  using file = files.open(path);
-  if (file === undefined) return undefined;
-  const md5 = createHash("md5");
-  const isSmall = size <= READ_WHOLE_BYTES_MAX;
-  const buffer = new Uint8Array(isSmall ? size + 1 : READ_BUFFER_BYTES);
-  for (;;) {
-    // For small files, an asynchronous read costs ten times as much as a synchronous one.
-    const count = isSmall ? file.readSync(buffer) : await file.read(buffer);
-    if (count === 0) return md5.digest("hex");
-    md5.update(buffer.subarray(0, count));
-  }
 }
 
 function isSameFile(a: FoundFile | undefined, b: FoundFile): boolean {

@@ -8,13 +8,12 @@ import { S3Error } from "../../base/errors.ts";
 import { openBodyMd5 } from "../../base/hashes/body_md5.ts";
 import { BlobGone, type Blobs, type BlobTarget } from "../../store/blobs.ts";
 import { ObjectDamaged } from "../../store/damaged_objects.ts";
-import { findVerifier } from "../maintenance/read_verifier.ts";
-import type { PartRow, VersionRow } from "../../store/rows/catalog_rows.ts";
+import { findVerifier, type ObjectFile } from "../maintenance/read_verifier.ts";
+import type { PartRow } from "../../store/rows/catalog_rows.ts";
 import type { FileBuckets } from "../catalog/file_buckets.ts";
 import { openBytes, openFileObject, readWhole } from "./file_object.ts";
 import type { FileStoreContext } from "./file_store_context.ts";
 import { type OpenFile, WRITE_BUFFER_BYTES } from "../../base/disk/files.ts";
-import type { HotObject } from "../catalog/hot_objects.ts";
 import type {
   Body,
   BodyDigest,
@@ -43,17 +42,6 @@ export type FileBlob =
   /** A temp file, with the mtime that the key's file will have. */
   | { readonly kind: "temp"; readonly temp: string; readonly mtime: number }
   | PartBlob;
-
-/**
- * An object's file. With `hot` it is the current version, and is valid until the object changes.
- * With `noncurrent` it is a noncurrent version.
- */
-export interface ObjectFile {
-  readonly kind: "file";
-  readonly path: string;
-  readonly hot?: HotObject;
-  readonly noncurrent?: VersionRow;
-}
 
 export interface PartBlob {
   readonly kind: "part";

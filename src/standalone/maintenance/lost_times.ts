@@ -5,8 +5,9 @@
  */
 
 import type { FileStoreContext } from "../files/file_store_context.ts";
-import { type Files, isUnreadable, READ_BUFFER_BYTES } from "../../base/disk/files.ts";
-import { EtagHash, findContentHash } from "../../store/etag_hash.ts";
+import { isUnreadable } from "../../base/disk/files.ts";
+import { hashFile } from "../files/file_hash.ts";
+import { findContentHash } from "../../store/etag_hash.ts";
 import type { ObjectRow } from "../../store/rows/catalog_rows.ts";
 import { describesFile, filePartSizes, objectInfo } from "../../store/rows/object_row.ts";
 import { ADOPTED_HASH_BYTES_MAX } from "../catalog/file_reconciler.ts";
@@ -44,8 +45,8 @@ export async function hasLostTimes(
     const parts = read.findObjectParts(row.bucket, row.key);
     const expected = findContentHash(objectInfo(row, null));
     if (expected === undefined || row.size > ADOPTED_HASH_BYTES_MAX) continue;
-    const sizes = parts === undefined ? undefined : filePartSizes(parts, row.meta);
-    if (await unlessUnreadable(() => etagOf(files, path, row.size, sizes)) === expected) {
+    const partSizes = parts === undefined ? undefined : filePartSizes(parts, row.meta);
+    if (await unlessUnreadable(() => hashFile(files, path, row.size, { partSizes })) === expected) {
       return true;
     }
   }
@@ -60,23 +61,4 @@ async function unlessUnreadable<T>(read: () => T | Promise<T>): Promise<T | unde
     if (!isUnreadable(error)) throw error;
     return undefined;
   }
-}
-
-async function etagOf(
-  files: Files,
-  path: string,
-  size: number,
-  partSizes: readonly number[] | undefined,
-): Promise<string | undefined> {
-  using file = files.open(path);
-  if (file === undefined) return undefined;
-  const hash = new EtagHash(partSizes);
-  const buffer = new Uint8Array(Math.min(size, READ_BUFFER_BYTES));
-  for (let left = size; left > 0;) {
-    const count = await file.read(buffer.subarray(0, left));
-    if (count === 0) return undefined;
-    hash.update(buffer.subarray(0, count));
-    left -= count;
-  }
-  return hash.digest();
 }

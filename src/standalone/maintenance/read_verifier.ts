@@ -7,9 +7,20 @@ import { ObjectDamaged, WRONG_HASH } from "../../store/damaged_objects.ts";
 import { describesFile, filePartSizes, versionOf } from "../../store/rows/object_row.ts";
 import type { ObjectInfo } from "../../store/object_store.ts";
 import type { VersionRow } from "../../store/rows/catalog_rows.ts";
-import type { ObjectFile } from "../files/file_blobs.ts";
+import type { HotObject } from "../catalog/hot_objects.ts";
 import type { Verifier } from "../files/file_object.ts";
 import type { FileStoreContext } from "../files/file_store_context.ts";
+
+/**
+ * An object's file. With `hot` it is the current version, and is valid until the object changes.
+ * With `noncurrent` it is a noncurrent version.
+ */
+export interface ObjectFile {
+  readonly kind: "file";
+  readonly path: string;
+  readonly hot?: HotObject;
+  readonly noncurrent?: VersionRow;
+}
 
 type Context = Pick<FileStoreContext, "catalog" | "files" | "damaged">;
 

@@ -16,7 +16,8 @@ import type {
 import { EtagHash, findContentHash } from "../../store/etag_hash.ts";
 import type { ObjectIdentity } from "../../store/damaged_objects.ts";
 import { noncurrentInfo } from "./read_verifier.ts";
-import { errorCodeOf, type Files, READ_BUFFER_BYTES } from "../../base/disk/files.ts";
+import { errorCodeOf, type Files } from "../../base/disk/files.ts";
+import { hashFile } from "../files/file_hash.ts";
 import type { FileTree } from "../files/file_tree.ts";
 import {
   findUnreadable,
@@ -365,30 +366,18 @@ export class StoreCheck {
   }
 
   /** Computes the ETag of a file. Returns undefined if the file is missing or truncated. */
-  async #hash(
+  #hash(
     row: Pick<ObjectRow, "bucket" | "key" | "size" | "meta">,
     parts: string | undefined,
     path: string,
   ): Promise<string | undefined> {
-    using file = this.#store.files.open(path);
-    if (file === undefined) return undefined;
-    const sizes = parts === undefined ? undefined : filePartSizes(parts, row.meta);
-    const hash = new EtagHash(sizes);
-    const buffer = new Uint8Array(Math.min(row.size, READ_BUFFER_BYTES));
-    for (let done = 0; done < row.size;) {
-      const piece = buffer.subarray(0, Math.min(row.size - done, buffer.length));
-      const count = await file.read(piece);
-      if (count === 0) return undefined;
-      hash.update(buffer.subarray(0, count));
-      done += count;
-      this.#watch.progress(
-        this.#counts.bytes + done,
-        this.#bytesTotal,
-        `${row.bucket}/${row.key}`,
-      );
-      await this.#watch.pace(count);
-    }
-    return hash.digest();
+    const partSizes = parts === undefined ? undefined : filePartSizes(parts, row.meta);
+    let done = this.#counts.bytes;
+    const pace = (bytes: number) => {
+      this.#watch.progress(done += bytes, this.#bytesTotal, `${row.bucket}/${row.key}`);
+      return this.#watch.pace(bytes);
+    };
+    return hashFile(this.#store.files, path, row.size, { partSizes, pace });
   }
 
   /**

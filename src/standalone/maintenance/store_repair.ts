@@ -8,7 +8,8 @@ import type { ObjectRow } from "../../store/rows/catalog_rows.ts";
 import type { FileStoreContext } from "../files/file_store_context.ts";
 import { decodeMeta, encodeMeta, foundRow } from "../../store/rows/object_row.ts";
 import type { ListPosition, ObjectStore } from "../../store/object_store.ts";
-import { factsOfFile, type FileReconciler, md5OfFile } from "../catalog/file_reconciler.ts";
+import { factsOfFile, type FileReconciler } from "../catalog/file_reconciler.ts";
+import { hashFile } from "../files/file_hash.ts";
 import type { StoreRepair } from "./store_check.ts";
 
 export interface StoreRepairOptions {
@@ -28,7 +29,7 @@ export function createStoreRepair(options: StoreRepairOptions): StoreRepair {
       // Damaged chunks of an encrypted object cannot be decrypted, whatever hash is recorded.
       if (!acceptsDamaged || decodeMeta(row.meta).encryption !== undefined) return false;
       const { size, mtimeMs } = files.stat(path) ?? { size: 0, mtimeMs: 0 };
-      const etag = await md5OfFile(files, path, size);
+      const etag = await hashFile(files, path, size);
       if (etag === undefined) return false;
       const accepted = { ...withoutChecksumAndParts(row), etag, size, mtime: mtimeMs };
       await catalog.transact((change) => change.putObject(accepted, null));
@@ -40,7 +41,7 @@ export function createStoreRepair(options: StoreRepairOptions): StoreRepair {
     },
     async adoptVersion(bucket, key, id) {
       const found = versions.find(bucket, key, id);
-      const etag = found && await md5OfFile(files, found.path, found.stat.size);
+      const etag = found && await hashFile(files, found.path, found.stat.size);
       if (found === undefined || etag === undefined) return;
       await store.findBucket(bucket); // The lookup adds the bucket to the catalog.
       const { version: _, ...row } = foundRow(bucket, key, found.stat);
