@@ -53,3 +53,13 @@ Deno.test("zs3 status shows a node of f50f774, which reports no jobs", () => {
     `! ${status.problems[0]}`,
   ]);
 });
+
+Deno.test("zs3 status shows the objects, jobs and problems of a node of 0.3.0", () => {
+  const { status, lines, code } = showRelease("08be8c23", false);
+  const text = lines.join("\n");
+  assertEquals([code, lines[0]], [1, "zs3 0.3.0+dev, a cluster of 1 node"]);
+  const jobs = status.jobs.map(({ name }) => `job ${name}`);
+  const expected = ["0 objects", status.nodes[0].address, ...jobs, `! ${status.problems[0]}`];
+  assertEquals(expected.filter((part) => !text.includes(part)), []);
+  assertEquals(text.match(/undefined|NaN|null/), null);
+});

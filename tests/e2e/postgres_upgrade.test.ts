@@ -1,13 +1,13 @@
 /**
- * Upgrades from the release f50f774 with a PostgreSQL index.
+ * Upgrades from earlier releases with a PostgreSQL index. released_data.test.ts opens that of 0.3.0.
  *
- * That release wrote the fixture. It holds a `pg_dump --inserts` of the database, the node's data
+ * The release f50f774 wrote the fixture. It holds a `pg_dump --inserts` of the database, the node's data
  * directory, and in `served.json` the result of `describeServer` and the credentials of a user.
  */
 
 import * as s3 from "@aws-sdk/client-s3";
-import { assertEquals, assertStringIncludes } from "@std/assert";
-import { endpointOf, TestUser } from "../support/actions.ts";
+import { assertEquals, assertLess, assertStringIncludes } from "@std/assert";
+import { administrator, endpointOf, TestUser } from "../support/actions.ts";
 import { AwsClient } from "../support/aws_client.ts";
 import { describeServer } from "../support/describe_server.ts";
 import { unpack } from "../support/fixtures.ts";
@@ -15,22 +15,21 @@ import {
   assertOldNodeHonorsMinioUsers,
   assertOldNodeRefusesEncryptedPart,
 } from "../support/mixed_versions.ts";
-import { openTestDatabase, sql } from "../support/postgres.ts";
+import { emptyDatabase, openTestDatabase, sql } from "../support/postgres.ts";
 import { Program, runProgram } from "../support/program.ts";
 import { findRelease } from "../support/releases.ts";
 import { TempDir } from "../support/temp_dir.ts";
 
 const url = await openTestDatabase() ?? "";
-const main = await findRelease("f50f774");
+const releases = {
+  "f50f774": await findRelease("f50f774"),
+  "0.3.0": await findRelease("08be8c23"),
+};
 const environment = {
   ZS3_INDEX: url,
   ZS3_ENCRYPTION_KEYS: `fixture:${new Uint8Array(32).fill(1).toBase64()}`,
 };
 const flags = ["--distributed", "--upload-max-age=3650d"];
-
-function emptyDatabase() {
-  return sql(url, "DROP SCHEMA public CASCADE", "CREATE SCHEMA public");
-}
 
 Deno.test(
   "a database and blocks of f50f774 open without data loss",
@@ -38,7 +37,7 @@ Deno.test(
   async () => {
     await using temp = await TempDir.make();
     await unpack("postgres_f50f774", temp.path);
-    await emptyDatabase();
+    await emptyDatabase(url);
     await sql(url, await Deno.readTextFile(`${temp.path}/index.sql`));
     const { buckets, user } = JSON.parse(await Deno.readTextFile(`${temp.path}/served.json`));
     await using program = await Program.start({ flags, environment, dataDir: `${temp.path}/data` });
@@ -56,14 +55,27 @@ Deno.test(
   },
 );
 
-Deno.test("f50f774 and this version serve one database side by side", {
-  ignore: url === "" || main === undefined,
-}, async () => {
-  if (main === undefined) return;
-  await emptyDatabase();
-  // The older node starts on tables that this version created. The fixture covers the reverse.
+for (const [release, main] of Object.entries(releases)) {
+  Deno.test(`${release} and this version serve one database side by side`, {
+    ignore: url === "" || main === undefined,
+  }, () => runSideBySide(release, main));
+}
+
+async function runSideBySide(release: string, main: string): Promise<void> {
+  await emptyDatabase(url);
+  await using temp = await TempDir.make();
+  const options = { flags, environment, main, dataDir: temp.path };
+  // This version migrates the tables while the older node runs, which can still restart afterwards.
+  await using first = await Program.start(options);
   await using newer = await Program.start({ flags, environment });
-  await using older = await Program.start({ flags, environment, main });
+  const root = administrator(endpointOf(first), {
+    accessKeyId: "minioadmin",
+    secretKey: "minioadmin",
+  });
+  for (const method of ["PUT", "DELETE"]) assertLess((await root.s3(method, "/early")).status, 300);
+  await first.stop();
+  const port = `--port=${new URL(first.url).port}`;
+  await using older = await Program.start({ ...options, flags: [...flags, port] });
   using newClient = new AwsClient(newer, { maxAttempts: 10 });
   using oldClient = new AwsClient(older, { maxAttempts: 10 });
   const Bucket = "shared";
@@ -89,8 +101,10 @@ Deno.test("f50f774 and this version serve one database side by side", {
   const described = await describeServer(newClient);
   assertEquals([described.shared.versions.length, described.shared.markers.length], [18, 2]);
   assertEquals(await describeServer(oldClient), described);
-  await assertOldNodeRefusesEncryptedPart(oldClient, newClient, Bucket);
-  await assertOldNodeHonorsMinioUsers(older, newer, Bucket);
+  if (release === "f50f774") {
+    await assertOldNodeRefusesEncryptedPart(oldClient, newClient, Bucket);
+    await assertOldNodeHonorsMinioUsers(older, newer, Bucket);
+  }
 
   // The operator's shell still has the variables with which the nodes were started.
   const run = (...words: string[]) =>
@@ -101,4 +115,4 @@ Deno.test("f50f774 and this version serve one database side by side", {
   assertEquals([removal.code, removal.stderr], [0, ""]);
   assertEquals((await sql(url, "SELECT 1 FROM nodes WHERE is_removed")).length, 1);
   for (const { stderr } of [newer, older]) assertEquals(/ fault: /.test(stderr), false, stderr);
-});
+}

@@ -1,8 +1,9 @@
-/** Every route, JSON field, metric and label of an earlier release is still served. */
+/** Every route, JSON field, metric, label and library member of an earlier release still exists. */
 
 import { assertEquals } from "@std/assert";
 import { PROBE_FLAGS, type ProbedInterface, probeInterface } from "../support/interface_probe.ts";
-import { openTestDatabase } from "../support/postgres.ts";
+import { probeLibrary } from "../support/library_probe.ts";
+import { emptyDatabase, openTestDatabase } from "../support/postgres.ts";
 import { Program } from "../support/program.ts";
 import { RELEASES } from "../support/released.ts";
 
@@ -21,12 +22,19 @@ function itemsOf({ routes, metrics }: ProbedInterface): string[] {
   return [...answers, ...metrics];
 }
 
-for (const [release, { deployments }] of RELEASES) {
+for (const [release, { deployments, library }] of RELEASES) {
+  if (library !== undefined) {
+    Deno.test(`the library of ${release} is still offered`, async () => {
+      const offered = await probeLibrary(new URL("../../", import.meta.url));
+      assertEquals(library.filter((item) => !offered.includes(item)), []);
+    });
+  }
   for (const [deployment, released] of Object.entries(deployments)) {
     Deno.test({
       name: `the routes and metrics of ${release} are still served (${deployment})`,
       ignore: deployment === "postgres" && database === undefined,
     }, async () => {
+      if (deployment === "postgres") await emptyDatabase(database);
       // Only the node listener can count connections.
       const listener = released.metrics.includes("zs3_connections gauge") ? ["--http=node"] : [];
       const flags = [...PROBE_FLAGS, ...DEPLOYMENT_FLAGS[deployment], ...listener];

@@ -16,6 +16,7 @@ import { until } from "../support/until.ts";
 
 const first = await findRelease("b3b3913");
 const second = await findRelease("f50f774");
+const third = await findRelease("08be8c23");
 const Bucket = "upgrade";
 
 /** Three nodes with fixed ports and data directories, each of which can run any release. */
@@ -120,10 +121,14 @@ function bodyOf(key) {
   return key.padEnd(10_000, ".");
 }
 
-Deno.test("a cluster of f50f774 serves and repairs while it is upgraded node by node", {
-  ignore: second === undefined,
-}, async () => {
-  await using cluster = await Cluster.start(second);
+for (const [release, main] of Object.entries({ "f50f774": second, "0.3.0": third })) {
+  Deno.test(`a cluster of ${release} serves and repairs while it is upgraded node by node`, {
+    ignore: main === undefined,
+  }, () => upgradeNodeByNode(main));
+}
+
+async function upgradeNodeByNode(main) {
+  await using cluster = await Cluster.start(main);
   using client = cluster.client(0);
   await client.send(new s3.CreateBucketCommand({ Bucket }));
   const keys = [];
@@ -141,7 +146,7 @@ Deno.test("a cluster of f50f774 serves and repairs while it is upgraded node by 
     await until(isRepaired, "three copies of every block");
   }
   await until(async () => (await cluster.status(0)).problems.length === 0, "a healthy status");
-});
+}
 
 Deno.test("a node of f50f774 refuses encrypted parts and service accounts", {
   ignore: second === undefined,

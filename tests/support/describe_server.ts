@@ -48,3 +48,35 @@ export async function describeServer(client) {
   }
   return JSON.parse(JSON.stringify(buckets));
 }
+
+const BUCKET_SETTINGS = {
+  lifecycle: s3.GetBucketLifecycleConfigurationCommand,
+  cors: s3.GetBucketCorsCommand,
+  encryption: s3.GetBucketEncryptionCommand,
+  lock: s3.GetObjectLockConfigurationCommand,
+  replication: s3.GetBucketReplicationCommand,
+};
+
+/** Extends `describeServer` with further bucket settings, and each version's lock and checksum. */
+export async function describeWithSettings(client) {
+  const buckets = await describeServer(client);
+  for (const [Bucket, bucket] of Object.entries(buckets)) {
+    for (const [name, Command] of Object.entries(BUCKET_SETTINGS)) {
+      try {
+        const { $metadata: _, ...setting } = await client.send(new Command({ Bucket }));
+        bucket[name] = setting;
+      } catch (error) {
+        if (error.$metadata?.httpStatusCode !== 404) throw error;
+      }
+    }
+    for (const version of bucket.versions) {
+      const input = { Bucket, Key: version.Key, VersionId: version.VersionId };
+      const head = await client.send(
+        new s3.HeadObjectCommand({ ...input, ChecksumMode: "ENABLED" }),
+      );
+      version.retention = [head.ObjectLockMode, head.ObjectLockRetainUntilDate];
+      version.checksum = head.ChecksumCRC32;
+    }
+  }
+  return JSON.parse(JSON.stringify(buckets));
+}

@@ -19,7 +19,11 @@ export async function unpackInto(tar, folder: string): Promise<void> {
     if (header.type !== "file") continue;
     await Deno.mkdir(dirname(to), { recursive: true });
     await Deno.writeFile(to, data ?? new Uint8Array());
-    const mtime = header.mtime ?? new Date();
-    await Deno.utime(to, mtime, mtime);
+  }
+  // The times are set last, because creating a file changes the time of its directory.
+  for (const { header: { name, type, mtime = new Date() } } of entries) {
+    if (type === "file" || type === "directory") {
+      await Deno.utime(`${folder}/${name}`, mtime, mtime);
+    }
   }
 }

@@ -42,6 +42,11 @@ export async function sql(url: string, ...statements: string[]): Promise<Row[]> 
   }
 }
 
+/** Drops all tables. */
+export async function emptyDatabase(url: string): Promise<void> {
+  await sql(url, "DROP SCHEMA public CASCADE", "CREATE SCHEMA public");
+}
+
 async function createDatabase(server: string): Promise<string> {
   const name = `zs3_test_${crypto.randomUUID().replaceAll("-", "")}`;
   await sql(server, `CREATE DATABASE ${name}`);

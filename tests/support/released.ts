@@ -1,6 +1,6 @@
 /**
- * The interfaces of earlier releases. Each fixture was recorded from that release's flag table, and
- * by running `probeInterface` against its program. Add a fixture for every release; never edit one.
+ * The interfaces of earlier releases, which fixtures/write_release.ts records from a release's flag
+ * table, program and library. Add a fixture for every release; never edit one.
  */
 
 import type { ProbedInterface } from "./interface_probe.ts";
@@ -11,6 +11,8 @@ export interface Release {
   readonly spellings: Readonly<Record<string, string>>;
   readonly defaults: Readonly<Record<string, string>>;
   readonly deployments: Readonly<Record<string, ProbedInterface>>;
+  /** The result of `probeLibrary`, for a release that has the library. */
+  readonly library?: readonly string[];
 }
 
 const FIXTURES = new URL("../fixtures/released/", import.meta.url);

@@ -11,7 +11,9 @@ const ROOT = fileURLToPath(new URL("../..", import.meta.url));
  * undefined and prints one line when the history lacks the commit. Call it before registering the
  * tests; the files are removed after the last of them.
  */
-export async function findRelease(commit: "b3b3913" | "f50f774"): Promise<string | undefined> {
+export async function findRelease(
+  commit: "b3b3913" | "f50f774" | "08be8c23",
+): Promise<string | undefined> {
   const args = ["archive", commit, "main.ts", "src", "deno.json", "deno.lock"];
   const archive = await Promise.try(() => new Deno.Command("git", { args, cwd: ROOT }).output())
     .catch(() => undefined);

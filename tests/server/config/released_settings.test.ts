@@ -9,6 +9,12 @@ import { RELEASES } from "../../support/released.ts";
 import { TempDir } from "../../support/temp_dir.ts";
 
 const NODE = "--distributed --cluster-secret=longsecret";
+const DISCOVERY = "https://id.test/.well-known/openid-configuration";
+/** The scopes are explicit, because MinIO's variables select MinIO's default scopes. */
+const OPENID = `--openid-url=${DISCOVERY} --openid-client-id=zs3 --openid-scopes=openid`;
+const IMPORT = "import --from=https://s3.test";
+const REMOTE = "--remote-access-key=key --remote-secret-key=longsecret";
+const REPLICATE = `replication add photos --to=https://s3.test/copy ${REMOTE}`;
 
 /** A non-default value for each setting, and the other arguments that the setting requires. */
 const SAMPLES: Record<string, readonly [value: string | number | true, context?: string]> = {
@@ -77,10 +83,39 @@ const SAMPLES: Record<string, readonly [value: string | number | true, context?:
   "version": [true],
   "console-address": [":9101", "server"],
   "address": [":9100", "server"],
+  "http": ["node"],
+  "run-as": ["1000:1000"],
+  "cors-origins": ["https://app.test"],
+  "users": ['{"ann":{"secretKey":"longsecret"}}'],
+  "policies": ['{"p":{"Statement":[{"Effect":"Allow","Action":"s3:*","Resource":"*"}]}}'],
+  "openid-url": [DISCOVERY, "--openid-client-id=zs3 --openid-scopes=openid"],
+  "openid-client-id": ["zs3", `--openid-url=${DISCOVERY} --openid-scopes=openid`],
+  "openid-client-secret": ["longsecret", OPENID],
+  "openid-name": ["Company", OPENID],
+  "openid-scopes": ["openid,groups", `--openid-url=${DISCOVERY} --openid-client-id=zs3`],
+  "openid-claim": ["groups", OPENID],
+  "openid-policies": ["readonly", OPENID],
+  "openid-role": ["arn:aws:iam::000000000000:role/staff", OPENID],
+  "openid-userinfo": [true, OPENID],
+  "openid-redirect-uri": ["https://console.test/oauth_callback", OPENID],
+  "openid-session": ["1h", OPENID],
+  "replicate": ["photos=https://key:longsecret@s3.test/copy"],
+  "auto-encryption": [true, `--encryption-keys=a:${btoa("a".repeat(32))}`],
+  "scrub-interval": ["7d"],
+  "scrub-rate": [5],
+  "verify-reads": [true],
+  "accept-incomplete-import": [true],
+  "testing": [true],
+  "remote-access-key": ["key", `${IMPORT} --remote-secret-key=longsecret`],
+  "remote-secret-key": ["longsecret", `${IMPORT} --remote-access-key=key`],
+  "prefix": ["logs/", REPLICATE],
+  "deletions": [true, REPLICATE],
+  "bandwidth": ["1M", REPLICATE],
+  "remote-region": ["eu-west-1", REPLICATE],
 };
 
 /**
- * The two releases disagree about these variables, and the later one is followed. They configure
+ * The first two releases disagree about these variables, and the later one is followed. They configure
  * the clients in a shell, and must not make a server in that shell refuse other regions.
  */
 const WITHDRAWN = ["AWS_REGION", "AWS_DEFAULT_REGION"];
@@ -93,6 +128,11 @@ const OPERANDS: Record<string, readonly string[]> = {
   user: ["", "list", "add ann", "remove ann"],
   key: ["list ann", "add ann", "disable ann K", "enable ann K", "remove ann K"],
   policy: ["", "list", "show p", "put p p.json", "remove p", "attach p ann", "detach p ann"],
+  replication: [
+    ...["", "list", "list photos", "status", "status photos", "verify photos", "remove photos"],
+    `add photos --to=https://s3.test/copy ${REMOTE}`,
+    `restore photos --from=https://s3.test/copy ${REMOTE}`,
+  ],
 };
 
 const split = (text: string) => text.split(" ").filter((word) => word !== "");
