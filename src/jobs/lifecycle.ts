@@ -16,9 +16,10 @@ import {
 import { allUploads, allVersions, infoOf } from "../store/all_versions.ts";
 import type { BucketInfo, ListedVersionEntry, ObjectStore } from "../store/object_store.ts";
 import { versionIdOf } from "../store/version_id.ts";
+import { COPY_CHECK_BATCH, type CopyCheck, type CopyGuard } from "./replication/copy_guard.ts";
 import type { Pass } from "./scheduler.ts";
 
-const LIFECYCLE_BATCH = 32; // expired versions that are deleted in one batch
+const LIFECYCLE_BATCH = 32; // the deletions between two checks that the rules are unchanged
 const LIFECYCLE_CONCURRENCY = 4;
 
 export interface LifecycleOptions {
@@ -26,6 +27,8 @@ export interface LifecycleOptions {
   readonly clock: Clock;
   readonly log: Log;
   readonly dayMs: number;
+  /** Keeps current versions until they are replicated. */
+  readonly copies?: Pick<CopyGuard, "open">;
   /** Selects the buckets that this server is responsible for. In a cluster, one node is enough. */
   readonly isOwn?: (bucket: string) => boolean;
 }
@@ -36,6 +39,8 @@ interface BucketRun {
   readonly rules: readonly LifecycleRule[];
   readonly text: string;
   readonly signal: AbortSignal;
+  /** The number of expired objects that were kept until they are replicated. */
+  held: number;
 }
 
 /** The number of objects, versions and uploads that rules have removed since startup, by bucket. */
@@ -63,7 +68,7 @@ export class Lifecycle {
     const text = settings?.lifecycle;
     const rules = text === undefined ? [] : parseStoredLifecycle(text);
     if (text === undefined || !rules.some(({ isEnabled }) => isEnabled) || !isOwn(name)) return;
-    const run = { bucket: name, rules, text, signal };
+    const run = { bucket: name, rules, text, signal, held: 0 };
     const counts = new Map<string, number>();
     const count = (rule: string) => counts.set(rule, (counts.get(rule) ?? 0) + 1);
     try {
@@ -72,6 +77,7 @@ export class Lifecycle {
       }
       await this.#abortUploads(run, count);
     } finally {
+      if (run.held > 0) log.notice(`lifecycle: ${run.held} kept in ${name} until replicated`);
       for (const [rule, number] of counts) {
         this.#removed.set(name, (this.#removed.get(name) ?? 0) + number);
         log.notice(`lifecycle: ${number} removed from ${name} by the rule ${JSON.stringify(rule)}`);
@@ -84,23 +90,35 @@ export class Lifecycle {
     prefix: string,
     count: (rule: string) => void,
   ): Promise<void> {
-    const { store, clock, dayMs } = this.#options;
+    const { store, clock, dayMs, copies } = this.#options;
     const { bucket, rules } = run;
-    let due: Removal[] = [];
+    const due: Removal[] = [];
     const turn = new TimeSlice();
     const removeDue = async () => {
       if (due.length === 0) return;
-      await this.#requireUnchangedRules(run);
-      await eachLimited(due, LIFECYCLE_CONCURRENCY, async (removal) => {
-        if (await this.#remove(run, removal)) count(removal.rule);
-      });
-      due = [];
+      // Hashing a file that was added by hand can queue it, so it must precede the check.
+      const hashed: Removal[] = [];
+      for (const removal of due.splice(0)) {
+        if (run.signal.aborted) return;
+        const version = await this.#findHashed(bucket, removal.version);
+        if (version !== undefined) hashed.push({ ...removal, version });
+      }
+      await using check = await copies?.open(bucket);
+      while (hashed.length > 0 && !run.signal.aborted) {
+        await this.#requireUnchangedRules(run);
+        await eachLimited(
+          hashed.splice(0, LIFECYCLE_BATCH),
+          LIFECYCLE_CONCURRENCY,
+          async (removal) => {
+            if (await this.#remove(run, removal, check)) count(removal.rule);
+          },
+        );
+      }
     };
     for await (const versions of allVersions(store, bucket, { prefix, skipsHashing: true })) {
       if (run.signal.aborted) return;
       due.push(...findRemovals(versions, rules, { nowMs: clock.now(), dayMs }));
-      // Small batches limit the time in which an object can change after it was evaluated.
-      if (due.length >= LIFECYCLE_BATCH) await removeDue();
+      if (due.length >= COPY_CHECK_BATCH) await removeDue();
       if (turn.isOver) await turn.rest();
     }
     await removeDue();
@@ -113,14 +131,20 @@ export class Lifecycle {
   }
 
   /**
-   * Performs a removal. Returns false if the object is locked or changed after it was evaluated.
+   * Performs a removal. Returns false if the object is locked, is not replicated yet, or changed
+   * after it was evaluated. Noncurrent versions are never replicated, so they do not wait.
    */
-  async #remove(run: BucketRun, removal: Removal): Promise<boolean> {
+  async #remove(run: BucketRun, removal: Removal, check: CopyCheck | undefined): Promise<boolean> {
     const { store } = this.#options;
     const { bucket } = run;
     try {
-      const version = await this.#findHashed(bucket, removal.version);
-      if (version === undefined || !await this.#hasTags(run, removal)) return false;
+      const { version } = removal;
+      if (!await this.#hasTags(run, removal)) return false;
+      const isCurrent = removal.what !== "version" && version.kind === "object";
+      if (isCurrent && await check?.findHold(version.object) !== undefined) {
+        run.held++;
+        return false;
+      }
       if (removal.what === "all") {
         // Oldest first, so that an interruption never makes a noncurrent version current.
         for (const entry of [version, ...removal.noncurrent].reverse()) {
@@ -131,12 +155,8 @@ export class Lifecycle {
         return true;
       }
       if (removal.what === "newest" && version.kind === "object") {
-        const { key, etag, modifiedMs } = version.object;
-        await store.delete(
-          { bucket, key },
-          { ifMatch: etag, ifMatchModifiedMs: modifiedMs },
-          CAUSE,
-        );
+        const { key, etag } = version.object;
+        await store.delete({ bucket, key }, { ifMatch: etag, ifCurrent: version.object }, CAUSE);
         return true;
       }
       const { key, versionId } = infoOf(version);
@@ -144,8 +164,7 @@ export class Lifecycle {
       await store.delete({ bucket, key, versionId }, condition, CAUSE);
       return true;
     } catch (error) {
-      if (error instanceof S3Error && CHANGED.has(error.code)) return false;
-      throw error;
+      return ignoreChange(error) ?? false;
     }
   }
 
@@ -159,8 +178,9 @@ export class Lifecycle {
   ): Promise<ListedVersionEntry | undefined> {
     if (version.kind === "marker" || version.object.etag !== "") return version;
     const { key, size, modifiedMs } = version.object;
-    const object = await this.#options.store.head({ bucket, key, isBackground: true });
-    const isSame = object.size === size && object.modifiedMs === modifiedMs;
+    const object = await this.#options.store.head({ bucket, key, isBackground: true })
+      .catch(ignoreChange);
+    const isSame = object?.size === size && object.modifiedMs === modifiedMs;
     return isSame ? { ...version, object } : undefined;
   }
 
@@ -190,6 +210,10 @@ export class Lifecycle {
       if (isDone) count(rule);
     }
   }
+}
+
+function ignoreChange(error: unknown): undefined {
+  if (!(error instanceof S3Error && CHANGED.has(error.code))) throw error;
 }
 
 const CAUSE = { by: "lifecycle" } as const;

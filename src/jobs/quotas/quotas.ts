@@ -12,11 +12,12 @@ import { sleep, type Timers } from "../../base/async/timers.ts";
 import { S3Error } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
 import type { Log } from "../../base/log.ts";
+import { count } from "../../base/quantities.ts";
 import { allUploads, allVersions } from "../../store/all_versions.ts";
-import type { ObjectStore, Target } from "../../store/object_store.ts";
+import type { Target } from "../../store/object_store.ts";
 import { parseQuota, type Quota, type QuotaTracker, type Reservation } from "../../store/quota.ts";
 import type { Pass } from "../scheduler.ts";
-import { evict, sizeOf } from "./eviction.ts";
+import { evict, type Evicted, type EvictionOptions, sizeOf } from "./eviction.ts";
 import { ReadTimes } from "./read_times.ts";
 
 const QUOTA_FILLED_AFTER_EVICTION = 0.9; // eviction frees space down to this fraction
@@ -25,8 +26,7 @@ const QUOTA_COUNT_SHARE = 20;
 const QUOTA_IDLE_SHARE = 200; // the corresponding multiple for background counts
 const QUOTA_COUNT_WAIT_MS = 500; // the longest that a write waits for the next count to be due
 
-export interface QuotasOptions {
-  readonly store: ObjectStore;
+export interface QuotasOptions extends Pick<EvictionOptions, "store" | "copies"> {
   readonly clock: Clock;
   readonly timers: Timers;
   readonly log: Log;
@@ -48,8 +48,10 @@ interface Usage {
   tookMs: number;
   /** The time until which eviction is suspended, because the last one could not free enough. */
   stuckUntil: number;
+  /** The last write that was refused because eviction has to wait for replication. */
+  refused: { readonly bytes: number; readonly reason: string } | undefined;
   /** The count or eviction in progress. Other writers that need space wait for it. */
-  working: Promise<void> | undefined;
+  working: Promise<unknown> | undefined;
 }
 
 export class Quotas implements QuotaTracker, AsyncDisposable {
@@ -68,6 +70,14 @@ export class Quotas implements QuotaTracker, AsyncDisposable {
     return this.#evicted;
   }
 
+  /** Names the buckets in which this server refuses writes until objects are replicated. */
+  listProblems(): string[] {
+    return [...this.#usages].flatMap(([bucket, { refused }]) =>
+      refused === undefined ? [] : `${bucket} is full and refuses writes: ${refused.reason}. ` +
+        "See zs3 replication status, or raise the quota"
+    );
+  }
+
   /** Picks up changed quotas, recounts the buckets that are due, and saves the times of reads. */
   async run(pass: Pass): Promise<void> {
     const quotas = new Map<string, Quota>();
@@ -79,9 +89,14 @@ export class Quotas implements QuotaTracker, AsyncDisposable {
       if (!quotas.has(name)) this.#usages.delete(name);
     }
     await pass.eachBucket(async ({ name }) => {
-      if (!quotas.has(name)) return;
-      if (quotas.get(name)?.whenFull === "evict") await this.#readsOf(name);
+      const quota = quotas.get(name);
+      if (quota === undefined) return;
+      if (quota.whenFull === "evict") await this.#readsOf(name);
       const usage = this.#usageOf(name);
+      // Retrying the refused write ends the problem even if no client tries again.
+      if (usage.refused !== undefined && usage.working === undefined) {
+        await this.#makeRoom(name, usage, quota, Math.min(usage.refused.bytes, quota.bytes));
+      }
       const dueAt = usage.countedAt + usage.tookMs * QUOTA_IDLE_SHARE;
       const isDue = dueAt < this.#options.timers.elapsed();
       if (usage.working === undefined && isDue) await this.#recount(name, usage);
@@ -114,7 +129,9 @@ export class Quotas implements QuotaTracker, AsyncDisposable {
     const usage = this.#usageOf(bucket);
     while (sum(usage) + bytes > quota.bytes || usage.countedAt === -Infinity) {
       if (usage.working !== undefined) await usage.working;
-      else await this.#makeRoom(bucket, usage, quota, bytes);
+      else if (!await this.#makeRoom(bucket, usage, quota, bytes)) {
+        throw exceeded(quota, usage.refused?.reason);
+      }
     }
     usage.reserved += bytes;
     let isFilled = false;
@@ -127,26 +144,26 @@ export class Quotas implements QuotaTracker, AsyncDisposable {
     };
   }
 
-  /**
-   * Recounts the bucket, and evicts if the quota allows it. Throws if the write still does not fit.
-   */
-  async #makeRoom(bucket: string, usage: Usage, quota: Quota, bytes: number): Promise<void> {
+  /** Recounts the bucket, and evicts if the quota allows it. Returns whether the write fits. */
+  async #makeRoom(bucket: string, usage: Usage, quota: Quota, bytes: number): Promise<boolean> {
     const work = async () => {
       const isFull = () => sum(usage) + bytes > quota.bytes;
       await this.#recount(bucket, usage);
       const isStuck = usage.stuckUntil > this.#options.timers.elapsed();
       if (isFull() && quota.whenFull === "evict" && !isStuck) {
         const goal = quota.bytes * QUOTA_FILLED_AFTER_EVICTION;
-        await this.#evict(bucket, sum(usage) + bytes - Math.max(goal, bytes));
+        const evicted = await this.#evict(bucket, sum(usage) + bytes - Math.max(goal, bytes));
         usage.countedAt = -Infinity;
         await this.#recount(bucket, usage);
+        usage.refused = evicted.held === 0 ? undefined : { bytes, reason: explainHold(evicted) };
         if (isFull()) usage.stuckUntil = usage.countedAt + usage.tookMs * QUOTA_COUNT_SHARE;
       }
-      if (isFull()) throw exceeded(quota);
+      if (!isFull() || quota.whenFull !== "evict") usage.refused = undefined;
+      return !isFull();
     };
     const working = work();
     usage.working = working.catch(() => {}).finally(() => usage.working = undefined);
-    await working;
+    return await working;
   }
 
   /**
@@ -189,17 +206,18 @@ export class Quotas implements QuotaTracker, AsyncDisposable {
     return bytes;
   }
 
-  async #evict(bucket: string, bytes: number): Promise<void> {
-    const { store, log, fetchPeerReads } = this.#options;
+  async #evict(bucket: string, bytes: number): Promise<Evicted> {
+    const { store, copies, log, fetchPeerReads } = this.#options;
     const reads = await this.#readsOf(bucket);
     for (const others of await fetchPeerReads?.(bucket) ?? []) reads.merge(others);
     const findReadMs = (key: string) => reads.find(key);
-    const evicted = await evict({ store, bucket, findReadMs }, bytes);
-    if (evicted.objects === 0) return;
+    const evicted = await evict({ store, bucket, copies, findReadMs }, bytes);
+    if (evicted.objects === 0) return evicted;
     this.#evicted.set(bucket, (this.#evicted.get(bucket) ?? 0) + evicted.objects);
     log.notice(
       `${bucket} is full: ${evicted.objects} objects of ${evicted.bytes} bytes were evicted`,
     );
+    return evicted;
   }
 
   #usageOf(bucket: string): Usage {
@@ -211,6 +229,7 @@ export class Quotas implements QuotaTracker, AsyncDisposable {
       countedAt: -Infinity,
       tookMs: 0,
       stuckUntil: -Infinity,
+      refused: undefined,
       working: undefined,
     };
     this.#usages.set(bucket, usage);
@@ -246,8 +265,13 @@ function sum({ counted, written, reserved }: Usage): number {
   return counted + written + reserved;
 }
 
-function exceeded({ bytes }: Quota): S3Error {
-  return new S3Error("XMinioAdminBucketQuotaExceeded", {
-    message: `Bucket quota exceeded: the bucket may hold ${bytes} bytes.`,
-  });
+function explainHold({ held, holdReason }: Evicted): string {
+  return `its objects are not evicted until they are replicated, and ${count(held, "object")} ` +
+    `must wait (the oldest because ${holdReason})`;
+}
+
+function exceeded({ bytes }: Quota, reason?: string): S3Error {
+  const limit = `Bucket quota exceeded: the bucket may hold ${bytes} bytes`;
+  const message = reason === undefined ? `${limit}.` : `${limit}; ${reason}.`;
+  return new S3Error("XMinioAdminBucketQuotaExceeded", { message });
 }

@@ -97,6 +97,20 @@ export class RemoteBucket implements Disposable {
     this.client[Symbol.dispose]();
   }
 
+  /** Waits for requests of this bucket. If they take longer, disposes of it and throws. */
+  async within<T>(timeoutMs: number, requests: Promise<T>): Promise<T> {
+    const timer = setTimeout(() => this[Symbol.dispose](), timeoutMs);
+    try {
+      return await requests;
+    } catch (cause) {
+      if (!this.signal.aborted) throw cause;
+      const message = `${this.client.origin} did not respond within ${timeoutMs / 1000} seconds`;
+      throw new RemoteError("Unreachable", message, { isRetryable: true, cause });
+    } finally {
+      clearTimeout(timer);
+    }
+  }
+
   /** Returns the bucket and the full key on the server. */
   locate(key: string): Target {
     return { bucket: this.bucket, key: this.prefix + key };

@@ -48,6 +48,12 @@ export function isRetryableResponse(status: number, code: string): boolean {
     RETRYABLE_CODES.has(code);
 }
 
+/** Returns whether the whole server failed, rather than one bucket or one set of credentials. */
+export function isServerDown(error: unknown): boolean {
+  return error instanceof RemoteError &&
+    (error.code === "Unreachable" || (error.status ?? 0) >= 500);
+}
+
 /** Resolves to undefined if the request fails permanently with one of the statuses. */
 export async function unlessStatus<T>(
   statuses: readonly number[],

@@ -6,8 +6,8 @@
 import { LRUCache } from "lru-cache";
 import type { ObjectInfo, ObjectStore } from "../../store/object_store.ts";
 import { isReplica } from "../remote/marker.ts";
-import { countFailures, loadProgress, type Progress } from "./progress.ts";
-import { findBehindReason } from "./target_report.ts";
+import { loadProgress, type Progress } from "./progress.ts";
+import { isProgressComplete } from "./target_report.ts";
 import {
   findRule,
   REPLICATION_CACHED_MAX,
@@ -65,8 +65,6 @@ function statusOf(
   if (meta.encryption?.kind === "customer") return "FAILED";
   if (progress === undefined) return "PENDING";
   if (progress.failures.some((failure) => failure.key === key)) return "FAILED";
-  // Any object could be one of the unlisted failures.
-  const isUncertain = findBehindReason(target, progress) !== undefined ||
-    countFailures(progress) > progress.failures.length;
-  return isUncertain || modifiedMs > progress.syncedMs ? "PENDING" : "COMPLETED";
+  const isSent = isProgressComplete(target, progress) && modifiedMs <= progress.syncedMs;
+  return isSent ? "COMPLETED" : "PENDING";
 }

@@ -9,6 +9,7 @@ import { LIMITS } from "../../base/limits.ts";
 import type { Pass } from "../scheduler.ts";
 import type { EventQueue } from "../../store/model.ts";
 import type { BucketInfo } from "../../store/object_store.ts";
+import { CopyGuard } from "./copy_guard.ts";
 import { reasonOf } from "./key_copier.ts";
 import { deleteProgress, listProgress, loadProgress } from "./progress.ts";
 import { isReplicationQueue, parseEntry, queueOf } from "../../store/rules/replication_queue.ts";
@@ -57,6 +58,7 @@ interface BucketTarget {
 
 export class Replication implements AsyncDisposable {
   readonly targets: TargetStore;
+  readonly copies: CopyGuard;
   readonly #options: ReplicationOptions;
   /** The running replicators, by the name of their queue. */
   readonly #running = new Map<string, BucketTarget & { readonly replicator: Replicator }>();
@@ -78,6 +80,7 @@ export class Replication implements AsyncDisposable {
   constructor(options: ReplicationOptions) {
     this.#options = options;
     this.targets = new TargetStore(options.store, options.cipher);
+    this.copies = new CopyGuard({ ...options, targets: this.targets });
   }
 
   /** The total length of the queues that this node is responsible for, as of the last `refresh`. */

@@ -76,13 +76,22 @@ export function reportLostTarget({ bucket, id, url }: LostTarget): TargetReport 
 }
 
 /** Returns why changes are missing from the queue, or undefined if none are. */
-export function findBehindReason(
+function findBehindReason(
   target: ReplicationTarget,
   progress: Readonly<Progress>,
 ): string | undefined {
   if (target.isOverflowed) return "the queue is full, and a comparison will follow when it drains";
   if (progress.isBehind) return "existing objects are being compared and copied";
   return progress.hasFoundFiles ? "files were changed by hand, and are being copied" : undefined;
+}
+
+/** Returns whether every unsent change is either in the queue or among the listed failures. */
+export function isProgressComplete(
+  target: ReplicationTarget,
+  progress: Readonly<Progress>,
+): boolean {
+  return findBehindReason(target, progress) === undefined &&
+    countFailures(progress) === progress.failures.length;
 }
 
 function stateOf(

@@ -31,6 +31,7 @@ export interface BackgroundJobs extends AsyncDisposable {
   readonly events: EventDelivery;
   readonly accessLogs: AccessLogs;
   readonly replication: Replication;
+  readonly quotas: Quotas;
   /** Passes reloaded credentials to the jobs whose stored secrets are encrypted with them. */
   replaceKeys(pairs: readonly KeyPair[]): void;
   readonly integrity: IntegrityJobs;
@@ -51,12 +52,6 @@ export function openJobs(
   const common = { store, clock, timers: systemTimers, log, region };
   const opened = new AsyncDisposableStack();
 
-  const folder = `${config.dataDir}/.index/reads`;
-  const quotas = opened.use(
-    new Quotas({ ...common, folder, fetchPeerReads: reads?.ask.bind(reads) }),
-  );
-  store.quotas = quotas;
-  if (reads !== undefined) reads.own = (bucket) => quotas.readsOf(bucket);
   const events = opened.use(
     new EventDelivery({ ...common, index, listeners, webhooks, isOwn: ownsEvents }),
   );
@@ -71,8 +66,14 @@ export function openJobs(
       isAlone: deployment.cluster === undefined,
     }),
   );
-  const lifecycle = new Lifecycle({ ...common, dayMs, isOwn: ownsLifecycle });
-  const { targets } = replication;
+  const { targets, copies } = replication;
+  const folder = `${config.dataDir}/.index/reads`;
+  const quotas = opened.use(
+    new Quotas({ ...common, copies, folder, fetchPeerReads: reads?.ask.bind(reads) }),
+  );
+  store.quotas = quotas;
+  if (reads !== undefined) reads.own = (bucket) => quotas.readsOf(bucket);
+  const lifecycle = new Lifecycle({ ...common, copies, dayMs, isOwn: ownsLifecycle });
   const integrity = createIntegrityJobs({ config, deployment, load, log, targets });
 
   const jobs: Job[] = [
@@ -119,6 +120,7 @@ export function openJobs(
     events,
     accessLogs,
     replication,
+    quotas,
     replaceKeys(pairs) {
       cipher.replace(pairs);
     },

@@ -103,6 +103,9 @@ export function deleteObject<Blob>(
 ): Rule<Blob, Deletion> {
   return (state, stamp) => {
     if (condition !== undefined) checkCondition(objectOf(state.newest), condition);
+    if (condition?.ifCurrent !== undefined && !isVersion(state.newest, condition.ifCurrent)) {
+      throw new S3Error("PreconditionFailed");
+    }
     const versionId = idOfNewVersion(state.bucket, key, stamp);
     if (
       versionId === undefined ||

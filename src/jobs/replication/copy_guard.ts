@@ -1,0 +1,186 @@
+/**
+ * Keeps eviction and lifecycle rules from deleting an object before every target has its copy.
+ *
+ * A target that answers is asked for the copy. During an outage, the queue and the stored progress
+ * decide, so that a full bucket can still evict what was sent earlier. Both work on any node.
+ */
+
+import { S3Error } from "../../base/errors.ts";
+import { LIMITS } from "../../base/limits.ts";
+import { findObject } from "../../store/find_object.ts";
+import type { QueuedEvent } from "../../store/model.ts";
+import type { ObjectInfo } from "../../store/object_store.ts";
+import { queueOf } from "../../store/rules/replication_queue.ts";
+import {
+  findRule,
+  isActive,
+  type ReplicationTarget,
+} from "../../store/rules/replication_targets.ts";
+import type { Store } from "../../store/store.ts";
+import { cameFrom, findOrigin } from "../remote/copy_object.ts";
+import { findChange } from "../remote/find_change.ts";
+import type { RemoteBucket } from "../remote/remote_bucket.ts";
+import { isServerDown, RemoteError } from "../remote/remote_error.ts";
+import { type Failure, loadProgress, type Progress, ProgressWriter } from "./progress.ts";
+import { REPLICATION_BATCH_MAX } from "./queue_drain.ts";
+import { isProgressComplete } from "./target_report.ts";
+import { type DeclaredTarget, normalizeUrl, type TargetStore } from "./target_store.ts";
+
+/** The longest wait for a target's answer. A write to a full bucket waits for it too. */
+const COPY_CHECK_TIMEOUT_MS = 5_000;
+/** The objects per `CopyCheck`. Opening one reads the bucket's whole queue. */
+export const COPY_CHECK_BATCH = 1000;
+export const COPY_CHECK_CONCURRENCY = 16;
+
+export interface CopyGuardOptions {
+  readonly store: Store<unknown>;
+  readonly targets: TargetStore;
+  readonly declared: readonly DeclaredTarget[];
+  readonly isAlone: boolean;
+}
+
+export interface CopyCheck extends AsyncDisposable {
+  /**
+   * Returns why a current version must be kept, or undefined if it may be deleted. The version must
+   * have been read before the check was opened, and the deletion must be conditional on it. The
+   * reason names no target, because any writer may see it.
+   */
+  findHold(info: ObjectInfo): Promise<string | undefined>;
+}
+
+const NOT_COPIED = "it has not been copied yet";
+
+export class CopyGuard {
+  readonly #options: CopyGuardOptions;
+
+  constructor(options: CopyGuardOptions) {
+    this.#options = options;
+  }
+
+  async open(bucket: string): Promise<CopyCheck> {
+    const { store, targets, declared, isAlone } = this.#options;
+    const stored = await targets.list(bucket);
+    const hasLostTarget = isAlone && (await targets.listLost(bucket)).length > 0;
+    const configured = declared.filter((spec) => spec.bucket === bucket);
+    const checks: TargetCheck[] = [];
+    for (const target of stored.filter(isActive)) {
+      // A failure is stored before its entry leaves the queue, so the queue is read first.
+      const queued = await listQueuedKeys(store, bucket, target);
+      const progress = await loadProgress(store, bucket, target);
+      checks.push(new TargetCheck({ ...this.#options, bucket, target, queued, progress }));
+    }
+    return {
+      async findHold(info) {
+        if (hasLostTarget) return "the rules of a replication target were lost";
+        const matching = checks.filter(({ target }) => findRule(target, info.key) !== undefined);
+        const isUnapplied = ({ url, rules }: DeclaredTarget): boolean =>
+          rules.some(({ prefix }) => info.key.startsWith(prefix)) &&
+          !matching.some(({ target }) => target.url === normalizeUrl(url));
+        if (configured.some(isUnapplied)) return "its replication has not started yet";
+        for (const check of matching) {
+          const hold = await check.findHold(info);
+          if (hold !== undefined) return hold;
+        }
+        return undefined;
+      },
+      async [Symbol.asyncDispose]() {
+        await Promise.all(checks.map((check) => check[Symbol.asyncDispose]()));
+      },
+    };
+  }
+}
+
+interface TargetCheckOptions extends CopyGuardOptions {
+  readonly bucket: string;
+  readonly target: ReplicationTarget;
+  readonly queued: ReadonlySet<string>;
+  readonly progress: Progress;
+}
+
+class TargetCheck implements CopyCheck {
+  readonly target: ReplicationTarget;
+  readonly #options: TargetCheckOptions;
+  readonly #opened = new DisposableStack();
+  /** The copies that the target lacks, although the progress says that they were sent. */
+  readonly #lost: Failure[] = [];
+  #remote: Promise<RemoteBucket> | undefined;
+
+  constructor(options: TargetCheckOptions) {
+    this.#options = options;
+    this.target = options.target;
+  }
+
+  async findHold(info: ObjectInfo): Promise<string | undefined> {
+    const { target, queued, progress } = this.#options;
+    // An existing copy is not enough for these keys, because the pending change may be a deletion.
+    if (queued.has(info.key)) return NOT_COPIED;
+    if (progress.failures.some(({ key }) => key === info.key)) return "copying it has failed";
+    let remote: RemoteBucket;
+    try {
+      remote = await (this.#remote ??= this.#connect());
+    } catch (error) {
+      if (!(error instanceof RemoteError || error instanceof S3Error)) throw error;
+      // A target that refuses the credentials or has lost its bucket may have lost the copies.
+      if (!isServerDown(error)) return "its replication target refuses requests";
+      const isSent = isProgressComplete(target, progress) && info.modifiedMs <= progress.syncedMs;
+      return isSent ? undefined : NOT_COPIED;
+    }
+    try {
+      return await remote.within(COPY_CHECK_TIMEOUT_MS, this.#ask(remote, info));
+    } catch (error) {
+      if (!(error instanceof RemoteError)) throw error;
+      return "its replication target did not confirm the copy";
+    }
+  }
+
+  /** Stores the lost copies as failures, which the responsible node adopts and retries. */
+  async [Symbol.asyncDispose](): Promise<void> {
+    const { store, bucket, target } = this.#options;
+    this.#opened.dispose();
+    if (this.#lost.length === 0) return;
+    const progress = await loadProgress(store, bucket, target);
+    const room = Math.max(0, LIMITS.replicationFailuresMax - progress.failures.length);
+    progress.failures.push(...this.#lost.splice(0, room));
+    progress.unlistedFailures += this.#lost.length;
+    await new ProgressWriter(store, bucket, target.id).save(progress).catch((error) => {
+      // After a conflict with another writer, the next check finds the same copies missing.
+      if (!(error instanceof S3Error)) throw error;
+    });
+  }
+
+  async #connect(): Promise<RemoteBucket> {
+    const remote = this.#opened.use(await this.#options.targets.openRemote(this.target));
+    await remote.within(COPY_CHECK_TIMEOUT_MS, remote.features());
+    return remote;
+  }
+
+  async #ask(remote: RemoteBucket, info: ObjectInfo): Promise<string | undefined> {
+    const { store, bucket, target, progress } = this.#options;
+    const { key } = info;
+    if (await cameFrom(remote, info)) return undefined;
+    const copy = await remote.head(key);
+    const change = copy && await findChange(info, await findOrigin(store, bucket), copy, remote);
+    if (copy !== undefined && change === undefined) return undefined;
+    const current = await findObject(store, { bucket, key, isBackground: true });
+    if (current?.modifiedMs === info.modifiedMs && isProgressComplete(target, progress)) {
+      const reason = change?.reason ?? "the target no longer has the copy";
+      this.#lost.push({ key, kind: "write", reason, attempts: 0, retryAtMs: 0 });
+    }
+    return NOT_COPIED;
+  }
+}
+
+async function listQueuedKeys(
+  { index }: Store<unknown>,
+  bucket: string,
+  { id }: ReplicationTarget,
+): Promise<Set<string>> {
+  const keys = new Set<string>();
+  let last: QueuedEvent | undefined;
+  do {
+    const events = await index.listEvents(queueOf(bucket, id), REPLICATION_BATCH_MAX, last);
+    for (const { key } of events) keys.add(key);
+    last = events.at(-1);
+  } while (last !== undefined);
+  return keys;
+}
