@@ -12,6 +12,14 @@ const DHT = [...TRANSPORT, "cluster/dht"];
 const MEMBERS = [...DHT, "cluster/members"];
 const BLOCKS = [...MEMBERS, "cluster/blocks"];
 const ENGINES = [...BLOCKS, "cluster/peers", "cluster/postgres", "standalone"];
+const AUTH = [...JOBS, "api/protocol", "api/auth"];
+const ACCESS = [...AUTH, "api/access"];
+const OPERATIONS = [...ACCESS, "api/s3", "api/iam"];
+const ADMIN = [...OPERATIONS, "api/admin"];
+const PARTS = [...ADMIN, "api/admission", "api/testing"];
+const STATE = [...PARTS, "api/server_state.ts"];
+/** The part of `api` that other layers may import. Only the dispatcher imports its two leaves. */
+const API = [...STATE, "api"];
 
 /** The layers that each layer may import, in addition to itself. */
 const ALLOWED_IMPORTS: Readonly<Record<string, readonly string[]>> = {
@@ -25,12 +33,23 @@ const ALLOWED_IMPORTS: Readonly<Record<string, readonly string[]>> = {
   "cluster/blocks": MEMBERS,
   "cluster/peers": BLOCKS,
   "cluster/postgres": BLOCKS,
-  "api": JOBS,
-  "console": ["base", "api"],
+  "api": [...STATE, "api/console", "api/minio"], // The dispatcher.
+  "api/protocol": JOBS,
+  "api/auth": [...JOBS, "api/protocol"],
+  "api/admission": AUTH,
+  "api/access": AUTH,
+  "api/s3": ACCESS,
+  "api/iam": ACCESS,
+  "api/admin": OPERATIONS,
+  "api/testing": ADMIN,
+  "api/server_state.ts": PARTS,
+  "api/console": STATE,
+  "api/minio": STATE,
+  "console": ["base", ...API.filter((layer) => !JOBS.includes(layer))],
   "console/app": [],
   "manual": [],
-  "server": [...ENGINES, "api", "console"],
-  "cli": [...ENGINES, "api", "server", "manual"],
+  "server": [...ENGINES, ...API, "console"],
+  "cli": [...ENGINES, ...API, "server", "manual"],
   "mod.ts": ["server"], // The library's entry point is the only file outside the folders.
 };
 
@@ -93,5 +112,7 @@ function sourcePath(file: string): string {
 
 /** Finds the most specific layer, so that `console/app` takes precedence over `console`. */
 function findLayer(path: string): string | undefined {
-  return Object.keys(ALLOWED_IMPORTS).findLast((layer) => `${path}/`.startsWith(`${layer}/`));
+  const found = Object.keys(ALLOWED_IMPORTS).findLast((name) => `${path}/`.startsWith(`${name}/`));
+  // The dispatcher has no folders, so a new folder in `api` needs its own entry.
+  return found === "api" && dirname(path) !== "api" ? undefined : found;
 }

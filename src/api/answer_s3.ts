@@ -15,9 +15,9 @@ import { applyHoistedHeaders } from "./s3/hoisted_headers.ts";
 import type { Address } from "./protocol/operation.ts";
 import { findHostBucket, parseAddress, recognize, type Recognized } from "./s3/recognize.ts";
 import { Reply } from "./protocol/reply.ts";
-import type { Progress } from "./s3/request_log.ts";
+import type { Exchange, Progress } from "./s3/request_log.ts";
 import { refuseForeignPage, refuseServiceWorker, sandboxObject } from "./s3/web_pages.ts";
-import type { Exchange, ServerState } from "./server_state.ts";
+import type { ServerState } from "./server_state.ts";
 
 /**
  * Authenticates, authorizes, admits and handles a request. Each step throws if it rejects the

@@ -5,7 +5,7 @@
 
 import { accepts } from "@std/http/negotiation";
 import { STATUS_CODE } from "@std/http/status";
-import { findClaimedKey } from "./auth/claimed_key.ts";
+import { describeRequest, type Exchange, findClaimedKey, type Progress } from "./s3/request_log.ts";
 import { systemClock } from "../base/async/clock.ts";
 import { senderOf } from "../base/http/client_address.ts";
 import { BodyMemory } from "./admission/body_memory.ts";
@@ -23,16 +23,14 @@ import { MainThreadNeeded, needMainThread } from "../base/main_thread_needed.ts"
 import { UnsignedForms } from "./admission/unsigned_forms.ts";
 import { UserRequests } from "./admission/user_shares.ts";
 import { ADMIN_PREFIX, METRICS_PATH } from "./minio/admin_path.ts";
-import { createRequestIds } from "./protocol/request_ids.ts";
+import { createRequestIds, Reply } from "./protocol/reply.ts";
 import { addCorsHeaders, findConsoleDecision } from "./s3/cors.ts";
 import { errorReply, toS3Error } from "./protocol/error_reply.ts";
 import { bucketOfHost, findWebsite } from "./s3/recognize.ts";
-import { Reply } from "./protocol/reply.ts";
-import { describeRequest, type Progress } from "./s3/request_log.ts";
 import { sandboxForeignLink } from "./s3/web_pages.ts";
 import { serveWebsite } from "./s3/website/website.ts";
 import { isObjectRequest } from "./shared_paths.ts";
-import type { Exchange, ServerOptions, ServerState } from "./server_state.ts";
+import type { ServerOptions, ServerState } from "./server_state.ts";
 import { answerFolders } from "./console/folders.ts";
 import { answerS3 } from "./answer_s3.ts";
 import { answerReplication, REPLICATION_PATH } from "./admin/replication_endpoints.ts";
@@ -64,75 +62,83 @@ export function createServer(
 
 /** Selects the API that answers. A `Response` is sent as it is, and is not logged. */
 function dispatch(state: ServerState, exchange: Exchange): Response | Promise<Reply | Response> {
-  const { services, admin, isOwn, websiteDomains = [] } = state;
-  const { raw, info, requestId, progress } = exchange;
-  const cluster = admin?.cluster;
+  const { admin, isOwn, websiteDomains = [] } = state;
+  const { raw, info } = exchange;
 
   // 1. Websites. A browser treats a host name as one site and runs the scripts of its pages, so
   // nothing else may be served under the host name of a website.
   const bucket = websiteDomains.length > 0 ? findWebsite(raw, websiteDomains) : undefined;
   if (bucket !== undefined) {
     if (isOwn !== undefined) needMainThread();
-    if (cluster?.isReady() === false) return new Response(null, { status: 503 });
+    if (admin?.cluster?.isReady() === false) return new Response(null, { status: 503 });
     const admit = () => state.users.admit({ kind: "anonymous" }, info.completed);
     return serveWebsite({ ...state, ...exchange, bucket, admit });
   }
 
-  if (OTHER_APIS.test(raw.url)) {
-    if (isOwn !== undefined) needMainThread();
-    const { rawPath } = splitUrl(raw.url);
-    const { method } = raw;
-
-    // 2. Health checks, ZIP downloads and admin endpoints.
-    if (!rawPath.startsWith("/_zs3/")) return answerSharedPath(state, exchange);
-    if (isHealthCheck({ method, rawPath })) return answerHealth(state, exchange);
-    if (rawPath === "/_zs3/zip") return answerZipRequest(state, exchange);
-    if (rawPath === "/_zs3/folders" && !isBucketHost(raw, state.domains)) {
-      cluster?.requireReady();
-      return answerFolders(state, exchange);
-    }
-    if (admin !== undefined) {
-      const auth = { keyring: admin.keyring, clock: services.clock, region: services.signedRegion };
-      const request = { raw, rawPath, requestId, progress, auth, remote: info.remoteAddr };
-      if (rawPath.startsWith(TESTING_PATH) && !isBucketHost(raw, state.domains)) {
-        if (state.testing === undefined) throw new S3Error("NoSuchKey", { message: NOT_TESTING });
-        return state.testing.answer(rawPath.slice(TESTING_PATH.length), request);
-      }
-      if (REPLICATION_PATH.test(rawPath) && !isBucketHost(raw, state.domains)) {
-        progress.cors = findConsoleDecision(raw, services.console);
-        return answerReplication(services, request);
-      }
-      if (OPERATOR_ENDPOINTS.has(rawPath)) {
-        progress.cors = findConsoleDecision(raw, services.console);
-        // The identities of IAM are in the store, which a node cannot read until it has joined.
-        const keyring = cluster?.isReady() === false ? admin.keyring : services.keyring;
-        return answerOperator(admin.operator, { ...services, keyring }, request);
-      }
-
-      // 3. Requests from peers, and the admin endpoints that only a cluster has.
-      if (method === "POST" && cluster?.isPeerPath(rawPath)) return cluster.answerPeer(raw, info);
-      if (cluster !== undefined) return answerNodeAdmin(cluster, request, services.log);
-    }
-  }
-
-  // 4. IAM, STS and S3, which share authentication and admission. IAM and STS are the operation
+  // 2. IAM, STS and S3, which share authentication and admission. IAM and STS are the operation
   // "Action" in the table of operations.
-  return answerS3(state, exchange, false);
+  if (!OTHER_APIS.test(raw.url)) return answerS3(state, exchange, false);
+
+  // 3. The other APIs. Under the host name of a bucket, their paths are also addresses of objects.
+  if (isOwn !== undefined) needMainThread();
+  const { authority, rawPath } = splitUrl(raw.url);
+  const hostBucket = bucketOfHost(raw.headers.get("host") ?? authority, state.domains);
+  if (!rawPath.startsWith("/_zs3/")) return answerSharedPath(state, exchange, hostBucket);
+  return answerOwnPath(state, exchange, rawPath, hostBucket) ?? answerS3(state, exchange, false);
+}
+
+/** Answers a path under `/_zs3/`. Returns undefined if no endpoint has that path. */
+function answerOwnPath(
+  state: ServerState,
+  exchange: Exchange,
+  rawPath: string,
+  hostBucket: string | undefined,
+): Promise<Reply | Response> | Response | undefined {
+  const { services, admin } = state;
+  const { raw, info, requestId, progress } = exchange;
+  const { method } = raw;
+  const cluster = admin?.cluster;
+  // Under a bucket's host name, the paths that are compared with `endpoint` address objects.
+  const endpoint = hostBucket === undefined ? rawPath : "";
+  if (isHealthCheck({ method, rawPath })) return answerHealth(state, exchange);
+  if (rawPath === "/_zs3/zip") return answerZipRequest(state, exchange);
+  if (endpoint === "/_zs3/folders") {
+    cluster?.requireReady();
+    return answerFolders(state, exchange);
+  }
+  if (admin === undefined) return undefined;
+  const auth = { keyring: admin.keyring, clock: services.clock, region: services.signedRegion };
+  const request = { raw, rawPath, requestId, progress, auth, remote: info.remoteAddr };
+  if (endpoint.startsWith(TESTING_PATH)) {
+    if (state.testing === undefined) throw new S3Error("NoSuchKey", { message: NOT_TESTING });
+    return state.testing.answer(rawPath.slice(TESTING_PATH.length), request);
+  }
+  if (REPLICATION_PATH.test(endpoint)) {
+    progress.cors = findConsoleDecision(raw, services.console);
+    return answerReplication(services, request);
+  }
+  if (OPERATOR_ENDPOINTS.has(rawPath)) {
+    progress.cors = findConsoleDecision(raw, services.console);
+    // The identities of IAM are in the store, which a node cannot read until it has joined.
+    const keyring = cluster?.isReady() === false ? admin.keyring : services.keyring;
+    return answerOperator(admin.operator, { ...services, keyring }, request);
+  }
+  if (method === "POST" && cluster?.isPeerPath(rawPath)) return cluster.answerPeer(raw, info);
+  return cluster && answerNodeAdmin(cluster, request, services.log);
 }
 
 const TESTING_PATH = "/_zs3/testing/";
 const NOT_TESTING = "The testing API exists only if the server is started with --testing.";
 
-/** Under the host name of a bucket, the path of an endpoint is the address of an object. */
-function isBucketHost(raw: Request, domains: readonly string[]): boolean {
-  return bucketOfHost(splitUrl(raw.url).authority, domains) !== undefined;
-}
-
 /** Answers a path of MinIO's APIs or of S3 Control, which may also be the address of an object. */
-async function answerSharedPath(state: ServerState, exchange: Exchange): Promise<Reply> {
+async function answerSharedPath(
+  state: ServerState,
+  exchange: Exchange,
+  hostBucket: string | undefined,
+): Promise<Reply> {
   const { raw } = exchange;
   const isObject = state.admin?.cluster?.isReady() !== false &&
-    await isObjectRequest(raw, state.domains, state.services.store);
+    await isObjectRequest(raw, hostBucket, state.services.store);
   if (isObject) return await answerS3(state, exchange, false);
   const url = splitUrl(raw.url);
   if (isHealthCheck({ method: raw.method, ...url })) return await answerHealth(state, exchange);

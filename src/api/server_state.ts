@@ -1,18 +1,16 @@
-/** The options and state of a server, and the state of one request. */
+/** The options and state of a server. */
 
 import type { Keyring } from "./auth/keyring.ts";
 import { BodyMemory } from "./admission/body_memory.ts";
 import { HealthCheck } from "./admin/health.ts";
 import type { ClusterView } from "./admin/node_endpoints.ts";
 import type { OperatorView } from "./admin/operator_endpoints.ts";
-import type { RequestInfo } from "../base/http/http_port.ts";
 import type { IncomingRequest } from "../base/http/incoming_request.ts";
 import type { SharedLoad } from "./admission/shared_load.ts";
 import { UnsignedForms } from "./admission/unsigned_forms.ts";
 import { UserRequests } from "./admission/user_shares.ts";
 import type { Services } from "./s3/call.ts";
 import type { Recognized } from "./s3/recognize.ts";
-import type { Progress } from "./s3/request_log.ts";
 import type { TestingApi } from "./testing/testing_api.ts";
 
 export interface ServerOptions {
@@ -55,11 +53,3 @@ export type ServerState = ServerOptions & {
   readonly forms: UnsignedForms;
   readonly health: HealthCheck;
 };
-
-/** One request, and what has been learned about it so far. */
-export interface Exchange {
-  readonly raw: Request;
-  readonly info: RequestInfo;
-  readonly requestId: string;
-  readonly progress: Progress;
-}

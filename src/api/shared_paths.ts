@@ -9,7 +9,6 @@ import type { ObjectStore } from "../store/object_store.ts";
 import { isHealthCheck } from "./admin/health.ts";
 import { signatureOfQuery } from "./auth/presigned_query.ts";
 import { isMarkedAsAdminCall } from "./minio/admin_path.ts";
-import { bucketOfHost } from "./s3/recognize.ts";
 
 /**
  * Returns whether a request for such a path is for an object. That is the case if the bucket
@@ -17,14 +16,13 @@ import { bucketOfHost } from "./s3/recognize.ts";
  */
 export async function isObjectRequest(
   raw: Request,
-  domains: readonly string[],
+  hostBucket: string | undefined,
   store: Pick<ObjectStore, "findBucket">,
 ): Promise<boolean> {
   const { method, url, headers } = raw;
   const request = openIncomingRequest({ method, url, headers, body: null }, "");
   if (isForOtherApi(request)) return false;
-  const bucket = bucketOfHost(request.headers.get("host") ?? "", domains) ??
-    request.rawPath.split("/")[1] ?? "";
+  const bucket = hostBucket ?? request.rawPath.split("/")[1] ?? "";
   try {
     return await store.findBucket(bucket) !== undefined;
   } catch (error) {

@@ -1,4 +1,5 @@
 import { assertEquals } from "@std/assert";
+import { dirname, relative } from "node:path";
 import { fileURLToPath } from "node:url";
 import plugin from "../../scripts/lint/layers.ts";
 
@@ -22,4 +23,46 @@ Deno.test("browser code may import types from other layers, and nothing else", (
 Deno.test("server code may not import types from a layer above it", () => {
   const code = 'import type { Status } from "../api/admin/status.ts"; Deno.cwd();';
   assertEquals(countViolations("store/store.ts", code), 1);
+});
+
+/** The parts of `api` from the lowest to the highest. Those in one row are independent. */
+const API_ORDER = [
+  ["protocol/a.ts"],
+  ["auth/a.ts"],
+  ["access/a.ts"],
+  ["s3/a.ts", "iam/a.ts"],
+  ["admin/a.ts"],
+  ["testing/a.ts"],
+  ["server_state.ts"],
+  ["minio/a.ts", "console/a.ts"],
+  ["server.ts"],
+];
+
+function mayImport(from: string, to: string): boolean {
+  const specifier = `./${relative(dirname(from), to)}`;
+  const counts = [`import type { A } from "${specifier}";`, `await import("${specifier}");`]
+    .map((code) => countViolations(from, code));
+  assertEquals(counts[0], counts[1]);
+  return counts[0] === 0;
+}
+
+Deno.test("a part of api may import only the parts below it", () => {
+  const parts = API_ORDER.flatMap((row, rank) => row.map((file) => ({ file, rank })));
+  for (const from of parts) {
+    for (const to of parts.filter((part) => part !== from)) {
+      const isAllowed = mayImport(`api/${from.file}`, `api/${to.file}`);
+      assertEquals(isAllowed, to.rank < from.rank, `${from.file} imports ${to.file}`);
+    }
+  }
+  assertEquals(mayImport("api/admission/a.ts", "api/auth/a.ts"), true);
+  assertEquals(mayImport("api/admission/a.ts", "api/access/a.ts"), false);
+  assertEquals(mayImport("api/s3/a.ts", "api/admission/a.ts"), false);
+  assertEquals(mayImport("api/unlisted/a.ts", "api/protocol/a.ts"), false);
+});
+
+Deno.test("other layers may not import MinIO's API", () => {
+  for (const file of ["cli/a.ts", "server/a.ts", "console/a.ts"]) {
+    assertEquals(mayImport(file, "api/access/a.ts"), true, file);
+    assertEquals(mayImport(file, "api/minio/a.ts"), false, file);
+  }
 });

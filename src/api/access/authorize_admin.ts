@@ -1,20 +1,27 @@
 /** Authorizes admin calls by the `admin:` actions of the caller's policies. */
 
+import type { Clock } from "../../base/async/clock.ts";
+import type { SignedCaller } from "../auth/keyring.ts";
 import { S3Error } from "../../base/errors.ts";
-import { evaluateOwnPolicies } from "../iam/authorize_action.ts";
+import { evaluateOwnPolicies } from "./policy/policy_cache.ts";
 import { evaluatePolicy, type Verdict } from "./policy/evaluate.ts";
-import { RequestFacts } from "./policy/facts.ts";
+import { type FactSources, RequestFacts } from "./policy/facts.ts";
 import { S3_ARN, type Statement } from "./policy/policy.ts";
-import type { AdminContext } from "../minio/call.ts";
+
+/** A signed request for an admin action. */
+export interface ActionContext extends Pick<FactSources, "request"> {
+  readonly caller: SignedCaller;
+  readonly services: { readonly clock: Clock; readonly region: string };
+}
 
 /** Throws AccessDenied unless the caller may perform `admin:NAME`. */
-export async function requireAction(context: AdminContext, name: string): Promise<void> {
+export async function requireAction(context: ActionContext, name: string): Promise<void> {
   if (await evaluateAction(context, name) !== "allow") throw notAuthorized(context, name);
 }
 
 /** Returns an authorizer for a call that any one of several actions permits. */
 export function anyAction(first: string, ...others: readonly string[]) {
-  return async (context: AdminContext): Promise<void> => {
+  return async (context: ActionContext): Promise<void> => {
     for (const name of others) if (await evaluateAction(context, name) === "allow") return;
     await requireAction(context, first);
   };
@@ -22,7 +29,7 @@ export function anyAction(first: string, ...others: readonly string[]) {
 
 /** Evaluates `admin:NAME`. An administrator is allowed unless a policy denies the action. */
 export function evaluateAction(
-  { caller, request, services: { clock, region } }: AdminContext,
+  { caller, request, services: { clock, region } }: ActionContext,
   name: string,
 ): Promise<Verdict> {
   const facts = new RequestFacts({ request, caller, nowMs: clock.now(), region });
@@ -34,7 +41,7 @@ export function evaluateAction(
   });
 }
 
-export function notAuthorized({ caller }: AdminContext, name: string): S3Error {
+export function notAuthorized({ caller }: ActionContext, name: string): S3Error {
   const who = caller.identity?.name ?? caller.accessKeyId;
   return new S3Error("AccessDenied", {
     message: `Access Denied. ${who} is not authorized to perform admin:${name}.`,

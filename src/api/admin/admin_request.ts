@@ -1,10 +1,10 @@
-/** Access checks and replies that all endpoints under `/_zs3/` share. */
+/** Access checks that all endpoints under `/_zs3/` share. */
 
 import { S3Error } from "../../base/errors.ts";
 import { openIncomingRequest } from "../../base/http/incoming_request.ts";
 import { isFromThisMachine } from "../../base/http/this_machine.ts";
 import { type AuthContext, authenticate, type Authentication } from "../auth/authenticate.ts";
-import { Reply, type ReplyHeaders } from "../protocol/reply.ts";
+import { Reply } from "../protocol/reply.ts";
 import type { Progress } from "../s3/request_log.ts";
 
 /** The CLI sends this header with every request that changes something. */
@@ -18,12 +18,6 @@ export interface AdminRequest {
   readonly progress: Progress;
   /** The credentials of the configuration. Only `requirePermission` admits IAM users. */
   readonly auth: AuthContext;
-}
-
-/** Throws MethodNotAllowed for anything but GET and HEAD. */
-export function requireGetOrHead({ method }: Request): void {
-  if (method === "GET" || method === "HEAD") return;
-  throw new S3Error("MethodNotAllowed", { headers: { allow: "GET, HEAD" } });
 }
 
 /** Admits requests from this machine, and otherwise requires an administrator. */
@@ -58,16 +52,4 @@ export function answerConsolePreflight({ raw, progress }: AdminRequest): Reply |
   if (raw.method !== "OPTIONS" || progress.cors === undefined) return undefined;
   const names = raw.headers.get("access-control-request-headers") ?? "";
   return new Reply(null, { headers: { "access-control-allow-headers": names } });
-}
-
-export function jsonReply(
-  { method }: Request,
-  value: unknown,
-  { status = 200, headers = {} }: { readonly status?: number; readonly headers?: ReplyHeaders } =
-    {},
-): Reply {
-  return new Reply(method === "HEAD" ? null : `${JSON.stringify(value)}\n`, {
-    status,
-    headers: { ...headers, "content-type": "application/json", "cache-control": "no-store" },
-  });
 }

@@ -6,13 +6,11 @@ import type { ClusterEndpointName, Log } from "../../base/log.ts";
 import { VERSION } from "../../base/version.ts";
 import { invalidArgument } from "../protocol/invalid_argument.ts";
 import { errorMessage, headersOf, statusOf, toS3Error } from "../protocol/error_reply.ts";
-import type { Reply } from "../protocol/reply.ts";
+import { jsonReply, type Reply, requireGetOrHead } from "../protocol/reply.ts";
 import {
   type AdminRequest,
   COMMAND_HEADER,
-  jsonReply,
   requireAdmin,
-  requireGetOrHead,
   requireLocalOrAdmin,
 } from "./admin_request.ts";
 

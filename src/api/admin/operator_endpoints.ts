@@ -6,14 +6,12 @@ import { isFromThisMachine } from "../../base/http/this_machine.ts";
 import type { EndpointName } from "../../base/log.ts";
 import { CONTENT_TYPE, Exposition } from "../../base/metrics/exposition.ts";
 import type { Services } from "../s3/call.ts";
-import { Reply } from "../protocol/reply.ts";
+import { jsonReply, Reply, requireGetOrHead } from "../protocol/reply.ts";
 import {
   type AdminRequest,
   answerConsolePreflight,
   COMMAND_HEADER,
-  jsonReply,
   requireAdmin,
-  requireGetOrHead,
   requireLocalOrAdmin,
 } from "./admin_request.ts";
 import type { RecentLog } from "./recent_log.ts";

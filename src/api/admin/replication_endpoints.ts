@@ -19,9 +19,7 @@ import {
   type AdminRequest,
   answerConsolePreflight,
   COMMAND_HEADER,
-  jsonReply,
   requireAdmin,
-  requireGetOrHead,
 } from "./admin_request.ts";
 import { requirePermission } from "./require_permission.ts";
 import { openPayload, readSmallBody } from "../auth/body/payload.ts";
@@ -29,7 +27,7 @@ import { invalidArgument } from "../protocol/invalid_argument.ts";
 import { parseFields } from "../protocol/json_body.ts";
 import type { Services } from "../s3/call.ts";
 import { errorMessage, headersOf, statusOf, toS3Error } from "../protocol/error_reply.ts";
-import type { Reply } from "../protocol/reply.ts";
+import { jsonReply, type Reply, requireGetOrHead } from "../protocol/reply.ts";
 import { Fields } from "../protocol/json_fields.ts";
 import { addTarget, explainRemoteError, requireReplication } from "../s3/replication/add_target.ts";
 

@@ -1,12 +1,10 @@
 /** Authorizes the read-only admin endpoints by policy, for IAM users and temporary credentials. */
 
-import { S3Error } from "../../base/errors.ts";
 import { openIncomingRequest } from "../../base/http/incoming_request.ts";
-import { authenticate, withKeyringRefresh } from "../auth/authenticate.ts";
+import { requireSigned } from "../auth/authenticate.ts";
 import { ACCOUNT } from "../auth/keyring.ts";
-import { evaluateOwnPolicies } from "../iam/authorize_action.ts";
-import { evaluateAction, notAuthorized } from "../access/authorize_admin.ts";
-import type { AdminContext } from "../minio/call.ts";
+import { evaluateOwnPolicies } from "../access/policy/policy_cache.ts";
+import { type ActionContext, evaluateAction, notAuthorized } from "../access/authorize_admin.ts";
 import type { Services } from "../s3/call.ts";
 import { evaluatePolicy } from "../access/policy/evaluate.ts";
 import { RequestFacts } from "../access/policy/facts.ts";
@@ -24,9 +22,7 @@ export async function requirePermission(
 ): Promise<void> {
   const { keyring } = services;
   const request = openIncomingRequest(raw, requestId, progress.sender);
-  const verify = () => authenticate(request, { ...auth, keyring });
-  const caller = progress.caller = (await withKeyringRefresh(keyring, verify)).caller;
-  if (caller.kind === "anonymous") throw new S3Error("AccessDenied");
+  const { caller } = await requireSigned(request, { ...auth, keyring }, progress);
   const context = { request, caller, services };
   for (const name of names) {
     if (await evaluateAction(context, name) === "allow") continue;
@@ -39,7 +35,7 @@ export async function requirePermission(
  * only for a caller that may write any user's policies, and could therefore obtain the action.
  */
 async function isAllowedByWildcard(
-  { caller, request, services: { clock, region } }: AdminContext,
+  { caller, request, services: { clock, region } }: ActionContext,
   name: string,
 ): Promise<boolean> {
   const facts = new RequestFacts({ request, caller, nowMs: clock.now(), region });

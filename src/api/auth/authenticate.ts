@@ -8,14 +8,14 @@ import type { Clock } from "../../base/async/clock.ts";
 import { S3Error } from "../../base/errors.ts";
 import { findQuery, type IncomingRequest } from "../../base/http/incoming_request.ts";
 import { invalidArgument } from "../protocol/invalid_argument.ts";
-import { parseAuthorizationV2, SCHEME_V2 } from "./authorization_v2.ts";
+import { parseAuthorizationV2, parsePresignedV2, SCHEME_V2 } from "./authorization_v2.ts";
 import type { Caller, Credentials, Keyring, SignedCaller } from "./keyring.ts";
 import { parsePresignedQuery, signatureOfQuery, UNSIGNED_PAYLOAD } from "./presigned_query.ts";
-import { parsePresignedV2 } from "./presigned_v2.ts";
 import { checkExpiry, checkPresignedTime, checkSkew, nowFor } from "./request_time.ts";
 import { parseAuthorizationHeader, type SignatureClaim } from "./signature_claim.ts";
 import { checkSignatureV2, type ClaimV2 } from "./signature_v2.ts";
 import { checkSignatureV4, checkSignedHeaders } from "./signature_v4.ts";
+import { hash } from "node:crypto";
 
 const DISCOVERY_REGION = "us-east-1";
 
@@ -56,7 +56,7 @@ export interface Authentication {
  *
  * Throws AccessDenied (unsigned headers, expired or not yet valid), InvalidAccessKeyId,
  * InvalidToken, RequestTimeTooSkewed, SignatureDoesNotMatch, and the errors of the parsers in
- * signature_claim.ts, authorization_v2.ts, presigned_query.ts and presigned_v2.ts.
+ * signature_claim.ts, presigned_query.ts and authorization_v2.ts.
  */
 export function authenticate(
   request: IncomingRequest,
@@ -64,7 +64,7 @@ export function authenticate(
   hostBucket?: string,
 ): Authentication {
   const { method, rawPath, query } = request;
-  // IAM and STS requests are authenticated later, in authenticate_action.ts, which needs the body.
+  // IAM and STS requests are authenticated later, by `authenticateAction`, which needs the body.
   const isAction = rawPath === "/" && hostBucket === undefined &&
     (method === "POST" || (method === "GET" && query.some(({ name }) => name === "Action")));
   if (method === "OPTIONS" || isAction) return anonymous(request);
@@ -213,6 +213,18 @@ export async function withKeyringRefresh<T>(keyring: Keyring, verify: () => T): 
   }
 }
 
+/** Authenticates a request and records its caller. Throws AccessDenied if it is anonymous. */
+export async function requireSigned(
+  request: IncomingRequest,
+  context: AuthContext,
+  progress: { caller?: Caller },
+): Promise<Authentication & { readonly caller: SignedCaller }> {
+  const found = await withKeyringRefresh(context.keyring, () => authenticate(request, context));
+  const caller = progress.caller = found.caller;
+  if (caller.kind === "anonymous") throw new S3Error("AccessDenied");
+  return { ...found, caller };
+}
+
 /** Returns the error that S3 sends for a request with two authentication mechanisms. */
 export function twoSignatures(): S3Error {
   return invalidArgument(
@@ -220,4 +232,26 @@ export function twoSignatures(): S3Error {
       "string parameter or the Authorization header should be specified",
     "Authorization",
   );
+}
+
+/**
+ * Verifies the signature for any region, because both services have a global endpoint. Throws
+ * MissingAuthenticationToken and the errors of `authenticate`.
+ */
+export function authenticateAction(
+  request: IncomingRequest,
+  body: Uint8Array,
+  { keyring, clock }: Omit<AuthContext, "region">,
+): SignedCaller {
+  const authorization = request.headers.get("authorization");
+  if (authorization === undefined) throw new S3Error("MissingAuthenticationToken");
+  const contentSha256 = hash("sha256", body);
+  const claim = parseAuthorizationHeader(authorization, request, undefined, contentSha256);
+  const { accessKeyId, date, region, service } = claim.credential;
+  const pair = requireCredentials(keyring, accessKeyId, findToken(request));
+  // GDAL signs only the Host header. That is safe, because every signature covers the timestamp.
+  checkSignedHeaders(request, { ...claim, signedHeaders: [...claim.signedHeaders, "x-amz-date"] });
+  checkSkew(claim, nowFor(clock, claim));
+  checkSignatureV4(request, claim, keyring.signingKey(pair, date, region, service));
+  return callerOf(pair);
 }

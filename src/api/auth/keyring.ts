@@ -1,7 +1,8 @@
 /** Defines credentials, roles and callers, and the keyring that looks up credentials. */
 
 import { S3Error } from "../../base/errors.ts";
-import { SigningKeys } from "./signing_keys.ts";
+import { LRUCache } from "lru-cache";
+import { deriveSigningKey } from "./signature.ts";
 
 /**
  * The role of configured credentials.
@@ -175,4 +176,50 @@ function byId(pairs: readonly KeyPair[]): ReadonlyMap<string, KeyPair> {
     found.set(accessKeyId, pair);
   }
   return found;
+}
+
+/**
+ * Returns the id that is recorded as owner of what the caller creates, or undefined if anonymous.
+ */
+export function accessKeyIdOf(caller: Caller): string | undefined {
+  return caller.kind === "signed" ? caller.identity?.id ?? caller.accessKeyId : undefined;
+}
+
+/**
+ * MinIO's well-known credentials, which local S3 tutorials use. They apply only if no credentials
+ * are configured.
+ */
+export const DEFAULT_KEY_PAIR: KeyPair = {
+  accessKeyId: "minioadmin",
+  secretKey: "minioadmin",
+  role: "admin",
+};
+
+/** Returns whether the credentials equal the defaults, even if they were set explicitly. */
+export function isWellKnown({ accessKeyId, secretKey }: KeyPair): boolean {
+  return accessKeyId === DEFAULT_KEY_PAIR.accessKeyId && secretKey === DEFAULT_KEY_PAIR.secretKey;
+}
+
+/** Caches derived signing keys, because each derivation takes four HMACs. */
+export const SIGNING_KEYS_CACHED_MAX = 1000;
+
+export class SigningKeys {
+  readonly #keys = new LRUCache<string, { readonly secretKey: string; readonly key: Uint8Array }>({
+    max: SIGNING_KEYS_CACHED_MAX,
+  });
+
+  get(
+    { accessKeyId, secretKey }: { readonly accessKeyId: string; readonly secretKey: string },
+    date: string,
+    region: string,
+    service: string,
+  ): Uint8Array {
+    const name = `${accessKeyId}/${date}/${region}/${service}`;
+    const cached = this.#keys.get(name);
+    // An access key can be given a new secret key.
+    if (cached?.secretKey === secretKey) return cached.key;
+    const key = deriveSigningKey(secretKey, date, region, service);
+    this.#keys.set(name, { secretKey, key });
+    return key;
+  }
 }

@@ -11,11 +11,12 @@ import { S3Error } from "../../base/errors.ts";
 import type { Handler } from "../../base/http/http_port.ts";
 import { openIncomingRequest } from "../../base/http/incoming_request.ts";
 import { LIMITS } from "../../base/limits.ts";
-import { authenticate, withKeyringRefresh } from "../auth/authenticate.ts";
+import { requireSigned } from "../auth/authenticate.ts";
 import { openPayload, readSmallBody } from "../auth/body/payload.ts";
 import { canonicalQueryText } from "../auth/uri_encoding.ts";
 import { Reply } from "../protocol/reply.ts";
-import type { Exchange, ServerState } from "../server_state.ts";
+import type { ServerState } from "../server_state.ts";
+import type { Exchange } from "../s3/request_log.ts";
 import { EntryNames } from "./entry_names.ts";
 import { type Manifest, parseManifest } from "./manifest.ts";
 
@@ -43,10 +44,8 @@ export async function answerZip(
   progress.operation = "DownloadZip";
   if (raw.method !== "POST") throw new S3Error("MethodNotAllowed", { headers: { allow: "POST" } });
   const request = openIncomingRequest(raw, requestId, progress.sender);
-  const identify = () => authenticate(request, { keyring, clock, region });
-  const authentication = await withKeyringRefresh(keyring, identify);
-  const caller = progress.caller = authentication.caller;
-  if (caller.kind === "anonymous") throw new S3Error("AccessDenied");
+  const authentication = await requireSigned(request, { keyring, clock, region }, progress);
+  const { caller } = authentication;
   users.admit(caller, info.completed);
 
   const payload = openPayload(request, authentication);

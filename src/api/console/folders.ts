@@ -8,8 +8,7 @@ import { S3Error } from "../../base/errors.ts";
 import { openIncomingRequest } from "../../base/http/incoming_request.ts";
 import { LIMITS } from "../../base/limits.ts";
 import { isOperatorBucketName } from "../../store/names.ts";
-import { jsonReply, requireGetOrHead } from "../admin/admin_request.ts";
-import { authenticate, withKeyringRefresh } from "../auth/authenticate.ts";
+import { requireSigned } from "../auth/authenticate.ts";
 import { type AuthorizationContext, grantsByRole, isAllowed } from "../s3/access.ts";
 import { findConsoleDecision } from "../s3/cors.ts";
 import { matchesAction } from "../access/policy/evaluate.ts";
@@ -17,8 +16,9 @@ import { type Facts, RequestFacts, UNKNOWN } from "../access/policy/facts.ts";
 import { S3_ARN, type Statement } from "../access/policy/policy.ts";
 import { findPolicy, mergeOwnPolicies } from "../access/policy/policy_cache.ts";
 import { matchesPattern, readPattern } from "../access/policy/wildcards.ts";
-import type { Reply } from "../protocol/reply.ts";
-import type { Exchange, ServerState } from "../server_state.ts";
+import { jsonReply, type Reply, requireGetOrHead } from "../protocol/reply.ts";
+import type { ServerState } from "../server_state.ts";
+import type { Exchange } from "../s3/request_log.ts";
 
 interface Folder {
   readonly bucket: string;
@@ -35,9 +35,7 @@ export async function answerFolders(
   progress.cors = findConsoleDecision(raw, services.console);
   requireGetOrHead(raw);
   const request = openIncomingRequest(raw, requestId, progress.sender);
-  const identify = () => authenticate(request, { keyring, clock, region });
-  const caller = progress.caller = (await withKeyringRefresh(keyring, identify)).caller;
-  if (caller.kind === "anonymous") throw new S3Error("AccessDenied");
+  const { caller } = await requireSigned(request, { keyring, clock, region }, progress);
   users.admit(caller, info.completed);
   const asking = { caller, request, services, turn: new TimeSlice() };
   const folders: Folder[] = [];

@@ -4,19 +4,19 @@
  * string. See https://docs.aws.amazon.com/IAM/latest/UserGuide/programming.html
  */
 
-import { authenticateAction } from "../auth/authenticate_action.ts";
-import { readSmallBody } from "../auth/body/payload.ts";
 import {
+  type AuthContext,
+  authenticateAction,
   callerOf,
   findToken,
   requireCredentials,
   withKeyringRefresh,
 } from "../auth/authenticate.ts";
+import { type Payload, readSmallBody } from "../auth/body/payload.ts";
 import { S3Error } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
 import { decodeUtf8, parseForm, TextError } from "../../base/text.ts";
-import type { Call } from "../s3/call.ts";
-import type { ServiceOperation } from "../protocol/operation.ts";
+import type { Caller } from "../auth/keyring.ts";
 import type { Reply } from "../protocol/reply.ts";
 import { xmlReply } from "../protocol/xml.ts";
 import type { Result, ServiceCall } from "./actions/action.ts";
@@ -25,11 +25,16 @@ import { resultXml } from "./result_xml.ts";
 import { IAM_ACTIONS, runAction } from "./run_action.ts";
 import { assumeRoleWithWebIdentity, STS_ACTIONS } from "./sts.ts";
 
+/** The part of an S3 handler's `Call` that IAM and STS need. */
+export interface ActionRequest extends Pick<ServiceCall, "request"> {
+  readonly payload: Payload;
+  readonly services: Omit<AuthContext, "region"> & Pick<ServiceCall, "random" | "region" | "log">;
+  readonly admit: (sender: Caller, operation?: string) => Promise<Disposable | undefined>;
+}
+
 export async function answerAction(
   parts: Pick<ServiceCall, "store" | "configured" | "openId" | "findDocuments">,
-  { request, payload, services: { keyring, clock, random, region, log }, admit }: Call<
-    ServiceOperation
-  >,
+  { request, payload, services: { keyring, clock, random, region, log }, admit }: ActionRequest,
 ): Promise<Reply> {
   const body = await readSmallBody(payload, LIMITS.actionBytesMax);
   const input = parseInput(request.rawQuery, body);

@@ -3,9 +3,8 @@
 import { S3Error } from "../../base/errors.ts";
 import type { Caller, SignedCaller } from "../auth/keyring.ts";
 import { type FactSources, RequestFacts } from "../access/policy/facts.ts";
-import { evaluateIdentity, evaluatePolicy, type Verdict } from "../access/policy/evaluate.ts";
-import type { Policy } from "../access/policy/policy.ts";
-import { mergeOwnPolicies } from "../access/policy/policy_cache.ts";
+import { evaluatePolicy, type Verdict } from "../access/policy/evaluate.ts";
+import { evaluateOwnPolicies } from "../access/policy/policy_cache.ts";
 import type { ServiceCall } from "./actions/action.ts";
 import { listOf, tagsOf } from "./actions/input.ts";
 import { findByArn, type Identities } from "../access/identities/identities.ts";
@@ -65,20 +64,6 @@ export function evaluateCaller(
 ): Promise<Verdict> {
   const question = { ...right, caller, facts: factsOf(caller, right, call) };
   return evaluateOwnPolicies(caller, (policy) => evaluatePolicy(policy, question));
-}
-
-/** Applies `evaluate` to the caller's policies, and allows an administrator if they are silent. */
-export async function evaluateOwnPolicies(
-  caller: SignedCaller,
-  evaluate: (policy: Policy) => Verdict | Promise<Verdict>,
-): Promise<Verdict> {
-  const verdict = caller.identity === undefined
-    ? "silent"
-    : await evaluateIdentity(caller.identity, (texts) => {
-      const policy = mergeOwnPolicies(texts);
-      return policy === undefined ? "deny" : evaluate(policy);
-    });
-  return verdict === "silent" && caller.role === "admin" ? "allow" : verdict;
 }
 
 export function factsOf(

@@ -5,14 +5,14 @@
 
 import { LRUCache } from "lru-cache";
 import type { Clock } from "../../base/async/clock.ts";
-import type {
-  Credentials,
-  Identity,
-  IdentityPolicies,
-  Keyring,
-  PrincipalIds,
+import {
+  type Credentials,
+  type Identity,
+  type IdentityPolicies,
+  type Keyring,
+  type PrincipalIds,
+  SigningKeys,
 } from "../auth/keyring.ts";
-import { SigningKeys } from "../auth/signing_keys.ts";
 import { S3Error } from "../../base/errors.ts";
 import { mergeTags } from "./actions/input.ts";
 import {

@@ -4,15 +4,16 @@
 
 import type { Clock } from "../../base/async/clock.ts";
 import type { KeyPair, ReplaceableKeyring } from "../auth/keyring.ts";
-import { DEFAULT_KEY_PAIR } from "../auth/default_keys.ts";
 import type { Log } from "../../base/log.ts";
-import type { Services } from "../s3/call.ts";
+import type { Reply } from "../protocol/reply.ts";
+import type { ActionRequest } from "./answer_action.ts";
 import type { ObjectStore } from "../../store/object_store.ts";
 import type { ServiceCall } from "./actions/action.ts";
 import { IdentityKeyring } from "./identity_keyring.ts";
 import { IdentityStore } from "../access/identities/identity_store.ts";
 import type { OpenIdConfig } from "./openid_config.ts";
 import type { ProviderDocuments } from "./provider_documents.ts";
+import { secretsOf } from "../access/identities/secret_cipher.ts";
 
 export interface IdentityOptions {
   readonly store: ObjectStore;
@@ -25,9 +26,15 @@ export interface IdentityOptions {
   readonly log: Log;
 }
 
+export interface IdentityServices extends Pick<ServiceCall, "findDocuments"> {
+  readonly keyring: IdentityKeyring;
+  readonly identities: Pick<ServiceCall, "store" | "configured">;
+  answerAction(call: ActionRequest): Promise<Reply>;
+}
+
 export function openIdentityServices(
   { store, configured, pairs, clusterSecret, openId, clock, log }: IdentityOptions,
-): Pick<Services, "keyring" | "identities" | "answerAction"> & Pick<ServiceCall, "findDocuments"> {
+): IdentityServices {
   const identities = openIdentities({ store, pairs, clusterSecret, log });
   configured.onReplace((next) => {
     identities.replaceSecrets(secretsOf(next, clusterSecret))
@@ -55,19 +62,4 @@ export function openIdentities(
   { store, pairs, clusterSecret, log }: Omit<IdentityOptions, "configured" | "clock">,
 ): IdentityStore {
   return new IdentityStore(store, secretsOf(pairs, clusterSecret), log);
-}
-
-/**
- * Lists the secrets that may wrap the data key. The first is used for wrapping, and is the same on
- * all nodes of a cluster. The public default secret key comes last, so that a data key wrapped with
- * it is replaced once real credentials are configured.
- */
-export function secretsOf(pairs: readonly KeyPair[], clusterSecret: string | undefined): string[] {
-  const admins = pairs.filter(({ role }) => role === "admin");
-  const owners = admins.length > 0 ? admins : pairs.slice(0, 1);
-  return [
-    ...(clusterSecret === undefined ? [] : [clusterSecret]),
-    ...owners.map(({ secretKey }) => secretKey),
-    DEFAULT_KEY_PAIR.secretKey,
-  ];
 }

@@ -7,9 +7,13 @@ import { createHmac } from "node:crypto";
 import type { Random } from "../../base/async/clock.ts";
 import type { Tags } from "../../store/object_store.ts";
 import type { Claims, Keyring } from "../auth/keyring.ts";
-import type { AccessKey, Identities, Role } from "../access/identities/identities.ts";
-import { providerArn } from "../access/identities/identities.ts";
-import { newId, newSecret } from "../access/identities/ids.ts";
+import {
+  type AccessKey,
+  type Identities,
+  providerArn,
+  type Role,
+} from "../access/identities/identities.ts";
+import { newId, newSecret } from "../access/identities/access_keys.ts";
 import type { OpenIdConfig } from "./openid_config.ts";
 import { seal, unseal } from "../access/identities/secret_box.ts";
 

@@ -7,7 +7,7 @@ import { ACCOUNT, type Claims, type SignedCaller } from "../auth/keyring.ts";
 import { S3Error } from "../../base/errors.ts";
 import { findIgnoringCase, normalised } from "../access/policy/facts.ts";
 import type { Result, ServiceCall } from "./actions/action.ts";
-import { checkDocument } from "./actions/documents.ts";
+import { checkDocument } from "../access/policy/check_document.ts";
 import { type Input, invalid, requireRoleName, requireString, secondsOf } from "./actions/input.ts";
 import { requirePolicy } from "./actions/policies.ts";
 import { evaluateCaller } from "./authorize_action.ts";

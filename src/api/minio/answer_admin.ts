@@ -7,16 +7,12 @@ import { STATUS_CODE } from "@std/http/status";
 import { S3Error } from "../../base/errors.ts";
 import { type IncomingRequest, openIncomingRequest } from "../../base/http/incoming_request.ts";
 import { LIMITS } from "../../base/limits.ts";
-import {
-  authenticate,
-  findToken,
-  requireCredentials,
-  withKeyringRefresh,
-} from "../auth/authenticate.ts";
+import { findToken, requireCredentials, requireSigned } from "../auth/authenticate.ts";
 import { openPayload, readSmallBody } from "../auth/body/payload.ts";
 import { Reply } from "../protocol/reply.ts";
 import { refuseForeignPage } from "../s3/web_pages.ts";
-import type { Exchange, ServerState } from "../server_state.ts";
+import type { ServerState } from "../server_state.ts";
+import type { Exchange } from "../s3/request_log.ts";
 import { ADMIN_PREFIX } from "./admin_path.ts";
 import { requireAction } from "../access/authorize_admin.ts";
 import type { AdminContext, AdminRoute } from "./call.ts";
@@ -37,13 +33,9 @@ export async function answerAdmin(state: ServerState, exchange: Exchange): Promi
     refuseForeignPage(request, state.domains, undefined, state.websiteDomains);
   }
   const { keyring, clock } = services;
-  const authentication = await withKeyringRefresh(
-    keyring,
-    () => authenticate(request, { keyring, clock, region: undefined }),
-  );
+  const auth = { keyring, clock, region: undefined };
+  const authentication = await requireSigned(request, auth, progress);
   const { caller } = authentication;
-  progress.caller = caller;
-  if (caller.kind === "anonymous") throw new S3Error("AccessDenied");
   const identify = () => requireCredentials(keyring, caller.accessKeyId, findToken(request));
   const { secretKey } = identify();
   const context = { request, caller, services };

@@ -4,13 +4,13 @@ import { decodeJwt, errors, jwtVerify } from "jose";
 import { S3Error } from "../../base/errors.ts";
 import { type IncomingRequest, openIncomingRequest } from "../../base/http/incoming_request.ts";
 import { Exposition } from "../../base/metrics/exposition.ts";
-import { requireGetOrHead } from "../admin/admin_request.ts";
 import { mayScrape, metricsReply } from "../admin/operator_endpoints.ts";
 import { requireCredentials, withKeyringRefresh } from "../auth/authenticate.ts";
 import type { SignedCaller } from "../auth/keyring.ts";
 import type { Services } from "../s3/call.ts";
-import type { Reply } from "../protocol/reply.ts";
-import type { Exchange, ServerState } from "../server_state.ts";
+import { type Reply, requireGetOrHead } from "../protocol/reply.ts";
+import type { ServerState } from "../server_state.ts";
+import type { Exchange } from "../s3/request_log.ts";
 import { requireAction } from "../access/authorize_admin.ts";
 import { METRIC_GROUPS } from "./metrics.ts";
 

@@ -1,16 +1,14 @@
 /** The types of the calls of MinIO's admin API, and readers for their parameters. */
 
 import { S3Error } from "../../base/errors.ts";
-import { findQuery, type IncomingRequest } from "../../base/http/incoming_request.ts";
+import { findQuery } from "../../base/http/incoming_request.ts";
 import { isOperatorBucketName } from "../../store/names.ts";
 import type { OperatorView } from "../admin/operator_endpoints.ts";
-import type { SignedCaller } from "../auth/keyring.ts";
+import type { ActionContext } from "../access/authorize_admin.ts";
 import type { Services } from "../s3/call.ts";
 
 /** An authenticated request. */
-export interface AdminContext {
-  readonly request: IncomingRequest;
-  readonly caller: SignedCaller;
+export interface AdminContext extends ActionContext {
   readonly services: Services;
 }
 

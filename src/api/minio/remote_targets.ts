@@ -1,14 +1,12 @@
 /**
  * The calls that `mc replicate` makes in addition to the S3 operations. See
- * https://pkg.go.dev/github.com/minio/madmin-go/v3#BucketTarget and
- * https://pkg.go.dev/github.com/minio/minio-go/v7/pkg/replication#MetricsV2
+ * https://pkg.go.dev/github.com/minio/madmin-go/v3#BucketTarget
  */
 
 import { STATUS_CODE } from "@std/http/status";
 import { findQuery } from "../../base/http/incoming_request.ts";
 import { isJsonObject } from "../../base/json.ts";
 import { parseTargetUrl } from "../../jobs/remote/remote_bucket.ts";
-import type { TargetReport } from "../../jobs/replication/target_report.ts";
 import { normalizeUrl } from "../../jobs/replication/target_store.ts";
 import {
   type AdminCall,
@@ -18,9 +16,6 @@ import {
   requireParameter,
 } from "./call.ts";
 import { findString, parseFields } from "../protocol/json_body.ts";
-import type { Handler } from "../s3/call.ts";
-import type { BucketOperation } from "../protocol/operation.ts";
-import { Reply } from "../protocol/reply.ts";
 import { addTarget, requireReplication } from "../s3/replication/add_target.ts";
 import { arnOf, resolveDestination } from "../s3/replication/replication_document.ts";
 
@@ -42,24 +37,6 @@ export const REPLICATION_CALLS: Readonly<Record<string, AdminRoute>> = {
     status: STATUS_CODE.NoContent,
     handle: removeRemoteTarget,
   },
-};
-
-/** Answers MinIO's `?replication-metrics`. Version 2 wraps the statistics of version 1. */
-export const getReplicationMetrics: Handler<BucketOperation> = async (call) => {
-  const reports = await requireReplication(call.services).report(call.operation.bucket);
-  const stats = {
-    ...statsOf(reports),
-    Stats: Object.fromEntries(reports.map((report) => [
-      arnOf(report),
-      { ...statsOf([report]), limitInBits: report.bytesPerSecond ?? 0 },
-    ])),
-  };
-  const queueStats = { nodes: [] };
-  const uptime = Math.floor(performance.now() / 1000);
-  const isWrapped = findQuery(call.request, "replication-metrics") === "2";
-  return new Reply(JSON.stringify(isWrapped ? { uptime, currStats: stats, queueStats } : stats), {
-    headers: { "content-type": "application/json" },
-  });
 };
 
 /**
@@ -131,15 +108,4 @@ async function removeRemoteTarget(call: AdminCall): Promise<void> {
     const target = resolveDestination(targets, arn);
     return target.rules.length > 0 ? targets : targets.filter((each) => each !== target);
   });
-}
-
-function statsOf(reports: readonly TargetReport[]) {
-  const sum = (field: "copiedObjects" | "copiedBytes" | "failedObjects" | "backlog") =>
-    reports.reduce((total, report) => total + report[field], 0);
-  return {
-    replicationCount: sum("copiedObjects"),
-    completedReplicationSize: sum("copiedBytes"),
-    failed: { totals: { count: sum("failedObjects") } },
-    queued: { curr: { count: sum("backlog") } },
-  };
 }

@@ -4,14 +4,13 @@ import { S3Error } from "../../base/errors.ts";
 import { findQuery } from "../../base/http/incoming_request.ts";
 import { isJsonObject } from "../../base/json.ts";
 import { LIMITS } from "../../base/limits.ts";
-import { type Draft, isKeyTaken } from "../access/identities/access_keys.ts";
+import { type Draft, isKeyTaken, newId, newSecret } from "../access/identities/access_keys.ts";
 import { ACCESS_KEY_RULE, isAccessKey } from "../access/identities/names.ts";
 import {
   findManagedPolicy,
   type Identities,
   type ServiceAccount,
 } from "../access/identities/identities.ts";
-import { newId, newSecret } from "../access/identities/ids.ts";
 import { seal } from "../access/identities/secret_box.ts";
 import { requireAction } from "../access/authorize_admin.ts";
 import {

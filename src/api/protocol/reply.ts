@@ -1,9 +1,10 @@
 /** A handler's result, as plain data. The common headers are added before it becomes a Response. */
 
+import { S3Error } from "../../base/errors.ts";
 import { Buffer } from "node:buffer";
-import type { S3Error } from "../../base/errors.ts";
 import { streamResponse } from "../../base/http/chunk_stream.ts";
 import { KiB } from "../../base/limits.ts";
+import type { Random } from "../../base/async/clock.ts";
 
 /** A longer text response is streamed in chunks of this size. */
 export const REPLY_CHUNK_BYTES = 256 * KiB;
@@ -93,3 +94,40 @@ export type ReplyBody =
   | Uint8Array<ArrayBuffer>
   | ReadableStream<Uint8Array<ArrayBuffer>>
   | null;
+
+export function jsonReply(
+  { method }: Request,
+  value: unknown,
+  { status = 200, headers = {} }: { readonly status?: number; readonly headers?: ReplyHeaders } =
+    {},
+): Reply {
+  return new Reply(method === "HEAD" ? null : `${JSON.stringify(value)}\n`, {
+    status,
+    headers: { ...headers, "content-type": "application/json", "cache-control": "no-store" },
+  });
+}
+
+/** Throws MethodNotAllowed for anything but GET and HEAD. */
+export function requireGetOrHead({ method }: Request): void {
+  if (method === "GET" || method === "HEAD") return;
+  throw new S3Error("MethodNotAllowed", { headers: { allow: "GET, HEAD" } });
+}
+
+/**
+ * Returns a generator of ids with 16 uppercase hex digits. The first half is a fixed random prefix,
+ * and the second half is a counter. A fully random id would add several percent to the time of a
+ * small request.
+ */
+export function createRequestIds(random: Random): () => string {
+  const view = new DataView(random.bytes(8).slice().buffer);
+  const process = formatHalf(view.getUint32(0));
+  let count = view.getUint32(4);
+  return () => {
+    count = (count + 1) >>> 0;
+    return process + formatHalf(count);
+  };
+}
+
+function formatHalf(value: number): string {
+  return value.toString(16).toUpperCase().padStart(8, "0");
+}

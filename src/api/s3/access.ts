@@ -4,7 +4,7 @@
  */
 
 import { TimeSlice } from "../../base/async/concurrency.ts";
-import type { Caller, PrincipalIds, Role } from "../auth/keyring.ts";
+import { accessKeyIdOf, type Caller, type PrincipalIds, type Role } from "../auth/keyring.ts";
 import { S3Error } from "../../base/errors.ts";
 import { findQuery, type IncomingRequest } from "../../base/http/incoming_request.ts";
 import { findObject } from "../../store/find_object.ts";
@@ -15,7 +15,6 @@ import { isAllowedByAcl, isObjectAclAction } from "./acl/acl_rights.ts";
 import { findPublicAccess } from "./buckets/public_access.ts";
 import type { Services } from "./call.ts";
 import { encryptionHeaders } from "../protocol/headers/encryption_headers.ts";
-import { accessKeyIdOf } from "./listing/owner.ts";
 import type { BucketNeed, Need } from "../protocol/operation.ts";
 import { type FactSources, RequestFacts, UNKNOWN } from "../access/policy/facts.ts";
 import {

@@ -10,7 +10,7 @@
  */
 
 import { S3Error } from "../../base/errors.ts";
-import { abortMultipartUpload } from "./uploads/abort_upload.ts";
+import { abortMultipartUpload, createMultipartUpload } from "./uploads/create_upload.ts";
 import { getBucketAcl, getObjectAcl, putBucketAcl, putObjectAcl } from "./acl/acl.ts";
 import { deleteBucketCors, getBucketCors, putBucketCors } from "./buckets/bucket_cors.ts";
 import {
@@ -50,10 +50,13 @@ import {
   putPublicAccessBlock,
 } from "./buckets/public_access.ts";
 import {
+  answerList,
+  answerWith,
   getBucketAccelerate,
   getBucketRequestPayment,
   putBucketAccelerate,
   putBucketRequestPayment,
+  refuseWith,
 } from "./buckets/idle_settings.ts";
 import { listTagsForResource, tagResource, untagResource } from "./buckets/resource_tags.ts";
 import type { Call, Handler } from "./call.ts";
@@ -61,9 +64,8 @@ import { completeMultipartUpload } from "./uploads/complete_upload.ts";
 import { copyObject } from "./objects/copy_object.ts";
 import { preflight } from "./cors.ts";
 import { createBucket } from "./buckets/create_bucket.ts";
-import { createMultipartUpload } from "./uploads/create_upload.ts";
-import { deleteObject } from "./objects/delete_object.ts";
 import { deleteObjects } from "./objects/delete_objects.ts";
+import { deleteObject } from "./objects/delete_object.ts";
 import { getObject, headObject, OVERRIDE_PARAMETERS } from "./objects/get_object.ts";
 import { listBuckets } from "./buckets/list_buckets.ts";
 import { listenBucketNotification, listenNotification } from "./notification/listen.ts";
@@ -95,7 +97,6 @@ import type {
 import { postObject } from "./forms/post_object.ts";
 import type { Reply } from "../protocol/reply.ts";
 import { putObject } from "./objects/put_object.ts";
-import { answerList, answerWith, refuseWith } from "./buckets/unset_settings.ts";
 import { uploadPart } from "./uploads/upload_part.ts";
 import { uploadPartCopy } from "./uploads/upload_part_copy.ts";
 import {
@@ -105,10 +106,10 @@ import {
 } from "./website/bucket_website.ts";
 import type { RefusedResource } from "./refusals.ts";
 import { leaf } from "../protocol/xml.ts";
-import { getReplicationMetrics } from "../minio/remote_targets.ts";
 import {
   deleteBucketReplication,
   getBucketReplication,
+  getReplicationMetrics,
   putBucketReplication,
 } from "./replication/bucket_replication.ts";
 

@@ -8,6 +8,7 @@ import { type IncomingRequest, percentDecode, splitUrl } from "../../base/http/i
 import { memoizeLast } from "../../base/memoize_last.ts";
 import { checkKey, isOperatorBucketName } from "../../store/names.ts";
 import type { Call } from "./call.ts";
+import { checkParameters } from "./parameters.ts";
 import { refuseMinioHeaders } from "./minio_headers.ts";
 import type { Address, Need, Operation } from "../protocol/operation.ts";
 import {
@@ -19,7 +20,6 @@ import {
   OBJECT_OPERATIONS,
   SERVICE_OPERATIONS,
 } from "./operations.ts";
-import { checkParameters } from "./parameters.ts";
 import { REFUSALS } from "./refusals.ts";
 import type { Reply } from "../protocol/reply.ts";
 import { findVersionId } from "../protocol/headers/version_id.ts";

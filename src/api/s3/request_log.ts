@@ -1,7 +1,8 @@
 /** Builds a request's log record: its operation, its caller and the reason for any rejection. */
 
-import type { Caller } from "../auth/keyring.ts";
+import type { Caller, Keyring } from "../auth/keyring.ts";
 import type { S3Error } from "../../base/errors.ts";
+import type { RequestInfo } from "../../base/http/http_port.ts";
 import type { IncomingRequest, Sender } from "../../base/http/incoming_request.ts";
 import type { RequestRecord } from "../../base/log.ts";
 import type { CorsDecision } from "./cors.ts";
@@ -26,6 +27,14 @@ export interface Progress {
   /** Whether the request is for MinIO's admin API, whose errors are JSON. */
   isMinioAdmin?: boolean;
   error?: S3Error;
+}
+
+/** One request, and what has been learned about it so far. */
+export interface Exchange {
+  readonly raw: Request;
+  readonly info: RequestInfo;
+  readonly requestId: string;
+  readonly progress: Progress;
 }
 
 type Measured = Pick<
@@ -90,4 +99,25 @@ function findReason(error: S3Error, caller: Caller | undefined): string | undefi
 function findMissing({ details }: S3Error): string | undefined {
   const name = details["Header"] ?? details["ArgumentName"] ?? details["ResourceType"];
   return name !== undefined && FEATURE_NAME.test(name) ? name : undefined;
+}
+
+/** Extracts the unverified access key from a request, for logging. */
+const IN_HEADER = /(?:\bCredential=|^AWS )([^/:,\s]+)[/:]/;
+const IN_QUERY = /[?&](?:X-Amz-Credential|AWSAccessKeyId)=([^&/%]+)/;
+/** The syntax of a plausible access key. */
+const KEY_ID = /^[\w.+=@-]{1,128}$/;
+const SHOWN_CHARS = 4;
+
+/**
+ * Returns the access key that the request names. An unknown one is truncated, because users
+ * sometimes configure their secret key as the access key by mistake.
+ */
+export function findClaimedKey(
+  { headers, url }: Pick<Request, "headers" | "url">,
+  keyring: Keyring,
+): string | undefined {
+  const found = IN_HEADER.exec(headers.get("authorization") ?? "") ?? IN_QUERY.exec(url);
+  const id = found?.[1] ?? "";
+  if (!KEY_ID.test(id)) return undefined;
+  return keyring.find(id) === undefined ? `${id.slice(0, SHOWN_CHARS)}…` : id;
 }

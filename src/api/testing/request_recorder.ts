@@ -1,8 +1,7 @@
 /** Records the S3, IAM and STS requests that a server receives, in the order of their arrival. */
 
 import { LIMITS } from "../../base/limits.ts";
-import type { Progress } from "../s3/request_log.ts";
-import type { Exchange } from "../server_state.ts";
+import type { Exchange, Progress } from "../s3/request_log.ts";
 import type { Fault } from "./fault_rule.ts";
 
 /** An element of the response of `requests`. Undefined fields are omitted from the JSON. */

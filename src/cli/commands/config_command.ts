@@ -1,7 +1,7 @@
 /** `zs3 config`: prints the effective settings and the origin of each. Secrets are masked. */
 
 import type { Config } from "../../server/config/config.ts";
-import { DEFAULT_KEY_PAIR } from "../../api/auth/default_keys.ts";
+import { DEFAULT_KEY_PAIR } from "../../api/auth/keyring.ts";
 import {
   FLAG_NAMES,
   type FlagName,

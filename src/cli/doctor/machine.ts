@@ -7,7 +7,7 @@ import { DAY_MS } from "../../base/quantities.ts";
 import { systemReason } from "../../base/start_error.ts";
 import { readTls } from "../../server/ports/tls_files.ts";
 import type { Config } from "../../server/config/config.ts";
-import { isWellKnown } from "../../api/auth/default_keys.ts";
+import { isWellKnown } from "../../api/auth/keyring.ts";
 import { VERSION } from "../../base/version.ts";
 import { readSystemFile } from "./file_system.ts";
 import type { Finding } from "./finding.ts";

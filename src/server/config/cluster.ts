@@ -1,8 +1,7 @@
 /** Parses the cluster settings and validates their combinations. */
 
-import type { KeyPair } from "../../api/auth/keyring.ts";
+import { isWellKnown, type KeyPair } from "../../api/auth/keyring.ts";
 import type { PostgresAddress } from "../../cluster/postgres/index/address.ts";
-import { isWellKnown } from "../../api/auth/default_keys.ts";
 import { FLAG_NAMES, type FlagName, flagOf } from "./flags/flags.ts";
 import type { Settings } from "./settings.ts";
 import { UsageError } from "./usage_error.ts";

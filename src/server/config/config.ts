@@ -3,13 +3,12 @@
  * `Config`. Prints nothing.
  */
 
-import type { KeyPair } from "../../api/auth/keyring.ts";
+import { DEFAULT_KEY_PAIR, type KeyPair } from "../../api/auth/keyring.ts";
 import { type Command, type HelpRequest, parseArguments } from "./arguments.ts";
 import { type CheckConfig, parseCheck } from "./check.ts";
 import type { ConfigFile } from "./config_file.ts";
 import { type ConsoleConfig, parseConsole } from "./console.ts";
 import { type ClusterConfig, parseCluster } from "./cluster.ts";
-import { DEFAULT_KEY_PAIR } from "../../api/auth/default_keys.ts";
 import type { DeclaredIdentities } from "../../api/iam/declared_identities.ts";
 import { parseDeclaredIdentities } from "./declared_identities.ts";
 import { type HttpConfig, parseHttp } from "./http.ts";

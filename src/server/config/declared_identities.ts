@@ -9,7 +9,7 @@ import {
   NAME_RULE,
   SECRET_KEY_RULE,
 } from "../../api/access/identities/names.ts";
-import { checkDocument } from "../../api/iam/actions/documents.ts";
+import { checkDocument } from "../../api/access/policy/check_document.ts";
 import type { DeclaredIdentities, DeclaredUser } from "../../api/iam/declared_identities.ts";
 import type { Fields } from "../../api/protocol/json_body.ts";
 import { S3Error } from "../../base/errors.ts";

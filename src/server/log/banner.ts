@@ -3,7 +3,7 @@
 import { resolve } from "node:path";
 import type { Config } from "../config/config.ts";
 import type { ClusterConfig } from "../config/cluster.ts";
-import { isWellKnown } from "../../api/auth/default_keys.ts";
+import { isWellKnown } from "../../api/auth/keyring.ts";
 import { joinAddress } from "../../cluster/transport/address.ts";
 import { isLoopback } from "../../base/http/this_machine.ts";
 import { VERSION } from "../../base/version.ts";

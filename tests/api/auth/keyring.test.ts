@@ -1,7 +1,10 @@
 import { assert, assertEquals, assertThrows } from "@std/assert";
-import { createKeyring, type KeyPair } from "../../../src/api/auth/keyring.ts";
+import {
+  createKeyring,
+  type KeyPair,
+  SIGNING_KEYS_CACHED_MAX,
+} from "../../../src/api/auth/keyring.ts";
 import { EXAMPLE_PAIR } from "./support.ts";
-import { SIGNING_KEYS_CACHED_MAX } from "../../../src/api/auth/signing_keys.ts";
 
 Deno.test("credentials are looked up by access key", () => {
   const other: KeyPair = { accessKeyId: "other", secretKey: "s", role: "reader" };

@@ -6,7 +6,7 @@
 import { assertEquals } from "@std/assert";
 import { systemRandom } from "../../../src/base/async/clock.ts";
 import { IdentityStore } from "../../../src/api/access/identities/identity_store.ts";
-import { newId } from "../../../src/api/access/identities/ids.ts";
+import { newId } from "../../../src/api/access/identities/access_keys.ts";
 import { SYSTEM_BUCKET } from "../../../src/store/names.ts";
 import type { ObjectStore } from "../../../src/store/object_store.ts";
 import { openMemoryCluster } from "../../support/memory_cluster.ts";

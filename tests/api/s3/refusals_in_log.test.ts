@@ -1,7 +1,7 @@
 /** The log of a rejected request has the client's address and claimed access key, but no secret. */
 
 import { assertEquals } from "@std/assert";
-import { findClaimedKey } from "../../../src/api/auth/claimed_key.ts";
+import { findClaimedKey } from "../../../src/api/s3/request_log.ts";
 import { createKeyring } from "../../../src/api/auth/keyring.ts";
 import { senderOf } from "../../../src/base/http/client_address.ts";
 import { KEY_PAIRS, openTestServer } from "../../support/s3_client.ts";

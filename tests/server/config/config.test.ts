@@ -1,6 +1,6 @@
 import { assertEquals, assertMatch, assertThrows } from "@std/assert";
 import { type Config, parseConfig } from "../../../src/server/config/config.ts";
-import { DEFAULT_KEY_PAIR } from "../../../src/api/auth/default_keys.ts";
+import { DEFAULT_KEY_PAIR } from "../../../src/api/auth/keyring.ts";
 import type { ClusterConfig } from "../../../src/server/config/cluster.ts";
 import { FLAG_NAMES, flagOf, FLAGS, variablesOf } from "../../../src/server/config/flags/flags.ts";
 import { helpText } from "../../../src/server/config/help.ts";

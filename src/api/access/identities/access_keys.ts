@@ -1,10 +1,9 @@
-/** Creates access keys and service accounts, whose access key and secret key may be chosen. */
+/** Creates IDs and access keys. An access key and its secret key may be generated or chosen. */
 
 import type { Random } from "../../../base/async/clock.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import { S3Error } from "../../../base/errors.ts";
 import type { AccessKey, Identities, User } from "./identities.ts";
-import { type IdPrefix, newId } from "./ids.ts";
 import { seal, unseal } from "./secret_box.ts";
 
 /** A private copy of the identities, with the services that a change needs. */
@@ -63,4 +62,26 @@ export function requireRoomForKey(user: User): void {
 
 export function keyTaken(id: string): S3Error {
   return new S3Error("EntityAlreadyExists", { message: `The access key ${id} is already in use.` });
+}
+
+/**
+ * Generates IDs and secret keys in AWS's format:
+ * https://docs.aws.amazon.com/IAM/latest/UserGuide/reference_identifiers.html#identifiers-unique-ids
+ */
+const LETTERS = "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567";
+const ID_CHARS = 16;
+const SECRET_BYTES = 30;
+
+export type IdPrefix = "AIDA" | "AGPA" | "AROA" | "ANPA" | "AKIA" | "ASIA";
+
+export function newId(prefix: IdPrefix, random: Random): string {
+  return prefix + Array.from(random.bytes(ID_CHARS), (byte) => LETTERS[byte % 32]).join("");
+}
+
+/**
+ * Returns 40 random letters and digits. A leading dash would be mistaken for a command-line flag.
+ */
+export function newSecret(random: Random): string {
+  return random.bytes(SECRET_BYTES).toBase64({ alphabet: "base64url" })
+    .replaceAll("-", "x").replaceAll("_", "y");
 }

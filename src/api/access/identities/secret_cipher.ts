@@ -5,8 +5,7 @@
 
 import { LRUCache } from "lru-cache";
 import type { CredentialCipher } from "../../../jobs/replication/target_store.ts";
-import type { KeyPair } from "../../auth/keyring.ts";
-import { secretsOf } from "../../iam/identity_services.ts";
+import { DEFAULT_KEY_PAIR, type KeyPair } from "../../auth/keyring.ts";
 import { unwrapKey, wrapKey } from "./secret_box.ts";
 import { REPLICATION_CACHED_MAX } from "../../../store/rules/replication_targets.ts";
 
@@ -53,4 +52,19 @@ export class SecretCipher implements CredentialCipher {
     }
     return undefined;
   }
+}
+
+/**
+ * Lists the secrets that may wrap the data key. The first is used for wrapping, and is the same on
+ * all nodes of a cluster. The public default secret key comes last, so that a data key wrapped with
+ * it is replaced once real credentials are configured.
+ */
+export function secretsOf(pairs: readonly KeyPair[], clusterSecret: string | undefined): string[] {
+  const admins = pairs.filter(({ role }) => role === "admin");
+  const owners = admins.length > 0 ? admins : pairs.slice(0, 1);
+  return [
+    ...(clusterSecret === undefined ? [] : [clusterSecret]),
+    ...owners.map(({ secretKey }) => secretKey),
+    DEFAULT_KEY_PAIR.secretKey,
+  ];
 }

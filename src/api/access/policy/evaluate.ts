@@ -3,9 +3,13 @@
  * https://docs.aws.amazon.com/IAM/latest/UserGuide/reference_policies_evaluation-logic.html
  */
 
-import type { Caller, Identity, PrincipalIds } from "../../auth/keyring.ts";
+import {
+  accessKeyIdOf,
+  type Caller,
+  type Identity,
+  type PrincipalIds,
+} from "../../auth/keyring.ts";
 import type { PolicyBudget } from "../../../base/http/incoming_request.ts";
-import { accessKeyIdOf } from "../../s3/listing/owner.ts";
 import { evaluateCondition, isSelective, networkOf } from "./conditions.ts";
 import { type Facts, UNKNOWN } from "./facts.ts";
 import type { Except, Policy, Principal, Statement } from "./policy.ts";

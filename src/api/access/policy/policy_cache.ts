@@ -1,7 +1,9 @@
-/** A cache of parsed policies, because each policy is evaluated for many requests. */
+/** Caches parsed policies, which many requests use, and evaluates those of a caller. */
 
 import { LRUCache } from "lru-cache";
 import { S3Error } from "../../../base/errors.ts";
+import type { SignedCaller } from "../../auth/keyring.ts";
+import { evaluateIdentity, type Verdict } from "./evaluate.ts";
 import { parsePolicy, type Policy, type PolicyScope } from "./policy.ts";
 
 const POLICIES_CACHED_MAX = 1000; // cached parsed policies
@@ -46,4 +48,18 @@ function parseOrNone(text: string, scope: PolicyScope): Policy | undefined {
     if (error instanceof S3Error) return undefined;
     throw error;
   }
+}
+
+/** Applies `evaluate` to the caller's policies, and allows an administrator if they are silent. */
+export async function evaluateOwnPolicies(
+  caller: SignedCaller,
+  evaluate: (policy: Policy) => Verdict | Promise<Verdict>,
+): Promise<Verdict> {
+  const verdict = caller.identity === undefined
+    ? "silent"
+    : await evaluateIdentity(caller.identity, (texts) => {
+      const policy = mergeOwnPolicies(texts);
+      return policy === undefined ? "deny" : evaluate(policy);
+    });
+  return verdict === "silent" && caller.role === "admin" ? "allow" : verdict;
 }

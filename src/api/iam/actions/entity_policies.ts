@@ -18,9 +18,8 @@ import {
   type ResourceOf,
   type Result,
 } from "./action.ts";
-import { requireDocument } from "./documents.ts";
 import { absent, arnOfNamed, page, requireNamed } from "./entities.ts";
-import { pathOf, requireName, requireString } from "./input.ts";
+import { pathOf, requireDocument, requireName, requireString } from "./input.ts";
 import { requirePolicy } from "./policies.ts";
 
 export const ENTITY_POLICY_ACTIONS: Actions = {

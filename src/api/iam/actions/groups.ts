@@ -1,7 +1,7 @@
 /** Operations on groups. Members inherit the policies of their groups. */
 
 import { arnOf, type Group } from "../../access/identities/identities.ts";
-import { newId } from "../../access/identities/ids.ts";
+import { newId } from "../../access/identities/access_keys.ts";
 import {
   type ActionCall,
   type Actions,

@@ -8,6 +8,7 @@ import { LIMITS } from "../../../base/limits.ts";
 import type { Tags } from "../../../store/object_store.ts";
 import { findIgnoringCase } from "../../access/policy/facts.ts";
 import { isName, NAME_RULE } from "../../access/identities/names.ts";
+import { checkDocument } from "../../access/policy/check_document.ts";
 
 /** The parameters that no operation needs to read, because ignoring them cannot widen access. */
 const HARMLESS: readonly (readonly [actions: RegExp, parameters: RegExp])[] = [
@@ -146,4 +147,15 @@ export function secondsOf(
 
 export function invalid(message: string): S3Error {
   return new S3Error("ValidationError", { message });
+}
+
+/** Returns the policy document in `parameter`. Throws MalformedPolicyDocument if it is invalid. */
+export function requireDocument(
+  input: Input,
+  parameter: string,
+  kind: "identity" | "trust",
+): string {
+  const text = requireString(input, parameter);
+  checkDocument(text, kind);
+  return text;
 }

@@ -15,7 +15,7 @@ import {
   policyArn,
   type PolicyVersion,
 } from "../../access/identities/identities.ts";
-import { newId } from "../../access/identities/ids.ts";
+import { newId } from "../../access/identities/access_keys.ts";
 import {
   type ActionCall,
   type Actions,
@@ -24,9 +24,15 @@ import {
   type ResourceOf,
   type Result,
 } from "./action.ts";
-import { requireDocument } from "./documents.ts";
 import { absent, conflict, describeTags, page, requireNew } from "./entities.ts";
-import { type Input, pathOf, requireName, requireString, tagsOf } from "./input.ts";
+import {
+  type Input,
+  pathOf,
+  requireDocument,
+  requireName,
+  requireString,
+  tagsOf,
+} from "./input.ts";
 
 const VERSIONS_MAX = 5;
 

@@ -4,7 +4,7 @@
 
 import { parsePolicy, principalNames } from "../../access/policy/policy.ts";
 import { arnOf, idsOf, type Role } from "../../access/identities/identities.ts";
-import { newId } from "../../access/identities/ids.ts";
+import { newId } from "../../access/identities/access_keys.ts";
 import {
   type ActionCall,
   type Actions,
@@ -14,9 +14,8 @@ import {
   type Result,
 } from "./action.ts";
 import { boundaryActions, describeBoundary, findBoundary } from "./boundaries.ts";
-import { requireDocument } from "./documents.ts";
 import { arnOfNamed, describeTags, page, requireNamed, requireNew } from "./entities.ts";
-import { pathOf, requireRoleName, secondsOf, tagsOf } from "./input.ts";
+import { pathOf, requireDocument, requireRoleName, secondsOf, tagsOf } from "./input.ts";
 import { emptyList, requireWithoutPolicies } from "./users.ts";
 
 const ROLE_SECONDS: readonly [number, number] = [3600, 43_200];

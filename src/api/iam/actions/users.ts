@@ -1,7 +1,13 @@
 /** Operations on users and their access keys. */
 
 import { S3Error } from "../../../base/errors.ts";
-import { isKeyTaken, keyTaken, requireRoomForKey } from "../../access/identities/access_keys.ts";
+import {
+  isKeyTaken,
+  keyTaken,
+  newId,
+  newSecret,
+  requireRoomForKey,
+} from "../../access/identities/access_keys.ts";
 import {
   ACCESS_KEY_RULE,
   isAccessKey,
@@ -9,7 +15,6 @@ import {
   SECRET_KEY_RULE,
 } from "../../access/identities/names.ts";
 import { arnOf, callerArn, removeUser, type User } from "../../access/identities/identities.ts";
-import { newId, newSecret } from "../../access/identities/ids.ts";
 import {
   type ActionCall,
   type Actions,

@@ -15,7 +15,6 @@ import type {
 import { isLoopback } from "../../../base/http/this_machine.ts";
 import { decodeKey } from "../../../store/encryption/master_keys.ts";
 import { invalidArgument } from "../invalid_argument.ts";
-import type { Services } from "../../s3/call.ts";
 import type { ReplyHeaders } from "../reply.ts";
 import { decodeUtf8 } from "../../../base/text.ts";
 
@@ -43,7 +42,7 @@ function keyHeaders(prefix: string): KeyHeaders {
 /** The request and the setting that determine whether an SSE-C key is accepted. */
 export interface EncryptionContext {
   readonly request: Pick<IncomingRequest, "headers" | "isSecure" | "clientAddress">;
-  readonly services: Pick<Services, "allowsKeysOverHttp" | "autoEncrypts">;
+  readonly services: { readonly allowsKeysOverHttp: boolean; readonly autoEncrypts?: boolean };
 }
 
 /**

@@ -10,7 +10,7 @@ import { S3Error } from "../../../base/errors.ts";
 import { MiB } from "../../../base/limits.ts";
 import type { Log } from "../../../base/log.ts";
 import { DAY_MS } from "../../../base/quantities.ts";
-import { createRequestIds } from "../../protocol/request_ids.ts";
+import { createRequestIds } from "../../protocol/reply.ts";
 import type { Pass } from "../../../jobs/scheduler.ts";
 import type { BucketInfo, ObjectStore } from "../../../store/object_store.ts";
 import { DEFAULT_ALGORITHM } from "../../protocol/headers/checksum_headers.ts";
@@ -23,8 +23,7 @@ import {
   type Details,
   findCopiedRead,
 } from "./implied_accesses.ts";
-import { findLogKey } from "./log_key.ts";
-import { type Logging, parseStoredLogging } from "./logging_document.ts";
+import { findLogKey, type Logging, parseStoredLogging } from "./logging_document.ts";
 
 const ACCESS_LOG_STOP_MS = 5_000; // the time allowed for flushing access logs at shutdown
 const ACCESS_LOG_OBJECT_CHARS = 1 * MiB; // the size at which a log object is written early

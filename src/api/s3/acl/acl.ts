@@ -7,8 +7,7 @@ import { LIMITS } from "../../../base/limits.ts";
 import { ownerOfObject } from "../../../store/rules/object_owner.ts";
 import type { BucketInfo } from "../../../store/object_store.ts";
 import { authorizeBody } from "../authorize.ts";
-import { requireBucket } from "../buckets/bucket.ts";
-import { unlessAnonymous } from "../listing/owner.ts";
+import { requireBucket, unlessAnonymous } from "../buckets/bucket.ts";
 import { versionHeader } from "../objects/object_headers.ts";
 import type { BucketOperation, ObjectOperation } from "../../protocol/operation.ts";
 import { Reply } from "../../protocol/reply.ts";
@@ -17,7 +16,7 @@ import { requireAcceptable } from "./accept_acl.ts";
 import { aclDocument, parseAclDocument } from "./acl_document.ts";
 import { findAcl } from "../../protocol/headers/acl_headers.ts";
 import { grantsOf, GROUPS } from "../../protocol/headers/grants.ts";
-import { refuseDeleteMarker } from "../objects/delete_marker.ts";
+import { refuseDeleteMarker } from "../objects/object_tagging.ts";
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_GetBucketAcl.html */
 export const getBucketAcl: Handler<BucketOperation> = async (call) => {

@@ -1,7 +1,7 @@
 /** Access control lists in XML: https://docs.aws.amazon.com/AmazonS3/latest/API/API_AccessControlPolicy.html */
 
 import { S3Error } from "../../../base/errors.ts";
-import { ownerElement } from "../listing/owner.ts";
+import { ownerElement } from "../buckets/bucket.ts";
 import { group, leaf, type Xml, xmlDocument } from "../../protocol/xml.ts";
 import {
   allowChildren,
@@ -9,8 +9,8 @@ import {
   findChild,
   findText,
   parseXml,
+  type XmlElement,
 } from "../../protocol/xml_reader.ts";
-import type { XmlElement } from "../../protocol/xml_reader.ts";
 import { checkCount, checkGroup, emailGrantee } from "../../protocol/headers/acl_headers.ts";
 import { type Grant, GROUPS, PERMISSIONS, storedGrants } from "../../protocol/headers/grants.ts";
 

@@ -3,11 +3,10 @@
  * https://docs.aws.amazon.com/AmazonS3/latest/userguide/acl-overview.html#permissions
  */
 
-import type { Caller } from "../../auth/keyring.ts";
+import { accessKeyIdOf, type Caller } from "../../auth/keyring.ts";
 import { ownerOfObject } from "../../../store/rules/object_owner.ts";
 import type { BucketInfo, ObjectMeta } from "../../../store/object_store.ts";
 import { findPublicAccess } from "../buckets/public_access.ts";
-import { accessKeyIdOf } from "../listing/owner.ts";
 import {
   ALL_USERS,
   AUTHENTICATED_USERS,

@@ -11,8 +11,7 @@ import type {
   ObjectStore,
 } from "../../../store/object_store.ts";
 import type { Services } from "../call.ts";
-import { ownerElement, unlessAnonymous } from "../listing/owner.ts";
-import { markup, type Xml } from "../../protocol/xml.ts";
+import { group, leaf, markup, type Xml } from "../../protocol/xml.ts";
 
 /** Returns the bucket. Throws NoSuchBucket, or ServiceUnavailable if its data is missing. */
 export async function requireBucket(store: ObjectStore, bucket: string): Promise<BucketInfo> {
@@ -54,4 +53,18 @@ export function objectOwners(
   if (!allowsObjectOwners(bucket)) return () => owner;
   return (object) =>
     "meta" in object ? ownerElement("Owner", ownerOfObject(bucket, object.meta)) : owner;
+}
+
+/** Returns the access key id, or undefined for an anonymous caller, who must not see it. */
+export function unlessAnonymous(
+  caller: Caller,
+  accessKeyId: string | undefined,
+): string | undefined {
+  return caller.kind === "anonymous" ? undefined : accessKeyId;
+}
+
+/** Returns an element with ID and DisplayName children, which are empty if the id is unknown. */
+export function ownerElement(name: "Owner" | "Initiator", accessKeyId: string | undefined): Xml {
+  const id = accessKeyId ?? "";
+  return group(name, [leaf("ID", id), leaf("DisplayName", id)]);
 }

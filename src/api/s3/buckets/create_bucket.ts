@@ -21,7 +21,7 @@ import { checkOwnership, isOwnership } from "./public_access.ts";
 import { LOCK_WITHOUT_RETENTION } from "../lock/bucket_lock.ts";
 import { refuseUnsupported } from "../objects/object_meta.ts";
 import type { BucketOperation } from "../../protocol/operation.ts";
-import { accessKeyIdOf } from "../listing/owner.ts";
+import { accessKeyIdOf } from "../../auth/keyring.ts";
 import { Reply } from "../../protocol/reply.ts";
 import { parseTags } from "../../protocol/headers/tags.ts";
 import { allowChildren, findChild, findText, parseXml } from "../../protocol/xml_reader.ts";

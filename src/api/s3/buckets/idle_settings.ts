@@ -1,19 +1,21 @@
 /**
  * Transfer Acceleration and Requester Pays. zs3 has neither accelerated endpoints nor billing, but
  * stores these settings because tools set them and read them back. The only effect is that
- * Requester Pays disables anonymous access, as in S3 (see ../access.ts).
+ * Requester Pays disables anonymous access, as in S3 (see ../access.ts). Other features
+ * that zs3 lacks are reported as not configured.
  */
 
 import { readSmallBody } from "../../auth/body/payload.ts";
-import { S3Error } from "../../../base/errors.ts";
+import { S3Error, type S3ErrorCode } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import type { BucketSetting } from "../../../store/object_store.ts";
 import type { Handler } from "../call.ts";
 import type { BucketOperation } from "../../protocol/operation.ts";
 import { Reply } from "../../protocol/reply.ts";
-import { leaf, xmlDocument, xmlReply } from "../../protocol/xml.ts";
+import { leaf, type Xml, xmlDocument, xmlReply } from "../../protocol/xml.ts";
 import { allowChildren, findText, malformed, parseXml } from "../../protocol/xml_reader.ts";
 import { requireBucket } from "./bucket.ts";
+import { findQuery } from "../../../base/http/incoming_request.ts";
 
 /** A setting whose document has a single element with an enumerated value. */
 interface EnumSetting {
@@ -79,4 +81,35 @@ async function put(
   }
   await services.store.updateBucket(operation.bucket, { settings: { [name]: value } });
   return new Reply(null);
+}
+
+/**
+ * Handlers for reading bucket settings that zs3 does not implement. They respond as S3 does for a
+ * setting that was never configured, with either a specific error or an empty document. Terraform
+ * and mc read most of these settings after creating a bucket. Writing them is NotImplemented.
+ * Sources: each operation's API reference page, and S3's actual responses.
+ */
+export function refuseWith(code: S3ErrorCode): Handler<BucketOperation> {
+  return async ({ operation: { bucket }, services }) => {
+    await requireBucket(services.store, bucket);
+    throw new S3Error(code, { details: { BucketName: bucket } });
+  };
+}
+
+export function answerWith(root: string, ...children: readonly Xml[]): Handler<BucketOperation> {
+  const document = xmlDocument(root, children);
+  return async ({ operation, services }) => {
+    await requireBucket(services.store, operation.bucket);
+    return xmlReply(document);
+  };
+}
+
+/**
+ * Returns a handler for a setting of which a bucket can have several, each with an id. The handler
+ * returns an empty list, or throws NoSuchConfiguration if the request has an `id`.
+ */
+export function answerList(root: string): Handler<BucketOperation> {
+  const answerNone = answerWith(root, leaf("IsTruncated", false));
+  const refuseOne = refuseWith("NoSuchConfiguration");
+  return (call) => findQuery(call.request, "id") === undefined ? answerNone(call) : refuseOne(call);
 }

@@ -6,12 +6,12 @@ import { isOperatorBucketName } from "../../../store/names.ts";
 import type { BucketInfo } from "../../../store/object_store.ts";
 import { invalidArgument, parseCount } from "../../protocol/invalid_argument.ts";
 import { filterVisibleBuckets } from "../authorize.ts";
-import { bucketArn, regionOf } from "./bucket.ts";
+import { bucketArn, ownerElement, regionOf } from "./bucket.ts";
 import type { Handler } from "../call.ts";
 import { formatXmlDate } from "../../protocol/http_date.ts";
 import { formatToken, parseToken } from "../listing/list_token.ts";
 import type { ServiceOperation } from "../../protocol/operation.ts";
-import { accessKeyIdOf, ownerElement } from "../listing/owner.ts";
+import { accessKeyIdOf } from "../../auth/keyring.ts";
 import { group, leaf, optionalLeaf, type Xml, xmlDocument, xmlReply } from "../../protocol/xml.ts";
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_ListBuckets.html */

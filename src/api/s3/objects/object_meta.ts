@@ -1,13 +1,12 @@
 /** Parses the headers of a write request into ObjectMeta. object_headers.ts does the reverse. */
 
-import type { Caller } from "../../auth/keyring.ts";
+import { accessKeyIdOf, type Caller } from "../../auth/keyring.ts";
 import { S3Error } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import type { ObjectMeta, Tags } from "../../../store/object_store.ts";
 import { isMarkerEntry } from "../../../jobs/remote/marker.ts";
 import { invalidArgument } from "../../protocol/invalid_argument.ts";
 import { findAcl } from "../../protocol/headers/acl_headers.ts";
-import { accessKeyIdOf } from "../listing/owner.ts";
 import { checkHeaderText, isHeaderName } from "../../../base/http/header_text.ts";
 import { readLock } from "../../protocol/headers/lock_headers.ts";
 import { parseTaggingHeader } from "../../protocol/headers/tags.ts";

@@ -13,7 +13,7 @@ import type { ObjectOperation } from "../../protocol/operation.ts";
 import { Reply } from "../../protocol/reply.ts";
 import { parseTaggingXml, taggingDocument } from "../../protocol/headers/tags.ts";
 import { xmlReply } from "../../protocol/xml.ts";
-import { refuseDeleteMarker } from "./delete_marker.ts";
+import { S3Error } from "../../../base/errors.ts";
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_GetObjectTagging.html */
 export const getObjectTagging: Handler<ObjectOperation> = async (call) => {
@@ -39,3 +39,20 @@ export const deleteObjectTagging: Handler<ObjectOperation> = async (call) => {
   );
   return new Reply(null, { status: STATUS_CODE.NoContent, headers: versionHeader(info) });
 };
+
+/**
+ * Awaits an operation on an object's tags or ACL. If the current version is a delete marker, S3
+ * answers these operations with MethodNotAllowed instead of NoSuchKey.
+ */
+export async function refuseDeleteMarker<T>(operation: Promise<T>): Promise<T> {
+  try {
+    return await operation;
+  } catch (error) {
+    if (!(error instanceof S3Error) || error.deleteMarker === undefined) throw error;
+    const { deleteMarker } = error;
+    throw new S3Error("MethodNotAllowed", {
+      deleteMarker,
+      details: { ResourceType: "DeleteMarker" },
+    });
+  }
+}

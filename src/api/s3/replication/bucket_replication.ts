@@ -5,6 +5,8 @@
 
 import { STATUS_CODE } from "@std/http/status";
 import { S3Error } from "../../../base/errors.ts";
+import { findQuery } from "../../../base/http/incoming_request.ts";
+import type { TargetReport } from "../../../jobs/replication/target_report.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import { targetsOf } from "../../../store/rules/replication_targets.ts";
 import { readSmallBody } from "../../auth/body/payload.ts";
@@ -16,6 +18,7 @@ import { Reply } from "../../protocol/reply.ts";
 import { xmlReply } from "../../protocol/xml.ts";
 import { requireReplication } from "./add_target.ts";
 import {
+  arnOf,
   type DocumentRule,
   parseReplicationXml,
   replicationDocument,
@@ -63,4 +66,36 @@ async function setRules(
     (targets) => Map.groupBy(rules, (rule) => resolveDestination(targets, rule.destination).id),
   );
   await replication.refresh();
+}
+
+/**
+ * Answers MinIO's `?replication-metrics`. Version 2 wraps the statistics of version 1. See
+ * https://pkg.go.dev/github.com/minio/minio-go/v7/pkg/replication#MetricsV2
+ */
+export const getReplicationMetrics: Handler<BucketOperation> = async (call) => {
+  const reports = await requireReplication(call.services).report(call.operation.bucket);
+  const stats = {
+    ...statsOf(reports),
+    Stats: Object.fromEntries(reports.map((report) => [
+      arnOf(report),
+      { ...statsOf([report]), limitInBits: report.bytesPerSecond ?? 0 },
+    ])),
+  };
+  const queueStats = { nodes: [] };
+  const uptime = Math.floor(performance.now() / 1000);
+  const isWrapped = findQuery(call.request, "replication-metrics") === "2";
+  return new Reply(JSON.stringify(isWrapped ? { uptime, currStats: stats, queueStats } : stats), {
+    headers: { "content-type": "application/json" },
+  });
+};
+
+function statsOf(reports: readonly TargetReport[]) {
+  const sum = (field: "copiedObjects" | "copiedBytes" | "failedObjects" | "backlog") =>
+    reports.reduce((total, report) => total + report[field], 0);
+  return {
+    replicationCount: sum("copiedObjects"),
+    completedReplicationSize: sum("copiedBytes"),
+    failed: { totals: { count: sum("failedObjects") } },
+    queued: { curr: { count: sum("backlog") } },
+  };
 }

@@ -10,9 +10,9 @@ import type { CompletedPart, CompleteRequest } from "../../../store/object_store
 import { findChecksumType } from "../../protocol/headers/checksum_headers.ts";
 import { CHECKSUM_ELEMENTS, checksumLeaves, findChecksum } from "../checksum_xml.ts";
 import { findWriteCondition, unquote } from "../objects/conditions.ts";
+import { newVersionHeader, quote } from "../objects/object_headers.ts";
 import { requestUrl } from "../buckets/location.ts";
 import { encryptionHeaders } from "../../protocol/headers/encryption_headers.ts";
-import { newVersionHeader, quote } from "../objects/object_headers.ts";
 import { refuseUnsupported } from "../objects/object_meta.ts";
 import type { ObjectOperation } from "../../protocol/operation.ts";
 import type { Reply } from "../../protocol/reply.ts";

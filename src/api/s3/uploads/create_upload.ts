@@ -1,4 +1,7 @@
-/** CreateMultipartUpload: records the object's metadata and its checksum algorithm and type. */
+/**
+ * CreateMultipartUpload, which records the object's metadata and its checksum algorithm and type,
+ * and AbortMultipartUpload.
+ */
 
 import { defaultChecksumType, isChecksumTypeAllowed } from "../../../base/hashes/checksum.ts";
 import type { UploadInit } from "../../../store/object_store.ts";
@@ -14,8 +17,12 @@ import {
 import { encryptionHeaders, readEncryption } from "../../protocol/headers/encryption_headers.ts";
 import { readObjectMeta, writtenBy } from "../objects/object_meta.ts";
 import type { ObjectOperation } from "../../protocol/operation.ts";
-import { accessKeyIdOf } from "../listing/owner.ts";
+import { accessKeyIdOf } from "../../auth/keyring.ts";
 import { leaf, xmlDocument, xmlReply } from "../../protocol/xml.ts";
+import { STATUS_CODE } from "@std/http/status";
+import { Reply } from "../../protocol/reply.ts";
+import { checkInitiated, INITIATED_HEADER } from "../objects/conditions.ts";
+import { uploadTarget } from "./upload_target.ts";
 
 type Headers = ReadonlyMap<string, string>;
 
@@ -65,3 +72,12 @@ function parseUploadChecksum(headers: Headers): UploadInit["checksum"] {
     `The ${type} checksum type cannot be used with the ${algorithm.toLowerCase()} checksum algorithm.`,
   );
 }
+
+/** https://docs.aws.amazon.com/AmazonS3/latest/API/API_AbortMultipartUpload.html */
+export const abortMultipartUpload: Handler<ObjectOperation> = async (call) => {
+  const { request: { headers }, services: { store } } = call;
+  const target = uploadTarget(call);
+  if (headers.has(INITIATED_HEADER)) checkInitiated(headers, await store.findUpload(target));
+  await store.abortUpload(target);
+  return new Reply(null, { status: STATUS_CODE.NoContent });
+};

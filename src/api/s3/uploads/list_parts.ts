@@ -9,7 +9,7 @@ import { parseCount } from "../../protocol/invalid_argument.ts";
 import { formatXmlDate } from "../../protocol/http_date.ts";
 import { quote } from "../objects/object_headers.ts";
 import type { ObjectOperation } from "../../protocol/operation.ts";
-import { ownerElement, unlessAnonymous } from "../listing/owner.ts";
+import { ownerElement, unlessAnonymous } from "../buckets/bucket.ts";
 import { uploadTarget } from "./upload_target.ts";
 import { group, leaf, optionalLeaf, type Xml, xmlDocument, xmlReply } from "../../protocol/xml.ts";
 import { storageClassOf } from "../objects/storage_class.ts";

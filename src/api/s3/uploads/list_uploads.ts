@@ -3,7 +3,7 @@
 import { findQuery, type IncomingRequest } from "../../../base/http/incoming_request.ts";
 import type { UploadEntry, UploadInfo, UploadQuery } from "../../../store/object_store.ts";
 import type { Caller } from "../../auth/keyring.ts";
-import { bucketOwner, requireBucket } from "../buckets/bucket.ts";
+import { bucketOwner, ownerElement, requireBucket, unlessAnonymous } from "../buckets/bucket.ts";
 import type { Handler } from "../call.ts";
 import { formatXmlDate } from "../../protocol/http_date.ts";
 import {
@@ -14,7 +14,6 @@ import {
   parseListParameters,
 } from "../listing/list_terms.ts";
 import type { BucketOperation } from "../../protocol/operation.ts";
-import { ownerElement, unlessAnonymous } from "../listing/owner.ts";
 import { group, leaf, optionalLeaf, type Xml, xmlDocument, xmlReply } from "../../protocol/xml.ts";
 import { storageClassOf } from "../objects/storage_class.ts";
 

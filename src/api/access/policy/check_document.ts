@@ -1,24 +1,13 @@
-/** Validates the policy documents of users, groups and roles. */
+/** Validates the policy documents of users, groups, roles and sessions. */
 
 import { S3Error } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
-import { type Condition, isSelective } from "../../access/policy/conditions.ts";
-import { isClaimName } from "../../access/policy/facts.ts";
-import { matchesAction } from "../../access/policy/evaluate.ts";
-import { parsePolicy, type Statement } from "../../access/policy/policy.ts";
-import { type Input, requireString } from "./input.ts";
+import { type Condition, isSelective } from "./conditions.ts";
+import { matchesAction } from "./evaluate.ts";
+import { isClaimName } from "./facts.ts";
+import { parsePolicy, type Statement } from "./policy.ts";
 
-/** Returns the policy document in `parameter`. Throws MalformedPolicyDocument if it is invalid. */
-export function requireDocument(
-  input: Input,
-  parameter: string,
-  kind: "identity" | "trust",
-): string {
-  const text = requireString(input, parameter);
-  checkDocument(text, kind);
-  return text;
-}
-
+/** Throws MalformedPolicyDocument if the document is invalid. */
 export function checkDocument(text: string, kind: "identity" | "trust"): void {
   try {
     const { statements } = parsePolicy(text, { kind });
