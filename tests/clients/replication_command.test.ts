@@ -224,7 +224,7 @@ Deno.test("a restore survives faults, resumes, and keeps newer objects", async (
   const first = await restore();
   assertEquals(first.code, 1);
   assertMatch(first.output, /photos\/denied: .*AccessDenied/);
-  assertMatch(first.output, /photos\/edited: kept/);
+  assertMatch(first.output, /photos\/edited: not verified: kept/);
   const second = await restore();
   assertEquals(second.code, 0);
   assertMatch(second.output, /imported 1 object /);

@@ -25,13 +25,14 @@ export interface ImportSink extends Pick<ObjectStore, "listBuckets" | "listVersi
   createBucket(info: BucketInfo): Promise<BucketInfo | undefined>;
   /**
    * Compares a source version with the destination. An object is "missing" unless its ETag, size
-   * and timestamp match, and "changed" if only its tags, ACL or lock differ.
+   * and timestamp match, and "changed" if only its tags, ACL or lock differ. A version is
+   * "outdated" if the destination keeps a newer object instead.
    */
-  compare(version: ListedVersionEntry): Promise<"missing" | "changed" | "same">;
+  compare(version: ListedVersionEntry): Promise<"missing" | "changed" | "same" | "outdated">;
   /** Opens the copy of `info`, which yields ciphertext if the source does. */
   open(info: ObjectInfo): Promise<OpenObject>;
-  /** Returns the hash that was computed when the copy of `info` was stored, if there is one. */
-  findHash(info: ObjectInfo): Promise<string | undefined>;
+  /** Returns `hashStateOf` the copy of `info`, and whether the copy is the current version. */
+  inspect(info: ObjectInfo): Promise<{ readonly hash: string; readonly isCurrent: boolean }>;
   /**
    * Applies the tags, ACL and lock of `info` to an existing object. Throws S3Error if the existing
    * lock cannot be weakened.
@@ -41,6 +42,7 @@ export interface ImportSink extends Pick<ObjectStore, "listBuckets" | "listVersi
   delete(version: ListedVersionEntry): Promise<void>;
   /**
    * Stores an object with the ETag and timestamp of `info`. `parts` is set for a multipart object.
+   * The object becomes the current version, and replaces any version with its id.
    * If reading the body fails, stores nothing and rethrows the error.
    */
   importObject(
@@ -112,3 +114,6 @@ export interface ImportSource extends Pick<ObjectStore, "listBuckets"> {
 
 /** A failure of the whole source, which aborts the import. */
 export class ImportStopped extends Error {}
+
+/** A source's refusal of one object that is unsupported rather than damaged. It is left out. */
+export class Unsupported extends Error {}

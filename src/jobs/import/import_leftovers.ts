@@ -3,6 +3,7 @@
 import { infoOf } from "../../store/all_versions.ts";
 import { compareUtf8 } from "../../store/names.ts";
 import type { ListedVersionEntry } from "../../store/object_store.ts";
+import { versionIdOf } from "../../store/version_id.ts";
 
 type Listing = AsyncIterable<readonly ListedVersionEntry[]>;
 
@@ -21,9 +22,9 @@ export async function* matchListings(
     const key = keyOf(versions);
     while (!next.done && compareUtf8(keyOf(next.value), key) < 0) next = await wanted.next();
     const inSource = next.done || keyOf(next.value) !== key ? [] : next.value;
-    const ids = new Set(inSource.map((version) => infoOf(version).versionId));
+    const ids = new Set(inSource.map((version) => versionIdOf(infoOf(version))));
     for (const version of versions) {
-      yield { version, isMatched: ids.has(infoOf(version).versionId) };
+      yield { version, isMatched: ids.has(versionIdOf(infoOf(version))) };
     }
   }
 }

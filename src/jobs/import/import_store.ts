@@ -10,6 +10,7 @@ import { oneLine } from "../../base/one_line.ts";
 import type { ProgressBar } from "../../base/progress_bar.ts";
 import { count } from "../../base/quantities.ts";
 import { allVersions, infoOf } from "../../store/all_versions.ts";
+import { UNPROVEN } from "../../store/etag_hash.ts";
 import { SYSTEM_BUCKET } from "../../store/names.ts";
 import type { Body, BucketInfo, ListedVersionEntry, ObjectInfo } from "../../store/object_store.ts";
 import { NULL_VERSION } from "../../store/version_id.ts";
@@ -20,6 +21,7 @@ import {
   type ImportSource,
   ImportStopped,
   type SourceObject,
+  Unsupported,
 } from "./import_contract.ts";
 import { matchListings } from "./import_leftovers.ts";
 import { asProblem, ContentCheck, findExpected, ObjectProblem } from "./source_content.ts";
@@ -211,6 +213,7 @@ class Import {
     state: State,
     isSuperseded: boolean,
   ): Promise<string | undefined> {
+    if (state === "outdated") return "kept the destination's object, because it is newer";
     if (state === "missing" && isSuperseded) {
       throw new ObjectProblem(
         "newer versions were imported before it, and it would hide them: import into a new data directory",
@@ -226,17 +229,18 @@ class Import {
       throw new ObjectProblem("it changed during the import: run the import again");
     }
     if (state === "changed") await this.#sink.updateObject(version.object);
-    const hash = state === "missing" ? await this.#copy(object) : await this.#recheck(object);
-    this.#count(info, state);
+    const kept = state === "missing" ? undefined : await this.#recheck(object);
+    const { hash } = kept ?? await this.#copy(object);
+    this.#count(info, kept === undefined ? "imported" : state === "same" ? "present" : "updated");
     if (evidence.kind !== "none") return undefined;
     return hash !== undefined && hash === evidence.candidate?.hash ? undefined : evidence.reason;
   }
 
-  /** Stores the object unless it contradicts its evidence, and returns its hash. */
-  async #copy(object: SourceObject): Promise<string | undefined> {
+  /** Stores the object unless it contradicts its evidence. */
+  async #copy(object: SourceObject): Promise<ContentCheck> {
     const check = new ContentCheck(object);
     await this.#sink.importObject(object.info, object.parts, this.#transfer(object, check));
-    return check.hash;
+    return check;
   }
 
   async *#transfer(object: SourceObject, check: ContentCheck): Body {
@@ -256,34 +260,40 @@ class Import {
   }
 
   /**
-   * Compares an earlier copy with the source's evidence, and returns its hash if that is known.
-   * An equal ETag, size and time prove nothing, because the import copies them. The copy is read
-   * only if the hash that was recorded when it was stored does not settle the question.
+   * Compares an earlier copy with the source's evidence. An equal ETag, size and time prove nothing,
+   * because the import copies them. The copy is read only if the hash that was recorded when it was
+   * stored does not settle the question. Returns undefined if the copy must be replaced.
    */
-  async #recheck(object: SourceObject): Promise<string | undefined> {
+  async #recheck(object: SourceObject): Promise<Pick<ContentCheck, "hash"> | undefined> {
     const { info, evidence } = object;
     const expected = findExpected(object)?.hash;
-    if (expected === undefined && evidence.kind === "none") return undefined;
-    if (expected !== undefined && expected === await this.#sink.findHash(info)) return expected;
-    const original = evidence.kind === "self"
+    const { hash: recorded, isCurrent } = await this.#sink.inspect(info);
+    if (recorded === expected) return { hash: recorded };
+    if (recorded === UNPROVEN && info.meta.contentHash !== UNPROVEN && isCurrent) return undefined;
+    if (expected === undefined && evidence.kind === "none") return { hash: undefined };
+    // Without a value to compare with, only the source's bytes can confirm a suspect copy.
+    const original = evidence.kind === "self" || (evidence.kind === "none" && recorded === UNPROVEN)
       ? await new ContentCheck(object).drain(() => object.body())
       : undefined;
     try {
       using copy = await asProblem(this.#sink.open(info));
       const hash = await new ContentCheck(object).drain(() => copy.body());
-      if (original === undefined || hash === original) return hash;
+      if (original === undefined || hash === original) return { hash };
       throw new ObjectProblem("its content differs from the source's");
     } catch (cause) {
       if (!(cause instanceof ObjectProblem)) throw cause;
-      const advice = "delete the copy and import again";
-      throw new ObjectProblem(`an earlier copy exists, but ${cause.message}: ${advice}`, { cause });
+      if (isCurrent) return undefined;
+      throw new ObjectProblem(
+        `an earlier import stored it, but ${cause.message}, and a noncurrent version cannot be replaced: import into a new data directory`,
+        { cause },
+      );
     }
   }
 
-  #count({ bucket, size }: ObjectInfo, state: State): void {
+  #count({ bucket, size }: ObjectInfo, total: "imported" | "present" | "updated"): void {
     if (bucket === SYSTEM_BUCKET) return;
-    this.#totals[({ missing: "imported", changed: "updated", same: "present" } as const)[state]]++;
-    if (state === "missing") this.#totals.importedBytes += size;
+    this.#totals[total]++;
+    if (total === "imported") this.#totals.importedBytes += size;
   }
 
   /** Runs `work`, and enters a failure that affects only this version in the account. */
@@ -292,8 +302,9 @@ class Import {
       await work();
     } catch (error) {
       const isLocked = error instanceof S3Error && error.code === "AccessDenied";
-      if (!(error instanceof ObjectProblem || isLocked)) throw error;
-      this.#run.account.add("failed", nameOf(version), error.message);
+      const isLeftOut = error instanceof Unsupported;
+      if (!(error instanceof ObjectProblem || isLocked || isLeftOut)) throw error;
+      this.#run.account.add(isLeftOut ? "leftOut" : "failed", nameOf(version), error.message);
     }
   }
 }

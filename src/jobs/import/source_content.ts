@@ -6,7 +6,12 @@ import { systemReason } from "../../base/start_error.ts";
 import { encryptedSize } from "../../store/encryption/chunk_format.ts";
 import { EtagHash } from "../../store/etag_hash.ts";
 import type { Body, Checksum, ObjectPart } from "../../store/object_store.ts";
-import { type ExpectedHash, ImportStopped, type SourceObject } from "./import_contract.ts";
+import {
+  type ExpectedHash,
+  ImportStopped,
+  type SourceObject,
+  Unsupported,
+} from "./import_contract.ts";
 
 /** A failure that affects one version and does not abort the import. */
 export class ObjectProblem extends Error {}
@@ -118,7 +123,7 @@ async function* readAll(open: () => Body | Uint8Array): Body {
 }
 
 function toProblem(error: unknown): Error {
-  if (error instanceof ImportStopped) return error;
+  if (error instanceof ImportStopped || error instanceof Unsupported) return error;
   const isGone = error instanceof S3Error && error.code === "NoSuchKey";
   return new ObjectProblem(
     isGone ? "it was deleted during the import" : `it can't be read: ${systemReason(error)}`,

@@ -2,12 +2,12 @@
 
 import { isDeepStrictEqual } from "node:util";
 import { allVersions, infoOf } from "../../store/all_versions.ts";
-import { explainMissingHash, findContentHash } from "../../store/etag_hash.ts";
+import { explainMissingHash, findContentHash, hashStateOf } from "../../store/etag_hash.ts";
 import type { KeyIndex } from "../../store/key_index.ts";
 import type { BucketInfo, ObjectMeta, ObjectPatch } from "../../store/object_store.ts";
 import { createBucket } from "../../store/rules/changes.ts";
 import type { Store } from "../../store/store.ts";
-import { NULL_VERSION } from "../../store/version_id.ts";
+import { NULL_VERSION, versionIdOf } from "../../store/version_id.ts";
 import type { Evidence, ImportSink, ImportSource } from "./import_contract.ts";
 
 export function storeSource<Blob>(store: Store<Blob, KeyIndex<Blob>>): ImportSource {
@@ -54,7 +54,12 @@ export function storeSink<Blob>(store: Store<Blob, KeyIndex<Blob>>): ImportSink 
       info.meta.encryption?.bytes
         ? store.openStored(info)
         : store.open({ ...info, isBackground: true }),
-    findHash: async (info) => findContentHash(await store.head(info)),
+    inspect: async (info) => {
+      const copy = await store.head(info);
+      const current = await store.index.find({ bucket: info.bucket, key: info.key });
+      const isCurrent = current !== undefined && versionIdOf(current.info) === versionIdOf(info);
+      return { hash: hashStateOf(copy), isCurrent };
+    },
     updateObject: async (info) => {
       await store.update(info, changesOf((await store.head(info)).meta, info.meta));
     },

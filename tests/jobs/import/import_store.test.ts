@@ -60,8 +60,8 @@ class FakeSink implements ImportSink {
     throw new Error("the recorded hash is enough");
   }
 
-  findHash({ etag }: ObjectInfo): Promise<string> {
-    return Promise.resolve(etag);
+  inspect({ etag }: ObjectInfo): ReturnType<ImportSink["inspect"]> {
+    return Promise.resolve({ hash: etag, isCurrent: true });
   }
 
   compare(version: ListedVersionEntry): ReturnType<ImportSink["compare"]> {
@@ -209,7 +209,7 @@ Deno.test("import copies a key's versions oldest first, with their ids", async (
     createBucket: (info) => sink.createBucket(info),
     compare: () => Promise.resolve("missing"),
     open: () => sink.open(),
-    findHash: (info) => sink.findHash(info),
+    inspect: (info) => sink.inspect(info),
     listBuckets: () => sink.listBuckets(),
     updateObject: () => sink.updateObject(),
     delete: () => sink.delete(),

@@ -3,7 +3,6 @@
 import { StartError } from "../../../base/start_error.ts";
 import type { RemoteConfig } from "../../../server/config/remote.ts";
 import { findDeploymentKind } from "../../../server/deployments/deployment_kinds.ts";
-import { oneLine } from "../../../base/one_line.ts";
 import { infoOf } from "../../../store/all_versions.ts";
 import { findObject } from "../../../store/find_object.ts";
 import { isOperatorBucketName } from "../../../store/names.ts";
@@ -73,9 +72,7 @@ async function copyBuckets(
   }
   await using opened = await (await findDeploymentKind(config)).openOffline(config, log);
   const plain = storeSink(opened.store);
-  const sink = restoredBucket === undefined
-    ? plain
-    : restoreSink(plain, opened.store, (line) => run.print(oneLine(line)));
+  const sink = restoredBucket === undefined ? plain : restoreSink(plain, opened.store);
   return await importStore(new RemoteSource(buckets), sink, run);
 }
 
@@ -99,7 +96,6 @@ async function listBucketUrls(target: RemoteTarget): Promise<string[]> {
 function restoreSink(
   sink: ImportSink,
   store: ObjectStore,
-  print: (line: string) => void,
 ): ImportSink {
   return {
     ...sink,
@@ -121,9 +117,7 @@ function restoreSink(
       if (state !== "missing") return state;
       const { bucket, key, modifiedMs } = infoOf(version);
       const current = await findObject(store, { bucket, key });
-      if (current === undefined || current.modifiedMs <= modifiedMs) return state;
-      if (version.isLatest) print(`${bucket}/${key}: kept, because it is newer than the copy`);
-      return "same";
+      return current === undefined || current.modifiedMs <= modifiedMs ? state : "outdated";
     },
   };
 }
