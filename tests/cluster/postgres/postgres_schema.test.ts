@@ -7,7 +7,6 @@ import { systemTimers } from "../../../src/base/async/timers.ts";
 import { parsePostgresUrl } from "../../../src/cluster/postgres/index/address.ts";
 import { Database } from "../../../src/cluster/postgres/index/database.ts";
 import {
-  findIdentity,
   MIGRATIONS,
   type Migrations,
   prepareSchema,
@@ -73,16 +72,6 @@ if (url !== undefined) {
     }
     await useAll(second, first);
     await prepareSchema(database, MIGRATIONS);
-  });
-
-  Deno.test("an interrupted migration is completed", async () => {
-    await using database = openDatabase();
-    await emptyServer(database);
-    // Simulates an interrupted migration on a database that commits each statement separately.
-    for (const text of MIGRATIONS.flat()) await database.read(bindQuery(statement(text)));
-    const identity = await findIdentity(database);
-    await prepareSchema(database);
-    assertEquals(await findIdentity(database), identity);
   });
 
   Deno.test("non-adjacent versions never write to the same tables", async () => {

@@ -1,6 +1,6 @@
 /**
- * Runs queries and transactions on PostgreSQL or a compatible database. Transient errors are
- * retried briefly, and then become ServiceUnavailable.
+ * Runs queries and transactions on PostgreSQL. Transient errors are retried briefly, and then
+ * become ServiceUnavailable.
  *
  * Each change inserts a receipt row in its transaction. If the connection breaks before the commit
  * is confirmed, the client tries to insert a refusal with the same id. If the receipt exists, the
@@ -77,10 +77,6 @@ export class Database implements AsyncDisposable {
   readonly #shared: SharedConnections;
   readonly #timers: Timers;
   #queries = 0;
-  /**
-   * Whether table locks and advisory locks are available. If not, transactions are serializable.
-   */
-  hasLocks = true;
 
   constructor(options: DatabaseOptions) {
     const { address, timers } = options;
@@ -237,12 +233,9 @@ export class Database implements AsyncDisposable {
     return row?.["is_refusal"] === false;
   }
 
-  /**
-   * Returns a query that takes an advisory lock until the transaction ends. It must be the first
-   * read. Without locks it does nothing, and one of two competing transactions gets a Conflict.
-   */
+  /** Returns a transaction's first query, which takes an advisory lock until its end. */
   lock(number: number): Query {
-    return this.hasLocks ? bindQuery(LOCK, number) : NO_LOCK;
+    return bindQuery(LOCK, number);
   }
 
   /** Deletes expired receipts. Concurrent servers skip each other's rows. */
@@ -307,7 +300,6 @@ const BEGIN = bindQuery(statement("BEGIN"));
 const COMMIT = bindQuery(statement("COMMIT"));
 const ROLLBACK = bindQuery(statement("ROLLBACK"));
 const LOCK = statement("SELECT pg_advisory_xact_lock($1)");
-const NO_LOCK = bindQuery(statement("SELECT 1"));
 const INSERT_RECEIPT = statement("INSERT INTO receipts VALUES ($1, false)");
 /** Writes even if the receipt exists, so that the commit waits for the synchronous standby. */
 const SETTLE_RECEIPT = statement(

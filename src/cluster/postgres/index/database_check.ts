@@ -75,7 +75,6 @@ export async function checkAfterMigration(database: Database, tables: Tables): P
 
 /** Checks what a server needs but a backup does not. Returns a warning for the log, if any. */
 export async function checkForServing(database: Database): Promise<string | undefined> {
-  if (!database.hasLocks) return undefined; // Only PostgreSQL itself is checked.
   const [setup = {}] = await database.read(bindQuery(SETUP));
   if (setup["read_only"] === "on") refuse(READ_ONLY);
   if (setup["fsync"] === "on") return undefined;

@@ -29,7 +29,6 @@ const CHANGES = statement(
 );
 /** Waits for all key changes in flight, and blocks new ones until the transaction ends. */
 const CLOSE_GATE = statement("LOCK TABLE gate IN EXCLUSIVE MODE");
-const LOOK_AT_GATE = statement("SELECT id FROM gate");
 const ADD = statement("INSERT INTO buckets(name, id, revision, info) VALUES ($1, $2, $3, $4)");
 const CHANGE = statement("UPDATE buckets SET revision = $2, info = $3 WHERE id = $1");
 const REMOVE = statement("DELETE FROM buckets WHERE id = $1");
@@ -145,10 +144,9 @@ export class PostgresBuckets {
     decide: (bucket: CachedBucket | undefined, more: readonly Row[]) => readonly Query[],
   ): Promise<void> {
     const { database } = this.#options;
-    const gate = bindQuery(database.hasLocks ? CLOSE_GATE : LOOK_AT_GATE);
     await retryConflicts(() =>
       database.transact(
-        [gate, bindQuery(ONE, name), ...reads],
+        [bindQuery(CLOSE_GATE), bindQuery(ONE, name), ...reads],
         ([, found, more]) => {
           const [row] = found?.rows ?? [];
           return { writes: decide(row && knownBucket(row), more?.rows ?? []), answer: undefined };

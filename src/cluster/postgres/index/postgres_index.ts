@@ -1,7 +1,4 @@
-/**
- * The KeyIndex that any number of servers share, in PostgreSQL or a compatible database. Concurrent
- * small requests are batched into one query.
- */
+/** The KeyIndex that servers share in PostgreSQL. Concurrent small requests share one query. */
 
 import { Batches } from "../../../base/async/batches.ts";
 import { afterExcludingPauses } from "../../../base/async/timers.ts";

@@ -8,7 +8,6 @@
 import { type Database, retryConflicts } from "./database.ts";
 import { FIND_IDENTITY } from "./connector.ts";
 import { checkAfterMigration, checkBeforeMigration, type Tables } from "./database_check.ts";
-import { isPostgres } from "./session.ts";
 import { bindQuery, type Query, statement } from "./statement.ts";
 import { LIMITS } from "../../../base/limits.ts";
 
@@ -16,8 +15,7 @@ import { LIMITS } from "../../../base/limits.ts";
 export type Migrations = readonly (readonly string[])[];
 
 /**
- * Entry n migrates from version n to n + 1. Never edit a released entry; append a new one. Every
- * statement must be idempotent, because some databases cannot roll back schema changes.
+ * Entry n migrates from version n to n + 1. Never edit a released entry; append a new one.
  *
  * Object keys are `bytea`, because `text` cannot hold NUL and is ordered by a collation. Metadata
  * that only the upper layers interpret is JSON in `text` columns. ../README.md describes each
@@ -70,11 +68,7 @@ export async function prepareSchema(
   database: Database,
   migrations: Migrations = MIGRATIONS,
 ): Promise<void> {
-  const [row] = await database.read(plain("SELECT version() AS version"));
-  const product = String(row?.["version"]);
-  database.hasLocks = isPostgres(product);
-  // The checks read PostgreSQL's own catalogs.
-  const existing = database.hasLocks ? await checkBeforeMigration(database, TABLES) : new Set();
+  const existing = await checkBeforeMigration(database, TABLES);
   for (const [name, create] of FIRST_TABLES) {
     // IF NOT EXISTS needs the CREATE privilege, and looks only in the first schema of the path.
     if (!existing.has(name)) await retryConflicts(() => database.read(plain(create)));
@@ -82,17 +76,8 @@ export async function prepareSchema(
   const [found] = await database.read(FIND_VERSION);
   const version = Number(found?.["version"] ?? 0);
   if (version > 0 && version < migrations.length - 1) await refuseIfOldServersRun(database);
-  const steps = migrations.map((step) => step.map((text) => adapted(text, product)));
-  await retryConflicts(() => migrate(database, steps));
-  if (database.hasLocks) await checkAfterMigration(database, TABLES);
-}
-
-/**
- * Removes the "C" collation for CockroachDB, which does not know it and always orders strings by
- * their bytes: https://github.com/cockroachdb/cockroach/issues/108657
- */
-function adapted(text: string, product: string): string {
-  return product.includes("CockroachDB") ? text.replaceAll(' COLLATE "C"', "") : text;
+  await retryConflicts(() => migrate(database, migrations));
+  await checkAfterMigration(database, TABLES);
 }
 
 /** The tables that must exist before the first migration can run as a transaction. */

@@ -35,8 +35,9 @@ export class UnsuitableServer extends Error {
 }
 
 const STANDBY = "the server is a standby, and zs3 uses only the primary";
-const PROBE = `SELECT version() AS version, pg_backend_pid() AS pid,
-  pg_is_in_recovery() AS is_standby, current_setting('transaction_read_only') AS read_only`;
+const BEGIN = "BEGIN ISOLATION LEVEL READ COMMITTED";
+const PROBE = `SELECT pg_backend_pid() AS pid, pg_is_in_recovery() AS is_standby,
+  current_setting('transaction_read_only') AS read_only`;
 
 export class Session {
   /** Resolves when the socket is closed, by either side. */
@@ -45,8 +46,8 @@ export class Session {
   readonly #client: Client;
   /** The reason why no further result may be trusted. */
   #failure: Error | undefined;
-  /** The statements that begin each transaction behind a pooler. */
-  #preamble: { readonly begin: string; readonly configure: string } | undefined;
+  /** The statement that applies the settings in each transaction behind a pooler. */
+  #preamble: string | undefined;
   #isInTransaction = false;
 
   constructor(address: PostgresAddress, host: PostgresHost, ssl: TlsAttempt) {
@@ -89,37 +90,33 @@ export class Session {
     if (requiresWritable && server["read_only"] === "on") {
       throw new UnsuitableServer("the server is read-only (default_transaction_read_only)");
     }
-    const isGenuine = isPostgres(String(server["version"]));
-    // Compatible databases have no table locks, so they need serializable transactions.
-    const isolation = isGenuine ? "READ COMMITTED" : "SERIALIZABLE";
     // A pooler announces a process id of its own.
     const isBehindPooler = server["pid"] !== this.#client.processID;
-    const configure = configuration(isGenuine, queryMs, isBehindPooler);
+    const configure = configuration(queryMs, isBehindPooler);
     if (isBehindPooler) {
       // Not pipelined, so that the refusal of a pooler in statement mode can be read.
       await this.#send("BEGIN");
       await this.#send("ROLLBACK");
-      this.#preamble = { begin: `BEGIN ISOLATION LEVEL ${isolation}`, configure };
+      this.#preamble = configure;
       return;
     }
     await Promise.all([
       this.#send(configure),
-      this.#send(`SET default_transaction_isolation = '${isolation.toLowerCase()}'`),
+      this.#send("SET default_transaction_isolation = 'read committed'"),
     ]);
   }
 
   query(order: Query): Promise<RawOutcome> {
     if (this.#preamble === undefined) return this.#send(order);
     const { text, values } = order;
-    const { begin, configure } = this.#preamble;
     if (text === "BEGIN") {
       this.#isInTransaction = true;
-      return this.#begin(begin, configure);
+      return this.#begin(this.#preamble);
     }
     const endsTransaction = text === "COMMIT" || text === "ROLLBACK";
     if (endsTransaction) this.#isInTransaction = false;
     if (endsTransaction || this.#isInTransaction) return this.#send({ text, values });
-    return this.#transactOne(this.#begin(begin, configure), this.#send({ text, values }));
+    return this.#transactOne(this.#begin(this.#preamble), this.#send({ text, values }));
   }
 
   /** Closes an idle session gracefully. */
@@ -150,9 +147,9 @@ export class Session {
    * Begins a transaction behind a pooler. Aborts the session on failure, because the statements
    * that follow have already been sent.
    */
-  async #begin(begin: string, configure: string): Promise<RawOutcome> {
+  async #begin(configure: string): Promise<RawOutcome> {
     try {
-      const [begun, { rows }] = await Promise.all([this.#send(begin), this.#send(configure)]);
+      const [begun, { rows }] = await Promise.all([this.#send(BEGIN), this.#send(configure)]);
       if (rows[0]?.["is_standby"] === true) throw new Error(STANDBY);
       return begun;
     } catch (cause) {
@@ -189,25 +186,20 @@ export class Session {
   }
 }
 
-/** Returns whether `SELECT version()` came from PostgreSQL, not from CockroachDB or YugabyteDB. */
-export function isPostgres(version: string): boolean {
-  return !/CockroachDB|-YB-/.test(version);
-}
-
 /** Returns the statement that applies the settings to the session, or only to the transaction. */
-function configuration(isGenuine: boolean, queryMs: number, isLocal: boolean): string {
+function configuration(queryMs: number, isLocal: boolean): string {
   const settings = {
     // A node that has died must not hold locks or keep queries running for long.
     idle_in_transaction_session_timeout: `'${queryMs}'`,
     statement_timeout: `'${queryMs}'`,
-    ...(isGenuine && POSTGRES_SETTINGS),
+    ...POSTGRES_SETTINGS,
   };
   const calls = Object.entries(settings)
     .map(([name, value]) => `set_config('${name}', ${value}, ${isLocal})`);
   return `SELECT pg_is_in_recovery() AS is_standby, ${calls.join(", ")}`;
 }
 
-/** The values are SQL expressions. Compatible databases may not know these settings. */
+/** The values are SQL expressions. */
 const POSTGRES_SETTINGS = {
   // An acknowledged write must be on disk, and on the synchronous standby if there is one.
   synchronous_commit: `CASE WHEN current_setting('synchronous_commit') IN ('off', 'local')
