@@ -1,6 +1,7 @@
 /** Each way of setting up a database either works, or is refused at startup with the reason. */
 
-import { assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
+import { assertEquals, assertGreater, assertRejects, assertStringIncludes } from "@std/assert";
+import pg from "pg";
 import { LocalPostgres } from "../../../scripts/local_postgres.ts";
 import { systemTimers } from "../../../src/base/async/timers.ts";
 import { S3Error } from "../../../src/base/errors.ts";
@@ -8,7 +9,12 @@ import { StartError } from "../../../src/base/start_error.ts";
 import { parsePostgresUrl } from "../../../src/cluster/postgres/index/address.ts";
 import { Connector } from "../../../src/cluster/postgres/index/connector.ts";
 import { Database } from "../../../src/cluster/postgres/index/database.ts";
-import { findIdentity, prepareSchema } from "../../../src/cluster/postgres/index/schema.ts";
+import { checkForServing } from "../../../src/cluster/postgres/index/database_check.ts";
+import {
+  findIdentity,
+  MIGRATIONS,
+  prepareSchema,
+} from "../../../src/cluster/postgres/index/schema.ts";
 import { bindQuery, statement } from "../../../src/cluster/postgres/index/statement.ts";
 import {
   BUCKET,
@@ -180,7 +186,8 @@ Deno.test(
         "REVOKE UPDATE, DELETE ON refs FROM $",
         "ALTER TABLE refs ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY",
         "ALTER TABLE objects SET UNLOGGED",
-        "CREATE PUBLICATION everything FOR ALL TABLES",
+        "ALTER TABLE versions REPLICA IDENTITY DEFAULT; CREATE PUBLICATION p FOR ALL TABLES",
+        "ALTER TABLE objects REPLICA IDENTITY NOTHING",
       ]
     ) {
       await run(damage);
@@ -234,6 +241,76 @@ Deno.test(
     }));
   },
 );
+
+Deno.test(
+  "a publication that is created while servers run breaks nothing",
+  { ignore },
+  async () => {
+    const { url, run } = await createDatabase();
+    await using fixture = await openPostgresStores(url, 1);
+    const [store] = fixture.stores;
+    await createBucket(store, BUCKET);
+    await store.updateBucket(BUCKET, { versioning: "Enabled" });
+    const { versionId } = await put(store, "key", "first");
+    await put(store, "key", "second");
+    await run("CREATE PUBLICATION everything FOR ALL TABLES");
+    await store.delete({ bucket: BUCKET, key: "key", versionId });
+    // PostgreSQL refuses even an empty delete from a published table that has no replica identity.
+    const tables = await run("SELECT tablename FROM pg_publication_tables");
+    assertGreater(tables.length, 10);
+    await run(...tables.map(({ tablename }) => `DELETE FROM ${tablename} WHERE false`));
+  },
+);
+
+Deno.test("an upgrade adds the replica identity, or starts without it", { ignore }, async (t) => {
+  const FIX = "ALTER TABLE versions REPLICA IDENTITY USING INDEX versions_by_key";
+  /** Returns a database with the schema of 0.3.0. */
+  const createOld = async () => {
+    const created = await createDatabase();
+    await using database = open(created.url);
+    await prepareSchema(database, MIGRATIONS.slice(0, 1));
+    return created;
+  };
+  const isWarned = async (url: string) => {
+    await using database = open(url);
+    await prepareSchema(database);
+    return (await checkForServing(database) ?? "").includes(FIX);
+  };
+
+  await t.step("in a database that is already published", async () => {
+    const { url, run } = await createOld();
+    await run("CREATE PUBLICATION everything FOR ALL TABLES");
+    assertEquals(await isWarned(url), false);
+    await run("DELETE FROM versions");
+  });
+  await t.step("an identity that the operator chose stays", async () => {
+    const { url, run } = await createOld();
+    await run("ALTER TABLE versions REPLICA IDENTITY FULL");
+    assertEquals(await isWarned(url), false);
+    const found = await run("SELECT relreplident FROM pg_class WHERE relname = 'versions'");
+    assertEquals(found, [{ relreplident: "f" }]);
+  });
+  await t.step("a role that does not own the table gets a warning", async () => {
+    const { url, run } = await createOld();
+    await run("ALTER TABLE versions OWNER TO postgres", "GRANT ALL ON versions TO $");
+    assertEquals(await isWarned(url), true);
+    await run(FIX);
+    assertEquals(await isWarned(url), false);
+  });
+  await t.step("a long reader, such as pg_dump, does not stop the upgrade", async () => {
+    const { url } = await createOld();
+    const reader = new pg.Client({ connectionString: url, ssl: false });
+    await reader.connect();
+    await using _ending = { [Symbol.asyncDispose]: () => reader.end() };
+    await reader.query("BEGIN; LOCK TABLE versions IN ACCESS SHARE MODE");
+    assertEquals(await isWarned(url), true);
+  });
+  await t.step("a read-only database can still be opened for a backup", async () => {
+    const { url, run } = await createOld();
+    await run("ALTER ROLE $ SET default_transaction_read_only = on");
+    await start(url);
+  });
+});
 
 Deno.test("the program names what is wrong with its database", { ignore }, async () => {
   const { url, run } = await createDatabase();

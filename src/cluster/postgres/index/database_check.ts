@@ -14,6 +14,7 @@ const SETUP = statement(
     current_setting('fsync') AS fsync`,
 );
 const READ_ONLY = "the database is read-only: turn default_transaction_read_only off";
+const NO_FSYNC = "the database runs with fsync = off, so a power cut can lose acknowledged writes";
 
 /** Returns a row for each of the named tables that is visible in the search path. */
 const TABLES = statement(
@@ -22,7 +23,9 @@ const TABLES = statement(
     ARRAY(SELECT privilege FROM unnest(ARRAY['SELECT', 'INSERT', 'UPDATE', 'DELETE']) AS privilege
       WHERE NOT has_table_privilege(c.oid, privilege)) AS denied,
     row_security_active(c.oid) AS has_row_security, relpersistence = 'u' AS is_unlogged,
-    relreplident = 'd' AND EXISTS(SELECT 1 FROM pg_publication_tables
+    relreplident = 'f' OR EXISTS(SELECT 1 FROM pg_index WHERE indrelid = c.oid
+      AND (indisreplident OR indisprimary AND relreplident = 'd')) AS has_identity,
+    EXISTS(SELECT 1 FROM pg_publication_tables
       WHERE tablename = name AND schemaname = relnamespace::regnamespace::text) AS is_published
   FROM unnest($1::text[]) AS name JOIN pg_class c ON c.oid = to_regclass(name)`,
 );
@@ -77,8 +80,12 @@ export async function checkAfterMigration(database: Database, tables: Tables): P
 export async function checkForServing(database: Database): Promise<string | undefined> {
   const [setup = {}] = await database.read(bindQuery(SETUP));
   if (setup["read_only"] === "on") refuse(READ_ONLY);
-  if (setup["fsync"] === "on") return undefined;
-  return "--index: the database runs with fsync = off, so a power cut can lose acknowledged writes";
+  const [versions = {}] = await database.read(bindQuery(TABLES, ["versions"]));
+  const warnings = [
+    ...(setup["fsync"] === "on" ? [] : [NO_FSYNC]),
+    ...(versions["has_identity"] === true ? [] : [describeMissingIdentity("versions")]),
+  ];
+  return warnings.length === 0 ? undefined : `--index: ${warnings.join("; ")}`;
 }
 
 /** Detects another application's table, which `CREATE TABLE IF NOT EXISTS` would accept. */
@@ -102,13 +109,15 @@ function checkUsableTable(table: Row): void {
   if (table["is_unlogged"] === true) {
     refuse(`a crash would empty an unlogged table: ALTER TABLE ${name} SET LOGGED`);
   }
-  // `versions` is the only table without a primary key, which is the default replica identity.
-  if (name === "versions" && table["is_published"] === true) {
-    refuse(
-      "a publication prevents deletes from a table without a replica identity: " +
-        "ALTER TABLE versions REPLICA IDENTITY USING INDEX versions_by_key",
-    );
+  if (table["is_published"] === true && table["has_identity"] !== true) {
+    refuse(describeMissingIdentity(String(name)));
   }
+}
+
+function describeMissingIdentity(name: string): string {
+  const identity = name === "versions" ? "USING INDEX versions_by_key" : "DEFAULT";
+  return "a publication prevents deletes from a table without a replica identity: " +
+    `ALTER TABLE ${name} REPLICA IDENTITY ${identity}`;
 }
 
 function refuse(reason: string): never {

@@ -54,6 +54,18 @@ export const MIGRATIONS: Migrations = [
       id text COLLATE "C" PRIMARY KEY, address text NOT NULL, zone text NOT NULL, version text NOT NULL, total_bytes bigint NOT NULL,
       free_bytes bigint NOT NULL, seen bigint NOT NULL, is_removed boolean NOT NULL)`,
   ],
+  // Logical replication needs a replica identity, and only `versions` has no primary key to serve as
+  // one. The upgrade must not fail if the role does not own the table, or block the other servers
+  // behind a long reader such as pg_dump. In both cases `checkForServing` warns instead.
+  [
+    `DO $$ BEGIN
+      SET LOCAL lock_timeout = '2s';
+      IF (SELECT relreplident FROM pg_class WHERE oid = 'versions'::regclass) = 'd' THEN
+        ALTER TABLE versions REPLICA IDENTITY USING INDEX versions_by_key;
+      END IF;
+    EXCEPTION WHEN insufficient_privilege OR lock_not_available THEN NULL;
+    END $$`,
+  ],
 ];
 
 /** The advisory lock id for migrations. It is arbitrary, but must never change. */
@@ -97,7 +109,10 @@ const TABLES: Tables = new Map(
   }),
 );
 
-const FIND_VERSION = plain("SELECT version, usable_since FROM schema_version");
+const FIND_VERSION = plain(
+  `SELECT version, usable_since, current_setting('transaction_read_only') AS read_only
+    FROM schema_version`,
+);
 const FIND_RUNNING = plain(
   `SELECT address FROM nodes WHERE seen > extract(epoch FROM clock_timestamp()) * 1000 - ${LIMITS.nodeUnreachableMs} LIMIT 1`,
 );
@@ -118,13 +133,14 @@ async function migrate(database: Database, migrations: Migrations): Promise<void
   await database.transact(
     [database.lock(MIGRATION_LOCK), FIND_VERSION],
     ([, found]) => {
-      const { version = 0, usable_since = 0 } = found?.rows[0] ?? {};
+      const { version = 0, usable_since = 0, read_only } = found?.rows[0] ?? {};
       if (Number(usable_since) > known) {
         throw new Error(
           "--index: a later version of zs3 has changed the database: upgrade this server",
         );
       }
-      if (Number(version) >= known) return { writes: [], answer: undefined };
+      // A backup may read a read-only database. `checkForServing` refuses to serve one.
+      if (Number(version) >= known || read_only === "on") return { writes: [], answer: undefined };
       const steps = migrations.slice(Number(version)).flat().map(plain);
       const note = bindQuery(
         statement(
