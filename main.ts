@@ -12,8 +12,10 @@ import { printLine, printOut } from "./src/cli/print.ts";
 import { runCommand } from "./src/cli/run_command.ts";
 import { checkRuntime } from "./src/cli/runtime.ts";
 import { openStopSignal } from "./src/cli/stop_signal.ts";
+import type { Config } from "./src/server/config/config.ts";
 import { loadConfig, type Loaded, readEnvironment } from "./src/server/config/load.ts";
 import { UsageError } from "./src/server/config/usage_error.ts";
+import { checkDataDir } from "./src/server/deployments/required_data_dir.ts";
 import { limitMemory } from "./src/server/memory/limit_memory.ts";
 import { LineWriter } from "./src/server/log/line_writer.ts";
 import { canReload, onHangup, Reloader } from "./src/server/reload.ts";
@@ -26,15 +28,23 @@ async function main(args: readonly string[]): Promise<number> {
   try {
     checkRuntime();
     const load = () => loadConfig(args, readEnvironment());
-    const loaded = await applyRunAs(await load());
+    const given = await load();
+    // This precedes --run-as and the takeover of a MinIO volume, which both create directories.
+    const isNew = mayCreateDataDir(given.config) && await checkDataDir(given.config);
+    const loaded = await applyRunAs(given);
     const { command } = loaded.config;
-    if (command === "serve") return await serve(loaded, load);
+    if (command === "serve") return await serve(loaded, load, isNew);
     return await runCommand(command, { ...loaded, config: await withVolumeFolder(loaded.config) });
   } catch (error) {
     if (error instanceof Deno.errors.BrokenPipe) return 0; // For example, `zs3 index | head`.
     printLine(Deno.stderr, `zs3: ${systemReason(error)}`);
     return error instanceof UsageError ? 2 : 1;
   }
+}
+
+function mayCreateDataDir({ command, operands, cluster }: Config): boolean {
+  const isImport = command === "import" || (command === "replication" && operands[0] === "restore");
+  return command === "serve" || (isImport && cluster?.index === undefined);
 }
 
 async function applyRunAs(loaded: Loaded): Promise<Loaded> {
@@ -44,7 +54,7 @@ async function applyRunAs(loaded: Loaded): Promise<Loaded> {
 }
 
 /** Serves until SIGTERM or SIGINT. A second signal exits without draining the requests. */
-async function serve(loaded: Loaded, load: () => Promise<Loaded>): Promise<number> {
+async function serve(loaded: Loaded, load: () => Promise<Loaded>, isNew: boolean): Promise<number> {
   await using stderr = new LineWriter(Deno.stderr);
   const log = createServerLog(loaded.config, (line) => stderr.line(line));
   using _strayErrors = catchStrayErrors(log);
@@ -59,7 +69,7 @@ async function serve(loaded: Loaded, load: () => Promise<Loaded>): Promise<numbe
   using _hangup = canReload(loaded) || !Deno.stdin.isTerminal()
     ? onHangup(() => void reloader.request())
     : undefined;
-  await announce(server, config, stop.received, printOut, (line) => stderr.line(line));
+  await announce(server, config, stop.received, printOut, (line) => stderr.line(line), isNew);
   await stop.received;
   await reloader.ended();
   await server.close(); // Closed explicitly, so that SIGHUP is still handled during the drain.

@@ -46,6 +46,8 @@ export async function runUnitCommand(standIn: StandIn): Promise<void> {
   );
   const [command = ""] = valuesOf(text, "ExecStart");
   try {
+    const [states = ""] = valuesOf(text, "StateDirectory");
+    for (const name of states.split(" ")) await Deno.mkdir(`${dir}/${name}`);
     await runDirectly({
       command: command.replace(INSTALLED, standIn.program).split(" "),
       environment: environment,
@@ -79,9 +81,22 @@ export async function bootUnit(standIn: StandIn): Promise<string> {
     await manager.control("stop");
     const result = [await manager.show("Result"), await manager.show("ExecMainStatus")];
     if (result.join() !== "success,0") throw new Error(`the service ended with ${result}`);
+    await expectRefusalWithoutData(manager, dir);
     return describe(status);
   } finally {
     await Deno.remove(dir, { recursive: true });
+  }
+}
+
+/** Hides the data of the stopped service, as an unmounted disk would, and starts the service. */
+async function expectRefusalWithoutData(manager: Manager, dir: string): Promise<void> {
+  await manager.command("mv", "/var/lib/private/zs3", "/var/lib/private/away");
+  await manager.command("mkdir", "/var/lib/private/zs3");
+  await manager.control("start");
+  const end = Date.now() + START_MS_MAX;
+  while (!(await readOr(`${dir}/err`)).includes("an existing one is required")) {
+    if (Date.now() > end) throw new Error("the service started without its data directory");
+    await new Promise((resolve) => setTimeout(resolve, 50));
   }
 }
 

@@ -17,6 +17,8 @@ services:
       MINIO_ROOT_USER: ${MINIO_ROOT_USER:-minioadmin}
       MINIO_ROOT_PASSWORD: ${MINIO_ROOT_PASSWORD:?set it to the root secret key}
       ZS3_BUCKETS: ${ZS3_BUCKETS:-}
+      # If /data is on a disk that may be unmounted, set this to true after the first start.
+      ZS3_REQUIRE_DATA_DIR: ${ZS3_REQUIRE_DATA_DIR:-}
     ports:
       - "9000:9000"
       - "9001:9001"

@@ -14,6 +14,7 @@ export async function announce(
   stop: Promise<void>,
   print: (line: string) => void,
   printError: (line: string) => void = () => {},
+  isNewDataDir = false,
 ): Promise<void> {
   let reported: string | undefined;
   const timer = setInterval(() => {
@@ -28,7 +29,7 @@ export async function announce(
   const format = minio !== undefined && config.log === "json" ? toJsonLine : String;
   const lines = minio?.isQuiet
     ? warningLines(config)
-    : bannerLines(config, server.url, server.consoleUrl);
+    : bannerLines(config, server.url, server.consoleUrl, isNewDataDir);
   for (const line of lines) print(format(line));
   if (minio?.isQuiet === false) {
     // Test libraries wait for this line. Older versions of MinIO print it on stdout and newer ones

@@ -21,6 +21,7 @@ import type { Config } from "./config/config.ts";
 import { createConfiguredServer } from "./configured_server.ts";
 import { openConsole } from "./ports/console_port.ts";
 import { findDeploymentKind } from "./deployments/deployment_kinds.ts";
+import { checkDataDir, markDataDir } from "./deployments/required_data_dir.ts";
 import { drain } from "./ports/drain.ts";
 import { listen, type Serve } from "./ports/listen.ts";
 import { watchActivity } from "./metrics/activity.ts";
@@ -78,11 +79,13 @@ export async function openServer(
   { serve = Deno.serve, log = createServerLog(config, () => {}) }: StartOptions = {},
 ): Promise<ListeningServer> {
   await using opened = new AsyncDisposableStack();
+  await checkDataDir(config);
   const testingMode = config.isTesting
     ? await (await import("./testing/testing_mode.ts")).prepareTesting(config)
     : undefined;
   const clock = testingMode?.clock;
   const deployment = opened.use(await (await findDeploymentKind(config)).open(config, log, clock));
+  await markDataDir(config);
   const load = createSharedLoad();
   const jobs = opened.use(openJobs(config, deployment, log, load, clock));
   opened.use(keepBlockingThread());

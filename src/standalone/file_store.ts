@@ -71,7 +71,7 @@ export type FileStore = Store<FileBlob, FileIndex> & { readonly blobs: FileBlobs
 export async function openFileStore(options: FileStoreOptions): Promise<FileStore> {
   const { dataDir, files = diskFiles } = options;
   const { missingMsMax = MISSING_MS_MAX } = options;
-  files.makeDirectory(`${dataDir}/.index`);
+  if (options.snapshot === undefined) files.makeDirectory(`${dataDir}/.index`);
   const lock = lockDataDir(dataDir, files);
   try {
     requireStandalone(dataDir, files);

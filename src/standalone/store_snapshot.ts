@@ -24,7 +24,8 @@ export async function openStoreSnapshot(
 ): Promise<StoreSnapshot> {
   const { dataDir } = options;
   await using opened = new AsyncDisposableStack();
-  opened.use(lockDataDir(dataDir, diskFiles));
+  const isUsed = diskFiles.stat(catalogPath(dataDir)) !== undefined;
+  if (isUsed) opened.use(lockDataDir(dataDir, diskFiles));
   requireStandalone(dataDir, diskFiles);
   const temp = await Deno.makeTempDir({ prefix: "zs3-snapshot-" });
   opened.defer(() => Deno.remove(temp, { recursive: true }));
@@ -32,7 +33,7 @@ export async function openStoreSnapshot(
     catalogPath: `${temp}/catalog.db`,
     diskNames: probeDiskNames(diskFiles, `${dataDir}/.tmp/${crypto.randomUUID()}`),
   };
-  await copyCatalog(catalogPath(dataDir), snapshot.catalogPath);
+  if (isUsed) await copyCatalog(catalogPath(dataDir), snapshot.catalogPath);
   const store = opened.use(
     await openFileStore({
       ...options,

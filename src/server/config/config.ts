@@ -49,6 +49,10 @@ export interface Config {
   readonly console: ConsoleConfig | undefined;
   /** The data directory as given. A relative path starts at the working directory. */
   readonly dataDir: string;
+  /** Whether creating a new data directory is refused. */
+  readonly requiresDataDir: boolean;
+  /** The file that the first start creates, and whose existence acts like `requiresDataDir`. */
+  readonly dataDirMarker: string | undefined;
   /** The configured credentials, with the administrator's first. Access keys are unique. */
   readonly keyPairs: readonly KeyPair[];
   /**
@@ -167,6 +171,8 @@ export function parseConfig(
     http: parseHttp(settings, minio !== undefined),
     console: parseConsole(settings, environment),
     dataDir: parseDataDir(settings),
+    requiresDataDir: settings.value("require-data-dir") ?? false,
+    dataDirMarker: settings.value("data-dir-marker"),
     ...keys,
     // Other commands must work without the files and variables that hold the secret keys.
     declared: command === "serve" || command === "config"

@@ -68,9 +68,14 @@ export async function findDataDir(dataDir: string): Promise<string> {
       cause: error,
     });
   });
-  const markers = [catalogPath(path), clusterPath(path), databaseIdPath(path)];
-  if ((await Promise.all(markers.map(exists))).includes(true)) return path;
+  if (await isDataDir(path)) return path;
   throw new StartError(`${dataDir} is not a zs3 data directory: check --data-dir`);
+}
+
+/** Returns whether a store of any deployment has been created in the directory. */
+export async function isDataDir(path: string): Promise<boolean> {
+  const files = [catalogPath(path), clusterPath(path), databaseIdPath(path)];
+  return (await Promise.all(files.map(exists))).includes(true);
 }
 
 /**

@@ -2,7 +2,7 @@
 
 import { systemRandom } from "../../base/async/clock.ts";
 import { systemTimers } from "../../base/async/timers.ts";
-import { lockDataDir } from "../../base/disk/data_dir.ts";
+import { lockDataDir, requireClusterNode } from "../../base/disk/data_dir.ts";
 import { diskFiles } from "../../base/disk/files.ts";
 import { openNodeId } from "../../base/disk/node_id.ts";
 import { LIMITS } from "../../base/limits.ts";
@@ -15,7 +15,7 @@ import { DiskRecords } from "../../cluster/peers/records/disk_records.ts";
 import { type DiskContent, openDiskContent } from "../../cluster/peers/records/disk_content.ts";
 import { PeerError } from "../../cluster/transport/transport.ts";
 import type { Config } from "../config/config.ts";
-import { isPeerDataDir, prepareDataDir } from "./data_dir.ts";
+import { findDataDir, prepareDataDir } from "./data_dir.ts";
 import { outageLog } from "../log/log.ts";
 import type { Listing, OfflineStore } from "./deployment.ts";
 import { logFault } from "./node_settings.ts";
@@ -28,20 +28,19 @@ export async function openContent(config: Config, log: Log): Promise<DiskContent
 }
 
 /** Lists a temporary copy of the records, so that those of an earlier release are not migrated. */
-export async function openListing(config: Config, log: Log): Promise<Listing> {
+export async function openListing(config: Config): Promise<Listing> {
+  const dataDir = await findDataDir(config.dataDir);
+  requireClusterNode(dataDir, diskFiles);
   await using opened = new AsyncDisposableStack();
-  let records: DiskRecords;
-  if (await isPeerDataDir(config.dataDir)) {
-    opened.use(lockDataDir(config.dataDir, diskFiles));
-    const temp = await Deno.makeTempDir({ prefix: "zs3-snapshot-" });
-    opened.defer(() => Deno.remove(temp, { recursive: true }));
-    const path = `${temp}/cluster.db`;
-    using view = ContentView.open(config.dataDir, diskFiles);
-    await view.copyRecordsTo(path);
-    records = opened.use(await DiskRecords.open({ path, durability: "relaxed", files: diskFiles }));
-  } else {
-    records = opened.use(await openContent(config, log)).records;
-  }
+  opened.use(lockDataDir(dataDir, diskFiles));
+  const temp = await Deno.makeTempDir({ prefix: "zs3-snapshot-" });
+  opened.defer(() => Deno.remove(temp, { recursive: true }));
+  const path = `${temp}/cluster.db`;
+  using view = ContentView.open(dataDir, diskFiles);
+  await view.copyRecordsTo(path);
+  const records = opened.use(
+    await DiskRecords.open({ path, durability: "relaxed", files: diskFiles }),
+  );
   const store = new LocalListing(records);
   const resources = opened.move();
   return { store, hashes: store, [Symbol.asyncDispose]: () => resources.disposeAsync() };

@@ -2,7 +2,6 @@
 
 import { resolve } from "node:path";
 import type { Clock } from "../../base/async/clock.ts";
-import { catalogPath } from "../../base/disk/data_dir.ts";
 import { diskFiles } from "../../base/disk/files.ts";
 import type { Log } from "../../base/log.ts";
 import { StartError } from "../../base/start_error.ts";
@@ -14,10 +13,11 @@ import {
 import { Changes } from "../../standalone/workers/shared_store.ts";
 import { storeWriter } from "../../standalone/workers/store_writer.ts";
 import { openWorkerStore } from "../../standalone/workers/worker_store.ts";
+import { isStoredBucketName } from "../../store/names.ts";
 import { sumOf } from "../../store/totals.ts";
 import { createBuckets } from "../buckets.ts";
 import type { Config } from "../config/config.ts";
-import { exists, prepareDataDir } from "./data_dir.ts";
+import { findDataDir, prepareDataDir } from "./data_dir.ts";
 import { outageLog } from "../log/log.ts";
 import { exposeCommits, exposeJournal, exposeSurvey } from "../metrics/store_metrics.ts";
 import { countThreads } from "../workers/thread_count.ts";
@@ -35,10 +35,13 @@ export const STANDALONE: DeploymentKind = {
     const store = await openStore(config, log);
     return { store, [Symbol.asyncDispose]: () => store[Symbol.asyncDispose]() };
   },
-  openListing: async (config, log) =>
-    await exists(catalogPath(config.dataDir))
-      ? await openSnapshot(config)
-      : await STANDALONE.openOffline(config, log),
+  async openListing(config) {
+    // A directory of existing files can be listed before a server has used it.
+    const hasBuckets = diskFiles.readDirectorySync(config.dataDir)
+      .some(({ name, kind }) => kind === "directory" && isStoredBucketName(name));
+    if (!hasBuckets) await findDataDir(config.dataDir);
+    return await openSnapshot(config);
+  },
   openCheck: async (config, log) => await (await loadMaintenance()).openCheck(config, log),
   backup: async (job) => await (await loadMaintenance()).backup(job),
 };

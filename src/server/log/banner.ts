@@ -24,12 +24,18 @@ export function readyLine(url: string): string {
 }
 
 /** Returns the banner. It shows credentials only if they are the well-known defaults. */
-export function bannerLines(config: Config, url: string, consoleUrl?: string): string[] {
+export function bannerLines(
+  config: Config,
+  url: string,
+  consoleUrl?: string,
+  isNewDataDir = false,
+): string[] {
   return [
     `zs3 ${VERSION}`,
     `  address   ${url}${isAnyAddress(config.host) ? " (listening on all interfaces)" : ""}`,
     ...consoleLines(config, consoleUrl),
     `  data      ${resolve(config.dataDir)} (${DURABILITY[config.durability]})`,
+    ...(isNewDataDir ? ["            created a new data directory"] : []),
     ...(config.cluster === undefined ? [] : [`  cluster   ${clusterText(config.cluster)}`]),
     ...(config.buckets.length === 0 ? [] : [`  buckets   ${bucketList(config)}`]),
     ...warningLines(config),

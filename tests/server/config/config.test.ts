@@ -18,6 +18,8 @@ const DEFAULTS: Config = {
   http: { listener: "deno" },
   console: { port: 9001, isPortChosen: false, url: undefined, serverUrl: undefined },
   dataDir: "data",
+  requiresDataDir: false,
+  dataDirMarker: undefined,
   keyPairs: [DEFAULT_KEY_PAIR],
   usesDefaultKeys: true,
   buckets: [],

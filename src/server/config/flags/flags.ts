@@ -285,6 +285,20 @@ export const FLAGS = {
     fallback: "data",
     aliases: ["MINIO_VOLUMES"],
   },
+  "require-data-dir": {
+    group: "Storage",
+    help:
+      "Refuse to create a new data directory, so that zs3 does not start empty while its disk is not mounted.",
+    parse: parseSwitch,
+  },
+  "data-dir-marker": {
+    group: "Storage",
+    help:
+      "File on another disk that the server creates at its first start. While the file exists, --require-data-dir applies.",
+    placeholder: "FILE",
+    parse: parseText,
+    path: "one",
+  },
   "buckets": {
     group: "Storage",
     help:
