@@ -98,6 +98,7 @@ export const LIMITS = {
 
   // Clusters.
   nodeUnreachableMs: 15_000, // a node without a heartbeat for this long is unreachable
+  certificateAlertMs: 14 * 86_400_000, // the status reports a certificate that expires this soon
   clockAheadMsMax: 15 * 60_000, // how far a record's version may be ahead of the local clock
   membersMax: 1000,
   membersEverMax: 20_000, // includes former members

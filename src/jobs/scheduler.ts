@@ -34,6 +34,7 @@ export interface JobStatus {
   readonly name: string;
   /** The end of the latest run, successful or not. */
   readonly lastRun: string | null;
+  /** The number of waiting items. A 0 means nothing while `lastRun` is null. */
   readonly backlog: number;
   /** The latest error since the server started. Later successful runs do not clear it. */
   readonly lastError: { readonly time: string; readonly message: string } | null;
@@ -50,6 +51,8 @@ interface JobState {
   /** The run in progress, which never rejects. */
   running: Promise<void> | undefined;
   bucketsLeft: number;
+  /** The number of consecutive runs that have failed, in one bucket or as a whole. */
+  failedRuns: number;
   lastRun: JobStatus["lastRun"];
   lastError: JobStatus["lastError"];
 }
@@ -63,7 +66,7 @@ export class Scheduler implements AsyncDisposable {
   constructor(jobs: readonly Job[], options: SchedulerOptions) {
     const idle = { running: undefined, bucketsLeft: 0, lastRun: null, lastError: null };
     this.#options = options;
-    this.#states = jobs.map((job) => ({ job, ...idle }));
+    this.#states = jobs.map((job) => ({ job, failedRuns: 0, ...idle }));
     this.#background = storeBackground(options.timers, options.log);
   }
 
@@ -100,6 +103,14 @@ export class Scheduler implements AsyncDisposable {
     });
   }
 
+  /** Names the jobs that keep failing. A single failure is usually cured by the next run. */
+  listProblems(): string[] {
+    return this.#states.filter(({ failedRuns }) => failedRuns > 1).map((state) =>
+      `the job ${state.job.name} has failed ${state.failedRuns} times in a row: ` +
+      state.lastError?.message
+    );
+  }
+
   /** Aborts the running jobs and waits for them. */
   async [Symbol.asyncDispose](): Promise<void> {
     await this.#background[Symbol.asyncDispose]();
@@ -114,8 +125,10 @@ export class Scheduler implements AsyncDisposable {
     const { signal } = this.#background;
     const now = () => new Date(timers.now()).toISOString();
     const report = (message: string) => void (state.lastError = { time: now(), message });
+    let hasFailed = false;
     const fail = (error: unknown, where = "") => {
       if (signal.aborted) return;
+      hasFailed = true;
       report(where + (error instanceof S3Error ? error.message || error.code : String(error)));
       // An S3Error is a temporary refusal, such as a 503. The next run retries it.
       if (!(error instanceof S3Error)) log.fault("-", error);
@@ -133,5 +146,6 @@ export class Scheduler implements AsyncDisposable {
     await state.running;
     state.running = undefined;
     state.lastRun = now();
+    state.failedRuns = hasFailed ? state.failedRuns + 1 : 0;
   }
 }

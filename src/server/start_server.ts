@@ -10,11 +10,9 @@ import { createKeyring } from "../api/auth/keyring.ts";
 import { ConsoleAddress } from "../api/protocol/console_address.ts";
 import { systemClock } from "../base/async/clock.ts";
 import { sleep, systemTimers } from "../base/async/timers.ts";
-import { diskFiles } from "../base/disk/files.ts";
+import { findSpace } from "../base/disk/disk_usage.ts";
 import { splitUrl } from "../base/http/incoming_request.ts";
 import { LIMITS } from "../base/limits.ts";
-import { VERSION } from "../base/version.ts";
-import { findUnrepairedProblems } from "../jobs/maintenance/check_state.ts";
 import { openJobs } from "./background/background_jobs.ts";
 import { baseUrl } from "./log/banner.ts";
 import type { Config } from "./config/config.ts";
@@ -22,12 +20,15 @@ import { createConfiguredServer } from "./configured_server.ts";
 import { openConsole } from "./ports/console_port.ts";
 import { findDeploymentKind } from "./deployments/deployment_kinds.ts";
 import { checkDataDir, markDataDir } from "./deployments/required_data_dir.ts";
+import { findExpiryMs, readValidities, type Validity } from "./ports/certificate_expiry.ts";
 import { drain } from "./ports/drain.ts";
 import { listen, type Serve } from "./ports/listen.ts";
 import { watchActivity } from "./metrics/activity.ts";
 import { exposeConnections } from "./metrics/connection_metrics.ts";
+import { exposeCertificate } from "./metrics/process_metrics.ts";
 import { exposeDisk } from "./metrics/store_metrics.ts";
 import type { Reloadable } from "./reload.ts";
+import { readStatus } from "./server_status.ts";
 import { createServerLog, type ServerLog } from "./log/server_log.ts";
 import { countThreads } from "./workers/thread_count.ts";
 import { keepBlockingThread } from "./workers/keep_blocking_thread.ts";
@@ -91,37 +92,26 @@ export async function openServer(
   opened.use(keepBlockingThread());
 
   const { store, cooperation: { listening }, cluster, sharing, writer } = deployment;
+  const readChain = (): Validity[] => readValidities(main.tls?.cert ?? "");
   const operator: OperatorView = {
     areMetricsPublic: config.metrics === "public",
     metricsToken: config.metricsToken,
-    async status() {
-      const status = await deployment.status();
-      const replication = await jobs.replication.status();
-      const problems = [
-        ...status.problems,
-        ...replication.problems,
-        api.keyring.findProblem?.(),
-        ...jobs.integrity.listProblems(),
-        findUnrepairedProblems(config.dataDir),
-      ].filter((problem) => problem !== undefined);
-      const allJobs = [...jobs.scheduler.status(), ...status.jobs ?? []];
-      return {
-        version: VERSION,
-        ...(cluster && { nodeId: cluster.id }),
-        ...status,
-        ...replication,
-        jobs: allJobs,
-        scrub: jobs.integrity.status(),
-        problems,
-      };
-    },
+    status: () =>
+      readStatus({
+        dataDir: config.dataDir,
+        deployment,
+        jobs,
+        chain: readChain(),
+        keyringProblem: api.keyring.findProblem?.(),
+      }),
     startScrub: jobs.integrity.startScrub,
     findRecent: () => activity.findRecent(),
     findHistory: () => activity.findHistory(),
     async exposeMetrics(metrics) {
       log.metrics.expose(metrics, gate.inFlight, await activity.count());
       if (config.http.listener === "node") exposeConnections(metrics, load.connections);
-      exposeDisk(metrics, diskFiles.space(config.dataDir));
+      exposeCertificate(metrics, findExpiryMs(readChain()));
+      exposeDisk(metrics, findSpace(config.dataDir));
       jobs.exposeMetrics(metrics);
       exposeReplication(metrics, (await jobs.replication.status()).replication ?? []);
       await deployment.exposeMetrics(metrics);

@@ -1,10 +1,12 @@
 import { assert, assertEquals, assertMatch } from "@std/assert";
+import { catalogPath } from "../../src/base/disk/data_dir.ts";
 import { examineBuckets } from "../../src/cli/doctor/buckets.ts";
 import { judgeClock, judgeSpace } from "../../src/cli/doctor/data_dir.ts";
 import { type FileSystem, findMountOf, judgeFileSystem } from "../../src/cli/doctor/file_system.ts";
 import { findingLine, joinFindings } from "../../src/cli/doctor/finding.ts";
-import { judgeExpiry, judgeOpenFiles } from "../../src/cli/doctor/machine.ts";
+import { judgeChain, judgeOpenFiles } from "../../src/cli/doctor/machine.ts";
 import { judgeSyncs, timeSyncs } from "../../src/cli/doctor/sync_speed.ts";
+import { readValidities } from "../../src/server/ports/certificate_expiry.ts";
 import { openFileStore } from "../../src/standalone/file_store.ts";
 import { TempDir } from "../support/temp_dir.ts";
 
@@ -95,24 +97,32 @@ Deno.test("doctor reports a missing bucket directory and leaves the others uncha
 
 Deno.test("doctor assesses the clock, free space, open files and certificate expiry", () => {
   const now = Date.UTC(2026, 5, 1);
-  const space = { totalBytes: 1e12, freeBytes: 5e11, totalFiles: 1e6, freeFiles: 1e5 };
+  const space = { totalBytes: 1e12, freeBytes: 5e11, totalFiles: 1e6, freeFiles: 5e5 };
   for (
     const [finding, state] of [
       [judgeClock(now, now - 1000), "ok"],
       [judgeClock(now, 0), "ok"],
       [judgeClock(now, now + 60_000), "bad"],
       [judgeClock(1000, 0), "bad"],
-      [judgeSpace(space), "ok"],
-      [judgeSpace({ ...space, freeBytes: 1e6 }), "bad"],
-      [judgeSpace({ ...space, freeFiles: 10 }), "bad"],
-      [judgeSpace({ ...space, totalFiles: Infinity, freeFiles: Infinity }), "ok"],
-      [judgeSpace({ ...space, freeBytes: 5e9 }), "note"],
+      [judgeSpace(space, 90), "ok"],
+      [judgeSpace({ ...space, freeBytes: 1e6 }, 90), "bad"],
+      [judgeSpace({ ...space, freeFiles: 10 }, 90), "bad"],
+      [judgeSpace({ ...space, totalFiles: Infinity, freeFiles: Infinity }, 90), "ok"],
+      [judgeSpace({ ...space, freeBytes: 5e9 }, 90), "note"],
+      [judgeSpace({ ...space, freeBytes: 1e11 }, 90), "note"],
+      [judgeSpace({ ...space, freeFiles: 1e5 }, 90), "note"],
+      [judgeSpace(undefined, 90), "note"],
+      [judgeChain([{ name: "it", fromMs: now + 1, untilMs: 2 * now }], now), "bad"],
+      [
+        judgeChain(readValidities("-----BEGIN CERTIFICATE-----x-----END CERTIFICATE-----"), now),
+        "bad",
+      ],
       [judgeOpenFiles(100, "100"), "bad"],
       [judgeOpenFiles(1024, "1024"), "note"],
       [judgeOpenFiles(65_536, "65536"), "ok"],
-      [judgeExpiry(now - 1, now), "bad"],
-      [judgeExpiry(now + 86_400_000, now), "note"],
-      [judgeExpiry(now + 90 * 86_400_000, now), "ok"],
+      [judgeChain([{ name: "it", fromMs: 0, untilMs: now - 1 }], now), "bad"],
+      [judgeChain([{ name: "it", fromMs: 0, untilMs: now + 86_400_000 }], now), "note"],
+      [judgeChain([{ name: "it", fromMs: 0, untilMs: now + 90 * 86_400_000 }], now), "ok"],
     ] as const
   ) {
     assertEquals(finding.state, state, finding.text);
@@ -125,4 +135,12 @@ Deno.test("a combined finding has the worst state of its parts", () => {
     text: "c",
   }] as const;
   assertEquals(findingLine(joinFindings("x", parts)), "  bad   x              a; b; c");
+});
+
+Deno.test("doctor does not call the buckets writable if it cannot read the catalog", async () => {
+  await using temp = await TempDir.make();
+  await (await openFileStore({ dataDir: temp.path }))[Symbol.asyncDispose]();
+  assertEquals((await examineBuckets(temp.path)).state, "ok");
+  await Deno.writeTextFile(catalogPath(temp.path), "not a database".repeat(1000));
+  assertMatch((await examineBuckets(temp.path)).text, /the catalog cannot be read/);
 });

@@ -5,10 +5,13 @@ const NODE = { id: "0123456789", address: "a:1", silentSeconds: 4, missingCopies
 
 for (
   const [node, shown] of [
-    [{ ...NODE, state: "settled", freeBytes: 5e9 }, "  a:1  01234567  settled    5.0 GB left"],
+    [
+      { ...NODE, state: "settled", freeBytes: 5e9 },
+      "  a:1  01234567  settled  copies to make unknown  5.0 GB left",
+    ],
     [
       { ...NODE, state: "silent", freeBytes: 5e9 },
-      "  a:1  01234567  unreachable for 4 seconds    5.0 GB left",
+      "  a:1  01234567  unreachable for 4 seconds",
     ],
     [{ ...NODE, state: "settled", freeBytes: null }, "  a:1  01234567  unreachable for 4 seconds"],
     [
@@ -20,7 +23,35 @@ for (
   Deno.test(`zs3 status shows a node as "${shown.trim()}"`, () => {
     const lines: string[] = [];
     showStatus({ version: "1", nodes: [node], problems: [] }, false, (line) => lines.push(line));
-    assertEquals(lines[1]?.trimEnd(), shown);
+    assertEquals(lines[2]?.trimEnd(), shown);
+  });
+}
+
+const TOTALS = { objects: 0, bytes: 0, buckets: 1, countedAgeSeconds: 0 };
+
+for (
+  const [status, shown] of [
+    [TOTALS, "0 objects of 0 bytes in 1 bucket"],
+    [
+      { ...TOTALS, countedAgeSeconds: 130 },
+      "0 objects of 0 bytes in 1 bucket, counted 2 minutes ago",
+    ],
+    [
+      { ...TOTALS, indexing: { filesAdded: 0, foldersLeft: 1 } },
+      "so far 0 objects of 0 bytes in 1 bucket",
+    ],
+    [
+      { ...TOTALS, recordsBehind: 3 },
+      "0 objects of 0 bytes in 1 bucket, without 3 changes on other nodes",
+    ],
+    [{ countedAgeSeconds: null }, "the objects have not been counted yet"],
+    [{ objects: 0, bytes: 0, buckets: 0, isReady: false }, "the objects have not been counted yet"],
+  ] as const
+) {
+  Deno.test(`zs3 status shows ${JSON.stringify(status)} as "${shown}"`, () => {
+    const lines: string[] = [];
+    showStatus({ version: "1", problems: [], ...status }, false, (line) => lines.push(line));
+    assertEquals(lines[1], `  ${shown}`);
   });
 }
 
@@ -37,6 +68,7 @@ Deno.test("zs3 status shows a node of b3b3913, which reports no problems, as unv
   assertEquals([code, ...lines], [
     1,
     "zs3 of an unknown version",
+    "  this server does not count the objects",
     "  127.0.0.1:42905  settled",
     "! this node is too old to report its problems: upgrade it, or ask a newer node",
   ]);
@@ -48,7 +80,7 @@ Deno.test("zs3 status shows a node of f50f774, which reports no jobs", () => {
   const { status, lines } = showRelease("f50f774", false);
   assertEquals(lines, [
     "zs3 0.1.0, a cluster of 1 node",
-    "  0 objects of 0 bytes in 0 buckets",
+    "  0 objects of 0 bytes in 0 buckets, counted at an unknown time",
     "  127.0.0.1:34717  570c72f1  settled  0 copies to make  81.7 GB left",
     `! ${status.problems[0]}`,
   ]);

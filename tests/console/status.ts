@@ -6,6 +6,7 @@ import { ConsoleVisit, stepsOf } from "../support/console_visit.ts";
 import { flipByte } from "../support/flip_byte.ts";
 import { Program } from "../support/program.ts";
 import { ThreadConnections, THREADS } from "../support/thread_connections.ts";
+import { until } from "../support/until.ts";
 import { findViolations } from "./access/axe.ts";
 
 const ROOT = { accessKeyId: "root", secretKey: "root-secret" };
@@ -77,6 +78,21 @@ export async function watchStatus(t: Deno.TestContext): Promise<void> {
     await visit.seesNo("Nothing needs attention");
   });
 
+  await step(
+    "a banner on every other screen names the problem, and leads to the status",
+    async () => {
+      const screens = ["", "objects/photos/", "settings/photos", "users", "replication", "keys"];
+      for (const screen of screens) {
+        await visit.open(`#/${screen}`);
+        await page.waitForSelector(".banner ::-p-text(photos/4.jpg is damaged)");
+      }
+      assertEquals(await findViolations(page), []);
+      await page.click(".banner a");
+      await visit.sees("Background jobs");
+      assertEquals(await read(".banner"), []);
+    },
+  );
+
   await step("an IAM user sees what the policy grants, and cannot start a scrub", async () => {
     const server = endpointOf(program);
     await switchTo((await makeUserAs(root, server, "ops", allow("admin:ServerInfo"))).keys);
@@ -92,6 +108,18 @@ export async function watchStatus(t: Deno.TestContext): Promise<void> {
     await switchTo({ accessKeyId: "guest", secretKey: "guest-secret" });
     await visit.sees("For administrators");
     await visit.seesNo("missing.jpg");
+  });
+
+  await step("other users get no banner, and their console asks only once", async () => {
+    const countRefusals = () => program.stderr.match(/ guest Status .*403/g)?.length ?? 0;
+    await until(() => countRefusals() === 1, () => program.stderr);
+    await visit.follow("Buckets");
+    await until(() => countRefusals() === 2, () => program.stderr);
+    await visit.follow("photos");
+    await visit.sees("4.jpg");
+    await visit.follow("Buckets");
+    await visit.sees("Created");
+    assertEquals([await read(".banner"), countRefusals()], [[], 2]);
   });
 
   await step("a cluster shows its nodes first, with explained states and local times", async () => {

@@ -53,7 +53,12 @@ Deno.test("status reports missing copies after nodes remove, until they are made
   for (const path of obstacles) await Deno.remove(path);
   await until(async () => (status = await run("status")).code === 0, () => status.stdout);
   assertMatch(status.stdout, /job block scan +last run .*\n +job block repair +last run/);
+  assertMatch(status.stdout, /this server does not count the objects/);
   await kept.stop("SIGKILL");
+  // The node's last heartbeat is still fresh, which is no evidence that it is running.
+  status = await run("status");
+  assertEquals(status.code, 1);
+  assertMatch(status.stdout, new RegExp(`${new URL(kept.url).host} +\\w+ +unreachable for`));
   using survivor = new AwsClient(added);
   for (let number = 0; number < OBJECTS; number++) {
     const Key = `${number}`;

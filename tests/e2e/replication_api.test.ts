@@ -276,7 +276,7 @@ test("a configuration file declares a target, and workers report the status", as
 });
 
 Deno.test("setting up replication", async (t) => {
-  const flags = ["--acl=admin:minioadmin:minioadmin,user:owner:owner-secret"];
+  const flags = ["--acl=admin:minioadmin:minioadmin,user:owner:owner-secret", "--disk-alert=100"];
   await using _target = target = await startZs3({ buckets: ["copy"] });
   await using _source = source = await startServer({ buckets: [Bucket], flags });
   for (const [name, run] of cases) {

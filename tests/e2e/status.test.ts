@@ -27,7 +27,7 @@ Deno.test("status reports on a standalone server", async () => {
   assertEquals(code, 0);
   assertMatch(
     stdout,
-    /^zs3 \S+\n {2}\d objects? of \d bytes in 1 bucket\n {2}.* left on the disk\n/,
+    /^zs3 \S+\n {2}\d objects? of \d bytes in 1 bucket.*\n {2}.* left on the disk\n/,
   );
   assert(stdout.endsWith("\nnothing needs attention\n"), stdout);
   await (await fetch(`${program.url}/photos/a.txt`)).body?.cancel();
@@ -38,6 +38,8 @@ Deno.test("status reports on a standalone server", async () => {
   const rotten = await ask(program, "status");
   assertEquals(rotten.code, 1);
   assertMatch(rotten.stdout, /\n! photos\/a\.txt is damaged: its bytes/);
+  const doctor = await runProgram(["doctor", `--data-dir=${program.dataDir}`]);
+  assertMatch(doctor.stdout, /bad +damage +1 object is damaged/);
   await program.stop();
   const gone = await ask(program, "status");
   assertEquals([gone.code, gone.stdout], [1, ""]);

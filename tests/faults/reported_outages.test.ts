@@ -15,7 +15,7 @@ const client = new AwsClient({ ...keys, service: "s3", retries: 0 });
 
 function start(dataDir) {
   const flags = [`--data-dir=${dataDir}`, "--buckets=own,other", "--port=0", "--threads=1"];
-  return startServer(parseConfig(flags, {}));
+  return startServer(parseConfig(flags, { ZS3_DISK_ALERT: "100" }));
 }
 
 async function send({ url }, method, path, body = null) {

@@ -77,3 +77,16 @@ Deno.test("errors are kept for the status, and only unexpected ones are logged",
   assertEquals([done, seen.faults], [["c", "a", "b", "c"], [bug]]);
   assertEquals(scheduler.status()[0]?.lastError?.message, "b: SlowDown");
 });
+
+Deno.test("a job is a problem from its second failure in a row until it succeeds", async () => {
+  let isFailing = true;
+  const run = () => isFailing ? Promise.reject(new S3Error("SlowDown")) : Promise.resolve();
+  const { scheduler } = schedule([{ name: "quotas", intervalMs: 1, run }]);
+  await scheduler.tick();
+  assertEquals(scheduler.listProblems(), []);
+  await scheduler.tick();
+  assertEquals(scheduler.listProblems(), ["the job quotas has failed 2 times in a row: SlowDown"]);
+  isFailing = false;
+  await scheduler.tick();
+  assertEquals(scheduler.listProblems(), []);
+});

@@ -75,13 +75,13 @@ Deno.test("the number of buckets with their own series is limited", () => {
   const count = LIMITS.bucketsMeasuredMax + 5;
   const names = Array.from({ length: count }, (_, n) => `b${String(n).padStart(4, "0")}`);
   const page = new Exposition();
-  exposeSurvey(page, {
+  const value = {
     buckets: new Map(names.map((name) => [name, { ...EMPTY_TOTAL, objects: 1, bytes: 10 }])),
     uploads: 0,
     tempFiles: 0,
     tempBytes: 0,
-    takenAtMs: performance.now(),
-  });
+  };
+  exposeSurvey(page, { value, ageMs: 0 });
   const lines = page.text.split("\n").filter((line) => line.startsWith("zs3_bucket_bytes{"));
   assertEquals(lines.length, LIMITS.bucketsMeasuredMax + 1);
   assertEquals(lines.at(-1), 'zs3_bucket_bytes{bucket="(others)"} 50');

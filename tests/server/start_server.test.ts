@@ -20,6 +20,7 @@ const client = new AwsClient({
 function configure(dataDir: string, ...flags: string[]): Config {
   return parseConfig([`--data-dir=${dataDir}`, "--buckets=bkt", ...flags], {
     ZS3_PORT: "0",
+    ZS3_DISK_ALERT: "100",
     ZS3_THREADS: "1",
     ZS3_DURABILITY: "relaxed",
   });
@@ -108,6 +109,7 @@ Deno.test("the status reports each job's last run, backlog and last error", asyn
   for (const name of ["lifecycle", "quotas", "access logs", "read events"]) {
     assertMatch(text, new RegExp(`job ${name} +last run \\S+ +0 waiting *\n`));
   }
+  assertMatch(text, /\n! events of bkt for \S+ cannot be delivered: .* answered 500/);
   assertEquals(text.includes("secret-path"), false);
 });
 

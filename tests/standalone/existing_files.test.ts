@@ -62,7 +62,7 @@ Deno.test("a page of a large folder indexes only its window, and the indexer doe
 
   await runJob(indexer, store);
   assertEquals(indexer.progress, undefined);
-  assertEquals((await store.index.survey()).buckets.get("bucket").objects, 200);
+  assertEquals((await store.index.survey()).value.buckets.get("bucket").objects, 200);
   assertEquals(world.openedKeys().length, 2);
 });
 

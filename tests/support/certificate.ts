@@ -27,21 +27,21 @@ const OID = {
 } as const;
 
 /**
- * Creates a certificate that is valid from yesterday until tomorrow. It also covers `*.localhost`,
- * for virtual-hosted addressing.
+ * Creates a certificate and its authority, which are valid from 30 days ago until `days` and
+ * `authorityDays` from now. It also covers `*.localhost`, for virtual-hosted addressing.
  */
-export function makeCertificate(): TestCertificate {
+export function makeCertificate({ days = 90, authorityDays = 90 } = {}): TestCertificate {
   const authorityKeys = generateKeyPairSync("ec", { namedCurve: "P-256" });
   const serverKeys = generateKeyPairSync("ec", { namedCurve: "P-256" });
   const issuer = { name: "zs3 test authority", key: authorityKeys.privateKey };
   const authorityId = keyId(authorityKeys.publicKey);
   return {
-    authority: signCertificate(issuer, issuer.name, authorityKeys.publicKey, [
+    authority: signCertificate(issuer, issuer.name, authorityKeys.publicKey, authorityDays, [
       extension(OID.basicConstraints, sequence(boolean(true)), true),
       extension(OID.keyUsage, der(0x03, Uint8Array.of(2, 0x04)), true), // keyCertSign
       extension(OID.subjectKeyIdentifier, der(0x04, authorityId)),
     ]),
-    certificate: signCertificate(issuer, "127.0.0.1", serverKeys.publicKey, [
+    certificate: signCertificate(issuer, "127.0.0.1", serverKeys.publicKey, days, [
       extension(OID.basicConstraints, sequence(), true),
       extension(OID.keyUsage, der(0x03, Uint8Array.of(7, 0x80)), true), // digitalSignature
       extension(OID.extKeyUsage, sequence(oid(OID.serverAuth))),
@@ -65,6 +65,7 @@ function signCertificate(
   issuer: { readonly name: string; readonly key: KeyObject },
   subject: string,
   publicKey: KeyObject,
+  days: number,
   extensions: readonly Uint8Array[],
 ): string {
   const algorithm = sequence(oid(OID.ecdsaWithSha256));
@@ -75,7 +76,7 @@ function signCertificate(
     integer(serial),
     algorithm,
     distinguishedName(issuer.name),
-    sequence(time(Date.now() - DAY_MS), time(Date.now() + DAY_MS)),
+    sequence(time(Date.now() - 30 * DAY_MS), time(Date.now() + days * DAY_MS)),
     distinguishedName(subject),
     publicKey.export({ type: "spki", format: "der" }),
     der(0xa3, sequence(...extensions)),

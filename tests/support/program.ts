@@ -168,7 +168,12 @@ function command(
     return new Deno.Command(Deno.execPath(), scriptOptions(main, words, environment));
   }
   const listener = HTTP_LISTENER === "deno" ? {} : { ZS3_HTTP: HTTP_LISTENER };
-  const options = scriptOptions(MAIN, words, { ...listener, ...environment });
+  // The results must not depend on how full the developer's disk is.
+  const options = scriptOptions(MAIN, words, {
+    ZS3_DISK_ALERT: "100",
+    ...listener,
+    ...environment,
+  });
   if (OTHER_PROGRAM === "") return new Deno.Command(Deno.execPath(), options);
   if (!OTHER_PROGRAM.endsWith(".js")) {
     return new Deno.Command(OTHER_PROGRAM, { ...options, args: [...words] });

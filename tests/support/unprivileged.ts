@@ -25,7 +25,7 @@ export function canRunUnprivileged(): boolean {
 }
 
 export function unprivilegedCommand(words: readonly string[]): Deno.Command {
-  const options = scriptOptions(MAIN, words, {});
+  const options = scriptOptions(MAIN, words, { ZS3_DISK_ALERT: "100" });
   if (Deno.uid() !== 0) return new Deno.Command(Deno.execPath(), options);
   const args = [...UNSHARE, Deno.execPath(), ...options.args ?? []];
   return new Deno.Command("unshare", { ...options, args });

@@ -6,12 +6,19 @@ import type { ScrubStatus } from "../../jobs/maintenance/integrity.ts";
 import type { BucketTotal } from "../../store/totals.ts";
 import type { TargetReport } from "../../jobs/replication/target_report.ts";
 
-/** The totals are absent with `--index`, where counting would scan the database. */
+/**
+ * A figure that is unknown is absent or null, never 0. The totals are always absent with `--index`,
+ * where counting would scan the database.
+ */
 export interface Status extends Partial<Readonly<BucketTotal>> {
   readonly version: string;
   /** Everything that needs the operator's attention, as complete sentences. */
   readonly problems: readonly string[];
   readonly buckets?: number;
+  /** The age of the totals, or null until they have been counted. Absent with `--index`. */
+  readonly countedAgeSeconds?: number | null;
+  /** The earliest expiry in this server's TLS chain, in ISO 8601. */
+  readonly certificateExpires?: string;
   /** The background jobs of this server, not of its whole cluster. */
   readonly jobs?: readonly JobStatus[];
   /** The replication targets of all buckets. Absent if there are none. */
@@ -21,6 +28,8 @@ export interface Status extends Partial<Readonly<BucketTotal>> {
   // Standalone servers only.
   readonly freeBytes?: number;
   readonly totalBytes?: number;
+  /** The disks of the buckets that are not on the disk of the data directory. */
+  readonly bucketDisks?: readonly BucketDisk[];
   /** Present while existing files are being indexed. The totals are too low until then. */
   readonly indexing?: { readonly filesAdded: number; readonly foldersLeft: number };
 
@@ -40,15 +49,26 @@ export interface Status extends Partial<Readonly<BucketTotal>> {
   readonly dht?: JsonObject;
 }
 
+export interface BucketDisk {
+  readonly bucket: string;
+  readonly freeBytes: number;
+  readonly totalBytes: number;
+}
+
 /** A current node of the cluster. Values that the node has not reported are null. */
 export interface NodeStatus {
   readonly id: string;
   readonly address: string;
   readonly zone?: string;
   readonly state: string;
+  /** Whether the node answered when this status was assembled. */
+  readonly isReachable: boolean;
   readonly silentSeconds: number;
+  /** The number of copies that the node lacks, or null until they have been counted. */
   readonly missingCopies: number | null;
   readonly freeBytes: number | null;
+  readonly version?: string;
+  readonly uptimeSeconds?: number;
   /** Present when the node runs but rejects this one, for example as an incompatible version. */
   readonly rejection?: string;
 }

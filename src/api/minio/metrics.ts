@@ -3,7 +3,7 @@
  * working. A value that this deployment does not measure is omitted, not reported as zero.
  */
 
-import type { Exposition, Labels, Sample } from "../../base/metrics/exposition.ts";
+import { type Exposition, known, type Labels, type Sample } from "../../base/metrics/exposition.ts";
 import type { BucketInfo } from "../../store/object_store.ts";
 import { parseQuota } from "../../store/quota.ts";
 import type { Status } from "../admin/status.ts";
@@ -70,7 +70,7 @@ async function exposeCluster(metrics: Exposition, sources: MetricSources): Promi
   const { own } = sources;
   const status = await sources.status();
   const gauge = (name: string, help: string, value: number | undefined) =>
-    metrics.gauge(`minio_cluster_${name}`, help, value === undefined ? [] : [[{}, value]]);
+    metrics.gauge(`minio_cluster_${name}`, help, known(value));
   const { online, offline } = exposeServer(metrics, own, status);
   gauge("health_status", "1 if reads and writes succeed.", Number(await sources.isHealthy()));
   gauge("drive_online_total", "Reachable data directories, one for each node.", online);
@@ -78,7 +78,7 @@ async function exposeCluster(metrics: Exposition, sources: MetricSources): Promi
   gauge("drive_total", "Data directories.", online + offline);
   const { freeBytes, totalBytes, nodes, objects, bytes, olderBytes = 0 } = status;
   const rawFreeBytes = nodes?.reduce((sum, node) => sum + (node.freeBytes ?? 0), 0) ?? freeBytes;
-  gauge("capacity_raw_free_bytes", "Free bytes on the disks of all nodes.", rawFreeBytes);
+  gauge("capacity_raw_free_bytes", "Free bytes on the disks of reachable nodes.", rawFreeBytes);
   gauge("capacity_raw_total_bytes", "Size of a single server's disk.", totalBytes);
   gauge("capacity_usable_free_bytes", "Free bytes on a single server's disk.", freeBytes);
   gauge("capacity_usable_total_bytes", "Size of a single server's disk.", totalBytes);
@@ -93,8 +93,9 @@ async function exposeCluster(metrics: Exposition, sources: MetricSources): Promi
 
 async function exposeNode(metrics: Exposition, { own, status }: MetricSources): Promise<void> {
   exposeServer(metrics, own, await status());
-  const [free = 0, total = 0] = ["zs3_disk_free_bytes", "zs3_disk_bytes"]
+  const [free, total] = ["zs3_disk_free_bytes", "zs3_disk_bytes"]
     .map((name) => own.samplesOf(name)[0]?.[1]);
+  if (free === undefined || total === undefined) return;
   const drive = { drive: "data" };
   metrics.gauge("minio_node_drive_free_bytes", "Free bytes on the disk.", [[drive, free]]);
   metrics.gauge("minio_node_drive_used_bytes", "Used bytes on the disk.", [[drive, total - free]]);
@@ -141,8 +142,7 @@ function exposeServer(
     own.samplesOf("process_start_time_seconds").map(([, start]) => [{}, Date.now() / 1000 - start]),
   );
   exposeRequests(metrics, own);
-  const offline =
-    nodes?.filter(({ state, freeBytes }) => state === "silent" || freeBytes === null).length ?? 0;
+  const offline = nodes?.filter(({ isReachable }) => !isReachable).length ?? 0;
   const online = (nodes?.length ?? 1) - offline;
   metrics.gauge("minio_cluster_nodes_online_total", "Reachable nodes.", [[{}, online]]);
   metrics.gauge("minio_cluster_nodes_offline_total", "Unreachable nodes.", [[{}, offline]]);

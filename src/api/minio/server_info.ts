@@ -1,30 +1,49 @@
 /** The call of `mc admin info`, which presents the server's status in MinIO's format. */
 
 import { S3Error } from "../../base/errors.ts";
-import { LIMITS } from "../../base/limits.ts";
+import { formatDuration } from "../../base/quantities.ts";
+import type { Status } from "../admin/status.ts";
 import type { AdminCall } from "./call.ts";
+
+const STALE_MS = 10_000; // the age from which the totals are marked as stale
 
 export async function getServerInfo({ operator, request, services }: AdminCall): Promise<unknown> {
   if (operator === undefined) throw new S3Error("NotImplemented");
   const status = await operator.status();
-  const { objects = 0, olderVersions = 0, bytes = 0, olderBytes = 0 } = status;
-  const own = { address: request.headers.get("host"), silentSeconds: 0 };
-  const servers = (status.nodes ?? [own]).map(({ address, silentSeconds }) => ({
-    endpoint: address,
-    state: silentSeconds * 1000 < LIMITS.nodeUnreachableMs ? "online" : "offline",
-    // Nodes do not report their uptime or version, so every node shows those of this one.
-    uptime: Math.floor(performance.now() / 1000),
-    version: `zs3 ${status.version}`,
-  }));
+  const { version, isReady = true, objects, olderVersions = 0, bytes = 0, olderBytes = 0 } = status;
+  const error = findUsageError(status);
+  const total = (name: string, value: number) => ({
+    [name]: objects === undefined ? null : value,
+    error,
+  });
+  // `mc` ignores these errors and prints null as 0. The version is the only free text that it shows.
+  const note = error === undefined ? "" : ` (${error})`;
+  const uptimeSeconds = Math.floor(performance.now() / 1000);
+  const own = { address: request.headers.get("host"), isReachable: true, version, uptimeSeconds };
   return {
-    mode: "online",
+    mode: isReady ? "online" : "initializing",
     region: services.region,
     buckets: { count: status.buckets ?? (await services.store.listBuckets()).length },
-    objects: { count: objects },
-    versions: { count: olderVersions === 0 ? 0 : objects + olderVersions },
-    usage: { size: bytes + olderBytes },
+    objects: total("count", objects ?? 0),
+    versions: total("count", olderVersions === 0 ? 0 : (objects ?? 0) + olderVersions),
+    usage: total("size", bytes + olderBytes),
     // With this type, clients do not expect erasure sets and drives.
     backend: { backendType: "FS" },
-    servers,
+    servers: (status.nodes ?? [own]).map((node) => ({
+      endpoint: node.address,
+      state: node.isReachable ? "online" : "offline",
+      uptime: node.uptimeSeconds,
+      version: `zs3 ${node.version ?? "of an unknown version"}${note}`,
+    })),
   };
+}
+
+/** Returns why the totals cannot be trusted, or undefined if they are current. */
+function findUsageError({ objects, indexing, countedAgeSeconds }: Status): string | undefined {
+  if (objects === undefined) return "usage and objects are unknown, not 0";
+  if (indexing !== undefined) return "usage and objects are still being counted";
+  const ageMs = (countedAgeSeconds ?? 0) * 1000;
+  return ageMs < STALE_MS
+    ? undefined
+    : `usage and objects were counted ${formatDuration(ageMs)} ago`;
 }

@@ -1,10 +1,12 @@
 /**
- * A stale-while-revalidate cache for one expensive value. Reading a stale value triggers a refresh
- * in the background.
+ * A stale-while-revalidate cache for one expensive value. Reading a stale value triggers a refresh,
+ * which continues in the background if it is slow.
  */
 
-const SURVEY_EVERY_MS_MIN = 10_000;
-const SURVEY_SHARE = 100; // the interval between measurements, as a multiple of their duration
+import { systemTimers } from "./timers.ts";
+
+const REFRESH_SHARE = 100; // the lifetime of a value, as a multiple of the time to compute it
+const REFRESH_WAIT_MS = 2_000; // how long a reader waits for a refresh
 
 interface Computed<T> {
   readonly value: T;
@@ -12,41 +14,48 @@ interface Computed<T> {
   readonly tookMs: number;
 }
 
+export interface Aged<T> {
+  readonly value: T;
+  /** The time since the computation of the value began. */
+  readonly ageMs: number;
+}
+
 export class StaleWhileRevalidate<T> {
   readonly #compute: () => Promise<Computed<T>>;
   readonly #onFault: (error: unknown) => void;
-  #last: (Computed<T> & { readonly atMs: number }) | undefined;
-  #refreshing: Promise<T> | undefined;
+  #last: (Computed<T> & { readonly startMs: number }) | undefined;
+  #refreshing: Promise<void> | undefined;
 
   constructor(compute: () => Promise<Computed<T>>, onFault: (error: unknown) => void) {
     this.#compute = compute;
     this.#onFault = onFault;
   }
 
-  /**
-   * Returns the cached value, even if it is stale. Waits only if no value has been computed yet.
-   */
-  async latest(): Promise<T> {
+  /** Returns the newest value with its age, or undefined if none has been computed. Never rejects. */
+  async latest(): Promise<Aged<T> | undefined> {
+    const { startMs = -Infinity, tookMs = 0 } = this.#last ?? {};
+    if (performance.now() - startMs >= tookMs * REFRESH_SHARE) {
+      this.#refreshing ??= this.#refresh().catch(this.#onFault)
+        .finally(() => this.#refreshing = undefined);
+      if (tookMs < REFRESH_WAIT_MS) await this.#awaitRefresh();
+    }
     const last = this.#last;
-    if (last !== undefined && !isStale(last)) return last.value;
-    this.#refreshing ??= this.#refresh().finally(() => this.#refreshing = undefined);
-    if (last === undefined) return await this.#refreshing;
-    this.#refreshing.catch(this.#onFault);
-    return last.value;
+    return last && { value: last.value, ageMs: performance.now() - last.startMs };
   }
 
   /** Resolves when the refresh in progress, if any, has finished. */
   async idle(): Promise<void> {
-    await this.#refreshing?.catch(() => {});
+    await this.#refreshing;
   }
 
-  async #refresh(): Promise<T> {
-    const computed = await this.#compute();
-    this.#last = { ...computed, atMs: performance.now() };
-    return computed.value;
+  async #refresh(): Promise<void> {
+    const startMs = performance.now();
+    this.#last = { ...await this.#compute(), startMs };
   }
-}
 
-function isStale({ atMs, tookMs }: { readonly atMs: number; readonly tookMs: number }): boolean {
-  return performance.now() - atMs >= Math.max(SURVEY_EVERY_MS_MIN, tookMs * SURVEY_SHARE);
+  async #awaitRefresh(): Promise<void> {
+    const timeout = Promise.withResolvers<void>();
+    const cancel = systemTimers.after(REFRESH_WAIT_MS, timeout.resolve);
+    await Promise.race([this.#refreshing, timeout.promise]).finally(cancel);
+  }
 }

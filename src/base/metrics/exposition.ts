@@ -14,6 +14,11 @@ export type Labels = Readonly<Record<string, string>>;
 
 export type Sample = readonly [labels: Labels, value: number];
 
+/** Returns the sample of an unlabeled value. An unknown value has none, and so never reads as 0. */
+export function known(value: number | undefined): Sample[] {
+  return value === undefined ? [] : [[{}, value]];
+}
+
 /** Builds a metrics exposition, one metric family at a time. */
 export class Exposition {
   readonly #commonLabels: Labels;

@@ -28,7 +28,7 @@ export async function examine(
     describeVersions(),
     ...findings,
     examinePort(config, isInUse),
-    ...await examineTls(config),
+    ...examineTls(config),
     describeCredentials(config),
     ...await examineConfigFile(settings.value("config")),
     await examineOpenFiles(),

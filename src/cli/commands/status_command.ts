@@ -40,29 +40,54 @@ function statusLines(status: Partial<Status>, problems: readonly string[]): stri
 }
 
 function* usageLines(status: Partial<Status>): Generator<string> {
-  const { objects = 0, bytes = 0, buckets, olderVersions = 0, olderBytes = 0 } = status;
-  const { freeBytes, totalBytes } = status;
-  if (buckets !== undefined) {
-    yield `${count(objects, "object")} of ${formatBytes(bytes)} in ${count(buckets, "bucket")}`;
-  }
-  if (status.indexing !== undefined) {
-    const { filesAdded, foldersLeft } = status.indexing;
-    const left = count(foldersLeft, "folder");
-    yield `indexing existing files: ${count(filesAdded, "file")} added, at least ${left} left`;
+  const { indexing, olderVersions = 0, olderBytes = 0, freeBytes, totalBytes } = status;
+  yield describeTotals(status);
+  if (indexing !== undefined) {
+    const added = count(indexing.filesAdded, "file");
+    const left = count(indexing.foldersLeft, "folder");
+    yield `indexing existing files: ${added} added, at least ${left} left`;
   }
   if (olderVersions > 0) {
     yield `${count(olderVersions, "noncurrent version")} of ${formatBytes(olderBytes)}`;
   }
+  const describeDisk = (free: number, total: number) =>
+    `${formatBytes(free)} of ${formatBytes(total)} left on the disk`;
   if (freeBytes !== undefined && totalBytes !== undefined) {
-    yield `${formatBytes(freeBytes)} of ${formatBytes(totalBytes)} left on the disk`;
+    yield describeDisk(freeBytes, totalBytes);
   }
+  for (const { bucket, freeBytes, totalBytes } of status.bucketDisks ?? []) {
+    yield `${describeDisk(freeBytes, totalBytes)} of the bucket ${bucket}`;
+  }
+  if (status.certificateExpires !== undefined) {
+    yield `certificate valid until ${status.certificateExpires}`;
+  }
+}
+
+function describeTotals(status: Partial<Status>): string {
+  const { objects, bytes, buckets, countedAgeSeconds: age, recordsBehind = 0 } = status;
+  // Nodes of 0.3.0 and earlier report totals of 0 until they have joined.
+  if (age === null || status.isReady === false) return "the objects have not been counted yet";
+  if (objects === undefined || bytes === undefined || buckets === undefined) {
+    return "this server does not count the objects";
+  }
+  const totals = `${count(objects, "object")} of ${formatBytes(bytes)} in ${
+    count(buckets, "bucket")
+  }`;
+  return [
+    status.indexing === undefined ? totals : `so far ${totals}`,
+    ...(age === undefined ? ["counted at an unknown time"] : []),
+    ...(age ? [`counted ${formatDuration(age * 1000)} ago`] : []),
+    ...(recordsBehind > 0 ? [`without ${count(recordsBehind, "change")} on other nodes`] : []),
+  ].join(", ");
 }
 
 function* scrubLines(scrub: ScrubStatus): Generator<string> {
   const { running, lastPass, nextPass, repairedCount } = scrub;
   const result = ({ bytes, found }: { bytes: number; found: number }) =>
     `${formatBytes(bytes)} read, ${count(found, "problem")} found`;
-  if (lastPass !== null) yield `last scrub ended ${lastPass.ended}: ${result(lastPass)}`;
+  yield lastPass === null
+    ? "no scrub has finished yet"
+    : `last scrub ended ${lastPass.ended}: ${result(lastPass)}`;
   if (running !== null) yield `scrub at ${running.percent}%: ${result(running)}`;
   if (nextPass !== null) yield `next scrub at ${nextPass}`;
   if (repairedCount > 0) yield `${count(repairedCount, "damaged object")} repaired since the start`;
@@ -70,23 +95,28 @@ function* scrubLines(scrub: ScrubStatus): Generator<string> {
 
 function nodeRow(node: NodeStatus): string[] {
   const { id, address, state, silentSeconds, missingCopies, freeBytes } = node;
-  const isUnreachable = state === "silent" || freeBytes === null;
-  const condition = isUnreachable
-    ? `unreachable for ${formatDuration(silentSeconds * 1000)}`
-    : state;
+  // Servers of 0.3.0 and earlier do not send `isReachable`.
+  const { isReachable = state !== "silent" && freeBytes !== null } = node;
+  const name = [address, id.slice(0, 8)];
+  if (node.rejection !== undefined) return [...name, "rejects this node"];
+  if (!isReachable) return [...name, `unreachable for ${formatDuration(silentSeconds * 1000)}`];
   return [
-    address,
-    id.slice(0, 8),
-    node.rejection === undefined ? condition : "rejects this node",
-    missingCopies === null ? "" : `${count(missingCopies, "copy", "copies")} to make`,
-    freeBytes === null ? "" : `${formatBytes(freeBytes)} left`,
+    ...name,
+    state,
+    missingCopies === null
+      ? "copies to make unknown"
+      : `${count(missingCopies, "copy", "copies")} to make`,
+    freeBytes === null ? "free space unknown" : `${formatBytes(freeBytes)} left`,
   ];
 }
 
 function targetRow(target: TargetReport): string[] {
   const { bucket, url, state, backlog, lagSeconds, failedObjects } = target;
+  const name = `replication of ${bucket} to ${url}`;
+  // The figures of a target were lost together with its rules.
+  if (state === "down" && target.rules.length === 0) return [name, state, "backlog unknown"];
   return [
-    `replication of ${bucket} to ${url}`,
+    name,
     state,
     `${backlog} waiting`,
     `lag ${formatDuration(lagSeconds * 1000)}`,
@@ -98,7 +128,7 @@ function jobRow({ name, lastRun, backlog, lastError }: JobStatus): string[] {
   return [
     `job ${name}`,
     lastRun === null ? "no run finished yet" : `last run ${lastRun}`,
-    `${backlog} waiting`,
+    lastRun === null && backlog === 0 ? "backlog unknown" : `${backlog} waiting`,
     lastError === null ? "" : `last error at ${lastError.time}: ${lastError.message}`,
   ];
 }

@@ -1,5 +1,9 @@
 /** Checks that each bucket's directory exists and is writable. Makes no lasting changes. */
 
+import { existsSync } from "node:fs";
+import { count } from "../../base/quantities.ts";
+import { findUnrepairedProblems } from "../../jobs/maintenance/check_state.ts";
+import { DamagedObjects } from "../../store/damaged_objects.ts";
 import { systemReason } from "../../base/start_error.ts";
 import { CatalogView } from "../../standalone/catalog/catalog_view.ts";
 import { catalogPath } from "../../base/disk/data_dir.ts";
@@ -18,10 +22,12 @@ export async function examineBuckets(dataDir: string): Promise<Finding> {
   for await (const { name, isDirectory } of Deno.readDir(dataDir)) {
     if (isDirectory && isStoredBucketName(name)) folders.push(name);
   }
-  const missing = listRecorded(dataDir).map(({ name }) => name).filter((name) =>
+  const recorded = listRecorded(dataDir);
+  const missing = (recorded ?? []).map(({ name }) => name).filter((name) =>
     !folders.includes(name)
   );
   const problems = [
+    ...(recorded === undefined ? ["the catalog cannot be read, so buckets may be missing"] : []),
     ...missing.map((name) => `${name} has no directory`),
     ...folders.flatMap((name) => findWriteProblem(`${dataDir}/${name}`, name) ?? []),
   ];
@@ -40,7 +46,24 @@ export async function examineBuckets(dataDir: string): Promise<Finding> {
 /** Returns a finding for each file or directory that a server would not serve. */
 export async function examineFiles(dataDir: string): Promise<Finding[]> {
   const sentences = await new SkippedFiles(diskFiles, dataDir).list(DOCTOR_WALK_ENTRIES_MAX);
-  return sentences.map((text) => ({ subject: "files", state: "bad", text }));
+  if (sentences.length > 0) {
+    return sentences.map((text) => ({ subject: "files", state: "bad", text }));
+  }
+  const text = `a sample of up to ${DOCTOR_WALK_ENTRIES_MAX} can be opened; ` +
+    "only zs3 check verifies their contents";
+  return [{ subject: "files", state: "ok", text }];
+}
+
+/** Reports the damage that an earlier scrub, check or read has recorded. */
+export function examineKnownDamage(dataDir: string): Finding[] {
+  const { size } = new DamagedObjects(dataDir);
+  const damaged = `${count(size, "object is", "objects are")} damaged: zs3 status names them`;
+  return [size === 0 ? undefined : damaged, findUnrepairedProblems(dataDir)]
+    .filter((text) => text !== undefined).map((text) => ({
+      subject: "damage",
+      state: "bad",
+      text,
+    }));
 }
 
 /**
@@ -48,7 +71,7 @@ export async function examineFiles(dataDir: string): Promise<Finding[]> {
  * the state of a public bucket after an upgrade from the first release to the second.
  */
 export function examinePublicAcls(dataDir: string): Finding[] {
-  const buckets = listRecorded(dataDir, { skipsFirstRelease: true });
+  const buckets = listRecorded(dataDir, { skipsFirstRelease: true }) ?? [];
   return buckets.filter(({ acl, policy }) => acl === "public-read" && policy === null).map((
     { name },
   ) => ({
@@ -59,13 +82,18 @@ export function examinePublicAcls(dataDir: string): Finding[] {
   }));
 }
 
-function listRecorded(dataDir: string, { skipsFirstRelease = false } = {}): BucketRow[] {
+/** Returns the buckets in the catalog, or undefined if it exists and cannot be read. */
+function listRecorded(
+  dataDir: string,
+  { skipsFirstRelease = false } = {},
+): BucketRow[] | undefined {
+  if (!existsSync(catalogPath(dataDir))) return [];
   try {
     using view = CatalogView.open(catalogPath(dataDir));
     // A public bucket of the first release gets its policy when the server next starts.
     return skipsFirstRelease && view.version === 1 ? [] : view.read.listBuckets();
   } catch {
-    return []; // The catalog does not exist yet, or the server reports the error at startup.
+    return undefined;
   }
 }
 

@@ -8,8 +8,9 @@ import type { Config } from "../../server/config/config.ts";
 import { findMinioFormat } from "../../server/deployments/data_dir.ts";
 import { systemReason } from "../../base/start_error.ts";
 import { catalogPath, clusterPath } from "../../base/disk/data_dir.ts";
-import { diskFiles, type DiskSpace } from "../../base/disk/files.ts";
-import { examineBuckets, examineFiles, examinePublicAcls } from "./buckets.ts";
+import { findSpace, findSpaceProblem, measureMounts } from "../../base/disk/disk_usage.ts";
+import type { DiskSpace } from "../../base/disk/files.ts";
+import { examineBuckets, examineFiles, examineKnownDamage, examinePublicAcls } from "./buckets.ts";
 import { findFileSystem, IN_MEMORY, judgeFileSystem } from "./file_system.ts";
 import { type Finding, joinFindings } from "./finding.ts";
 import { judgeSyncs, timeSyncs } from "./sync_speed.ts";
@@ -21,7 +22,6 @@ export interface DataDirReport {
 }
 
 const GiB = 1024 ** 3;
-const FREE_ENOUGH = 0.05;
 const CLOCK_SLACK_MS = 2_000;
 
 export async function examineDataDir(config: Config): Promise<DataDirReport> {
@@ -40,10 +40,15 @@ export async function examineDataDir(config: Config): Promise<DataDirReport> {
           ? { state: "ok", text: `${path} will be created at startup` }
           : await describe(path, stat, isInUse, config),
       ]),
-      judgeSpace(diskFiles.space(folder)),
+      judgeSpace(findSpace(folder), config.diskAlertPercent),
+      ...Array.from(measureMounts(path), ([name, space]) => {
+        const finding = judgeSpace(space, config.diskAlertPercent);
+        return { ...finding, text: `${name}: ${finding.text}` };
+      }),
       ...await probeDisk(folder, config),
       ...(stat === undefined ? [] : [await examineBuckets(path), await judgeClockByFiles(path)]),
       ...(stat === undefined || config.cluster !== undefined ? [] : await examineFiles(path)),
+      ...examineKnownDamage(path),
       ...examinePublicAcls(path),
     ],
     isInUse,
@@ -117,14 +122,18 @@ function isLocked(dataDir: string): boolean {
   }
 }
 
-export function judgeSpace({ totalBytes, freeBytes, freeFiles }: DiskSpace): Finding {
+export function judgeSpace(space: DiskSpace | undefined, alertPercent: number): Finding {
   const subject = "free space";
-  const part = totalBytes === 0 ? 1 : freeBytes / totalBytes;
+  if (space === undefined) return { subject, state: "note", text: "unknown" };
+  const { totalBytes, freeBytes, freeFiles } = space;
+  const part = freeBytes / totalBytes;
   const files = freeFiles === Infinity ? "" : `, ${freeFiles} more files`;
   const text = `${gib(freeBytes)} of ${gib(totalBytes)} (${Math.round(part * 100)} %)${files}`;
   const isOut = freeBytes < GiB / 16 || freeFiles < 1000;
   if (isOut) return { subject, state: "bad", text: `${text}: writes are refused, or soon will be` };
-  return { subject, state: part < FREE_ENOUGH && freeBytes < 10 * GiB ? "note" : "ok", text };
+  const problem = findSpaceProblem("the disk", space, alertPercent);
+  if (problem === undefined) return { subject, state: "ok", text };
+  return { subject, state: "note", text: `${text}: ${problem}` };
 }
 
 function gib(bytes: number): string {

@@ -3,8 +3,14 @@
  * credentials and config file.
  */
 
-import { DAY_MS } from "../../base/quantities.ts";
+import { formatDuration } from "../../base/quantities.ts";
 import { systemReason } from "../../base/start_error.ts";
+import {
+  findExpiryMs,
+  listCertificateProblems,
+  readValidities,
+  type Validity,
+} from "../../server/ports/certificate_expiry.ts";
 import { readTls } from "../../server/ports/tls_files.ts";
 import type { Config } from "../../server/config/config.ts";
 import { isWellKnown } from "../../api/auth/keyring.ts";
@@ -46,25 +52,26 @@ export function examinePort({ host, port }: Config, isInUse: boolean): Finding {
   }
 }
 
-/** Checks the certificate and its expiry. Returns no findings if TLS is not configured. */
-export async function examineTls({ tls }: Config): Promise<Finding[]> {
+/** Checks the certificate chain and its expiry. Returns no findings if TLS is not configured. */
+export function examineTls({ tls }: Config): Finding[] {
   if (tls === undefined) return [];
-  const subject = "certificate";
   try {
-    const { cert } = readTls(tls);
-    const { X509Certificate } = await import("node:crypto");
-    return [judgeExpiry(Date.parse(new X509Certificate(cert).validTo), Date.now())];
+    return [judgeChain(readValidities(readTls(tls).cert), Date.now())];
   } catch (error) {
-    return [{ subject, state: "bad", text: systemReason(error) }];
+    return [{ subject: "certificate", state: "bad", text: systemReason(error) }];
   }
 }
 
-export function judgeExpiry(validToMs: number, nowMs: number): Finding {
+export function judgeChain(chain: readonly Validity[], nowMs: number): Finding {
   const subject = "certificate";
-  const days = Math.floor((validToMs - nowMs) / DAY_MS);
-  const date = new Date(validToMs).toISOString().slice(0, 10);
-  if (days < 0) return { subject, state: "bad", text: `valid until ${date}: it has expired` };
-  return { subject, state: days < 14 ? "note" : "ok", text: `valid until ${date}, ${days} days` };
+  const problems = listCertificateProblems(chain, nowMs);
+  if (problems.length > 0) {
+    const isValid = chain.every(({ fromMs, untilMs }) => fromMs <= nowMs && nowMs <= untilMs);
+    return { subject, state: isValid ? "note" : "bad", text: problems.join("; ") };
+  }
+  const expiryMs = findExpiryMs(chain) ?? NaN;
+  const date = new Date(expiryMs).toISOString().slice(0, 10);
+  return { subject, state: "ok", text: `valid until ${date}, ${formatDuration(expiryMs - nowMs)}` };
 }
 
 /** Checks the open file limit. If /proc is unavailable, measures the limit by opening files. */

@@ -3,14 +3,14 @@
 import { Background, type RunInBackground } from "../../base/async/background.ts";
 import { Semaphore } from "../../base/async/semaphore.ts";
 import type { Random } from "../../base/async/clock.ts";
-import type { Timers } from "../../base/async/timers.ts";
+import { sleep, type Timers } from "../../base/async/timers.ts";
 import type { Md5Thread } from "../../base/hashes/md5_thread.ts";
 import { type MasterKey, MasterKeys } from "../../store/encryption/master_keys.ts";
 import type { KeyIndex } from "../../store/key_index.ts";
 import { Store } from "../../store/store.ts";
 import { Counters } from "../members/counters.ts";
 import { EventSubscriptions } from "../members/event_subscriptions.ts";
-import { Peers, type PeersOptions } from "../members/peers.ts";
+import { Peers, type PeersOptions, VIEW_CALL_MS } from "../members/peers.ts";
 import type { QuorumTerms } from "../members/quorum_terms.ts";
 import { ignoreUnavailable } from "../members/unavailable.ts";
 import type { Transport } from "../transport/transport.ts";
@@ -61,6 +61,7 @@ export class NodeCore {
   /** The scan interval: a quarter of the grace period, clamped to between a second and a minute. */
   readonly upkeepIntervalMs: number;
   readonly #options: NodeCoreOptions;
+  #scanNow = () => {};
 
   constructor(options: NodeCoreOptions) {
     const { timers, gcGraceMs, md5Thread } = options;
@@ -111,6 +112,18 @@ export class NodeCore {
     const recheck = () =>
       exchange.lost.recheck(this.#options.references, (hash) => exchange.fetch({ hash }), signal);
     this.every("searching for lost blocks", REPAIR_DELAY_MS, whenReady(recheck));
-    return this.every("scanning blocks", intervalMs, whenReady(() => this.upkeep.scan()));
+    this.#scanNow = this.every("scanning blocks", intervalMs, whenReady(() => this.upkeep.scan()));
+    return this.#scanNow;
+  }
+
+  /** Triggers the scan that a change of members requires, and waits briefly for its result. */
+  async awaitScan(): Promise<void> {
+    const { timers } = this.#options;
+    const waitMs = VIEW_CALL_MS / 2; // A peer that asks for a report gives up after `VIEW_CALL_MS`.
+    const endMs = timers.elapsed() + waitMs;
+    while (!this.upkeep.isCurrent && timers.elapsed() < endMs) {
+      this.#scanNow();
+      await sleep(timers, waitMs / 20);
+    }
   }
 }

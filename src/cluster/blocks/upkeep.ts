@@ -85,6 +85,11 @@ export class Upkeep {
     return this.#unreachable.values().reduce((sum, count) => sum + count, this.#queue.size);
   }
 
+  /** The number of missing copies, or undefined if none have been found but the scan has not completed. */
+  get knownMissing(): number | undefined {
+    return this.missing > 0 || this.isCurrent ? this.missing : undefined;
+  }
+
   /** The number of blocks that wait for their grace period to end. */
   get waiting(): number {
     return this.#unreferenced.size;

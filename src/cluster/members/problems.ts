@@ -1,14 +1,20 @@
 /** Turns the members' reports into messages for the operator. All functions are pure. */
 
-import { count, formatBytes, formatDuration } from "../../base/quantities.ts";
+import { findSpaceProblem } from "../../base/disk/disk_usage.ts";
+import { count, formatDuration } from "../../base/quantities.ts";
 
 export interface MemberView {
   readonly address: string;
   /** The member's report, or undefined if it did not respond. */
   readonly report?: {
     readonly version?: string;
+    readonly uptimeSeconds?: number;
     readonly freeBytes?: number;
     readonly totalBytes?: number;
+    readonly freeFiles?: number;
+    readonly totalFiles?: number;
+    /** Whether the missing copies have yet to be counted for the current members. */
+    readonly isScanning?: boolean;
     /** The number of block copies that the member should have and lacks. */
     readonly underReplicatedBlocks?: number;
     /** The number of blocks that the member could not find on any reachable node. */
@@ -21,6 +27,8 @@ export interface MemberView {
     readonly isFull?: boolean;
   } | undefined;
   readonly silentMs: number;
+  /** Whether the member still reports to the database, which prevents its eviction. */
+  readonly hasHeartbeat?: boolean;
   /** The reason why the member rejects this node, if it is running and does so. */
   readonly rejection?: string | undefined;
 }
@@ -31,6 +39,7 @@ export interface ClusterTerms {
   readonly nowMs: number;
   /** The port of the reporting node. */
   readonly port: number;
+  readonly diskAlertPercent: number;
 }
 
 /** The state of a node that has not joined its cluster yet. */
@@ -94,21 +103,25 @@ function removalCommand(lost: string, asked: string): string {
 
 const DEFAULT_PORT = "9000";
 
-export const SCAN_PENDING =
+const SCAN_PENDING =
   "the nodes are still counting missing copies after a restart or a change of members. " +
   "Do not stop or remove another node until they have finished";
 
-/** The fraction of free disk space below which a problem is reported. */
-const FREE_SHARE_MIN = 0.1;
-
 export function findProblems(
   members: readonly MemberView[],
-  { replicas, goneAfterMs, nowMs, port }: ClusterTerms,
+  { replicas, goneAfterMs, nowMs, port, diskAlertPercent }: ClusterTerms,
 ): string[] {
   const problems: string[] = [];
-  for (const { address, report, silentMs, rejection } of members) {
+  for (const { address, report, silentMs, rejection, hasHeartbeat } of members) {
     if (report === undefined && rejection !== undefined) {
       problems.push(rejection);
+      continue;
+    }
+    if (report === undefined && hasHeartbeat) {
+      problems.push(
+        `${address} recently reported to the database but does not answer this node, so its state ` +
+          "is unknown. Check that it is running, and that the nodes can reach each other",
+      );
       continue;
     }
     if (report === undefined) {
@@ -121,7 +134,7 @@ export function findProblems(
       );
       continue;
     }
-    const { freeBytes, totalBytes, outage, isFull } = report;
+    const { outage, isFull } = report;
     if (Array.isArray(report.damagedObjects) && report.damagedObjects.length > 0) {
       problems.push(
         `${address} has found damage in ${report.damagedObjects.join(", ")}. ` +
@@ -135,10 +148,8 @@ export function findProblems(
       );
       continue;
     }
-    if (freeBytes === undefined || totalBytes === undefined) continue;
-    if (freeBytes < FREE_SHARE_MIN * totalBytes) {
-      problems.push(`${address} has only ${formatBytes(freeBytes)} of free disk space`);
-    }
+    const spaceProblem = findSpaceProblem(`the disk of ${address}`, report, diskAlertPercent);
+    if (spaceProblem !== undefined) problems.push(spaceProblem);
   }
   const missing = replicas - members.length;
   if (missing > 0) {
@@ -170,6 +181,7 @@ export function findProblems(
         "Do not stop or remove another node until they have finished",
     );
   }
+  if (members.some(({ report }) => report?.isScanning)) problems.push(SCAN_PENDING);
   const versions = new Set(members.flatMap(({ report }) => report?.version ?? []));
   if (versions.size > 1) {
     problems.push(`the nodes run different versions of zs3: ${[...versions].sort().join(", ")}`);

@@ -279,6 +279,11 @@ export class ClusterNode implements AsyncDisposable {
     return this.#membership.addressOf(id);
   }
 
+  /** See `Upkeep.knownMissing`. */
+  get knownMissing(): number | undefined {
+    return this.#core.upkeep.knownMissing;
+  }
+
   jobs(): JobStatus[] {
     return this.#core.upkeep.jobs();
   }
@@ -303,7 +308,7 @@ export class ClusterNode implements AsyncDisposable {
     return await Promise.all(members.map(async (info) => {
       const isSelf = info.member === self;
       const report = isSelf
-        ? this.#report()
+        ? await this.#report()
         : (await this.#core.peers.ask(info.member, "node.report"))?.data;
       return { ...info, isSelf, report };
     }));
@@ -396,13 +401,16 @@ export class ClusterNode implements AsyncDisposable {
     await this.#sync.save();
   }
 
-  #report(): JsonObject {
+  async #report(): Promise<JsonObject> {
+    if (this.isReady) await this.#core.awaitScan();
+    const isScanning = !this.#core.upkeep.isCurrent;
     const { isReady, underReplicatedBlocks, recordsBehind } = this.status();
     const { describe, content } = this.#options;
     const outage = content.records.findOutage("writes") ?? content.blocks.findOutage();
     const lostBlocks = this.#core.exchange.lost.size;
     const report = { ...describe?.(), isReady, underReplicatedBlocks, lostBlocks, recordsBehind };
-    return { ...report, isFull: content.blocks.isFull, ...(outage !== undefined && { outage }) };
+    const { isFull } = content.blocks;
+    return { ...report, isScanning, isFull, ...(outage !== undefined && { outage }) };
   }
 
   #start(): void {

@@ -29,7 +29,7 @@ export interface PeerRequestsOptions {
   readonly reads: PeerReads;
   readonly listening: EventSubscriptions;
   /** Returns this node's status report. */
-  readonly report: () => JsonObject;
+  readonly report: () => Promise<JsonObject>;
 }
 
 /** The request handlers, by message kind. */

@@ -13,6 +13,7 @@ import { Registry, type RegistryOptions } from "./registry.ts";
 import { isGarbage, type Upkeep } from "../blocks/upkeep.ts";
 import { malformed } from "../transport/message_fields.ts";
 import { isMemberKey, nodeOf } from "../members/member.ts";
+import type { MemberView } from "../members/problems.ts";
 import { probeQuorum, tooFewWritable } from "../members/quorum_probe.ts";
 import { writesNeeded } from "../members/quorum_terms.ts";
 import { ignoreUnavailable, notReady, removed } from "../members/unavailable.ts";
@@ -30,7 +31,6 @@ import { isJsonObject, type JsonObject } from "../../base/json.ts";
 import type { Store } from "../../store/store.ts";
 import { answerPeer, findHandler, type PeerAnswer } from "../members/answer_peer.ts";
 import { UPLOAD_SWEEP_INTERVAL_MS } from "../../jobs/upload_expiry.ts";
-import { VIEW_CALL_MS } from "../members/peers.ts";
 
 export const BUCKETS_POLL_MS = 3_000;
 const HEARTBEAT_MS = 5_000;
@@ -42,20 +42,13 @@ export interface DatabaseNodeOptions extends Omit<NodeOptions, "md5Thread"> {
   readonly describe: RegistryOptions["describe"];
   /** Returns the names of damaged objects, for the status of other nodes. */
   readonly listDamaged?: () => string[];
+  /** Returns the details of this machine to include in the node's status report. */
+  readonly describeMachine?: () => JsonObject;
 }
 
 type Handlers = Record<string, (message: Message) => PeerAnswer | Promise<PeerAnswer>>;
 
-export interface MissingCopies {
-  readonly byNode: ReadonlyMap<NodeId, number>;
-  readonly isIncomplete: boolean;
-  /** The largest number of blocks that any node has failed to find. */
-  readonly lostBlocks: number;
-  /** The reason why a node's disk accepts no copies, for each other node that reports one. */
-  readonly outages: ReadonlyMap<NodeId, string>;
-  /** The names of the damaged objects that each other node reports. */
-  readonly damagedObjects: ReadonlyMap<NodeId, unknown>;
-}
+export type NodeReport = NonNullable<MemberView["report"]>;
 
 export class DatabaseNode implements AsyncDisposable {
   readonly store: Store<BlockBlob, PostgresIndex>;
@@ -139,28 +132,36 @@ export class DatabaseNode implements AsyncDisposable {
   }
 
   /**
-   * Asks all running nodes for the copies that each node lacks. The counts are incomplete while a
-   * node is still scanning its blocks after a change of members.
+   * Returns the reports of the nodes that answer, including this one. The nodes count each other's
+   * missing copies, so no count is complete while one of them is scanning or does not answer.
    */
-  async missingCopies(): Promise<MissingCopies> {
+  async reports(): Promise<ReadonlyMap<NodeId, NodeReport>> {
     const [own, replies] = await Promise.all([
       this.#reportMissing(),
       this.#askOthers("node.missing"),
     ]);
-    const reports = [own, ...replies.map((reply) => reply?.data ?? {})];
-    const byNode = new Map<NodeId, number>();
-    const outages = new Map<NodeId, string>();
-    const damagedObjects = new Map<NodeId, unknown>();
-    for (const { missing, outage, damaged, as } of reports) {
-      if (isMemberKey(as)) damagedObjects.set(nodeOf(as), damaged);
-      if (typeof outage === "string" && isMemberKey(as)) outages.set(nodeOf(as), outage);
-      for (const [id, count] of Object.entries(isJsonObject(missing) ? missing : {})) {
-        byNode.set(id, (byNode.get(id) ?? 0) + Number(count));
-      }
+    const answers: (JsonObject | undefined)[] = [
+      { ...own, as: this.registry.self },
+      ...replies.map((reply) => reply?.data),
+    ];
+    const isScanning = answers.some((answer) => answer?.["isScanning"] !== false);
+    const missingOn = (id: NodeId) =>
+      answers.map((answer) => answer?.["missing"]).filter(isJsonObject)
+        .reduce((sum, missing) => sum + Number(missing[id] ?? 0), 0);
+    const reports = new Map<NodeId, NodeReport>();
+    for (const { as, machine, outage, damaged, lostBlocks } of answers.filter(isJsonObject)) {
+      if (!isMemberKey(as)) continue;
+      reports.set(nodeOf(as), {
+        ...(isJsonObject(machine) && machine),
+        isScanning,
+        underReplicatedBlocks: missingOn(nodeOf(as)),
+        lostBlocks: Number(lostBlocks ?? 0),
+        // This node's status describes its own outage and damaged objects in more detail.
+        ...(as !== this.registry.self &&
+          { damagedObjects: damaged, outage: typeof outage === "string" ? outage : undefined }),
+      });
     }
-    const isIncomplete = reports.some(({ isScanning }) => isScanning === true);
-    const lostBlocks = Math.max(...reports.map((report) => Number(report["lostBlocks"] ?? 0)));
-    return { byNode, isIncomplete, lostBlocks, outages, damagedObjects };
+    return reports;
   }
 
   get exchange(): NodeCore["exchange"] {
@@ -259,17 +260,12 @@ export class DatabaseNode implements AsyncDisposable {
    * a membership change triggers.
    */
   async #reportMissing(): Promise<JsonObject> {
-    const { timers } = this.#options;
-    const waitMs = VIEW_CALL_MS / 2; // The caller gives up after `VIEW_CALL_MS`.
-    const endMs = timers.elapsed() + waitMs;
     await this.registry.refresh().catch(ignoreUnavailable);
-    while (!this.upkeep.isCurrent && timers.elapsed() < endMs) {
-      this.#scanNow();
-      await sleep(timers, waitMs / 20);
-    }
+    await this.#core.awaitScan();
     const missing = [...this.upkeep.missingByMember()].map(([member, n]) => [nodeOf(member), n]);
     const outage = findRefusal(this.#options.blocks) ?? null;
     return {
+      machine: this.#options.describeMachine?.() ?? {},
       missing: Object.fromEntries(missing),
       isScanning: !this.upkeep.isCurrent,
       lostBlocks: this.#core.exchange.lost.size,

@@ -94,6 +94,8 @@ export class EventDelivery implements ReadEvents, AsyncDisposable {
   readonly #background: Background;
   /** The active queues, as `bucket/target`. Each runs separately, so none can block another. */
   readonly #working = new Set<string>();
+  /** The latest failure of each queue whose delivery has not resumed. */
+  readonly #problems = new Map<string, string>();
   /** The notification rules that match read events, by bucket. */
   readonly #readRules = new Map<string, readonly Notification[]>();
   /** Opened for the first https webhook, because it reads the whole CA store. */
@@ -116,6 +118,11 @@ export class EventDelivery implements ReadEvents, AsyncDisposable {
       failed: this.#failed,
       dropped: this.#dropped,
     };
+  }
+
+  /** Returns a sentence for each queue whose events cannot be delivered. */
+  listProblems(): string[] {
+    return [...this.#problems.values()];
   }
 
   get areWanted(): boolean {
@@ -184,7 +191,11 @@ export class EventDelivery implements ReadEvents, AsyncDisposable {
     this.#working.add(id);
     this.#background.run(
       id,
-      () => this.#drain(queue, report).finally(() => this.#working.delete(id)),
+      () =>
+        this.#drain(id, queue, report).finally(() => {
+          this.#working.delete(id);
+          this.#problems.delete(id);
+        }),
     );
   }
 
@@ -193,7 +204,7 @@ export class EventDelivery implements ReadEvents, AsyncDisposable {
    * unreachable. A rejected event blocks only later events of the same key. It is retried after the
    * rest of the queue has been attempted.
    */
-  async #drain(queue: EventQueue, report: Pass["report"]): Promise<void> {
+  async #drain(id: string, queue: EventQueue, report: Pass["report"]): Promise<void> {
     const { index, timers, log, isOwn = () => true } = this.#options;
     const { signal } = this.#background;
     const name = `events of ${queue.bucket} for ${queue.target}`;
@@ -211,7 +222,10 @@ export class EventDelivery implements ReadEvents, AsyncDisposable {
       if (signal.aborted) return;
       round.after = events.findLast(({ key }) => round.refused.has(key)) ?? round.after;
       round.hasDelivered ||= delivered.size > 0;
-      if (failure !== undefined) report(`${name}: ${failure.reason}`);
+      if (failure !== undefined) {
+        report(`${name}: ${failure.reason}`);
+        this.#problems.set(id, `${name} cannot be delivered: ${failure.reason}`);
+      } else if (delivered.size > 0 && round.refused.size === 0) this.#problems.delete(id);
       if (failure !== undefined && failures === 0) log.notice(`${name} wait: ${failure.reason}`);
       if (failure?.isRefusal === false || isEnd) {
         failures = round.hasDelivered ? 1 : failures + 1;

@@ -96,6 +96,8 @@ export interface Config {
   readonly lifecycleDayMs: number;
   /** The interval is Infinity if passes run only on request. */
   readonly scrub: { readonly intervalMs: number; readonly bytesPerSecondMax: number };
+  /** The disk usage from which the status reports a problem. 100 turns the alert off. */
+  readonly diskAlertPercent: number;
   /** Whether every read of a whole object is verified. */
   readonly verifiesReads: boolean;
   /** Whether the endpoints under `/_zs3/testing/` exist. */
@@ -200,6 +202,7 @@ export function parseConfig(
       intervalMs: settings.value("scrub-interval"),
       bytesPerSecondMax: settings.value("scrub-rate") * 1_000_000,
     },
+    diskAlertPercent: settings.value("disk-alert"),
     verifiesReads: settings.value("verify-reads") ?? false,
     isTesting: parseTesting(settings),
     encryptionKeys: settings.value("encryption-keys") ?? [],

@@ -3,13 +3,11 @@
 import type { Status } from "../../api/admin/status.ts";
 import { systemClock } from "../../base/async/clock.ts";
 import { systemTimers } from "../../base/async/timers.ts";
-import { diskFiles } from "../../base/disk/files.ts";
 import { openNodeId } from "../../base/disk/node_id.ts";
 import { Md5Thread } from "../../base/hashes/md5_thread.ts";
 import type { Log } from "../../base/log.ts";
 import type { Exposition } from "../../base/metrics/exposition.ts";
 import { StartError } from "../../base/start_error.ts";
-import { VERSION } from "../../base/version.ts";
 import { placeOfBlock } from "../../cluster/blocks/placement.ts";
 import { nodeOf } from "../../cluster/members/member.ts";
 import { findProblems } from "../../cluster/members/problems.ts";
@@ -21,9 +19,7 @@ import type { DiskContent } from "../../cluster/peers/records/disk_content.ts";
 import { isStaying, STAGE, type Stage } from "../../cluster/peers/stages.ts";
 import { Beacon } from "../../cluster/transport/beacon.ts";
 import { DamagedObjects, WRONG_HASH } from "../../store/damaged_objects.ts";
-import { sumOf } from "../../store/totals.ts";
 import { createBuckets } from "../buckets.ts";
-import type { ClusterConfig } from "../config/cluster.ts";
 import type { Config } from "../config/config.ts";
 import { prepareDataDir } from "./data_dir.ts";
 import { exposeNode } from "../metrics/cluster_metrics.ts";
@@ -40,6 +36,7 @@ import {
 } from "./node_settings.ts";
 import { openContent, openListing, openOfflineNode } from "./peer_data_dir.ts";
 import { ownAddress, PeerPort, rejectRemoteBootstrap } from "./peer_port.ts";
+import { describeMachine, describeMember, describeTotals } from "./status_parts.ts";
 
 const DISCOVERY_MS = 2_000; // how long a starting node looks for others on the LAN
 
@@ -86,10 +83,7 @@ async function open(config: Config, log: Log): Promise<Deployment> {
       md5Thread: opened.use(new Md5Thread()),
       onDamaged: (info) => damaged.add(info, WRONG_HASH),
       onNotice: (text) => log.notice(text),
-      describe: () => {
-        const { freeBytes, totalBytes } = diskFiles.space(dataDir);
-        return { version: VERSION, freeBytes, totalBytes, damagedObjects: damaged.listNames() };
-      },
+      describe: () => ({ ...describeMachine(dataDir), damagedObjects: damaged.listNames() }),
       onRefused: (address, error) => {
         const message = error.code === "duplicateId"
           ? duplicateIdMessage(error)
@@ -105,6 +99,8 @@ async function open(config: Config, log: Log): Promise<Deployment> {
     (error) => logFault(log, "computing the bucket totals", error),
   );
   opened.defer(() => survey.idle());
+  // A node that has not joined lacks records, so its totals would be too low.
+  const findTotals = async () => node.isReady ? await survey.latest() : undefined;
   const resources = opened.move();
   return {
     store: node.store,
@@ -125,7 +121,7 @@ async function open(config: Config, log: Log): Promise<Deployment> {
     },
     cluster: {
       ...port.view(node),
-      isDegraded: () => node.status().underReplicatedBlocks > 0,
+      isDegraded: () => node.knownMissing !== 0,
       peers: () =>
         node.members().map(({ member, address, stage, heardAgoMs }) => ({
           id: nodeOf(member),
@@ -154,14 +150,17 @@ async function open(config: Config, log: Log): Promise<Deployment> {
       port.endLinks();
     },
     async status() {
-      if (!isStarted) return { isReady: false, problems: [] };
-      const status = await describeNode(node, port.address, cluster);
-      const totals = node.isReady ? await survey.latest() : new Map();
-      return { ...status, buckets: totals.size, ...sumOf(totals.values()) };
+      if (!isStarted) return { isReady: false, problems: ["this node is starting"] };
+      const [status, totals] = await Promise.all([
+        describeNode(node, port.address, config),
+        findTotals(),
+      ]);
+      return { ...status, ...describeTotals(totals) };
     },
     async exposeMetrics(metrics) {
       exposeMembers(metrics, node, content);
-      if (node.isReady) exposeBuckets(metrics, await survey.latest());
+      const totals = await findTotals();
+      if (totals !== undefined) exposeBuckets(metrics, totals);
     },
     [Symbol.asyncDispose]: () => resources.disposeAsync(),
   };
@@ -183,8 +182,9 @@ function createBeacon({ host }: Config, port: PeerPort, node: ClusterNode, log: 
 async function describeNode(
   node: ClusterNode,
   ownAddress: string,
-  { replicas, goneAfterMs }: ClusterConfig,
+  config: Config,
 ): Promise<Omit<Status, "version">> {
+  const { replicas, goneAfterMs } = requireCluster(config);
   const reports = (await node.reports()).filter(({ stage }) => isStaying(stage))
     .map(({ address, isSelf, heardAgoMs = 0, ...info }) => ({
       ...info,
@@ -193,10 +193,14 @@ async function describeNode(
       address: isSelf ? ownAddress : address,
       silentMs: heardAgoMs,
     }));
-  const { members, ...status } = node.status();
+  const { members, underReplicatedBlocks, recordsBehind, ...status } = node.status();
   const port = Number(/\d+$/.exec(ownAddress)?.[0]);
+  const { diskAlertPercent } = config;
+  const terms = { replicas, goneAfterMs, nowMs: systemClock.now(), port, diskAlertPercent };
   return {
     ...status,
+    ...(node.knownMissing !== undefined && { underReplicatedBlocks }),
+    ...(node.isReady && { recordsBehind }),
     members: members.map(({ member, address, stage, heardAgoMs }) => ({
       member,
       address,
@@ -205,17 +209,13 @@ async function describeNode(
     })),
     dht: { ...node.dht.stats() },
     jobs: node.jobs(),
-    nodes: reports.map(({ member, address, stage, silentMs, report, rejection }) => ({
-      id: nodeOf(member),
-      address,
-      state: stageName(stage),
-      silentSeconds: Math.round(silentMs / 1000),
-      missingCopies: numberOrNull(report?.["underReplicatedBlocks"]),
-      freeBytes: numberOrNull(report?.["freeBytes"]),
-      ...(rejection !== undefined && { rejection }),
+    nodes: reports.map((view) => ({
+      id: nodeOf(view.member),
+      state: stageName(view.stage),
+      ...describeMember(view),
     })),
     problems: node.obstacle === undefined
-      ? findProblems(reports, { replicas, goneAfterMs, nowMs: systemClock.now(), port })
+      ? findProblems(reports, terms)
       : [`this node ${node.obstacle}`],
   };
 }
@@ -230,13 +230,17 @@ function exposeMembers(metrics: Exposition, node: ClusterNode, content: DiskCont
     if (isStaying(stage)) silentSeconds.set(address, heardAgoMs / 1000);
   }
   const [records, blocks] = [content.records.stats(), content.blocks.stats()];
-  exposeNode(metrics, { ...status, members, silentSeconds, records, blocks });
+  const underReplicatedBlocks = node.knownMissing;
+  exposeNode(metrics, {
+    ...status,
+    underReplicatedBlocks,
+    members,
+    silentSeconds,
+    records,
+    blocks,
+  });
 }
 
 function stageName(stage: Stage): string {
   return Object.entries(STAGE).find(([, value]) => value === stage)?.[0] ?? "";
-}
-
-function numberOrNull(value: unknown): number | null {
-  return typeof value === "number" ? value : null;
 }

@@ -13,7 +13,7 @@ import { NO_BLOCKS } from "../../cluster/blocks/block.ts";
 import { openNodeBlocks } from "../../cluster/blocks/node_blocks.ts";
 import { checkInlineObjects } from "../../cluster/blocks/object_search.ts";
 import { requireNamed, stillReachable } from "../../cluster/members/named_node.ts";
-import { findProblems, SCAN_PENDING } from "../../cluster/members/problems.ts";
+import { findProblems } from "../../cluster/members/problems.ts";
 import { DatabaseNode, type DatabaseNodeOptions } from "../../cluster/postgres/database_node.ts";
 import type { PostgresAddress } from "../../cluster/postgres/index/address.ts";
 import { Database } from "../../cluster/postgres/index/database.ts";
@@ -36,6 +36,7 @@ import {
   requireCluster,
 } from "./node_settings.ts";
 import { PeerPort } from "./peer_port.ts";
+import { describeMachine, describeMember } from "./status_parts.ts";
 
 export const POSTGRES: DeploymentKind = {
   isOfflineLocal: false,
@@ -64,6 +65,7 @@ async function open(config: Config, log: Log): Promise<Deployment> {
     database,
     blocks,
     describe,
+    describeMachine: () => describeMachine(dataDir),
     listDamaged: () => damaged.listNames(),
     onDamaged: (info) => damaged.add(info, WRONG_HASH),
   });
@@ -86,7 +88,7 @@ async function open(config: Config, log: Log): Promise<Deployment> {
     cooperation: { ownsLifecycle: owns, ownsEvents: owns, reads, listening },
     cluster: {
       ...port.view(node),
-      isDegraded: () => upkeep.missing > 0,
+      isDegraded: () => upkeep.knownMissing !== 0,
       peers: () =>
         registry.nodes.map((member) => ({
           ...member,
@@ -114,44 +116,40 @@ async function open(config: Config, log: Log): Promise<Deployment> {
       port.endLinks();
     },
     async status() {
-      const missing = await node.missingCopies();
-      const reports = members().map((one) => {
-        const underReplicatedBlocks = missing.byNode.get(one.id) ?? 0;
-        const outage = missing.outages.get(one.id);
-        const damage = {
-          lostBlocks: missing.lostBlocks,
-          damagedObjects: missing.damagedObjects.get(one.id),
+      const reports = await node.reports();
+      const views = members().map((member) => {
+        // Nodes of 0.3.0 and earlier report their version and disk only to the database.
+        const { id, version, freeBytes, totalBytes, isSilent } = member;
+        const report = reports.get(id);
+        return {
+          ...member,
+          hasHeartbeat: !isSilent,
+          report: report && { version, freeBytes, totalBytes, ...report },
         };
-        const report = { ...one, ...damage, underReplicatedBlocks, outage };
-        return { ...one, report: one.isSilent ? undefined : report };
       });
-      const terms = { replicas, goneAfterMs, nowMs: systemClock.now(), port: port.self.port };
+      const { diskAlertPercent } = config;
+      const nowMs = systemClock.now();
+      const terms = { replicas, goneAfterMs, nowMs, port: port.self.port, diskAlertPercent };
       const outage = await store.findOutage("writes");
+      const { knownMissing: underReplicatedBlocks } = upkeep;
       return {
         isReady: node.isReady,
-        underReplicatedBlocks: upkeep.missing,
+        ...(underReplicatedBlocks !== undefined && { underReplicatedBlocks }),
         jobs: upkeep.jobs(),
-        nodes: reports.map(({ id, address, zone, silentMs, freeBytes, isSilent, report }) => ({
-          id,
-          address,
-          zone,
-          state: isSilent ? "silent" : "settled",
-          silentSeconds: Math.round(silentMs / 1000),
-          missingCopies: report?.underReplicatedBlocks ?? null,
-          freeBytes,
+        nodes: views.map((view) => ({
+          id: view.id,
+          zone: view.zone,
+          state: view.isSilent ? "silent" : "settled",
+          ...describeMember(view),
         })),
-        problems: [
-          ...(outage === undefined ? [] : [outage]),
-          ...findProblems(reports, terms),
-          ...(missing.isIncomplete ? [SCAN_PENDING] : []),
-        ],
+        problems: [...(outage === undefined ? [] : [outage]), ...findProblems(views, terms)],
       };
     },
     exposeMetrics: (metrics) =>
       exposeDatabaseNode(metrics, {
         isReady: node.isReady,
         silentSeconds: new Map(registry.nodes.map((one) => [one.address, one.silentMs / 1000])),
-        underReplicatedBlocks: upkeep.missing,
+        underReplicatedBlocks: upkeep.knownMissing,
         garbageWaitingBlocks: upkeep.waiting,
         counters: { ...node.counters.all(), database_queries: database.queries },
         blocks: blocks.stats(),
@@ -197,8 +195,11 @@ async function connect(
   }
 }
 
-interface NodeParts
-  extends Pick<DatabaseNodeOptions, "id" | "database" | "blocks" | "onDamaged" | "listDamaged"> {
+interface NodeParts extends
+  Pick<
+    DatabaseNodeOptions,
+    "id" | "database" | "blocks" | "onDamaged" | "listDamaged" | "describeMachine"
+  > {
   readonly describe: () => Omit<ReturnType<DatabaseNodeOptions["describe"]>, "address">;
 }
 

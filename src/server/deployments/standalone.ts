@@ -1,8 +1,10 @@
 /** The deployment of a single server: metadata in SQLite, and objects as plain files. */
 
 import { resolve } from "node:path";
+import type { BucketDisk, Status } from "../../api/admin/status.ts";
 import type { Clock } from "../../base/async/clock.ts";
-import { diskFiles } from "../../base/disk/files.ts";
+import { findSpace, findSpaceProblem, measureMounts } from "../../base/disk/disk_usage.ts";
+import { diskFiles, type DiskSpace } from "../../base/disk/files.ts";
 import type { Log } from "../../base/log.ts";
 import { StartError } from "../../base/start_error.ts";
 import {
@@ -13,15 +15,21 @@ import {
 import { Changes } from "../../standalone/workers/shared_store.ts";
 import { storeWriter } from "../../standalone/workers/store_writer.ts";
 import { openWorkerStore } from "../../standalone/workers/worker_store.ts";
-import { isStoredBucketName } from "../../store/names.ts";
-import { sumOf } from "../../store/totals.ts";
+import { isOperatorBucketName, isStoredBucketName } from "../../store/names.ts";
 import { createBuckets } from "../buckets.ts";
 import type { Config } from "../config/config.ts";
 import { findDataDir, prepareDataDir } from "./data_dir.ts";
 import { outageLog } from "../log/log.ts";
-import { exposeCommits, exposeJournal, exposeSurvey } from "../metrics/store_metrics.ts";
+import {
+  exposeBucketDisks,
+  exposeCommits,
+  exposeIndexing,
+  exposeJournal,
+  exposeSurvey,
+} from "../metrics/store_metrics.ts";
 import { countThreads } from "../workers/thread_count.ts";
 import type { Deployment, DeploymentKind, OfflineStore } from "./deployment.ts";
+import { describeTotals } from "./status_parts.ts";
 import { UPLOAD_SWEEP_INTERVAL_MS } from "../../jobs/upload_expiry.ts";
 
 export const STANDALONE: DeploymentKind = {
@@ -75,26 +83,59 @@ async function open(config: Config, log: Log, objectClock?: Clock): Promise<Depl
     writer: storeWriter(store, store.blobs),
     start: () => Promise.resolve(),
     endStreams: () => listeners.endAll(),
-    async status() {
-      const { freeBytes, totalBytes } = diskFiles.space(config.dataDir);
-      const { buckets } = await index.survey();
-      const outages = await Promise.all(
-        (["reads", "writes", "buckets"] as const).map((of) => store.findOutage(of)),
-      );
-      const problems = [...new Set([...outages, ...await index.listProblems()])].filter((outage) =>
-        outage !== undefined
-      );
-      const { progress: indexing } = index.indexer;
-      const totals = { buckets: buckets.size, ...sumOf(buckets.values()) };
-      return { ...totals, freeBytes, totalBytes, problems, ...(indexing && { indexing }) };
-    },
+    status: () => readStatus(store, config),
     async exposeMetrics(metrics) {
       exposeCommits(metrics, index.commits);
       exposeJournal(metrics, index.journalLoad);
-      exposeSurvey(metrics, await index.survey());
+      exposeBucketDisks(metrics, toBucketDisks(measureMounts(config.dataDir)));
+      exposeIndexing(metrics, index.indexer.backlog());
+      const survey = await index.survey();
+      if (survey !== undefined) exposeSurvey(metrics, survey);
     },
     [Symbol.asyncDispose]: () => resources.disposeAsync(),
   };
+}
+
+async function readStatus(
+  store: FileStore,
+  { dataDir, diskAlertPercent }: Config,
+): Promise<Omit<Status, "version">> {
+  const { index } = store;
+  const survey = await index.survey();
+  const outages = await Promise.all(
+    (["reads", "writes", "buckets"] as const).map((of) => store.findOutage(of)),
+  );
+  const [space, mounts] = [findSpace(dataDir), measureMounts(dataDir)];
+  const problems = new Set([
+    ...outages,
+    ...await index.listProblems(),
+    findSpaceProblem("the disk", space, diskAlertPercent),
+    ...Array.from(
+      mounts,
+      ([name, own]) => findSpaceProblem(describeMount(name), own, diskAlertPercent),
+    ),
+  ]);
+  const { progress: indexing } = index.indexer;
+  const bucketDisks = toBucketDisks(mounts);
+  return {
+    ...describeTotals(survey && { ...survey, value: survey.value.buckets }),
+    ...(space && { freeBytes: space.freeBytes, totalBytes: space.totalBytes }),
+    ...(bucketDisks.length > 0 && { bucketDisks }),
+    ...(indexing && { indexing }),
+    problems: [...problems].filter((problem) => problem !== undefined),
+  };
+}
+
+function describeMount(name: string): string {
+  return `the disk of the ${isOperatorBucketName(name) ? "bucket" : "directory"} ${name}`;
+}
+
+function toBucketDisks(mounts: ReadonlyMap<string, DiskSpace | undefined>): BucketDisk[] {
+  return [...mounts].flatMap(([bucket, space]) =>
+    space !== undefined && isOperatorBucketName(bucket)
+      ? { bucket, freeBytes: space.freeBytes, totalBytes: space.totalBytes }
+      : []
+  );
 }
 
 /** Creates the data directory if it is missing. Throws StartError. */

@@ -2,7 +2,7 @@
 
 import type { RecordStoreStats } from "../../cluster/peers/records/content_store.ts";
 import type { BlockStoreStats } from "../../cluster/blocks/block.ts";
-import type { Exposition } from "../../base/metrics/exposition.ts";
+import { type Exposition, known } from "../../base/metrics/exposition.ts";
 
 /** The values that a node reports about itself. */
 export interface NodeGauges {
@@ -11,7 +11,7 @@ export interface NodeGauges {
   readonly members: ReadonlyMap<string, number>;
   /** The seconds since the last contact with each member, by address. */
   readonly silentSeconds: ReadonlyMap<string, number>;
-  readonly underReplicatedBlocks: number;
+  readonly underReplicatedBlocks: number | undefined;
   readonly recordsBehind: number;
   readonly garbageWaitingBlocks: number;
   readonly counters: { readonly [name: string]: number };
@@ -49,10 +49,8 @@ export function exposeNode(metrics: Exposition, node: NodeGauges): void {
   );
   metrics.gauge(
     "zs3_cluster_records_behind",
-    "Number of metadata changes on other nodes that this node has not replicated yet.",
-    [
-      [{}, node.recordsBehind],
-    ],
+    "Number of metadata changes on other nodes that this node has not replicated yet. Absent until the node has joined.",
+    known(node.isReady ? node.recordsBehind : undefined),
   );
 }
 
@@ -68,13 +66,13 @@ export function exposeDatabaseNode(
   );
   metrics.gauge(
     "zs3_cluster_member_silent_seconds",
-    "Seconds since the last contact with each cluster member. More than 10 means that the member is unreachable.",
+    "Seconds since the last contact with each cluster member. A member counts as unreachable after 10, or after 15 with PostgreSQL.",
     Array.from(node.silentSeconds, ([member, seconds]) => [{ member }, seconds] as const),
   );
   metrics.gauge(
     "zs3_cluster_under_replicated_blocks",
-    "Number of missing block replicas that this node is responsible for restoring.",
-    [[{}, node.underReplicatedBlocks]],
+    "Number of missing block replicas that this node is responsible for restoring. Absent while they are being counted.",
+    known(node.underReplicatedBlocks),
   );
   metrics.gauge(
     "zs3_cluster_garbage_blocks",

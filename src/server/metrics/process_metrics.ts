@@ -1,7 +1,7 @@
 /** The version, start time and memory metrics of the process. */
 
 import { VERSION } from "../../base/version.ts";
-import type { Exposition } from "../../base/metrics/exposition.ts";
+import { type Exposition, known } from "../../base/metrics/exposition.ts";
 
 export function exposeProcess(metrics: Exposition, startedMs: number): void {
   const { rss, heapUsed, external } = Deno.memoryUsage();
@@ -25,5 +25,13 @@ export function exposeProcess(metrics: Exposition, startedMs: number): void {
     "zs3_buffer_bytes",
     "Bytes of buffers that the main thread holds outside the JavaScript heap.",
     [[{}, external]],
+  );
+}
+
+export function exposeCertificate(metrics: Exposition, expiryMs: number | undefined): void {
+  metrics.gauge(
+    "zs3_certificate_expiry_time_seconds",
+    "Unix time at which the first certificate of the TLS chain in use expires. Absent without TLS.",
+    known(expiryMs && expiryMs / 1000),
   );
 }

@@ -1,12 +1,14 @@
 /** The metrics of the store, its disk and its background jobs. */
 
 import type { EventCounts } from "../../jobs/events/delivery.ts";
+import type { BucketDisk } from "../../api/admin/status.ts";
+import type { Aged } from "../../base/async/stale_while_revalidate.ts";
 import { LIMITS } from "../../base/limits.ts";
 import type { DiskSpace } from "../../base/disk/files.ts";
 import type { CommitMetrics } from "../../base/disk/group_commit.ts";
 import type { Survey } from "../../standalone/maintenance/store_survey.ts";
 import { type BucketTotal, sumOf } from "../../store/totals.ts";
-import type { Exposition, Sample } from "../../base/metrics/exposition.ts";
+import { type Exposition, known, type Sample } from "../../base/metrics/exposition.ts";
 
 export function exposeCommits(metrics: Exposition, { changes, seconds }: CommitMetrics): void {
   metrics.histogram(
@@ -37,15 +39,50 @@ export function exposeJournal(
   );
 }
 
-export function exposeDisk(metrics: Exposition, { freeBytes, totalBytes }: DiskSpace): void {
+export function exposeDisk(metrics: Exposition, space: DiskSpace | undefined): void {
+  const inodes = space?.totalFiles === Infinity ? undefined : space;
   metrics.gauge(
     "zs3_disk_free_bytes",
     "Free space in bytes on the file system of the data directory.",
-    [[{}, freeBytes]],
+    known(space?.freeBytes),
   );
-  metrics.gauge("zs3_disk_bytes", "Total size in bytes of the file system of the data directory.", [
-    [{}, totalBytes],
-  ]);
+  metrics.gauge(
+    "zs3_disk_bytes",
+    "Total size in bytes of the file system of the data directory.",
+    known(space?.totalBytes),
+  );
+  metrics.gauge(
+    "zs3_disk_free_inodes",
+    "Number of free inodes on the file system of the data directory, if it has a fixed number.",
+    known(inodes?.freeFiles),
+  );
+  metrics.gauge(
+    "zs3_disk_inodes",
+    "Total number of inodes on the file system of the data directory, if it has a fixed number.",
+    known(inodes?.totalFiles),
+  );
+}
+
+export function exposeBucketDisks(metrics: Exposition, disks: readonly BucketDisk[]): void {
+  const measured = disks.slice(0, LIMITS.bucketsMeasuredMax);
+  metrics.gauge(
+    "zs3_bucket_disk_free_bytes",
+    "Free space in bytes for each bucket that has its own file system.",
+    measured.map(({ bucket, freeBytes }) => [{ bucket }, freeBytes] as const),
+  );
+  metrics.gauge(
+    "zs3_bucket_disk_bytes",
+    "Total size in bytes of the file system of each bucket that has its own.",
+    measured.map(({ bucket, totalBytes }) => [{ bucket }, totalBytes] as const),
+  );
+}
+
+export function exposeIndexing(metrics: Exposition, foldersLeft: number): void {
+  metrics.gauge(
+    "zs3_indexing_folders",
+    "Number of folders with existing files that await indexing. The bucket totals are too low until it is 0.",
+    known(foldersLeft),
+  );
 }
 
 export function exposeRemovals(metrics: Exposition, removed: ReadonlyMap<string, number>): void {
@@ -95,8 +132,11 @@ export function exposeEvents(metrics: Exposition, counts: EventCounts): void {
  * Adds the bucket totals. The first LIMITS.bucketsMeasuredMax buckets by name get their own series,
  * and the rest share one.
  */
-export function exposeBuckets(metrics: Exposition, buckets: Survey["buckets"]): void {
-  const totals = measuredBuckets(buckets);
+export function exposeBuckets(
+  metrics: Exposition,
+  { value, ageMs }: Aged<Survey["buckets"]>,
+): void {
+  const totals = measuredBuckets(value);
   const samples = (name: keyof BucketTotal): Sample[] =>
     totals.map(([bucket, total]) => [{ bucket }, total[name]]);
   metrics.gauge(
@@ -119,10 +159,15 @@ export function exposeBuckets(metrics: Exposition, buckets: Survey["buckets"]): 
     "Total size in bytes of the noncurrent versions in each bucket at the last count.",
     samples("olderBytes"),
   );
+  metrics.gauge(
+    "zs3_counted_age_seconds",
+    "Seconds since objects, multipart uploads and temporary files were last counted. The counts are absent before the first count.",
+    [[{}, ageMs / 1000]],
+  );
 }
 
-export function exposeSurvey(metrics: Exposition, survey: Survey): void {
-  exposeBuckets(metrics, survey.buckets);
+export function exposeSurvey(metrics: Exposition, { value: survey, ageMs }: Aged<Survey>): void {
+  exposeBuckets(metrics, { value: survey.buckets, ageMs });
   metrics.gauge("zs3_uploads", "Number of incomplete multipart uploads.", [[{}, survey.uploads]]);
   metrics.gauge(
     "zs3_temp_files",
@@ -133,12 +178,6 @@ export function exposeSurvey(metrics: Exposition, survey: Survey): void {
     "zs3_temp_bytes",
     "Total size in bytes of the temporary files for multipart uploads and incoming request bodies.",
     [[{}, survey.tempBytes]],
-  );
-  const ageSeconds = (performance.now() - survey.takenAtMs) / 1000;
-  metrics.gauge(
-    "zs3_counted_age_seconds",
-    "Seconds since objects, multipart uploads and temporary files were last counted.",
-    [[{}, ageSeconds]],
   );
 }
 

@@ -3,6 +3,7 @@
  * compares the key's file with its row and records external changes in the catalog.
  */
 
+import type { Aged } from "../../base/async/stale_while_revalidate.ts";
 import { S3Error } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
 import type { PartRow, TextRange, VersionRow } from "../../store/rows/catalog_rows.ts";
@@ -333,7 +334,7 @@ export class FileIndex implements KeyIndex<FileBlob> {
     return this.#context.journal.load;
   }
 
-  async survey(): Promise<Survey> {
+  async survey(): Promise<Aged<Survey> | undefined> {
     return await this.#survey.latest();
   }
 

@@ -8,7 +8,7 @@ import { SYSTEM_BUCKET } from "../../store/names.ts";
 import type { VersionRow } from "../../store/rows/catalog_rows.ts";
 import type { CatalogSession } from "../catalog/catalog_session.ts";
 import type { FileStoreContext } from "../files/file_store_context.ts";
-import { StaleWhileRevalidate } from "../../base/async/stale_while_revalidate.ts";
+import { type Aged, StaleWhileRevalidate } from "../../base/async/stale_while_revalidate.ts";
 import { forEachBatch, TimeSlice } from "../../base/async/concurrency.ts";
 import { RESCAN_BATCH } from "../../store/all_versions.ts";
 
@@ -19,8 +19,6 @@ export interface Survey {
   /** The number of temp files, such as parts of multipart uploads and incoming bodies. */
   readonly tempFiles: number;
   readonly tempBytes: number;
-  /** The `performance.now` time of the survey. */
-  readonly takenAtMs: number;
 }
 
 export class StoreSurvey {
@@ -35,7 +33,7 @@ export class StoreSurvey {
     );
   }
 
-  latest(): Promise<Survey> {
+  latest(): Promise<Aged<Survey> | undefined> {
     return this.#cached.latest();
   }
 
@@ -67,9 +65,11 @@ export class StoreSurvey {
       tookMs.push(await forEachBatch(versions, addVersions, turn));
       buckets.set(name, total);
     }
+    const startMs = performance.now();
     const temp = await this.#countTemp();
     const uploads = read.uploads.count();
-    const value = { buckets, uploads, ...temp, takenAtMs: performance.now() };
+    const value = { buckets, uploads, ...temp };
+    tookMs.push(performance.now() - startMs);
     return { value, tookMs: tookMs.reduce((sum, ms) => sum + ms, 0) };
   }
 

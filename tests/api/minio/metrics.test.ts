@@ -25,7 +25,7 @@ async function open(areMetricsPublic: boolean, status: Partial<Status> = {}) {
       for (const value of [0.001, 0.2, 3]) seconds.observe(value);
       metrics.histogram("zs3_request_seconds", "", [[{ operation: "GetObject" }, seconds]]);
       const total = { objects: 2, bytes: 30, olderVersions: 1, olderBytes: 5 };
-      exposeBuckets(metrics, new Map([["minio", total]]));
+      exposeBuckets(metrics, { value: new Map([["minio", total]]), ageMs: 0 });
       return Promise.resolve();
     },
   };
@@ -97,7 +97,11 @@ Deno.test("requests are counted under MinIO's API names and latency bounds", asy
 
 Deno.test("a cluster reports its unreachable nodes, and omits what it does not measure", async () => {
   const node = { id: "", address: "", state: "settled", silentSeconds: 0, missingCopies: 0 };
-  const nodes = [10, 20, null].map((freeBytes) => ({ ...node, freeBytes }));
+  const nodes = [10, 20, null].map((freeBytes) => ({
+    ...node,
+    freeBytes,
+    isReachable: freeBytes !== null,
+  }));
   const { lines } = await open(true, { nodes });
   assertEquals(await lines("cluster", /_nodes_|_capacity_|_usage_/), [
     "minio_cluster_nodes_online_total{} 2",

@@ -12,6 +12,7 @@ const TERMS = {
   goneAfterMs: 900_000,
   nowMs: Date.UTC(2026, 0, 2, 3, 4, 5),
   port: 9001,
+  diskAlertPercent: 90,
 };
 
 function member(address: string, report: MemberView["report"] = {}): MemberView {
@@ -35,7 +36,26 @@ const CASES: Record<string, { members: readonly MemberView[]; problems: readonly
   },
   "a full disk": {
     members: [...THREE.slice(1), member("a:1", { freeBytes: 0.5 * GB })],
-    problems: ["a:1 has only 500 MB of free disk space"],
+    problems: ["the disk of a:1 is 95% full, with 500 MB left. Free some space"],
+  },
+  "a disk that is exactly 90% full, and one that is not quite": {
+    members: [THREE[0], member("b:1", { freeBytes: GB }), member("c:1", { freeBytes: GB + 1 })],
+    problems: ["the disk of b:1 is 90% full, with 1.0 GB left. Free some space"],
+  },
+  "few inodes": {
+    members: [...THREE.slice(1), member("a:1", { freeFiles: 7, totalFiles: 100 })],
+    problems: ["the disk of a:1 has used 93% of its inodes, with 7 left. Delete some files"],
+  },
+  "a disk that cannot be measured": {
+    members: [...THREE.slice(1), { address: "a:1", silentMs: 0, report: { version: "1" } }],
+    problems: ["the free space of the disk of a:1 is unknown"],
+  },
+  "copies that have not been counted": {
+    members: [...THREE.slice(1), member("a:1", { underReplicatedBlocks: 0, isScanning: true })],
+    problems: [
+      "the nodes are still counting missing copies after a restart or a change of members. " +
+      "Do not stop or remove another node until they have finished",
+    ],
   },
   "too few nodes": {
     members: THREE.slice(1),

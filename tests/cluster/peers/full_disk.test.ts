@@ -26,7 +26,7 @@ function assertThreeCopies(bench, contents = bench.contents) {
 
 async function problemsOf(bench) {
   const reports = await bench.drive(bench.node(0).reports());
-  const terms = { replicas: 3, goneAfterMs: 0, nowMs: 0, port: 9000 };
+  const terms = { replicas: 3, goneAfterMs: 0, nowMs: 0, port: 9000, diskAlertPercent: 100 };
   return findProblems(reports.map((one) => ({ ...one, silentMs: 0 })), terms);
 }
 

@@ -80,7 +80,7 @@ Deno.test("lost blocks: status reports a block until it returns or is no longer 
   await using bench = await openWithObjects();
   const problems = async () => {
     const reports = await bench.drive(bench.node(1).reports());
-    const terms = { replicas: 3, goneAfterMs: 0, nowMs: 0, port: 9000 };
+    const terms = { replicas: 3, goneAfterMs: 0, nowMs: 0, port: 9000, diskAlertPercent: 100 };
     return findProblems(reports.map((one) => ({ ...one, silentMs: 0 })), terms).join("\n");
   };
   const remedies = [

@@ -15,6 +15,8 @@ export interface BucketTotal {
   readonly bytes: number;
   /** Whether the totals are only lower bounds. */
   readonly isLowerBound: boolean;
+  /** The time since the totals were counted. */
+  readonly ageSeconds: number;
 }
 
 export async function listBuckets(client: Client, signal?: AbortSignal): Promise<Bucket[]> {
@@ -35,11 +37,19 @@ export async function readTotals(
   const reply = await client.send({ path: "/_zs3/metrics", ...(signal && { signal }) });
   const totals = new Map<string, BucketTotal>();
   const samples = parseMetrics(await reply.text());
+  const [age] = samples("zs3_counted_age_seconds");
   const bytes = new Map(
     samples("zs3_bucket_bytes").map((one) => [one.labels["bucket"], one.value]),
   );
+  const isLowerBound = ["zs3_indexing_folders", "zs3_cluster_records_behind"]
+    .flatMap(samples).some(({ value }) => value > 0);
   for (const { labels: { bucket = "" }, value } of samples("zs3_bucket_objects")) {
-    totals.set(bucket, { objects: value, bytes: bytes.get(bucket) ?? 0, isLowerBound: false });
+    totals.set(bucket, {
+      objects: value,
+      bytes: bytes.get(bucket) ?? 0,
+      isLowerBound,
+      ageSeconds: age?.value ?? 0,
+    });
   }
   return totals;
 }
@@ -58,7 +68,7 @@ export async function countObjects(
     ...(signal && { signal }),
   });
   const bytes = entries.reduce((sum, entry) => sum + entry.sizeBytes, 0);
-  return { objects: entries.length, bytes, isLowerBound: next !== undefined };
+  return { objects: entries.length, bytes, isLowerBound: next !== undefined, ageSeconds: 0 };
 }
 
 export async function createBucket(

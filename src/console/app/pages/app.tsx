@@ -23,6 +23,7 @@ import { BucketsPage } from "./buckets_page.tsx";
 import { ObjectsPage } from "./objects/objects_page.tsx";
 import { SettingsPage } from "./settings/settings_page.tsx";
 import { SignIn } from "./sign_in.tsx";
+import { StatusBanner } from "./status_banner.tsx";
 
 const StatusPage = lazy(async () => (await import("./status/status_page.tsx")).StatusPage);
 const IamPage = lazy(async () => (await import("./users/iam_page.tsx")).IamPage);
@@ -90,6 +91,8 @@ function Frame(
         </span>
       </nav>
       <main>
+        {/* The status screen lists all problems itself. */}
+        {route.page !== "status" && <StatusBanner />}
         <Page route={route} />
       </main>
     </div>

@@ -21,11 +21,14 @@ import { goTo, linkTo } from "../parts/route.ts";
 import { Empty, Failure, Loading } from "../parts/states.tsx";
 import { useLoad } from "../parts/use_load.ts";
 import { findFolders, FolderList } from "./folder_list.tsx";
+import { formatAge } from "./status/time.tsx";
 
 /** The number of buckets above which a search field is shown. */
 const SEARCH_THRESHOLD = 8;
 /** The maximum number of buckets to count by listing when the server's totals are unavailable. */
 const COUNTED_MAX = 50;
+/** The age from which the totals are marked as stale. */
+const STALE_SECONDS = 5;
 
 export function BucketsPage() {
   const client = useClient();
@@ -42,6 +45,7 @@ export function BucketsPage() {
   );
   const isEmpty = buckets.length + folders.length === 0;
   const shown = buckets.filter(({ name }) => name.includes(search.trim().toLowerCase()));
+  const ageSeconds = Math.max(0, ...Array.from(totals?.values() ?? [], (one) => one.ageSeconds));
   const create = (
     <Button kind="main" icon="plus" onPress={() => setCreating(true)}>Create bucket</Button>
   );
@@ -67,6 +71,9 @@ export function BucketsPage() {
         </Empty>
       )}
       {buckets.length > 0 && <BucketTable buckets={shown} totals={totals} />}
+      {ageSeconds >= STALE_SECONDS && (
+        <p class="toolbar hint">The objects were counted {formatAge(ageSeconds)}.</p>
+      )}
       {folders.length > 0 && <FolderList folders={folders} />}
       {isCreating && <CreateBucket onClose={() => setCreating(false)} />}
     </>

@@ -385,6 +385,14 @@ export const FLAGS = {
     parse: integer(1, 1_000_000),
     fallback: "50",
   },
+  "disk-alert": {
+    group: "Storage",
+    help:
+      "Percentage of a disk's space or inodes in use from which zs3 status reports the disk. 100 turns the alert off.",
+    placeholder: "PERCENT",
+    parse: integer(1, 100),
+    fallback: "90",
+  },
   "verify-reads": {
     group: "Storage",
     help:

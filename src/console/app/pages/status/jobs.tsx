@@ -8,7 +8,7 @@ import { useClient } from "../../parts/client_context.ts";
 import { counted, formatBytes, formatCount } from "../../parts/format.ts";
 import { notify } from "../../parts/notices.tsx";
 import { RelativeTime } from "./time.tsx";
-import { isRefusal } from "./use_polling.ts";
+import { isRefusal } from "../../parts/use_polling.ts";
 
 const PURPOSES: Readonly<Record<string, string>> = {
   "lifecycle": "Applies lifecycle rules",
@@ -21,6 +21,7 @@ const PURPOSES: Readonly<Record<string, string>> = {
   "scrub": "Starts a scrub when one is due",
   "object repair": "Restores damaged objects",
   "indexing": "Adds existing files to the index",
+  "hashing": "Hashes large files that were added by hand",
   "catalog sweep": "Removes expired rows from the index",
   "block scan": "Deletes unreferenced blocks",
   "block repair": "Restores missing copies",
@@ -69,7 +70,7 @@ export function Scrub(
           )}
         <div>
           <dt>Damaged objects</dt>
-          <dd>{formatCount(damagedCount)}</dd>
+          <dd>{damagedCount === 0 && lastPass === null ? "Unknown" : formatCount(damagedCount)}</dd>
           <dd class="hint">{formatCount(repairedCount)} repaired since the server started</dd>
         </div>
       </dl>
@@ -122,7 +123,9 @@ export function Jobs({ jobs }: { readonly jobs: readonly JobStatus[] }) {
               <td class="number">
                 {lastRun === null ? "not yet" : <RelativeTime time={lastRun} />}
               </td>
-              <td class="number">{formatCount(backlog)}</td>
+              <td class="number">
+                {lastRun === null && backlog === 0 ? "unknown" : formatCount(backlog)}
+              </td>
             </tr>
           ))}
         </tbody>

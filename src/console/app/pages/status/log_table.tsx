@@ -7,7 +7,7 @@ import { readLog } from "../../api/operator.ts";
 import { useClient } from "../../parts/client_context.ts";
 import { Switch } from "../../parts/field.tsx";
 import { formatDate, formatDateTime } from "../../parts/format.ts";
-import { isRefusal, usePolling } from "./use_polling.ts";
+import { isRefusal, usePolling } from "../../parts/use_polling.ts";
 
 const EVERY_MS = 3_000;
 /** The limit on retained lines. The console's own requests and all others count separately. */

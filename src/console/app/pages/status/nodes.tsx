@@ -73,16 +73,16 @@ function Row({ node, isOwn }: { readonly node: NodeStatus; readonly isOwn: boole
         <span class={`node-state ${state.toLowerCase()}`}>{state}</span>{" "}
         {state === "Unreachable" && <small>last seen {formatAge(silentSeconds)}</small>}
       </td>
-      <td class="number">{missingCopies === null ? "–" : formatCount(missingCopies)}</td>
-      <td class="number">{freeBytes === null ? "–" : formatBytes(freeBytes)}</td>
+      <td class="number">{missingCopies === null ? "unknown" : formatCount(missingCopies)}</td>
+      <td class="number">{freeBytes === null ? "unknown" : formatBytes(freeBytes)}</td>
     </tr>
   );
 }
 
 /** Groups the stages of the membership protocol into the states that matter to an operator. */
-function stateOf({ state, missingCopies, rejection }: NodeStatus): State {
+function stateOf({ state, isReachable, rejection }: NodeStatus): State {
   if (rejection !== undefined) return "Incompatible";
   if (["leaving", "unvoted", "cleared", "gone"].includes(state)) return "Leaving";
-  if (missingCopies === null) return "Unreachable";
+  if (!isReachable) return "Unreachable";
   return state === "settled" ? "Online" : "Joining";
 }

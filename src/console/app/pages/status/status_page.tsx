@@ -1,6 +1,6 @@
 /** The status screen: nodes, problems, storage usage, activity and background jobs. */
 
-import type { HistoryPoint, Status } from "../../../../api/admin/status.ts";
+import type { BucketDisk, HistoryPoint, Status } from "../../../../api/admin/status.ts";
 import { readHistory, readStatus } from "../../api/operator.ts";
 import { messageOf } from "../../api/server_error.ts";
 import { useClient } from "../../parts/client_context.ts";
@@ -11,8 +11,8 @@ import { Chart } from "./chart.tsx";
 import { Jobs, Scrub } from "./jobs.tsx";
 import { LogTable } from "./log_table.tsx";
 import { Nodes } from "./nodes.tsx";
-import { withLocalTimes } from "./time.tsx";
-import { isRefusal, usePolling } from "./use_polling.ts";
+import { formatAge, RelativeTime, withLocalTimes } from "./time.tsx";
+import { isRefusal, usePolling } from "../../parts/use_polling.ts";
 
 const EVERY_MS = 5_000;
 
@@ -82,41 +82,77 @@ function Problems({ problems }: { readonly problems: readonly string[] }) {
 }
 
 function Figures({ status }: { readonly status: Status }) {
-  const { buckets = 0, objects, bytes = 0, olderVersions = 0, olderBytes = 0 } = status;
-  const { freeBytes, totalBytes } = status;
-  // With an index in PostgreSQL, the server does not count the objects.
-  if (objects === undefined) return null;
+  const { freeBytes, totalBytes, bucketDisks = [], certificateExpires } = status;
   return (
     <dl class="figures">
+      <Totals status={status} />
+      {freeBytes !== undefined && totalBytes !== undefined && (
+        <Disk title="Disk" {...{ freeBytes, totalBytes }} />
+      )}
+      {bucketDisks.map((disk) => (
+        <Disk key={disk.bucket} title={`Disk of ${disk.bucket}`} {...disk} />
+      ))}
+      {certificateExpires !== undefined && (
+        <div>
+          <dt>Certificate expiry</dt>
+          <dd>
+            <RelativeTime time={certificateExpires} />
+          </dd>
+        </div>
+      )}
+    </dl>
+  );
+}
+
+function Totals({ status }: { readonly status: Status }) {
+  const { buckets = 0, objects, bytes = 0, olderVersions = 0, olderBytes = 0 } = status;
+  const { countedAgeSeconds: age, indexing, recordsBehind = 0 } = status;
+  if (objects === undefined) {
+    return (
       <div>
         <dt>Objects</dt>
-        <dd>{formatCount(objects)}</dd>
-        <dd class="hint">in {counted(buckets, "bucket")}</dd>
+        <dd>Unknown</dd>
+        <dd class="hint">{age === null ? "not counted yet" : "not counted with PostgreSQL"}</dd>
+      </div>
+    );
+  }
+  const soFar = indexing !== undefined || recordsBehind > 0 ? " so far" : "";
+  return (
+    <>
+      <div>
+        <dt>Objects</dt>
+        <dd>{formatCount(objects)}{soFar}</dd>
+        <dd class="hint">in {counted(buckets, "bucket")}, counted {formatAge(age ?? 0)}</dd>
       </div>
       <div>
         <dt>Stored</dt>
-        <dd>{formatBytes(bytes)}</dd>
+        <dd>{formatBytes(bytes)}{soFar}</dd>
         <dd class="hint">
           {olderVersions === 0
             ? "no noncurrent versions"
             : `and ${formatBytes(olderBytes)} of noncurrent versions`}
         </dd>
       </div>
-      {freeBytes !== undefined && totalBytes !== undefined && (
-        <div>
-          <dt>Disk</dt>
-          <dd>{formatBytes(freeBytes)} free</dd>
-          <dd>
-            <meter
-              aria-label="Disk usage"
-              value={totalBytes - freeBytes}
-              max={totalBytes}
-              high={0.9 * totalBytes}
-            />
-          </dd>
-        </div>
-      )}
-    </dl>
+    </>
+  );
+}
+
+function Disk(
+  { title, freeBytes, totalBytes }: Omit<BucketDisk, "bucket"> & { readonly title: string },
+) {
+  return (
+    <div>
+      <dt>{title}</dt>
+      <dd>{formatBytes(freeBytes)} free</dd>
+      <dd>
+        <meter
+          aria-label={`${title}: usage`}
+          value={totalBytes - freeBytes}
+          max={totalBytes}
+          high={0.9 * totalBytes}
+        />
+      </dd>
+    </div>
   );
 }
 

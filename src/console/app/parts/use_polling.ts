@@ -1,8 +1,8 @@
 /** A hook that keeps a value up to date. */
 
 import { useEffect, useState } from "preact/hooks";
-import { hasCode } from "../../api/server_error.ts";
-import type { Loaded } from "../../parts/use_load.ts";
+import { hasCode } from "../api/server_error.ts";
+import type { Loaded } from "./use_load.ts";
 
 /**
  * Calls `poll` with the previous value every `everyMs` while the tab is visible. After an error,

@@ -1,0 +1,60 @@
+/** Measures the disks under a data directory, and decides when one needs attention. */
+
+import { formatBytes } from "../quantities.ts";
+import { diskFiles, type DiskSpace } from "./files.ts";
+
+/** Returns the capacity of the file system at `path`, or undefined if it cannot be measured. */
+export function findSpace(path: string): DiskSpace | undefined {
+  try {
+    const space = diskFiles.space(path);
+    return space.totalBytes > 0 ? space : undefined; // Some FUSE file systems report only zeros.
+  } catch {
+    return undefined;
+  }
+}
+
+/** Measures each subdirectory of `dataDir` that is on another file system, by its name. */
+export function measureMounts(dataDir: string): Map<string, DiskSpace | undefined> {
+  const own = findDevice(dataDir);
+  if (own === undefined) return new Map();
+  const mounted = diskFiles.readDirectorySync(dataDir).filter(({ name, kind }) =>
+    kind === "directory" && (findDevice(`${dataDir}/${name}`) ?? own) !== own
+  );
+  return new Map(mounted.map(({ name }) => [name, findSpace(`${dataDir}/${name}`)]));
+}
+
+/**
+ * Returns a sentence if at least `alertPercent` of the bytes or inodes are in use, or if the usage
+ * is unknown. `disk` is the subject of the sentence. A threshold of 100 turns the alert off.
+ */
+export function findSpaceProblem(
+  disk: string,
+  space: Partial<DiskSpace> | undefined,
+  alertPercent: number,
+): string | undefined {
+  if (alertPercent === 100) return undefined;
+  const { freeBytes, totalBytes, freeFiles, totalFiles } = space ?? {};
+  if (freeBytes === undefined || !totalBytes) return `the free space of ${disk} is unknown`;
+  const bytesPercent = usedPercent(freeBytes, totalBytes);
+  if (bytesPercent >= alertPercent) {
+    return `${disk} is ${bytesPercent}% full, with ${formatBytes(freeBytes)} left. Free some space`;
+  }
+  // A file system without a fixed number of inodes reports Infinity, which is null in JSON.
+  if (freeFiles === undefined || !totalFiles || totalFiles === Infinity) return undefined;
+  const filesPercent = usedPercent(freeFiles, totalFiles);
+  return filesPercent < alertPercent
+    ? undefined
+    : `${disk} has used ${filesPercent}% of its inodes, with ${freeFiles} left. Delete some files`;
+}
+
+function usedPercent(free: number, total: number): number {
+  return Math.floor(100 * (total - free) / total);
+}
+
+function findDevice(path: string): number | undefined {
+  try {
+    return Deno.statSync(path).dev;
+  } catch {
+    return undefined; // The store reports a directory that is missing or unreadable.
+  }
+}

@@ -1,0 +1,43 @@
+/** The parts of the status that several deployments report in the same way. */
+
+import type { NodeStatus, Status } from "../../api/admin/status.ts";
+import type { Aged } from "../../base/async/stale_while_revalidate.ts";
+import { findSpace } from "../../base/disk/disk_usage.ts";
+import type { JsonObject } from "../../base/json.ts";
+import { VERSION } from "../../base/version.ts";
+import type { MemberView } from "../../cluster/members/problems.ts";
+import { type BucketTotal, sumOf } from "../../store/totals.ts";
+
+/** Returns the totals with their age. Totals that have not been counted are absent, not 0. */
+export function describeTotals(
+  counted: Aged<ReadonlyMap<string, Readonly<BucketTotal>>> | undefined,
+): Partial<Status> {
+  if (counted === undefined) return { countedAgeSeconds: null };
+  const { value, ageMs } = counted;
+  const countedAgeSeconds = Math.floor(ageMs / 1000);
+  return { buckets: value.size, ...sumOf(value.values()), countedAgeSeconds };
+}
+
+/** Returns the facts about this machine that a node includes in its report to other nodes. */
+export function describeMachine(dataDir: string): JsonObject {
+  const space = Object.entries(findSpace(dataDir) ?? {}).filter(([, n]) => Number.isFinite(n));
+  const uptimeSeconds = Math.floor(performance.now() / 1000);
+  return { version: VERSION, uptimeSeconds, ...Object.fromEntries(space) };
+}
+
+/** Returns a node's entry in the status. A node that did not answer has no current figures. */
+export function describeMember(
+  { address, silentMs, report, rejection }: MemberView,
+): Omit<NodeStatus, "id" | "state"> {
+  const { underReplicatedBlocks, isScanning, freeBytes, version, uptimeSeconds } = report ?? {};
+  return {
+    address,
+    isReachable: report !== undefined,
+    silentSeconds: Math.round(silentMs / 1000),
+    missingCopies: isScanning ? null : underReplicatedBlocks ?? null,
+    freeBytes: freeBytes ?? null,
+    ...(version !== undefined && { version }),
+    ...(uptimeSeconds !== undefined && { uptimeSeconds }),
+    ...(rejection !== undefined && { rejection }),
+  };
+}

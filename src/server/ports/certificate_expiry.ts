@@ -1,0 +1,46 @@
+/** Reads the validity of a TLS certificate chain, for the status, the metrics and `zs3 doctor`. */
+
+import { X509Certificate } from "node:crypto";
+import { LIMITS } from "../../base/limits.ts";
+import { formatDuration } from "../../base/quantities.ts";
+
+export interface Validity {
+  /** The certificate's name in messages. */
+  readonly name: string;
+  readonly fromMs: number;
+  readonly untilMs: number;
+}
+
+const CERTIFICATES = /-----BEGIN CERTIFICATE-----[^]*?-----END CERTIFICATE-----/g;
+
+/** Returns the validity of each certificate in a PEM chain. Its times are NaN if it is malformed. */
+export function readValidities(chain: string): Validity[] {
+  return Array.from(chain.matchAll(CERTIFICATES), ([pem], index) => {
+    const name = index === 0 ? "the TLS certificate" : `certificate ${index + 1} of the TLS chain`;
+    try {
+      const { validFrom, validTo } = new X509Certificate(pem);
+      return { name, fromMs: Date.parse(validFrom), untilMs: Date.parse(validTo) };
+    } catch {
+      return { name, fromMs: NaN, untilMs: NaN }; // The listener parses only the first one.
+    }
+  });
+}
+
+/** Returns the time at which the first certificate of the chain expires, if all times are known. */
+export function findExpiryMs(chain: readonly Validity[]): number | undefined {
+  const expiryMs = Math.min(...chain.map(({ untilMs }) => untilMs));
+  return Number.isFinite(expiryMs) ? expiryMs : undefined;
+}
+
+/** Returns a sentence for each certificate that is not valid now, or will soon expire. */
+export function listCertificateProblems(chain: readonly Validity[], nowMs: number): string[] {
+  const advice = "Renew it, and then send SIGHUP or restart the server";
+  return chain.flatMap(({ name, fromMs, untilMs }) => {
+    if (Number.isNaN(fromMs + untilMs)) return `${name} is malformed, so its expiry is unknown`;
+    const [from, until] = [fromMs, untilMs].map((ms) => new Date(ms).toISOString());
+    if (nowMs < fromMs) return `${name} is not valid before ${from}. Check this machine's clock`;
+    if (nowMs > untilMs) return `${name} expired at ${until}. ${advice}`;
+    if (untilMs - nowMs > LIMITS.certificateAlertMs) return [];
+    return `${name} expires in ${formatDuration(untilMs - nowMs)}, at ${until}. ${advice}`;
+  });
+}
