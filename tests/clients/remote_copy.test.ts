@@ -59,7 +59,7 @@ for (const name of ["zs3", "MinIO", "Garage"] as const) {
     const { store, bucket } = local;
     const copy = async (key: string) => (await copyObject(store, { bucket, key }, remote)).outcome;
     const differences = async (prefix = "") =>
-      (await Array.fromAsync(compareBucket(store, bucket, remote, { prefix })))
+      (await Array.fromAsync(compareBucket(store, bucket, remote, { prefix, isVerifying: true })))
         .flatMap((batch) => batch.differences).map(({ key, kind }) => `${kind} ${key}`);
 
     await step("discovers the region and the features, and leaves nothing behind", async () => {
@@ -240,7 +240,6 @@ for (const name of ["zs3", "MinIO", "Garage"] as const) {
         "missing w/absent",
         "newer w/newer",
         "different w/older",
-        "extra w/theirs",
       ]);
       assertEquals([await copy("w/newer"), await copy("w/older")], ["newer", "copied"]);
       assertEquals(await hashOfCopy(remote, "w/newer"), md5(patternBytes(3)));

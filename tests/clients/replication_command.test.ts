@@ -119,13 +119,14 @@ async function testLifeOfCopy(target: OtherServer, isFull: boolean) {
     await until(async () => (await run("status")).code === 0, "a healthy status");
     assertEquals(await run("verify", "photos"), {
       code: 0,
-      output: `compared ${expected.length} keys with ${url}: no difference`,
+      output: `compared ${expected.length} keys with ${url}: no problems ` +
+        `(${expected.length} verified, 0 not verified, 0 left out, 0 failed)`,
     });
 
     await remote.call("empty", { method: "DELETE" });
     const { code, output } = await run("verify", "photos", `--to=${url}`);
     assertEquals(code, 1);
-    assertMatch(output, /^missing: empty: .*\n.*: 1 difference$/);
+    assertMatch(output, /^missing: empty: .*\n.*: 1 problem \(.* 1 failed\)$/);
     await run("add", "photos", `--to=${url}`);
     await until(async () => (await run("verify", "photos")).code === 0, "the repair");
     assertMatch((await run("remove", "photos")).output, /^removed /);

@@ -148,7 +148,7 @@ Deno.test("copying to zs3", async ({ step }) => {
       yield* listed;
     };
     const batches = await Array.fromAsync(
-      compareBucket(store, bucket, racing, { prefix: "late/" }),
+      compareBucket(store, bucket, racing, { prefix: "late/", isVerifying: true }),
     );
     assertEquals(batches.flatMap(({ differences }) => differences), []);
   });

@@ -64,9 +64,10 @@ test("the endpoints add, report, verify and remove a target", async () => {
 
   await call(target, "DELETE /copy/a", undefined, TARGET_KEYS);
   await call(target, "PUT /copy/b", "2", TARGET_KEYS);
-  const batch = (await call(source, "GET /_zs3/replication/verify?bucket=photos")).json();
-  const differences = [{ key: "a", kind: "missing" }, { key: "b", kind: "extra" }];
-  assertObjectMatch(batch, { differences, next: "b" });
+  const verify = async (query: string) =>
+    (await call(source, `GET /_zs3/replication/verify?bucket=photos${query}`)).json();
+  assertObjectMatch(await verify(""), { differences: [{ key: "a", kind: "missing" }], next: "a" });
+  assertObjectMatch(await verify("&after=a"), { differences: [{ key: "b", kind: "extra" }] });
 
   await target.inject({ fault: "ServiceUnavailable" });
   await call(source, "PUT /photos/c", "3");

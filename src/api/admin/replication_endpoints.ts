@@ -4,17 +4,13 @@ import { S3Error } from "../../base/errors.ts";
 import { openIncomingRequest } from "../../base/http/incoming_request.ts";
 import { LIMITS } from "../../base/limits.ts";
 import { isOperatorBucketName } from "../../store/names.ts";
-import { compareBucket } from "../../jobs/remote/compare_bucket.ts";
+import { type VerifiedBatch, verifyBatch } from "../../jobs/replication/verify_batch.ts";
 import {
   normalizeUrl,
   requireTarget,
   type TargetSpec,
 } from "../../jobs/replication/target_store.ts";
-import {
-  commonPrefix,
-  findRule,
-  type ReplicationTarget,
-} from "../../store/rules/replication_targets.ts";
+import { isActive, type ReplicationTarget } from "../../store/rules/replication_targets.ts";
 import {
   type AdminRequest,
   answerConsolePreflight,
@@ -80,7 +76,7 @@ async function answer(services: Services, request: AdminRequest): Promise<unknow
       return { removed };
     }
     case "verify":
-      return await explainRemoteError(verifyBatch(services, bucket, id, after));
+      return await explainRemoteError(verifyTarget(services, bucket, id, after));
     default:
       return { targets: await replication.report(bucket) };
   }
@@ -132,29 +128,15 @@ function parseSpec(body: Uint8Array, known: readonly ReplicationTarget[]): Targe
   return spec;
 }
 
-/**
- * Compares the next batch of keys. An object that exists only on the target is a difference only if
- * its rule copies deletions.
- */
-async function verifyBatch(
+async function verifyTarget(
   services: Services,
   bucket: string,
   id: string | undefined,
   after: string | undefined,
-): Promise<unknown> {
+): Promise<VerifiedBatch> {
   const { targets } = requireReplication(services);
   const target = requireTarget(await targets.list(bucket), id);
-  const rules = target.rules.filter(({ isEnabled }) => isEnabled);
-  if (rules.length === 0) throw invalidArgument("The target has no enabled rule.");
-  const deletes = rules.some(({ copiesDeletions }) => copiesDeletions);
+  if (!isActive(target)) throw invalidArgument("The target has no enabled rule.");
   using remote = await targets.openRemote(target);
-  const range = { prefix: commonPrefix(target), after };
-  for await (const batch of compareBucket(services.store, bucket, remote, range)) {
-    const differences = batch.differences.filter(({ key, kind }) => {
-      const rule = findRule(target, key);
-      return rule !== undefined && (kind !== "extra" || rule.copiesDeletions);
-    });
-    return { differences, compared: batch.compared, next: batch.last, deletes };
-  }
-  return { differences: [], compared: 0, deletes };
+  return await verifyBatch(services.store, bucket, target, remote, after);
 }

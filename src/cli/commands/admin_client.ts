@@ -27,8 +27,9 @@ export async function callAdminEndpoint(
   method: "GET" | "POST",
   path: string,
   body?: string,
+  timeoutMs?: number,
 ): Promise<JsonObject> {
-  return JSON.parse(await ask(config, method, path, body));
+  return JSON.parse(await ask(config, method, path, body, timeoutMs));
 }
 
 /**
@@ -48,6 +49,7 @@ async function ask(
   method: "GET" | "POST",
   path: string,
   body?: string,
+  timeoutMs?: number,
 ): Promise<string> {
   const { host, port, keyPairs, region } = config;
   const base = baseUrl(config, port);
@@ -63,7 +65,7 @@ async function ask(
     };
     try {
       const isLocal = isThisMachine(host) || host === "0.0.0.0";
-      answer = await send({ url, method, headers, isLocal, body });
+      answer = await send({ url, method, headers, isLocal, body, timeoutMs });
       break;
     } catch (cause) {
       if (isCertificateError(cause)) {
@@ -121,12 +123,13 @@ async function signHeaders(
  * Sends one request. A local server's certificate is not verified, because it is issued for the
  * public host name and not for the loopback address.
  */
-export async function send({ url, method, headers, isLocal, body }: {
+export async function send({ url, method, headers, isLocal, body, timeoutMs = IDLE_TIMEOUT_MS }: {
   readonly url: URL;
   readonly method: string;
   readonly headers: Record<string, string>;
   readonly isLocal: boolean;
   readonly body: string | undefined;
+  readonly timeoutMs?: number | undefined;
 }): Promise<ServerResponse> {
   const { request } =
     await (url.protocol === "https:" ? import("node:https") : import("node:http"));
@@ -137,7 +140,7 @@ export async function send({ url, method, headers, isLocal, body }: {
   const response = await new Promise<IncomingMessage>((resolve, reject) => {
     const options = { method, headers, ...verification };
     const sent = request(url, options, resolve).on("error", reject);
-    sent.setTimeout(IDLE_TIMEOUT_MS, () => sent.destroy(new Error("the request timed out")));
+    sent.setTimeout(timeoutMs, () => sent.destroy(new Error("the request timed out")));
     sent.end(body);
   });
   let text = "";

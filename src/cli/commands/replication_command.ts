@@ -6,7 +6,8 @@ import { count, formatBytes, formatDuration } from "../../base/quantities.ts";
 import { alignColumns, oneLine } from "../../base/one_line.ts";
 import type { Config } from "../../server/config/config.ts";
 import type { RemoteConfig } from "../../server/config/remote.ts";
-import type { Difference } from "../../jobs/remote/compare_bucket.ts";
+import { Account } from "../../jobs/account.ts";
+import type { VerifiedBatch } from "../../jobs/replication/verify_batch.ts";
 import { LOCK_PERMISSION } from "../../jobs/remote/permissions.ts";
 import type { Capabilities } from "../../jobs/remote/remote_bucket.ts";
 import type { TargetReport } from "../../jobs/replication/target_report.ts";
@@ -15,12 +16,13 @@ import { callAdminEndpoint } from "./admin_client.ts";
 import { ProgressBar } from "../../base/progress_bar.ts";
 
 type Print = (line: string) => void;
+/** The fields that the response of release 0.3.0 lacks. */
+type NewFields = "verified" | "unverified";
 
-interface VerifiedBatch {
-  readonly differences: readonly Difference[];
-  readonly compared: number;
-  readonly next?: string;
-}
+/** One batch of `verify` may read a very large object. */
+const VERIFY_TIMEOUT_MS = 6 * 3_600_000;
+const OLD_SERVER = "the server is older than this command, and compared only ETags and " +
+  "metadata: upgrade it to verify the content";
 
 const MISSING_CAPABILITIES = {
   hasTags: "the target does not support tags, so objects are copied without them",
@@ -86,37 +88,48 @@ async function remove(config: Config, print: Print): Promise<number> {
 
 /** Compares every target of the bucket, or the one that --to names. Prints as it goes. */
 async function verify(config: Config, print: Print): Promise<number> {
-  const { replicationTarget: named, check: { isJson } } = config;
-  const urls = named === undefined ? (await listTargets(config)).map(({ url }) => url) : [named];
-  let code = 0;
+  const { replicationTarget: named, operands: [, bucket], check: { isJson } } = config;
+  const known = named === undefined ? (await listTargets(config)).map(({ url }) => url) : [named];
   // Without any target, the server's refusal is the message for the operator.
-  for (const url of urls.length === 0 ? [undefined] : urls) {
+  const urls = known.length === 0 ? [undefined] : known;
+  /** The kind of the difference that is being entered, which precedes its line. */
+  let label = "";
+  const account = new Account((line) => isJson || print(label + line));
+  let total = 0;
+  for (const url of urls) {
     using bar = new ProgressBar(isJson ? Deno.stderr : Deno.stdout);
+    const subjectOf = (key: string): string => urls.length === 1 ? key : `${key} at ${url}`;
     let compared = 0;
     let differences = 0;
+    let batch: Omit<VerifiedBatch, NewFields> & Partial<Pick<VerifiedBatch, NewFields>>;
     let after: string | undefined;
     do {
-      const batch = await call<VerifiedBatch>(config, "GET", "/verify", { id: url, after });
+      batch = await call(config, "GET", "/verify", { id: url, after });
       bar.erase();
       for (const difference of batch.differences) {
-        const { kind, key, reason } = difference;
-        print(isJson ? JSON.stringify({ url, ...difference }) : `${kind}: ${key}: ${reason}`);
+        if (isJson) print(JSON.stringify({ url, ...difference }));
+        label = `${difference.kind}: `;
+        account.add("failed", subjectOf(difference.key), difference.reason);
       }
+      label = "";
+      for (const { key, reason } of batch.unverified ?? []) {
+        account.add("notVerified", subjectOf(key), reason);
+      }
+      account.addVerified(batch.verified ?? 0);
       compared += batch.compared;
       differences += batch.differences.length;
       after = batch.next;
       bar.showText(`compared ${count(compared, "key")}`);
     } while (after !== undefined);
     bar.erase();
-    const verdict = differences === 0 ? "no difference" : count(differences, "difference");
-    print(
-      isJson
-        ? JSON.stringify({ url, compared, differences })
-        : `compared ${count(compared, "key")} with ${url}: ${verdict}`,
-    );
-    if (differences > 0) code = 1;
+    if (batch.verified === undefined) account.add("leftOut", subjectOf(bucket ?? ""), OLD_SERVER);
+    total += compared;
+    const isLast = url === urls.at(-1);
+    if (isJson) print(JSON.stringify({ url, compared, differences, ...(isLast && { account }) }));
   }
-  return code;
+  const where = urls.length === 1 ? urls[0] : count(urls.length, "target");
+  if (!isJson) print(account.summarize(`compared ${count(total, "key")} with ${where}`));
+  return account.exitCode;
 }
 
 function listLines(targets: readonly TargetReport[]): string[] {
@@ -168,5 +181,6 @@ async function call<Response>(
   const query = Object.entries({ bucket: config.operands[1], ...parameters })
     .flatMap(([name, value]) => value === undefined ? [] : `${name}=${encodeURIComponent(value)}`);
   const target = `/_zs3/replication${path}?${query.join("&")}`;
-  return await callAdminEndpoint(config, method, target, body) as Response;
+  const timeoutMs = path === "/verify" ? VERIFY_TIMEOUT_MS : undefined;
+  return await callAdminEndpoint(config, method, target, body, timeoutMs) as Response;
 }

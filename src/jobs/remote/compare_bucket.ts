@@ -1,20 +1,26 @@
-/** Compares a bucket with a target by merging their listings, one page at a time. */
+/**
+ * Compares the objects of a bucket with their copies, one batch at a time. The target's listing
+ * only saves requests: it may be unordered or incomplete, so nothing is concluded from it alone.
+ */
 
 import { eachLimited } from "../../base/async/concurrency.ts";
 import { S3Error } from "../../base/errors.ts";
-import { LIMITS } from "../../base/limits.ts";
+import { GiB, LIMITS } from "../../base/limits.ts";
 import { systemReason } from "../../base/start_error.ts";
-import { findObject } from "../../store/find_object.ts";
 import { compareUtf8 } from "../../store/names.ts";
 import type { ListPosition, ObjectInfo } from "../../store/object_store.ts";
+import { compareContent, type ContentVerdict } from "./compare_content.ts";
 import { cameFrom, findObstacle, findOrigin } from "./copy_object.ts";
 import { findChange } from "./find_change.ts";
+import { findMarker } from "./marker.ts";
 import type { RemoteBucket } from "./remote_bucket.ts";
 import { RemoteError } from "./remote_error.ts";
 import type { SourceStore } from "./source_bytes.ts";
 import { REMOTE_PART_ATTEMPTS_MAX, withRetries } from "./with_retries.ts";
 
-const REMOTE_COMPARE_CONCURRENCY = 16;
+export const REMOTE_COMPARE_CONCURRENCY = 16;
+/** Ends a batch early, because verifying it may read its objects. */
+const REMOTE_VERIFY_BYTES_MAX = 4 * GiB;
 
 export interface Difference {
   readonly key: string;
@@ -31,7 +37,11 @@ export interface Difference {
 export interface ComparedBatch {
   /** The differences, in key order. */
   readonly differences: readonly Difference[];
-  /** The number of keys in the batch, on either side. */
+  /** The keys without a difference whose content could not be compared. */
+  readonly unverified: readonly Omit<Difference, "kind">[];
+  /** The number of keys whose content and metadata match. It is 0 without `isVerifying`. */
+  readonly verified: number;
+  /** The number of keys in the batch. */
   readonly compared: number;
   /** The batch's last key. Passing it as `after` resumes the comparison. */
   readonly last: string;
@@ -40,15 +50,25 @@ export interface ComparedBatch {
 export interface CompareQuery {
   readonly prefix: string;
   readonly after?: string | undefined;
-  /** Whether a key that the target does not list counts as missing, which saves a HEAD request. */
-  readonly trustsListing?: boolean;
+  /** Selects the keys to compare, by default all. */
+  readonly covers?: (key: string) => boolean;
+  /**
+   * Whether the content and the listing are checked too. Otherwise a key that the target does not
+   * list is reported as missing without a HEAD request, and the caller must confirm that.
+   */
+  readonly isVerifying?: boolean;
 }
 
 interface Pair {
-  readonly key: string;
-  readonly info: ObjectInfo | undefined;
+  readonly info: ObjectInfo;
   readonly isListed: boolean;
 }
+
+/** The result for one key. "same" means that the content was not looked at. */
+type Verdict =
+  | (ContentVerdict & { readonly hasCopy?: true })
+  | { readonly kind: "same" }
+  | Omit<Difference, "key">;
 
 /** MinIO stores each object as a directory, and its listings do not descend into one. */
 const UNLISTED = "the target has this object but does not list it, so a restore would miss it. " +
@@ -65,93 +85,119 @@ export async function* compareBucket(
   query: CompareQuery,
 ): AsyncGenerator<ComparedBatch> {
   const origin = await findOrigin(store, bucket);
+  const { prefix, covers = () => true, isVerifying = false } = query;
   let { after } = query;
-  const compare = async (pairs: readonly Pair[]): Promise<ComparedBatch> => {
-    const differences: Difference[] = [];
+  const compare = async (all: readonly Pair[]): Promise<ComparedBatch> => {
+    const pairs = all.filter(({ info }) => covers(info.key));
+    const verdicts = new Map<string, Verdict>();
     const failures: unknown[] = [];
     await eachLimited(pairs, REMOTE_COMPARE_CONCURRENCY, async (pair) => {
       if (failures.length > 0) return;
-      try {
-        const sendsHead = pair.isListed || !query.trustsListing;
-        const found = await compareKey(
-          remote,
-          () => findDifference(store, origin, remote, pair, sendsHead),
-        );
-        if (found !== undefined) differences.push({ key: pair.key, ...found });
-      } catch (error) {
-        failures.push(error);
-      }
+      await compareKey(remote, () => findVerdict(store, origin, remote, pair, isVerifying))
+        .then((verdict) => verdicts.set(pair.info.key, verdict), (error) => failures.push(error));
     });
     if (failures.length > 0) throw failures[0];
-    differences.sort((a, b) => compareUtf8(a.key, b.key));
-    const confirmed = await confirmUnlisted(differences, remote, { prefix: query.prefix, after });
-    after = pairs.at(-1)?.key ?? "";
-    return { differences: confirmed, compared: pairs.length, last: after };
+    const suspects = pairs.flatMap(({ info: { key }, isListed }) => {
+      const verdict = verdicts.get(key);
+      return !isListed && verdict && "hasCopy" in verdict ? [key] : [];
+    });
+    for (const key of await findUnlisted(remote, suspects, { prefix, after })) {
+      verdicts.set(key, { kind: "unlisted", reason: UNLISTED });
+    }
+    after = all.at(-1)?.info.key ?? "";
+    return { ...tally(verdicts), last: after };
   };
   let pairs: Pair[] = [];
-  for await (const pair of merge(listLocal(store, bucket, query), remote, query)) {
-    if (pairs.push(pair) < LIMITS.listKeysMax) continue;
+  let bytes = 0;
+  for await (const pair of withListing(listLocal(store, bucket, query), remote, query)) {
+    if (isVerifying) bytes += pair.info.size;
+    if (pairs.push(pair) < LIMITS.listKeysMax && bytes < REMOTE_VERIFY_BYTES_MAX) continue;
     yield await compare(pairs);
-    pairs = [];
+    [pairs, bytes] = [[], 0];
   }
   if (pairs.length > 0) yield await compare(pairs);
 }
 
-/** Lists the batch's range again, and drops the "unlisted" keys that were merely copied late. */
-async function confirmUnlisted(
-  differences: readonly Difference[],
-  remote: RemoteBucket,
-  { prefix, after }: CompareQuery,
-): Promise<readonly Difference[]> {
-  const last = differences.findLast(({ kind }) => kind === "unlisted");
-  if (last === undefined) return differences;
-  const listed = new Set<string>();
-  for await (const { key } of remote.list(prefix, after)) {
-    if (compareUtf8(key, last.key) > 0) break;
-    listed.add(key);
+function tally(verdicts: ReadonlyMap<string, Verdict>): Omit<ComparedBatch, "last"> {
+  const differences: Difference[] = [];
+  const unverified: Omit<Difference, "kind">[] = [];
+  let verified = 0;
+  for (const [key, verdict] of [...verdicts].sort(([a], [b]) => compareUtf8(a, b))) {
+    if (verdict.kind === "verified") verified++;
+    else if (verdict.kind === "unverified") unverified.push({ key, reason: verdict.reason });
+    else if ("reason" in verdict) {
+      differences.push({ key, kind: verdict.kind, reason: verdict.reason });
+    }
   }
-  return differences.filter(({ key, kind }) => kind !== "unlisted" || !listed.has(key));
+  return { differences, unverified, verified, compared: verdicts.size };
+}
+
+/**
+ * Returns those of the sorted keys that the target omits from its listing. Listing their range
+ * again finds the copies that arrived late, and listing everything finds those out of order.
+ */
+async function findUnlisted(
+  remote: RemoteBucket,
+  keys: readonly string[],
+  { prefix, after }: CompareQuery,
+): Promise<Set<string>> {
+  const left = new Set(keys);
+  for (const range of [{ after, last: keys.at(-1) }, {}]) {
+    if (left.size === 0) break;
+    for await (const { key } of remote.list(prefix, range.after)) {
+      left.delete(key);
+      if (left.size === 0 || (range.last && compareUtf8(key, range.last) > 0)) break;
+    }
+  }
+  return left;
 }
 
 /** Reports a failure as a difference of the key, unless it concerns the whole bucket or target. */
-async function compareKey(
-  remote: RemoteBucket,
-  attempt: () => Promise<Omit<Difference, "key"> | undefined>,
-): Promise<Omit<Difference, "key"> | undefined> {
+async function compareKey(remote: RemoteBucket, attempt: () => Promise<Verdict>): Promise<Verdict> {
   try {
     return await withRetries(REMOTE_PART_ATTEMPTS_MAX, attempt, remote.signal);
   } catch (error) {
+    const isGone = error instanceof S3Error && error.code === "NoSuchKey";
+    if (isGone) return { kind: "unverified", reason: "it was deleted during the comparison" };
     if (error instanceof S3Error && error.code !== "InternalError") throw error;
     if (!(error instanceof RemoteError) || error.isRetryable) await remote.ping();
     return { kind: "uncopyable", reason: systemReason(error) };
   }
 }
 
-async function findDifference(
+async function findVerdict(
   store: SourceStore,
   origin: string,
   remote: RemoteBucket,
-  { key, info: listed, isListed }: Pair,
-  sendsHead: boolean,
-): Promise<Omit<Difference, "key"> | undefined> {
-  if (listed === undefined) return { kind: "extra", reason: "only the target has this object" };
-  const copy = sendsHead ? await remote.head(key) : undefined;
+  { info: listed, isListed }: Pair,
+  isVerifying: boolean,
+): Promise<Verdict> {
+  const { bucket, key } = listed;
+  const copy = isListed || isVerifying ? await remote.head(key) : undefined;
   // `findChange` requires the source to be read after the target.
-  const info = copy === undefined
-    ? listed
-    : await findObject(store, { bucket: listed.bucket, key, isBackground: true });
-  if (info === undefined || await cameFrom(remote, info)) return undefined;
-  const obstacle = await findObstacle(info, remote);
-  if (obstacle !== undefined) throw obstacle;
-  if (copy === undefined) {
-    return { kind: "missing", reason: "the target does not have this object" };
+  const info = copy === undefined ? listed : await store.head({ bucket, key, isBackground: true });
+  if (await cameFrom(remote, info)) {
+    if (copy?.etag !== findMarker(info)?.etag || copy === undefined) {
+      return { kind: "unverified", reason: "it came from the target, which no longer has it" };
+    }
+  } else {
+    const obstacle = await findObstacle(info, remote);
+    if (obstacle !== undefined) throw obstacle;
+    if (copy === undefined) {
+      return { kind: "missing", reason: "the target does not have this object" };
+    }
+    const change = await findChange(info, origin, copy, remote);
+    if (change !== undefined) {
+      return { kind: change.kind === "newer" ? "newer" : "different", reason: change.reason };
+    }
   }
-  const change = await findChange(info, origin, copy, remote);
-  if (change === undefined) return isListed ? undefined : { kind: "unlisted", reason: UNLISTED };
-  return { kind: change.kind === "newer" ? "newer" : "different", reason: change.reason };
+  if (!isVerifying) return { kind: "same" };
+  const verdict = await compareContent(store, info, copy, remote);
+  return verdict.kind === "different" ? verdict : { ...verdict, hasCopy: true };
 }
 
-async function* merge(
+/** Marks the objects that the target lists. If it lists out of order, some remain unmarked. */
+async function* withListing(
   local: AsyncIterable<ObjectInfo>,
   remote: RemoteBucket,
   { prefix, after }: CompareQuery,
@@ -159,15 +205,8 @@ async function* merge(
   const theirs = remote.list(prefix, after);
   let next = await theirs.next();
   for await (const info of local) {
-    for (; !next.done && compareUtf8(next.value.key, info.key) < 0; next = await theirs.next()) {
-      yield { key: next.value.key, info: undefined, isListed: true };
-    }
-    const isListed = !next.done && next.value.key === info.key;
-    yield { key: info.key, info, isListed };
-    if (isListed) next = await theirs.next();
-  }
-  for (; !next.done; next = await theirs.next()) {
-    yield { key: next.value.key, info: undefined, isListed: true };
+    while (!next.done && compareUtf8(next.value.key, info.key) < 0) next = await theirs.next();
+    yield { info, isListed: !next.done && next.value.key === info.key };
   }
 }
 

@@ -8,16 +8,24 @@
 
 import { S3Error } from "../../base/errors.ts";
 import { KiB } from "../../base/limits.ts";
+import { hashStateOf, UNPROVEN } from "../../store/etag_hash.ts";
 import { findObject } from "../../store/find_object.ts";
 import type { ObjectInfo, Target, VersionTarget } from "../../store/object_store.ts";
 import { findChange, findNewRetention, type Updatable } from "./find_change.ts";
-import { findMarker, originalOf, originOf } from "./marker.ts";
+import { findMarker, isReplica, type Marker, originalOf, originOf } from "./marker.ts";
 import { BYPASS_HEADER, LOCK_PERMISSION } from "./permissions.ts";
 import { findTransportError, RemoteError, unlessStatus } from "./remote_error.ts";
 import type { RemoteBucket } from "./remote_bucket.ts";
 import { activeLock, type RemoteObject } from "./remote_object.ts";
 import { textElement } from "./response_xml.ts";
-import { isBuffered, readSource, sourceChanged, type SourceStore } from "./source_bytes.ts";
+import {
+  isBuffered,
+  readSource,
+  type SourceBytes,
+  sourceChanged,
+  sourceDamaged,
+  type SourceStore,
+} from "./source_bytes.ts";
 import { uploadObject } from "./upload_object.ts";
 
 /** Up to this size, a wasted PUT costs no more than a HEAD. */
@@ -36,20 +44,15 @@ export interface CopyResult {
   readonly bytes: number;
 }
 
-/**
- * Copies the current version of a key. `isMissing` states that a listing has just shown the key to
- * be absent from the target. Throws RemoteError and the errors of the store.
- */
+/** Copies the current version of a key. Throws RemoteError and the errors of the store. */
 export async function copyObject(
   store: SourceStore,
   { bucket, key }: Target,
   remote: RemoteBucket,
-  { isMissing = false }: { readonly isMissing?: boolean } = {},
 ): Promise<CopyResult> {
   for (let attempt = 1;; attempt++) {
     try {
-      const hint = attempt > 1 ? "present" : isMissing ? "missing" : "unknown";
-      return await attemptCopy(store, { bucket, key, isBackground: true }, remote, hint);
+      return await attemptCopy(store, { bucket, key, isBackground: true }, remote, attempt > 1);
     } catch (error) {
       if (error instanceof S3Error && error.code === "NoSuchKey") return result("gone");
       if (!isConflict(error)) throw error;
@@ -128,7 +131,7 @@ async function attemptCopy(
   store: SourceStore,
   target: VersionTarget,
   remote: RemoteBucket,
-  hint: "missing" | "present" | "unknown",
+  isRetry: boolean,
 ): Promise<CopyResult> {
   const features = await remote.features();
   const origin = await findOrigin(store, target.bucket);
@@ -139,8 +142,7 @@ async function attemptCopy(
   using _stream = isBuffered(first) ? undefined : await remote.streams.acquire(1, remote.signal);
   // Most small objects are new, so a conditional PUT without a HEAD halves the requests.
   const isEnforced = remote.conditions === "enforced" || features.origin !== undefined;
-  const skipsHead = first.size <= REMOTE_OPTIMISTIC_BYTES_MAX &&
-    (hint === "missing" || (hint === "unknown" && isEnforced));
+  const skipsHead = first.size <= REMOTE_OPTIMISTIC_BYTES_MAX && isEnforced && !isRetry;
   const copy = skipsHead ? undefined : await remote.head(target.key);
   using object = await store.open(target).catch((error) => {
     // A concurrent write has replaced the object with one that needs an SSE-C key.
@@ -160,9 +162,18 @@ async function attemptCopy(
     }
   }
   const bytes = await readSource(store, object, remote.signal);
-  const marker = originalOf(info, origin);
+  const marker = markerOf(info, origin, bytes);
+  // A file that had no hash yet may have been damaged since its first copy recorded one.
+  const earlier = copy?.marker?.etag === marker.etag ? copy.marker.hash : undefined;
+  if (earlier !== undefined && earlier !== (marker.hash ?? earlier)) throw sourceDamaged();
   await uploadObject(remote, { info, bytes, marker, replaces: copy?.etag });
   return { outcome: "copied", bytes: info.size };
+}
+
+/** Adds the hash, unless the object is a replica or its bytes were never verified. */
+function markerOf(info: ObjectInfo, origin: string, { hash }: SourceBytes): Marker {
+  const marker = originalOf(info, origin);
+  return isReplica(info) || hashStateOf(info) === UNPROVEN ? marker : { ...marker, hash };
 }
 
 async function update(

@@ -12,6 +12,7 @@ import {
   USER_PREFIX,
   VERBATIM_HEADERS,
 } from "./remote_object.ts";
+import { findPlainHash } from "./source_bytes.ts";
 
 /** The change that makes the target match. "newer" means that the target must stay as it is. */
 export type Change =
@@ -66,7 +67,8 @@ function findUploadReason(
   if (copy.size !== info.size) {
     return `the size is ${info.size} here and ${copy.size} on the target`;
   }
-  if (copy.etag !== info.etag && copy.marker?.etag !== originalEtag) return "the content differs";
+  const isSame = [info.etag, findPlainHash(info)].includes(copy.etag);
+  if (!isSame && copy.marker?.etag !== originalEtag) return "the content differs";
   if (info.meta.encryption !== undefined && !copy.isEncrypted) return "the copy is not encrypted";
   const [ours, theirs] = [metadataHeaders(info.meta), metadataHeaders(copy.meta)];
   // Servers add a content type to an object that has none.

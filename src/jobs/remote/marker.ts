@@ -3,7 +3,7 @@
  * It orders the writes of different servers, and stops a replica from returning to its origin.
  */
 
-import { hash } from "node:crypto";
+import { hash as digest } from "node:crypto";
 import type { BucketInfo, ObjectInfo } from "../../store/object_store.ts";
 
 /** The name of the entry, without `x-amz-meta-`. */
@@ -22,6 +22,11 @@ export interface Marker {
   readonly modifiedMs: number;
   /** The original's ETag. The replica's differs if it was uploaded in different parts. */
   readonly etag: string;
+  /**
+   * The hash of the original's plaintext, in the format of an ETag over the original's parts. It is
+   * recorded only if it is known and `etag` is something else. Release 0.3.0 never records it.
+   */
+  readonly hash?: string | undefined;
   /** Whether the original is encrypted. Some servers encrypt every object. */
   readonly isEncrypted: boolean;
   /** Whether the original has a composite checksum. Garage does not return the type. */
@@ -34,6 +39,8 @@ type Marked = Place & Pick<ObjectInfo, "etag"> & {
 };
 
 const FORMAT = /^(\w{12}) (\d{1,15}) ([\w-]{1,128}) (plain|encrypted)(,composite)? (\w{12})$/;
+/** The hash is appended to the ETag, so that release 0.3.0 still recognizes a replica. */
+const ETAG_AND_HASH = /^(.+?)(?:_([0-9a-f]{32}(?:-\d+)?))?$/;
 
 /** Returns whether a user metadata entry has the name and the format of a marker. */
 export function isMarkerEntry(name: string, value: string): boolean {
@@ -47,9 +54,10 @@ export function originOf({ name, createdMs }: Pick<BucketInfo, "name" | "created
 
 /** Formats the marker for a replica that is stored at `place`. */
 export function formatMarker(marker: Marker, place: Place): string {
-  const { origin, modifiedMs, etag, isEncrypted, isComposite } = marker;
+  const { origin, modifiedMs, etag, hash, isEncrypted, isComposite } = marker;
   const kind = (isEncrypted ? "encrypted" : "plain") + (isComposite ? ",composite" : "");
-  return `${origin} ${modifiedMs} ${etag} ${kind} ${placeHash(place)}`;
+  const content = hash === undefined || hash === etag ? etag : `${etag}_${hash}`;
+  return `${origin} ${modifiedMs} ${content} ${kind} ${placeHash(place)}`;
 }
 
 /**
@@ -60,12 +68,21 @@ export function formatMarker(marker: Marker, place: Place): string {
 export function findMarker(object: Marked, hasOpaqueEtag = false): Marker | undefined {
   const text = object.meta.user[MARKER_NAME];
   if (text === undefined) return undefined;
-  const [, origin = "", time, etag = "", kind, composite, place] = FORMAT.exec(text) ?? [];
+  const [, origin = "", time, content = "", kind, composite, place] = FORMAT.exec(text) ?? [];
   if (place !== placeHash(object)) return undefined;
-  const areComparable = !hasOpaqueEtag && !etag.includes("-") && !object.etag.includes("-");
-  if (areComparable && etag !== object.etag) return undefined;
+  const [, etag = "", hash] = ETAG_AND_HASH.exec(content) ?? [];
+  const expected = hash ?? etag;
+  const areComparable = !hasOpaqueEtag && !expected.includes("-") && !object.etag.includes("-");
+  if (areComparable && expected !== object.etag) return undefined;
   const [isEncrypted, isComposite] = [kind === "encrypted", composite !== undefined];
-  return { origin, modifiedMs: Number(time), etag, isEncrypted, isComposite };
+  return {
+    origin,
+    modifiedMs: Number(time),
+    etag,
+    ...(hash && { hash }),
+    isEncrypted,
+    isComposite,
+  };
 }
 
 /** Returns whether replication wrote the object. */
@@ -94,5 +111,5 @@ function placeHash({ bucket, key, size }: Place): string {
 }
 
 function shortHash(text: string): string {
-  return hash("sha256", text).slice(0, 12);
+  return digest("sha256", text).slice(0, 12);
 }

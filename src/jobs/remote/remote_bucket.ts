@@ -178,27 +178,37 @@ export class RemoteBucket implements Disposable {
     return parseTags(await unlessStatus([404], this.client.callXml(request, "Tagging")));
   }
 
-  /** Yields the objects after the key `after` in key order, holding one list page in memory. */
+  /**
+   * Yields the objects after the key `after`, holding one list page in memory. Some servers list in
+   * another order than S3, or omit keys, so confirm any conclusion with `head`.
+   */
   async *list(prefix: string, after?: string): AsyncGenerator<ListedObject> {
-    let position: Record<string, string | undefined> = {
-      "start-after": after ? this.prefix + after : undefined,
-    };
-    for (;;) {
-      const page = await this.#list({ prefix: this.prefix + prefix, ...position });
-      const decode = listedKey(page);
-      for (const entry of childrenOf(page, "Contents")) {
-        const key = decode(textOf(entry, "Key")).slice(this.prefix.length);
-        const size = Number(textOf(entry, "Size"));
-        if (key !== "") yield { key, size, etag: unquote(textOf(entry, "ETag")) };
-      }
-      if (textOf(page, "IsTruncated") !== "true") return;
-      const token = textOf(page, "NextContinuationToken");
-      if (!token || token === position["continuation-token"]) {
-        const message = `the listing of ${this.client.origin} does not advance`;
-        throw new RemoteError("NotS3", message, { isRetryable: true });
-      }
-      position = { "continuation-token": token };
+    const start = after ? this.prefix + after : undefined;
+    for (let page = await this.listPage(prefix, { "start-after": start });;) {
+      yield* page.objects;
+      if (page.token === undefined) return;
+      page = await this.listPage(prefix, { "continuation-token": page.token });
     }
+  }
+
+  /** Returns one page of `list`, and the continuation token unless it is the last one. */
+  async listPage(
+    prefix: string,
+    position: Readonly<Partial<Record<"start-after" | "continuation-token", string | undefined>>>,
+  ): Promise<{ objects: ListedObject[]; token?: string }> {
+    const page = await this.#list({ prefix: this.prefix + prefix, ...position });
+    const decode = listedKey(page);
+    const objects = childrenOf(page, "Contents").flatMap((entry) => {
+      const name = decode(textOf(entry, "Key"));
+      const key = name.slice(this.prefix.length);
+      if (key === "" || !name.startsWith(this.prefix + prefix)) return [];
+      return { key, size: Number(textOf(entry, "Size")), etag: unquote(textOf(entry, "ETag")) };
+    });
+    if (textOf(page, "IsTruncated") !== "true") return { objects };
+    const token = textOf(page, "NextContinuationToken");
+    if (token && token !== position["continuation-token"]) return { objects, token };
+    const message = `the listing of ${this.client.origin} does not advance`;
+    throw new RemoteError("NotS3", message, { isRetryable: true });
   }
 
   async #list(parameters: RemoteRequest["query"]): Promise<XmlElement> {

@@ -1,5 +1,5 @@
 /**
- * Reads a local object for an upload. The whole object is verified against its recorded ETag before
+ * Reads a local object for an upload. The whole object is verified against its recorded hash before
  * any byte is sent, so damage is never replicated. A large object is then read a second time, and
  * the target checks each part against the MD5 from the first pass.
  */
@@ -36,6 +36,10 @@ export interface SourcePart {
 export interface SourceBytes {
   readonly isMultipart: boolean;
   readonly parts: readonly SourcePart[];
+  /** The hash of the plaintext over the object's own parts. */
+  readonly hash: string;
+  /** The ETag that S3 gives to an upload of `parts`. */
+  readonly etag: string;
 }
 
 /** Returns whether the object is held in memory during its upload. */
@@ -62,21 +66,23 @@ export async function readSource(
   const sizes = stored?.map(({ size }) => size) ?? splitSizes(info);
   const isSplit = stored === undefined && sizes.length > 1;
   const expected = findPlainHash(info);
-  const whole = isSplit && expected !== undefined ? new EtagHash(undefined) : undefined;
+  const whole = isSplit ? new EtagHash(undefined) : undefined;
   const hashes = await hashParts(chunksOf(object.body()), sizes, info.meta.checksum, (chunk) => {
     signal.throwIfAborted();
     whole?.update(chunk);
   });
-  if (hashes === undefined) throw damaged();
+  if (hashes === undefined) throw sourceDamaged();
   const digests = hashes.map(({ md5 }) => Uint8Array.fromBase64(md5).toHex());
-  const etag = stored === undefined ? whole?.digest() ?? digests[0] : multipartEtag(digests);
-  if (expected !== undefined && etag !== expected) throw damaged();
+  const isMultipart = stored !== undefined || isSplit;
+  const etag = isMultipart ? multipartEtag(digests) : digests[0] ?? "";
+  const actual = whole?.digest() ?? etag;
+  if (expected !== undefined && actual !== expected) throw sourceDamaged();
   let end = 0;
   const parts = hashes.map(({ size, ...hashes }) => {
     const start = (end += size) - size;
     return { ...hashes, body: { size, open: () => readRange(store, info, start, size) } };
   });
-  return { isMultipart: stored !== undefined || isSplit, parts };
+  return { isMultipart, parts, hash: actual, etag };
 }
 
 async function readBuffered(object: OpenObject): Promise<SourceBytes> {
@@ -85,15 +91,14 @@ async function readBuffered(object: OpenObject): Promise<SourceBytes> {
   const opened = object.body();
   const body = opened instanceof Uint8Array ? opened : await new Response(opened).bytes();
   const md5 = hash("md5", body, "buffer");
-  if (body.length !== size || (expected !== undefined && md5.toString("hex") !== expected)) {
-    throw damaged();
-  }
+  const etag = md5.toString("hex");
+  if (body.length !== size || (expected !== undefined && etag !== expected)) throw sourceDamaged();
   const part = { body, md5: md5.toString("base64"), checksum: meta.checksum?.value };
-  return { isMultipart: false, parts: [part] };
+  return { isMultipart: false, parts: [part], hash: etag, etag };
 }
 
 /** Returns the hash that the bytes must have. Decryption authenticates an encrypted object. */
-function findPlainHash(info: ObjectInfo): string | undefined {
+export function findPlainHash(info: ObjectInfo): string | undefined {
   return info.meta.encryption === undefined ? findContentHash(info) : undefined;
 }
 
@@ -164,7 +169,7 @@ export function sourceChanged(): RemoteError {
   });
 }
 
-function damaged(): RemoteError {
+export function sourceDamaged(): RemoteError {
   const message = "the object's bytes do not match its recorded hash, so it was not copied";
   return new RemoteError("SourceDamaged", message);
 }

@@ -106,16 +106,11 @@ export class CatchUp {
   async #copyDifferences(comparison: Comparison): Promise<void> {
     const { store, bucket, target, remote, copier, signal } = this.#options;
     const { after } = comparison;
-    const range = { prefix: commonPrefix(target), after, trustsListing: true };
+    const covers = (key: string): boolean => findRule(target, key) !== undefined;
+    const range = { prefix: commonPrefix(target), after, covers };
     for await (const { differences, last } of compareBucket(store, bucket, remote, range)) {
-      const outdated = differences.filter(({ key, kind }) =>
-        kind !== "extra" && findRule(target, key) !== undefined
-      );
-      await eachLimited(outdated, REPLICATION_CONCURRENCY, async ({ key, kind }) => {
-        let isMissing = kind === "missing";
-        while (!signal.aborted && !await copier.sync({ key, kind: "write", isMissing })) {
-          isMissing = false;
-        }
+      await eachLimited(differences, REPLICATION_CONCURRENCY, async ({ key }) => {
+        while (!signal.aborted && !await copier.sync({ key, kind: "write" }));
       });
       signal.throwIfAborted();
       comparison.after = last;

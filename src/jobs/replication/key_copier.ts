@@ -46,8 +46,6 @@ export interface TargetContext {
 export interface DirtyKey {
   readonly key: string;
   readonly kind: ChangeKind;
-  /** Whether a comparison has just shown that the target does not have the key. */
-  readonly isMissing?: boolean;
 }
 
 const SUPERSEDED = "the target has another object that is not older, and it was left in place: " +
@@ -110,11 +108,11 @@ export class KeyCopier {
     return outage !== undefined;
   }
 
-  async #transfer({ key, kind, isMissing = false }: DirtyKey): Promise<void> {
+  async #transfer({ key, kind }: DirtyKey): Promise<void> {
     const { store, bucket, target, remote, progress } = this.#context;
     const rule = findRule(target, key);
     if (rule === undefined) return;
-    const { outcome, bytes } = await copyObject(store, { bucket, key }, remote, { isMissing });
+    const { outcome, bytes } = await copyObject(store, { bucket, key }, remote);
     if (outcome === "newer") throw new RemoteError("Superseded", SUPERSEDED);
     if (outcome === "copied") progress.copiedObjects++;
     progress.copiedBytes += bytes;

@@ -1,0 +1,70 @@
+/** Establishes whether a copy has the content of its source. A marker alone is not evidence. */
+
+import { EtagHash, explainMissingHash, hashStateOf, UNPROVEN } from "../../store/etag_hash.ts";
+import type { ObjectInfo } from "../../store/object_store.ts";
+import { openCopy } from "./read_copy.ts";
+import type { RemoteBucket } from "./remote_bucket.ts";
+import { RemoteError } from "./remote_error.ts";
+import type { RemoteObject } from "./remote_object.ts";
+import {
+  findPlainHash,
+  readSource,
+  type SourceBytes,
+  sourceChanged,
+  type SourceStore,
+} from "./source_bytes.ts";
+
+export type ContentVerdict =
+  | { readonly kind: "verified" }
+  | { readonly kind: "unverified" | "different"; readonly reason: string };
+
+const VERIFIED = { kind: "verified" } as const;
+
+/**
+ * Compares the copy's ETag with the recorded hash. If they differ, as they do when the copy was sent
+ * in parts, it computes the expected ETag from the local bytes. Servers derive ETags in different
+ * ways, so only a download decides that the content differs. Throws RemoteError.
+ */
+export async function compareContent(
+  store: SourceStore,
+  info: ObjectInfo,
+  copy: RemoteObject,
+  remote: RemoteBucket,
+): Promise<ContentVerdict> {
+  const { bucket, key, meta } = info;
+  if (hashStateOf(info) === UNPROVEN) {
+    return { kind: "unverified", reason: explainMissingHash(info) };
+  }
+  // The target computed a replica's ETag itself, so an equal ETag here is a hash too.
+  const isEtagUsable = meta.encryption !== undefined && copy.marker !== undefined;
+  if (copy.etag === (isEtagUsable ? info.etag : findPlainHash(info))) return VERIFIED;
+  if (copy.hasOpaqueEtag) {
+    return { kind: "unverified", reason: "the target's ETag is not a hash of the content" };
+  }
+  using _stream = await remote.streams.acquire(1, remote.signal);
+  using object = await store.open({ bucket, key, isBackground: true });
+  if (object.info.etag !== info.etag) throw sourceChanged();
+  try {
+    const bytes = await readSource(store, object, remote.signal);
+    if (bytes.etag === copy.etag || await isDownloadEqual(remote, key, bytes)) return VERIFIED;
+  } catch (error) {
+    if (!(error instanceof RemoteError && error.code === "SourceDamaged")) throw error;
+    return { kind: "different", reason: "the object is damaged here: run zs3 check" };
+  }
+  const reason = "the content differs, although both sides record the same write: " +
+    "find out which side is damaged, and upload the object again";
+  return { kind: "different", reason };
+}
+
+async function isDownloadEqual(
+  remote: RemoteBucket,
+  key: string,
+  { isMultipart, parts, etag }: SourceBytes,
+): Promise<boolean> {
+  const sizes = parts.map(({ body }) => body instanceof Uint8Array ? body.length : body.size);
+  const hash = new EtagHash(isMultipart ? sizes : undefined);
+  using opened = await openCopy(remote, key);
+  if (opened === undefined) throw sourceChanged();
+  for await (const chunk of opened.body) hash.update(chunk);
+  return hash.digest() === etag;
+}
