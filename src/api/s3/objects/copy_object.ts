@@ -51,10 +51,10 @@ export const copyObject: Handler<ObjectOperation> = async (call) => {
   const source = withStoredKey(call.services.store, requireCopySource(request));
   const options = readOptions(call);
   const isCurrent = source.versionId === undefined;
-  if (isCurrent && isSame(source, call.operation)) await refuseCopyWithoutChange(call, options);
+  const isIdle = isCurrent && isSame(source, call.operation) && !await asksForChange(call, options);
   await authorizeRead(call, source);
   const mayCarryTags = options.areTagsReplaced || await mayReadTags(call, source);
-  return slowXmlReply(copy(call, source, options, mayCarryTags), request, log);
+  return slowXmlReply(copy(call, source, options, { mayCarryTags, isIdle }), request, log);
 };
 
 /** The copy options from the request headers. */
@@ -83,7 +83,7 @@ async function copy(
   call: Call<ObjectOperation>,
   source: VersionTarget,
   options: CopyOptions,
-  mayCarryTags: boolean,
+  { mayCarryTags, isIdle }: { readonly mayCarryTags: boolean; readonly isIdle: boolean },
 ): Promise<Reply> {
   const { operation, request: { headers }, services: { store } } = call;
   const { bucket, key } = operation;
@@ -97,6 +97,8 @@ async function copy(
     cause: causeOf(call),
     plan: (sourceInfo) => {
       copied = sourceInfo;
+      // Without encryption headers, an SSE-C object is decrypted and any other gets SSE-S3.
+      if (isIdle && sourceInfo.meta.encryption === undefined) throw copyWithoutChange();
       checkCopySourceConditions(headers, sourceInfo, call.services.clock.now());
       checkCopySize(sourceInfo.size, LIMITS.putBytesMax);
       // S3 requires GetObjectTagging on a tagged source, since the copy would expose its tags.
@@ -168,19 +170,22 @@ function isSame(a: Target, b: Target): boolean {
   return a.bucket === b.bucket && a.key === b.key;
 }
 
-/** Rejects, as S3 does, a copy of an object onto itself that would change nothing. */
-async function refuseCopyWithoutChange(
+/** Returns whether a copy of any object onto itself would change it. */
+async function asksForChange(
   { operation, request: { headers }, services: { store } }: Call<ObjectOperation>,
   options: CopyOptions,
-): Promise<void> {
+): Promise<boolean> {
   const changesSomething = options.isMetadataReplaced || options.areTagsReplaced ||
     options.checksum !== undefined || options.encryption !== undefined ||
     NOT_INHERITED.some((name) => headers.has(name));
-  if (changesSomething) return;
+  if (changesSomething) return true;
   // Such a copy is the documented way to apply the bucket's default encryption to an old object.
   const bucket = await store.findBucket(operation.bucket);
-  if (findBucketEncryption(bucket?.settings)?.standard !== undefined) return;
-  throw new S3Error("InvalidRequest", {
+  return findBucketEncryption(bucket?.settings)?.standard !== undefined;
+}
+
+function copyWithoutChange(): S3Error {
+  return new S3Error("InvalidRequest", {
     message:
       "This copy request is illegal because it is trying to copy an object to itself without changing the object's metadata, storage class, website redirect location or encryption attributes.",
   });

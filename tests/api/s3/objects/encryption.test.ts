@@ -131,6 +131,33 @@ Deno.test("a copy can change the encryption key or remove encryption", async () 
   assertEquals([itself.status, itself.headers.get(SSE)], [200, "AES256"]);
 });
 
+Deno.test("an object can be copied onto itself to make any change of its encryption", async () => {
+  const { send } = await openServer();
+  const [first, second] = [customer(1), customer(2)];
+  const changes = [
+    { from: first, asked: {}, kind: null },
+    { from: first, asked: second, kind: null },
+    { from: first, asked: KMS, kind: "aws:kms" },
+    { from: KMS, asked: {}, kind: "AES256" },
+    { from: KMS, asked: first, kind: null },
+    { from: AES, asked: KMS, kind: "aws:kms" },
+    { from: {}, asked: first, kind: null },
+  ];
+  for (const { from, asked, kind } of changes) {
+    await send("PUT", PATH, { body: "text", headers: from });
+    const sourceKey = from === first ? customer(1, "x-amz-copy-source-server-side-encryption") : {};
+    const headers = { "x-amz-copy-source": PATH, ...sourceKey, ...asked };
+    const label = JSON.stringify({ from, asked });
+    assertEquals((await send("PUT", PATH, { headers })).status, 200, label);
+    const got = await send("GET", PATH, { headers: kind === null ? asked : {} });
+    assertEquals([got.text, got.headers.get(SSE)], ["text", kind], label);
+  }
+  // Without its key, the last object stays as it is.
+  const headers = { "x-amz-copy-source": PATH };
+  assertEquals((await send("PUT", PATH, { headers })).status, 400);
+  assertEquals((await send("GET", PATH, { headers: first })).text, "text");
+});
+
 Deno.test("invalid encryption headers and wrong keys get S3's errors", async () => {
   const { send } = await openServer();
   const [algorithm, key, keyMd5] = ["algorithm", "key", "key-md5"].map((name) =>
