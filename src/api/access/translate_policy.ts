@@ -8,12 +8,11 @@ import { isJsonObject } from "../../base/json.ts";
 import { LIMITS } from "../../base/limits.ts";
 import { checkDocument } from "./policy/check_document.ts";
 import { allActions, kindOfAction } from "./policy/actions.ts";
+import { NO_EFFECT, respellDocument } from "./policy/minio_spelling.ts";
 import { matchesAction } from "./policy/evaluate.ts";
 import type { Fields } from "../protocol/json_body.ts";
 
 const VERSION = "2012-10-17";
-const FIELDS = ["Version", "Id", "Statement", "Sid", "Effect", "Condition"]
-  .concat("Action", "NotAction", "Resource", "NotResource");
 
 /** The further AWS actions that an action covers in MinIO. */
 const COVERED: Readonly<Record<string, readonly string[]>> = {
@@ -35,19 +34,18 @@ const UPLOAD_RIGHTS = [
   ["s3:PutObjectAcl", "StringEquals", { "s3:x-amz-acl": "private" }],
 ] as const;
 
-/** A placeholder for an empty list of statements, which AWS's grammar forbids. */
-const NO_EFFECT = { Effect: "Allow", Action: "none:None", Resource: "*" };
-
 /** Translates an identity policy. Throws XMinioMalformedIAMPolicy if it cannot be enforced. */
 export function translatePolicy(text: string): string {
   try {
-    const { Version = VERSION, Id: _id, Statement = [], ...unknown } = normalize(parse(text));
+    const { Version = VERSION, Id: _id, Statement = [], ...unknown } = respellDocument(
+      requireObject(parse(text)),
+      "identity",
+    );
     if (Version !== VERSION) throw malformed(`The policy's Version must be ${VERSION}.`);
-    const statements = [Statement].flat().map(normalize).flatMap(translateStatement);
+    const statements = [Statement].flat().map(requireObject).flatMap(translateStatement);
     const all = statements.length > 0 ? statements : [NO_EFFECT];
     const document = JSON.stringify({ ...unknown, Version, Statement: all });
-    checkDocument(document, "identity");
-    return document;
+    return checkDocument(document, "identity");
   } catch (error) {
     // A RangeError is a stack overflow on deeply nested JSON.
     if (error instanceof RangeError) throw malformed("The policy is nested too deeply.");
@@ -67,15 +65,9 @@ function parse(text: string): unknown {
   }
 }
 
-/** Drops empty fields and corrects the case of field names, as Go's JSON decoder does. */
-function normalize(value: unknown): Fields {
-  if (!isJsonObject(value)) throw malformed("A policy and its statements must be JSON objects.");
-  const isEmpty = (each: unknown) => [each ?? ""].flat().every((item) => item === "");
-  return Object.fromEntries(
-    Object.entries(value).filter(([, each]) => !isEmpty(each)).map((
-      [name, each],
-    ) => [FIELDS.find((field) => field.toLowerCase() === name.toLowerCase()) ?? name, each]),
-  );
+function requireObject(value: unknown): Fields {
+  if (isJsonObject(value)) return value;
+  throw malformed("A policy and its statements must be JSON objects.");
 }
 
 function translateStatement(statement: Fields): Fields[] {

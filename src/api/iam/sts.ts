@@ -208,10 +208,11 @@ function claimsNamedIn(documents: readonly string[], provider: string, claims: C
 function sessionPolicies(input: Input, identities: Identities): readonly string[] | undefined {
   const texts: string[] = [];
   const own = input.get("Policy") ?? "";
-  if (own.length > POLICY_CHARS_MAX) throw invalid("Policy must have at most 2048 characters.");
   if (own !== "") {
-    checkDocument(own, "identity");
-    texts.push(own);
+    // As in MinIO, white space does not count.
+    const text = JSON.stringify(JSON.parse(checkDocument(own, "identity")));
+    if (text.length > POLICY_CHARS_MAX) throw invalid("Policy must have at most 2048 characters.");
+    texts.push(text);
   }
   for (let at = 1; input.has(`PolicyArns.member.${at}.arn`); at++) {
     const policy = requirePolicy(identities, input, `PolicyArns.member.${at}.arn`);

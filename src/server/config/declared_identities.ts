@@ -31,9 +31,7 @@ export function parseDeclaredIdentities(
 ): DeclaredIdentities | undefined {
   const taken = new Set(configured.map(({ accessKeyId }) => accessKeyId));
   const policies = parseEach(settings, "policies", (name, fields) => {
-    const document = JSON.stringify(fields);
-    checkDocument(document, "identity");
-    return { name, document };
+    return { name, document: checkDocument(JSON.stringify(fields), "identity") };
   });
   const users = parseEach(settings, "users", (name, fields) => {
     const user = parseUser(name, fields, environment);

@@ -55,7 +55,7 @@ Deno.test("a translated policy decides as MinIO does", () => {
 });
 
 Deno.test("a policy that cannot be enforced is refused", () => {
-  const conditions = ["svc:DurationSeconds", "aws:groups"]
+  const conditions = ["svc:DurationSeconds", "aws:colour"]
     .map((key) => ({ ...deny("admin:*"), Condition: { StringEquals: { [key]: "1" } } }));
   for (const statement of [...conditions, { Effect: "Deny", Action: "s3:*" }, 5]) {
     assertThrows(() => translatePolicy(JSON.stringify(policy(statement))), S3Error);

@@ -65,6 +65,14 @@ Deno.test("sessions of the configured provider", async (t) => {
     }
   });
 
+  await t.step("aws:groups is the claim groups, as in MinIO", async () => {
+    const Condition = { "ForAnyValue:StringEquals": { "aws:groups": "guests" } };
+    const PolicyDocument = policy({ ...allow("s3:PutObject"), Effect: "Deny", Condition });
+    await admin.do("CreatePolicy", { PolicyName: "no-guests", PolicyDocument });
+    const putAs = async (groups) => put(await signIn({ ...ANN, policy: "own,no-guests", groups }));
+    assertEquals([await putAs(["staff"]), await putAs(["staff", "guests"])], [200, 403]);
+  });
+
   await t.step("a bad token or a user without a policy gets no credentials", async () => {
     assertStringIncludes((await exchange({})).text, "is missing or empty");
     assertStringIncludes((await exchange({ policy: "none" })).text, "names no policy");

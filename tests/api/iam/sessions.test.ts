@@ -202,7 +202,7 @@ const BAD: readonly [action: string, parameters: Parameters, code: string][] = [
   ["GetSessionToken", { DurationSeconds: "899" }, "ValidationError"],
   ["GetSessionToken", { DurationSeconds: "1e9" }, "ValidationError"],
   ["AssumeRole", { Policy: "{" }, "MalformedPolicyDocument"],
-  ["AssumeRole", { Policy: " ".repeat(2049) }, "ValidationError"],
+  ["AssumeRole", { Policy: policy(allow("s3:*", `arn:${"x".repeat(2048)}`)) }, "ValidationError"],
   ["AssumeRole", { "PolicyArns.member.1.arn": "arn:none" }, "NoSuchEntity"],
 ];
 
@@ -254,4 +254,22 @@ Deno.test("rotating the administrator's secret key keeps users and ends sessions
   const latter = await dataKeyBy(next);
   assert(latter !== undefined);
   assertNotEquals(latter, former);
+});
+
+Deno.test("session and identity policies in MinIO's spelling are enforced", async () => {
+  const server = await openTestServer();
+  const admin = administrator(server);
+  await admin.s3("PUT", "/bkt");
+  const statement = [{ effect: "Allow", principal: "*", action: "s3:PutObject", resource: "*" }];
+  const document = { ID: "", version: "2012-10-17", statement };
+  const rightsOf = async (
+    user,
+  ) => [(await user.s3("PUT", "/bkt/a", "x")).status, (await user.s3("GET", "/bkt/a")).status];
+  const assume = async (Policy) => sessionOf(server, await admin.do("AssumeRole", { Policy }));
+  const padded = JSON.stringify(document) + " ".repeat(3000);
+  assertEquals(await rightsOf(await assume(padded)), [200, 403]);
+  assertEquals(await rightsOf(await assume({ ...document, statement: [] })), [403, 403]);
+  const ann = await makeUser(server, "ann");
+  await admin.do("PutUserPolicy", { UserName: "ann", PolicyName: "p", PolicyDocument: document });
+  assertEquals(await rightsOf(ann), [200, 403]);
 });

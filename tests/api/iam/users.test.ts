@@ -317,7 +317,7 @@ const BAD: readonly [action: string, parameters: Parameters, status: number, cod
     {
       UserName: "ann",
       PolicyName: "p",
-      PolicyDocument: policy({ ...allow("s3:*"), Principal: "*" }),
+      PolicyDocument: policy({ ...allow("s3:*"), Principal: { AWS: "bob" } }),
     },
     400,
     "MalformedPolicyDocument",

@@ -5,11 +5,13 @@ import { LIMITS } from "../../../base/limits.ts";
 import { type Condition, isSelective } from "./conditions.ts";
 import { matchesAction } from "./evaluate.ts";
 import { isClaimName } from "./facts.ts";
+import { respellPolicy } from "./minio_spelling.ts";
 import { parsePolicy, type Statement } from "./policy.ts";
 
-/** Throws MalformedPolicyDocument if the document is invalid. */
-export function checkDocument(text: string, kind: "identity" | "trust"): void {
+/** Returns the document to store, in AWS's spelling. Throws MalformedPolicyDocument. */
+export function checkDocument(given: string, kind: "identity" | "trust"): string {
   try {
+    const text = respellPolicy(given, kind);
     const { statements } = parsePolicy(text, { kind });
     if (kind === "trust" && statements.some(trustsAllOfProvider)) {
       throw new S3Error("MalformedPolicy", {
@@ -17,6 +19,7 @@ export function checkDocument(text: string, kind: "identity" | "trust"): void {
           "condition on PROVIDER:sub or another claim",
       });
     }
+    return text;
   } catch (cause) {
     if (!(cause instanceof S3Error)) throw cause;
     const detail = cause.details["Detail"];

@@ -47,7 +47,7 @@ export type Principal =
   | { readonly kind: "account" }
   /** Any caller with a token from this identity provider. */
   | { readonly kind: "provider"; readonly arn: string }
-  /** An AWS service principal, which matches no caller. */
+  /** An AWS service, another account or a pattern, none of which matches any caller. */
   | { readonly kind: "nobody" };
 
 /** The kind of policy, which determines the elements that it may contain. */
@@ -73,6 +73,14 @@ const STATEMENT_FIELDS = {
   trust: PRINCIPAL_FIELDS,
 } as const satisfies Record<PolicyScope["kind"], readonly string[]>;
 
+/** MinIO's own actions. zs3 lacks their operations, or does not ask a bucket policy about them. */
+const MINIO_ACTIONS = [
+  ...["ForceDeleteBucket", "HeadBucket", "ListAllMyBuckets", "ListenNotification"],
+  ...["PutObjectFanOut", "ResetBucketReplicationState"],
+];
+/** Matches the object actions of AWS that MinIO does not have. */
+const UNKNOWN_TO_MINIO = /(?:Acl|Torrent)$|^(?:ObjectOwner|Initiate|Update)/;
+
 /** The nesting limit. The deepest valid element, a value in a condition's list, is at level six. */
 const DEPTH_MAX = 10;
 
@@ -81,17 +89,17 @@ const EVERYTHING = { isExcept: false, of: ["*"] } as const;
 
 /** Parses a policy. Throws MalformedPolicy if it is invalid for `scope` or cannot be evaluated. */
 export function parsePolicy(text: string, scope: PolicyScope): Policy {
-  if (text.length > LIMITS.policyBytesMax) {
-    throw malformed(`Policies must not be longer than ${LIMITS.policyBytesMax} bytes.`);
-  }
-  const document = parseJson(text);
+  const document = parsePolicyJson(text);
   requireFields(document, ["Version", "Id", "Statement"]);
   const { Version: version, Statement: given } = document;
   if (version !== undefined && !VERSIONS.includes(String(version))) {
     throw malformed("The policy must contain a valid version string");
   }
-  const found = given === undefined ? [] : listOf(given);
-  if (found.length === 0) throw malformed("Missing required field Statement");
+  const found = listOf(given ?? []);
+  // MinIO accepts a bucket policy without statements.
+  if (given === undefined || (found.length === 0 && scope.kind !== "bucket")) {
+    throw malformed("Missing required field Statement");
+  }
   const statements = found.map((statement) => {
     if (!isJsonObject(statement)) throw malformed("Statement must hold objects");
     return parseStatement(statement, scope, version === VERSIONS[0]);
@@ -115,50 +123,60 @@ export function principalNames({ statements }: Policy): readonly string[] {
   });
 }
 
+/**
+ * Parses a statement. As in MinIO, an Allow may list principals, actions and variables that match
+ * nothing, because it then only grants less. Anywhere else they would void a restriction.
+ */
 function parseStatement(statement: Json, scope: PolicyScope, hasVariables: boolean): Statement {
-  const read = (text: string) => readVariables(text, hasVariables, scope);
   const fields: readonly string[] = STATEMENT_FIELDS[scope.kind];
   requireFields(statement, ["Sid", "Effect", "Action", "NotAction", "Condition", ...fields]);
   const { Effect: effect } = statement;
   if (effect !== "Allow" && effect !== "Deny") throw malformed("Invalid effect: use Allow or Deny");
+  const isAllow = effect === "Allow";
+  const grants = (field: string) => isAllow && field in statement;
+  const read = (text: string) => readVariables(text, hasVariables, scope, false);
+  const readResource = (text: string) =>
+    parseResource(readVariables(text, hasVariables, scope, grants("Resource")), scope);
   const actions = either(
     statement,
     "Action",
-    (value) => parseStrings(value, "Action").map((text) => parseAction(text, scope)),
+    (value) => parseStrings(value, "Action").map(parseAction),
   );
-  const resources = scope.kind === "trust" ? EVERYTHING : either(
-    statement,
-    "Resource",
-    (value) => parseStrings(value, "Resource").map((text) => parseResource(read(text), scope)),
-  );
-  if (scope.kind === "bucket") checkResourceTypes(actions, resources, scope.bucket);
+  const resources = scope.kind === "trust"
+    ? EVERYTHING
+    : either(statement, "Resource", (value) => parseStrings(value, "Resource").map(readResource));
+  if (scope.kind === "bucket") checkActions(actions, resources, scope.bucket, grants("Action"));
   return {
-    isAllow: effect === "Allow",
+    isAllow,
     principals: scope.kind === "identity"
       ? EVERYBODY
-      : either(statement, "Principal", (value) => parsePrincipals(value, scope)),
+      : either(statement, "Principal", (of) => parsePrincipals(of, scope, grants("Principal"))),
     actions,
     resources,
     conditions: parseConditions(statement["Condition"], read, scope),
   };
 }
 
-/** Returns whether a condition key is supported. Bucket policies cannot use web identity claims. */
+/** Returns whether a condition key is supported. Bucket policies can use only MinIO's claims. */
 function isKnownFact(name: string, { kind }: PolicyScope): boolean {
-  return isFactName(name) || (kind !== "bucket" && isClaimName(name));
+  return isFactName(name) ||
+    (isClaimName(name) && (kind !== "bucket" || /^(?:jwt|ldap):/.test(name)));
 }
 
 /**
  * Validates the policy variables in `text`. Only version 2012-10-17 has variables; for other
  * versions, `${` is escaped.
  */
-function readVariables(text: string, hasVariables: boolean, scope: PolicyScope): string {
-  if (!hasVariables) return text.replaceAll("${", "${$}{");
+function readVariables(
+  text: string,
+  hasVariables: boolean,
+  scope: PolicyScope,
+  isGranted: boolean,
+): string {
   const unknown = variablesOf(text).find((name) => !isKnownFact(name, scope));
-  if (unknown !== undefined || /\$\{[^}]*$/.test(text)) {
-    throw malformed("Invalid policy variable", unknown ?? text);
-  }
-  return text;
+  if (hasVariables && unknown === undefined && !/\$\{[^}]*$/.test(text)) return text;
+  if (hasVariables && !isGranted) throw malformed("Invalid policy variable", unknown ?? text);
+  return text.replaceAll("${", () => "${$}{");
 }
 
 /** Parses either the field `name` or its `Not` form. Exactly one of the two must be present. */
@@ -172,56 +190,63 @@ function either<T>(statement: Json, name: string, parse: (value: unknown) => T):
     : { isExcept: false, of: parse(own) };
 }
 
-function parseAction(action: string, { kind }: PolicyScope): string {
-  if (action === "*") return action;
-  const [, service = "", name = ""] = /^([a-z0-9-]+):(.+)$/i.exec(action) ?? [];
-  // Identity and trust policies are often written for AWS, so they may name any service's actions.
-  const isKnown = kind === "bucket"
-    ? service.toLowerCase() === "s3" && isS3Action(name)
-    : /^[\w*?]+$/.test(name);
-  if (!isKnown) throw malformed("Policy has invalid action", action);
-  return action;
-}
-
-function isS3Action(name: string): boolean {
-  const effort = { left: LIMITS.policyStepsMax };
-  return /[*?]/.test(name)
-    ? allActions().some((known) => matchesText(name.toLowerCase(), known.toLowerCase(), effort))
-    : kindOfAction(name) !== undefined;
+/** Accepts any service's actions, because identity and trust policies are often written for AWS. */
+function parseAction(action: string): string {
+  if (/^(?:\*|[a-z0-9-]+:[\w*?]+)$/i.test(action)) return action;
+  throw malformed("Policy has invalid action", action);
 }
 
 function parseResource(resource: string, scope: PolicyScope): string {
-  if (resource === "*") return resource;
-  const path = resource.startsWith(S3_ARN) ? resource.slice(S3_ARN.length) : "";
   const isValid = scope.kind === "bucket"
-    ? path === "*" ||
-      (path.startsWith(scope.bucket) && /^(?:$|[/*])/.test(path.slice(scope.bucket.length)))
+    ? mayMatchBucket(resource, scope.bucket)
     : resource.startsWith("arn:");
-  if (!isValid) throw malformed("Policy has invalid resource", resource);
-  return resource;
+  if (resource === "*" || isValid) return resource;
+  throw malformed("Policy has invalid resource", resource);
 }
 
-/** Rejects a common mistake: an object action with only the bucket's ARN, or the reverse. */
-function checkResourceTypes(
+/** Returns whether a pattern can match the bucket or an object in it. */
+function mayMatchBucket(resource: string, bucket: string): boolean {
+  const start = `${S3_ARN}${bucket}/`;
+  const [fixed = ""] = resource.split("*");
+  return resource.startsWith(S3_ARN) && (fixed !== resource || fixed.length >= start.length - 1) &&
+    [...fixed.slice(0, start.length)].every((char, at) => char === "?" || char === start[at]);
+}
+
+/**
+ * Rejects the common mistakes in a bucket policy: an unknown action, and an object action with only
+ * the bucket's ARN, or the reverse.
+ */
+function checkActions(
   actions: Statement["actions"],
   resources: Statement["resources"],
   bucket: string,
+  isGranted: boolean,
 ): void {
-  if (actions.isExcept || resources.isExcept) return;
   const effort = { left: LIMITS.policyStepsMax };
   const fits: Record<ActionKind, boolean> = {
     bucket: resources.of.some((resource) => matchesText(resource, S3_ARN + bucket, effort)),
     object: resources.of.some((resource) => /[/*]/.test(resource)),
   };
   for (const action of actions.of) {
-    const kind = kindOfAction(action.replace(/^s3:/i, ""));
+    const name = action.replace(/^s3:/i, "");
+    const isKnown = action === "*" || isS3Action(name);
+    // MinIO takes every action that it does not know for an action on the bucket.
+    if (isGranted && fits.bucket && (!isKnown || UNKNOWN_TO_MINIO.test(name))) continue;
+    if (!isKnown) throw malformed("Policy has invalid action", action);
+    const kind = actions.isExcept || resources.isExcept ? undefined : kindOfAction(name);
     if (kind !== undefined && !fits[kind]) {
       throw malformed("Action does not apply to any resource(s) in statement", action);
     }
   }
 }
 
-function parsePrincipals(given: unknown, scope: PolicyScope): Principal[] {
+function isS3Action(name: string): boolean {
+  const effort = { left: LIMITS.policyStepsMax };
+  return [...allActions(), ...MINIO_ACTIONS]
+    .some((known) => matchesText(name.toLowerCase(), known.toLowerCase(), effort));
+}
+
+function parsePrincipals(given: unknown, scope: PolicyScope, isGranted: boolean): Principal[] {
   if (given === "*") return [{ kind: "everybody" }];
   if (!isJsonObject(given) || Object.keys(given).length === 0) {
     throw malformed("Invalid principal in policy");
@@ -231,7 +256,7 @@ function parsePrincipals(given: unknown, scope: PolicyScope): Principal[] {
     switch (kind) {
       case "AWS":
       case "CanonicalUser":
-        return names.map((name) => parsePrincipal(name, scope));
+        return names.map((name) => parsePrincipal(name, scope, isGranted));
       case "Federated":
         return names.map((arn): Principal => ({ kind: "provider", arn }));
       case "Service":
@@ -246,17 +271,17 @@ function parsePrincipals(given: unknown, scope: PolicyScope): Principal[] {
  * Parses a principal. zs3 has a single account, so a principal is a user, a role or a configured
  * access key. An access key can be written as its ID or as the user name in an ARN.
  */
-function parsePrincipal(name: string, scope: PolicyScope): Principal {
+function parsePrincipal(name: string, scope: PolicyScope, isGranted: boolean): Principal {
   if (name === "*") return { kind: "everybody" };
   if (scope.kind === "trust" && /^(?:arn:aws:iam::\d{12}:root|\d{12})$/.test(name)) {
     return { kind: "account" };
   }
   const [, kind, last] = /^arn:aws:iam::\d*:(user|role)\/(?:.*\/)?([^/]+)$/.exec(name) ?? [];
   const own = last?.replaceAll("%2F", "/") ?? name;
-  if (/[*?]/.test(own)) throw malformed("Invalid principal in policy", name);
-  if (/^(?:arn:|\d{12}$)/.test(own)) {
+  if (/[*?]|^arn:|^\d{12}$/.test(own)) {
+    if (isGranted && scope.kind === "bucket") return { kind: "nobody" };
     throw malformed(
-      "Invalid principal in policy: zs3 has a single account. Name a user or access key as arn:aws:iam:::user/NAME",
+      "Invalid principal in policy: zs3 has a single account and no patterns of principals. Name a user or access key as arn:aws:iam:::user/NAME",
       name,
     );
   }
@@ -302,7 +327,11 @@ function comparable(fact: string, value: string): string {
   return fact === "s3:x-amz-copy-source" ? value.replace(/^\//, "") : value;
 }
 
-function parseJson(text: string): Json {
+/** Parses a policy's JSON, and checks its size and depth. Throws MalformedPolicy. */
+export function parsePolicyJson(text: string): Json {
+  if (text.length > LIMITS.policyBytesMax) {
+    throw malformed(`Policies must not be longer than ${LIMITS.policyBytesMax} bytes.`);
+  }
   let value: unknown;
   try {
     value = parseJsonText(text);

@@ -155,7 +155,5 @@ export function requireDocument(
   parameter: string,
   kind: "identity" | "trust",
 ): string {
-  const text = requireString(input, parameter);
-  checkDocument(text, kind);
-  return text;
+  return checkDocument(requireString(input, parameter), kind);
 }

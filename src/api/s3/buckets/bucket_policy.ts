@@ -10,6 +10,7 @@ import { LIMITS } from "../../../base/limits.ts";
 import type { Handler } from "../call.ts";
 import type { BucketOperation } from "../../protocol/operation.ts";
 import { isPublic } from "../../access/policy/evaluate.ts";
+import { respellPolicy } from "../../access/policy/minio_spelling.ts";
 import { findPolicy } from "../../access/policy/policy_cache.ts";
 import { parsePolicy, principalNames } from "../../access/policy/policy.ts";
 import { Reply } from "../../protocol/reply.ts";
@@ -30,7 +31,7 @@ export const getBucketPolicy: Handler<BucketOperation> = async ({ operation, ser
 export const putBucketPolicy: Handler<BucketOperation> = async (call) => {
   const { operation: { bucket: name }, payload, services: { store, keyring } } = call;
   const bytes = await readSmallBody(payload, LIMITS.xmlBytesMax);
-  const policy = decodePolicy(bytes);
+  const policy = respellPolicy(decodePolicy(bytes), "bucket");
   const parsed = parsePolicy(policy, { kind: "bucket", bucket: name });
   const bucket = await requireBucket(store, name);
   if (findPublicAccess(bucket).blockPublicPolicy && isPublic(parsed)) {

@@ -164,7 +164,7 @@ Deno.test("a client's claims about its connection are ignored", async () => {
 Deno.test("an invalid policy changes nothing", async () => {
   const { alice, stranger, put } = await openWorld();
   await put({ Effect: "Allow", Principal: "*", Action: "s3:GetObject", Resource: `${BKT}/*` });
-  for (const body of ["", "{", policyOf(), policyOf({ Effect: "Allow" })]) {
+  for (const body of ["", "{", "{}", policyOf({ Effect: "Allow" })]) {
     const reply = await alice("PUT", "/bkt?policy", { body });
     assertEquals([reply.status, reply.code], [400, "MalformedPolicy"]);
   }
@@ -242,4 +242,30 @@ Deno.test("a caller who is denied listing cannot tell that a key is missing", as
   assertEquals((await server.as("writer")("GET", "/bkt/none")).code, "NoSuchKey");
   await alice("DELETE", "/bkt?policy");
   assertEquals((await server.as("reader")("GET", "/bkt/none")).code, "NoSuchKey");
+});
+
+Deno.test("a policy in MinIO's spelling is enforced, and stored in AWS's spelling", async () => {
+  const { alice, stranger } = await openWorld();
+  await alice("PUT", "/bkt/open", { body: "x" });
+  await alice("PUT", "/bkt/secret", { body: "x" });
+  const action = "s3:GetObject";
+  const allowed = { effect: "Allow", principal: { aws: "*" }, action, resource: `${BKT}/*` };
+  const denied = { ...allowed, effect: "Deny", resource: "arn:aws:s3:::*/secret", Condition: null };
+  const body = JSON.stringify({ ID: "a", version: "2012-10-17", statement: [allowed, denied] });
+  assertEquals((await alice("PUT", "/bkt?policy", { body })).status, 204);
+  const read = async (key) => (await stranger("GET", `/bkt/${key}`)).status;
+  assertEquals([await read("open"), await read("secret")], [200, 403]);
+  const stored = JSON.parse((await alice("GET", "/bkt?policy")).text);
+  assertEquals(Object.keys(stored), ["Id", "Version", "Statement"]);
+  assertEquals(stored.Statement[0].Principal, { AWS: "*" });
+
+  const ineffective = [
+    policyOf(),
+    policyOf({ ...allowed, principal: { AWS: ["123456789012", "?*"] } }),
+    policyOf({ ...allowed, resource: `${BKT}/\${unknown}*` }),
+  ];
+  for (const body of ineffective) {
+    assertEquals((await alice("PUT", "/bkt?policy", { body })).status, 204, body);
+    assertEquals(await read("open"), 403, body);
+  }
 });
