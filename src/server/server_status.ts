@@ -38,6 +38,7 @@ export async function readStatus(
       ...status.problems,
       ...listCertificateProblems(chain, Date.now()),
       ...replication.problems,
+      ...jobs.quotas.listProblems(),
       keyringProblem,
       ...jobs.integrity.listProblems(),
       findUnrepairedProblems(dataDir),

@@ -14,6 +14,7 @@ import {
   REPLICATION_QUEUE_STRETCH,
   type ReplicationOptions,
 } from "../../src/jobs/replication/replication.ts";
+import { PROBE_INTERVAL_MS, PROBE_STALE_MS } from "../../src/jobs/replication/target_probes.ts";
 import type { TargetReport } from "../../src/jobs/replication/target_report.ts";
 import type { Store } from "../../src/store/store.ts";
 import { flipByte } from "../support/flip_byte.ts";
@@ -300,6 +301,32 @@ test("an outage is reported, and a full queue is caught up by a comparison", asy
   await repair();
   await source.awaitCurrent();
   assertEquals(Object.keys(await readTarget()), keys.slice(1).sort());
+});
+
+test("an idle target that stops answering is down, and is unknown without a probe", async () => {
+  await using local = await openLocalBucket();
+  let skippedMs = 0;
+  const timers = { ...FAST, elapsed: () => FAST.elapsed() + skippedMs };
+  {
+    await using source = openJob(local.store, { timers });
+    await source.add();
+    await source.awaitCurrent();
+    const repair = await breakTarget();
+    skippedMs += PROBE_INTERVAL_MS;
+    const { problems } = await source.awaitReport(({ state }) => state === "down");
+    assertMatch(problems.join(), /is interrupted, with 0 changes waiting: .*ServiceUnavailable/);
+    await repair();
+    await source.awaitCurrent();
+    const [stored] = await source.job.targets.list(bucket);
+    await until(async () => !(await loadProgress(local.store, bucket, stored)).isBehind, "a save");
+    skippedMs += PROBE_STALE_MS + 1;
+    assertEquals((await source.job.report())[0]?.state, "unknown");
+  }
+  for (const isAlone of [true, false]) {
+    await using started = openJob(local.store, { isAlone });
+    assertMatch((await started.job.status()).problems.join(), /^the state of .* is unknown: /);
+    await started.awaitCurrent();
+  }
 });
 
 test("deletions that a full queue drops are reported", async () => {

@@ -18,6 +18,7 @@ import { openLocalBucket } from "../support/local_bucket.ts";
 import { openMemoryCluster } from "../support/memory_cluster.ts";
 import { openTestDatabase } from "../support/postgres.ts";
 import { openPostgresStores } from "../support/postgres_store.ts";
+import { Program, runProgram } from "../support/program.ts";
 import { openRemote, startZs3 } from "../support/remote_targets.ts";
 import { runJob } from "../support/run_job.ts";
 import { TempDir } from "../support/temp_dir.ts";
@@ -317,4 +318,22 @@ Deno.test("retention until replication", async (t) => {
     prefix = `case-${index}`;
     await t.step(name, () => target.reset().then(run));
   }
+});
+
+Deno.test("a server refuses writes to a bucket of unsent objects, and status names it", async () => {
+  await using copy = await startZs3({ buckets: ["copy"] });
+  await copy.inject({ fault: "ServiceUnavailable" });
+  const address = copy.url.replace("//", `//${copy.accessKey}:${copy.secretKey}@`);
+  await using source = await Program.start({
+    flags: ["--buckets=cam:size=1M:evict", `--replicate=cam=${address}/copy`],
+  });
+  const keys = { accessKey: "minioadmin", secretKey: "minioadmin" };
+  using cam = openRemote({ ...keys, url: source.url }, "cam");
+  const put = (key: string) => cam.call(key, { method: "PUT", body: new Uint8Array(400_000) });
+  for (const key of ["a", "b"]) await put(key);
+  await assertRejects(() => put("c"), Error, "until they are replicated");
+  assertEquals((await Array.fromAsync(cam.list(""))).map(({ key }) => key), ["a", "b"]);
+  const { code, stdout } = await runProgram(["status", `--port=${new URL(source.url).port}`]);
+  assertEquals(code, 1);
+  assertMatch(stdout, /cam is full and refuses writes/);
 });

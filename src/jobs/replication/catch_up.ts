@@ -44,6 +44,11 @@ export class CatchUp {
     this.#options = options;
   }
 
+  /** Whether `scanFiles` has completed, and so found the files that changed before the start. */
+  get hasScanned(): boolean {
+    return this.#lastScan.endedMs > -Infinity;
+  }
+
   /** Resumes an interrupted comparison, or runs a new one if it is due. */
   async compare(): Promise<void> {
     const { progress, copier, timers, signal } = this.#options;

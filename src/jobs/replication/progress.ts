@@ -29,6 +29,8 @@ export interface Progress {
   comparedMs: number;
   /** The time up to which all queued changes have been processed. */
   syncedMs: number;
+  /** Whether the queue had entries. Another peer may not have received them yet. */
+  hasBacklog?: boolean;
   /** The reason why nothing can be copied at the moment. */
   outage?: string | undefined;
   /** The objects that could not be copied, and are retried individually. */

@@ -78,6 +78,7 @@ export class QueueDrain {
     const latestMs = Math.max(this.#latestMs, progress.syncedMs);
     const [oldest] = await index.listEvents(this.#queue, 1);
     progress.syncedMs = Math.min(latestMs, oldest ? parseEntry(oldest).timeMs - 1 : Infinity);
+    progress.hasBacklog = oldest !== undefined;
     this.#latestMs = Math.max(this.#latestMs, latestMs);
     this.#hasSeenEntries = oldest !== undefined || this.#latestMs > latestMs;
   }

@@ -20,6 +20,7 @@ import {
   reportTarget,
   type TargetReport,
 } from "./target_report.ts";
+import { TargetProbes } from "./target_probes.ts";
 import {
   type CredentialCipher,
   type DeclaredTarget,
@@ -41,6 +42,9 @@ export const REPLICATION_POLLED_BUCKETS = 1000;
 /** The multiple of `LIMITS.replicationQueueMax` beyond which entries are dropped. */
 export const REPLICATION_QUEUE_STRETCH = 5;
 
+const NOT_PROBED = "the target has not been probed recently";
+const NOT_SCANNED = "the bucket has not been searched for files that were changed by hand yet";
+
 export interface ReplicationOptions
   extends Pick<ReplicatorOptions, "store" | "timers" | "log" | "isAlone"> {
   readonly cipher: CredentialCipher;
@@ -60,6 +64,7 @@ export class Replication implements AsyncDisposable {
   readonly targets: TargetStore;
   readonly copies: CopyGuard;
   readonly #options: ReplicationOptions;
+  readonly #probes: TargetProbes;
   /** The running replicators, by the name of their queue. */
   readonly #running = new Map<string, BucketTarget & { readonly replicator: Replicator }>();
   /** The reasons why replicators could not start, by the name of their queue. */
@@ -81,6 +86,7 @@ export class Replication implements AsyncDisposable {
     this.#options = options;
     this.targets = new TargetStore(options.store, options.cipher);
     this.copies = new CopyGuard({ ...options, targets: this.targets });
+    this.#probes = new TargetProbes({ ...options, targets: this.targets });
   }
 
   /** The total length of the queues that this node is responsible for, as of the last `refresh`. */
@@ -118,6 +124,7 @@ export class Replication implements AsyncDisposable {
       const active = listTargets(await store.listBuckets()).filter(({ target }) =>
         isActive(target)
       );
+      this.#probes.update(active.map(({ target }) => target));
       const own = active.filter(({ bucket }) => isOwn(bucket));
       await this.#stopOutdated(own, active);
       this.#startErrors.clear();
@@ -138,11 +145,14 @@ export class Replication implements AsyncDisposable {
       const { bucket, target } = each;
       const running = this.#running.get(nameOf(each));
       const progress = running?.target.changedMs === target.changedMs
-        ? running.replicator.progress
+        ? { ...running.replicator.progress, hasBacklog: false }
         : await loadProgress(store, bucket, target);
-      const outage = this.#startErrors.get(nameOf(each)) ?? progress.outage;
+      const probe = this.#probes.find(target);
+      const outage = this.#startErrors.get(nameOf(each)) ?? progress.outage ?? probe?.outage;
+      const isScanned = !this.#options.isAlone || running?.replicator.hasScanned;
+      const doubt = probe === undefined ? NOT_PROBED : isScanned ? undefined : NOT_SCANNED;
       const backlog = await this.#measure(queues.find((queue) => isQueueOf(queue, each)));
-      reports.push(reportTarget(bucket, target, { ...progress, outage }, backlog));
+      reports.push(reportTarget(bucket, target, { ...progress, outage }, { ...backlog, doubt }));
     }
     if (!this.#options.isAlone) return reports;
     // A replicator stores its progress until the job notices that its target was removed.
@@ -153,7 +163,11 @@ export class Replication implements AsyncDisposable {
 
   /** Returns the fields for `zs3 status`, also while the store is unavailable. */
   async status(): Promise<{ replication?: TargetReport[]; problems: string[] }> {
-    if (!(this.#isUsed ?? this.#options.isAlone)) return { problems: [] };
+    const { store, isAlone } = this.#options;
+    if (this.#isUsed === false) return { problems: [] };
+    // A node that has never reached its cluster reports that, and listing would only time out.
+    const isStarting = this.#isUsed === undefined && !isAlone;
+    if (isStarting && await store.findOutage("reads") !== undefined) return { problems: [] };
     try {
       const replication = await this.report();
       const unapplied = this.#options.declared
@@ -174,7 +188,8 @@ export class Replication implements AsyncDisposable {
     this.#isDisposed = true;
     await this.#updates.run("", async () => {
       const running = [...this.#running.values()];
-      await Promise.all(running.map(({ replicator }) => replicator[Symbol.asyncDispose]()));
+      const tasks = [this.#probes, ...running.map(({ replicator }) => replicator)];
+      await Promise.all(tasks.map((task) => task[Symbol.asyncDispose]()));
     });
   }
 

@@ -21,6 +21,7 @@ export interface ReplicatorOptions extends Omit<TargetContext, "signal"> {
 export class Replicator implements AsyncDisposable {
   readonly #options: ReplicatorOptions;
   readonly #background: Background;
+  readonly #catchUp: CatchUp;
   /** Stores the progress now. It also works after disposal. */
   readonly save: () => Promise<void>;
 
@@ -34,7 +35,7 @@ export class Replicator implements AsyncDisposable {
     const copier = new KeyCopier(context);
     const drain = new QueueDrain({ ...context, copier, background, save: this.save });
     const settleMs = options.isAlone ? 0 : REPLICATION_SETTLE_MS;
-    const catchUp = new CatchUp({ ...context, copier, settleMs });
+    const catchUp = this.#catchUp = new CatchUp({ ...context, copier, settleMs });
     const every = (ms: number, work: () => Promise<void>) =>
       background.every("replication", ms, work);
     options.progress.outage = undefined;
@@ -47,6 +48,10 @@ export class Replicator implements AsyncDisposable {
 
   get progress(): Readonly<Progress> {
     return this.#options.progress;
+  }
+
+  get hasScanned(): boolean {
+    return this.#catchUp.hasScanned;
   }
 
   /** Drops the oldest entries of the queue, and counts the deletions among them. */

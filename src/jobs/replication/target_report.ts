@@ -12,14 +12,16 @@ export interface TargetReport
     Pick<ReplicationTarget, "id" | "url" | "region" | "bytesPerSecond" | "isDeclared" | "rules"> {
   readonly bucket: string;
   /**
-   * - `current`: nothing is waiting. Objects may have failed nevertheless.
+   * - `current`: nothing is waiting, and the target's server has recently answered. Objects may
+   *   have failed nevertheless.
+   * - `unknown`: nothing is known to be waiting, but the evidence for `current` is missing.
    * - `copying`: queued changes are being copied.
    * - `behind`: some changes are not in the queue, and a comparison has to find them.
    * - `down`: nothing can be copied at the moment.
    * - `off`: the target has no enabled rule.
    */
-  readonly state: "current" | "copying" | "behind" | "down" | "off";
-  /** The explanation of the states `behind` and `down`. */
+  readonly state: "current" | "unknown" | "copying" | "behind" | "down" | "off";
+  /** The explanation of the states `unknown`, `behind` and `down`. */
   readonly reason?: string | undefined;
   /** Whether the target is behind, which it can also be while it is down. */
   readonly isBehind: boolean;
@@ -39,18 +41,20 @@ export interface TargetReport
 export interface Backlog {
   readonly waiting: number;
   readonly lagMs: number;
+  /** The reason why an empty queue does not show that the target is current. */
+  readonly doubt?: string | undefined;
 }
 
 export function reportTarget(
   bucket: string,
   target: ReplicationTarget,
   progress: Readonly<Progress>,
-  { waiting, lagMs }: Backlog,
+  { waiting, lagMs, doubt }: Backlog,
 ): TargetReport {
   const { id, url, region, bytesPerSecond, isDeclared, rules } = target;
   const report = {
     ...{ bucket, id, url, region, bytesPerSecond, isDeclared, rules },
-    ...stateOf(target, progress, waiting),
+    ...stateOf(target, progress, waiting, doubt),
     isBehind: isActive(target) && findBehindReason(target, progress) !== undefined,
     backlog: waiting,
     lagSeconds: lagMs / 1000,
@@ -98,12 +102,14 @@ function stateOf(
   target: ReplicationTarget,
   progress: Readonly<Progress>,
   waiting: number,
+  doubt: string | undefined,
 ): Pick<TargetReport, "state" | "reason"> {
   if (!isActive(target)) return { state: "off" };
   if (progress.outage !== undefined) return { state: "down", reason: progress.outage };
   const reason = findBehindReason(target, progress);
   if (reason !== undefined) return { state: "behind", reason };
-  return { state: waiting > 0 ? "copying" : "current" };
+  if (waiting === 0 && doubt !== undefined) return { state: "unknown", reason: doubt };
+  return { state: waiting > 0 || progress.hasBacklog ? "copying" : "current" };
 }
 
 function* problemsOf(
@@ -115,6 +121,7 @@ function* problemsOf(
   const waiting = `${count(backlog, "change")} waiting`;
   if (state === "down") yield `${name} is interrupted, with ${waiting}: ${reason}`;
   else if (state === "behind") yield `${name} is behind: ${reason}`;
+  else if (state === "unknown") yield `the state of ${name} is unknown: ${reason}`;
   if (state !== "down" && lagSeconds * 1000 > LIMITS.replicationLagMsMax) {
     yield `${name} lags by ${formatDuration(lagSeconds * 1000)}, with ${waiting}`;
   }

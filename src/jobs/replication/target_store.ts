@@ -157,12 +157,12 @@ export class TargetStore {
   }
 
   /** Opens a client that the caller must dispose of. Throws if the credentials are unreadable. */
-  async openRemote(target: ReplicationTarget): Promise<RemoteBucket> {
+  async openRemote(target: ReplicationTarget, signal?: AbortSignal): Promise<RemoteBucket> {
     const { url, region, bytesPerSecond, sealed } = target;
     const opened = await this.#cipher.decrypt(sealed);
     if (opened === undefined) throw new S3Error("InvalidRequest", { message: UNREADABLE });
     const [accessKeyId, secretKey] = JSON.parse(opened.text);
-    return new RemoteBucket({ url, accessKeyId, secretKey, region }, { bytesPerSecond });
+    return new RemoteBucket({ url, accessKeyId, secretKey, region }, { bytesPerSecond, signal });
   }
 
   /** Opens the usable targets that may have a copy of the object. The caller disposes of them. */

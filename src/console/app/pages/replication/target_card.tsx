@@ -9,6 +9,7 @@ import { counted, formatBytes, formatCount, formatSeconds } from "../../parts/fo
 
 const STATES: Readonly<Record<TargetReport["state"], string>> = {
   current: "Up to date",
+  unknown: "Unknown",
   copying: "Copying",
   behind: "Catching up",
   down: "Interrupted",
