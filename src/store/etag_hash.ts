@@ -30,6 +30,12 @@ export function hashStateOf(info: Hashed): string {
   return info.meta.contentHash ?? impliedHashState(info);
 }
 
+/** Works like `hashStateOf` for the plaintext, of which an encrypted object records no hash. */
+export function plainHashStateOf(info: Hashed): string {
+  const state = hashStateOf(info);
+  return info.meta.encryption === undefined || state === UNPROVEN ? state : NOT_HASHED;
+}
+
 /** Returns the metadata that gives the object this content hash, or NOT_HASHED or UNPROVEN. */
 export function withHashState(info: Hashed, state: string): ObjectMeta {
   const { contentHash: _, ...meta } = info.meta;

@@ -172,7 +172,10 @@ async function testImport(server: OtherServer, isFull: boolean) {
   const words = ["import", `--from=${server.url}`, `--data-dir=${temp.path}`];
   const { code, output } = await runInProcess(words, remoteCredentials(server));
   assertEquals(code, 0, output);
-  assertMatch((await runInProcess(words, remoteCredentials(server))).output, /^imported 0 objects/);
+  assertMatch(
+    (await runInProcess(words, remoteCredentials(server))).output,
+    /^imported 0 objects/m,
+  );
   await using store = await openStore(temp.path);
   assertEquals((await store.listBuckets()).map(({ name }) => name), ["moving", "offsite"]);
   const history = isFull ? ["three", "marker", "two", "one"] : ["three"];

@@ -3,14 +3,14 @@
 import { ProgressBar } from "../../base/progress_bar.ts";
 import { Account } from "../../jobs/account.ts";
 import type { ImportRun } from "../../jobs/import/import_store.ts";
-import { printLine, type Transfer } from "../print.ts";
+import type { Transfer } from "../print.ts";
 
 /**
  * Runs `work`, which returns the fields of the JSON report, and returns the exit code. With
- * `--json`, all other output goes to standard error.
+ * `--json`, remarks go to standard error.
  */
 export async function runImport<Totals extends object>(
-  { config, print: printResult }: Transfer,
+  { config, log, print: printResult }: Transfer,
   describe: (totals: Totals) => string,
   work: (run: ImportRun) => Promise<Totals>,
 ): Promise<number> {
@@ -18,10 +18,10 @@ export async function runImport<Totals extends object>(
   using bar = new ProgressBar(isJson ? Deno.stderr : Deno.stdout);
   const print = (line: string) => {
     bar.erase();
-    if (isJson) printLine(Deno.stderr, line);
+    if (isJson) log.notice(line);
     else printResult(line);
   };
-  const account = new Account(print);
+  const account = new Account(isJson ? undefined : print);
   const totals = await work({ account, bar, print, deletes: config.importDeletes });
   bar.erase();
   printResult(

@@ -15,6 +15,7 @@ import type {
 } from "../../store/object_store.ts";
 
 export const IMPORT_CONCURRENCY = 16;
+export const UNFINISHED_UPLOAD = "its unfinished multipart upload is not copied";
 
 /**
  * The destination of an import. Its errors abort the import, except for AccessDenied and errors
@@ -56,8 +57,8 @@ export interface ImportSink extends Pick<ObjectStore, "listBuckets" | "listVersi
 /** A hash in ETag format of the bytes that an object's `body` yields. */
 export interface ExpectedHash {
   readonly hash: string;
-  /** The sizes of the hashed parts. The default is the sizes of the object's parts. */
-  readonly partSizes?: readonly number[];
+  /** The sizes of the hashed parts, or none for a plain MD5. The default is the object's parts. */
+  readonly partSizes?: readonly number[] | undefined;
 }
 
 /**
@@ -73,7 +74,13 @@ export interface ExpectedHash {
  */
 export type Evidence =
   | ({ readonly kind: "hash" } & ExpectedHash)
-  | { readonly kind: "checksum"; readonly checksum: Checksum; readonly candidate?: ExpectedHash }
+  | {
+    readonly kind: "checksum";
+    readonly checksum: Checksum;
+    /** The parts that a composite checksum covers. The default is the object's parts. */
+    readonly parts?: readonly ObjectPart[] | undefined;
+    readonly candidate?: ExpectedHash;
+  }
   | { readonly kind: "self"; readonly candidate?: ExpectedHash }
   | {
     readonly kind: "none";

@@ -1,18 +1,23 @@
-/** Lists the versions in a bucket on another S3 server, and gives them local ids. */
+/**
+ * Lists the versions in a bucket on another S3 server, and gives them local ids. S3 lists keys in
+ * order, but `rclone serve s3` does not, so only the server's own markers continue a listing.
+ */
 
 import { hash } from "node:crypto";
-import { LIMITS } from "../../base/limits.ts";
 import { compareUtf8 } from "../../store/names.ts";
 import type { RemoteBucket } from "../remote/remote_bucket.ts";
-import { RemoteError } from "../remote/remote_error.ts";
-import { childrenOf, listedKey, textOf } from "../remote/response_xml.ts";
+import { RemoteError, unlessStatus } from "../remote/remote_error.ts";
+import { childrenOf, listedKey, textOf, type XmlElement } from "../remote/response_xml.ts";
 import {
   idAfter,
   importedVersionId,
   isUuid,
   isVersionId,
   NULL_VERSION,
+  publicVersionId,
 } from "../../store/version_id.ts";
+import { ImportStopped } from "./import_contract.ts";
+import { read } from "./remote_read.ts";
 
 export interface RemoteVersion {
   readonly key: string;
@@ -26,60 +31,148 @@ export interface RemoteVersion {
   readonly versionId: string | undefined;
 }
 
-export interface RemotePage {
-  /** All versions of some keys, sorted by key and then newest first. */
-  readonly versions: readonly RemoteVersion[];
-  readonly isTruncated: boolean;
+/** The requests that list a bucket, with the parameters that each response's markers go into. */
+const LISTINGS = {
+  current: {
+    query: { "list-type": "2" },
+    root: "ListBucketResult",
+    entries: ["Contents"],
+    markers: { "continuation-token": "NextContinuationToken" },
+  },
+  versions: {
+    query: { versions: "" },
+    root: "ListVersionsResult",
+    entries: ["Version", "DeleteMarker"],
+    markers: { "key-marker": "NextKeyMarker", "version-id-marker": "NextVersionIdMarker" },
+  },
+  uploads: {
+    query: { uploads: "" },
+    root: "ListMultipartUploadsResult",
+    entries: ["Upload"],
+    markers: { "key-marker": "NextKeyMarker", "upload-id-marker": "NextUploadIdMarker" },
+  },
+};
+
+/** Yields the entries of a listing in the server's order. Keys are relative to the URL's prefix. */
+export async function* listEntries(
+  remote: RemoteBucket,
+  kind: keyof typeof LISTINGS,
+  keyPrefix = "",
+): AsyncGenerator<{ readonly key: string; readonly entry: XmlElement }> {
+  const { client, bucket } = remote;
+  const { query: fixed, root, entries, markers } = LISTINGS[kind];
+  const prefix = remote.prefix + keyPrefix;
+  const visited = new Set<string>();
+  for (let position: Record<string, string | undefined> = {};;) {
+    const query = { ...fixed, "encoding-type": "url", prefix, ...position };
+    const page = await read(() => client.callXml({ method: "GET", bucket, query }, root));
+    const decode = listedKey(page);
+    for (const entry of childrenOf(page, ...entries)) {
+      const key = decode(textOf(entry, "Key"));
+      if (key.startsWith(prefix) && key !== remote.prefix) {
+        yield { key: key.slice(remote.prefix.length), entry };
+      }
+    }
+    if (textOf(page, "IsTruncated") !== "true") return;
+    position = Object.fromEntries(
+      Object.entries(markers).map(([parameter, name]) => {
+        const text = textOf(page, name);
+        return [parameter, (name === "NextKeyMarker" ? decode(text) : text) || undefined];
+      }),
+    );
+    const place = JSON.stringify(position);
+    if (place === "{}" || visited.has(place)) {
+      throw new RemoteError("NotS3", `the listing of ${client.origin} does not advance`);
+    }
+    visited.add(place);
+  }
 }
 
 /** Lists an unversioned bucket. Some servers do not implement ListObjectVersions. */
-export async function listCurrent(remote: RemoteBucket, after?: string): Promise<RemotePage> {
-  const versions: RemoteVersion[] = [];
-  const common = { isMarker: false, isLatest: true, remoteId: undefined, versionId: undefined };
-  for await (const { key, size } of remote.list("", after)) {
-    if (versions.push({ ...common, key, size, modifiedMs: 0 }) === LIMITS.listKeysMax) break;
+export async function* listCurrent(remote: RemoteBucket): AsyncGenerator<RemoteVersion[]> {
+  for await (const { key, entry } of listEntries(remote, "current")) {
+    yield [{ ...versionOf(key, entry), isLatest: true, remoteId: undefined }];
   }
-  return { versions, isTruncated: versions.length === LIMITS.listKeysMax };
 }
 
-/** Lists a versioned bucket. The page never ends in the middle of a key's versions. */
-export async function listVersioned(remote: RemoteBucket, after?: string): Promise<RemotePage> {
-  const { client, bucket, prefix } = remote;
-  const found: RemoteVersion[] = [];
-  let position: Record<string, string | undefined> = { "key-marker": after && prefix + after };
-  for (;;) {
-    const query = { versions: "", "encoding-type": "url", prefix, ...position };
-    const page = await client.callXml({ method: "GET", bucket, query }, "ListVersionsResult");
-    const decode = listedKey(page);
-    for (const entry of childrenOf(page, "Version", "DeleteMarker")) {
-      const key = decode(textOf(entry, "Key")).slice(prefix.length);
-      if (key === "" || key === after) continue;
-      found.push({
-        key,
-        size: Number(textOf(entry, "Size") ?? 0),
-        isMarker: entry.name === "DeleteMarker",
-        isLatest: textOf(entry, "IsLatest") === "true",
-        modifiedMs: Date.parse(textOf(entry, "LastModified") ?? ""),
-        remoteId: textOf(entry, "VersionId") || NULL_VERSION,
-        versionId: undefined,
-      });
-    }
-    const keys = [...Map.groupBy(found, ({ key }) => key)].sort(([a], [b]) => compareUtf8(a, b));
-    const isTruncated = textOf(page, "IsTruncated") === "true";
-    // The next page may have more versions of the last key.
-    if (isTruncated) keys.pop();
-    if (!isTruncated || keys.length > 0) {
-      return { versions: keys.flatMap(([, versions]) => withLocalIds(versions)), isTruncated };
-    }
-    const next = {
-      "key-marker": decode(textOf(page, "NextKeyMarker")),
-      "version-id-marker": textOf(page, "NextVersionIdMarker") || undefined,
-    };
-    if (next["key-marker"] === "" || JSON.stringify(next) === JSON.stringify(position)) {
-      throw new RemoteError("NotS3", `the listing of ${client.origin} does not advance`);
-    }
-    position = next;
+/** Returns whether the server lists the versions of the bucket in key order. */
+export async function listsInOrder(remote: RemoteBucket): Promise<boolean> {
+  let last = "";
+  for await (const { key } of listEntries(remote, "versions")) {
+    if (compareUtf8(key, last) < 0) return false;
+    last = key;
   }
+  return true;
+}
+
+/**
+ * Yields all versions of each key, newest first. A listing that is not in key order may scatter the
+ * versions of a key, so it is held in memory as a whole.
+ */
+export async function* listVersioned(
+  remote: RemoteBucket,
+  isOrdered: boolean,
+  keyPrefix = "",
+): AsyncGenerator<RemoteVersion[]> {
+  /** The versions by key and id. */
+  const keys = new Map<string, Map<string | undefined, RemoteVersion>>();
+  const sorted = () =>
+    [...keys].sort(([a], [b]) => compareUtf8(a, b)).map(([, ids]) =>
+      withLocalIds([...ids.values()])
+    );
+  let last = "";
+  for await (const { key, entry } of listEntries(remote, "versions", keyPrefix)) {
+    if (isOrdered && key !== last) {
+      if (compareUtf8(key, last) < 0) {
+        throw new ImportStopped(`${remote.client.origin} changed the order of its listing`);
+      }
+      yield* sorted();
+      keys.clear();
+      last = key;
+    }
+    const version = versionOf(key, entry);
+    keys.set(key, (keys.get(key) ?? new Map()).set(version.remoteId, version));
+  }
+  yield* sorted();
+}
+
+/** Asks the server whether it has the version with this local id. Throws if it cannot tell. */
+export async function hasVersion(
+  remote: RemoteBucket,
+  key: string,
+  versionId: string,
+): Promise<boolean> {
+  const head = (id?: string) =>
+    read(() => remote.call(key, { method: "HEAD", query: { versionId: id } }));
+  // A server answers 400 for an id in a foreign format, and 405 for a delete marker.
+  const named = head(publicVersionId(versionId)).catch((error) => {
+    if (!(error instanceof RemoteError && error.status === 405)) throw error;
+    return "marker";
+  });
+  if (await unlessStatus([400, 404], named) !== undefined) return true;
+  // The server's id cannot be derived from every local id, so the key is also listed by itself.
+  const current = await unlessStatus([400, 404], head());
+  let versions: readonly RemoteVersion[] = [];
+  for await (const listed of listVersioned(remote, false, key)) {
+    if (listed[0]?.key === key) versions = listed;
+  }
+  const currentId = current && (current.headers["x-amz-version-id"] ?? NULL_VERSION);
+  if (currentId !== undefined && !versions.some(({ remoteId }) => remoteId === currentId)) {
+    throw new Error("the server's listing omits versions of this key, so it was not deleted");
+  }
+  return versions.some((version) => version.versionId === versionId);
+}
+
+function versionOf(key: string, entry: XmlElement): RemoteVersion {
+  return {
+    key,
+    size: Number(textOf(entry, "Size") ?? 0),
+    isMarker: entry.name === "DeleteMarker",
+    isLatest: textOf(entry, "IsLatest") === "true",
+    modifiedMs: Date.parse(textOf(entry, "LastModified") ?? ""),
+    remoteId: textOf(entry, "VersionId") || NULL_VERSION,
+    versionId: undefined,
+  };
 }
 
 /** Keeps the ids of zs3 and MinIO, and derives the others from the time, so that they sort. */

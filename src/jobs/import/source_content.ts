@@ -30,11 +30,11 @@ export class ContentCheck {
   async *pass(open: () => Body | Uint8Array): Body {
     const { info, parts, evidence } = this.#object;
     const isCiphertext = info.meta.encryption?.bytes !== undefined;
-    const hash = new EtagHash(
-      findExpected(this.#object)?.partSizes ??
-        parts?.map(({ size }) => isCiphertext ? encryptedSize(size) : size),
-    );
-    const checksum = evidence.kind === "checksum" && new ChecksumMatch(evidence.checksum, parts);
+    const sizes = findExpected(this.#object)?.partSizes ??
+      parts?.map(({ size }) => isCiphertext ? encryptedSize(size) : size);
+    const hash = new EtagHash(sizes?.length ? sizes : undefined);
+    const checksum = evidence.kind === "checksum" &&
+      new ChecksumMatch(evidence.checksum, evidence.parts ?? parts);
     let size = 0;
     for await (const chunk of readAll(open)) {
       hash.update(chunk);

@@ -9,12 +9,14 @@ import type { BucketInfo, ObjectInfo } from "../../store/object_store.ts";
 /** The name of the entry, without `x-amz-meta-`. */
 export const MARKER_NAME = "zs3-source";
 
-/** The request header that asks a zs3 server for the next two response headers. */
+/** The request header that asks a zs3 server for the next three response headers. */
 export const REPLICATION_HEADER = "x-zs3-replication";
 /** The `originOf` a bucket, in the response to HeadBucket. */
 export const ORIGIN_HEADER = "x-zs3-origin";
 /** The time of the write in milliseconds, in the response to HeadObject. */
 export const MODIFIED_HEADER = "x-zs3-modified-ms";
+/** The `plainHashStateOf` an object, in the response to HeadObject. */
+export const HASH_HEADER = "x-zs3-content-hash";
 
 export interface Marker {
   /** The bucket that received the original write. See `originOf`. */

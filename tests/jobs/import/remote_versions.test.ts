@@ -31,17 +31,19 @@ function fakeBucket(advances = true): RemoteBucket {
   return { bucket: "b", prefix: "", client: { callXml } } as unknown as RemoteBucket;
 }
 
-Deno.test("a page holds whole keys, whose local ids sort in the order of the versions", async () => {
-  const first = await listVersioned(fakeBucket());
-  const second = await listVersioned(fakeBucket(), "a");
-  assertEquals([first.isTruncated, second.isTruncated], [true, false]);
-  const all = [...first.versions, ...second.versions];
-  assertEquals(all.map(({ key, remoteId }) => [key, remoteId]), VERSIONS);
-  const ids = first.versions.map(({ versionId = "" }) => versionId);
+Deno.test("keys span pages, and their local ids sort in the order of the versions", async () => {
+  const keys = await Array.fromAsync(listVersioned(fakeBucket(), true));
+  assertEquals(keys.map(({ length }) => length), [3, 2, 1]);
+  assertEquals(keys.flat().map(({ key, remoteId }) => [key, remoteId]), VERSIONS);
+  const ids = keys[0].map(({ versionId = "" }) => versionId);
   assert(ids.every(isVersionId));
   assertEquals(ids, [...new Set(ids)].sort().reverse());
 });
 
 Deno.test("a listing that does not advance is an error", async () => {
-  await assertRejects(() => listVersioned(fakeBucket(false)), RemoteError, "does not advance");
+  await assertRejects(
+    () => Array.fromAsync(listVersioned(fakeBucket(false), false)),
+    RemoteError,
+    "does not advance",
+  );
 });

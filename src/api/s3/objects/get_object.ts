@@ -10,8 +10,9 @@ import type { EventName } from "../../../store/events.ts";
 import { S3Error } from "../../../base/errors.ts";
 import { findQuery, type IncomingRequest } from "../../../base/http/incoming_request.ts";
 import { requireCustomerKey } from "../../../store/encryption/object_key.ts";
+import { plainHashStateOf } from "../../../store/etag_hash.ts";
 import type { ByteRange, ObjectInfo } from "../../../store/object_store.ts";
-import { MODIFIED_HEADER, REPLICATION_HEADER } from "../../../jobs/remote/marker.ts";
+import { HASH_HEADER, MODIFIED_HEADER, REPLICATION_HEADER } from "../../../jobs/remote/marker.ts";
 import { mayReadTags } from "../authorize.ts";
 import { findFailedCondition } from "./conditions.ts";
 import { readReaderKey } from "../../protocol/headers/encryption_headers.ts";
@@ -140,6 +141,7 @@ function planRead(
     // Replication always asks for checksums, so other reads skip this lookup.
     if (request.headers.has(REPLICATION_HEADER)) {
       headers[MODIFIED_HEADER] = String(Math.floor(info.modifiedMs));
+      headers[HASH_HEADER] = plainHashStateOf(info);
     }
   }
   if (slice.range === undefined) {

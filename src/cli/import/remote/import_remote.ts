@@ -17,11 +17,15 @@ import {
   importStore,
   type ImportTotals,
 } from "../../../jobs/import/import_store.ts";
-import type { ImportSink } from "../../../jobs/import/import_contract.ts";
+import { type ImportSink, UNFINISHED_UPLOAD } from "../../../jobs/import/import_contract.ts";
 import { runImport } from "../import_run.ts";
 import { storeSink } from "../../../jobs/import/store_sink.ts";
 import type { Transfer } from "../../print.ts";
-import { readAllSettings, readStorageSettings } from "./remote_settings.ts";
+import type { Account } from "../../../jobs/account.ts";
+import { RemoteAttributes } from "../../../jobs/import/remote_attributes.ts";
+import { listEntries } from "../../../jobs/import/remote_versions.ts";
+import { RemoteError } from "../../../jobs/remote/remote_error.ts";
+import { findDocument, readAllSettings, readStorageSettings } from "./remote_settings.ts";
 import { RemoteSource, type SourceBucket } from "../../../jobs/import/remote_source.ts";
 
 /**
@@ -48,6 +52,7 @@ async function copyBuckets(
 ): Promise<ImportTotals> {
   using remotes = new DisposableStack();
   const buckets: SourceBucket[] = [];
+  const deniedSettings = new Map<string, ReadonlySet<string>>();
   for (const url of await listBucketUrls(target)) {
     const remote = remotes.use(new RemoteBucket({ ...target, url }));
     const name = restoredBucket ?? remote.bucket;
@@ -64,16 +69,46 @@ async function copyBuckets(
       throw new StartError(`${url} has no objects to restore: check the bucket and the prefix`);
     }
     // The policy and the lifecycle rules of a replication target are meant for the copy.
-    const settings = restoredBucket === undefined
+    const { found, denied, hasAcls } = restoredBucket === undefined
       ? await readAllSettings(remote, run.account)
-      : await readStorageSettings(remote);
+      : { found: await readStorageSettings(remote), denied: new Set<string>(), hasAcls: false };
+    if (restoredBucket === undefined) await leaveOutUploads(remote, run.account);
+    deniedSettings.set(name, denied);
     const fresh = { name, createdMs: Date.now(), owner: undefined, region: undefined };
-    buckets.push({ remote, info: { ...fresh, acl: "private", ...settings } });
+    const attributes = new RemoteAttributes({
+      hasLock: found.settings?.lock !== undefined,
+      hasAcls,
+    });
+    buckets.push({ remote, attributes, info: { ...fresh, acl: "private", ...found } });
   }
   await using opened = await (await findDeploymentKind(config)).openOffline(config, log);
-  const plain = storeSink(opened.store);
-  const sink = restoredBucket === undefined ? plain : restoreSink(plain, opened.store);
-  return await importStore(new RemoteSource(buckets), sink, run);
+  const { store } = opened;
+  const source = new RemoteSource(buckets, async (version) => {
+    const copy = await store.index.find(version);
+    return copy?.kind === "object" ? copy.info.meta : undefined;
+  });
+  const sink = restoredBucket === undefined
+    ? keepingSink(storeSink(store), store, deniedSettings)
+    : restoreSink(storeSink(store), store);
+  if (new URL(target.url).pathname === "/") {
+    run.print("users, their policies and quotas are not imported, because S3 cannot list them");
+  }
+  const totals = await importStore(source, sink, run);
+  for (const { info, attributes } of buckets) attributes.enterOmissions(run.account, info.name);
+  return totals;
+}
+
+async function leaveOutUploads(remote: RemoteBucket, account: Account): Promise<void> {
+  const { bucket } = remote;
+  try {
+    if (await findDocument(remote, "uploads") === undefined) return;
+    for await (const { key } of listEntries(remote, "uploads")) {
+      account.add("leftOut", `${bucket}/${key}`, UNFINISHED_UPLOAD);
+    }
+  } catch (error) {
+    if (!(error instanceof RemoteError) || error.isRetryable) throw error;
+    account.add("leftOut", bucket, `its unfinished uploads cannot be listed: ${error.message}`);
+  }
 }
 
 async function isEmpty(remote: RemoteBucket): Promise<boolean> {
@@ -90,6 +125,31 @@ async function listBucketUrls(target: RemoteTarget): Promise<string[]> {
   const names = childrenOf(buckets, "Bucket").map((bucket) => textOf(bucket, "Name") ?? "");
   if (names.length > 0) return names.map((name) => `${origin}/${encodeURIComponent(name)}`);
   throw new StartError(`${origin} lists no bucket for these credentials: add a bucket to the URL`);
+}
+
+/** Keeps the destination's value of each setting that may not be read in the source. */
+function keepingSink(
+  sink: ImportSink,
+  store: ObjectStore,
+  deniedSettings: ReadonlyMap<string, ReadonlySet<string>>,
+): ImportSink {
+  return {
+    ...sink,
+    async createBucket(info) {
+      const { policy, cors, tags, settings } = await store.findBucket(info.name) ?? {};
+      const denied = [...deniedSettings.get(info.name) ?? []];
+      // A prefix also matches companions such as `lifecycleDocument` and `policyPrincipals`.
+      const pick = (fields: object = {}) =>
+        Object.fromEntries(
+          Object.entries(fields).filter(([name]) => denied.some((start) => name.startsWith(start))),
+        );
+      const kept = {
+        ...pick({ policy, cors, tags }),
+        settings: { ...info.settings, ...pick(settings) },
+      };
+      return await sink.createBucket({ ...info, ...kept });
+    },
+  };
 }
 
 /** Protects what is already in the store: a bucket's settings, and objects that are newer. */

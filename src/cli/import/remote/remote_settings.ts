@@ -4,7 +4,7 @@ import { parseEncryptionXml } from "../../../api/s3/buckets/bucket_encryption.ts
 import { parseVersioningXml } from "../../../api/s3/buckets/bucket_versioning.ts";
 import { formatStoredRules, parseCorsXml } from "../../../api/s3/buckets/cors_rules.ts";
 import { formatLifecycle, parseLifecycleXml } from "../../../api/s3/buckets/lifecycle_rules.ts";
-import { parsePublicAccessXml } from "../../../api/s3/buckets/public_access.ts";
+import { isOwnership, parsePublicAccessXml } from "../../../api/s3/buckets/public_access.ts";
 import { parseLockXml } from "../../../api/s3/lock/bucket_lock.ts";
 import { parseNotificationXml } from "../../../api/s3/notification/notification_rules.ts";
 import { parseTaggingXml } from "../../../api/protocol/headers/tags.ts";
@@ -17,6 +17,14 @@ import type { Account } from "../../../jobs/account.ts";
 import { isWebhookArn } from "../../../jobs/events/webhook.ts";
 import type { BucketInfo } from "../../../store/object_store.ts";
 import type { RemoteBucket } from "../../../jobs/remote/remote_bucket.ts";
+import { hasGrants } from "../../../jobs/import/remote_attributes.ts";
+import { ABSENT } from "../../../jobs/import/remote_read.ts";
+import {
+  childrenOf,
+  findRoot,
+  textOf,
+  type XmlElement,
+} from "../../../jobs/remote/response_xml.ts";
 import { RemoteError, unlessStatus } from "../../../jobs/remote/remote_error.ts";
 import { REMOTE_READ_ATTEMPTS_MAX, withRetries } from "../../../jobs/remote/with_retries.ts";
 
@@ -25,8 +33,20 @@ export type RemoteSettings = Pick<
   "versioning" | "policy" | "cors" | "tags" | "settings"
 >;
 
-/** The statuses of a setting that is unset, or that the server does not have. */
-const ABSENT = [400, 404, 405, 501];
+export interface ReadSettings {
+  readonly found: RemoteSettings;
+  /** The settings that may not be read, by their names in `BucketInfo` and its `settings`. */
+  readonly denied: ReadonlySet<string>;
+  /** Whether the bucket's objects may have ACLs. */
+  readonly hasAcls: boolean;
+}
+
+/** The settings that are not imported, with the test of whether a document sets anything. */
+const UNSUPPORTED: Readonly<Record<string, (root: XmlElement | undefined) => boolean>> = {
+  acl: hasGrants,
+  logging: (root) => childrenOf(root, "LoggingEnabled").length > 0,
+  replication: (root) => childrenOf(root, "Rule").length > 0,
+};
 
 /**
  * Reads the settings that decide how objects are stored. Throws if they cannot be read, because an
@@ -50,10 +70,11 @@ export async function readStorageSettings(remote: RemoteBucket): Promise<RemoteS
 export async function readAllSettings(
   remote: RemoteBucket,
   account: Account,
-): Promise<RemoteSettings> {
+): Promise<ReadSettings> {
   const { bucket } = remote;
+  const denied = new Set<string>();
   const { versioning, settings } = await readStorageSettings(remote);
-  const take = async <T>(resource: string, parse: (document: Uint8Array) => T) => {
+  const take = async <T>(resource: string, parse: (document: Uint8Array) => T, name = resource) => {
     try {
       const document = await findDocument(remote, resource);
       return document && parse(document);
@@ -61,6 +82,7 @@ export async function readAllSettings(
       const isLocal = error instanceof S3Error ||
         (error instanceof RemoteError && !error.isRetryable);
       if (!isLocal) throw error;
+      if (error instanceof RemoteError) denied.add(name);
       account.add(
         "leftOut",
         bucket,
@@ -74,33 +96,54 @@ export async function readAllSettings(
     lifecycle: await take("lifecycle", (xml) => formatLifecycle(parseLifecycleXml(xml))),
     encryption: await take("encryption", (xml) => json(parseEncryptionXml(xml))),
     website: await take("website", (xml) => formatStoredWebsite(parseWebsiteXml(xml))),
-    publicAccess: await take("publicAccessBlock", parsePublicAccessXml),
+    publicAccess: await take("publicAccessBlock", parsePublicAccessXml, "publicAccess"),
+    ownership: await take("ownershipControls", (xml) => {
+      const ownership = textOf(childrenOf(rootOf(xml), "Rule")[0], "ObjectOwnership") ?? "";
+      return isOwnership(ownership) ? ownership : undefined;
+    }, "ownership"),
     notification: await take("notification", (xml) => {
       const rules = parseNotificationXml(xml, isWebhookArn);
       return rules.length === 0 ? undefined : json(rules);
     }),
   };
-  return {
+  let hasAcls = false;
+  for (const [resource, isSet] of Object.entries(UNSUPPORTED)) {
+    const root = await take(resource, rootOf);
+    if (resource === "acl") hasAcls = root !== undefined || denied.has(resource);
+    if (isSet(root)) account.add("leftOut", bucket, `its ${resource} setting is not imported`);
+  }
+  const all = {
     versioning,
     settings: {
       ...settings,
       ...Object.fromEntries(Object.entries(found).filter(([, set]) => set)),
     },
     cors: await take("cors", (xml) => formatStoredRules(parseCorsXml(xml))),
-    tags: await take("tagging", (xml) => parseTaggingXml(xml, LIMITS.bucketTagsMax)),
+    tags: await take("tagging", (xml) => parseTaggingXml(xml, LIMITS.bucketTagsMax), "tags"),
     policy: await take("policy", (document) => {
       const text = decodeUtf8(document);
       parsePolicy(text, { kind: "bucket", bucket });
       return text;
     }),
   };
+  return { found: all, denied, hasAcls: hasAcls && found.ownership !== "BucketOwnerEnforced" };
 }
 
-async function findDocument(
+function rootOf(document: Uint8Array): XmlElement | undefined {
+  return findRoot(decodeUtf8(document));
+}
+
+/** Returns a subresource of the bucket, or undefined if it is unset or unsupported. */
+export async function findDocument(
   { client, bucket }: RemoteBucket,
   resource: string,
 ): Promise<Uint8Array | undefined> {
-  const read = () => client.call({ method: "GET", bucket, query: { [resource]: "" } });
+  const read = () =>
+    client.call({ method: "GET", bucket, query: { [resource]: "" } }).catch((error) => {
+      // rclone reports a bucket without uploads with this error.
+      if (!(error instanceof RemoteError && error.code === "NoSuchUpload")) throw error;
+      return undefined;
+    });
   const { text = "" } = await unlessStatus(ABSENT, withRetries(REMOTE_READ_ATTEMPTS_MAX, read)) ??
     {};
   // A server that does not know the resource may ignore it, and list the bucket instead.

@@ -1,0 +1,104 @@
+/** Reads documents and objects from the source server of an import, with retries. */
+
+import { Buffer } from "node:buffer";
+import { MiB } from "../../base/limits.ts";
+import type { Body } from "../../store/object_store.ts";
+import type { RemoteRequest } from "../remote/permissions.ts";
+import type { RemoteBucket } from "../remote/remote_bucket.ts";
+import { RemoteError, unlessStatus } from "../remote/remote_error.ts";
+import type { RemoteObject } from "../remote/remote_object.ts";
+import { findRoot, type XmlElement } from "../remote/response_xml.ts";
+import { REMOTE_READ_ATTEMPTS_MAX, withRetries } from "../remote/with_retries.ts";
+import { ImportStopped } from "./import_contract.ts";
+
+/** A version on the server. `versionId` is the server's id. */
+export interface RemotePlace {
+  readonly remote: RemoteBucket;
+  readonly key: string;
+  readonly versionId: string | undefined;
+}
+
+/** The statuses of a subresource that is unset, or that the server does not have. */
+export const ABSENT = [400, 404, 405, 501];
+const DOCUMENT_BYTES_MAX = MiB; // tags, a lock or an ACL take a few kilobytes
+
+/** Retries a request, and stops the whole import if the server keeps failing. */
+export async function read<T>(request: () => Promise<T>): Promise<T> {
+  try {
+    return await withRetries(REMOTE_READ_ATTEMPTS_MAX, request);
+  } catch (error) {
+    throw asStop(error);
+  }
+}
+
+/** Returns a subresource of an object, or undefined if it is absent. */
+export async function findSubresource(
+  { remote, key, versionId }: RemotePlace,
+  name: string,
+): Promise<XmlElement | "denied" | "ignored" | undefined> {
+  const query = { [name]: "", versionId };
+  const request: RemoteRequest = { method: "GET", ...remote.locate(key), query };
+  const fetchDocument = async () => {
+    using response = await unlessStatus(ABSENT, remote.client.open(request));
+    if (response === undefined) return undefined;
+    const chunks: Uint8Array[] = [];
+    let size = 0;
+    for await (const chunk of response.body) {
+      size += chunk.length;
+      // A server that does not know the subresource may send the object instead.
+      if (size > DOCUMENT_BYTES_MAX) return "ignored";
+      chunks.push(chunk);
+    }
+    const isObject = response.headers["accept-ranges"] && response.headers["last-modified"];
+    return (isObject ? undefined : findRoot(Buffer.concat(chunks).toString())) ?? "ignored";
+  };
+  try {
+    return await read(fetchDocument);
+  } catch (error) {
+    if (error instanceof RemoteError && error.status === 403) return "denied";
+    throw error;
+  }
+}
+
+/**
+ * Yields an object's bytes from `start` up to, but not including, `end`. If the connection drops,
+ * continues where it stopped.
+ */
+export async function* download(
+  { remote, key, versionId }: RemotePlace,
+  { etag, size }: RemoteObject,
+  start = 0,
+  end = size,
+): Body {
+  for (let offset = start, failures = 0; offset < end;) {
+    const headers = {
+      "accept-encoding": "identity",
+      ...(etag !== "" && { "if-match": `"${etag}"` }),
+      ...(end - offset < size && { range: `bytes=${offset}-${end - 1}` }),
+    };
+    const request = {
+      method: "GET",
+      ...remote.locate(key),
+      query: { versionId },
+      headers,
+    } as const;
+    using response = await read(() => unlessStatus([404, 412], remote.client.open(request)));
+    if (response === undefined) throw new Error("it changed during the import");
+    const before = offset;
+    try {
+      for await (const chunk of response.body) {
+        offset += chunk.length;
+        yield chunk;
+      }
+      return;
+    } catch (error) {
+      failures = offset > before ? 0 : failures + 1;
+      if (failures === REMOTE_READ_ATTEMPTS_MAX) throw asStop(error);
+    }
+  }
+}
+
+function asStop(cause: unknown): unknown {
+  if (!(cause instanceof RemoteError && cause.isRetryable)) return cause;
+  return new ImportStopped(`${cause.message}. Run the command again to resume`, { cause });
+}
