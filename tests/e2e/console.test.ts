@@ -3,7 +3,7 @@
  */
 
 import { ListBucketsCommand, PutBucketCorsCommand } from "@aws-sdk/client-s3";
-import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
+import { assert, assertEquals, assertMatch, assertRejects, fail } from "@std/assert";
 import { parseConfig } from "../../src/server/config/config.ts";
 import { openConsole } from "../../src/server/ports/console_port.ts";
 import { answerConsole } from "../../src/console/pages.ts";
@@ -108,11 +108,24 @@ Deno.test("a busy console port fails the startup only if it was set explicitly",
   using taken = Deno.listen({ hostname: "127.0.0.1", port: 0 });
   const { port } = taken.addr;
   const config = parseConfig(["--host=127.0.0.1"], {});
-  const wanted = { port, url: undefined, serverUrl: undefined };
-  const open = (isPortChosen: boolean) =>
-    openConsole(config, { ...wanted, isPortChosen }, 9000, Deno.serve, () => {});
-  assertEquals(await open(false), undefined);
-  await assertRejects(() => open(true), Error, `port ${port} on 127.0.0.1 is taken`);
+  const wanted = { url: undefined, serverUrl: undefined };
+  const findDocuments = () => fail("the console has no single sign-on");
+  const onFault = (error: unknown) => fail(String(error));
+  const open = (port: number, isPortChosen: boolean) =>
+    openConsole(
+      config,
+      { ...wanted, port, isPortChosen },
+      9000,
+      findDocuments,
+      Deno.serve,
+      onFault,
+    );
+  // The same arguments open a free port, so only the busy port explains the results below.
+  const { http } = await open(0, false);
+  assertEquals((await fetch(`http://127.0.0.1:${http.addr.port}`).then(drained)).status, 200);
+  await http.shutdown();
+  assertEquals(await open(port, false), undefined);
+  await assertRejects(() => open(port, true), Error, `port ${port} on 127.0.0.1 is taken`);
   const words = [`--console-port=${port}`, "--host=127.0.0.1", "--port=0"];
   const { code, stderr } = await runProgram([...words, `--data-dir=${temp.path}/data`]);
   assertEquals(code, 1);

@@ -71,6 +71,14 @@ function post(
   return fetch(`http://${node.address}${path}`, { method: "POST", headers, body });
 }
 
+/** A hello is refused with a status, and an authenticated call with an outcome and status 200. */
+async function assertRefused(url: string, request: string, how: number | "broken"): Promise<void> {
+  const outcome = /"outcome":"(\w+)"/;
+  const answer = await exchange({ url }, request, how === "broken" ? outcome : /\r\n\r\n/);
+  const found = [answer.split(" ")[1], outcome.exec(answer)?.[1]];
+  assertEquals(found, how === "broken" ? ["200", how] : [String(how), undefined]);
+}
+
 for (const path of PATHS) {
   Deno.test(`an unauthenticated request is refused without waiting for its body at ${path}`, async () => {
     await using node = new PeerNode({ name: "b" });
@@ -88,7 +96,7 @@ for (const path of PATHS) {
     const words = path === HELLO_PATH ? [] : [node.self.id, await askToken(node), "1"];
     const bodyBytes = (path === HELLO_PATH ? PEER_HELLO_BYTES_MAX : FRAME_BYTES_MAX) + 1;
     const request = rawPost(path, headOf(path, words, bodyBytes), bodyBytes);
-    assertMatch(await exchange({ url }, request, /^HTTP/), /^HTTP\/1\.1 (403|200) /);
+    await assertRefused(url, request, path === HELLO_PATH ? 403 : "broken");
     assertEquals(node.received.length, 0);
   });
 
@@ -100,9 +108,7 @@ for (const path of PATHS) {
       if (path === HELLO_PATH && bodyBytes > PEER_HELLO_BYTES_MAX) continue;
       words.splice(2, 1, ...words.slice(2).map((counter) => String(Number(counter) + 1)));
       const request = rawPost(path, headOf(path, words, bodyBytes), bodyBytes, "half of it");
-      const answer = await exchange({ url }, request, /\r\n\r\n/);
-      assertMatch(answer, /^HTTP\/1\.1 (408|200) /);
-      assert(!answer.includes("done"));
+      await assertRefused(url, request, path === HELLO_PATH ? 408 : "broken");
     }
     assertEquals([node.received.length, node.faults.length], [0, 0]);
   });

@@ -146,7 +146,7 @@ Deno.test("response-* parameters override stored headers for one response", asyn
   assertEquals((await send("GET", PATH)).headers.get("content-type"), "text/plain");
   const forged = await send("GET", `${PATH}?response-content-type=a%0D%0Aset-cookie:b`);
   assertEquals([forged.status, forged.code], [400, "InvalidArgument"]);
-  assertEquals((await as("anonymous")("GET", `${PATH}?${query}`)).status >= 400, true);
+  assertEquals((await as("anonymous")("GET", `${PATH}?${query}`)).code, "InvalidRequest");
 });
 
 Deno.test("the checksum is returned on request, but never for a partial range", async () => {

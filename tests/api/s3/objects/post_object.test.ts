@@ -1,4 +1,4 @@
-import { assert, assertEquals, assertMatch } from "@std/assert";
+import { assertEquals, assertMatch } from "@std/assert";
 import { createHmac } from "node:crypto";
 import type { KeyPair } from "../../../../src/api/auth/keyring.ts";
 import { checksumOf } from "../../../../src/base/hashes/checksum.ts";
@@ -17,6 +17,8 @@ type Fields = Readonly<Record<string, string>>;
 type Condition = Fields | readonly (string | number)[];
 
 interface Upload {
+  /** The bucket that the policy names. */
+  readonly bucket?: string;
   readonly fields?: Fields;
   readonly conditions?: readonly Condition[];
   readonly file?: Uint8Array<ArrayBuffer>;
@@ -41,7 +43,7 @@ function signedFields(upload: Upload): Fields {
     .map(([name, value]) => ["starts-with", `$${name}`, value.replace(/\$\{filename\}.*$/, "")]);
   const document = JSON.stringify({
     expiration: expiration ?? "2026-01-02T04:00:00.000Z",
-    conditions: [{ bucket: BUCKET }, ...(conditions ?? []), ...exact],
+    conditions: [{ bucket: upload.bucket ?? BUCKET }, ...(conditions ?? []), ...exact],
   });
   const policy = new TextEncoder().encode(document).toBase64();
   const key = [DATE, "us-east-1", "s3", "aws4_request"].reduce<string | Uint8Array>(
@@ -278,7 +280,7 @@ Deno.test("a truncated form stores nothing", async () => {
 });
 
 Deno.test("a body that is not a form and a missing bucket are rejected", async () => {
-  const { as, send } = await openForms();
+  const { as } = await openForms();
   const headers = { "content-type": "text/plain" };
   const plain = await as("anonymous")("POST", `/${BUCKET}`, { headers, body: "hello" });
   // https://github.com/blueimp/jQuery-File-Upload/issues/2586
@@ -286,10 +288,10 @@ Deno.test("a body that is not a form and a missing bucket are rejected", async (
   assertMatch(textOf(plain.text, "Condition"), /enclosure-type multipart\/form-data/);
   const none = await as("anonymous")("POST", `/${BUCKET}`);
   assertEquals(none.code, "MissingContentLength");
-  const form = await formOf({ fields: { key: "k" } });
+  const form = await formOf({ bucket: "missing", fields: { key: "k" } });
   const type = { "content-type": FORM_TYPE };
-  const lost = await send("POST", "/missing", { headers: type, body: form });
-  assert(lost.status >= 400);
+  const lost = await as("anonymous")("POST", "/missing", { headers: type, body: form });
+  assertEquals([lost.status, lost.code], [404, "NoSuchBucket"]);
   const fields = { key: "k", long: "x".repeat(LIMITS.postFieldsBytesMax) };
   const long = await as("anonymous")("POST", `/${BUCKET}`, {
     headers: type,
