@@ -49,8 +49,11 @@ async function main(): Promise<number> {
       printLine(Deno.stdout, `ok       ${name}${detail === "" ? "" : ` (${detail})`}`);
     } catch (error) {
       const message = error instanceof Error ? error.message : String(error);
-      if (error instanceof Skipped) printLine(Deno.stdout, `SKIPPED  ${name}: ${message}`);
-      else {
+      // CI has no Docker daemon. The release workflow builds the image.
+      const isRequired = Deno.env.get("ZS3_CLIENTS") === "required" && check !== buildImage;
+      if (error instanceof Skipped && !isRequired) {
+        printLine(Deno.stdout, `SKIPPED  ${name}: ${message}`);
+      } else {
         failures++;
         printLine(Deno.stdout, `FAILED   ${name}: ${message}`);
       }

@@ -72,7 +72,9 @@ async function main(words: string[]): Promise<number> {
     printOut(`  ${folderOf(path).padEnd(12)}${formatCounts(folder)}`);
   });
 
-  const skips = results.flatMap(({ output }) => output.match(/SKIPPED: .*/g) ?? []);
+  const skips = results.flatMap(({ output }) =>
+    output.match(/SKIPPED: .*|^.* \.\.\. ignored(?= \()/gm) ?? []
+  );
   for (const line of new Set(skips)) printOut(line);
   const failures = results.filter(({ failed }) => failed > 0);
   for (const { path } of failures) printOut(`Failed: deno run -A scripts/test.ts ${name} ${path}`);

@@ -24,13 +24,16 @@ const NOT_QUICK = [
   "api/auth/payload_property.test.ts",
   "api/iam/stores.test.ts",
   "api/s3/long_replies.test.ts",
+  "cli/admin_client.test.ts",
   "cluster/blocks/body_intake.test.ts",
   "cluster/postgres/",
   "cluster/transport/http_transport.test.ts",
   "console/console.test.ts",
+  "server/thread_count.test.ts",
   "standalone/other_disks.test.ts",
   "standalone/released_data_dirs.test.ts",
   "standalone/store_backup.test.ts",
+  "standalone/worker_store.test.ts",
 ];
 
 /** Files that do not fit into CI's time. The comments name what CI runs in their place. */
@@ -39,10 +42,7 @@ const ONLY_SOAK = [
   "faults/backup.test.ts",
   "faults/postgres.test.ts",
   "network/clocks.test.ts",
-  "network/cut.test.ts",
-  "network/hung.test.ts",
   "network/kill.test.ts",
-  "network/lost_disk.test.ts",
   "network/read_your_writes.test.ts",
   // A takeover on real nodes: e2e/replication_job, on clusters in one process.
   "faults/replication_takeover.test.ts",
@@ -56,9 +56,6 @@ const ONLY_SOAK = [
   "clients/aws_cli_1.test.ts",
   // The contract on other file systems: standalone/other_disks, and scenarios of faults/fault_loop.
   "contract/other_disks_store.test.ts",
-  // Checks of the simulator, not of the program.
-  "sim/mutations.test.ts",
-  "sim/self/",
 ];
 
 /** `ONLY_SOAK`, and the files that run longer when the variables below are set. */
@@ -139,6 +136,7 @@ const ORDER = [
   "cluster/",
   "faults/",
   "e2e/",
+  "sim/mutations.test.ts",
   "sim/scenarios.test.ts",
   "sim/",
   "api/",

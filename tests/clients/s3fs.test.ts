@@ -9,7 +9,7 @@ import { patternBytes } from "../support/bytes.ts";
 import { mayMount, Mount } from "../support/mount.ts";
 import { testOverBothSchemes } from "../support/schemes.ts";
 import { TempDir } from "../support/temp_dir.ts";
-import { findTool } from "../support/tools.ts";
+import { findTool, skipUnlessRequired } from "../support/tools.ts";
 
 const MiB = 1024 * 1024;
 const isMissing = findTool("s3fs") === undefined || !(await mayMount()) || !hasFuse();
@@ -61,6 +61,6 @@ testOverBothSchemes("s3fs-fuse", async ({ program, step }) => {
 
 function hasFuse(): boolean {
   if (existsSync("/dev/fuse")) return true;
-  Deno.stderr.writeSync(new TextEncoder().encode("SKIPPED: no /dev/fuse\n"));
+  skipUnlessRequired("no /dev/fuse");
   return false;
 }

@@ -99,27 +99,27 @@ function loadedModules({ roots, modules }: Graph): ReadonlySet<string> {
 }
 
 // Only the soak tier has time for a second build. Without the runtime, `.ci/run` takes this path.
-Deno.test("a build without the Deno runtime fails and says how to run the bundle", {
-  ignore: !IS_EXHAUSTIVE,
-}, async () => {
-  await using temp = await TempDir.make();
-  await using proxy = Deno.serve(
-    { hostname: "127.0.0.1", port: 0, onListen() {} },
-    () => new Response(null, { status: 502 }),
-  );
-  const url = `http://127.0.0.1:${proxy.addr.port}`;
-  const { code, stderr } = await build(temp.path, { HTTPS_PROXY: url, https_proxy: url });
-  // An earlier build cached the runtime.
-  if (code === 0) assertMatch(await versionOf(`${temp.path}/zs3`), /^zs3 /);
-  else {
-    assertEquals(code, 1);
-    const [reason, built, command] = stderr.split("\n");
-    assertMatch(reason, /^zs3 build: Deno's runtime for \S+ can't be fetched .*DENORT_BIN/);
-    assertEquals(built, `The bundle ${temp.path}/zs3.js was built. Run it with:`);
-    const words = [...command.trim().split(" ").slice(1), "--version"];
-    assertMatch((await run(Deno.execPath(), words, { cwd: temp.path })).stdout, /^zs3 /);
-  }
-});
+if (IS_EXHAUSTIVE) {
+  Deno.test("a build without the Deno runtime fails and says how to run the bundle", async () => {
+    await using temp = await TempDir.make();
+    await using proxy = Deno.serve(
+      { hostname: "127.0.0.1", port: 0, onListen() {} },
+      () => new Response(null, { status: 502 }),
+    );
+    const url = `http://127.0.0.1:${proxy.addr.port}`;
+    const { code, stderr } = await build(temp.path, { HTTPS_PROXY: url, https_proxy: url });
+    // An earlier build cached the runtime.
+    if (code === 0) assertMatch(await versionOf(`${temp.path}/zs3`), /^zs3 /);
+    else {
+      assertEquals(code, 1);
+      const [reason, built, command] = stderr.split("\n");
+      assertMatch(reason, /^zs3 build: Deno's runtime for \S+ can't be fetched .*DENORT_BIN/);
+      assertEquals(built, `The bundle ${temp.path}/zs3.js was built. Run it with:`);
+      const words = [...command.trim().split(" ").slice(1), "--version"];
+      assertMatch((await run(Deno.execPath(), words, { cwd: temp.path })).stdout, /^zs3 /);
+    }
+  });
+}
 
 async function build(
   dist: string,

@@ -9,7 +9,7 @@ import { LocalCluster } from "../support/local_cluster.ts";
 import { Program } from "../support/program.ts";
 import { exchange } from "../support/raw_http.ts";
 import { CREDENTIALS } from "../support/raw_request.ts";
-import { findOptionalTool } from "../support/tools.ts";
+import { findTool } from "../support/tools.ts";
 import { until } from "../support/until.ts";
 import { amzDate, authorization } from "../contract/http_store/signer.ts";
 
@@ -53,7 +53,7 @@ async function scrape(url: string, headers: HeadersInit = {}): Promise<[number, 
 
 /** Returns promtool's complaints, or "" if promtool is not installed. */
 async function complaints(text: string): Promise<string> {
-  const promtool = findOptionalTool("promtool", ["--version"], /./);
+  const promtool = findTool("promtool", ["--version"], /./);
   if (promtool === undefined) return "";
   const command = new Deno.Command(promtool.path, {
     args: ["check", "metrics"],

@@ -3,7 +3,7 @@
 import { assert, assertEquals } from "@std/assert";
 import { Program } from "../support/program.ts";
 import { TempDir } from "../support/temp_dir.ts";
-import { findOptionalTool } from "../support/tools.ts";
+import { findTool } from "../support/tools.ts";
 
 const ROOT = new URL("../../", import.meta.url);
 const README = new URL("README.md", ROOT);
@@ -77,7 +77,7 @@ Deno.test("the commands of the README and the manual succeed", async (t) => {
   const blocks = listPages().flatMap(readBlocks);
   assert(blocks.length >= 30, `${blocks.length} blocks of commands`);
   const missing = Object.entries(TOOLS).filter(([name, words]) =>
-    findOptionalTool(name, words, /./) === undefined
+    findTool(name, words, /./) === undefined
   ).map(([name]) => name);
   await using temp = await TempDir.make();
   const bin = await makeShim(temp.path);

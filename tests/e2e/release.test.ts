@@ -8,12 +8,12 @@ import { cp } from "node:fs/promises";
 import { TARGETS } from "../../scripts/build/compile.ts";
 import { VERSION, VERSION_NUMBER } from "../../src/base/version.ts";
 import { TempDir } from "../support/temp_dir.ts";
-import { ENVIRONMENT, findOptionalTool, findTool, runTool, tryTool } from "../support/tools.ts";
+import { ENVIRONMENT, findTool, runTool, tryTool } from "../support/tools.ts";
 
 const ROOT = new URL("../..", import.meta.url).pathname;
 const BASH = { path: "bash", version: "" };
 const REPOSITORY = "https://git.example/Owner/zs3";
-const actionlint = findOptionalTool("actionlint", ["-version"], /\d/);
+const actionlint = findTool("actionlint", ["-version"], /\d/);
 const shellcheck = findTool("shellcheck");
 const npm = findTool("npm");
 
@@ -59,13 +59,16 @@ async function setUp(version, packageVersion = version) {
 }
 
 Deno.test("actionlint accepts the workflows", { ignore: !actionlint }, async () => {
-  const workflows = [".github/workflows/ci.yml", ".github/workflows/release.yml"];
+  const folder = ".github/workflows";
+  const workflows = [...Deno.readDirSync(ROOT + folder)].map(({ name }) => `${folder}/${name}`);
   await runTool(actionlint, workflows, { cwd: ROOT });
 });
 
 Deno.test("shellcheck accepts the scripts", { ignore: !shellcheck }, async () => {
   const files = "scripts/release/*.sh scripts/start_action.sh scripts/appliance/install.sh";
-  await runTool(BASH, ["-c", `shellcheck ${files}`], { cwd: ROOT });
+  await runTool(BASH, ["-c", `shellcheck ${files} .ci/{run,soak,newcomer}`], {
+    cwd: ROOT,
+  });
 });
 
 Deno.test("the release smoke-tests every target, with the Deno version of CI", async () => {

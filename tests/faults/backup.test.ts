@@ -95,6 +95,7 @@ async function inspect(world: World, copy: string, period: Period): Promise<void
   });
   const { code, stdout, stderr } = await runnerFor(copy)(["check", `--data-dir=${copy}`]);
   assertEquals([code, stderr], [0, ""], stdout);
+  await Deno.remove(copy, { recursive: true });
 }
 
 /** The built program lacks the permission for /dev/shm, so that path needs the sources. */

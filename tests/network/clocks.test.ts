@@ -5,13 +5,14 @@ import { at, BUCKET, createBucket, put, readText } from "../contract/object_stor
 import { clusterTest, type TestCluster } from "./cluster_test.ts";
 import { findClockObstacle } from "./host_program.ts";
 import { underWorkload, wait } from "./under_workload.ts";
+import { skipUnlessRequired } from "../support/tools.ts";
 
 const MINUTE_MS = 60_000;
 const OFFSETS_MS = [3 * MINUTE_MS, 0, -3 * MINUTE_MS];
 
 const obstacle = findClockObstacle();
 if (obstacle !== undefined) {
-  Deno.stderr.writeSync(new TextEncoder().encode(`SKIPPED: no wrong clocks: ${obstacle}\n`));
+  skipUnlessRequired(`no wrong clocks: ${obstacle}`);
 }
 const options = { isUnstarted: true, ignore: obstacle !== undefined };
 

@@ -6,6 +6,7 @@ import { assert, assertEquals, assertRejects } from "@std/assert";
 import { findClockObstacle, HostProgram } from "./host_program.ts";
 import { canMakeNetworks, Network } from "./namespaces.ts";
 import { RealCluster, type StartProgram } from "./real_cluster.ts";
+import { skipUnlessRequired } from "../support/tools.ts";
 
 const ignore = !await canMakeNetworks();
 const SCRIPT = new URL("echo_program.ts", import.meta.url).href;
@@ -135,7 +136,7 @@ Deno.test({ name: "the reported pid belongs to the program itself", ignore }, as
 
 const clockObstacle = findClockObstacle();
 if (clockObstacle !== undefined) {
-  Deno.stderr.writeSync(new TextEncoder().encode(`SKIPPED: no wrong clocks: ${clockObstacle}\n`));
+  skipUnlessRequired(`no wrong clocks: ${clockObstacle}`);
 }
 
 Deno.test({

@@ -9,6 +9,8 @@
  * do this on one bridge, but not every kernel has them.
  */
 
+import { skipUnlessRequired } from "../support/tools.ts";
+
 const HOSTS_MAX = 16;
 /** A namespace's name: `zs3t`, the creator's pid, a random part, and the host number or `net`. */
 const NAME = /^zs3t(\d+)x[0-9a-f]{6}-(?:\d+|net)$/;
@@ -143,8 +145,7 @@ export async function findNetworkObstacle(): Promise<string | undefined> {
 export async function canMakeNetworks(): Promise<boolean> {
   const obstacle = await findNetworkObstacle();
   if (obstacle === undefined) return true;
-  const line = `SKIPPED: no network namespaces: ${obstacle}\n`;
-  Deno.stderr.writeSync(new TextEncoder().encode(line));
+  skipUnlessRequired(`no network namespaces: ${obstacle}`);
   return false;
 }
 

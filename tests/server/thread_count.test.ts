@@ -1,6 +1,7 @@
 import { assertEquals } from "@std/assert";
 import { DENO_FLAGS } from "../../scripts/build/compile.ts";
 import { defaultThreads } from "../../src/server/workers/thread_count.ts";
+import { skipUnlessRequired } from "../support/tools.ts";
 
 const MiB = 1024 ** 2;
 
@@ -22,6 +23,8 @@ Deno.test("the default number of threads is limited by cores, memory and a cap",
 const canMount = Deno.build.os === "linux" &&
   new Deno.Command("sh", { args: ["-c", "unshare --mount mount -t tmpfs none /sys/fs/cgroup"] })
     .outputSync().success;
+if (!canMount) skipUnlessRequired("cannot mount in a private mount namespace");
+if (navigator.hardwareConcurrency < 2) skipUnlessRequired("a cgroup's CPU limit needs two cores");
 
 /** Runs the program in a private mount namespace whose cgroup files (v1 and v2) have limits. */
 async function countUnder(memoryBytes: number, cores: number, ...words: string[]) {

@@ -14,7 +14,7 @@ import {
 import { INSTALLED, StandIn } from "../../scripts/appliance/stand_in.ts";
 import { ChildOutput, killChild } from "./child.ts";
 import { TempDir } from "./temp_dir.ts";
-import { findOptionalTool, findTool, runTool, tryTool } from "./tools.ts";
+import { findTool, runTool, skipUnlessRequired, tryTool } from "./tools.ts";
 
 const REPOSITORY = new URL("../../", import.meta.url).pathname;
 const PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
@@ -35,7 +35,7 @@ export function findContainerTools() {
   const bwrap = findTool("bwrap");
   const busybox = findTool("busybox", ["--help"], /^BusyBox/);
   const [nsenter, setpriv] = ["nsenter", "setpriv"].map((name) =>
-    findOptionalTool(name, ["--version"], /util-linux/)
+    findTool(name, ["--version"], /util-linux/)
   );
   if (!bwrap || !busybox || !nsenter || !setpriv) return undefined;
   // The tests need several real users, which a user namespace of an ordinary user does not have.
@@ -44,8 +44,7 @@ export function findContainerTools() {
   if (new Deno.Command(bwrap.path, { args }).outputSync().success) {
     return { bwrap, busybox, nsenter, setpriv };
   }
-  const message = "SKIPPED: the image, because it needs root and the right to create namespaces\n";
-  Deno.stderr.writeSync(new TextEncoder().encode(message));
+  skipUnlessRequired("the image, because it needs root and the right to create namespaces");
 }
 
 export type Image = Awaited<ReturnType<typeof buildImage>>;

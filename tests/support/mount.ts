@@ -1,6 +1,7 @@
 /** Mounts file systems for tests, on machines that permit it. */
 
 import { TempDir } from "./temp_dir.ts";
+import { skipUnlessRequired } from "./tools.ts";
 
 export class Mount implements AsyncDisposable {
   readonly #path: string;
@@ -43,7 +44,7 @@ export async function mayMount(): Promise<boolean> {
     return true;
   } catch (error) {
     const reason = error instanceof Error ? error.message : String(error);
-    Deno.stderr.writeSync(new TextEncoder().encode(`SKIPPED: can't mount: ${reason}\n`));
+    skipUnlessRequired(`can't mount: ${reason}`);
     return false;
   }
 }

@@ -3,6 +3,7 @@
 import { fileURLToPath } from "node:url";
 import { unpackInto } from "./fixtures.ts";
 import { TempDir } from "./temp_dir.ts";
+import { skipUnlessRequired } from "./tools.ts";
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 
@@ -18,9 +19,7 @@ export async function findRelease(
   const archive = await Promise.try(() => new Deno.Command("git", { args, cwd: ROOT }).output())
     .catch(() => undefined);
   if (!archive?.success) {
-    const line =
-      `SKIPPED: the release ${commit} is not in the Git history, or git is not installed\n`;
-    Deno.stderr.writeSync(new TextEncoder().encode(line));
+    skipUnlessRequired(`the release ${commit} is not in the Git history, or git is not installed`);
     return undefined;
   }
   const temp = await TempDir.make();

@@ -1,6 +1,7 @@
 /** Mounts a small file system for a test, on machines that permit it. */
 
 import { TempDir } from "./temp_dir.ts";
+import { skipUnlessRequired } from "./tools.ts";
 
 /** The file system type. exfat is case-insensitive. */
 export type DiskKind = "tmpfs" | "ext4" | "exfat";
@@ -59,7 +60,7 @@ export async function isMountable(kind: DiskKind): Promise<boolean> {
     return true;
   } catch (error) {
     const reason = error instanceof Error ? error.message : String(error);
-    Deno.stderr.writeSync(new TextEncoder().encode(`SKIPPED: no ${kind} disk: ${reason}\n`));
+    skipUnlessRequired(`no ${kind} disk: ${reason}`);
     return false;
   }
 }

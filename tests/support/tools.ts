@@ -48,7 +48,7 @@ export function findOptionalTool(
     skip(describeMissing(name, versionPattern));
 }
 
-/** Prints why tests are skipped, or throws if `ZS3_CLIENTS=required`. */
+/** Prints why tests are skipped, or throws if `ZS3_CLIENTS=required`, as it is in CI. */
 export function skipUnlessRequired(reason: string): undefined {
   if (Deno.env.get("ZS3_CLIENTS") === "required") throw new Error(reason);
   return skip(reason);

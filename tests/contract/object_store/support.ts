@@ -88,10 +88,11 @@ export class Suite {
   test(name: string, run: (store: ObjectStore) => Promise<void>, needs?: Capability): void {
     if (this.#options.only !== undefined && this.#options.only !== needs) return;
     if (this.#options.isServerShared && EXHAUSTIVE.test(name) && !IS_EXHAUSTIVE) return;
+    // These tests do not apply to this store on any machine, so they do not count as skipped.
+    if (needs !== undefined && this.#options.lacks?.[needs] !== undefined) return;
+    if (this.#options.skips?.test(name)) return;
     Deno.test({
       name: `${this.#name}: ${name}`,
-      ignore: (needs !== undefined && this.#options.lacks?.[needs] !== undefined) ||
-        this.#options.skips?.test(name) === true,
       sanitizeOps: !this.#options.isServerShared && !this.#options.keepsConnections,
       sanitizeResources: !this.#options.keepsConnections,
       fn: async () => {
