@@ -1,6 +1,7 @@
 /** Runs the program as a user other than root, so that file permissions apply to it. */
 
 import { scriptOptions } from "./child.ts";
+import { skipUnlessRequired } from "./tools.ts";
 
 const MAIN = new URL("../../main.ts", import.meta.url).href;
 /**
@@ -19,8 +20,7 @@ export function canRunUnprivileged(): boolean {
   } catch (error) {
     if (!(error instanceof Deno.errors.NotFound)) throw error;
   }
-  const message = "SKIPPED: the tests run as root, and `unshare --user` is not available\n";
-  Deno.stderr.writeSync(new TextEncoder().encode(message));
+  skipUnlessRequired("the tests run as root, and `unshare --user` is not available");
   return false;
 }
 
