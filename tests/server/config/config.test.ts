@@ -40,6 +40,7 @@ const DEFAULTS: Config = {
   uploadAgeMsMax: 7 * 86_400_000,
   lifecycleDayMs: 86_400_000,
   scrub: { intervalMs: 30 * 86_400_000, bytesPerSecondMax: 50_000_000 },
+  diskAlertPercent: 90,
   verifiesReads: false,
   isTesting: false,
   encryptionKeys: [],
