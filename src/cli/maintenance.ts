@@ -9,7 +9,7 @@ import type { Config } from "../server/config/config.ts";
 import { findDataDir } from "../server/deployments/data_dir.ts";
 import { type Listing } from "../server/deployments/deployment.ts";
 import { findDeploymentKind, findKindOfDataDir } from "../server/deployments/deployment_kinds.ts";
-import { BackupFiles, carryDamage } from "../jobs/maintenance/backup.ts";
+import { BackupFiles } from "../jobs/maintenance/backup.ts";
 import { CheckStateFile, checkStatePath } from "../jobs/maintenance/check_state.ts";
 import { DamagedObjects } from "../store/damaged_objects.ts";
 import { makeBackup } from "./commands/backup_command.ts";
@@ -56,7 +56,7 @@ async function backup(config: Config, log: Log, print: Print): Promise<number> {
   const kind = await findDeploymentKind(config);
   if (!kind.isOfflineLocal) return await exportStore(kind, { config, log, print });
   const source = await findDataDir(config.dataDir);
-  const { backup: copy } = await findKindOfDataDir(source);
+  const { backup: copy, openCheck } = await findKindOfDataDir(source);
   if (copy === undefined) {
     throw new StartError(
       `${source} has only blocks: back up the database that --index names, or pass --distributed and --index to copy all objects`,
@@ -71,14 +71,22 @@ async function backup(config: Config, log: Log, print: Print): Promise<number> {
     previous: folder.hasPrevious ? folder.path : undefined,
   };
   try {
-    return await makeBackup(async (watch) => {
-      const placing = new BackupFiles(diskFiles, watch);
-      const summary = await copy({ ...paths, files: diskFiles, placing, watch });
-      carryDamage(paths, watch);
-      stop.signal.throwIfAborted();
-      await folder.finish(source, summary.kind === "files" ? "catalog.db" : "cluster.db");
-      return summary;
-    }, { bar, print, stop: stop.signal, to: folder.path });
+    const damaged = {
+      source: new DamagedObjects(source),
+      target: new DamagedObjects(paths.target),
+    };
+    return await makeBackup({
+      copy: (watch) =>
+        copy({ ...paths, files: diskFiles, placing: new BackupFiles(diskFiles, watch), watch }),
+      // A repair moves damaged blocks aside, so that the next backup does not reuse them.
+      openCopy: ({ kind }) =>
+        openCheck({
+          ...config,
+          dataDir: paths.target,
+          check: { ...config.check, isRepair: kind === "content" },
+        }, log),
+      finish: ({ kind }) => folder.finish(source, kind === "files" ? "catalog.db" : "cluster.db"),
+    }, { bar, print, stop: stop.signal, to: folder.path, isJson: config.check.isJson, damaged });
   } catch (error) {
     await folder.discard();
     if (error === stop.signal.reason) throw new StartError("stopped: no backup was made");

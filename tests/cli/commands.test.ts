@@ -23,6 +23,7 @@ const SUMMARY: CheckSummary = {
   buckets: 1,
   objects: 2,
   bytes: 3000,
+  unreadBytes: 0,
   unrecorded: 0,
 };
 
@@ -101,7 +102,9 @@ Deno.test("check reports a sound store", async () => {
     (watch) => watch.progress(1, 2, "b/k"),
   );
   assertEquals(code, 0);
-  assertEquals(lines, ["checked 2 objects of 3000 bytes in 1 bucket: no problems"]);
+  assertEquals(lines, [
+    "checked 2 objects of 3000 bytes in 1 bucket: no problems (0 verified, 0 not verified, 0 left out, 0 failed)",
+  ]);
   assertEquals(screen, "\r[###############---------------]  50% b/k\x1b[K\r\x1b[K");
   const { started, ended, ...report } = reports[0] ?? { started: "", ended: "" };
   assertEquals(started <= ended, true);
@@ -112,6 +115,7 @@ Deno.test("check reports a sound store", async () => {
     isComplete: true,
     isSound: true,
     summary: SUMMARY,
+    account: { verified: 0, notVerified: 0, leftOut: 0, failed: 0, items: [] },
     problemCount: 0,
     repairedCount: 0,
     problems: [],
@@ -126,8 +130,9 @@ Deno.test("check prints, counts and reports problems", async () => {
   assertEquals(code, 1);
   assertEquals(lines, [
     "b/k: the bytes have changed (repaired)",
+    "b/k: not verified: nothing proves that the repair restored its data",
     "b: the folder is gone",
-    "checked 2 objects of 3000 bytes in 1 bucket: 2 problems, 1 repaired",
+    "checked 2 objects of 3000 bytes in 1 bucket, and repaired 1 problem: 1 problem (0 verified, 1 not verified, 0 left out, 1 failed)",
   ]);
   const { isSound, problemCount, repairedCount, problems } = reports[0] ?? {};
   assertEquals({ isSound, problemCount, repairedCount, problems }, {
@@ -154,13 +159,18 @@ Deno.test("an interrupted check resumes from its checkpoint", async () => {
   const interrupted = await check(false, async (watch, from) => {
     assertEquals(from, undefined);
     watch.problem(MISSING);
+    watch.verified();
     watch.passed(point);
+    // The next check finds these again, so they must not be saved.
+    watch.verified();
+    watch.problem({ ...MISSING, subject: "c" });
     stop.abort();
     await watch.pace(1);
   }, { state, stop: stop.signal });
   assertEquals([interrupted.code, interrupted.lines], [1, [
     "b: the folder is gone",
-    "interrupted, 1 problem, 0 repaired so far: the next check resumes here",
+    "c: the folder is gone",
+    "interrupted (so far 2 verified, 0 not verified, 0 left out, 2 failed): the next check resumes here",
   ]]);
   assertEquals(interrupted.reports[0]?.isComplete, false);
 
@@ -178,7 +188,7 @@ Deno.test("an interrupted check resumes from its checkpoint", async () => {
   assertMatch(resumed.lines[0] ?? "", /^resuming the check that began at 2.*Z/);
   assertEquals(resumed.lines.slice(1), [
     "b: the folder is gone",
-    "checked 2 objects of 3000 bytes in 1 bucket: 1 problem, 0 repaired",
+    "checked 2 objects of 3000 bytes in 1 bucket: 1 problem (1 verified, 0 not verified, 0 left out, 1 failed)",
   ]);
   await check(false, note, { state });
   assertEquals(from, undefined, "what has ended is over");
@@ -238,7 +248,9 @@ Deno.test("check reports blocks and records for a cluster node", async () => {
   ];
   for (const [blocksElsewhere, line] of summaries) {
     const summary = { kind: "content", blocks: 1, bytes: 20, records: 3, blocksElsewhere } as const;
-    assertEquals((await check(false, () => {}, { summary })).lines, [line]);
+    assertEquals((await check(false, () => {}, { summary })).lines, [
+      `${line} (0 verified, 0 not verified, 0 left out, 0 failed)`,
+    ]);
   }
 });
 

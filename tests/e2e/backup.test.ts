@@ -41,7 +41,10 @@ Deno.test("backup replaces an unused backup, but not a used backup or other file
     await put(client, "a", "one");
     const first = await backUp(dataDir, to);
     assertEquals([first.code, first.stderr], [0, ""]);
-    assertMatch(first.stdout, /today has 1 object of 3 bytes in 1 bucket \(.*\)\n$/);
+    assertMatch(
+      first.stdout,
+      /today has 1 object of 3 bytes in 1 bucket \(.*\): no problems \(.*\)\n$/,
+    );
     await put(client, "b", "two");
     // Simulates the leftovers of a killed backup.
     await Deno.mkdir(`${to}.partial`);
@@ -104,7 +107,10 @@ Deno.test("a copy that lost its mtimes is not served until it is repaired", asyn
     /without the modification times of its files.* zs3 check --repair --data-dir=.*copy\n$/,
   );
   const repaired = await runProgram(["check", "--repair", `--data-dir=${copy}`]);
-  assertMatch(repaired.stdout, /2 objects of \d+ bytes in 1 bucket: 3 problems, 3 repaired\n$/);
+  assertMatch(
+    repaired.stdout,
+    /2 objects of \d+ bytes in 1 bucket, and repaired 3 problems: no problems \(3 verified, /,
+  );
   const [program, client] = await start(copy);
   await using _program = program;
   using _client = client;
@@ -180,7 +186,7 @@ Deno.test("a backup of a running node is a valid node data directory", async () 
   }
   const checked = await runProgram(["check", `--data-dir=${to}`]);
   assertEquals([checked.code, checked.stderr], [0, ""]);
-  assertMatch(checked.stdout, / records: no problems\n$/);
+  assertMatch(checked.stdout, / records: no problems \(.*\)\n$/);
   const [program, client] = await start(to, ...flags);
   await using _program = program;
   using _client = client;

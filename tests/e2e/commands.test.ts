@@ -45,7 +45,8 @@ Deno.test("index prints every object with its ETag and size", async () => {
   assertEquals([code, stdout, stderr], [0, lines.join(""), ""]);
 });
 
-const SOUND = "checked 3 objects of 3000010 bytes in 1 bucket: no problems\n";
+const SOUND =
+  "checked 3 objects of 3000010 bytes in 1 bucket: no problems (3 verified, 0 not verified, 0 left out, 0 failed)\n";
 
 Deno.test("check finds corrupt content, and passes once a good copy is restored", async () => {
   await using temp = await TempDir.make();
@@ -58,7 +59,7 @@ Deno.test("check finds corrupt content, and passes once a good copy is restored"
   const damaged = await check(`--report=${report}`, "--repair");
   assertEquals([damaged.code, damaged.stderr], [1, ""]);
   assertMatch(damaged.stdout, /^stuff\/big: .*damaged.*\n/);
-  assertMatch(damaged.stdout, /\nchecked 3 objects .*: 1 problem, 0 repaired\n$/);
+  assertMatch(damaged.stdout, /\nchecked 3 objects .*: 1 problem \(2 verified, .* 1 failed\)\n$/);
   const { isSound, problems } = JSON.parse(await Deno.readTextFile(report));
   assertEquals([isSound, problems[0].kind, problems[0].subject], [false, "damaged", "stuff/big"]);
 
@@ -76,7 +77,8 @@ Deno.test("check runs while the server is running, and resumes after an interrup
   for (const [Key, Body] of Object.entries({ ...BODIES, large })) {
     await client.send(new PutObjectCommand({ Bucket: "stuff", Key, Body }));
   }
-  const sound = "checked 4 objects of 33000010 bytes in 1 bucket: no problems\n";
+  const sound =
+    "checked 4 objects of 33000010 bytes in 1 bucket: no problems \\(4 verified, .*\\)\n";
   const state = `${temp.path}/state.json`;
   const words = ["check", `--data-dir=${temp.path}`, `--check-state=${state}`];
   const child = spawnProgram([...words, "--check-rate=1"]);
@@ -84,10 +86,11 @@ Deno.test("check runs while the server is running, and resumes after an interrup
   child.kill("SIGINT");
   const { code, stdout } = await child.output();
   const told = new TextDecoder().decode(stdout);
-  assertEquals([code, told], [
-    1,
-    "interrupted, no problems so far: the next check resumes here\n",
-  ]);
+  assertEquals(code, 1);
+  assertMatch(
+    told,
+    /^interrupted \(so far \d verified, .* 0 failed\): the next check resumes here\n$/,
+  );
   const resumed = await runProgram(words);
   assertEquals([resumed.code, resumed.stderr], [0, ""]);
   assertMatch(resumed.stdout, new RegExp(`^resuming the check that began at .*\\n${sound}$`));
@@ -125,7 +128,10 @@ Deno.test("import creates a node's data directory and leaves the source unchange
 
   const check = await runProgram(["check", `--data-dir=${fresh}`]);
   assertEquals([check.code, check.stderr], [0, ""]);
-  assertMatch(check.stdout, /^checked \d+ blocks? of \d+ bytes and 5 records: no problems\n$/);
+  assertMatch(
+    check.stdout,
+    /^checked \d+ blocks? of \d+ bytes and 5 records: no problems \(.*\)\n$/,
+  );
   const { stdout: index } = await runProgram(["index", `--data-dir=${fresh}`]);
   assertMatch(index, /^stuff\/a\/small\.txt → [0-9a-f]{64}, 10$/m);
   const { stdout: oldIndex } = await runProgram(["index", `--data-dir=${old}`]);

@@ -1,10 +1,14 @@
 /** Repairs of damaged objects from peers and from replication targets, on all three deployments. */
 
-import { assertArrayIncludes, assertEquals, assertMatch } from "@std/assert";
+import { assertArrayIncludes, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { LocalPostgres } from "../../scripts/local_postgres.ts";
 import { openDatabase } from "../../src/base/disk/database.ts";
 import { blake3Hex } from "../../src/base/hashes/blake3.ts";
+import { silentLog } from "../../src/base/log.ts";
+import { MAINTENANCE } from "../../src/cli/maintenance.ts";
 import type { ScrubStatus } from "../../src/jobs/maintenance/integrity.ts";
+import { parseConfig } from "../../src/server/config/config.ts";
+import { ADOPTED_HASH_BYTES_MAX } from "../../src/standalone/catalog/file_reconciler.ts";
 import { md5, patternBytes } from "../support/bytes.ts";
 import { hasPostgres, sql } from "../support/postgres.ts";
 import { ScrubbedServer } from "../support/scrubbed_server.ts";
@@ -256,3 +260,38 @@ for (const kind of ["peers", "PostgreSQL"]) {
     assertEquals([listAside(node), listAside(node, "bkt")], [[flipped(LARGE)], [flipped(SMALL)]]);
   });
 }
+
+Deno.test("a large file that was added by hand is hashed, verified and repaired", async () => {
+  await using dir = await TempDir.make();
+  const [started, flag] = await startTarget(dir);
+  await using target = started;
+  const flags = [flag, "--verify-reads", "--scrub-rate=1000"];
+  await using server = await ScrubbedServer.start(`${dir.path}/source`, ...flags);
+  const video = new Uint8Array(ADOPTED_HASH_BYTES_MAX + 1).fill(7);
+  await server.put("/bkt/small", SMALL);
+  await until(
+    () => Deno.stat(`${server.dataDir}/bkt/small`).then(() => true, () => false),
+    "small",
+  );
+  await Deno.writeFile(`${server.dataDir}/bkt/video`, video);
+  const check = async () => {
+    let text = "";
+    const config = parseConfig(["check", `--data-dir=${server.dataDir}`], {});
+    await MAINTENANCE.check(config, silentLog, (line) => void (text += `${line}\n`));
+    return text;
+  };
+  assertMatch(await check(), /^bkt\/video: not verified: .*\n.* not everything was verified/);
+  const before = await describe(server, "video");
+  await until(async () => /: no problems/.test(await check()), "the hash of the file");
+  await untilCopied(target, "video");
+  assertEquals(await describe(server, "video"), before);
+
+  await server.flip("bkt/video");
+  await assertRejects(() => server.send("GET", "/bkt/video"));
+  await untilRepaired(server, 1);
+  await server.flip("bkt/video");
+  assertEquals((await server.scrub())?.account?.failed, 1);
+  await untilRepaired(server, 2);
+  assertEquals(md5(Deno.readFileSync(`${server.dataDir}/bkt/video`)), md5(video));
+  assertEquals(await describe(server, "video"), before);
+});

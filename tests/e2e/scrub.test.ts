@@ -177,7 +177,7 @@ Deno.test("a backup names known damage, and a server on the backup still refuses
   const to = `${dir.path}/backup`;
   const config = parseConfig(["backup", `--data-dir=${server.dataDir}`, `--to=${to}`], {});
   assertEquals(await MAINTENANCE.backup(config, silentLog, (line) => void lines.push(line)), 1);
-  assertMatch(lines.join("\n"), /^bkt\/key: it is damaged.*\n.*; 1 object is damaged$/);
+  assertMatch(lines.join("\n"), /^bkt\/key: its copy in the backup is damaged.*\n.* 1 failed\)$/);
   await using restored = await ScrubbedServer.start(to);
   await assertRefused(restored, "/bkt/key");
 });

@@ -75,6 +75,8 @@ Deno.test("an uploaded encrypted file is never decrypted, however it arrives", a
     const problems: string[] = [];
     await store.index.checkAndRepair({
       progress: () => {},
+      verified: () => {},
+      skipped: () => {},
       problem: ({ subject }) => void problems.push(subject),
       pace: () => Promise.resolve(),
       passed: () => {},

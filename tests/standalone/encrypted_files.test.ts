@@ -78,6 +78,8 @@ async function check(store: FileStore): Promise<string[]> {
   const problems: string[] = [];
   await store.index.checkAndRepair({
     progress: () => {},
+    verified: () => {},
+    skipped: () => {},
     problem: ({ kind, subject }) => void problems.push(`${kind} ${subject}`),
     pace: () => Promise.resolve(),
     passed: () => {},

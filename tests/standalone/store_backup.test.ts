@@ -76,7 +76,6 @@ async function backUp(
       watch: {
         progress: () => {},
         problem: (subject) => problems.push(subject),
-        damage: () => {},
         pace: () => Promise.resolve(),
       },
     }).run();
@@ -204,7 +203,7 @@ test("files behind a directory that became a symlink are omitted", async ({ stor
   await settled(dataDir);
   await Deno.rename(`${dataDir}/${BUCKET}/moved`, `${dataDir}/Outside`);
   await Deno.symlink(`${dataDir}/Outside`, `${dataDir}/${BUCKET}/moved`);
-  assertEquals((await backUp(dataDir, to)).problems, ["Outside", "bucket/moved"]);
+  assertEquals((await backUp(dataDir, to)).problems, ["Outside", "bucket/moved/a", "bucket/moved"]);
   await using copy = await open(to);
   assertEquals(await listNames(copy), ["stays"]);
 });

@@ -37,6 +37,8 @@ function watching(pointsMax = Infinity) {
   const points: CheckPoint[] = [];
   const watch = {
     progress: () => {},
+    verified: () => {},
+    skipped: () => {},
     problem: ({ kind, subject, isRepaired }: CheckProblem) =>
       problems.push([kind, subject, isRepaired]),
     pace: () => Promise.resolve(),

@@ -151,7 +151,10 @@ Deno.test("unreadable blocks of a node", { ignore: !canRunUnprivileged() }, asyn
   assertMatch(check.text, /^block ad\w+: it cannot be read.*\n\.cas\/bb: it cannot be read/);
   assertMatch(check.text, /checked .*: 2 problems/);
   const backup = await run("backup", `--data-dir=${dataDir}`, `--to=${temp.path}/backup`);
-  assertMatch(backup.text, /^\.cas\/bb: not copied.*\n.* has \d+ blocks/);
+  assertMatch(
+    backup.text,
+    /^\.cas\/bb: not copied.*\nblock .*: it cannot be read[^]* has \d+ blocks.* 1 left out, 1 failed/,
+  );
   assertEquals([check.code, backup.code], [1, 1]);
 });
 

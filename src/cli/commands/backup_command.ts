@@ -1,9 +1,23 @@
-/** `zs3 backup`: runs the copy, shows its progress and prints a summary. */
+/**
+ * `zs3 backup`: copies the data directory, checks the copy and prints the account. The copy reports
+ * what it leaves out, and the check decides the outcome of everything else.
+ */
 
-import type { BackupSummary, BackupWatch } from "../../jobs/maintenance/backup.ts";
-import { count } from "../../base/quantities.ts";
 import { oneLine } from "../../base/one_line.ts";
 import type { ProgressBar } from "../../base/progress_bar.ts";
+import { count } from "../../base/quantities.ts";
+import { Account } from "../../jobs/account.ts";
+import type { BackupSummary, BackupWatch } from "../../jobs/maintenance/backup.ts";
+import { type Checkable, type CheckWatch, reasonOf } from "../../jobs/maintenance/check.ts";
+import { type DamagedObjects, describeObject } from "../../store/damaged_objects.ts";
+
+export interface BackupSteps {
+  /** Makes the copy, and propagates any error that `watch` throws. */
+  copy(watch: BackupWatch): Promise<BackupSummary>;
+  openCopy(summary: BackupSummary): Promise<Checkable & AsyncDisposable>;
+  /** Moves the copy into place. */
+  finish(summary: BackupSummary): Promise<void>;
+}
 
 export interface BackupCommandOptions {
   readonly bar: ProgressBar;
@@ -12,40 +26,80 @@ export interface BackupCommandOptions {
   readonly stop: AbortSignal;
   /** The path of the finished backup. */
   readonly to: string;
+  readonly isJson: boolean;
+  /** The damaged objects. A server that is restored from the backup refuses those of `target`. */
+  readonly damaged: Readonly<Record<"source" | "target", DamagedObjects>>;
 }
 
-/**
- * Runs `make`, which must propagate any error that `watch` throws. Returns the exit code: 0 if the
- * backup is complete, or 1 if an object was left out or is damaged.
- */
+const DAMAGED_COPY = "its copy in the backup is damaged; run zs3 check, and then back up again";
+
+/** Returns the exit code, which is 1 if anything was left out or is damaged. */
 export async function makeBackup(
-  make: (watch: BackupWatch) => Promise<BackupSummary>,
-  { bar, print, stop, to }: BackupCommandOptions,
+  steps: BackupSteps,
+  options: BackupCommandOptions,
 ): Promise<number> {
-  let problems = 0;
-  let damaged = 0;
-  const summary = await make({
-    progress: (done, total, subject) => bar.show({ done, total }, oneLine(subject)),
-    problem: (subject, what) => {
-      problems++;
-      bar.erase();
-      print(oneLine(`${subject}: ${what}`));
-    },
-    damage: (subject) => {
-      damaged++;
-      bar.erase();
-      print(oneLine(`${subject}: it is damaged, so its copy in the backup may be damaged too`));
-    },
-    pace: () => {
+  const { bar, print, stop, to, isJson, damaged } = options;
+  const account = new Account((line) => {
+    if (isJson) return;
+    bar.erase();
+    print(line);
+  });
+  const leftOut = new Set<string>();
+  const common: Pick<CheckWatch, "progress" | "pace"> = {
+    progress(done, total, subject) {
       stop.throwIfAborted();
-      return Promise.resolve();
+      if (!isJson) bar.show({ done, total }, oneLine(subject));
+    },
+    pace: () => stop.aborted ? Promise.reject(stop.reason) : Promise.resolve(),
+  };
+  const summary = await steps.copy({
+    ...common,
+    problem(subject, what) {
+      if (!leftOut.has(subject)) account.add("leftOut", subject, what);
+      leftOut.add(subject);
     },
   });
-  bar.erase();
-  const outcome = problems === 0 ? "" : `, without ${count(problems, "object")}`;
-  const damage = damaged === 0 ? "" : `; ${count(damaged, "object is", "objects are")} damaged`;
-  print(`${to} has ${summaryText(summary)}${outcome}${damage}`);
-  return problems + damaged === 0 ? 0 : 1;
+  {
+    await using copy = await steps.openCopy(summary);
+    await copy.check({
+      ...common,
+      verified: () => account.addVerified(),
+      skipped({ outcome, subject, reason }) {
+        if (!leftOut.has(subject)) account.add(outcome, subject, reason);
+      },
+      problem(problem, object) {
+        if (object !== undefined) damaged.target.add(object, reasonOf(problem));
+        account.add(
+          "failed",
+          problem.subject,
+          problem.kind === "damaged" ? DAMAGED_COPY : problem.what,
+        );
+      },
+      passed() {},
+    }, undefined);
+  }
+  if (summary.kind === "content") carryDamage(damaged, account);
+  stop.throwIfAborted();
+  await steps.finish(summary);
+  if (!isJson) bar.erase();
+  print(
+    isJson
+      ? JSON.stringify({ to, summary, account })
+      : account.summarize(`${to} has ${summaryText(summary)}`),
+  );
+  return account.exitCode;
+}
+
+/** Adds the objects that a node knows to have lost a block, which its backup cannot reveal. */
+function carryDamage({ source, target }: BackupCommandOptions["damaged"], account: Account): void {
+  for (const object of source.list().filter((object) => !target.has(object))) {
+    target.add(object, object.reason);
+    account.add(
+      "failed",
+      describeObject(object),
+      "it is damaged, so its copy in the backup may be damaged too",
+    );
+  }
 }
 
 function summaryText(summary: BackupSummary): string {

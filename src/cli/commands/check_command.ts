@@ -5,12 +5,14 @@
 
 import type { Clock } from "../../base/async/clock.ts";
 import { LIMITS } from "../../base/limits.ts";
+import { Account, type AccountReport, describeCounts } from "../../jobs/account.ts";
 import {
   type Checkable,
   type CheckPoint,
   type CheckProblem,
   type CheckSummary,
   type CheckWatch,
+  enterProblem,
   reasonOf,
 } from "../../jobs/maintenance/check.ts";
 import {
@@ -54,9 +56,10 @@ export interface CheckReport {
   readonly isRepair: boolean;
   /** False if the check was interrupted, in which case there is no summary. */
   readonly isComplete: boolean;
-  /** Whether the check completed and found no problems. */
+  /** Whether the check completed, found no problems and verified every item. */
   readonly isSound: boolean;
   readonly summary: CheckSummary | undefined;
+  readonly account: AccountReport;
   readonly problemCount: number;
   readonly repairedCount: number;
   /** The first `LIMITS.checkProblemsMax` problems. */
@@ -75,6 +78,9 @@ class Check {
   readonly #store: Checkable;
   readonly #options: CheckOptions;
   #state: CheckState;
+  #account: Account;
+  /** The state at the latest checkpoint. Later findings are made again after an interruption. */
+  #checkpoint: CheckState | undefined;
   #savedAtMs = -Infinity;
 
   constructor(store: Checkable, options: CheckOptions) {
@@ -89,6 +95,7 @@ class Check {
       repairedCount: 0,
       problems: [],
     };
+    this.#account = new Account((line) => this.#printLine(line));
   }
 
   async run(): Promise<number> {
@@ -100,7 +107,7 @@ class Check {
       this.#clearCheckpoint();
     } catch (error) {
       if (!stop.aborted || error !== stop.reason) throw error;
-      state.save(this.#state);
+      if (this.#checkpoint !== undefined) state.save(this.#checkpoint);
     }
     this.#options.bar.erase();
     return await this.#end(summary);
@@ -111,34 +118,52 @@ class Check {
     const { state, clock } = this.#options;
     const { problemCount, repairedCount } = this.#state;
     if (problemCount === repairedCount) return state.remove();
-    state.save({ ...this.#state, point: undefined, endedMs: clock.now() });
+    state.save({
+      ...this.#state,
+      point: undefined,
+      account: this.#account.toJSON(),
+      endedMs: clock.now(),
+    });
   }
 
   /** Resumes an interrupted check, provided that it had the same `--repair` setting. */
   #resume(): void {
-    const { state, isRestart, isRepair, isJson, print } = this.#options;
+    const { state, isRestart, isRepair } = this.#options;
     const found = isRestart ? undefined : state.find();
     if (found?.point === undefined || found.isRepair !== isRepair) return;
+    if (found.account === undefined) {
+      return this.#printLine(
+        "starting over, because an earlier release did not record what its interrupted check verified",
+      );
+    }
     this.#state = found;
-    if (isJson) return;
+    this.#account = new Account((line) => this.#printLine(line), found.account);
     const since = new Date(found.startedMs).toISOString();
-    print(`resuming the check that began at ${since} (use --restart to start over)`);
-    for (const problem of found.problems) print(problemText(problem));
+    this.#printLine(`resuming the check that began at ${since} (use --restart to start over)`);
+    for (const problem of found.problems) this.#printLine(problemText(problem));
+  }
+
+  #printLine(line: string): void {
+    const { bar, isJson, print } = this.#options;
+    if (isJson) return;
+    bar.erase();
+    print(line);
   }
 
   #watch(): CheckWatch {
-    const { bar, print, isJson, pace, stop, damaged } = this.#options;
+    const { bar, isJson, pace, stop, damaged } = this.#options;
     return {
       progress: (done, total, subject) => {
         stop.throwIfAborted();
         if (!isJson) bar.show({ done, total }, oneLine(subject));
       },
+      verified: () => this.#account.addVerified(),
+      skipped: ({ outcome, subject, reason }) => this.#account.add(outcome, subject, reason),
       problem: (problem, object) => {
         if (object !== undefined) damaged?.add(object, reasonOf(problem));
         this.#recordProblem(problem, object !== undefined && damaged !== undefined);
-        if (isJson) return;
-        bar.erase();
-        print(problemText(problem));
+        if (problem.isRepaired) this.#printLine(problemText(problem));
+        enterProblem(this.#account, problem, object !== undefined);
       },
       pace: async (bytes) => {
         await pace.spend(bytes, stop);
@@ -159,17 +184,24 @@ class Check {
 
   #passed(point: CheckPoint): void {
     const { clock, state } = this.#options;
-    this.#state.point = point;
+    const { problems, tracked = [] } = this.#state;
+    const lists = {
+      problems: [...problems],
+      tracked: [...tracked],
+      account: this.#account.toJSON(),
+    };
+    this.#checkpoint = { ...this.#state, ...lists, point };
     const now = clock.now();
     if (now - this.#savedAtMs < CHECK_SAVE_INTERVAL_MS) return;
     this.#savedAtMs = now;
-    state.save(this.#state);
+    state.save(this.#checkpoint);
   }
 
   async #end(summary: CheckSummary | undefined): Promise<number> {
     const { clock, dataDir, isJson, print, writeReport } = this.#options;
     const { startedMs, isRepair, problemCount, repairedCount, problems } = this.#state;
-    const isSound = summary !== undefined && problemCount === 0;
+    const account = this.#account.toJSON();
+    const isSound = summary !== undefined && problemCount === 0 && account.notVerified === 0;
     const report: CheckReport = {
       format: CHECK_FORMAT,
       dataDir,
@@ -179,6 +211,7 @@ class Check {
       isComplete: summary !== undefined,
       isSound,
       summary,
+      account,
       problemCount,
       repairedCount,
       problems,
@@ -186,17 +219,18 @@ class Check {
     const text = JSON.stringify(report, undefined, 2);
     await writeReport?.(`${text}\n`);
     print(isJson ? text : this.#outcome(summary));
-    return summary !== undefined && problemCount === repairedCount ? 0 : 1;
+    return summary === undefined ? 1 : this.#account.exitCode;
   }
 
   #outcome(summary: CheckSummary | undefined): string {
-    const { problemCount, repairedCount } = this.#state;
-    const problems = problemCount === 0
-      ? "no problems"
-      : `${count(problemCount, "problem")}, ${repairedCount} repaired`;
-    return summary === undefined
-      ? `interrupted, ${problems} so far: the next check resumes here`
-      : `checked ${summaryText(summary)}: ${problems}`;
+    if (summary === undefined) {
+      return `interrupted (so far ${
+        describeCounts(this.#account.counts)
+      }): the next check resumes here`;
+    }
+    const { repairedCount } = this.#state;
+    const repairs = repairedCount === 0 ? "" : `, and repaired ${count(repairedCount, "problem")}`;
+    return this.#account.summarize(`checked ${summaryText(summary)}${repairs}`);
   }
 }
 
@@ -209,9 +243,12 @@ function summaryText(summary: CheckSummary): string {
     case "files": {
       const unrecorded = summary.unrecorded === 0
         ? ""
-        : `, and ${count(summary.unrecorded, "file")} added outside zs3`;
+        : `, and found ${count(summary.unrecorded, "file")} added outside zs3`;
+      const unread = summary.unreadBytes === 0
+        ? ""
+        : `, without reading ${count(summary.unreadBytes, "more byte")}`;
       return `${count(summary.objects, "object")} of ${count(summary.bytes, "byte")} in ` +
-        count(summary.buckets, "bucket") + unrecorded;
+        count(summary.buckets, "bucket") + unread + unrecorded;
     }
     case "content": {
       const elsewhere = summary.blocksElsewhere === 0

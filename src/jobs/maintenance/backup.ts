@@ -1,7 +1,6 @@
 /** Defines what all kinds of backup share: progress reporting and the placement of files. */
 
 import { systemReason } from "../../base/start_error.ts";
-import { DamagedObjects, describeObject } from "../../store/damaged_objects.ts";
 import {
   type Files,
   isUnreadable,
@@ -27,8 +26,6 @@ export interface BackupWatch {
   progress(done: number, total: number, subject: string): void;
   /** Reports something that is missing from the backup, printed as "subject: what". */
   problem(subject: string, what: string): void;
-  /** Reports an object that is known to be damaged. */
-  damage(subject: string): void;
   /** Throttles the backup after `bytes` were copied. If it throws, the backup ends. */
   pace(bytes: number): Promise<void>;
 }
@@ -140,20 +137,5 @@ export class BackupFiles {
       this.#files.remove(to);
       throw error;
     }
-  }
-}
-
-/**
- * Reports the objects that are known to be damaged, and marks them in the backup, so that a server
- * that is restored from it does not serve them as good. That server clears the mark of a good copy.
- */
-export function carryDamage(
-  { source, target }: Pick<BackupJob, "source" | "target">,
-  watch: BackupWatch,
-): void {
-  const marks = new DamagedObjects(target);
-  for (const object of new DamagedObjects(source).list()) {
-    marks.add(object, object.reason);
-    watch.damage(describeObject(object));
   }
 }

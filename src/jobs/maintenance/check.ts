@@ -1,6 +1,7 @@
 /** Defines what all integrity checks share: their reports and their resume points. */
 
 import { type ObjectIdentity, WRONG_HASH } from "../../store/damaged_objects.ts";
+import type { Account, AccountItem } from "../account.ts";
 
 /**
  * The kind of problem that a check found.
@@ -33,6 +34,8 @@ export interface CheckProblem {
   readonly isRepaired: boolean;
   /** Whether the running server reports the problem itself for as long as it lasts. */
   readonly isTracked?: boolean;
+  /** Whether the item's bytes have the recorded hash, so that a repair leaves no doubt. */
+  readonly isIntact?: boolean;
 }
 
 /** A resume point of a check, with the counts up to that point. It is stored as JSON. */
@@ -48,7 +51,11 @@ export interface Checkable {
   check(watch: CheckWatch, from: CheckPoint | undefined): Promise<CheckSummary>;
 }
 
+/** Receives each item of a check once, through `verified`, `skipped` or `problem`. */
 export interface CheckWatch {
+  verified(): void;
+  /** Reports an item that was not compared with a hash, although no problem is known. */
+  skipped(item: AccountItem): void;
   /** Reports progress. The check chooses the unit of `done` and `total`. */
   progress(done: number, total: number, subject: string): void;
   /** `object` is set if the problem is unrepaired damage to the bytes of that version. */
@@ -67,7 +74,10 @@ export type CheckSummary =
     readonly kind: "files";
     readonly buckets: number;
     readonly objects: number;
+    /** The number of bytes that were read and compared with a hash. */
     readonly bytes: number;
+    /** The recorded size of the objects that were not compared with a hash. */
+    readonly unreadBytes: number;
     /**
      * The number of files without an index row, such as those added by hand. They are indexed when
      * they are first listed or read.
@@ -85,4 +95,15 @@ export type CheckSummary =
 
 export function reasonOf({ kind, what }: CheckProblem): string {
   return kind === "damaged" ? WRONG_HASH : what;
+}
+
+/** Enters an item that has a problem. */
+export function enterProblem(account: Account, problem: CheckProblem, isDamage: boolean): void {
+  const { kind, subject, what, isRepaired, isIntact } = problem;
+  if (isRepaired && isIntact) return account.addVerified();
+  if (isRepaired) {
+    return account.add("notVerified", subject, "nothing proves that the repair restored its data");
+  }
+  const isLeftOut = kind === "skipped" || (kind === "unreadable" && !isDamage);
+  account.add(isLeftOut ? "leftOut" : "failed", subject, what);
 }

@@ -4,6 +4,7 @@
  */
 
 import { count } from "../../base/quantities.ts";
+import type { AccountReport } from "../account.ts";
 import type { CheckPoint, CheckProblem } from "./check.ts";
 
 export const CHECK_SAVE_INTERVAL_MS = 5_000;
@@ -18,6 +19,8 @@ export interface CheckState {
   readonly isRepair: boolean;
   readonly startedMs: number;
   point: CheckPoint | undefined;
+  /** The account up to `point`. Release 0.3.0 kept none. */
+  account?: AccountReport;
   /** The end time, if the check has finished. */
   endedMs?: number;
   problemCount: number;

@@ -2,6 +2,7 @@
 
 import type { StoredObject } from "../../store/model.ts";
 import type { ObjectInfo, Target } from "../../store/object_store.ts";
+import type { AccountReport } from "../account.ts";
 import type { CheckPoint, CheckWatch } from "./check.ts";
 import type { DamagedObjects } from "../../store/damaged_objects.ts";
 
@@ -14,6 +15,8 @@ export interface Integrity<Blob = unknown> {
    * since the last call.
    */
   traceLostBlocks?(pace: CheckWatch["pace"]): Promise<boolean>;
+  /** Hashes the files that were added by hand. Only a standalone store has such files. */
+  readonly hashing?: { readonly backlog: number; run(pace: CheckWatch["pace"]): Promise<void> };
   /** Drops a cached body, which would hide the state of the bytes on disk. */
   uncache?(target: Target): void;
   /**
@@ -45,6 +48,11 @@ export interface PassStatus {
   readonly bytes: number;
   /** The number of damaged or unreadable items that the pass found, including repaired ones. */
   readonly found: number;
+  /**
+   * The outcome of the items so far, with the first that were not verified. Damage counts as failed
+   * even if it was repaired later. It is null for a pass of release 0.3.0.
+   */
+  readonly account: AccountReport | null;
 }
 
 export interface DamagedStatus {

@@ -6,12 +6,20 @@
 import type { Timers } from "../../base/async/timers.ts";
 import type { Log } from "../../base/log.ts";
 import { count } from "../../base/quantities.ts";
+import { Account, type AccountReport } from "../account.ts";
 import type { Pass } from "../scheduler.ts";
-import { type CheckPoint, type CheckProblem, type CheckWatch, reasonOf } from "./check.ts";
+import {
+  type CheckPoint,
+  type CheckProblem,
+  type CheckWatch,
+  enterProblem,
+  reasonOf,
+} from "./check.ts";
 import { CHECK_FORMAT, CHECK_SAVE_INTERVAL_MS, CheckStateFile } from "./check_state.ts";
 import type { Integrity, PassStatus, ScrubStatus } from "./integrity.ts";
 
 const SCRUB_RETRY_MS = 60_000; // the wait before a failed pass resumes
+const SCRUB_ITEMS_SHOWN_MAX = 20; // items of a pass that its state and status name
 
 export interface ScrubOptions {
   readonly integrity: Pick<Integrity, "check" | "damaged">;
@@ -31,6 +39,8 @@ interface PassState {
   unrepairable: number;
   firstUnrepairable?: string;
   point?: CheckPoint | undefined;
+  /** The account up to `point`. Release 0.3.0 kept none. */
+  account?: AccountReport;
   percent: number;
 }
 
@@ -48,19 +58,23 @@ export class Scrub {
   #firstDataMs: number | undefined;
   #savedMs = -Infinity;
   #retryMs = -Infinity;
+  /** The error that interrupted the running pass, until the pass gets further. */
+  #failure: string | undefined;
 
   constructor(options: ScrubOptions) {
     this.#options = options;
     this.#file = new CheckStateFile(`${options.dataDir}/.index/scrub.json`);
     this.#state = this.#file.find() ?? { format: CHECK_FORMAT };
+    const { running } = this.#state;
+    // Without an account it is unknown what the pass has verified, so the pass starts over.
+    if (running?.account === undefined) this.#state.running &&= newPass(options.timers.now());
   }
 
   /** Makes a pass due now. Returns false if one is already in progress. */
   start(): boolean {
     this.#retryMs = -Infinity;
     if (this.#state.running !== undefined) return false;
-    const startedMs = this.#options.timers.now();
-    this.#state.running = { startedMs, bytes: 0, found: 0, unrepairable: 0, percent: 0 };
+    this.#state.running = newPass(this.#options.timers.now());
     return true;
   }
 
@@ -73,12 +87,20 @@ export class Scrub {
     if (timers.now() >= this.#dueMs) this.start();
     const { running } = this.#state;
     if (running === undefined) return;
+    const account = new Account(undefined, running.account);
     try {
-      await integrity.check(this.#watch(running, signal, report), running.point);
-      this.#state.last = { ...running, point: undefined, endedMs: timers.now() };
+      await integrity.check(this.#watch(running, account, signal, report), running.point);
+      this.#state.last = {
+        ...running,
+        account: shortened(account),
+        point: undefined,
+        endedMs: timers.now(),
+      };
+      this.#failure = undefined;
       this.#state.running = undefined;
     } catch (error) {
       this.#retryMs = timers.elapsed() + SCRUB_RETRY_MS;
+      this.#failure = `the scrub was interrupted by an error and will be retried: ${error}`;
       throw error;
     } finally {
       this.#save(report);
@@ -99,9 +121,11 @@ export class Scrub {
   listProblems(): string[] {
     const { running, last } = this.#state;
     const pass = running?.unrepairable ? running : last;
-    if (!pass?.unrepairable) return [];
+    const failures = this.#failure === undefined ? [] : [this.#failure];
+    if (!pass?.unrepairable) return failures;
     const others = pass.unrepairable - 1;
     return [
+      ...failures,
       `the scrub found a problem with ${pass.firstUnrepairable}${
         others > 0 ? ` (and ${count(others, "other problem")})` : ""
       }. After you fix it, run zs3 scrub`,
@@ -113,17 +137,27 @@ export class Scrub {
     return fromMs + this.#options.intervalMs;
   }
 
-  #watch(pass: PassState, signal: AbortSignal, report: Pass["report"]): CheckWatch {
+  #watch(
+    pass: PassState,
+    account: Account,
+    signal: AbortSignal,
+    report: Pass["report"],
+  ): CheckWatch {
     const { integrity: { damaged }, createPace, timers } = this.#options;
     const pace = createPace(signal);
     return {
       progress: (done, total) => {
         pass.percent = total > 0 ? Math.min(99, Math.floor(100 * done / total)) : 0;
       },
+      verified: () => account.addVerified(),
+      skipped: ({ outcome, subject, reason }) => account.add(outcome, subject, reason),
       problem: (problem, object) => {
         if (object !== undefined) damaged.add(object, reasonOf(problem));
         // The advice that `zs3 check` gives for damage does not apply, because a repair follows.
         const what = object === undefined ? problem.what : reasonOf(problem);
+        const text = problem.isRepaired ? `${what} (repaired)` : what;
+        const isDamage = object !== undefined || problem.isRepaired;
+        enterProblem(account, { ...problem, what: text, isRepaired: false }, isDamage);
         this.#note(pass, { ...problem, what }, object !== undefined || problem.isTracked === true);
       },
       pace: (bytes) => {
@@ -132,6 +166,8 @@ export class Scrub {
       },
       passed: (point) => {
         pass.point = point;
+        pass.account = shortened(account);
+        this.#failure = undefined;
         if (timers.elapsed() - this.#savedMs >= CHECK_SAVE_INTERVAL_MS) this.#save(report);
       },
     };
@@ -156,6 +192,16 @@ export class Scrub {
   }
 }
 
-function passStatus({ startedMs, bytes, found }: PassState): PassStatus {
-  return { started: new Date(startedMs).toISOString(), bytes, found };
+function newPass(startedMs: number): PassState {
+  const account = new Account().toJSON();
+  return { startedMs, bytes: 0, found: 0, unrepairable: 0, account, percent: 0 };
+}
+
+function shortened(account: Account): AccountReport {
+  const { items, ...counts } = account.toJSON();
+  return { ...counts, items: items.slice(0, SCRUB_ITEMS_SHOWN_MAX) };
+}
+
+function passStatus({ startedMs, bytes, found, account }: PassState): PassStatus {
+  return { started: new Date(startedMs).toISOString(), bytes, found, account: account ?? null };
 }

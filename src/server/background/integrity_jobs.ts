@@ -1,10 +1,10 @@
-/** Assembles the scrub and the repair job, with their status and metrics. */
+/** Assembles the scrub, the repair job and the hashing job, with their status and metrics. */
 
 import { type SharedLoad, takeActivity } from "../../api/admission/shared_load.ts";
 import { systemTimers as timers } from "../../base/async/timers.ts";
 import type { Log } from "../../base/log.ts";
 import type { Exposition } from "../../base/metrics/exposition.ts";
-import type { Job } from "../../jobs/scheduler.ts";
+import type { Job, Pass } from "../../jobs/scheduler.ts";
 import type { ScrubStatus } from "../../jobs/maintenance/integrity.ts";
 import { Repair, type RepairOptions } from "../../jobs/maintenance/repair.ts";
 import { Scrub } from "../../jobs/maintenance/scrub.ts";
@@ -41,6 +41,7 @@ export function createIntegrityJobs(
   const scrub = new Scrub({ ...common, intervalMs });
   const repair = new Repair({ ...common, store, targets });
   const status = () => ({ ...scrub.status(), ...repair.status() });
+  const { hashing } = integrity;
   return {
     jobs: [
       { name: "scrub", intervalMs: SCRUB_POLL_MS, run: (pass) => scrub.run(pass) },
@@ -50,6 +51,12 @@ export function createIntegrityJobs(
         run: (pass) => repair.run(pass),
         backlog: () => integrity.damaged.size,
       },
+      ...(hashing === undefined ? [] : [{
+        name: "hashing",
+        intervalMs: SCRUB_POLL_MS,
+        run: ({ signal }: Pass) => hashing.run(createPace(pacing, signal)),
+        backlog: () => hashing.backlog,
+      }]),
     ],
     startScrub() {
       repair.retryNow();

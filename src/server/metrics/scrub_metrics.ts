@@ -14,14 +14,15 @@ export function exposeScrub(metrics: Exposition, status: ScrubStatus): void {
     "Unix time at which the last scrub pass ended, or 0 if none has.",
     [[{}, lastPass === null ? 0 : Date.parse(lastPass.ended) / 1000]],
   );
-  metrics.gauge("zs3_scrub_last_bytes", "Number of bytes that the last scrub pass read.", [[
-    {},
-    lastPass?.bytes ?? 0,
-  ]]);
+  metrics.gauge(
+    "zs3_scrub_last_bytes",
+    "Number of bytes that the last scrub pass read.",
+    lastPass === null ? [] : [[{}, lastPass.bytes]],
+  );
   metrics.gauge(
     "zs3_scrub_last_found",
     "Number of damaged or unreadable items that the last scrub pass found.",
-    [[{}, lastPass?.found ?? 0]],
+    lastPass === null ? [] : [[{}, lastPass.found]],
   );
   metrics.gauge("zs3_damaged_objects", "Number of objects that are known to be damaged.", [[
     {},

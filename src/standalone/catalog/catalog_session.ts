@@ -167,6 +167,21 @@ export class CatalogSession {
     }
   }
 
+  /**
+   * Returns the objects with keys in `(after, last]` that have no parts, and either have an ETag
+   * with a part count or are larger than `bytes`.
+   */
+  listWithoutMd5(bucket: string, after: string, last: string, bytes: number): ObjectRow[] {
+    return this.#rows.all(
+      `SELECT ${OBJECT_COLUMNS} FROM objects WHERE bucket = ? AND key > ? AND key <= ? ` +
+        "AND part_count IS NULL AND (etag LIKE '%-%' OR size > ?)",
+      bucket,
+      after,
+      last,
+      bytes,
+    );
+  }
+
   putObject(row: ObjectRow, parts: string | null): void {
     this.#rows.run(
       `REPLACE INTO objects(${OBJECT_COLUMNS}, parts) VALUES(?, ?, ?, ?, ?, ?, ?, ?, ?, ?)`,

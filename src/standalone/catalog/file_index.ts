@@ -49,6 +49,7 @@ import { FileReconciler } from "./file_reconciler.ts";
 import type { DiskNames } from "../../base/disk/disk_names.ts";
 import { findDiskOutage, findTempOutage } from "../../base/disk/outages.ts";
 import type { Integrity } from "../../jobs/maintenance/integrity.ts";
+import { FileHasher } from "../maintenance/file_hasher.ts";
 import { fileIntegrity } from "../maintenance/file_integrity.ts";
 import { hasLostTimes } from "../maintenance/lost_times.ts";
 import { StoreCheck } from "../maintenance/store_check.ts";
@@ -73,6 +74,7 @@ export class FileIndex implements KeyIndex<FileBlob> {
   readonly #context: FileStoreContext;
   readonly #buckets: FileBuckets;
   readonly #reconciler: FileReconciler;
+  readonly #hasher: FileHasher;
   readonly #changes: KeyChanges;
   readonly #listing: FileListing;
   readonly #survey: StoreSurvey;
@@ -83,6 +85,7 @@ export class FileIndex implements KeyIndex<FileBlob> {
     this.#context = context;
     this.#buckets = buckets;
     this.#reconciler = new FileReconciler(context);
+    this.#hasher = new FileHasher(context, this.#reconciler);
     this.#changes = new KeyChanges(context, this.#reconciler, buckets);
     const scan = new DirectoryScan(context, this.#reconciler);
     this.#listing = new FileListing(context, this.#reconciler, scan);
@@ -318,7 +321,7 @@ export class FileIndex implements KeyIndex<FileBlob> {
   }
 
   get integrity(): Integrity<FileBlob> {
-    return fileIntegrity(this.#context);
+    return fileIntegrity(this.#context, this.#hasher);
   }
 
   get diskNames(): DiskNames {
@@ -368,7 +371,7 @@ export class FileIndex implements KeyIndex<FileBlob> {
       ...options,
     });
     const inSnapshot = <T>(read: () => T) => catalog.inSnapshot(read);
-    const checked = { read: catalog.read, inSnapshot, tree, files, repair };
+    const checked = { read: catalog.read, inSnapshot, tree, files, repair, hasher: this.#hasher };
     return await new StoreCheck(checked, watch).run(from);
   }
 

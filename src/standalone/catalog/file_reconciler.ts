@@ -13,7 +13,7 @@ import { hashFile } from "../files/file_hash.ts";
 import type { FoundFile } from "../files/file_tree.ts";
 import type { FileStoreContext } from "../files/file_store_context.ts";
 import type { HotObject } from "./hot_objects.ts";
-import { placeholderEtag } from "../../store/etag_hash.ts";
+import { findContentHash, NOT_HASHED, placeholderEtag } from "../../store/etag_hash.ts";
 import { objectId } from "../../store/names.ts";
 import type { Target } from "../../store/object_store.ts";
 import { findEncryption, hasTrailer } from "../../store/encryption/found_file.ts";
@@ -31,7 +31,7 @@ import { newVersionId } from "../../store/version_id.ts";
 import { newEntries } from "../../store/rules/replication_queue.ts";
 import { RESCAN_BATCH } from "../../store/all_versions.ts";
 
-/** A larger file that was added by hand is not hashed. */
+/** A larger file that was added by hand gets a placeholder ETag, and is hashed in the background. */
 export const ADOPTED_HASH_BYTES_MAX = 64 * MiB;
 
 export type Located =
@@ -50,6 +50,8 @@ const STALE = { kind: "stale" } as const;
 const REFRESHES_MAX = 5;
 
 export class FileReconciler {
+  /** Receives the keys whose files no request will hash. */
+  onUnhashed: (target: Target) => void = () => {};
   readonly #context: FileStoreContext;
   /** The refreshes in flight, at most one per key. */
   readonly #refreshing = new Map<string, Promise<void>>();
@@ -182,7 +184,10 @@ export class FileReconciler {
     if (change.isReturned(bucket, key, stat)) change.restoreObject(bucket, key, version);
     else {
       const row = { ...foundRow(bucket, key, stat), ...facts, version };
-      change.putObject(this.#isDisguised(change, row) ? plainRow(row, stat) : row, null);
+      const stored = this.#isDisguised(change, row) ? plainRow(row, stat) : row;
+      change.putObject(stored, null);
+      const isLeft = stored.etag === null ? stat.size > ADOPTED_HASH_BYTES_MAX : !isHashed(stored);
+      if (isLeft) this.onUnhashed({ bucket, key });
     }
     const home = change.findBucket(bucket);
     if (home === undefined || home.settings === null) return;
@@ -257,9 +262,9 @@ export class FileReconciler {
   ): Promise<FileFacts | undefined> {
     const { files } = this.#context;
     const isRead = mayRead && stat.size <= ADOPTED_HASH_BYTES_MAX;
-    const unread = placeholderEtag(bucket, key, stat);
-    const etag = isRead ? await hashFile(files, path, stat.size) : unread;
-    return etag === undefined ? undefined : factsOfFile(files, { bucket, key }, path, stat, etag);
+    const md5 = isRead ? await hashFile(files, path, stat.size) : undefined;
+    if (isRead && md5 === undefined) return undefined;
+    return factsOfFile(files, { bucket, key }, path, stat, md5);
   }
 }
 
@@ -269,22 +274,33 @@ export class FileReconciler {
  */
 function plainRow(row: ObjectRow, stat: FileStat): ObjectRow {
   const etag = row.etag ?? placeholderEtag(row.bucket, row.key, stat);
-  return { ...row, etag, meta: encodeMeta(guessedMeta(row.key)) };
+  const meta = { ...guessedMeta(row.key), ...(!isHashed(row) && { contentHash: NOT_HASHED }) };
+  return { ...row, etag, meta: encodeMeta(meta) };
+}
+
+function isHashed(row: ObjectRow): boolean {
+  return findContentHash(objectInfo(row, null)) !== undefined;
 }
 
 /** The columns of a row that are derived from the file's content. */
 export type FileFacts = Pick<ObjectRow, "etag" | "meta">;
 
+/** Describes a file. Without `md5`, it gets a placeholder ETag and waits for its hash. */
 export function factsOfFile(
   files: Pick<Files, "open">,
   { bucket, key }: Target,
   path: string,
   stat: FileStat,
-  etag: string,
+  md5: string | undefined,
 ): FileFacts {
-  const stored = { size: stat.size, etag };
-  const encryption = findEncryption(files, path, stored, placeholderEtag(bucket, key, stat));
-  return { etag, meta: encodeMeta({ ...guessedMeta(key), ...(encryption && { encryption }) }) };
+  const placeholder = placeholderEtag(bucket, key, stat);
+  const etag = md5 ?? placeholder;
+  const encryption = findEncryption(files, path, { size: stat.size, etag }, placeholder);
+  const found = {
+    ...(encryption && { encryption }),
+    ...(md5 === undefined && { contentHash: NOT_HASHED }),
+  };
+  return { etag, meta: encodeMeta({ ...guessedMeta(key), ...found }) };
 }
 
 function isSameFile(a: FoundFile | undefined, b: FoundFile): boolean {

@@ -6,6 +6,7 @@ import { READ_WHOLE_BYTES_MAX } from "../../store/hashed_body.ts";
 
 export interface HashOptions {
   readonly partSizes?: readonly number[] | undefined;
+  readonly offset?: number;
   /** Called after each read with its number of bytes. */
   readonly pace?: (bytes: number) => Promise<void>;
 }
@@ -15,10 +16,11 @@ export async function hashFile(
   files: Pick<Files, "open">,
   path: string,
   size: number,
-  { partSizes, pace }: HashOptions = {},
+  { partSizes, offset = 0, pace }: HashOptions = {},
 ): Promise<string | undefined> {
   using file = files.open(path);
   if (file === undefined) return undefined;
+  if (offset > 0) file.seekSync(offset);
   const hash = new EtagHash(partSizes);
   const buffer = new Uint8Array(Math.min(size, READ_BUFFER_BYTES));
   // For small files, an asynchronous read costs ten times as much as a synchronous one.

@@ -3,15 +3,26 @@
 import type { Integrity } from "../../jobs/maintenance/integrity.ts";
 import type { FileBlob } from "../files/file_blobs.ts";
 import type { FileStoreContext } from "../files/file_store_context.ts";
+import type { FileHasher } from "./file_hasher.ts";
 import { StoreCheck } from "./store_check.ts";
 
 export function fileIntegrity(
   { catalog, tree, files, damaged }: FileStoreContext,
+  hasher: FileHasher,
 ): Integrity<FileBlob> {
   const inSnapshot = <T>(read: () => T) => catalog.inSnapshot(read);
-  const store = { read: catalog.read, inSnapshot, tree, files, repair: undefined, isScrub: true };
+  const store = {
+    read: catalog.read,
+    inSnapshot,
+    tree,
+    files,
+    repair: undefined,
+    hasher,
+    isScrub: true,
+  };
   return {
     damaged,
+    hashing: hasher,
     check: (watch, from) => new StoreCheck(store, watch).run(from),
     uncache: ({ bucket, key }) => catalog.read.hot.forget(bucket, key),
     async keepAside({ blob }, aside) {

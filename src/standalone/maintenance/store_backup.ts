@@ -9,6 +9,10 @@
  */
 
 import { LIMITS } from "../../base/limits.ts";
+import { StartError } from "../../base/start_error.ts";
+import { DamagedObjects } from "../../store/damaged_objects.ts";
+import { hashStateOf, UNPROVEN } from "../../store/etag_hash.ts";
+import { listUnrecordedVersions } from "./unrecorded_versions.ts";
 import {
   BACKUP_CONCURRENCY,
   type BackupFiles,
@@ -25,10 +29,15 @@ import { type Files, FSYNC_CONCURRENCY } from "../../base/disk/files.ts";
 import type { FileTree } from "../files/file_tree.ts";
 import { type TreeChange, TreeWriter } from "../files/tree_writer.ts";
 import { directoryToPrefix } from "../files/key_path.ts";
-import { listNonBuckets, type SkippedEntry, walkBucket } from "../files/tree_walk.ts";
+import {
+  listNonBuckets,
+  type SkippedEntry,
+  unreadableEntry,
+  walkBucket,
+} from "../files/tree_walk.ts";
 import { objectId, SYSTEM_BUCKET } from "../../store/names.ts";
 import { isSameSnapshot, type ObjectSnapshot, takeSnapshot } from "../catalog/object_snapshot.ts";
-import { describesFile } from "../../store/rows/object_row.ts";
+import { describesFile, objectInfo } from "../../store/rows/object_row.ts";
 import { Statements } from "../../base/disk/statements.ts";
 import { VersionFiles } from "../files/version_files.ts";
 import { eachLimited, nextTurn } from "../../base/async/concurrency.ts";
@@ -58,9 +67,9 @@ interface Snapshot extends ObjectSnapshot {
 
 /**
  * The result of one attempt to copy an object. `temp` is the temp file in the backup that holds its
- * data.
+ * data. An object is "gone" if it has a row but no file.
  */
-type Outcome = "retry" | "absent" | {
+type Outcome = "retry" | "absent" | "gone" | {
   /**
    * The row, or undefined for a file that was added or modified externally. Such a file is recorded
    * when it is first requested.
@@ -73,12 +82,16 @@ type Outcome = "retry" | "absent" | {
 
 const RETRY_DELAY_MS = 20;
 
+const FILE_GONE = "not copied, because its file is gone";
+
 export class StoreBackup {
   readonly #options: StoreBackupOptions;
   readonly #write: CatalogSession;
   readonly #writer: TreeWriter;
   readonly #sourceVersions: VersionFiles;
   readonly #targetVersions: VersionFiles;
+  readonly #damaged: DamagedObjects;
+  readonly #damagedInPrevious: DamagedObjects | undefined;
   readonly #folders = new Set<string>();
   /** The objects that were unreadable or kept changing. */
   readonly #leftOut = new Set<string>();
@@ -87,10 +100,12 @@ export class StoreBackup {
   #bytesTotal = 0;
 
   constructor(options: StoreBackupOptions) {
-    const { source, target, files } = options;
+    const { source, target, previous, files } = options;
     this.#options = options;
     this.#sourceVersions = new VersionFiles(source.tree, files, true);
     this.#targetVersions = new VersionFiles(target.tree, files, true);
+    this.#damaged = new DamagedObjects(source.tree.dataDir);
+    this.#damagedInPrevious = previous && new DamagedObjects(previous.tree.dataDir);
     this.#writer = new TreeWriter(target.tree, files);
     this.#write = new CatalogSession(new Statements(options.target.database));
   }
@@ -111,6 +126,7 @@ export class StoreBackup {
       await this.#takeRecorded(bucket);
       await this.#takeUnrecorded(bucket);
       await this.#takeDeleted(bucket);
+      await this.#reportUnrecordedVersions(bucket);
     }
     await this.#takeUploads();
     database.exec("COMMIT");
@@ -126,10 +142,10 @@ export class StoreBackup {
 
   /**
    * Creates every bucket that has a row or a directory. A bucket whose directory is missing is
-   * reported and omitted.
+   * reported and omitted. Throws StartError if that would lose the previous backup of its objects.
    */
   async #takeBuckets(): Promise<string[]> {
-    const { source, watch } = this.#options;
+    const { source, previous, watch } = this.#options;
     const folders = await source.tree.listBuckets();
     const buckets: string[] = [];
     const rows = this.#write.listBuckets().map((row) => row.name);
@@ -137,6 +153,10 @@ export class StoreBackup {
       if (source.tree.findBucket(name) || this.#isBeingMade(name)) {
         this.#note(this.#writer.makeBucket(name));
         buckets.push(name);
+      } else if (previous?.view.read.sumObjects(name, "", 1).objects) {
+        throw new StartError(
+          `the directory of the bucket ${name} is missing, and the earlier backup may hold the only copy of its objects: bring the directory back, delete the bucket, or set --to to another directory`,
+        );
       } else {
         watch.problem(name, "its directory is missing, so the bucket isn't in the backup");
         this.#write.deleteBucket(name);
@@ -183,6 +203,25 @@ export class StoreBackup {
     await takeKeys();
   }
 
+  async #reportUnrecordedVersions(bucket: string): Promise<void> {
+    const { source: { view }, watch } = this.#options;
+    const onUnreadable = (path: string, error: unknown) =>
+      this.#reportSkipped(unreadableEntry({ bucket: "" }, path, error));
+    const found = listUnrecordedVersions(
+      view,
+      this.#sourceVersions,
+      bucket,
+      onUnreadable,
+      () => watch.pace(0),
+    );
+    for await (const { key, id } of found) {
+      watch.problem(
+        `${bucket}/${key} (version ${id})`,
+        "not copied, because it is not in the catalog; run zs3 check --repair",
+      );
+    }
+  }
+
   #reportSkipped({ subject, what }: SkippedEntry): void {
     this.#options.watch.problem(subject, `not copied, because ${what}`);
   }
@@ -215,7 +254,8 @@ export class StoreBackup {
       if (
         snapshot.versions.length > 0 && !isSameSnapshot(snapshot, this.#takeSnapshot(bucket, key))
       ) continue;
-      if (outcome === "absent") return this.#write.deleteObject(bucket, key);
+      if (outcome === "gone") watch.problem(`${bucket}/${key}`, FILE_GONE);
+      if (outcome === "absent" || outcome === "gone") return this.#write.deleteObject(bucket, key);
       const { row, parts, temp, size } = outcome;
       const change = this.#writer.move(bucket, key, target.tree.temps.path(temp));
       this.#note(change);
@@ -241,7 +281,13 @@ export class StoreBackup {
         for (const path of changed) this.#folders.add(path);
         try {
           const found = readSource(() => this.#sourceVersions.findExpected(bucket, key, id));
-          if (!found || !await placing.place(found.path, name, row.mtime, () => true)) return false;
+          if (found === undefined) {
+            // A version's file is created before its row and removed after it.
+            if (source.view.read.findVersionAt(bucket, key, id) === undefined) return false;
+            this.#options.watch.problem(`${bucket}/${key} (version ${id})`, FILE_GONE);
+            continue;
+          }
+          if (!await placing.place(found.path, name, row.mtime, () => true)) return false;
         } catch (error) {
           reportUnreadable(this.#options.watch, `${bucket}/${key} (version ${id})`, error);
           continue;
@@ -284,7 +330,8 @@ export class StoreBackup {
       ? undefined
       : readSource(() => source.tree.findRecorded(bucket, key, undefined));
     if (found === undefined) {
-      return isSame() && entry === undefined ? "absent" : outcomeWithoutFile(snapshot);
+      if (!isSame() || entry !== undefined) return outcomeWithoutFile(snapshot);
+      return row === undefined ? "absent" : "gone";
     }
     const { path, stat } = found;
     const isRow = row !== undefined && row.etag !== null && describesFile(row, stat);
@@ -298,19 +345,30 @@ export class StoreBackup {
     };
     if (!await placing.place(path, to, stat.mtimeMs, isStill)) return "retry";
     if (isRow) return { row, parts, temp, size: row.size };
+    // A new modification time must not give damaged or unproven bytes a new hash.
+    if (row?.size === stat.size && this.#isDoubtful(row)) {
+      return { row: { ...row, mtime: stat.mtimeMs }, parts, temp, size: row.size };
+    }
     if (isStill()) return { row: undefined, parts: undefined, temp, size: stat.size };
     files.remove(to);
     return "retry";
   }
 
+  #isDoubtful(row: ObjectRow): boolean {
+    const info = objectInfo(row, null);
+    return this.#damaged.has(info) || hashStateOf(info) === UNPROVEN;
+  }
+
   /**
-   * Hard-links the file from the previous backup if it has the same version. Returns whether it
-   * did.
+   * Hard-links the file from the previous backup if it has the same version, unless only that copy
+   * is known to be damaged. Returns whether it did.
    */
   async #takePrevious(row: ObjectRow, to: string): Promise<boolean> {
     const { previous, placing } = this.#options;
     const known = previous?.view.read.findObject(row.bucket, row.key);
     if (previous === undefined || known?.etag !== row.etag) return false;
+    const info = objectInfo(row, null);
+    if (this.#damagedInPrevious?.has(info) && !this.#damaged.has(info)) return false;
     const found = previous.tree.findFile(row.bucket, row.key);
     if (found === undefined || !describesFile(row, found.stat)) return false;
     return await placing.place(found.path, to, row.mtime, () => true);

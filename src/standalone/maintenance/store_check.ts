@@ -1,23 +1,29 @@
 /**
  * `zs3 check` and the scrub for a standalone store. It verifies each object's data against its
- * recorded hash, and the catalog against the directories. The check only reads, so it can run while
- * a server is writing. An apparent fault is checked again and reported only if it persists. Repairs
+ * recorded hash, and the catalog against the directories. It can run while a server
+ * is writing. An apparent fault is checked again and reported only if it persists. Repairs
  * require exclusive use of the data directory.
  */
 
-import type { ObjectRow, VersionRow } from "../../store/rows/catalog_rows.ts";
-import type { CatalogSession } from "../catalog/catalog_session.ts";
+import { yieldToEventLoop } from "../../base/async/concurrency.ts";
+import { type Files, isUnreadable } from "../../base/disk/files.ts";
+import { S3Error } from "../../base/errors.ts";
+import { LIMITS } from "../../base/limits.ts";
 import type {
   CheckPoint,
   CheckSummary,
   CheckWatch,
   ProblemKind,
 } from "../../jobs/maintenance/check.ts";
-import { EtagHash, findContentHash } from "../../store/etag_hash.ts";
+import { RESCAN_BATCH } from "../../store/all_versions.ts";
 import type { ObjectIdentity } from "../../store/damaged_objects.ts";
-import { noncurrentInfo } from "./read_verifier.ts";
-import { errorCodeOf, type Files } from "../../base/disk/files.ts";
-import { hashFile } from "../files/file_hash.ts";
+import { explainMissingHash, hashStateOf, NOT_HASHED } from "../../store/etag_hash.ts";
+import { SYSTEM_BUCKET } from "../../store/names.ts";
+import type { ObjectInfo } from "../../store/object_store.ts";
+import type { ObjectRow, UploadRow, VersionRow } from "../../store/rows/catalog_rows.ts";
+import { objectInfo } from "../../store/rows/object_row.ts";
+import type { CatalogSession } from "../catalog/catalog_session.ts";
+import { isSameSnapshot, takeSnapshot } from "../catalog/object_snapshot.ts";
 import type { FileTree } from "../files/file_tree.ts";
 import {
   findUnreadable,
@@ -26,13 +32,18 @@ import {
   unreadableEntry,
   walkBucket,
 } from "../files/tree_walk.ts";
-import { SYSTEM_BUCKET } from "../../store/names.ts";
-import { isSameSnapshot, type ObjectSnapshot, takeSnapshot } from "../catalog/object_snapshot.ts";
-import { describesFile, filePartSizes, objectInfo } from "../../store/rows/object_row.ts";
-
-import { yieldToEventLoop } from "../../base/async/concurrency.ts";
-import { VersionFiles, versionPlace } from "../files/version_files.ts";
-import { RESCAN_BATCH } from "../../store/all_versions.ts";
+import { VersionFiles } from "../files/version_files.ts";
+import type { FileHasher } from "./file_hasher.ts";
+import {
+  type RowSnapshot,
+  type Verdict,
+  type VerdictContext,
+  verifyCurrent,
+  verifyPart,
+  verifyVersion,
+} from "./object_verdict.ts";
+import { noncurrentInfo } from "./read_verifier.ts";
+import { listUnrecordedVersions } from "./unrecorded_versions.ts";
 
 export interface CheckedStore {
   readonly read: CatalogSession;
@@ -41,9 +52,9 @@ export interface CheckedStore {
   readonly tree: FileTree;
   readonly files: Files;
   readonly repair: StoreRepair | undefined;
-  /**
-   * Whether to verify only the recorded objects, and to ignore files that were added or removed.
-   */
+  /** Records the hashes that are missing. A check that only reads has none. */
+  readonly hasher?: FileHasher;
+  /** Whether changes by other programs are only counted, instead of being reported as problems. */
   readonly isScrub?: boolean;
 }
 
@@ -71,20 +82,9 @@ export interface StoreRepair {
   adopt(bucket: string): Promise<void>;
 }
 
-interface Snapshot extends ObjectSnapshot {
-  readonly row: ObjectRow;
-}
+type Fault = Verdict & { readonly kind: ProblemKind };
 
-interface Fault {
-  readonly kind: ProblemKind;
-  readonly what: string;
-  readonly path?: string | undefined;
-  readonly etag?: string | undefined;
-  /** Whether the disk reported an I/O error, which is repaired like a wrong hash. */
-  readonly isBadSector?: boolean;
-}
-
-type Counts = { buckets: number; objects: number; bytes: number; unrecorded: number };
+type Counts = Record<"buckets" | "objects" | "bytes" | "unreadBytes" | "unrecorded", number>;
 
 /**
  * The phase of a bucket's check. A checkpoint's `place` is `[bucket, stage, key]`, where the key is
@@ -93,7 +93,9 @@ type Counts = { buckets: number; objects: number; bytes: number; unrecorded: num
 type Stage = "rows" | "files" | "done";
 
 /** The faults of a current version that are not changes by another program. */
-const DAMAGE: readonly (ProblemKind | undefined)[] = ["damaged", "unreadable"];
+const DAMAGE: readonly Verdict["kind"][] = ["damaged", "unreadable"];
+
+const FIRST_HASH = "its file was added by hand, and had no hash before this pass";
 
 const RETRIES_MAX = 20;
 const RETRY_DELAY_MS = 50;
@@ -102,7 +104,7 @@ export class StoreCheck {
   readonly #store: CheckedStore;
   readonly #watch: CheckWatch;
   readonly #versions: VersionFiles;
-  readonly #counts: Counts = { buckets: 0, objects: 0, bytes: 0, unrecorded: 0 };
+  readonly #counts: Counts = { buckets: 0, objects: 0, bytes: 0, unreadBytes: 0, unrecorded: 0 };
   #bytesTotal = 0;
 
   constructor(store: CheckedStore, watch: CheckWatch) {
@@ -115,8 +117,8 @@ export class StoreCheck {
   async run(from?: CheckPoint): Promise<CheckSummary> {
     const [fromBucket = "", stage = "rows", fromKey = ""] = from?.place ?? [];
     Object.assign(this.#counts, from?.counts);
-    const { files, tree, isScrub } = this.#store;
-    if (from === undefined && !isScrub) {
+    const { read, files, tree } = this.#store;
+    if (from === undefined) {
       for (const entry of listNonBuckets(files, tree.dataDir)) this.#reportSkipped(entry);
     }
     const buckets = await this.#listBuckets();
@@ -127,8 +129,9 @@ export class StoreCheck {
       if (await this.#isThere(bucket)) {
         if (!isBegun || stage === "rows") await this.#checkRows(bucket, isBegun ? fromKey : "");
         await this.#checkVersions(bucket, isBegun && stage === "files" ? fromKey : "");
-        if (!isScrub) await this.#countUnrecorded(bucket);
-        if (!isScrub) await this.#checkVersionFiles(bucket);
+        for (const upload of read.uploads.listOfBucket(bucket)) await this.#checkUpload(upload);
+        await this.#countUnrecorded(bucket);
+        await this.#checkVersionFiles(bucket);
         if (bucket !== SYSTEM_BUCKET) this.#counts.buckets++;
       }
       this.#passed(bucket, "done");
@@ -160,11 +163,7 @@ export class StoreCheck {
   async #checkRows(bucket: string, after: string): Promise<void> {
     for (const keys of this.#store.read.scanKeys(bucket, after, RESCAN_BATCH)) {
       for (const key of keys) {
-        const size = await this.#verify(bucket, key);
-        if (size !== undefined) {
-          if (bucket !== SYSTEM_BUCKET) this.#counts.objects++;
-          this.#counts.bytes += size;
-        }
+        await this.#checkObject(bucket, key);
         this.#passed(bucket, "rows", key);
         await this.#rest();
       }
@@ -188,69 +187,65 @@ export class StoreCheck {
    * the version was deleted concurrently.
    */
   async #checkVersion(row: VersionRow): Promise<void> {
-    const { read, repair } = this.#store;
+    const { read, repair, hasher } = this.#store;
     const { bucket, key, id } = row;
     const subject = `${bucket}/${key} (version ${id})`;
-    const fault = await this.#versionFault(row, read.findVersionParts(bucket, key, id));
-    const isThere = read.findVersionAt(bucket, key, id) !== undefined;
-    if (fault === undefined) {
-      this.#counts.objects++;
-      this.#counts.bytes += row.size;
-    } else if (isThere) {
-      if (fault.kind === "missing") await repair?.forgetVersion(row);
-      this.#report(subject, fault, fault.kind === "missing", noncurrentInfo(row));
+    const info = noncurrentInfo(row);
+    const verdict = await verifyVersion(this.#contextOf(subject), row);
+    if (info === undefined || read.findVersionAt(bucket, key, id) === undefined) return;
+    this.#count(row, verdict);
+    const { kind, path = "" } = verdict;
+    if (kind === "verified") return this.#watch.verified();
+    if (kind === "unhashed") {
+      return await this.#noteUnhashed(
+        subject,
+        info,
+        (pace) => hasher?.hashVersion(row, path, pace),
+      );
     }
+    if (kind === "missing") await repair?.forgetVersion(row);
+    this.#report(subject, { ...verdict, kind }, kind === "missing", info);
   }
 
-  /** Finds version files without a row, which remain after the catalog is lost. */
+  /** Checks the parts of an unfinished upload. A part that was replaced meanwhile is ignored. */
+  async #checkUpload({ id, bucket, key }: UploadRow): Promise<void> {
+    const { uploads } = this.#store.read;
+    const subject = `${bucket}/${key} (upload ${id})`;
+    for (const part of uploads.listParts(id, 0, LIMITS.partNumberMax)) {
+      const verdict = await verifyPart(this.#contextOf(subject), part);
+      const { kind } = verdict;
+      if (kind === "verified" || kind === "unhashed") continue;
+      const now = uploads.findPart(id, part.number);
+      if (now === undefined) return;
+      if (now.temp === part.temp && now.modified === part.modified) {
+        return this.#report(subject, { ...verdict, kind }, false);
+      }
+    }
+    this.#watch.verified();
+  }
+
   async #checkVersionFiles(bucket: string): Promise<void> {
-    const { repair } = this.#store;
+    const { repair, isScrub } = this.#store;
     const onUnreadable = (path: string, error: unknown) =>
       this.#reportSkipped(unreadableEntry({ bucket: "" }, path, error));
-    for await (const { key, id } of this.#versions.list(bucket, onUnreadable)) {
-      if (this.#isVersionRecorded(bucket, key, id)) continue;
-      await pause(); // A version's file is created before its row and removed after it.
-      if (this.#isVersionRecorded(bucket, key, id)) continue;
+    const unrecorded = listUnrecordedVersions(
+      this.#store,
+      this.#versions,
+      bucket,
+      onUnreadable,
+      () => this.#rest(),
+    );
+    for await (const { key, id } of unrecorded) {
+      const subject = `${bucket}/${key} (version ${id})`;
       try {
         await repair?.adoptVersion(bucket, key, id);
       } catch (error) {
-        onUnreadable(`${bucket}/${key} (version ${id})`, error);
+        onUnreadable(subject, error);
         continue;
       }
       const what = "its file exists but is not in the catalog";
-      this.#report(`${bucket}/${key} (version ${id})`, { kind: "unrecorded", what }, true);
-    }
-  }
-
-  #isVersionRecorded(bucket: string, key: string, id: string): boolean {
-    const { read } = this.#store;
-    return this.#store.inSnapshot(() => {
-      const newest = read.findObject(bucket, key);
-      const file = this.#versions.find(bucket, key, id);
-      // The current version can also have a file here, before it is replaced or after a promotion.
-      return file === undefined || newest?.version === id ||
-        (newest?.version === null && describesFile(newest, file.stat)) ||
-        read.findVersionAt(bucket, key, id) !== undefined ||
-        read.findJournal(bucket, versionPlace(key, id)) !== undefined;
-    });
-  }
-
-  async #versionFault(
-    row: VersionRow,
-    parts: string | undefined,
-  ): Promise<Fault | undefined> {
-    const { bucket, key, id, size, meta } = row;
-    const info = noncurrentInfo(row);
-    const expected = info && findContentHash(info);
-    try {
-      const path = this.#versions.findExpected(bucket, key, id)?.path;
-      if (path === undefined) return { kind: "missing", what: "its file is gone" };
-      if (expected === undefined) return undefined;
-      const found = await this.#hash({ bucket, key, size, meta: meta ?? "" }, parts, path);
-      return found === expected ? undefined : damage(expected, found, "bytes");
-    } catch (error) {
-      if (!isReadError(error)) throw error;
-      return unreadable(error);
+      if (isScrub) this.#noteUnverified(subject, what);
+      else this.#report(subject, { kind: "unrecorded", what }, true);
     }
   }
 
@@ -267,143 +262,131 @@ export class StoreCheck {
       if (entry !== undefined) return entry.action === "makeBucket";
       if (this.#store.tree.findBucket(bucket) !== undefined) return true;
       if (row === undefined) return false;
-      if (this.#store.isScrub) return false;
       if (isAgain) break;
       await pause();
     }
     const isRepaired = await this.#store.repair?.forgetBucket(bucket) ?? false;
-    this.#report(bucket, { kind: "missing", what: "its directory is missing" }, isRepaired);
+    const what = "its directory is missing";
+    if (this.#store.isScrub) {
+      this.#watch.skipped({ outcome: "leftOut", subject: bucket, reason: what });
+    } else this.#report(bucket, { kind: "missing", what }, isRepaired);
     return false;
   }
 
+  async #checkObject(bucket: string, key: string): Promise<void> {
+    const { read, hasher, isScrub } = this.#store;
+    const subject = `${bucket}/${key}`;
+    const found = await this.#verify(bucket, key);
+    if (found === undefined) return;
+    const { row, verdict, isSettled } = found;
+    const info = objectInfo(row, read.findBucket(bucket)?.versioning ?? null);
+    const { kind } = verdict;
+    this.#count(row, verdict);
+    if (kind === "verified" || (isScrub && isIntact(verdict))) this.#watch.verified();
+    else if (kind === "unhashed") {
+      await this.#noteUnhashed(subject, info, (pace) => hasher?.hashCurrent(bucket, key, pace));
+    } else if (isScrub && !DAMAGE.includes(kind)) this.#noteUnverified(subject, verdict.what);
+    else if (!isSettled) this.#noteUnverified(subject, "it kept changing during the check");
+    else await this.#repairAndReport(row, info, { ...verdict, kind });
+  }
+
   /**
-   * Verifies an object, and reports a fault that is seen twice in a row. Returns the object's size,
-   * or undefined if it has been deleted.
+   * Verifies an object, or returns undefined if it has been deleted. A fault is settled once it is
+   * seen twice in a row. An object that differs on every attempt is being rewritten continuously.
    */
-  async #verify(bucket: string, key: string, isRepeat = false): Promise<number | undefined> {
-    let last: { readonly snapshot: Snapshot; readonly fault: Fault } | undefined;
+  async #verify(
+    bucket: string,
+    key: string,
+  ): Promise<{ row: ObjectRow; verdict: Verdict; isSettled: boolean } | undefined> {
+    let last: { readonly snapshot: RowSnapshot; readonly verdict: Verdict } | undefined;
     for (let round = 0;; round++) {
-      const snapshot = this.#takeSnapshot(bucket, key);
-      if (snapshot === undefined) return undefined;
-      this.#watch.progress(this.#counts.bytes, this.#bytesTotal, `${bucket}/${key}`);
-      const fault = await this.#findFault(snapshot);
-      const isIgnored = this.#store.isScrub && !DAMAGE.includes(fault?.kind);
-      if (fault === undefined || isIgnored) return snapshot.row.size;
-      const isSame = last !== undefined && isSameSnapshot(last.snapshot, snapshot) &&
-        last.fault.kind === fault.kind && last.fault.etag === fault.etag;
-      if (isSame || round >= RETRIES_MAX) {
-        // An object that differs on every attempt is being rewritten continuously and is not
-        // damaged.
-        if (isSame) await this.#repairAndReport(snapshot.row, fault);
-        // Known damage survives the repair of a changed file, and must still be reported.
-        const isRefreshed = isSame && fault.kind === "changed" && this.#store.repair !== undefined;
-        return isRefreshed && !isRepeat ? await this.#verify(bucket, key, true) : snapshot.row.size;
-      }
-      last = { snapshot, fault };
+      const { row, ...state } = this.#store.inSnapshot(() =>
+        takeSnapshot(this.#store.read, bucket, key)
+      );
+      if (row === undefined) return undefined;
+      const snapshot = { row, ...state };
+      const verdict = await verifyCurrent(this.#contextOf(`${bucket}/${key}`), snapshot);
+      const isSettled = verdict.kind === "verified" || verdict.kind === "unhashed" ||
+        (last !== undefined && isSameSnapshot(last.snapshot, snapshot) &&
+          last.verdict.kind === verdict.kind && last.verdict.hash === verdict.hash);
+      if (isSettled || round >= RETRIES_MAX) return { row, verdict, isSettled };
+      last = { snapshot, verdict };
       await pause();
     }
   }
 
-  #takeSnapshot(bucket: string, key: string): Snapshot | undefined {
-    const { row, ...snapshot } = this.#store.inSnapshot(() =>
-      takeSnapshot(this.#store.read, bucket, key)
-    );
-    return row && { row, ...snapshot };
-  }
-
-  /** Returns the object's fault, or undefined if none is detected. */
-  async #findFault(snapshot: Snapshot): Promise<Fault | undefined> {
-    try {
-      return snapshot.entry?.action === "write"
-        ? this.#checkBody(snapshot)
-        : await this.#checkFile(snapshot);
-    } catch (error) {
-      if (!isReadError(error)) throw error;
-      return unreadable(error);
-    }
-  }
-
-  /** Checks an object whose body is still in the journal. */
-  #checkBody({ row, entry, parts }: Snapshot): Fault | undefined {
-    const body = this.#store.read.findJournalBody(entry?.seq ?? 0);
-    if (body === undefined) {
-      return { kind: "missing", what: "its body is missing from the journal" };
-    }
-    const expected = findContentHash(objectInfo(row, null));
-    if (expected === undefined) return undefined;
-    const hash = new EtagHash(parts === undefined ? undefined : filePartSizes(parts, row.meta));
-    hash.update(body);
-    const etag = hash.digest();
-    return etag === expected ? undefined : damage(expected, etag, "bytes in the journal");
-  }
-
-  async #checkFile(snapshot: Snapshot): Promise<Fault | undefined> {
-    const { row, entry } = snapshot;
-    const { tree, files } = this.#store;
-    const temp = typeof entry?.temp === "string" ? tree.temps.path(entry.temp) : undefined;
-    const waiting = temp === undefined ? undefined : files.stat(temp);
-    const found = temp !== undefined && waiting !== undefined
-      ? { path: temp, stat: waiting }
-      : tree.findRecorded(row.bucket, row.key, undefined);
-    if (found === undefined) return { kind: "missing", what: "its file is gone" };
-    const { path, stat } = found;
-    files.open(path)?.close(); // Also detects unreadable files that are not hashed below.
-    const isDescribed = describesFile(row, stat);
-    // A scan found the file, and it has not been hashed yet.
-    if (row.etag === null) return undefined;
-    const expected = findContentHash(objectInfo(row, null));
-    if (expected === undefined) return isDescribed ? undefined : changed();
-    if (stat.size !== row.size) return changed(path);
-    const etag = await this.#hash(row, snapshot.parts, path);
-    if (etag === expected) {
-      return isDescribed ? undefined : {
-        kind: "touched",
-        what: "its file has a different modification time, but the content is intact",
-        path,
-      };
-    }
-    return isDescribed ? { ...damage(expected, etag, "bytes"), path } : changed(path);
-  }
-
-  /** Computes the ETag of a file. Returns undefined if the file is missing or truncated. */
-  #hash(
-    row: Pick<ObjectRow, "bucket" | "key" | "size" | "meta">,
-    parts: string | undefined,
-    path: string,
-  ): Promise<string | undefined> {
-    const partSizes = parts === undefined ? undefined : filePartSizes(parts, row.meta);
-    let done = this.#counts.bytes;
+  #contextOf(subject: string): VerdictContext {
+    const { read, tree, files } = this.#store;
+    let done = this.#counts.bytes + this.#counts.unreadBytes;
+    this.#watch.progress(done, this.#bytesTotal, subject);
     const pace = (bytes: number) => {
-      this.#watch.progress(done += bytes, this.#bytesTotal, `${row.bucket}/${row.key}`);
+      this.#watch.progress(done += bytes, this.#bytesTotal, subject);
       return this.#watch.pace(bytes);
     };
-    return hashFile(this.#store.files, path, row.size, { partSizes, pace });
+    return { read, tree, files, versions: this.#versions, pace };
+  }
+
+  #count({ bucket, size }: Pick<ObjectRow, "bucket" | "size">, { hash }: Verdict): void {
+    if (bucket !== SYSTEM_BUCKET) this.#counts.objects++;
+    this.#counts[hash === undefined ? "unreadBytes" : "bytes"] += size;
+  }
+
+  /**
+   * Reports an item without a hash, and runs `hash` if the item waits for one. `info` is undefined
+   * for a file without a row.
+   */
+  async #noteUnhashed(
+    subject: string,
+    info: ObjectInfo | undefined,
+    hash: (pace: CheckWatch["pace"]) => Promise<void> | undefined,
+  ): Promise<void> {
+    const isWaiting = info === undefined || hashStateOf(info) === NOT_HASHED;
+    let reason = info === undefined
+      ? "its file was added outside zs3 and has no record yet"
+      : explainMissingHash(info);
+    try {
+      const hashing = isWaiting ? hash(this.#contextOf(subject).pace) : undefined;
+      if (hashing !== undefined) reason = await hashing.then(() => FIRST_HASH);
+    } catch (error) {
+      if (!(error instanceof S3Error || isUnreadable(error))) throw error;
+    }
+    this.#noteUnverified(subject, reason);
+  }
+
+  #noteUnverified(subject: string, reason: string): void {
+    this.#watch.skipped({ outcome: "notVerified", subject, reason });
   }
 
   /**
    * Repairs a fault if possible, and reports it. The hash of corrupt data is recorded only if the
    * operator asked for that.
    */
-  async #repairAndReport(row: ObjectRow, fault: Fault): Promise<void> {
+  async #repairAndReport(
+    row: ObjectRow,
+    info: ObjectInfo,
+    fault: Fault,
+    isRepeat = false,
+  ): Promise<void> {
     const { repair } = this.#store;
     const { bucket, key } = row;
-    let isRepaired = false;
-    switch (fault.kind) {
-      case "missing":
-      case "changed":
-        await repair?.refresh(bucket, key);
-        isRepaired = true;
-        break;
-      case "touched":
-        if (fault.path !== undefined) repair?.retime(row, fault.path);
-        isRepaired = true;
-        break;
-      case "damaged":
-        if (fault.path !== undefined) {
-          isRepaired = await repair?.accept(row, fault.path) ?? false;
-        }
+    const { kind, path } = fault;
+    if (kind === "missing" || kind === "changed") await repair?.refresh(bucket, key);
+    if (kind === "touched" && path !== undefined) repair?.retime(row, path);
+    // Known damage survives the repair of a changed file, and must still be reported.
+    const after = kind === "changed" && repair && !isRepeat
+      ? await this.#verify(bucket, key)
+      : undefined;
+    if (after?.verdict.kind === "damaged") {
+      return await this.#repairAndReport(
+        after.row,
+        info,
+        { ...after.verdict, kind: "damaged" },
+        true,
+      );
     }
-    const info = objectInfo(row, this.#store.read.findBucket(bucket)?.versioning ?? null);
+    const isRepaired = kind === "damaged"
+      ? path !== undefined && await repair?.accept(row, path) === true
+      : kind !== "unreadable";
     this.#report(`${bucket}/${key}`, fault, isRepaired, info);
   }
 
@@ -412,25 +395,38 @@ export class StoreCheck {
     const isDone = isRepaired && this.#store.repair !== undefined;
     const isDamaged = !isDone && (kind === "damaged" || isBadSector);
     this.#watch.problem(
-      { kind, subject, what, isRepaired: isDone },
+      { kind, subject, what, isRepaired: isDone, ...(isIntact(fault) && { isIntact: true }) },
       isDamaged ? object : undefined,
     );
   }
 
-  /** Counts the files without a row, which become objects when their directory is next listed. */
+  /**
+   * Counts the files without a row, which become objects when their directory is next listed. The
+   * scrub records them immediately.
+   */
   async #countUnrecorded(bucket: string): Promise<void> {
+    const { tree, repair, hasher, isScrub } = this.#store;
     let found = 0;
-    const root = this.#store.tree.rootOf(bucket);
+    const root = tree.rootOf(bucket);
     for await (const entry of walkBucket(root)) {
       if (entry.kind !== "file") this.#reportSkipped(entry);
       else if (!this.#isRecorded(bucket, entry.key)) {
-        const skipped = findUnreadable(root, entry.path);
+        const { key, path } = entry;
+        const skipped = findUnreadable(root, path);
         if (skipped !== undefined) this.#reportSkipped(skipped);
-        else if (this.#store.tree.findFile(bucket, entry.key)) found++;
+        else if (tree.findFile(bucket, key)) {
+          found++;
+          await this.#noteUnhashed(
+            `${bucket}/${key}`,
+            undefined,
+            (pace) => isScrub ? hasher?.hashCurrent(bucket, key, pace) : undefined,
+          );
+        }
       }
+      await this.#rest();
     }
     this.#counts.unrecorded += found;
-    if (found > 0) await this.#store.repair?.adopt(bucket);
+    if (found > 0) await repair?.adopt(bucket);
   }
 
   #isRecorded(bucket: string, key: string): boolean {
@@ -440,8 +436,10 @@ export class StoreCheck {
     );
   }
 
+  /** The scrub only counts such entries, because `zs3 status` already reports them. */
   #reportSkipped({ kind, subject, what }: SkippedEntry): void {
-    this.#report(subject, { kind, what }, false);
+    if (this.#store.isScrub) this.#watch.skipped({ outcome: "leftOut", subject, reason: what });
+    else this.#report(subject, { kind, what }, false);
   }
 
   #passed(bucket: string, stage: Stage, key = ""): void {
@@ -449,35 +447,9 @@ export class StoreCheck {
   }
 }
 
-/** Describes a hash mismatch. `what` names the damaged data in the message. */
-function damage(expected: string, etag: string | undefined, what: string): Fault {
-  const found = etag === undefined ? "are truncated" : `have the hash ${etag}`;
-  return {
-    kind: "damaged",
-    what:
-      `its ${what} are damaged: they ${found}, but the recorded hash is ${expected}; restore the object from a backup`,
-    etag,
-  };
-}
-
-function unreadable(error: Error): Fault {
-  const what = `its file can't be read: ${error.message}`;
-  return { kind: "unreadable", what, isBadSector: errorCodeOf(error) === "EIO" };
-}
-
-function changed(path?: string): Fault {
-  return {
-    kind: "changed",
-    what: "its file differs from the catalog; it was modified externally or by a crash",
-    path,
-  };
-}
-
-/** Returns whether the error came from the file system, and not from a bug, SQLite or `watch`. */
-function isReadError(error: unknown): error is Error {
-  // The DOMException of an abort has a numeric code.
-  const code = errorCodeOf(error);
-  return error instanceof Error && typeof code === "string" && code !== "ERR_SQLITE_ERROR";
+/** Returns whether only the modification time of the file is wrong. */
+function isIntact({ kind, hash }: Verdict): boolean {
+  return kind === "touched" && hash !== undefined;
 }
 
 async function pause(): Promise<void> {

@@ -5,6 +5,8 @@ import type {
   CheckProblem,
   CheckSummary,
 } from "../../../src/jobs/maintenance/check.ts";
+import { Account } from "../../../src/jobs/account.ts";
+import { md5 } from "../../support/bytes.ts";
 import { ContentCheck } from "../../../src/cluster/peers/maintenance/content_check.ts";
 import { ContentView } from "../../../src/cluster/peers/records/content_view.ts";
 import {
@@ -26,6 +28,7 @@ interface Outcome {
   readonly summary: CheckSummary;
   readonly problems: CheckProblem[];
   readonly points: CheckPoint[];
+  readonly account: Account;
 }
 
 interface Options {
@@ -40,9 +43,12 @@ async function check(dataDir: string, options: Options = {}): Promise<Outcome> {
   const { isRepair = false, from, blocks = Infinity, openView = ContentView.open } = options;
   const problems: CheckProblem[] = [];
   const points: CheckPoint[] = [];
+  const account = new Account();
   using view = openView(dataDir, diskFiles);
   const watch = {
     progress: () => {},
+    verified: () => account.addVerified(),
+    skipped: ({ outcome, subject, reason }) => account.add(outcome, subject, reason),
     problem: (problem: CheckProblem) => problems.push(problem),
     pace: () => Promise.resolve(),
     passed: (point: CheckPoint) => {
@@ -51,7 +57,7 @@ async function check(dataDir: string, options: Options = {}): Promise<Outcome> {
     },
   };
   const summary = await new ContentCheck(view, watch, { isRepair }).run(from);
-  return { summary, problems, points };
+  return { summary, problems, points, account };
 }
 
 class Stopped extends Error {
@@ -220,4 +226,25 @@ Deno.test("records beyond the first batch are checked", async () => {
     count,
     count,
   ]);
+});
+
+Deno.test("only blocks and inline bytes that have their hash are verified", async () => {
+  await using temp = await TempDir.make();
+  await using content = await openContent(temp.path);
+  await content.blocks.reconciled();
+  const inline = new TextEncoder().encode("inline");
+  const object = (n, key, etag) => ({
+    ...record({ n, ...objectName("bucket", key) }),
+    data: { size: inline.length, etag, time: 1, meta: "{}" },
+    inline,
+  });
+  await content.records.apply([
+    object(7, "sound", md5(inline)),
+    object(8, "unproven", `${md5(inline)}-2`),
+  ]);
+  await Deno.remove(pathOf(temp.path, HASHES[0]));
+  const { account, problems } = await check(temp.path);
+  const { verified, items } = account.toJSON();
+  assertEquals([verified, problems.length], [4, 1]);
+  assertEquals(items.map(({ subject }) => subject), ["bucket/unproven", `block ${ABSENT}`]);
 });

@@ -31,9 +31,11 @@ export interface ContentBackupOptions {
   readonly watch: BackupWatch;
 }
 
+const RECHECK_DELAY_MS = 50;
+
 export class ContentBackup {
   readonly #options: ContentBackupOptions;
-  /** The paths that were reported as unreadable. The second pass skips them. */
+  /** The blocks and folders that were reported as unreadable. The second pass skips them. */
   readonly #unreadable = new Set<string>();
   #blocks = 0;
   #bytes = 0;
@@ -68,28 +70,37 @@ export class ContentBackup {
         await eachLimited(hashes, BACKUP_CONCURRENCY, async (hash) => {
           watch.progress(done + index, 2 * FOLDERS.length, `block ${hash}`);
           await watch.pace(0);
-          const path = `.cas/${folder}/${hash}.blob`;
-          await this.#unlessUnreadable(path, () => this.#takeBlock(path));
+          await this.#unlessUnreadable(`block ${hash}`, () => this.#takeBlock(hash, done > 0));
         });
       });
     }
   }
 
-  async #unlessUnreadable(path: string, take: () => Promise<void>): Promise<void> {
-    if (this.#unreadable.has(path)) return;
+  async #unlessUnreadable(subject: string, take: () => Promise<void>): Promise<void> {
+    if (this.#unreadable.has(subject)) return;
     try {
       await take();
     } catch (error) {
-      reportUnreadable(this.#options.watch, path, error);
-      this.#unreadable.add(path);
+      reportUnreadable(this.#options.watch, subject, error);
+      this.#unreadable.add(subject);
     }
   }
 
-  async #takeBlock(path: string): Promise<void> {
+  /** Reports a block that the node should hold, unless it was just being collected. */
+  async #reportMissing(hash: string): Promise<void> {
+    const { view, watch } = this.#options;
+    await new Promise((resolve) => setTimeout(resolve, RECHECK_DELAY_MS));
+    if (!view.isIndexed(hash) || view.hasFile(hash)) return;
+    watch.problem(`block ${hash}`, "not copied, because its file is missing");
+  }
+
+  async #takeBlock(hash: string, isLastPass: boolean): Promise<void> {
     const { files, source, target, previous, placing } = this.#options;
+    const path = `.cas/${hash.slice(0, 2)}/${hash}.blob`;
     const to = `${target}/${path}`;
     const stat = readSource(() => files.statExpected(`${source}/${path}`));
-    if (stat === undefined || files.stat(to) !== undefined) return;
+    if (files.stat(to) !== undefined) return;
+    if (stat === undefined) return isLastPass ? await this.#reportMissing(hash) : undefined;
     const old = previous === undefined ? undefined : `${previous}/${path}`;
     const isOld = old !== undefined && files.stat(old)?.size === stat.size;
     const isTaken = isOld && await placing.place(old, to, stat.mtimeMs, () => true) ||

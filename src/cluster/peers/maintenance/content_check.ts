@@ -1,7 +1,8 @@
 /**
  * Implements `zs3 check` and the scrub for a node. It verifies every block against its hash, and
  * decodes and verifies every record. Without repair it only reads, so it can run while the node
- * does. Suspect blocks are checked twice.
+ * does. Suspect blocks are checked twice. Its items are the blocks, the objects whose bytes are in
+ * their records, and the records that are unreadable or describe unproven bytes.
  */
 
 import { isUnreadable } from "../../../base/disk/files.ts";
@@ -14,6 +15,9 @@ import type {
   ProblemKind,
 } from "../../../jobs/maintenance/check.ts";
 import { WRONG_HASH } from "../../../store/damaged_objects.ts";
+import { explainMissingHash, hashStateOf, UNPROVEN } from "../../../store/etag_hash.ts";
+import { findInlineHash } from "../../blocks/inline_hash.ts";
+import { objectInfo } from "../index/object_record.ts";
 import { findInlineDamage } from "./inline_repair.ts";
 import type { ContentView } from "../records/content_view.ts";
 import { textToName } from "../records/name_text.ts";
@@ -119,7 +123,7 @@ export class ContentCheck {
       if (verdict?.isSound) {
         this.#counts.blocks++;
         this.#counts.bytes += verdict.size;
-        return;
+        return this.#watch.verified();
       }
       if (verdict === undefined && !this.#content.isIndexed(hash)) return;
       const kind = verdict === undefined ? "missing" : "damaged";
@@ -200,20 +204,34 @@ export class ContentCheck {
 
   /** Verifies the record's inline bytes, and notes the damaged blocks that it uses. */
   #examine(record: ClusterRecord): void {
-    const object = findInlineDamage(record);
-    if (object !== undefined) {
-      const subject = nameText(record);
-      this.#watch.problem(
-        { kind: "damaged", subject, what: WRONG_HASH, isRepaired: false },
-        object,
-      );
-    }
+    if (record.data["meta"] !== undefined && record.kind !== "upload") this.#checkObject(record);
     if (this.#unsound.size === 0) return;
     for (const { hash } of record.blocks) {
       const users = this.#unsound.get(hash);
       if (users === undefined) continue;
       users.first ??= nameText(record);
       users.count++;
+    }
+  }
+
+  #checkObject(record: ClusterRecord): void {
+    const subject = nameText(record);
+    const info = objectInfo(record);
+    const object = findInlineDamage(record);
+    if (object !== undefined) {
+      this.#watch.problem(
+        { kind: "damaged", subject, what: WRONG_HASH, isRepaired: false },
+        object,
+      );
+    } else if (hashStateOf(info) === UNPROVEN) {
+      this.#watch.skipped({ outcome: "notVerified", subject, reason: explainMissingHash(info) });
+    } else if (record.inline !== undefined) {
+      if (findInlineHash(info) !== undefined) return this.#watch.verified();
+      this.#watch.skipped({
+        outcome: "notVerified",
+        subject,
+        reason: "its bytes have no recorded hash",
+      });
     }
   }
 
@@ -225,7 +243,12 @@ export class ContentCheck {
     let count = 0;
     for (let after = "";;) {
       const page = this.#content.references(after, RESCAN_BATCH);
-      for (const { hash } of page) if (!this.#content.hasFile(hash)) count++;
+      for (const { hash } of page.filter(({ hash }) => !this.#content.hasFile(hash))) {
+        count++;
+        if (this.#unsound.has(hash) || this.#content.isIndexed(hash)) continue; // already reported
+        const reason = "this node does not hold it; check the other nodes";
+        this.#watch.skipped({ outcome: "notVerified", subject: blockText(hash), reason });
+      }
       const last = page.at(-1);
       if (last === undefined) return count;
       after = last.hash;

@@ -1,0 +1,117 @@
+/**
+ * Hashes in the background the files that were added by hand and got a placeholder ETag, because a
+ * request could not wait for their hash. The ETag stays the same. The first hash proves nothing
+ * about the bytes, but later damage is detected with it.
+ */
+
+import { isUnreadable } from "../../base/disk/files.ts";
+import { S3Error } from "../../base/errors.ts";
+import type { CheckWatch } from "../../jobs/maintenance/check.ts";
+import { RESCAN_BATCH } from "../../store/all_versions.ts";
+import { hashStateOf, NOT_HASHED, withHashState } from "../../store/etag_hash.ts";
+import { objectId } from "../../store/names.ts";
+import type { ObjectInfo, Target } from "../../store/object_store.ts";
+import type { VersionRow } from "../../store/rows/catalog_rows.ts";
+import { describesFile, encodeMeta, objectInfo } from "../../store/rows/object_row.ts";
+import { ADOPTED_HASH_BYTES_MAX, type FileReconciler } from "../catalog/file_reconciler.ts";
+import { hashFile } from "../files/file_hash.ts";
+import type { FileStoreContext } from "../files/file_store_context.ts";
+import { noncurrentInfo } from "./read_verifier.ts";
+
+type Pace = CheckWatch["pace"];
+
+/** The length of the queue. Further files are found by another search of the catalog. */
+const QUEUED_FILES_MAX = 10_000;
+
+export class FileHasher {
+  readonly #context: FileStoreContext;
+  readonly #reconciler: FileReconciler;
+  readonly #queue = new Map<string, Target>();
+  /** Whether the catalog may have unhashed files that are not in the queue. */
+  #mustSearch = true;
+
+  constructor(context: FileStoreContext, reconciler: FileReconciler) {
+    this.#context = context;
+    this.#reconciler = reconciler;
+    reconciler.onUnhashed = (target) => this.#enqueue(target);
+  }
+
+  get backlog(): number {
+    return this.#queue.size;
+  }
+
+  /** Hashes the waiting files. A file that cannot be read is left to the scrub. */
+  async run(pace: Pace): Promise<void> {
+    if (this.#mustSearch) await this.#search(pace);
+    for (const [id, { bucket, key }] of this.#queue) {
+      this.#queue.delete(id);
+      await this.hashCurrent(bucket, key, pace).catch((error) => {
+        if (!(error instanceof S3Error || isUnreadable(error))) throw error;
+      });
+    }
+  }
+
+  /** Records the key's file and its hash, unless the hash is known or the file changes meanwhile. */
+  async hashCurrent(bucket: string, key: string, pace: Pace): Promise<void> {
+    const { catalog, files } = this.#context;
+    const wasStale = this.#reconciler.locate(bucket, key).kind === "stale";
+    const located = await this.#reconciler.find(bucket, key);
+    if (located.kind !== "file") return;
+    const { path, hot: { row, info } } = located;
+    // The reconciler has just read a small file.
+    if (hashStateOf(info) !== NOT_HASHED) return await pace(wasStale ? row.size : 0);
+    const hash = await hashFile(files, path, row.size, { pace });
+    if (hash === undefined) return;
+    await catalog.transact((change) => {
+      const now = this.#reconciler.locateIn(change, bucket, key);
+      const stat = files.stat(path);
+      if (typeof now !== "object" || now.etag !== row.etag) return;
+      if (stat === undefined || !describesFile(row, stat)) return;
+      const meta = findHashedMeta(objectInfo(now, null), hash);
+      if (meta !== undefined) change.setObjectMeta(bucket, key, now.modified, meta);
+    });
+  }
+
+  /** Records the hash of a noncurrent version, whose file never changes. */
+  async hashVersion(
+    { bucket, key, id, size }: VersionRow,
+    path: string,
+    pace: Pace,
+  ): Promise<void> {
+    const hash = await hashFile(this.#context.files, path, size, { pace });
+    if (hash === undefined) return;
+    await this.#context.catalog.transact((change) => {
+      const row = change.findVersionAt(bucket, key, id);
+      const meta = row && findHashedMeta(noncurrentInfo(row), hash);
+      if (row !== undefined && meta !== undefined) change.putVersion({ ...row, meta }, null);
+    });
+  }
+
+  #enqueue(target: Target): void {
+    if (this.#queue.size >= QUEUED_FILES_MAX) this.#mustSearch = true;
+    else this.#queue.set(objectId(target.bucket, target.key), target);
+  }
+
+  async #search(pace: Pace): Promise<void> {
+    const { read } = this.#context.catalog;
+    this.#mustSearch = false;
+    for (const { name: bucket } of read.listBuckets()) {
+      for (let after: string | null = ""; after !== null;) {
+        const last: string | null = read.sumObjects(bucket, after, RESCAN_BATCH).key;
+        const rows = read.listWithoutMd5(bucket, after, last ?? "", ADOPTED_HASH_BYTES_MAX);
+        for (const row of rows) {
+          const isWaiting = hashStateOf(objectInfo(row, null)) === NOT_HASHED;
+          if (isWaiting) this.#enqueue({ bucket, key: row.key });
+        }
+        after = last;
+        await pace(0);
+      }
+    }
+  }
+}
+
+/** Returns the encoded metadata with the hash, or undefined if the object does not wait for one. */
+function findHashedMeta(info: ObjectInfo | undefined, hash: string): string | undefined {
+  if (info === undefined || hashStateOf(info) !== NOT_HASHED) return undefined;
+  return encodeMeta(withHashState(info, hash));
+}
