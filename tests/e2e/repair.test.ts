@@ -295,3 +295,35 @@ Deno.test("a large file that was added by hand is hashed, verified and repaired"
   assertEquals(md5(Deno.readFileSync(`${server.dataDir}/bkt/video`)), md5(video));
   assertEquals(await describe(server, "video"), before);
 });
+
+Deno.test("the backup of a peer names damaged and missing blocks, and reuses none of them", async () => {
+  await using dir = await TempDir.make();
+  await using node = await ScrubbedServer.start(`${dir.path}/a`, ...NODE);
+  const other = patternBytes(LARGE.length, 2);
+  for (const [key, body] of Object.entries({ SMALL, LARGE, other })) {
+    await node.put(`/bkt/${key}`, body);
+  }
+  const backUp = async () => {
+    let text = "";
+    const words = ["backup", `--data-dir=${node.dataDir}`, `--to=${dir.path}/backup`, "--json"];
+    const code = await MAINTENANCE.backup(
+      parseConfig(words, {}),
+      silentLog,
+      (line) => void (text = line),
+    );
+    return [code, JSON.parse(text).account.items.map(({ outcome, subject }) => [outcome, subject])];
+  };
+  await node.restart(async () => {
+    await node.flip(blockPath(LARGE));
+    await Deno.remove(`${node.dataDir}/${blockPath(other)}`);
+    assertEquals(await backUp(), [1, [["leftOut", `block ${blake3Hex(other)}`], [
+      "failed",
+      `block ${blake3Hex(LARGE)}`,
+    ]]]);
+    await Deno.remove(`${node.dataDir}/${blockPath(LARGE)}`);
+    for (const body of [LARGE, other]) {
+      await Deno.writeFile(`${node.dataDir}/${blockPath(body)}`, body);
+    }
+    assertEquals(await backUp(), [0, []]);
+  });
+});

@@ -148,10 +148,12 @@ Deno.test("a check distinguishes damaged, modified and missing files without cha
   const { problems } = await repair(store);
   assertEquals(
     problems,
-    expected.map(([kind, subject]) => [kind, subject, kind !== "damaged"]),
+    expected.map((
+      [kind, subject],
+    ) => [kind, subject, kind !== "damaged" && subject !== "vanished"]),
   );
   const { problems: rest, summary } = await check(temp.path);
-  assertEquals(rest, [["damaged", `${BUCKET}/rotten`, false]]);
+  assertEquals(rest, [["damaged", `${BUCKET}/rotten`, false], ["missing", "vanished", false]]);
   assertEquals(summary.kind === "files" && [summary.objects, summary.unrecorded], [7, 0]);
 });
 

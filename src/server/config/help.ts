@@ -54,7 +54,7 @@ export const COMMAND_HELP: Readonly<Record<Command, CommandHelp>> = {
     flags: [...DATA, ...flagsIn("Check")],
   },
   backup: {
-    summary: "Copy the data directory. The server may keep running.",
+    summary: "Copy the data directory and verify the copy. The server may keep running.",
     forms: ["--to=DIR"],
     example: "zs3 backup --data-dir=/srv/s3 --to=/mnt/backup/s3",
     flags: [...DATA, ...PEERS, ...flagsIn("Backup"), "json"],

@@ -363,11 +363,6 @@ export class FileIndex implements KeyIndex<FileBlob> {
       context: this.#context,
       reconciler: this.#reconciler,
       store: this,
-      forgetBucket: async (name) => {
-        if (this.#context.folders.isMountPoint(name)) return false;
-        await this.#buckets.forget(name);
-        return true;
-      },
       ...options,
     });
     const inSnapshot = <T>(read: () => T) => catalog.inSnapshot(read);

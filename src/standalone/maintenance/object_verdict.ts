@@ -53,8 +53,12 @@ export function verifyVersion(context: VerdictContext, row: VersionRow): Promise
   const expected = info && findContentHash(info);
   const partSizes = sizesOf(read.findVersionParts(bucket, key, id), meta ?? "");
   return orUnreadable(async () => {
-    const path = versions.findExpected(bucket, key, id)?.path;
-    if (path === undefined) return GONE;
+    const found = versions.findExpected(bucket, key, id);
+    if (found === undefined) return GONE;
+    const { path, stat } = found;
+    if (stat.size !== size) {
+      return { kind: "damaged", what: `its file has ${stat.size} bytes instead of ${size}` };
+    }
     if (expected === undefined) return { kind: "unhashed", what: "", path };
     return compare(expected, await hashFile(files, path, size, { partSizes, pace }), "bytes");
   });

@@ -69,11 +69,6 @@ export interface StoreRepair {
    * ask for that, or if the object is encrypted.
    */
   accept(row: ObjectRow, path: string): Promise<boolean>;
-  /**
-   * Removes a bucket whose directory is missing. Returns false if the bucket's disk is merely
-   * unmounted.
-   */
-  forgetBucket(name: string): Promise<boolean>;
   /** Removes a noncurrent version whose file is missing. */
   forgetVersion(row: VersionRow): Promise<void>;
   /** Records a noncurrent version that has a file but no row. */
@@ -265,11 +260,10 @@ export class StoreCheck {
       if (isAgain) break;
       await pause();
     }
-    const isRepaired = await this.#store.repair?.forgetBucket(bucket) ?? false;
-    const what = "its directory is missing";
+    const what = "its directory is missing, so its objects were not checked";
     if (this.#store.isScrub) {
       this.#watch.skipped({ outcome: "leftOut", subject: bucket, reason: what });
-    } else this.#report(bucket, { kind: "missing", what }, isRepaired);
+    } else this.#report(bucket, { kind: "missing", what }, false);
     return false;
   }
 

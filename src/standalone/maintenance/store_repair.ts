@@ -16,7 +16,6 @@ export interface StoreRepairOptions {
   readonly context: Pick<FileStoreContext, "catalog" | "files" | "versions">;
   readonly reconciler: FileReconciler;
   readonly store: Pick<ObjectStore, "findBucket" | "list">;
-  forgetBucket(name: string): Promise<boolean>;
   readonly acceptsDamaged: boolean;
 }
 
@@ -35,7 +34,6 @@ export function createStoreRepair(options: StoreRepairOptions): StoreRepair {
       await catalog.transact((change) => change.putObject(accepted, null));
       return true;
     },
-    forgetBucket: options.forgetBucket,
     async forgetVersion({ bucket, key, id }) {
       await catalog.transact((change) => change.deleteVersion(bucket, key, id));
     },

@@ -46,6 +46,8 @@ export function importedTests(suite: Suite): void {
       assertEquals([info.etag, findContentHash(info), info.meta.tags], [etag, hash, { a: "1" }]);
       await assertRejects(() => store.replaceBytes(info, bodyOf("jello"), async () => {}));
       await store.verify(at("k"));
+      // Nodes of release 0.3.0 would compare inline bytes with the ETag.
+      if (etag !== hash) assertEquals((await store.index.find(at("k"))).blob.inline, undefined);
       assertEquals(await readText(store, "k"), "hello");
       for (const key of ["copy", "k"]) {
         const copy = await copyTo(store, "k", key);

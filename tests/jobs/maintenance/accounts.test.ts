@@ -128,6 +128,15 @@ test("each item has one outcome", async ({ data, to, versionId, uploadId }) => {
   assertEquals((await scrub(data)).verified, 1, "the first pass has recorded the new file");
 });
 
+test("a noncurrent version whose file has grown cannot be read, so it fails", async ({ data, versionId }) => {
+  await Deno.writeTextFile(`${data}/.versions/${BUCKET}/%~=a/${versionId}`, "!", { append: true });
+  assertEquals(await accountOf("check", data), {
+    code: 1,
+    verified: 3,
+    [`bucket/a (version ${versionId})`]: "failed",
+  });
+});
+
 test("a repair verifies only what it has compared with the hash", async ({ data }) => {
   await Deno.utime(`${data}/${BUCKET}/a`, 1, 1);
   await Deno.writeTextFile(`${data}/${BUCKET}/b`, "edited");
