@@ -38,6 +38,11 @@ export interface Blobs<Blob> {
    */
   copy(source: Blob, to: Target): Promise<Blob>;
   /**
+   * Returns the blob to commit in place of `blob`, which is a new copy of `source`. An engine that
+   * stores objects as files makes the copy as private as the source.
+   */
+  restrictCopy?(blob: Blob, source: Blob, to: Target): Promise<Blob>;
+  /**
    * Concatenates the parts of an upload, without copying if they are contiguous. Throws BlobGone.
    */
   join(parts: readonly Blob[], to: UploadTarget): Promise<Blob>;

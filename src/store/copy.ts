@@ -41,7 +41,7 @@ export async function copy<Blob>(
     reservation?.fill();
     const blob = await core.blobs.copy(source.blob, to);
     const { etag: md5, size } = source.info;
-    return await commitCopy(core, request, { blob, digest: { md5, size } }, meta);
+    return await commitCopy(core, request, source.blob, { blob, digest: { md5, size } }, meta);
   });
 }
 
@@ -75,17 +75,21 @@ async function copyHashed<Blob>(
   // A new hash does not make doubtful bytes trustworthy.
   const doubt = hashStateOf(source.info) === UNPROVEN && { contentHash: UNPROVEN };
   const meta = { ...plan.meta, checksum: computed.checksum(), ...doubt };
-  return await commitCopy(core, request, written, meta);
+  return await commitCopy(core, request, source.blob, written, meta);
 }
 
-function commitCopy<Blob>(
+async function commitCopy<Blob>(
   core: StoreCore<Blob>,
   { to, condition, confirm, cause }: api.CopyRequest,
+  source: Blob,
   written: Written<Blob>,
   meta: api.ObjectMeta,
 ): Promise<api.ObjectInfo> {
-  const { blob } = written;
-  return core.orDiscard(blob, async () => {
+  const blob = await core.orDiscard(
+    written.blob,
+    async () => await core.blobs.restrictCopy?.(written.blob, source, to) ?? written.blob,
+  );
+  return await core.orDiscard(blob, async () => {
     await confirm?.();
     const info = objectOf(to, written, meta);
     return await core.commit(

@@ -99,9 +99,9 @@ export class FaultyDisk {
         const file = files.open(path, toSync);
         return file === undefined ? undefined : this.#wrapFile(file, path);
       },
-      create: (path) => {
+      create: (path, mode) => {
         this.#step(`create ${path}`);
-        const file = files.create(path);
+        const file = files.create(path, mode);
         this.#unsynced.add(diskFiles.stat(path)?.ino);
         return this.#wrapFile(file, path);
       },
@@ -117,7 +117,10 @@ export class FaultyDisk {
         await files.discard(path);
       },
       removeDirectory: (path) => (this.#step(`rmdir ${path}`), files.removeDirectory(path)),
-      makeDirectory: (path) => (this.#step(`mkdir ${path}`), files.makeDirectory(path)),
+      makeDirectory: (path, mode) => (this.#step(`mkdir ${path}`), files.makeDirectory(path, mode)),
+      findAccess: (path) => (this.#step(`stat ${path}`), files.findAccess(path)),
+      setMode: (path, mode) => (this.#step(`chmod ${path}`), files.setMode(path, mode)),
+      setOwner: (path, ...ids) => (this.#step(`chown ${path}`), files.setOwner(path, ...ids)),
       setMtime: (path, mtime) => (this.#step(`utime ${path}`), files.setMtime(path, mtime)),
       readDirectory: (path) => (this.#step(`readdir ${path}`), files.readDirectory(path)),
       readDirectorySync: (path) => (this.#step(`readdir ${path}`), files.readDirectorySync(path)),

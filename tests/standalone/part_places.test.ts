@@ -54,7 +54,10 @@ class World {
     await this.store[Symbol.asyncDispose]();
     const files: Files = {
       ...diskFiles,
-      link: (path, name) => (this.#links++, diskFiles.link(path, name)),
+      link: (path, name) => {
+        if (path.includes("/.tmp/")) this.#links++;
+        return diskFiles.link(path, name);
+      },
     };
     this.store = await openFileStore({ dataDir: this.#dataDir, durability: "relaxed", files });
   }

@@ -191,3 +191,16 @@ Deno.test("a write whose condition isn't met is refused before its body is read"
     assertEquals([error.code, isRead], ["PreconditionFailed", false]);
   });
 });
+
+Deno.test({
+  name: "a body that a worker receives gets the group of a setgid folder",
+  ignore: Deno.uid() !== 0,
+  fn: () =>
+    withThreads(async ({ dataDir, worker }) => {
+      const folder = `${dataDir}/${BUCKET}`;
+      await Deno.chown(folder, null, 4321);
+      await Deno.chmod(folder, 0o2770);
+      await worker.put(putRequest("k", bytes()));
+      assertEquals((await Deno.stat(`${folder}/k`)).gid, 4321);
+    }),
+});

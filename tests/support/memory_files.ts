@@ -105,6 +105,11 @@ export class MemoryFiles implements Files {
     return true;
   }
 
+  /** Has no permissions, like Windows. */
+  findAccess(): undefined {}
+  setMode(): void {}
+  setOwner(): void {}
+
   setMtime(path: string, mtimeMs: number): void {
     const node = this.#find(path);
     if (node === undefined) throw new Deno.errors.NotFound(path);

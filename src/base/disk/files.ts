@@ -25,6 +25,14 @@ export interface FileStat {
   readonly ino: number | null;
 }
 
+/** The POSIX permissions of an entry. */
+export interface FileAccess {
+  /** The permission bits, including setuid, setgid and sticky. */
+  readonly mode: number;
+  readonly uid: number;
+  readonly gid: number;
+}
+
 export interface DirectoryEntry {
   readonly name: string;
   readonly kind: FileStat["kind"];
@@ -101,7 +109,12 @@ export interface Files {
    * Creates a directory, or returns false if it exists. Throws NotADirectory if a parent is a file,
    * and NotFound if a parent is missing.
    */
-  makeDirectory(path: string): boolean;
+  makeDirectory(path: string, mode?: number): boolean;
+  /** Returns the permissions of an existing entry, or undefined on Windows. */
+  findAccess(path: string): FileAccess | undefined;
+  setMode(path: string, mode: number): void;
+  /** Changes the owner and the group. Null leaves one as it is. */
+  setOwner(path: string, uid: number | null, gid: number | null): void;
   setMtime(path: string, mtimeMs: number): void;
   /** Yields the entries in no particular order, or nothing if the directory is missing. */
   readDirectory(path: string): AsyncIterable<DirectoryEntry>;
@@ -171,9 +184,9 @@ export const diskFiles: Files = {
       throw error;
     }
   },
-  makeDirectory(path) {
+  makeDirectory(path, mode = 0o777) {
     try {
-      guard(() => Deno.mkdirSync(path));
+      guard(() => Deno.mkdirSync(path, { mode }));
       return true;
     } catch (error) {
       if (error instanceof Deno.errors.AlreadyExists && Deno.lstatSync(path).isDirectory) {
@@ -182,6 +195,12 @@ export const diskFiles: Files = {
       throw error;
     }
   },
+  findAccess(path) {
+    const info = Deno.build.os === "windows" ? undefined : ifPresent(() => Deno.lstatSync(path));
+    return info && { mode: (info.mode ?? 0) & 0o7777, uid: info.uid ?? 0, gid: info.gid ?? 0 };
+  },
+  setMode: (path, mode) => Deno.chmodSync(path, mode),
+  setOwner: (path, uid, gid) => Deno.chownSync(path, uid, gid),
   setMtime: (path, mtimeMs) => Deno.utimeSync(path, mtimeMs / 1000, mtimeMs / 1000),
   async *readDirectory(path) {
     try {

@@ -10,6 +10,7 @@ export function readOnlyFiles(files: Files): Files {
   return {
     stat: (path) => files.stat(path),
     statExpected: (path) => files.statExpected(path),
+    findAccess: (path) => files.findAccess(path),
     realPath: (path) => files.realPath(path),
     open: (path) => files.open(path),
     readDirectory: (path) => files.readDirectory(path),
@@ -23,6 +24,8 @@ export function readOnlyFiles(files: Files): Files {
     rename: refuse,
     remove: refuse,
     removeDirectory: refuse,
+    setMode: refuse,
+    setOwner: refuse,
     setMtime: refuse,
     copySync: refuse,
     openWritable: reject,

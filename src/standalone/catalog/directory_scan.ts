@@ -13,6 +13,7 @@ import type { DirectoryRow, ObjectRow, TextRange } from "../../store/rows/catalo
 import type { FileStoreContext } from "../files/file_store_context.ts";
 import { isUnreadable } from "../../base/disk/files.ts";
 import { join } from "../../base/disk/paths.ts";
+import { removeNewFile } from "../files/folder_access.ts";
 import { readFolder, type TreeEntry } from "../files/tree_walk.ts";
 import {
   boundAfter,
@@ -166,6 +167,7 @@ export class DirectoryScan {
     const id = idOf(directory);
     const stat = tree.findFolder(bucket, path);
     if (stat === undefined) return await this.#forget(directory);
+    removeNewFile(tree, this.#context.files, bucket, path);
     const known = this.#progress.get(id);
     const progress = known?.mtime === stat.mtimeMs
       ? known

@@ -6,10 +6,12 @@
 import { allSettled } from "../../base/async/concurrency.ts";
 import { S3Error } from "../../base/errors.ts";
 import { openBodyMd5 } from "../../base/hashes/body_md5.ts";
+import { applyAccess, findWithheld } from "../../base/disk/file_access.ts";
 import { BlobGone, type Blobs, type BlobTarget } from "../../store/blobs.ts";
 import { ObjectDamaged } from "../../store/damaged_objects.ts";
 import { findVerifier, type ObjectFile } from "../maintenance/read_verifier.ts";
 import type { PartRow } from "../../store/rows/catalog_rows.ts";
+import type { HotObject } from "../catalog/hot_objects.ts";
 import type { FileBuckets } from "../catalog/file_buckets.ts";
 import { openBytes, openFileObject, readWhole } from "./file_object.ts";
 import type { FileStoreContext } from "./file_store_context.ts";
@@ -22,6 +24,7 @@ import type {
   Target,
   UploadTarget,
 } from "../../store/object_store.ts";
+import { inheritAccess } from "./folder_access.ts";
 import type { PartName } from "./part_files.ts";
 import {
   findJoined,
@@ -37,7 +40,7 @@ import { endsWithTrailer } from "../../store/encryption/trailer.ts";
 import { INLINE_BODY_BYTES_MAX, READ_WHOLE_BYTES_MAX } from "../../store/hashed_body.ts";
 
 export type FileBlob =
-  | { readonly kind: "bytes"; readonly bytes: Uint8Array<ArrayBuffer> }
+  | { readonly kind: "bytes"; readonly bytes: Uint8Array<ArrayBuffer>; readonly hot?: HotObject }
   | ObjectFile
   /** A temp file, with the mtime that the key's file will have. */
   | { readonly kind: "temp"; readonly temp: string; readonly mtime: number }
@@ -100,35 +103,61 @@ export class FileBlobs implements Blobs<FileBlob> {
    */
   async openPlace(target: BlobTarget): Promise<BodyPlace> {
     await this.#prepare(target);
-    const { temps, partFiles, md5Thread, clock } = this.#context;
+    const { tree, files, temps, partFiles, md5Thread, clock } = this.#context;
     const { bucket, part, sizeHint } = target;
     const md5Memory = md5Thread.share(sizeHint);
     const place = part === undefined
       ? { temp: temps.newName(bucket), ...WHOLE_FILE }
       : partFiles.take({ bucket, ...part }, sizeHint);
+    inheritAccess(tree, files, target, place.temp);
     return { place, mtime: backdatedMtime(clock), md5Memory };
   }
 
   async copy(source: FileBlob, to: Target): Promise<FileBlob> {
     await this.#prepare(to);
     if (source.kind === "bytes") return source;
+    const { files } = this.#context;
     const path = this.#pathOf(source);
-    const size = this.#context.files.stat(path)?.size;
+    const size = files.stat(path)?.size;
     if (size === undefined) throw new BlobGone();
     using file = this.#open(source, source.kind === "file" ? source.hot?.row : undefined);
     if (size <= INLINE_BODY_BYTES_MAX) {
       return { kind: "bytes", bytes: this.#readSmall({ ...to, size }, source, file) };
     }
     this.#context.folders.reserveOf(to.bucket).require(size);
-    return await this.#newFile(to.bucket, async (temp) => {
+    return await this.#newFile(to, async (temp) => {
+      if (files.stat(temp) === undefined) files.create(temp).close();
+      const inherited = files.findAccess(temp);
       try {
-        await this.#context.files.copy(path, temp);
+        await files.copy(path, temp); // This also copies the mode.
       } catch (error) {
         throw error instanceof Deno.errors.NotFound ? new BlobGone() : error;
       }
-      if (!this.#isThere(source) || this.#context.files.stat(temp)?.size !== size) {
-        throw new BlobGone();
-      }
+      if (!this.#isThere(source) || files.stat(temp)?.size !== size) throw new BlobGone();
+      applyAccess(files, temp, inherited);
+    });
+  }
+
+  async restrictCopy(blob: FileBlob, source: FileBlob, to: Target): Promise<FileBlob> {
+    const { files, tree } = this.#context;
+    const row = "hot" in source ? source.hot?.row : undefined;
+    const noncurrent = source.kind === "file" ? source.path : undefined;
+    const from = row === undefined ? noncurrent : tree.findFile(row.bucket, row.key)?.path;
+    const withheld = from === undefined ? 0 : findWithheld(files.findAccess(from));
+    if (withheld === 0) return blob;
+    const restrict = (path: string): void => {
+      const access = files.findAccess(path);
+      applyAccess(files, path, access && { ...access, mode: access.mode & ~withheld });
+    };
+    if (blob.kind !== "bytes") {
+      restrict(this.#pathOf(blob));
+      return blob;
+    }
+    // The journal cannot record a mode, so a small copy needs a temp file too.
+    return await this.#newFile(to, async (temp) => {
+      using file = await files.openWritable(temp);
+      await file.write(blob.bytes);
+      restrict(temp);
     });
   }
 
@@ -136,12 +165,12 @@ export class FileBlobs implements Blobs<FileBlob> {
     await this.#prepare(to);
     const rows = parts.flatMap((part) => part.kind === "part" ? part.row : []);
     const size = rows.reduce((sum, row) => sum + row.size, 0);
-    return await this.#newFile(to.bucket, async (temp) => {
-      if (this.#linkJoined(to.uploadId, rows, size, temp)) return;
+    const link = (temp: string) => this.#linkJoined(to.uploadId, rows, size, temp);
+    return await this.#newFile(to, async (temp) => {
       this.#context.folders.reserveOf(to.bucket).require(size);
-      using target = this.#context.files.create(temp);
+      using target = await this.#context.files.openWritable(temp);
       for (const row of rows) await this.#append(row, target);
-    });
+    }, link);
   }
 
   // deno-lint-ignore require-await -- the interface requires a promise
@@ -197,15 +226,15 @@ export class FileBlobs implements Blobs<FileBlob> {
   }
 
   async #writePart(
-    { bucket, sizeHint }: BlobTarget,
+    target: BlobTarget,
     part: NonNullable<BlobTarget["part"]>,
     body: Body,
   ): Promise<{ blob: FileBlob; digest: BodyDigest }> {
     const { partFiles } = this.#context;
-    const name = { bucket, ...part };
-    const place = partFiles.take(name, sizeHint);
+    const name = { bucket: target.bucket, ...part };
+    const place = partFiles.take(name, target.sizeHint);
     try {
-      const options = { ...this.#receiveOptions({ bucket, sizeHint }), bytesMax: -1, place };
+      const options = { ...this.#receiveOptions(target), bytesMax: -1, place };
       const { digest } = await receiveBody(body, options);
       const row = { number: part.number, size: digest.size, temp: place.temp };
       return { blob: { kind: "part", row, held: { name, place } }, digest };
@@ -215,8 +244,9 @@ export class FileBlobs implements Blobs<FileBlob> {
     }
   }
 
-  #receiveOptions({ bucket, sizeHint }: Omit<BlobTarget, "key">): Omit<ReceiveOptions, "bytesMax"> {
-    const { temps, files, folders, md5Thread, isStrict, clock } = this.#context;
+  #receiveOptions(target: BlobTarget): Omit<ReceiveOptions, "bytesMax"> {
+    const { bucket, sizeHint } = target;
+    const { tree, temps, files, folders, md5Thread, isStrict, clock } = this.#context;
     const reserve = folders.reserveOf(bucket);
     return {
       temps,
@@ -226,17 +256,28 @@ export class FileBlobs implements Blobs<FileBlob> {
       openMd5: () => openBodyMd5(md5Thread.share(sizeHint), sizeHint),
       mtime: backdatedMtime(clock),
       isSynced: isStrict,
+      prepare: (temp) => inheritAccess(tree, files, target, temp),
     };
   }
 
-  /** Creates a temp file by calling `fill` with its path, and syncs it if durability is strict. */
-  async #newFile(bucket: string, fill: (path: string) => Promise<void>): Promise<FileBlob> {
-    const { files, temps, isStrict, clock } = this.#context;
-    const temp = temps.newName(bucket);
+  /**
+   * Creates a temp file for the key by calling `fill` with its path, unless `link` can provide one.
+   * Syncs the file if durability is strict.
+   */
+  async #newFile(
+    to: Target,
+    fill: (path: string) => Promise<void>,
+    link?: (path: string) => boolean,
+  ): Promise<FileBlob> {
+    const { tree, files, temps, isStrict, clock } = this.#context;
+    const temp = temps.newName(to.bucket);
     const path = temps.path(temp);
     const mtime = backdatedMtime(clock);
     try {
-      await fill(path);
+      if (!link?.(path)) {
+        inheritAccess(tree, files, to, temp);
+        await fill(path);
+      }
       files.setMtime(path, mtime);
       if (isStrict) await allSettled([files.sync(path), temps.syncFolder(temp)]);
       return { kind: "temp", temp, mtime };

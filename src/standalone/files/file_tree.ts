@@ -6,6 +6,7 @@
 import type { Clock, Random } from "../../base/async/clock.ts";
 import { S3Error } from "../../base/errors.ts";
 import { type DiskNames, isPortableName, probeDiskNames } from "../../base/disk/disk_names.ts";
+import { PRIVATE_FOLDER } from "../../base/disk/file_access.ts";
 import {
   type Files,
   type FileStat,
@@ -20,7 +21,7 @@ import { FolderNames } from "./folder_names.ts";
 import { keyToAliasPath, keyToPath, keyToPortablePath } from "./key_path.ts";
 import { SkippedFiles } from "./skipped_files.ts";
 import { type BucketRoot, hasInvalidName } from "./tree_walk.ts";
-import { TempFiles } from "./temp_files.ts";
+import { NEW_FILE, TempFiles } from "./temp_files.ts";
 import { VerifiedFolders } from "./verified_folders.ts";
 
 const RECHECKED_DEPTH_MAX = 32;
@@ -66,7 +67,7 @@ const PLACES = {
 export function openFileTree(options: Omit<FileTreeOptions, "diskNames">): FileTree {
   const { files, random } = options;
   const tempFolder = new TempFiles(options).folder();
-  files.makeDirectory(tempFolder);
+  files.makeDirectory(tempFolder, PRIVATE_FOLDER);
   const diskNames = probeDiskNames(files, `${tempFolder}/${random.bytes(16).toHex()}`);
   return new FileTree({ ...options, diskNames });
 }
@@ -141,7 +142,7 @@ export class FileTree {
       } catch (error) {
         if (!isOtherFileSystem(error)) throw error;
         this.#files.makeDirectory(to);
-        this.#files.makeDirectory(own);
+        this.#files.makeDirectory(own, PRIVATE_FOLDER);
         mounts.add(bucket);
       }
       this.#files.removeDirectory(to);
@@ -284,6 +285,7 @@ export class FileTree {
   findAnyFile(bucket: string, path = ""): string | undefined {
     try {
       for (const entry of this.#files.readDirectorySync(this.#absolute(bucket, path))) {
+        if (entry.name === NEW_FILE) continue;
         const name = join(path, entry.name);
         const isOpaque = hasInvalidName(this.#files, this.#absolute(bucket, name));
         if (entry.kind !== "directory" || isOpaque) return name;

@@ -25,6 +25,8 @@ export interface SpoolOptions {
   readonly mtime: number;
   /** The destination. The default is a new temp file. */
   readonly place?: PartPlace;
+  /** Called with the temp file's name before the file is opened. */
+  readonly prepare?: (temp: string) => void;
 }
 
 export interface Spooled {
@@ -59,6 +61,7 @@ export class Spool {
     this.#place = place;
     this.#md5 = openMd5();
     this.#ring = this.#md5.ring ?? new Uint8Array(SPOOL_BUFFER_BYTES);
+    options.prepare?.(place.temp);
     this.#opening = openAt(files, temps.path(place.temp), place);
     this.#opening.catch(() => {});
   }

@@ -6,6 +6,7 @@
 
 import { eachLimited } from "../../base/async/concurrency.ts";
 import type { Clock, Random } from "../../base/async/clock.ts";
+import { PRIVATE_FOLDER } from "../../base/disk/file_access.ts";
 import { DISCARD_CONCURRENCY, type Files, isUnreadable } from "../../base/disk/files.ts";
 import { FolderSyncs } from "../../base/disk/folder_syncs.ts";
 import { parentOf } from "../../base/disk/paths.ts";
@@ -14,6 +15,12 @@ const TEMP = ".tmp";
 
 /** The name of the temp directory inside a bucket. No key maps to this path. */
 export const BUCKET_TEMP = "%~tmp";
+
+/** The name of a new file in the folder from which it inherits its access (folder_access.ts). */
+export const NEW_FILE = `${BUCKET_TEMP}.new`;
+
+/** Ends the name of a temp file that holds a restored version, which has its own access. */
+export const RESTORED = ".restored";
 
 export interface TempFilesOptions {
   readonly dataDir: string;
@@ -83,7 +90,7 @@ export class TempFiles {
 
   /** Creates the temp file's directory if it is missing. */
   makeFolder(name: string): void {
-    this.#options.files.makeDirectory(parentOf(this.path(name)));
+    this.#options.files.makeDirectory(parentOf(this.path(name)), PRIVATE_FOLDER);
   }
 
   /**

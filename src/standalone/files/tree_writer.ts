@@ -3,11 +3,13 @@
  * synchronous, and becomes durable once the caller has synced the directories that it returns.
  */
 
-import { type Files, isOtherFileSystem } from "../../base/disk/files.ts";
+import { applyAccess, findWithheld } from "../../base/disk/file_access.ts";
+import { type FileAccess, type Files, isOtherFileSystem } from "../../base/disk/files.ts";
 import { join, parentOf, parentsOf } from "../../base/disk/paths.ts";
 import type { FileTree } from "./file_tree.ts";
+import { createNewFile, hasOwnAccess, newFilePath } from "./folder_access.ts";
 import { directoryToPrefix, keyToPath, pathToKey } from "./key_path.ts";
-import { BUCKET_TEMP } from "./temp_files.ts";
+import { NEW_FILE, RESTORED } from "./temp_files.ts";
 
 /** A new directory, with the mtime that was set on it. */
 export interface MadeDirectory {
@@ -34,6 +36,19 @@ interface Changes extends TreeChange {
   readonly trash: string[];
 }
 
+/** A file that is about to be moved into place. */
+interface Source {
+  /** The file's absolute path. */
+  readonly from: string;
+  /** The access that the file must have. By default it inherits the access of its folder. */
+  readonly access?: FileAccess | undefined;
+  /**
+   * Whether the replaced file must stay at its path until the rename. Otherwise the replay after a
+   * crash could find no file whose access to keep.
+   */
+  readonly isAtomic?: boolean;
+}
+
 export class TreeWriter {
   readonly #tree: FileTree;
   readonly #files: Files;
@@ -43,38 +58,59 @@ export class TreeWriter {
     this.#files = files;
   }
 
-  /** Writes `body` as the key's file. */
+  /** Writes `body` as the key's file, with the access of the file that it replaces, if any. */
   write(bucket: string, key: string, body: Uint8Array, mtime: number): TreeChange {
-    const { temps } = this.#tree;
-    const temp = temps.newName(bucket);
+    const { names } = this.#tree;
+    const path = this.#tree.choosePath(bucket, key);
+    const replaced = this.#findAccess(bucket, key);
+    const from = newFilePath(this.#tree, this.#files, bucket, path);
+    let isAtomic = findWithheld(replaced) !== 0;
     try {
-      {
-        using file = this.#files.create(temps.path(temp));
+      names.preservingMtime(from, () => {
+        using file = createNewFile(this.#files, from, replaced && replaced.mode & 0o777 | 0o400);
         file.writeSync(body);
         file.setMtime(mtime);
-      }
-      return this.move(bucket, key, temps.path(temp));
+      });
+      if (applyAccess(this.#files, from, replaced)) isAtomic = true;
+      return this.#place(bucket, key, path, { from, isAtomic });
     } catch (error) {
-      temps.discardNow(temp);
+      try {
+        names.preservingMtime(from, () => this.#files.remove(from));
+      } catch {
+        // The next attempt replaces the file.
+      }
       throw error;
     }
   }
 
   /**
-   * Moves the file at the absolute path `temp` into place for the key. Its mtime must already be
-   * set.
+   * Moves the file at the absolute path `temp` into place for the key, with the access of the file
+   * that it replaces, if any. Its mtime must already be set.
    */
   move(bucket: string, key: string, temp: string): TreeChange {
-    const path = this.#tree.choosePath(bucket, key);
-    const file = this.#absolute(bucket, path);
+    const replaced = this.#findAccess(bucket, key);
+    // A restored version keeps its own access, except for the rights that the replaced file lacks.
+    const own = temp.endsWith(RESTORED) ? this.#files.findAccess(temp) : undefined;
+    const mode = own && replaced && own.mode & (replaced.mode | 0o700);
+    const access = own ? { ...own, mode: mode ?? own.mode } : replaced;
+    if (own === undefined || access?.mode !== own.mode) applyAccess(this.#files, temp, access);
+    return this.#place(bucket, key, this.#tree.choosePath(bucket, key), { from: temp, access });
+  }
+
+  #findAccess(bucket: string, key: string): FileAccess | undefined {
+    const found = this.#tree.findFile(bucket, key);
+    return found && this.#files.findAccess(found.path);
+  }
+
+  #place(bucket: string, key: string, path: string, source: Source): TreeChange {
     const change = this.#change((change) => {
       // Removes the key's other files first, so that none takes precedence over the new file after
       // a crash. Reads use the journal in the meantime.
       this.#removeOthers(bucket, key, path, change);
       this.#makeParents(bucket, path, change);
-      this.#rename(bucket, temp, path, change);
+      this.#rename(bucket, source, path, change);
     });
-    return { ...change, file };
+    return { ...change, file: this.#absolute(bucket, path) };
   }
 
   /**
@@ -93,9 +129,10 @@ export class TreeWriter {
   }
 
   /**
-   * Removes the key's file and any directories that become empty. `neighbor` is another key of the
-   * bucket that probably has a file. If that file is in the same directory, no rmdir is attempted,
-   * because a failing one takes a third of the time of a removal.
+   * Removes the key's file and any directories that become empty, except those with their own
+   * permissions. `neighbor` is another key of the bucket that probably has a file. If that file is
+   * in the same directory, no rmdir is attempted, because a failing one takes a third of the time
+   * of a removal.
    */
   remove(bucket: string, key: string, neighbor?: string): TreeChange {
     const other = neighbor === undefined ? undefined : keyToPath(neighbor);
@@ -164,6 +201,7 @@ export class TreeWriter {
     if (isSibling && this.#files.stat(this.#absolute(bucket, neighbor)) !== undefined) return;
     for (const parent of parentsOf(path).reverse()) {
       const folder = this.#absolute(bucket, parent);
+      if (hasOwnAccess(this.#tree, this.#files, folder)) return;
       let isRemoved = false;
       names.preservingMtime(folder, () => isRemoved = this.#files.removeDirectory(folder));
       if (!isRemoved) return;
@@ -203,29 +241,37 @@ export class TreeWriter {
     }
     const second = this.#tree.fallbackPath(bucket, placed.key);
     this.#makeParents(bucket, second, change);
-    this.#tree.names.preservingMtime(
-      absolute,
-      () => this.#rename(bucket, absolute, second, change),
-    );
+    this.#rename(bucket, { from: absolute }, second, change);
     change.touched.push(parentOf(absolute));
   }
 
   /**
-   * Moves the file at the absolute path `from` into place. An existing file is moved to the trash
-   * first, because renaming over it makes ext4 flush the new file immediately, which blocks the
-   * thread for 800 µs instead of 115. Concurrent readers find the object in the journal.
+   * Moves a file into place. An existing file is moved to the trash first, because renaming over it
+   * makes ext4 flush the new file immediately, which blocks the thread for 800 µs instead of 115.
+   * Concurrent readers find the object in the journal.
    */
-  #rename(bucket: string, from: string, path: string, change: Changes): void {
+  #rename(bucket: string, source: Source, path: string, change: Changes): void {
+    const { names, temps } = this.#tree;
+    const { from, isAtomic } = source;
     const to = this.#absolute(bucket, path);
-    this.#tree.names.preservingMtime(to, () => {
-      if (this.#files.stat(to) !== undefined) this.#moveToTrash(bucket, to, change);
-      try {
-        this.#files.rename(from, to);
-      } catch (error) {
-        if (!isOtherFileSystem(error)) throw error;
-        this.#copyInto(from, to);
-      }
-    });
+    const rename = () =>
+      names.preservingMtime(to, () => {
+        if (isAtomic) {
+          // The link defers freeing the file's blocks, which takes seconds if it is large.
+          const name = temps.newName(bucket);
+          if (this.#files.link(to, temps.path(name))) change.trash.push(name);
+        } else if (this.#files.stat(to) !== undefined) this.#moveToTrash(bucket, to, change);
+        try {
+          this.#files.rename(from, to);
+        } catch (error) {
+          if (!isOtherFileSystem(error)) throw error;
+          this.#copyInto(source, to);
+        }
+      });
+    const folder = parentOf(from);
+    const isTemp = folder === temps.folder() || folder === temps.folder(bucket);
+    if (isTemp || (folder === parentOf(to) && from.endsWith(NEW_FILE))) rename();
+    else names.preservingMtime(from, rename);
     change.touched.push(parentOf(to));
   }
 
@@ -233,17 +279,23 @@ export class TreeWriter {
    * Moves a file across file systems by copying it. This is needed if a disk was mounted after the
    * file was received, or on a subdirectory of the bucket. Both are rare, so the copy may block.
    */
-  #copyInto(from: string, to: string): void {
-    const beside = `${parentOf(to)}/${BUCKET_TEMP}.new`;
+  #copyInto({ from, access }: Source, to: string): void {
+    const files = this.#files;
+    const beside = `${parentOf(to)}/${NEW_FILE}`;
     try {
-      this.#files.copySync(from, beside);
-      this.#files.setMtime(beside, this.#files.stat(from)?.mtimeMs ?? 0);
-      this.#files.rename(beside, to);
+      createNewFile(files, beside).close();
+      const inherited = files.findAccess(beside);
+      const withheld = findWithheld(files.findAccess(from));
+      const wanted = access ?? (inherited && { ...inherited, mode: inherited.mode & ~withheld });
+      files.copySync(from, beside); // This also copies the mode.
+      files.setMtime(beside, files.stat(from)?.mtimeMs ?? 0);
+      applyAccess(files, beside, wanted);
+      files.rename(beside, to);
     } catch (error) {
-      this.#files.remove(beside);
+      files.remove(beside);
       throw error;
     }
-    this.#files.remove(from);
+    files.remove(from);
   }
 
   #moveToTrash(bucket: string, path: string, change: Changes): void {
@@ -261,6 +313,7 @@ export class TreeWriter {
   #removeEmptyTree(path: string): void {
     for (const entry of this.#files.readDirectorySync(path)) {
       if (entry.kind === "directory") this.#removeEmptyTree(`${path}/${entry.name}`);
+      else if (entry.name === NEW_FILE) this.#files.remove(`${path}/${NEW_FILE}`);
     }
     this.#files.removeDirectory(path);
   }

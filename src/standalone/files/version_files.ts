@@ -8,10 +8,12 @@
  * at a path that is about to be overwritten.
  */
 
+import { applyAccess, PRIVATE_FOLDER } from "../../base/disk/file_access.ts";
 import { type Files, type FileStat, isUnreadable } from "../../base/disk/files.ts";
 import { join, parentsOf } from "../../base/disk/paths.ts";
 import type { FileTree } from "./file_tree.ts";
 import { keyToAliasPath, keyToPortablePath, pathToKey } from "./key_path.ts";
+import { RESTORED } from "./temp_files.ts";
 import type { TreeChange } from "./tree_writer.ts";
 import { isVersionId } from "../../store/version_id.ts";
 
@@ -112,6 +114,7 @@ export class VersionFiles {
       await this.#files.copy(path, copy);
       if (!isStill()) return false;
       this.#files.setMtime(copy, mtimeMs);
+      applyAccess(this.#files, copy, this.#files.findAccess(path));
       this.#files.rename(copy, name);
       return true;
     } finally {
@@ -178,12 +181,13 @@ export class VersionFiles {
     const found = this.find(bucket, key, id);
     if (found === undefined) return undefined;
     const { temps } = this.#tree;
-    const temp = temps.newName(bucket);
+    const temp = temps.newName(bucket) + RESTORED;
     const path = temps.path(temp);
     try {
       if (!this.#files.link(found.path, path)) {
         await this.#files.copy(found.path, path);
         this.#files.setMtime(path, found.stat.mtimeMs);
+        applyAccess(this.#files, path, this.#files.findAccess(found.path));
         if (this.#isStrict) await this.#files.sync(path);
       }
       if (this.#isStrict) await temps.syncFolder(temp);
@@ -238,7 +242,8 @@ export class VersionFiles {
         ...[...parentsOf(folder), folder].map((name) => `${root}/${name}`),
       ]
     ) {
-      if (this.#files.makeDirectory(path)) changed.push(above);
+      const mode = path === parent || path === root ? PRIVATE_FOLDER : undefined;
+      if (this.#files.makeDirectory(path, mode)) changed.push(above);
       above = path;
     }
     return changed;

@@ -17,6 +17,7 @@ import { objectId } from "../../store/names.ts";
 import type { JournalAction, JournalRow } from "../../store/rows/catalog_rows.ts";
 import type { CatalogChange, Durability } from "../catalog/catalog.ts";
 import type { ChangedKeys } from "../catalog/changed_keys.ts";
+import { removeNewFile } from "../files/folder_access.ts";
 import { directoryToPrefix } from "../files/key_path.ts";
 import type { TreeChange } from "../files/tree_writer.ts";
 import { MATERIALIZE_RETRY_MS, type WriteFaults } from "../files/write_faults.ts";
@@ -227,11 +228,13 @@ export class Journal {
 
   /**
    * Registers every directory that the entry may have created before a crash, so that the next
-   * listing scans it.
+   * listing scans it, and removes an unfinished file from it.
    */
   #addFolders(change: CatalogChange, { bucket, key, action }: JournalRow): void {
     if (action === "removeBucket" || action === "dropVersion") return;
-    for (const path of this.#options.tree.foldersOf(bucket, key)) {
+    const { tree, files } = this.#options;
+    for (const path of tree.foldersOf(bucket, key)) {
+      if (action === "write" || action === "move") removeNewFile(tree, files, bucket, path);
       const prefix = directoryToPrefix(path);
       if (prefix !== undefined) change.addDirectory(bucket, prefix, path);
     }

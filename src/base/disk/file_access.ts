@@ -1,0 +1,53 @@
+/**
+ * Carries permissions from one file to another. Deno cannot read or write ACLs, so only the mode,
+ * the owner and the group are carried.
+ */
+
+import process from "node:process";
+import type { FileAccess, Files } from "./files.ts";
+
+/** The mode of a directory that holds object data outside the permissions of its bucket. */
+export const PRIVATE_FOLDER = 0o700;
+export const SETGID = 0o2000;
+
+let umask: number | undefined;
+
+/** Returns the mode that the umask leaves of `mode`. */
+export function applyUmask(mode: number): number {
+  return mode & ~(umask ??= process.umask());
+}
+
+/** Returns the rights to read and write that a new file would have, and that this one lacks. */
+export function findWithheld(access: FileAccess | undefined): number {
+  return access === undefined ? 0 : applyUmask(0o066) & ~access.mode;
+}
+
+/**
+ * Gives the file the wanted access, without setuid and setgid bits. Where the process may not do
+ * that, the file gets less access. Returns whether the file had any other access before.
+ */
+export function applyAccess(files: Files, path: string, wanted: FileAccess | undefined): boolean {
+  const found = wanted && files.findAccess(path);
+  if (wanted === undefined || found === undefined) return false;
+  let mode = wanted.mode & 0o777 | 0o400; // The server must be able to read what it stores.
+  if (found.mode === mode && found.gid === wanted.gid && found.uid === wanted.uid) return false;
+  if (found.gid !== wanted.gid && !succeeds(() => files.setOwner(path, null, wanted.gid))) {
+    // Users move between the classes "group" and "other", so both get only what both had.
+    const common = mode >> 3 & mode & 0o7;
+    mode = mode & 0o700 | common << 3 | common;
+  }
+  if ((found.mode & ~mode) !== 0) files.setMode(path, mode);
+  else if (found.mode !== mode) succeeds(() => files.setMode(path, mode));
+  if (found.uid !== wanted.uid) succeeds(() => files.setOwner(path, wanted.uid, null));
+  return true;
+}
+
+/** Runs a change that needs privileges, or a file system that supports it. */
+function succeeds(change: () => void): boolean {
+  try {
+    change();
+    return true;
+  } catch {
+    return false;
+  }
+}

@@ -1,0 +1,105 @@
+/**
+ * Lets files inherit the access that their folder specifies, such as a setgid group or a default
+ * ACL. The operating system applies those only when a file is created, and not when it is renamed.
+ * Every new file is therefore created in its folder, even if it is then filled in `.tmp`.
+ */
+
+import { applyUmask, SETGID } from "../../base/disk/file_access.ts";
+import type { Files, OpenFile } from "../../base/disk/files.ts";
+import { join, parentOf, parentsOf } from "../../base/disk/paths.ts";
+import type { Target } from "../../store/object_store.ts";
+import type { FileTree } from "./file_tree.ts";
+import { NEW_FILE } from "./temp_files.ts";
+
+/**
+ * Creates an empty temp file with the access of a new file of the key, unless the temp file exists.
+ * If that fails, for example on a file system without hard links, the caller creates a plain one.
+ */
+export function inheritAccess(tree: FileTree, files: Files, target: Target, temp: string): void {
+  const { bucket, key } = target;
+  const to = tree.temps.path(temp);
+  try {
+    if (files.stat(to) !== undefined) return;
+    const path = newFilePath(tree, files, bucket, tree.choosePath(bucket, key));
+    // Unlike a rename, a link cannot replace a file to which another part is being written.
+    withEmptyFile(tree, files, path, () => files.link(path, to));
+  } catch {
+    // Materializing the key reports a folder that is not writable.
+  }
+}
+
+/**
+ * Returns the absolute path at which to create the file that will be moved to the relative `path`.
+ * It is in the innermost folder that exists, from which missing folders inherit too.
+ */
+export function newFilePath(tree: FileTree, files: Files, bucket: string, path: string): string {
+  const root = tree.bucketPath(bucket);
+  let folder = root;
+  for (const parent of parentsOf(path)) {
+    if (files.statExpected(`${root}/${parent}`)?.kind !== "directory") break;
+    folder = `${root}/${parent}`;
+  }
+  return `${folder}/${NEW_FILE}`;
+}
+
+/** Creates the file at a path from `newFilePath`, replacing one that a crash has left. */
+export function createNewFile(files: Files, path: string, mode?: number): OpenFile {
+  try {
+    return files.create(path, mode);
+  } catch (error) {
+    if (!(error instanceof Deno.errors.AlreadyExists)) throw error;
+    files.remove(path);
+    return files.create(path, mode);
+  }
+}
+
+/** Removes the new file that a crash may have left in a folder of the bucket. */
+export function removeNewFile(tree: FileTree, files: Files, bucket: string, folder: string): void {
+  const path = join(folder, NEW_FILE);
+  try {
+    if (tree.findEntry(bucket, path) === undefined) return;
+    const absolute = `${tree.bucketPath(bucket)}/${path}`;
+    tree.names.preservingMtime(absolute, () => files.remove(absolute));
+  } catch {
+    // The file is not served, and the next write to the folder replaces it.
+  }
+}
+
+/**
+ * Returns whether the folder at this absolute path has permissions that it would not get back if it
+ * were removed and created again.
+ */
+export function hasOwnAccess(tree: FileTree, files: Files, folder: string): boolean {
+  const [own, parent] = [files.findAccess(folder), files.findAccess(parentOf(folder))];
+  if (own === undefined || parent === undefined) return false;
+  const modes = [parent.mode, applyUmask(0o777) | parent.mode & SETGID];
+  const groups = parent.mode & SETGID ? [parent.gid] : [parent.gid, Deno.gid()];
+  if (!modes.includes(own.mode) || !groups.includes(own.gid)) return true;
+  // A default ACL is visible only in the mode of a new file.
+  const path = `${folder}/${NEW_FILE}`;
+  const usual = [own.mode & 0o666, applyUmask(0o666), own.mode];
+  try {
+    const mode = withEmptyFile(tree, files, path, () => files.findAccess(path)?.mode);
+    return mode !== undefined && !usual.includes(mode);
+  } catch {
+    return false; // Deleting must work on a full disk.
+  }
+}
+
+function withEmptyFile<T>(
+  tree: FileTree,
+  files: Files,
+  path: string,
+  use: () => T,
+): T | undefined {
+  let result: T | undefined;
+  tree.names.preservingMtime(path, () => {
+    createNewFile(files, path).close();
+    try {
+      result = use();
+    } finally {
+      files.remove(path);
+    }
+  });
+  return result;
+}
