@@ -63,8 +63,12 @@ async function serve(loaded: Loaded, load: () => Promise<Loaded>, isNew: boolean
   const config = await Promise.race([openVolume(loaded.config, log), stop.received]);
   if (config === undefined) return 0;
   using _memory = limitMemory(config);
-  await using server = await openServer(config, { serve: Deno.serve, log });
+  // The port opens before the reloader can be created.
+  const created = Promise.withResolvers<Reloader>();
+  const reload = async () => (await created.promise).request();
+  await using server = await openServer(config, { serve: Deno.serve, log, reload });
   const reloader = new Reloader({ ...server.reloadable, loaded, load, log });
+  created.resolve(reloader);
   // If there is nothing to reload, closing the terminal ends the server, as SIGHUP usually does.
   using _hangup = canReload(loaded) || !Deno.stdin.isTerminal()
     ? onHangup(() => void reloader.request())

@@ -33,7 +33,7 @@ export interface ReloadOptions {
 export class Reloader {
   readonly #options: ReloadOptions;
   #loaded: Loaded;
-  #running: Promise<void> | undefined;
+  #running: Promise<string | undefined> | undefined;
   #isPending = false;
 
   constructor(options: ReloadOptions) {
@@ -42,10 +42,11 @@ export class Reloader {
   }
 
   /**
-   * Requests a reload, and resolves when it has been applied or its failure has been logged. Calls
-   * during a reload are coalesced into one more reload. Never rejects.
+   * Requests a reload, and resolves when it has been applied or its failure has been logged. The
+   * result says why some of the configuration is not in effect, if so. Calls during a reload are
+   * coalesced into one more reload. Never rejects.
    */
-  request(): Promise<void> {
+  request(): Promise<string | undefined> {
     this.#isPending = true;
     this.#running ??= this.#run().finally(() => this.#running = undefined);
     return this.#running;
@@ -56,21 +57,24 @@ export class Reloader {
     await this.#running;
   }
 
-  async #run(): Promise<void> {
+  async #run(): Promise<string | undefined> {
+    let problem: string | undefined;
     while (this.#isPending) {
       this.#isPending = false;
       try {
-        await this.#reload();
+        problem = await this.#reload();
       } catch (error) {
         this.#options.log.fault(
           "-",
           `SIGHUP: reload failed, nothing changed: ${systemReason(error)}`,
         );
+        problem = "the reload failed, and nothing changed. The server's log has the reason";
       }
     }
+    return problem;
   }
 
-  async #reload(): Promise<void> {
+  async #reload(): Promise<string | undefined> {
     const { load, keyring, threads, log } = this.#options;
     const before = this.#loaded;
     const next = await load();
@@ -80,17 +84,18 @@ export class Reloader {
     await threads.replaceKeys(next.config.keyPairs);
     this.#loaded = next;
     log.notice(`SIGHUP: ${describeKeys(before.config.keyPairs, next.config.keyPairs)}`);
-    if (this.#options.loaded.config.usesDefaultKeys && !next.config.usesDefaultKeys) {
-      log.notice(
-        "SIGHUP: restart the server to accept requests from other machines and their web pages",
-      );
-    }
     if (tls !== undefined) this.#renew(tls);
+    const remaining: string[] = [];
+    if (this.#options.loaded.config.usesDefaultKeys && !next.config.usesDefaultKeys) {
+      remaining.push("accept requests from other machines and their web pages");
+    }
     // Compares with the startup configuration, not with the result of an earlier SIGHUP.
     const ignored = findIgnored(this.#options.loaded, next);
-    if (ignored.length > 0) {
-      log.notice(`SIGHUP: restart the server to apply the changes to ${ignored.join(", ")}`);
-    }
+    if (ignored.length > 0) remaining.push(`apply the changes to ${ignored.join(", ")}`);
+    for (const purpose of remaining) log.notice(`SIGHUP: restart the server to ${purpose}`);
+    return remaining.length > 0
+      ? `restart the server to ${remaining.join(", and to ")}`
+      : undefined;
   }
 
   /**

@@ -41,6 +41,8 @@ export interface StartOptions {
   readonly serve?: Serve;
   /** Defaults to a log that writes nowhere. */
   readonly log?: ServerLog;
+  /** The reload that `mc admin service restart` requests, if there is a configuration to reload. */
+  readonly reload?: OperatorView["reload"];
 }
 
 export interface RunningServer extends AsyncDisposable {
@@ -77,7 +79,7 @@ export async function startServer(config: Config, options?: StartOptions): Promi
  */
 export async function openServer(
   config: Config,
-  { serve = Deno.serve, log = createServerLog(config, () => {}) }: StartOptions = {},
+  { serve = Deno.serve, log = createServerLog(config, () => {}), reload }: StartOptions = {},
 ): Promise<ListeningServer> {
   await using opened = new AsyncDisposableStack();
   await checkDataDir(config);
@@ -105,6 +107,7 @@ export async function openServer(
         keyringProblem: api.keyring.findProblem?.(),
       }),
     startScrub: jobs.integrity.startScrub,
+    reload,
     findRecent: () => activity.findRecent(),
     findHistory: () => activity.findHistory(),
     async exposeMetrics(metrics) {

@@ -6,6 +6,7 @@ import { fileURLToPath } from "node:url";
 import { startServer } from "../../src/mod.ts";
 import { findMc, Mc } from "../support/mc.ts";
 import { findMinio, startMinio } from "../support/other_servers.ts";
+import { Program } from "../support/program.ts";
 import { TempDir } from "../support/temp_dir.ts";
 import { ENVIRONMENT, runTool } from "../support/tools.ts";
 
@@ -57,5 +58,41 @@ Deno.test({
     const mc = new Mc(tool, dir.path, { z: { url: ours.url } });
     assertMatch(await mc.run("admin", "info", "z"), /Version: zs3 .*2 Buckets, 3 Objects/s);
     assertMatch((await mc.try("admin", "config", "get", "z", "api")).stderr, /zs3 help settings/);
+  },
+});
+
+Deno.test({
+  name: "mc admin service restart reloads the configuration, and fails if that is not enough",
+  ignore: tool === undefined,
+  async fn() {
+    await using dir = await TempDir.make();
+    const file = `${dir.path}/zs3.json`;
+    const write = (settings: object) => {
+      const root = { "access-key": "root", "secret-key": "root-secret" };
+      return Deno.writeTextFile(file, JSON.stringify({ ...root, ...settings }));
+    };
+    await write({});
+    await using program = await Program.start({ flags: [`--config=${file}`] });
+    const aliases = ["root", "reader"]
+      .map((name) => [name, { url: program.url, accessKey: name, secretKey: `${name}-secret` }]);
+    const mc = new Mc(tool, dir.path, Object.fromEntries(aliases));
+    // Bitnami's provisioning job runs this command.
+    const restart = (alias: string, ...flags: string[]) =>
+      mc.try("admin", "service", "restart", alias, "--wait", "--json", ...flags);
+    const isReaderKnown = async () => (await mc.try("ls", "reader")).code === 0;
+
+    await write({ acl: ["reader:reader:reader-secret"] });
+    assertEquals([(await restart("root", "--dry-run")).code, await isReaderKnown()], [0, false]);
+    assertEquals([(await restart("root")).code, await isReaderKnown()], [0, true]);
+    assertMatch((await restart("reader")).stdout, /not authorized to perform admin:ServiceRestart/);
+
+    await write({ region: "eu-west-1" });
+    const partial = await restart("root");
+    assertEquals(partial.code, 1);
+    assertMatch(partial.stdout, /restart the server to apply the changes to region/);
+    await Deno.writeTextFile(file, "{");
+    assertMatch((await restart("root")).stdout, /reload failed, and nothing changed/);
+    assertMatch((await mc.try("admin", "service", "stop", "root")).stderr, /service manager/);
+    await mc.run("ls", "root");
   },
 });

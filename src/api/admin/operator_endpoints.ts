@@ -29,6 +29,8 @@ export interface OperatorView {
   findHistory(): Promise<readonly HistoryPoint[]>;
   /** Starts a scrub pass. Returns false if one is already running. */
   startScrub(): boolean;
+  /** Reloads the configuration. Resolves to the reason if some of it is not in effect afterwards. */
+  readonly reload?: (() => Promise<string | undefined>) | undefined;
 }
 
 export const OPERATOR_ENDPOINTS: ReadonlyMap<string, EndpointName> = new Map([

@@ -16,6 +16,7 @@ import {
 } from "./policies.ts";
 import { authorizeQuota, getQuota, setQuota } from "./quota.ts";
 import { getServerInfo } from "./server_info.ts";
+import { restartService } from "./service.ts";
 import {
   actionOrParent,
   addServiceAccount,
@@ -44,6 +45,7 @@ const ASSOCIATING = anyAction("UpdatePolicyAssociation", "AttachUserOrGroupPolic
 export const ADMIN_CALLS: Readonly<Record<string, AdminRoute>> = {
   ...REPLICATION_CALLS,
   "GET info": { name: "MinioServerInfo", access: "ServerInfo", handle: getServerInfo },
+  "POST service": { name: "MinioRestart", access: "ServiceRestart", handle: restartService },
 
   "PUT add-user": {
     name: "MinioAddUser",
