@@ -64,6 +64,15 @@ Deno.test("MinIO's admin API", async (t) => {
     assertEquals(await lister("DELETE remove-user?accessKey=power"), "AccessDenied");
   });
 
+  await t.step("a member of a disabled group may do nothing, as in MinIO", async () => {
+    const keys = await addUser("member", "readwrite");
+    await root("PUT update-group-members", { group: "paused", members: ["member"] });
+    await root("PUT set-group-status?group=paused&status=disabled");
+    assertEquals(await list(keys), "AccessDenied");
+    await root("PUT set-group-status?group=paused&status=enabled");
+    assertEquals(await list(keys), undefined);
+  });
+
   await t.step("version 4 gets the status on which clients fall back to version 3", async () => {
     const { status, code } = await server.as("admin")("GET", "/minio/admin/v4/list-users");
     assertEquals([status, code], [426, "XMinioAdminVersionMismatch"]);

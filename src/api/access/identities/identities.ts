@@ -129,6 +129,8 @@ export interface Provider {
 
 export type EntityKind = "user" | "group" | "role" | "policy";
 
+const DENY_ALL = JSON.stringify({ Statement: { Effect: "Deny", Action: "*", Resource: "*" } });
+
 export function noIdentities(): Identities {
   return { users: [], groups: [], roles: [], policies: [], providers: [] };
 }
@@ -185,8 +187,13 @@ export function providerArn(provider: Pick<Provider, "url">): string {
   return `arn:aws:iam::${ACCOUNT}:oidc-provider/${providerName(provider)}`;
 }
 
-/** Returns the documents of all of a holder's policies, including those of a user's groups. */
+/**
+ * Returns the documents of all of a holder's policies, including those of a user's groups. As in
+ * MinIO, a member of a disabled group may do nothing, so disabling a group never lifts its Deny.
+ */
 export function policiesOf(identities: Identities, holder: Holder): readonly string[] {
+  const isSuspended = identities.groups.some((each) => each.suspendedMembers?.includes(holder.id));
+  if (isSuspended) return [DENY_ALL];
   const groups = identities.groups.filter(({ members }) => members.includes(holder.id));
   return [holder, ...groups].flatMap(({ inline, attached }) => [
     ...inline.map(({ document }) => document),
