@@ -23,7 +23,7 @@ import type { Result, ServiceCall } from "./actions/action.ts";
 import { Input, invalid, requireString } from "./actions/input.ts";
 import { resultXml } from "./result_xml.ts";
 import { IAM_ACTIONS, runAction } from "./run_action.ts";
-import { assumeRoleWithWebIdentity, STS_ACTIONS } from "./sts.ts";
+import { refuseUnsupportedSts, STS_ACTIONS, TOKEN_ACTIONS } from "./sts.ts";
 
 /** The part of an S3 handler's `Call` that IAM and STS need. */
 export interface ActionRequest extends Pick<ServiceCall, "request"> {
@@ -45,10 +45,13 @@ export async function answerAction(
     if (service === "sts") input.requireAllRead(name);
     return xmlReply(resultXml(service, name, result, request.id), { "cache-control": "no-store" });
   };
-  if (name === "AssumeRoleWithWebIdentity") {
+  const tokenAction = TOKEN_ACTIONS.get(name);
+  if (tokenAction !== undefined) {
     using _memory = await admit({ kind: "anonymous" }, name);
-    return reply("sts", await assumeRoleWithWebIdentity(call));
+    return reply("sts", await tokenAction(call));
   }
+  // Most of these are sent unsigned, so authentication would report a missing signature.
+  refuseUnsupportedSts(name);
   const caller = await withKeyringRefresh(
     keyring,
     () => authenticateAction(request, body, { keyring, clock }),

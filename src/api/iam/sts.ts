@@ -25,7 +25,7 @@ import {
 } from "../access/identities/identities.ts";
 import { HOUR, issue, issueForRole, issueOwn, originOf, sessionArn } from "./issue_credentials.ts";
 import type { OpenIdConfig } from "./openid_config.ts";
-import { originOfUser } from "./openid_session.ts";
+import { originOfUser, refuseDeniedSignIn } from "./openid_session.ts";
 import { notTrusted, requireTrust, rightsOf } from "./role_trust.ts";
 import { parseRequestAttributes, parseTokenAttributes } from "./session_attributes.ts";
 import { verifyConfigured, verifyRegistered } from "./web_identity.ts";
@@ -40,6 +40,28 @@ export const STS_ACTIONS: Readonly<Record<string, StsAction>> = {
   GetSessionToken: getSessionToken,
   AssumeRole: assumeRole,
 };
+
+/** The unsigned actions, which a token of an OpenID Connect provider authenticates. */
+export const TOKEN_ACTIONS: ReadonlyMap<string, (call: ServiceCall) => Promise<Result>> = new Map([
+  ["AssumeRoleWithWebIdentity", assumeRoleWithWebIdentity],
+  ["AssumeRoleWithClientGrants", assumeRoleWithClientGrants],
+]);
+
+/** The other STS actions of AWS and MinIO. */
+const UNSUPPORTED = new Set([
+  ...["Certificate", "CustomToken", "LDAPIdentity", "SAML"].map((each) => `AssumeRoleWith${each}`),
+  ...["AssumeRoot", "DecodeAuthorizationMessage", "GetAccessKeyInfo", "GetFederationToken"],
+  ...["GetDelegatedAccessToken", "GetWebIdentityToken"],
+]);
+
+/** Throws InvalidAction if `name` is an STS action that zs3 lacks. */
+export function refuseUnsupportedSts(name: string): void {
+  if (!UNSUPPORTED.has(name)) return;
+  throw new S3Error("InvalidAction", {
+    message: `zs3 does not support ${name}. Use AssumeRole with an access key, or ` +
+      "AssumeRoleWithWebIdentity with an OpenID Connect token (`zs3 help sts`).",
+  });
+}
 
 async function getCallerIdentity(_call: ServiceCall, caller: SignedCaller): Promise<Result> {
   const { identity, accessKeyId } = caller;
@@ -77,7 +99,10 @@ async function assumeRole(call: ServiceCall, caller: SignedCaller): Promise<Resu
   const attributes = parseRequestAttributes(input, caller.identity);
   if (role === undefined) throw notTrusted("sts:AssumeRole", roleArn);
   const externalId = input.get("ExternalId");
-  const claims = { "sts:externalid": externalId === undefined ? [] : [externalId] };
+  const claims = {
+    "sts:externalid": externalId === undefined ? [] : [externalId],
+    ...durationClaim(input, HOUR),
+  };
   for (const right of rightsOf("sts:AssumeRole", { role, sessionName, attributes }, claims)) {
     const own = await evaluateCaller(caller, right, call);
     if (own === "deny") throw notTrusted(right.action, roleArn);
@@ -89,18 +114,24 @@ async function assumeRole(call: ServiceCall, caller: SignedCaller): Promise<Resu
   return await issueForRole(call, { role, sessionName, attributes, by, policies, secondsMax });
 }
 
-/**
- * Assumes a role with an OpenID Connect token. The request is unsigned; the token authenticates it.
- */
-export async function assumeRoleWithWebIdentity(call: ServiceCall): Promise<Result> {
+/** Answers MinIO's older name for AssumeRoleWithWebIdentity. */
+async function assumeRoleWithClientGrants(call: ServiceCall): Promise<Result> {
+  const { SubjectFromWebIdentityToken, ...result } = await assumeRoleWithWebIdentity(call);
+  return { ...result, SubjectFromToken: SubjectFromWebIdentityToken };
+}
+
+async function assumeRoleWithWebIdentity(call: ServiceCall): Promise<Result> {
   const { input, store, nowMs, openId } = call;
   const { identities } = await store.current();
   const hasOwnPolicies = openId !== undefined && openId.grant.kind !== "role";
   if (hasOwnPolicies && isPlaceholder(input.get("RoleArn") ?? "", identities)) {
     return await issueForOpenIdUser(call, openId);
   }
+  if (openId === undefined && identities.providers.length === 0 && !input.get("RoleArn")) {
+    throw invalid("The server has no OpenID Connect provider (`zs3 help sts`).");
+  }
   const roleArn = requireString(input, "RoleArn");
-  const token = requireString(input, "WebIdentityToken");
+  const token = requireToken(input);
   const sessionName = input.has("RoleSessionName")
     ? requireRoleName(input, "RoleSessionName")
     : "web";
@@ -115,7 +146,12 @@ export async function assumeRoleWithWebIdentity(call: ServiceCall): Promise<Resu
   const arn = providerArn(provider);
   const action = "sts:AssumeRoleWithWebIdentity";
   if (role === undefined) throw notTrusted(action, roleArn);
-  for (const right of rightsOf(action, { role, sessionName, attributes }, claims)) {
+  // The console cannot know the role's limit, so it leaves the duration to the server.
+  const defaultSeconds = openId?.grant.kind === "role" && openId.grant.arn === roleArn
+    ? Math.min(openId.sessionSeconds, role.sessionSecondsMax)
+    : HOUR;
+  const facts = { ...claims, ...durationClaim(input, defaultSeconds) };
+  for (const right of rightsOf(action, { role, sessionName, attributes }, facts)) {
     requireTrust(role, { kind: "anonymous" }, right, call, { provider: arn });
   }
   const policies = sessionPolicies(input, identities);
@@ -131,10 +167,7 @@ export async function assumeRoleWithWebIdentity(call: ServiceCall): Promise<Resu
     by: { kind: "provider", arn },
     policies,
     secondsMax: role.sessionSecondsMax,
-    // The console cannot know the role's limit, so it leaves the duration to the server.
-    defaultSeconds: openId?.grant.kind === "role" && openId.grant.arn === roleArn
-      ? Math.min(openId.sessionSeconds, role.sessionSecondsMax)
-      : HOUR,
+    defaultSeconds,
     claims: claimsNamedIn(documents.flat(), providerName(provider), claims),
   });
   return { ...result, SubjectFromWebIdentityToken: subject, Audience: audience, Provider: arn };
@@ -146,7 +179,7 @@ export async function assumeRoleWithWebIdentity(call: ServiceCall): Promise<Resu
 async function issueForOpenIdUser(call: ServiceCall, config: OpenIdConfig): Promise<Result> {
   const { input, store, nowMs } = call;
   input.ignore("RoleSessionName");
-  const token = requireString(input, "WebIdentityToken");
+  const token = requireToken(input);
   const { sessionSeconds } = config;
   const seconds = secondsOf(input, "DurationSeconds", sessionSeconds, [900, sessionSeconds]);
   const verification = { token, nowMs, documents: await call.findDocuments() };
@@ -154,7 +187,9 @@ async function issueForOpenIdUser(call: ServiceCall, config: OpenIdConfig): Prom
   const origin = await originOfUser(call, config, user);
   const { identities } = await store.current();
   const policies = sessionPolicies(input, identities);
-  const documents = [...documentsOf(identities, origin.attached), ...policies ?? []];
+  const own = documentsOf(identities, origin.attached);
+  refuseDeniedSignIn(call, own, { ...user.claims, ...durationClaim(input, sessionSeconds) });
+  const documents = [...own, ...policies ?? []];
   const provider = { url: user.issuer };
   const claims = {
     ...claimsNamedIn(documents, providerName(provider), user.claims),
@@ -168,6 +203,16 @@ async function issueForOpenIdUser(call: ServiceCall, config: OpenIdConfig): Prom
     Audience: user.audience,
     Provider: providerArn(provider),
   };
+}
+
+/** Returns the token, which MinIO also accepts in the parameter `Token`. */
+function requireToken(input: Input): string {
+  return input.get("Token") || requireString(input, "WebIdentityToken");
+}
+
+/** Returns MinIO's condition key for the duration of the requested session. */
+function durationClaim(input: Input, defaultSeconds: number): Claims {
+  return { "sts:durationseconds": [input.get("DurationSeconds") ?? String(defaultSeconds)] };
 }
 
 /**

@@ -73,6 +73,33 @@ Deno.test("sessions of the configured provider", async (t) => {
     assertEquals([await putAs(["staff"]), await putAs(["staff", "guests"])], [200, 403]);
   });
 
+  await t.step("AssumeRoleWithClientGrants takes the token in the parameter Token", async () => {
+    const anonymous = new TestUser(server, undefined);
+    const Token = await provider.sign({ ...ANN, sub: "ann" });
+    const answer = await anonymous.do("AssumeRoleWithClientGrants", { Token });
+    assertStringIncludes(answer, "<AssumeRoleWithClientGrantsResult><Credentials>");
+    assertStringIncludes(answer, "<SubjectFromToken>ann</SubjectFromToken>");
+    const ann = sessionOf(server, answer);
+    assertEquals([await put(ann), await put(ann, "bob/a")], [200, 403]);
+    const query = { Token, Version: "2011-06-15", DurationSeconds: "900" };
+    const path = `/?${new URLSearchParams({ Action: "AssumeRoleWithClientGrants", ...query })}`;
+    assertEquals((await anonymous.s3("POST", path)).status, 200);
+    await anonymous.do("AssumeRoleWithWebIdentity", { Token });
+    const forged = { Token: await provider.sign(ANN, { isForged: true }) };
+    const refusal = await anonymous.act("AssumeRoleWithClientGrants", forged);
+    assertEquals(refusal.code, "InvalidIdentityToken");
+  });
+
+  await t.step("a policy can deny the sign-in, or a long session", async () => {
+    const Condition = { NumericGreaterThan: { "sts:DurationSeconds": "1000" } };
+    const deny = { Effect: "Deny", Action: "sts:AssumeRoleWithWebIdentity", Condition };
+    await admin.do("CreatePolicy", { PolicyName: "short", PolicyDocument: policy(deny) });
+    const codeOf = async (more) => (await exchange({ ...ANN, policy: "own,short" }, more)).code;
+    assertEquals(await codeOf({ DurationSeconds: "900" }), undefined);
+    assertEquals(await codeOf({ DurationSeconds: "1001" }), "AccessDenied");
+    assertEquals(await codeOf({}), "AccessDenied");
+  });
+
   await t.step("a bad token or a user without a policy gets no credentials", async () => {
     assertStringIncludes((await exchange({})).text, "is missing or empty");
     assertStringIncludes((await exchange({ policy: "none" })).text, "names no policy");

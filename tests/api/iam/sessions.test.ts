@@ -273,3 +273,24 @@ Deno.test("session and identity policies in MinIO's spelling are enforced", asyn
   await admin.do("PutUserPolicy", { UserName: "ann", PolicyName: "p", PolicyDocument: document });
   assertEquals(await rightsOf(ann), [200, 403]);
 });
+
+Deno.test("an unsupported STS action is named as such, whether or not it is signed", async () => {
+  const server = await openTestServer();
+  const actions = ["LDAPIdentity", "Certificate", "CustomToken", "SAML"]
+    .map((source) => `AssumeRoleWith${source}`);
+  for (const user of [new TestUser(server, undefined), administrator(server)]) {
+    for (const action of [...actions, "GetFederationToken", "AssumeRoot"]) {
+      const { status, code, text } = await user.act(action, { LDAPPassword: "hidden" });
+      assertEquals([status, code], [400, "InvalidAction"], action);
+      assertEquals([text.includes(`not support ${action}.`), text.includes("hidden")], [
+        true,
+        false,
+      ]);
+    }
+  }
+  // Without a provider, the error must not ask for a role, which MinIO's clients do not have.
+  const grants = await new TestUser(server, undefined).act("AssumeRoleWithClientGrants", {
+    Token: "a",
+  });
+  assertEquals([grants.status, grants.text.includes("no OpenID Connect provider")], [400, true]);
+});

@@ -99,6 +99,7 @@ const ALWAYS_ABSENT = new Set([
 /** Keys whose values come from `FactSources.claims` or from the caller's session. */
 const CLAIMED = new Set([
   ...["aws:federatedprovider", "aws:sourceidentity", "iam:permissionsboundary", "iam:policyarn"],
+  "sts:durationseconds",
   ...["sts:externalid", "sts:rolesessionname", "sts:sourceidentity", "sts:transitivetagkeys"],
 ]);
 

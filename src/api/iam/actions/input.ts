@@ -19,7 +19,7 @@ const HARMLESS: readonly (readonly [actions: RegExp, parameters: RegExp])[] = [
   // Padding for clients that test their buffer sizes.
   [/^(?:Assume|GetSessionToken)/, /^MinimumSessionTokenSize$/],
   // MinIO's clients send these so that the server can query the provider for more claims.
-  [/^AssumeRoleWithWebIdentity$/, /^WebIdentity(?:Access|Refresh)Token$/],
+  [/^AssumeRoleWith(?:WebIdentity|ClientGrants)$/, /^WebIdentity(?:Access|Refresh)Token$/],
 ];
 
 /**
