@@ -1,7 +1,7 @@
 /** Authorizes admin calls by the `admin:` actions of the caller's policies. */
 
 import type { Clock } from "../../base/async/clock.ts";
-import type { SignedCaller } from "../auth/keyring.ts";
+import { ACCOUNT, type SignedCaller } from "../auth/keyring.ts";
 import { S3Error } from "../../base/errors.ts";
 import { evaluateOwnPolicies } from "./policy/policy_cache.ts";
 import { evaluatePolicy, type Verdict } from "./policy/evaluate.ts";
@@ -13,6 +13,9 @@ export interface ActionContext extends Pick<FactSources, "request"> {
   readonly caller: SignedCaller;
   readonly services: { readonly clock: Clock; readonly region: string };
 }
+
+const REPORTS = ["ServerInfo", "ServerTrace", "ConsoleLog"];
+const ALL_USERS = `arn:aws:iam::${ACCOUNT}:user/*`;
 
 /** Throws AccessDenied unless the caller may perform `admin:NAME`. */
 export async function requireAction(context: ActionContext, name: string): Promise<void> {
@@ -27,17 +30,26 @@ export function anyAction(first: string, ...others: readonly string[]) {
   };
 }
 
-/** Evaluates `admin:NAME`. An administrator is allowed unless a policy denies the action. */
-export function evaluateAction(
+/**
+ * Evaluates `admin:NAME`. An administrator is allowed unless a policy denies the action.
+ *
+ * An Allow must name the action with its `admin:` prefix. A broader wildcard grants only REPORTS,
+ * and only to a caller that may write any user's policies. It grants no more, because a permissions
+ * boundary that is written for AWS restricts the IAM API but not this one.
+ */
+export async function evaluateAction(
   { caller, request, services: { clock, region } }: ActionContext,
   name: string,
 ): Promise<Verdict> {
   const facts = new RequestFacts({ request, caller, nowMs: clock.now(), region });
   // Policies for MinIO give admin actions either this resource or "*", and both patterns match it.
   const question = { action: `admin:${name}`, resource: `${S3_ARN}*`, caller, facts };
-  return evaluateOwnPolicies(caller, (policy) => {
+  const writing = { ...question, action: "iam:PutUserPolicy", resource: ALL_USERS };
+  const takesWildcards = REPORTS.includes(name) &&
+    await evaluateOwnPolicies(caller, (policy) => evaluatePolicy(policy, writing)) === "allow";
+  return await evaluateOwnPolicies(caller, (policy) => {
     const statements = policy.statements.map(withoutImplicitGrants);
-    return evaluatePolicy({ ...policy, statements }, question);
+    return evaluatePolicy(takesWildcards ? policy : { ...policy, statements }, question);
   });
 }
 
@@ -48,10 +60,7 @@ export function notAuthorized({ caller }: ActionContext, name: string): S3Error 
   });
 }
 
-/**
- * Restricts an Allow to the actions that it names with the `admin:` prefix. Policies for AWS often
- * allow everything except `iam:*`, and must not be able to manage users through this API.
- */
+/** Restricts an Allow to the actions that it names with the `admin:` prefix. */
 function withoutImplicitGrants(statement: Statement): Statement {
   const { isAllow, actions: { isExcept, of } } = statement;
   if (!isAllow) return statement;

@@ -3,7 +3,14 @@
 import { S3Error } from "../../base/errors.ts";
 import { openIncomingRequest } from "../../base/http/incoming_request.ts";
 import { isFromThisMachine } from "../../base/http/this_machine.ts";
-import { type AuthContext, authenticate, type Authentication } from "../auth/authenticate.ts";
+import {
+  type AuthContext,
+  authenticate,
+  type Authentication,
+  requireSigned,
+} from "../auth/authenticate.ts";
+import { requireAction } from "../access/authorize_admin.ts";
+import type { Services } from "../s3/call.ts";
 import { Reply } from "../protocol/reply.ts";
 import type { Progress } from "../s3/request_log.ts";
 
@@ -32,6 +39,21 @@ export function requireAdmin(request: AdminRequest): Authentication {
   request.progress.caller = caller;
   if (caller.kind === "anonymous" || caller.role !== "admin") throw new S3Error("AccessDenied");
   return authentication;
+}
+
+/**
+ * Throws AccessDenied or an authentication error unless the caller is an administrator or has
+ * `admin:NAME` for every one of `names`. Endpoints that change anything must use `requireAdmin`.
+ */
+export async function requirePermission(
+  services: Services,
+  { raw, requestId, auth, progress }: AdminRequest,
+  names: readonly string[],
+): Promise<void> {
+  const { keyring } = services;
+  const request = openIncomingRequest(raw, requestId, progress.sender);
+  const { caller } = await requireSigned(request, { ...auth, keyring }, progress);
+  for (const name of names) await requireAction({ request, caller, services }, name);
 }
 
 /** Replaces the usual message for an unknown access key, which would mislead an IAM user. */

@@ -13,9 +13,9 @@ import {
   COMMAND_HEADER,
   requireAdmin,
   requireLocalOrAdmin,
+  requirePermission,
 } from "./admin_request.ts";
 import type { RecentLog } from "./recent_log.ts";
-import { requirePermission } from "./require_permission.ts";
 import type { HistoryPoint, Status } from "./status.ts";
 
 export interface OperatorView {

@@ -16,8 +16,8 @@ import {
   answerConsolePreflight,
   COMMAND_HEADER,
   requireAdmin,
+  requirePermission,
 } from "./admin_request.ts";
-import { requirePermission } from "./require_permission.ts";
 import { openPayload, readSmallBody } from "../auth/body/payload.ts";
 import { invalidArgument } from "../protocol/invalid_argument.ts";
 import { parseFields } from "../protocol/json_body.ts";

@@ -48,11 +48,10 @@ Deno.test("MinIO's admin API", async (t) => {
     const calls = Object.keys(ADMIN_CALLS).filter((call) => !call.endsWith("quota"));
     for (const keys of [KEY_PAIRS.writer, ...others.map(({ keys }) => keys)]) {
       for (const call of calls) {
-        assertEquals(
-          await adminClient(server, keys)(`${call}${query}&bucket=bkt`),
-          "AccessDenied",
-          call,
-        );
+        // A wildcard grants the reports to a user that could grant them to itself.
+        const isReport = call === "GET info" && keys === others[0].keys;
+        const answer = await adminClient(server, keys)(`${call}${query}&bucket=bkt`);
+        assertEquals(answer === "AccessDenied", !isReport, call);
       }
     }
     assertEquals((await server.as("anonymous")("GET", "/minio/admin/v3/groups")).status, 403);
