@@ -5,6 +5,7 @@ import { assertEquals, assertMatch } from "@std/assert";
 import { administrator, endpointOf } from "../support/actions.ts";
 import { AwsClient } from "../support/aws_client.ts";
 import { patternBytes } from "../support/bytes.ts";
+import { flipByte } from "../support/flip_byte.ts";
 import { LocalCluster } from "../support/local_cluster.ts";
 import { Program, runProgram } from "../support/program.ts";
 import { TempDir } from "../support/temp_dir.ts";
@@ -12,6 +13,11 @@ import { TempDir } from "../support/temp_dir.ts";
 const BODIES = new Map(
   [10, 30_000, 3_000_000].map((size) => [`${size} bytes`, patternBytes(size, size)]),
 );
+
+const files = (dir: string) =>
+  [...Deno.readDirSync(`${dir}/.cas`)].flatMap(({ name }) =>
+    [...Deno.readDirSync(`${dir}/.cas/${name}`)].map((file) => `.cas/${name}/${file.name}`)
+  ).sort();
 
 Deno.test("data is recovered from one surviving node, or from several together", async () => {
   await using temp = await TempDir.make();
@@ -30,8 +36,11 @@ Deno.test("data is recovered from one surviving node, or from several together",
   const [one = "", two = ""] = cluster.programs.map(({ dataDir }) => dataDir);
   const fresh = `${temp.path}/fresh`;
   const rescue = (from: string) => runProgram(["import", `--from=${from}`, `--data-dir=${fresh}`]);
-  const whole = "imported 3 objects in 1 bucket: nothing is missing\n";
-  assertEquals(await rescue(one), { code: 0, stdout: whole, stderr: "" });
+  const whole = /\nimported 3 objects in 1 bucket: no problems \(5 verified, /;
+  assertMatch((await rescue(one)).stdout, whole);
+  // A second run reads the blocks that are already present, and replaces a damaged one.
+  await flipByte(`${fresh}/${files(fresh).at(-1)}`, 100);
+  assertMatch((await rescue(one)).stdout, whole);
   await using node = await Program.start({
     dataDir: fresh,
     flags: ["--distributed", "--discovery=off"],
@@ -45,10 +54,6 @@ Deno.test("data is recovered from one surviving node, or from several together",
   // One block exists only on the second node, and another block is lost.
   await node.stop();
   await Deno.remove(fresh, { recursive: true });
-  const files = (dir: string) =>
-    [...Deno.readDirSync(`${dir}/.cas`)].flatMap(({ name }) =>
-      [...Deno.readDirSync(`${dir}/.cas/${name}`)].map((file) => `.cas/${name}/${file.name}`)
-    ).sort();
   const [first = "", second = ""] = files(one);
   await Deno.remove(`${one}/${first}`);
   for (const dir of [one, two]) await Deno.remove(`${dir}/${second}`);
@@ -56,6 +61,6 @@ Deno.test("data is recovered from one surviving node, or from several together",
   assertEquals(code, 1);
   assertMatch(
     stdout,
-    /^stuff\/\S+ bytes: 1 of its \d blocks are in none of the data directories\nimported 3 objects in 1 bucket: 1 object can't be read\n$/,
+    /^stuff\/\S+ bytes: 1 of its \d blocks are in none of the data directories\n.*\nimported 3 objects in 1 bucket: 1 problem \(4 verified, /,
   );
 });

@@ -41,8 +41,14 @@ for (const { name, database, version, flags } of FIXTURES) {
       assertStringIncludes(await run("check", flag), "no problems");
       assertStringIncludes(await run("index", flag), "closed/dir/a.txt");
       await run("backup", flag, `--to=${temp.path}/backup`);
-      const imported = await run("import", `--from=${dataDir}`, `--data-dir=${temp.path}/node`);
-      assertMatch(imported, isFirstRelease ? /imported 5 objects/ : /imported 10 objects/);
+      const imported = await runProgram([
+        "import",
+        `--from=${dataDir}`,
+        `--data-dir=${temp.path}/node`,
+      ]);
+      assertMatch(imported.stdout, isFirstRelease ? /imported 5 objects/ : /imported 10 objects/);
+      const leftOut = /^private\/unfinished: [^]* 0 not verified, 1 left out, 0 failed/;
+      assertMatch(imported.stdout, name.endsWith("node") ? /no problems/ : leftOut);
       const { stdout } = await runProgram(["doctor", flag, "--port=0", ...flags]);
       assertEquals(stdout.includes("--buckets=public:public"), !isFirstRelease, stdout);
       assertEquals(hashFiles(dataDir), before);

@@ -3,8 +3,7 @@
  * nodes may be running. Records are merged in a temporary directory, and blocks are read in place.
  */
 
-import type { ImportSource } from "../../jobs/import/import_contract.ts";
-import { storeSource } from "../../jobs/import/store_sink.ts";
+import type { Store } from "../../store/store.ts";
 import { systemRandom } from "../../base/async/clock.ts";
 import type { Config } from "../../server/config/config.ts";
 import type { Log } from "../../base/log.ts";
@@ -12,11 +11,12 @@ import { diskFiles } from "../../base/disk/files.ts";
 import { ContentView } from "../../cluster/peers/records/content_view.ts";
 import { NO_BLOCKS } from "../../cluster/blocks/block.ts";
 import { openAlone, openContent, openOfflineNode } from "../../server/deployments/peer_data_dir.ts";
-import { ProgressBar } from "../../base/progress_bar.ts";
-import { mergeRecords, readFrom, rescueNodes } from "./rescue.ts";
+import type { Transfer } from "../print.ts";
+import { runImport } from "./import_run.ts";
+import { describeRescue, mergeRecords, readFrom, rescueNodes } from "./rescue.ts";
 
 export interface NodesSource extends AsyncDisposable {
-  readonly source: ImportSource;
+  readonly store: Store<unknown>;
 }
 
 /** Throws StartError if a directory does not belong to a cluster node. */
@@ -43,19 +43,16 @@ export async function openNodesSource(
   const node = opened.use(await openAlone({ records, blocks }, id, log));
   await node.ready;
   const kept = opened.move();
-  return { source: storeSource(node.store), [Symbol.asyncDispose]: () => kept.disposeAsync() };
+  return { store: node.store, [Symbol.asyncDispose]: () => kept.disposeAsync() };
 }
 
 /** Merges the data directories of nodes into that of a new node. Returns the exit code. */
 export async function importNodes(
   dataDirs: readonly string[],
-  config: Config,
-  log: Log,
-  print: (line: string) => void,
+  transfer: Transfer,
 ): Promise<number> {
-  using bar = new ProgressBar(Deno.stdout);
   using opened = new DisposableStack();
   const views = dataDirs.map((dataDir) => opened.use(ContentView.open(dataDir, diskFiles)));
-  await using node = await openOfflineNode(config, log);
-  return await rescueNodes(views, node.content, bar, print);
+  await using node = await openOfflineNode(transfer.config, transfer.log);
+  return await runImport(transfer, describeRescue, (run) => rescueNodes(views, node.content, run));
 }

@@ -5,54 +5,83 @@
  */
 
 import { count } from "../../base/quantities.ts";
-import type { ProgressBar } from "../../base/progress_bar.ts";
-import { oneLine } from "../../base/one_line.ts";
-import type { ContentStore, RecordStore } from "../../cluster/peers/records/content_store.ts";
-import type { ContentView } from "../../cluster/peers/records/content_view.ts";
-import { recordPages } from "../../cluster/peers/records/record_ranges.ts";
-import type { ClusterRecord } from "../../cluster/peers/records/record.ts";
-import { SYSTEM_BUCKET } from "../../store/names.ts";
 import type { BlockRef } from "../../cluster/blocks/block.ts";
 import { REAPER_PAGE } from "../../cluster/peers/consensus/record_codec.ts";
+import { objectInfo } from "../../cluster/peers/index/object_record.ts";
+import { findInlineDamage } from "../../cluster/peers/maintenance/inline_repair.ts";
+import type { ContentStore, RecordStore } from "../../cluster/peers/records/content_store.ts";
+import type { ContentView } from "../../cluster/peers/records/content_view.ts";
+import type { ClusterRecord } from "../../cluster/peers/records/record.ts";
+import { recordPages } from "../../cluster/peers/records/record_ranges.ts";
+import type { Account } from "../../jobs/account.ts";
+import type { ImportRun } from "../../jobs/import/import_store.ts";
+import { WRONG_HASH } from "../../store/damaged_objects.ts";
+import {
+  explainMissingHash,
+  findContentHash,
+  hashStateOf,
+  UNPROVEN,
+} from "../../store/etag_hash.ts";
+import { SYSTEM_BUCKET } from "../../store/names.ts";
+
+/** The numbers of current objects and buckets, without the system bucket and its contents. */
+export interface RescueTotals {
+  readonly buckets: number;
+  readonly imported: number;
+}
 
 /**
- * Merges the sources into `target`, and prints each incomplete object and a summary. Can be
- * interrupted and run again. Returns the exit code: 0 if all objects are complete, and otherwise 1.
+ * Merges the sources into `target`, and enters each bucket, version and uploaded part in the
+ * account. Can be interrupted and run again.
  */
 export async function rescueNodes(
   sources: readonly ContentView[],
   target: ContentStore,
-  bar: ProgressBar,
-  print: (line: string) => void,
-): Promise<number> {
+  { account, bar, print }: ImportRun,
+): Promise<RescueTotals> {
   await mergeRecords(sources, target);
   const missing = await copyBlocks(sources, target, bar);
-  bar.erase();
-  let broken = 0;
-  for (const record of missing.size === 0 ? [] : objects(target)) {
-    const lacking = record.blocks.filter(({ hash }) => missing.has(hash)).length;
-    if (lacking === 0) continue;
-    broken++;
-    const version = record.kind === "version" ? ` (version ${record.sub})` : "";
-    const name = `${record.bucket}/${record.key}${version}`;
-    print(
-      oneLine(
-        `${name}: ${lacking} of its ${record.blocks.length} blocks are in none of the data directories`,
-      ),
-    );
+  const { records } = target;
+  const scan: RecordStore["scan"] = (range, limit) => records.scan(range, limit);
+  const totals = { buckets: 0, imported: 0 };
+  for (const { bucket } of records.listBuckets()) {
+    const isCounted = bucket !== SYSTEM_BUCKET;
+    if (isCounted) totals.buckets++;
+    for (const kind of ["object", "version", "part"] as const) {
+      for (const page of recordPages(scan, kind, bucket, REAPER_PAGE)) {
+        if (isCounted && kind === "object") totals.imported += page.length;
+        for (const record of page) enterRecord(account, record, missing);
+      }
+    }
   }
-  const problems = broken === 0 ? "nothing is missing" : `${count(broken, "object")} can't be read`;
-  print(`imported ${describeContents(target)}: ${problems}`);
-  return broken === 0 ? 0 : 1;
+  account.addVerified(totals.buckets);
+  print("a write that none of these nodes had received cannot be detected, and is not included");
+  return totals;
 }
 
-/** Counts the objects and buckets, without the system bucket and its contents. */
-function describeContents({ records }: ContentStore): string {
-  const scan: RecordStore["scanHeads"] = (range, limit) => records.scanHeads(range, limit);
-  const internal = [...recordPages(scan, "object", SYSTEM_BUCKET, REAPER_PAGE)].flat();
-  const objects = records.stats().live.object - internal.length;
-  const buckets = records.listBuckets().filter(({ bucket }) => bucket !== SYSTEM_BUCKET).length;
-  return `${count(objects, "object")} in ${count(buckets, "bucket")}`;
+export function describeRescue({ imported, buckets }: RescueTotals): string {
+  return `imported ${count(imported, "object")} in ${count(buckets, "bucket")}`;
+}
+
+/** Every block that is not in `missing` has been compared with its hash. */
+function enterRecord(account: Account, record: ClusterRecord, missing: ReadonlySet<string>): void {
+  const { kind, bucket, key, sub, blocks, inline, data } = record;
+  const name = `${bucket}/${key}${kind === "object" ? "" : ` (${kind} ${sub})`}`;
+  const lacking = blocks.filter(({ hash }) => missing.has(hash)).length;
+  // Delete markers and parts have no metadata.
+  const info = data["meta"] === undefined ? undefined : objectInfo(record);
+  if (lacking > 0) {
+    const reason = `${lacking} of its ${blocks.length} blocks are in none of the data directories`;
+    account.add("failed", name, reason);
+  } else if (info !== undefined && findInlineDamage(record) !== undefined) {
+    account.add("failed", name, WRONG_HASH);
+  } else if (info !== undefined && hashStateOf(info) === UNPROVEN) {
+    account.add("notVerified", name, explainMissingHash(info));
+  } else if (inline?.length && (!info || !findContentHash(info) || (info.partCount ?? 1) > 1)) {
+    account.add("notVerified", name, "its bytes have no recorded hash");
+  } else {
+    account.addVerified();
+  }
 }
 
 /**
@@ -67,7 +96,16 @@ export async function mergeRecords(
     for (const isDeleted of [false, true]) {
       for (let after = "";;) {
         const names = source.names(isDeleted, after, REAPER_PAGE);
-        await records.apply(names.flatMap((name) => source.find(isDeleted, name) ?? []));
+        await records.apply(names.flatMap((name) => {
+          const record = source.find(isDeleted, name);
+          if (record === undefined || findInlineDamage(record) === undefined) return record ?? [];
+          // Only the first copy of a record is kept, so damaged bytes are replaced beforehand.
+          return sources.map((other) => ({
+            ...record,
+            inline: other.find(isDeleted, name)?.inline,
+          }))
+            .find((copy) => copy.inline && findInlineDamage(copy) === undefined) ?? record;
+        }));
         const last = names.at(-1);
         if (last === undefined || names.length < REAPER_PAGE) break;
         after = last;
@@ -80,7 +118,7 @@ export async function mergeRecords(
 async function copyBlocks(
   sources: readonly ContentView[],
   { records, blocks }: ContentStore,
-  bar: ProgressBar,
+  bar: ImportRun["bar"],
 ): Promise<ReadonlySet<string>> {
   const missing = new Set<string>();
   const total = records.stats().distinctBytes;
@@ -90,7 +128,7 @@ async function copyBlocks(
     for (const { hash, size } of page) {
       done += size;
       bar.show({ done, total }, "blocks");
-      if (blocks.has(hash)) continue;
+      if (blocks.has(hash) && await blocks.verify(hash)) continue;
       const bytes = await readFrom(sources, hash);
       if (bytes === undefined) missing.add(hash);
       else await blocks.write(hash, bytes, true);
@@ -109,14 +147,4 @@ export async function readFrom(
     if (bytes !== undefined) return bytes;
   }
   return undefined;
-}
-
-/** Yields every version of every object. */
-function* objects({ records }: ContentStore): Generator<ClusterRecord> {
-  for (const { bucket } of records.listBuckets()) {
-    for (const kind of ["object", "version"] as const) {
-      const scan: RecordStore["scan"] = (range, limit) => records.scan(range, limit);
-      for (const page of recordPages(scan, kind, bucket, REAPER_PAGE)) yield* page;
-    }
-  }
 }

@@ -10,7 +10,7 @@ import {
   importStore,
   type ImportTotals,
 } from "../../jobs/import/import_store.ts";
-import { storeSink, storeSource } from "../../jobs/import/store_sink.ts";
+import { enterUnfinished, storeSink, storeSource } from "../../jobs/import/store_sink.ts";
 import {
   findImportSource,
   findMinioFormat,
@@ -32,11 +32,11 @@ export async function exportStore(kind: DeploymentKind, transfer: Transfer): Pro
   const { config, log } = transfer;
   await using source = await kind.openOffline(config, log);
   const target = { ...transfer, config: { ...config, dataDir: config.backupTo ?? "" } };
-  return await runImport(
-    transfer,
-    describeImport,
-    (run) => copy(storeSource(source.store), STANDALONE, target, run),
-  );
+  return await runImport(transfer, describeImport, async (run) => {
+    // A running cluster always has work in progress, which must not fail its backup.
+    await enterUnfinished(source.store, run.account, "notVerified");
+    return await copy(storeSource(source.store), STANDALONE, target, run);
+  });
 }
 
 /**
@@ -44,7 +44,7 @@ export async function exportStore(kind: DeploymentKind, transfer: Transfer): Pro
  * exit code.
  */
 export async function importData(transfer: Transfer): Promise<number> {
-  const { config, log, print } = transfer;
+  const { config, log } = transfer;
   if (config.remote !== undefined) {
     return await (await import("./remote/import_remote.ts")).importRemote(transfer, config.remote);
   }
@@ -63,19 +63,19 @@ export async function importData(transfer: Transfer): Promise<number> {
   if (target === undefined && await isPeerDataDir(dataDir)) {
     const { openNodesSource } = await import("./nodes_source.ts");
     await using nodes = await openNodesSource(sources, config, log);
-    return await runImport(
-      transfer,
-      describeImport,
-      (run) => copy(nodes.source, kind, transfer, run),
-    );
+    return await runImport(transfer, describeImport, async (run) => {
+      await enterUnfinished(nodes.store, run.account, "leftOut");
+      return await copy(storeSource(nodes.store), kind, transfer, run);
+    });
   }
   if (target !== undefined && (sources.length > 1 || await isPeerDataDir(dataDir))) {
     const { importNodes } = await import("./nodes_source.ts");
-    return await importNodes(sources, config, log, print);
+    return await importNodes(sources, transfer);
   }
   await using snapshot = await openSnapshot({ ...config, dataDir });
   return await runImport(transfer, describeImport, async (run) => {
     const source = await openStandaloneSource(snapshot.store, dataDir, run.account);
+    await enterUnfinished(snapshot.store, run.account, "leftOut");
     // A standalone data directory is always imported into a cluster, even without --distributed.
     const totals = await copy(source, await findClusterKind(config), transfer, run);
     const keyFile = keyFilePath(dataDir);

@@ -1,14 +1,21 @@
 /** Adapts a zs3 store as the source or the destination of an import. */
 
 import { isDeepStrictEqual } from "node:util";
-import { allVersions, infoOf } from "../../store/all_versions.ts";
+import { allUploads, allVersions, infoOf } from "../../store/all_versions.ts";
 import { explainMissingHash, findContentHash, hashStateOf } from "../../store/etag_hash.ts";
 import type { KeyIndex } from "../../store/key_index.ts";
 import type { BucketInfo, ObjectMeta, ObjectPatch } from "../../store/object_store.ts";
 import { createBucket } from "../../store/rules/changes.ts";
 import type { Store } from "../../store/store.ts";
 import { NULL_VERSION, versionIdOf } from "../../store/version_id.ts";
-import type { Evidence, ImportSink, ImportSource } from "./import_contract.ts";
+import type { Account } from "../account.ts";
+import { isWebhookArn } from "../events/webhook.ts";
+import {
+  type Evidence,
+  type ImportSink,
+  type ImportSource,
+  UNFINISHED_UPLOAD,
+} from "./import_contract.ts";
 
 export function storeSource<Blob>(store: Store<Blob, KeyIndex<Blob>>): ImportSource {
   return {
@@ -31,6 +38,24 @@ export function storeSource<Blob>(store: Store<Blob, KeyIndex<Blob>>): ImportSou
       };
     },
   };
+}
+
+/** Enters the unfinished uploads and undelivered events, which an import does not copy. */
+export async function enterUnfinished<Blob>(
+  store: Store<Blob>,
+  account: Account,
+  outcome: "leftOut" | "notVerified",
+): Promise<void> {
+  for (const { name } of await store.listBuckets()) {
+    for await (const { key } of allUploads(store, name)) {
+      account.add(outcome, `${name}/${key}`, UNFINISHED_UPLOAD);
+    }
+  }
+  // The destination queues each imported object for replication again.
+  for (const { bucket, target } of await store.index.listEventQueues()) {
+    if (!isWebhookArn(target)) continue;
+    account.add(outcome, bucket, `its undelivered events for ${target} are not copied`);
+  }
 }
 
 export function storeSink<Blob>(store: Store<Blob, KeyIndex<Blob>>): ImportSink {
