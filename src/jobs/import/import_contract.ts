@@ -32,8 +32,14 @@ export interface ImportSink extends Pick<ObjectStore, "listBuckets" | "listVersi
   compare(version: ListedVersionEntry): Promise<"missing" | "changed" | "same" | "outdated">;
   /** Opens the copy of `info`, which yields ciphertext if the source does. */
   open(info: ObjectInfo): Promise<OpenObject>;
-  /** Returns `hashStateOf` the copy of `info`, and whether the copy is the current version. */
-  inspect(info: ObjectInfo): Promise<{ readonly hash: string; readonly isCurrent: boolean }>;
+  /** Describes the existing copy of `info`. */
+  inspect(info: ObjectInfo): Promise<{
+    /** The result of `hashStateOf`. */
+    readonly hash: string;
+    readonly isCurrent: boolean;
+    /** Whether the stored headers and the user metadata equal those of `info`. */
+    readonly hasSameMetadata: boolean;
+  }>;
   /**
    * Applies the tags, ACL and lock of `info` to an existing object. Throws S3Error if the existing
    * lock cannot be weakened.

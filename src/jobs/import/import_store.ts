@@ -267,7 +267,14 @@ class Import {
   async #recheck(object: SourceObject): Promise<Pick<ContentCheck, "hash"> | undefined> {
     const { info, evidence } = object;
     const expected = findExpected(object)?.hash;
-    const { hash: recorded, isCurrent } = await this.#sink.inspect(info);
+    const { hash: recorded, isCurrent, hasSameMetadata } = await this.#sink.inspect(info);
+    const reject = (reason: string) => {
+      if (isCurrent) return undefined;
+      throw new ObjectProblem(
+        `an earlier import stored it, but ${reason}, and a noncurrent version cannot be replaced: import into a new data directory`,
+      );
+    };
+    if (!hasSameMetadata) return reject("its metadata differs from the source's");
     if (recorded === expected) return { hash: recorded };
     if (recorded === UNPROVEN && info.meta.contentHash !== UNPROVEN && isCurrent) return undefined;
     if (expected === undefined && evidence.kind === "none") return { hash: undefined };
@@ -279,15 +286,11 @@ class Import {
       using copy = await asProblem(this.#sink.open(info));
       const hash = await new ContentCheck(object).drain(() => copy.body());
       if (original === undefined || hash === original) return { hash };
-      throw new ObjectProblem("its content differs from the source's");
-    } catch (cause) {
-      if (!(cause instanceof ObjectProblem)) throw cause;
-      if (isCurrent) return undefined;
-      throw new ObjectProblem(
-        `an earlier import stored it, but ${cause.message}, and a noncurrent version cannot be replaced: import into a new data directory`,
-        { cause },
-      );
+    } catch (error) {
+      if (!(error instanceof ObjectProblem)) throw error;
+      return reject(error.message);
     }
+    return reject("its content differs from the source's");
   }
 
   #count({ bucket, size }: ObjectInfo, total: "imported" | "present" | "updated"): void {

@@ -83,7 +83,9 @@ export function storeSink<Blob>(store: Store<Blob, KeyIndex<Blob>>): ImportSink 
       const copy = await store.head(info);
       const current = await store.index.find({ bucket: info.bucket, key: info.key });
       const isCurrent = current !== undefined && versionIdOf(current.info) === versionIdOf(info);
-      return { hash: hashStateOf(copy), isCurrent };
+      const hasSameMetadata = (["headers", "user"] as const)
+        .every((name) => isDeepStrictEqual({ ...copy.meta[name] }, { ...info.meta[name] }));
+      return { hash: hashStateOf(copy), isCurrent, hasSameMetadata };
     },
     updateObject: async (info) => {
       await store.update(info, changesOf((await store.head(info)).meta, info.meta));

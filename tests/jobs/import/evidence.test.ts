@@ -117,3 +117,10 @@ Deno.test("--delete keeps an unversioned source's objects in a versioned bucket"
   });
   assertEquals([code, await read(store)], [0, RIGHT]);
 });
+
+Deno.test("a repeated import replaces other metadata under the same ETag, size and time", async () => {
+  const store = await openStore();
+  await store.restore({ ...INFO, meta: { ...META, user: { old: "1" } } }, PARTS, bodyOf(RIGHT));
+  await importAll(await sourceOf(PROOFS.hash), storeSink(store));
+  assertEquals((await store.head(TARGET)).meta.user, {});
+});

@@ -61,7 +61,7 @@ class FakeSink implements ImportSink {
   }
 
   inspect({ etag }: ObjectInfo): ReturnType<ImportSink["inspect"]> {
-    return Promise.resolve({ hash: etag, isCurrent: true });
+    return Promise.resolve({ hash: etag, isCurrent: true, hasSameMetadata: true });
   }
 
   compare(version: ListedVersionEntry): ReturnType<ImportSink["compare"]> {

@@ -172,6 +172,8 @@ function restoreSink(
       );
       return info;
     },
+    // An original may have metadata that its replica lacks.
+    inspect: async (info) => ({ ...await sink.inspect(info), hasSameMetadata: true }),
     async compare(version) {
       const state = await sink.compare(version);
       if (state !== "missing") return state;
