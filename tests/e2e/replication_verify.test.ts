@@ -99,6 +99,28 @@ Deno.test("verifying a copy", async ({ step }) => {
     assertEquals([batch.verified, batch.differences, batch.unverified.length], [0, [], 1]);
   });
 
+  await step("the order and the gaps of a listing cause no false result", async () => {
+    for (const key of ["a", "b", "c"]) {
+      await local.put(`order/${key}`, key).then(() => copy(`order/${key}`));
+    }
+    await remote.call("order/0", { method: "PUT", body: "extra" });
+    using reversed = openRemote(server, "copy");
+    // It lists one key per page in descending order, ignores start-after, and has a stale entry.
+    reversed.listPage = (_, { "continuation-token": token = "0" }) => {
+      const keys = ["stale", "c", "b", "a", "0"];
+      const objects = [{ key: `order/${keys[Number(token)]}`, size: 1, etag: "" }];
+      return Promise.resolve({ objects, ...(token !== "4" && { token: `${Number(token) + 1}` }) });
+    };
+    const target = { rules: [{ prefix: "order/", isEnabled: true, copiesDeletions: true }] };
+    const batches = [await verifyBatch(store, bucket, target, reversed, undefined)];
+    while (batches.at(-1).next !== undefined) {
+      batches.push(await verifyBatch(store, bucket, target, reversed, batches.at(-1).next));
+    }
+    const differences = batches.flatMap((batch) => batch.differences);
+    assertEquals(differences.map(({ kind, key }) => `${kind} ${key}`), ["extra order/0"]);
+    assertEquals(batches[0].verified, 3);
+  });
+
   await step("an extra copy is a difference, unless it may have been evicted", async () => {
     await remote.call("extra/a", { method: "PUT", body: "a" });
     const target = { rules: [{ prefix: "extra/", isEnabled: true, copiesDeletions: true }] };
