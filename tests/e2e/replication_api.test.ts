@@ -74,6 +74,7 @@ test("the endpoints add, report, verify and remove a target", async () => {
   const labels = `{bucket="photos",target="${added.json().target.id}"}`;
   await until(async () => await readMetric(source, `zs3_replication_down${labels}`) === 1, "down");
   assertEquals(await readMetric(source, `zs3_replication_backlog${labels}`), 1);
+  assertEquals(await readMetric(source, `zs3_replication_unknown${labels}`), 0);
   const lines: string[] = [];
   const during = (await call(source, "GET /_zs3/status")).json();
   assertEquals(showStatus(during, false, (line) => lines.push(line)), 1);

@@ -32,6 +32,11 @@ export function exposeReplication(metrics: Exposition, reports: readonly TargetR
     "1 if nothing can be copied to a replication target at the moment, otherwise 0.",
     samples(({ state }) => Number(state === "down")),
   );
+  metrics.gauge(
+    "zs3_replication_unknown",
+    "1 if nothing is waiting for a replication target but its state is unconfirmed, otherwise 0.",
+    samples(({ state }) => Number(state === "unknown")),
+  );
   metrics.counter(
     "zs3_replication_copied_objects_total",
     "Number of objects copied to a replication target since it was added.",
