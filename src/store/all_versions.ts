@@ -5,6 +5,7 @@ import type {
   DeleteMarker,
   ListedVersionEntry,
   ListPosition,
+  ListQuery,
   ObjectInfo,
   ObjectStore,
   UploadInfo,
@@ -66,15 +67,12 @@ export function infoOf(version: ListedVersionEntry): ObjectInfo | DeleteMarker {
 export async function* allObjects(
   store: Pick<ObjectStore, "list">,
   bucket: string,
+  { prefix = "", after: key }: { prefix?: string; after?: string | undefined } = {},
 ): AsyncGenerator<ObjectInfo> {
-  let after: ListPosition | undefined = { kind: "start" };
+  let after: ListPosition | undefined = key ? { kind: "key", key } : { kind: "start" };
   while (after !== undefined) {
-    const page = await store.list(bucket, {
-      prefix: "",
-      delimiter: "",
-      after,
-      limit: LIMITS.listKeysMax,
-    });
+    const query: ListQuery = { prefix, delimiter: "", after, limit: LIMITS.listKeysMax };
+    const page = await store.list(bucket, query);
     for (const entry of page.entries) if (entry.kind === "object") yield entry.object;
     after = page.next;
   }

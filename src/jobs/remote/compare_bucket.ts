@@ -7,8 +7,9 @@ import { eachLimited } from "../../base/async/concurrency.ts";
 import { S3Error } from "../../base/errors.ts";
 import { GiB, LIMITS } from "../../base/limits.ts";
 import { systemReason } from "../../base/start_error.ts";
+import { allObjects } from "../../store/all_versions.ts";
 import { compareUtf8 } from "../../store/names.ts";
-import type { ListPosition, ObjectInfo } from "../../store/object_store.ts";
+import type { ObjectInfo } from "../../store/object_store.ts";
 import { compareContent, type ContentVerdict } from "./compare_content.ts";
 import { cameFrom, findObstacle, findOrigin } from "./copy_object.ts";
 import { findChange } from "./find_change.ts";
@@ -109,7 +110,7 @@ export async function* compareBucket(
   };
   let pairs: Pair[] = [];
   let bytes = 0;
-  for await (const pair of withListing(listLocal(store, bucket, query), remote, query)) {
+  for await (const pair of withListing(allObjects(store, bucket, query), remote, query)) {
     if (isVerifying) bytes += pair.info.size;
     if (pairs.push(pair) < LIMITS.listKeysMax && bytes < REMOTE_VERIFY_BYTES_MAX) continue;
     yield await compare(pairs);
@@ -207,23 +208,5 @@ async function* withListing(
   for await (const info of local) {
     while (!next.done && compareUtf8(next.value.key, info.key) < 0) next = await theirs.next();
     yield { info, isListed: !next.done && next.value.key === info.key };
-  }
-}
-
-async function* listLocal(
-  store: SourceStore,
-  bucket: string,
-  { prefix, after: key }: CompareQuery,
-): AsyncGenerator<ObjectInfo> {
-  let after: ListPosition | undefined = key ? { kind: "key", key } : { kind: "start" };
-  while (after !== undefined) {
-    const page = await store.list(bucket, {
-      prefix,
-      delimiter: "",
-      after,
-      limit: LIMITS.listKeysMax,
-    });
-    for (const entry of page.entries) if (entry.kind === "object") yield entry.object;
-    after = page.next;
   }
 }

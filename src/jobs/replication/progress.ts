@@ -5,10 +5,10 @@
 
 import { KeyedQueue } from "../../base/async/keyed_queue.ts";
 import { S3Error } from "../../base/errors.ts";
-import { LIMITS } from "../../base/limits.ts";
+import { allObjects } from "../../store/all_versions.ts";
 import { ObjectDamaged } from "../../store/damaged_objects.ts";
 import { SYSTEM_BUCKET } from "../../store/names.ts";
-import type { ListPage, ListPosition, ObjectStore, Target } from "../../store/object_store.ts";
+import type { ObjectStore, Target } from "../../store/object_store.ts";
 import type { ChangeKind } from "../../store/rules/replication_queue.ts";
 import type { ReplicationTarget } from "../../store/rules/replication_targets.ts";
 
@@ -153,14 +153,9 @@ export async function deleteProgress(
 export async function listProgress(store: ObjectStore): Promise<StoredTarget[]> {
   const found: StoredTarget[] = [];
   if (await store.findBucket(SYSTEM_BUCKET) === undefined) return found;
-  const query = { prefix: FOLDER, delimiter: "", limit: LIMITS.listKeysMax };
-  for (let after: ListPosition | undefined = { kind: "start" }; after !== undefined;) {
-    const page: ListPage = await store.list(SYSTEM_BUCKET, { ...query, after });
-    for (const entry of page.entries) {
-      const [, bucket, id] = entry.kind === "object" && PROGRESS_KEY.exec(entry.object.key) || [];
-      if (bucket !== undefined && id !== undefined) found.push({ bucket, id });
-    }
-    after = page.next;
+  for await (const { key } of allObjects(store, SYSTEM_BUCKET, { prefix: FOLDER })) {
+    const [, bucket, id] = PROGRESS_KEY.exec(key) ?? [];
+    if (bucket !== undefined && id !== undefined) found.push({ bucket, id });
   }
   return found;
 }
