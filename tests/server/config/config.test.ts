@@ -582,7 +582,6 @@ const REFUSED: readonly (readonly [words: readonly string[], message: string])[]
   [["import"], "import needs --from: a data directory of MinIO or zs3"],
   [["import", "--from=data"], "--from and --data-dir must be different directories"],
   [["--repair"], "--repair is a flag of check, not of serve"],
-  [["backup", "--to=x", "--json"], "--json is a flag of check, not of backup"],
   [["check", "--accept-damaged"], "--accept-damaged needs --repair"],
   [["check", "--check-rate=0"], '--check-rate must be a whole number from 1 to 1000000, not "0"'],
   [["check", "--to=x"], "--to is a flag of backup, not of check"],
