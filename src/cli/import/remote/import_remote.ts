@@ -91,7 +91,9 @@ async function copyBuckets(
     ? keepingSink(storeSink(store), store, deniedSettings)
     : restoreSink(storeSink(store), store);
   if (new URL(target.url).pathname === "/") {
-    run.print("users, their policies and quotas are not imported, because S3 cannot list them");
+    run.print(
+      "users, their policies, quotas, and buckets that are hidden from this access key are not imported",
+    );
   }
   const totals = await importStore(source, sink, run);
   for (const { info, attributes } of buckets) attributes.enterOmissions(run.account, info.name);
