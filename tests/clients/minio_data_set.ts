@@ -4,6 +4,7 @@
 
 import { createHash } from "node:crypto";
 import { AwsClient } from "aws4fetch";
+import { ADMIN_CALLS } from "../../src/api/minio/calls.ts";
 import { encryptBody } from "../../src/base/sio_stream.ts";
 import { patternBytes, sha256 } from "../support/bytes.ts";
 import type { Mc } from "../support/mc.ts";
@@ -18,16 +19,28 @@ const CALLERS = [
 ];
 
 /** Sends a request, with the path exactly as given. */
-export async function send(url, method, path, { as = "minioadmin", headers = {}, body } = {}) {
+export async function send(url, method, path, options = {}) {
+  const { as = "minioadmin", headers = {}, body, hasMd5 = true } = options;
   const secretAccessKey = as === "minioadmin" ? as : `${as}-secret`;
   const aws = new AwsClient({ accessKeyId: as, secretAccessKey, service: "s3", retries: 0 });
-  const md5 = body && { "content-md5": createHash("md5").update(body).digest("base64") };
+  const md5 = body && hasMd5 && { "content-md5": createHash("md5").update(body).digest("base64") };
   const init = { method, headers: { ...headers, ...md5 }, body };
   const response =
     await (as === "anonymous" ? fetch(url + path, init) : aws.fetch(url + path, init));
   const bytes = await response.bytes();
   const { status, headers: received } = response;
   return { status, headers: received, bytes, text: new TextDecoder().decode(bytes) };
+}
+
+/** Sends a call such as "PUT add-user" to the admin API. It is far cheaper than running mc. */
+export async function callAdmin(url: string, call: string, query: object, fields?: object) {
+  const [method, name] = call.split(" ");
+  const json = fields && new TextEncoder().encode(JSON.stringify(fields));
+  const isEncrypted = /request|both/.test(ADMIN_CALLS[call].encrypted ?? "");
+  const body = json && isEncrypted ? await encryptBody(json, "minioadmin") : json;
+  const headers = { "x-amz-content-sha256": sha256(body ?? new Uint8Array()) };
+  const pairs = Object.entries(query).map((pair) => pair.map(encodeURIComponent).join("="));
+  return await send(url, method, `/minio/admin/v3/${name}?${pairs.join("&")}`, { body, headers });
 }
 
 async function must(url, method, path, options) {
@@ -149,10 +162,10 @@ async function fillBuckets(url: string): Promise<void> {
 async function fillIdentities(url: string, mc: Mc): Promise<void> {
   // Calls the admin API directly where possible, because mc spends half a second on Argon2id.
   const call = async (target, fields?) => {
-    const json = new TextEncoder().encode(JSON.stringify(fields));
-    const body = fields && await encryptBody(json, "minioadmin");
-    const headers = { "x-amz-content-sha256": sha256(body ?? new Uint8Array()) };
-    await must(url, "PUT", `/minio/admin/v3/${target}`, { body, headers });
+    const [name, query] = target.split("?");
+    const parameters = Object.fromEntries(new URLSearchParams(query));
+    const { status, text } = await callAdmin(url, `PUT ${name}`, parameters, fields);
+    if (status !== 200) throw new Error(`${target}: ${text}`);
   };
   const admin = (...words) => mc.run("admin", ...words);
   const writePolicy = async (name, Effect, Action, Resource) => {
@@ -199,7 +212,7 @@ async function fillIdentities(url: string, mc: Mc): Promise<void> {
 }
 
 const HEADERS =
-  /^(?:etag|last-modified|cache-control|content-(?:type|disposition)|x-amz-(?:meta-.*|version-id|delete-marker|storage-class|tagging-count|checksum-sha256|object-lock-(?:mode|legal-hold)|server-side-encryption))$/;
+  /^(?:etag|last-modified|cache-control|expires|content-(?:type|disposition|language|encoding)|x-amz-(?:meta-.*|version-id|delete-marker|storage-class|tagging-count|checksum-(?:crc|sha).*|object-lock-(?:mode|legal-hold)|server-side-encryption))$/;
 const SETTINGS = [
   "versioning",
   "tagging",
@@ -210,7 +223,7 @@ const SETTINGS = [
 ];
 const VALUES = [
   ...["Key", "Value", "Prefix", "Status", "SSEAlgorithm", "Mode", "Days", "Queue"],
-  ...["NewerNoncurrentVersions", "RetainUntilDate"],
+  ...["NewerNoncurrentVersions", "NoncurrentDays", "ExcludeFolders", "RetainUntilDate"],
 ];
 
 /** Returns the answers about every bucket and version, by request. */
@@ -288,7 +301,7 @@ export async function readWithMc(mc: Mc, alias: string) {
   };
 }
 
-function valuesOf(xml: string, element: string): string[] {
+export function valuesOf(xml: string, element: string): string[] {
   return Array.from(
     xml.matchAll(new RegExp(`<${element}>([^<]*)</${element}>`, "g")),
     ([, text]) => text.replace(/&quot;|&#34;/g, "").replaceAll("&amp;", "&"),

@@ -2,6 +2,7 @@
 
 import { assertEquals, assertRejects } from "@std/assert";
 import { importAll } from "../support/import_all.ts";
+import { Account } from "../../src/jobs/account.ts";
 import { storeSink } from "../../src/jobs/import/store_sink.ts";
 import { MinioDir } from "../../src/cli/import/minio/minio_dir.ts";
 import { openLayout } from "../../src/cli/import/minio/open_minio.ts";
@@ -23,10 +24,10 @@ const SIZES = [0, 1, 2, 100, 65_536, 500_000, MiB, 2 * MiB + 1];
 /** Returns the hash of each imported object by key, and the printed problems. */
 async function importDrives(drives) {
   const lines = [];
-  const print = (line) => void lines.push(line);
+  const account = new Account((line) => void lines.push(line));
   const layout = await openLayout(drives, { encryptionKeys: [] }, () => {});
   const store = await openMemoryStore();
-  await importAll(new MinioDir(layout, print), storeSink(store), { lines });
+  await importAll(new MinioDir(layout, account), storeSink(store), { account, lines });
   const query = { prefix: "", delimiter: "", after: { kind: "start" }, limit: 1000 };
   const hashes = {};
   for (const { object: { key } } of (await store.list("data", query)).entries) {

@@ -8,6 +8,7 @@ import {
   assert,
   assertArrayIncludes,
   assertEquals,
+  assertMatch,
   assertRejects,
   assertStringIncludes,
 } from "@std/assert";
@@ -90,20 +91,20 @@ Deno.test("zs3 takes over MinIO's volume", { ignore: !minio || !mcTool }, async 
 
   await step("it is alive but not ready, and copies nothing without the master key", async () => {
     // The import blocks while it reads this named pipe.
-    const group = `${volume}/.minio.sys/config/iam/groups/blocking`;
-    await Deno.mkdir(`${group}/members.json`, { recursive: true });
-    await new Deno.Command("mkfifo", { args: [`${group}/members.json/xl.meta`] }).output();
+    const blocking = `${volume}/.minio.sys/config/site-replication`;
+    await Deno.mkdir(`${blocking}/state.json`, { recursive: true });
+    await new Deno.Command("mkfifo", { args: [`${blocking}/state.json/xl.meta`] }).output();
     const faults = [];
     const opening = open({}, { ...silentLog, fault: (_, text) => faults.push(text) });
     const refusal = assertRejects(() => opening, StartError, "ZS3_ACCEPT_INCOMPLETE_IMPORT");
     {
-      using _pipe = await Deno.open(`${group}/members.json/xl.meta`, { write: true });
+      using _pipe = await Deno.open(`${blocking}/state.json/xl.meta`, { write: true });
       const paths = ["/minio/health/live", "/minio/health/ready", "/_zs3/health", "/plain/empty"];
       const replies = paths.map((path) => send(`http://127.0.0.1:${port}`, "GET", path));
       assertEquals((await Promise.all(replies)).map(({ status }) => status), [200, 503, 503, 503]);
     }
     await refusal;
-    await Deno.remove(group, { recursive: true });
+    await Deno.remove(blocking, { recursive: true });
     const advice = 'MinIO encrypted it with the key "volume-key": set MINIO_KMS_SECRET_KEY';
     assertArrayIncludes(faults, [
       `secret/kms: ${advice}`,
@@ -169,7 +170,11 @@ Deno.test("zs3 takes over MinIO's volume", { ignore: !minio || !mcTool }, async 
     await Deno.writeTextFile(`${volume}/history/notes.txt`, "copied in by hand");
     await assertRejects(() => remove(), StartError, "only MinIO has 2 items");
     assertStringIncludes(printed.at(-3), "history/notes.txt: this file is not part of an object");
-    assertStringIncludes(printed.at(-2), "history/gone: zs3 does not have this version");
+    assertMatch(printed.at(-2), /^history\/gone \(.*\): zs3 does not have this version/);
+    assertMatch(
+      printed.at(-1),
+      /: 2 problems \(\d+ verified, 0 not verified, 2 left out, 0 failed/,
+    );
 
     const { code } = await runProgram(["rm-minio", `--data-dir=${volume}`, "--force"], environment);
     assertEquals([code, [...Deno.readDirSync(volume)].map(({ name }) => name)], [0, [".zs3-data"]]);

@@ -22,6 +22,7 @@ export interface OtherServer extends AsyncDisposable {
 export interface MinioOptions {
   /** Directories that outlive the server. The default is one temporary directory. */
   readonly drives?: readonly string[];
+  readonly flags?: readonly string[];
   readonly environment?: Environment;
   readonly port?: number;
 }
@@ -41,7 +42,7 @@ export async function startMinio(tool: Tool, options: MinioOptions = {}): Promis
     MINIO_CI_CD: "on",
     ...options.environment,
   };
-  const words = ["server", `--address=127.0.0.1:${port}`, ...drives];
+  const words = ["server", `--address=127.0.0.1:${port}`, ...options.flags ?? [], ...drives];
   await spawn(stack, tool, words, environment, /API:/);
   const url = `http://127.0.0.1:${port}`;
   await until(() => isOk(`${url}/minio/health/cluster`), "MinIO to become ready");

@@ -319,7 +319,7 @@ function settingsOf(bucket: BucketInfo): Record<string, unknown> {
 }
 
 /** Returns `bucket/key` for messages, with the timestamp unless this is the null version. */
-function nameOf(version: ListedVersionEntry): string {
+export function nameOf(version: ListedVersionEntry): string {
   const { bucket, key, versionId = NULL_VERSION, modifiedMs } = infoOf(version);
   const name = `${bucket}/${key}`;
   return versionId === NULL_VERSION

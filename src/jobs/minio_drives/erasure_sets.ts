@@ -11,8 +11,14 @@ import { asList, isFields } from "./xl_meta.ts";
 export interface ErasureSet {
   /** The number of drives in the set, including the missing ones. */
   readonly size: number;
-  /** The directories of the available drives. */
-  readonly drives: readonly string[];
+  /** The available drives. */
+  readonly drives: readonly Drive[];
+}
+
+export interface Drive {
+  readonly path: string;
+  /** The zero-based position in the set, which decides the shard of each object on this drive. */
+  readonly position: number;
 }
 
 export interface Drives {
@@ -61,7 +67,8 @@ export async function findErasureSets(
   const pools = [...new Map(formats.map(({ pool }) => [JSON.stringify(pool), pool])).values()];
   const sets = pools.flat().map((ids) => ({
     size: ids.length,
-    drives: formats.filter(({ id }) => ids.includes(id)).map(({ path }) => path),
+    drives: formats.map(({ path, id }) => ({ path, position: ids.indexOf(id) }))
+      .filter(({ position }) => position >= 0),
   }));
   for (const { size, drives } of sets) {
     const found = `found ${drives.length} of the ${count(size, "drive")} of an erasure set`;

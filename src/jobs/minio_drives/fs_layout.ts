@@ -8,7 +8,7 @@ import { decompressS2 } from "../../base/archive/s2_stream.ts";
 import { placeholderEtag } from "../../store/etag_hash.ts";
 import type { FoundObject, Layout } from "./layout.ts";
 import { isEncrypted } from "./kms.ts";
-import { listNames, type OnSkipped, orMissing, readBucketFolders, readEntries } from "./layout.ts";
+import { type OnSkipped, orMissing, readBucketFolders, readEntries } from "./layout.ts";
 import { readFile } from "./object_bytes.ts";
 import { asList, isFields, type ObjectMetadata, splitMeta, UnknownFormat } from "./xl_meta.ts";
 import { decodeUtf8 } from "../../base/text.ts";
@@ -32,7 +32,6 @@ export function fsLayout(root: string): Layout {
       const facts = factsOf(known, isDirectory ? 0 : size);
       return [withBytes({ kind: "object", id: "null", modifiedMs, moreNs: 0, ...facts }, path)];
     },
-    listSystem: (path) => listNames(`${root}/.minio.sys/${path}`),
     findSystem: (path) => orMissing(Deno.readFile(`${root}/.minio.sys/${path}`)),
   };
 }
@@ -77,6 +76,10 @@ function withBytes(object: ObjectMetadata, path: string): FoundObject {
   return {
     ...object,
     obstacle: isEncrypted(object) ? "MinIO has encrypted it" : undefined,
+    // The releases with this format marked a random ETag with a part count. They could not mark
+    // that of a multipart object, but no other evidence exists, so that ETag must match too.
+    isEtagHash: object.isMultipart || !object.headers.get("etag")?.includes("-"),
+    isSelfVerifying: false,
     read: async function* () {
       if (path.endsWith("/")) return;
       const bytes = readFile(path);

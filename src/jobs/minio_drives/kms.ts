@@ -49,7 +49,10 @@ export function unsealObject(
   const isKms = notes.has(`${SSE}-kms-sealed-key`);
   const [keyId = "", context] = [notes.get(`${SSE}-s3-kms-key-id`), notes.get(`${SSE}-context`)];
   const path = posix.join(bucket, key).replace(/\/$/, "");
-  const given = context === undefined ? {} : JSON.parse(decodeUtf8(Uint8Array.fromBase64(context)));
+  // CopyObject retains the source's context, which MinIO ignores unless the copy uses SSE-KMS.
+  const given = !isKms || context === undefined
+    ? {}
+    : JSON.parse(decodeUtf8(Uint8Array.fromBase64(context)));
   const objectKey = unsealObjectKey(notes, path, { [bucket]: path, ...given }, masterKeys);
   const etag = unsealEtag(headers.get("etag") ?? "", isKms ? undefined : objectKey);
   return {
@@ -58,13 +61,13 @@ export function unsealObject(
       kind: isKms ? "aws:kms" : "AES256",
       keyId,
       wrappedKey: "",
-      ...(context && { context }),
+      ...(isKms && context && { context }),
     },
     headers: new Map([...headers, ["etag", etag]]),
     parts: notes.has("compression")
       ? parts
       : parts.map((part) => ({ ...part, size: decryptedSize(part.storedSize) })),
-    checksums: checksums && decryptDare(checksums, hmac(objectKey, "object-checksum")),
+    checksums: checksums && findUnsealedChecksums(checksums, objectKey),
   };
 }
 
@@ -114,6 +117,18 @@ function unsealObjectKey(
   const domain = isKms ? "SSE-KMS" : "SSE-S3";
   const sealingKey = hmac(dataKey, bytesOf("iv"), domain, note("seal-algorithm"), path);
   return decryptDare(bytesOf(isKms ? "kms-sealed-key" : "s3-sealed-key"), sealingKey);
+}
+
+/**
+ * CopyObject retains the source's checksums, which are plaintext or sealed with the source's key.
+ * MinIO then returns none.
+ */
+function findUnsealedChecksums(sealed: Uint8Array, objectKey: Uint8Array): Uint8Array | undefined {
+  try {
+    return decryptDare(sealed, hmac(objectKey, "object-checksum"));
+  } catch {
+    return undefined;
+  }
 }
 
 /** With SSE-S3, clients see the decrypted ETag. Otherwise they see the end of the ciphertext. */

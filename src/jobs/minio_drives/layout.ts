@@ -15,30 +15,28 @@ export interface Layout {
   readonly isVersioned: boolean;
   /** Returns the creation time of each bucket's directory, by the bucket's name. */
   buckets(onSkipped: OnSkipped): Promise<ReadonlyMap<string, number>>;
-  /** Yields the keys of all objects in the bucket, in no order. Links are not followed. */
+  /**
+   * Yields the keys of all objects in the bucket, in no order. Links are not followed. `bucket` may
+   * also be a directory in `.minio.sys`.
+   */
   keys(bucket: string, onSkipped: OnSkipped): AsyncGenerator<string>;
   /** Returns all versions of a key, newest first. Throws NotFound or UnknownFormat. */
   find(bucket: string, key: string): Promise<(FoundObject | MinioMarker)[]>;
   /** Reads a file by its path in `.minio.sys`. Returns undefined if it does not exist. */
   findSystem(path: string): Promise<Uint8Array | undefined>;
-  /**
-   * Returns the sorted entry names of a directory in `.minio.sys`, or none if it does not exist.
-   */
-  listSystem(path: string): Promise<readonly string[]>;
 }
 
 export interface FoundObject extends ObjectMetadata {
-  /** The reason why the content cannot be read, or undefined if it is readable. */
+  /** The reason why zs3 cannot get at the content, although it may be intact. */
   readonly obstacle: string | undefined;
   /** The encryption that the imported object is to get, if MinIO encrypted it. */
   readonly encryption?: Encryption;
+  /** Whether the ETag is known to be the hash of the content. If not, it may still be. */
+  readonly isEtagHash: boolean;
+  /** Whether `read` proves the whole content, in that it throws if any of it is wrong. */
+  readonly isSelfVerifying: boolean;
   /** Yields the content as it was uploaded. */
   read(): AsyncIterable<Uint8Array<ArrayBuffer>>;
-  /**
-   * Like `read`, but throws if the content does not match MinIO's bitrot hashes. Absent if the
-   * format has no such hashes.
-   */
-  readonly readProven?: () => AsyncIterable<Uint8Array<ArrayBuffer>>;
 }
 
 export async function orMissing<T>(reading: Promise<T>): Promise<T | undefined> {
@@ -76,11 +74,6 @@ export async function readEntries(
     onSkipped(path, `it cannot be read: ${reason}`);
     return undefined;
   }
-}
-
-export async function listNames(folder: string): Promise<readonly string[]> {
-  const entries = await orMissing(Array.fromAsync(Deno.readDir(folder)));
-  return (entries ?? []).map(({ name }) => name).sort();
 }
 
 /** Returns the creation time of each directory in a drive's root that can be a bucket, by name. */

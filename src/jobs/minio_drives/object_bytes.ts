@@ -15,24 +15,22 @@ import { READ_BUFFER_BYTES } from "../../base/disk/files.ts";
 
 const HASH_BYTES = 32;
 /** The fixed HighwayHash key of all MinIO installations, from cmd/bitrot.go. */
-const HASH_KEY = Uint8Array.fromHex(
+export const HASH_KEY = Uint8Array.fromHex(
   "4be734fa8e238acd263e83e6bb968552040f935da39f441497e09d1322de36a0",
 );
 
-interface ReadOptions {
-  /** Whether to verify the hashes even if there is no parity to repair the content with. */
-  readonly isProven?: boolean;
-  /** The object's key, if MinIO encrypted it. */
-  readonly objectKey?: Uint8Array | undefined;
-}
+let loadingHashes: Promise<HashCreator> | undefined;
 
-/** Yields the content of a version. Throws if too few shards of some block are intact. */
+/**
+ * Yields the content of a version. `objectKey` is needed if MinIO encrypted it. Throws if too few
+ * shards of some block match their hashes.
+ */
 export async function* readObject(
   version: ShardedObject,
-  { isProven = false, objectKey }: ReadOptions = {},
+  objectKey?: Uint8Array,
 ): AsyncGenerator<Uint8Array<ArrayBuffer>> {
-  const { notes, parityShards } = version;
-  const hashes = isProven || parityShards > 0 ? await loadHashes() : undefined;
+  const { notes } = version;
+  const hashes = await (loadingHashes ??= HighwayHash.loadModule());
   for (const part of version.parts) {
     let bytes: AsyncIterable<Uint8Array> = readBlocks(version, part, hashes);
     if (objectKey !== undefined) {
@@ -54,17 +52,11 @@ export async function* readFile(path: string): AsyncGenerator<Uint8Array> {
   }
 }
 
-let loadingHashes: Promise<HashCreator> | undefined;
-
-function loadHashes(): Promise<HashCreator> {
-  return loadingHashes ??= HighwayHash.loadModule();
-}
-
 /** Yields the stored bytes of a part. Parity is read only in place of a damaged or lost shard. */
 async function* readBlocks(
   { shards, dataShards, blockBytes }: ShardedObject,
   { number, storedSize }: MinioPart,
-  hashes: HashCreator | undefined,
+  hashes: HashCreator,
 ): AsyncGenerator<Uint8Array> {
   using opened = new DisposableStack();
   const readers = shards.map((shard) => opened.use(new ShardReader(shard, number, hashes)));
@@ -95,10 +87,10 @@ class ShardReader implements Disposable {
   readonly index: number;
   readonly #path: string;
   readonly #inline: Uint8Array | undefined;
-  readonly #hashes: HashCreator | undefined;
+  readonly #hashes: HashCreator;
   #file: Deno.FsFile | undefined;
 
-  constructor({ shardIndex, folder, inline }: Shard, part: number, hashes?: HashCreator) {
+  constructor({ shardIndex, folder, inline }: Shard, part: number, hashes: HashCreator) {
     this.index = shardIndex;
     this.#path = `${folder}/part.${part}`;
     this.#inline = inline;
@@ -110,9 +102,9 @@ class ShardReader implements Disposable {
     const stored = this.#inline?.subarray(offset, offset + HASH_BYTES + length) ??
       await this.#readFile(offset, HASH_BYTES + length);
     const shard = stored.subarray(HASH_BYTES);
-    const hash = this.#hashes?.create(HASH_KEY);
-    hash?.append(shard);
-    const isWrong = hash && hash.finalize256().toHex() !== stored.subarray(0, HASH_BYTES).toHex();
+    const hash = this.#hashes.create(HASH_KEY);
+    hash.append(shard);
+    const isWrong = hash.finalize256().toHex() !== stored.subarray(0, HASH_BYTES).toHex();
     if (isWrong || shard.length < length) throw new Error("its content is corrupt");
     return shard;
   }

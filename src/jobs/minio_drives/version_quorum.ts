@@ -3,18 +3,21 @@
  * because a drive may be damaged or may have been offline during a write or a deletion.
  */
 
-import { isMissing } from "../../base/disk/files.ts";
+import { diskFiles, isMissing } from "../../base/disk/files.ts";
 import { type ErasureSet, isDeleted } from "./erasure_sets.ts";
 import { type MinioMarker, type MinioObject, type MinioVersion, parseXlMeta } from "./xl_meta.ts";
 
 export const META = "xl.meta";
 
 export interface ShardedObject extends MinioObject {
-  /** The drives that list this version, in the order of their shards. */
+  /** The drives that list this version, in the order in which they should be read. */
   readonly shards: readonly Shard[];
 }
 
-export interface Shard extends Pick<MinioObject, "shardIndex" | "inline"> {
+export interface Shard extends Pick<MinioObject, "inline"> {
+  readonly shardIndex: number;
+  /** Whether the drive's own claim agrees with the distribution, which decides `shardIndex`. */
+  readonly isConfirmed: boolean;
   /** The directory that holds the part files. */
   readonly folder: string;
 }
@@ -22,6 +25,8 @@ export interface Shard extends Pick<MinioObject, "shardIndex" | "inline"> {
 interface Copy {
   /** The directory that contains the xl.meta. */
   readonly folder: string;
+  /** The drive's position in its set. */
+  readonly position: number;
   readonly version: MinioVersion;
 }
 
@@ -43,10 +48,11 @@ export async function readVersions(
 async function readSet(set: ErasureSet, path: string): Promise<(ShardedObject | MinioMarker)[]> {
   const errors: unknown[] = [];
   const copies = await Promise.all(set.drives.map(async (drive): Promise<Copy[]> => {
-    const folder = `${drive}/${path}`;
+    const folder = `${drive.path}/${path}`;
     try {
       const versions = parseXlMeta(await Deno.readFile(`${folder}/${META}`));
-      return versions.map((version) => ({ folder, version }));
+      const { position } = drive;
+      return versions.map((each) => ({ folder, position, version: withoutStale(each, folder) }));
     } catch (error) {
       if (!isMissing(error)) errors.push(error);
       return [];
@@ -57,6 +63,18 @@ async function readSet(set: ErasureSet, path: string): Promise<(ShardedObject | 
     .filter((same) => !isDeleted(set, answered - same.length)).flatMap(merge).toArray();
   if (versions.length === 0 && errors.length > 0 && !isDeleted(set, answered)) throw errors[0];
   return versions;
+}
+
+/**
+ * Drops the inlined data of an overwritten null version, which older releases of MinIO left behind.
+ * Like MinIO, this prefers a part file unless the version is marked as inlined.
+ */
+function withoutStale(version: MinioVersion, folder: string): MinioVersion {
+  if (version.kind === "marker" || !version.inline || version.notes.has("inline-data")) {
+    return version;
+  }
+  const part = `${folder}/${version.folder}/part.${version.parts[0]?.number}`;
+  return diskFiles.stat(part) === undefined ? version : { ...version, inline: undefined };
 }
 
 /** Identifies one write. Shards of different writes must never be combined. */
@@ -70,12 +88,17 @@ function merge(copies: readonly Copy[]): (ShardedObject | MinioMarker)[] {
   const variants = Map.groupBy(copies, ({ version }) => metadataOf(version));
   const [[winner] = []] = [...variants.values()].sort((a, b) => b.length - a.length);
   if (winner?.version.kind !== "object") return winner === undefined ? [] : [winner.version];
-  const shards = copies.flatMap(({ folder, version }) => {
-    if (version.kind === "marker") return [];
-    const { shardIndex, inline } = version;
-    return [{ folder: `${folder}/${version.folder}`, shardIndex, inline }];
+  // See shuffleDisksAndPartsMetadataByIndex in MinIO's cmd/erasure-metadata-utils.go.
+  const { distribution } = winner.version;
+  const shards = copies.flatMap(({ folder, position, version }) => {
+    const shardIndex = distribution[position];
+    if (version.kind === "marker" || shardIndex === undefined) return [];
+    const { claimedShard, inline } = version;
+    const isConfirmed = claimedShard === shardIndex;
+    return [{ folder: `${folder}/${version.folder}`, shardIndex, isConfirmed, inline }];
   });
-  return [{ ...winner.version, shards: shards.sort((a, b) => a.shardIndex - b.shardIndex) }];
+  shards.sort((a, b) => +b.isConfirmed - +a.isConfirmed || a.shardIndex - b.shardIndex);
+  return [{ ...winner.version, shards }];
 }
 
 function metadataOf(version: MinioVersion): string {

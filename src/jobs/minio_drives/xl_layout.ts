@@ -6,9 +6,9 @@
 import type { MasterKey } from "../../store/encryption/master_keys.ts";
 import type { Target } from "../../store/object_store.ts";
 import { type ErasureSet, isDeleted } from "./erasure_sets.ts";
-import { isEncrypted, unsealObject } from "./kms.ts";
+import { isEncrypted, MissingKey, unsealObject } from "./kms.ts";
 import type { FoundObject, Layout } from "./layout.ts";
-import { listNames, type OnSkipped, readBucketFolders, readEntries } from "./layout.ts";
+import { type OnSkipped, readBucketFolders, readEntries } from "./layout.ts";
 import { readObject } from "./object_bytes.ts";
 import { META, readVersions, type ShardedObject } from "./version_quorum.ts";
 
@@ -35,10 +35,6 @@ export function xlLayout(
         version.kind === "marker" ? version : withBytes(version, { bucket, key }, masterKeys)
       );
     },
-    listSystem: async (path) => {
-      const folders = sets.flatMap(({ drives }) => drives.map((at) => `${at}/.minio.sys/${path}`));
-      return [...new Set((await Promise.all(folders.map(listNames))).flat())].sort();
-    },
     findSystem: async (path) => {
       const [version] = await readVersions(sets, `.minio.sys/${path}`);
       if (version?.kind !== "object") return undefined;
@@ -48,7 +44,9 @@ export function xlLayout(
 }
 
 async function bucketsOf(set: ErasureSet, onSkipped: OnSkipped): Promise<[string, number][]> {
-  const lists = await Promise.all(set.drives.map((drive) => readBucketFolders(drive, onSkipped)));
+  const lists = await Promise.all(
+    set.drives.map((drive) => readBucketFolders(drive.path, onSkipped)),
+  );
   const absentCount = (name: string) => lists.filter((list) => !list.has(name)).length;
   return lists.flatMap((list) => [...list]).filter(([name]) => !isDeleted(set, absentCount(name)));
 }
@@ -68,7 +66,7 @@ async function* keysOf(
       if (2 * failed > size) onSkipped(path, reason);
     };
     for (const drive of drives) {
-      for await (const key of walk(`${drive}/${bucket}`, "", onFailure)) {
+      for await (const key of walk(`${drive.path}/${bucket}`, "", onFailure)) {
         if (!seen.has(key)) yield key;
         seen.add(key);
       }
@@ -81,24 +79,46 @@ function withBytes(
   target: Target,
   masterKeys: readonly MasterKey[],
 ): FoundObject {
-  const readers = (objectKey?: Uint8Array) => ({
-    read: () => readObject(version, { objectKey }),
-    readProven: () => readObject(version, { objectKey, isProven: true }),
-  });
-  const found = { ...version, obstacle: findObstacle(version), ...readers() };
+  const found = {
+    ...version,
+    obstacle: version.notes.get("transition-status") === "complete"
+      ? "MinIO has moved it to a remote tier"
+      : undefined,
+    isEtagHash: isEtagHash(version),
+    // Bitrot hashes prove each shard, but neither the order of the shards nor that of the parts.
+    isSelfVerifying: version.parts.length <= 1 &&
+      version.shards.every((shard) => shard.isConfirmed),
+    read: () => readObject(version),
+  };
   if (!isEncrypted(version)) return found;
   try {
     const { objectKey, ...unsealed } = unsealObject(version, target, masterKeys);
-    return { ...found, ...unsealed, ...readers(objectKey) };
+    // Decryption authenticates every package together with its position and its part number.
+    const read = () => readObject(version, objectKey);
+    return { ...found, ...unsealed, isSelfVerifying: true, read };
   } catch (error) {
-    return { ...found, checksums: undefined, obstacle: (error as Error).message };
+    if (error instanceof MissingKey) return { ...found, obstacle: error.message };
+    const read = () => {
+      throw new Error("its encryption metadata is damaged", { cause: error });
+    };
+    return { ...found, checksums: undefined, read };
   }
 }
 
-function findObstacle({ notes, shards, dataShards, parts }: ShardedObject): string | undefined {
-  if (notes.get("transition-status") === "complete") return "MinIO has moved it to a remote tier";
-  if (shards.length >= dataShards || parts.every(({ storedSize }) => storedSize === 0)) return;
-  return `only ${shards.length} of the ${dataShards} drives that it needs have it`;
+/**
+ * Returns whether MinIO must have computed the ETag from the content. The drives do not record
+ * that, so every case in which MinIO may do otherwise is excluded:
+ * - With `--no-compat`, it uses a random UUID, or in older releases random digits and "-1". The
+ *   ETag of a multipart object is then a hash of such values, and looks like any other.
+ * - The ETag of an encrypted object may be random, or derived from a ciphertext.
+ * - A replica has the ETag of its original.
+ */
+function isEtagHash(version: ShardedObject): boolean {
+  const { headers, notes, isMultipart } = version;
+  const isReplica = notes.has("replica-status") ||
+    headers.get("x-amz-replication-status") === "REPLICA";
+  const mayBeUuid = /^.{12}4.{3}[89ab].{15}$/.test(headers.get("etag") ?? "");
+  return !isMultipart && !mayBeUuid && !isEncrypted(version) && !isReplica;
 }
 
 async function* walk(

@@ -3,6 +3,21 @@
  * The file consists of the magic "XL2 ", a major and a minor format version, and a sequence of
  * MessagePack values. The format is defined in MinIO's cmd/xl-storage-format-v2.go and
  * cmd/xl-storage-meta-inline.go.
+ *
+ * These fields of a version are not read:
+ * - `EcAlgo` and `CSumAlgo` have only one value each: Reed-Solomon and HighwayHash.
+ * - `EcN`, the number of parity shards, follows from `EcM` and `EcDist`.
+ * - `Size` is the sum of `PartSizes`, and `PartIdx` only speeds up ranges of compressed objects.
+ * - `PartETags` is empty once an upload is complete.
+ *
+ * These internal entries have no effect on what clients get:
+ * - `replication-*` and the `*-timestamp` entries track MinIO's own replication. zs3 sends every
+ *   imported version to the imported targets again.
+ * - `archive-type` and `archive-info` cache the index of a ZIP file.
+ * - `erasure-upgraded`, `healing` and `data-mov` record how MinIO wrote the shards.
+ * - `actual-object-size` is used only for replicas of SSE-C objects, which are left out.
+ * - `transition-tier`, `transitioned-*` and `tier-free-*` locate data in a remote tier. Such an
+ *   object is left out because of its `transition-status`.
  */
 
 import { Buffer, isUtf8 } from "node:buffer";
@@ -39,9 +54,13 @@ export interface MinioObject extends ObjectMetadata {
   /** The UUID of the directory next to xl.meta that holds the part files. */
   readonly folder: string;
   readonly dataShards: number;
-  readonly parityShards: number;
-  /** The zero-based position of this drive's shard. The data shards come first. */
-  readonly shardIndex: number;
+  /** The zero-based shard of each drive, by its position in the set. Data shards come first. */
+  readonly distribution: readonly number[];
+  /**
+   * The shard that this drive claims to hold. It is unreliable, because a CopyObject that changes
+   * only metadata overwrites it with the drive's position.
+   */
+  readonly claimedShard: number;
   /** The number of stored bytes that are erasure-coded together. */
   readonly blockBytes: number;
   /** This drive's shard, if it is inlined in xl.meta. */
@@ -116,13 +135,13 @@ function entriesOf(first: unknown): Fields[] {
 function readVersion(entry: Fields, inline: Fields): MinioVersion[] {
   const marker = entry["DelObj"];
   if (Number(entry["Type"]) === TYPES.marker && isFields(marker)) {
-    const isLeftOver = stringsOf(marker["MetaSys"]).has(`${INTERNAL}free-version`);
-    return isLeftOver ? [] : [{ kind: "marker", ...stampOf(marker) }];
+    return isHidden(marker) ? [] : [{ kind: "marker", ...stampOf(marker) }];
   }
   const object = entry["V2Obj"];
   if (Number(entry["Type"]) !== TYPES.object || !isFields(object)) {
     throw new UnknownFormat("it was written by a MinIO from before 2021");
   }
+  if (isHidden(object)) return [];
   const stamp = stampOf(object);
   const sizes = asList(object["PartASizes"] ?? object["PartSizes"]);
   const checksums = (object["MetaSys"] as Fields | undefined)?.[`${INTERNAL}crc`];
@@ -134,8 +153,8 @@ function readVersion(entry: Fields, inline: Fields): MinioVersion[] {
     ...stamp,
     folder: toUuid(hexOf(object["DDir"])),
     dataShards: integerOf(object["EcM"], 1, SHARDS_MAX),
-    parityShards: integerOf(object["EcN"] ?? 0, 0, SHARDS_MAX),
-    shardIndex: integerOf(object["EcIndex"] ?? 1, 1, SHARDS_MAX) - 1,
+    distribution: asList(object["EcDist"] ?? [1]).map((each) => integerOf(each, 1, SHARDS_MAX) - 1),
+    claimedShard: integerOf(object["EcIndex"] ?? 1, 1, SHARDS_MAX) - 1,
     blockBytes: integerOf(object["EcBSize"], 1, BLOCK_BYTES_MAX),
     parts: asList(object["PartNums"]).map((number, index) => ({
       number: Number(number),
@@ -148,6 +167,16 @@ function readVersion(entry: Fields, inline: Fields): MinioVersion[] {
     checksums: checksums instanceof Uint8Array ? checksums : undefined,
     inline: own instanceof Uint8Array ? own : undefined,
   }];
+}
+
+/**
+ * Returns whether a client has deleted the version. MinIO retains it until the deletion has reached
+ * the replication targets (`purgestatus`) or the remote tier (`free-version`).
+ */
+function isHidden({ MetaSys }: Fields): boolean {
+  const entries = stringsOf(MetaSys);
+  return entries.has(`${INTERNAL}free-version`) ||
+    Boolean(entries.get(`${INTERNAL}purgestatus`) || entries.get("purgestatus"));
 }
 
 function integerOf(value: unknown, min: number, max: number): number {

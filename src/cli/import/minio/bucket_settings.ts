@@ -1,6 +1,7 @@
 /**
  * Reads a bucket's settings from `.metadata.bin` in MinIO's system bucket. The format is defined in
- * MinIO's cmd/bucket-metadata.go.
+ * MinIO's cmd/bucket-metadata.go. The `*UpdatedAt` fields serve only its site replication, and
+ * MinIO replaces `LockEnabled` with a lock configuration when it first reads a bucket.
  */
 
 import { decode, ExtData } from "@msgpack/msgpack";
@@ -26,15 +27,20 @@ import { decodeUtf8 } from "../../../base/text.ts";
 
 /** The size of the format and version numbers that precede the MessagePack value. */
 const HEAD_BYTES = 4;
+/** The files that held a bucket's settings until MinIO merged them into `.metadata.bin`. */
+const LEGACY_FILES = [
+  ...["object-lock-enabled.json", "object-lock.xml", "policy.json", "notification.xml"],
+  ...["lifecycle.xml", "quota.json", "bucket-encryption.xml", "tagging.xml"],
+];
 
 /**
- * Reads a bucket's settings, and reports those that cannot be imported to `onNote`. `createdMs` is
+ * Reads a bucket's settings, and reports those that cannot be imported to `note`. `createdMs` is
  * undefined if MinIO did not record it.
  */
 export async function readBucket(
   layout: Layout,
   name: string,
-  onNote: (note: string) => void,
+  note: (reason: string) => void,
 ): Promise<Omit<BucketInfo, "createdMs"> & { readonly createdMs: number | undefined }> {
   const found = await readFields(layout, name);
   const fields = found ?? {};
@@ -45,11 +51,16 @@ export async function readBucket(
     try {
       return read(bytesOf(fields, field));
     } catch (error) {
-      onNote(`${name}: its ${what} cannot be imported: ${(error as Error).message}`);
+      note(`its ${what} cannot be imported: ${(error as Error).message}`);
       return undefined;
     }
   };
-  const note = (text: string) => onNote(`${name}: ${text}`);
+  for (const file of found === undefined ? LEGACY_FILES : []) {
+    if (await layout.findSystem(`buckets/${name}/${file}`).catch(() => undefined) === undefined) {
+      continue;
+    }
+    note(`its ${file} is not imported, because a MinIO from before 2021 wrote it`);
+  }
   const lifecycle = take(
     "LifecycleConfigXML",
     "lifecycle rules",

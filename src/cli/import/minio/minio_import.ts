@@ -6,10 +6,10 @@ import { importUsers } from "../../commands/import_users.ts";
 import { runImport } from "../import_run.ts";
 import { storeSink } from "../../../jobs/import/store_sink.ts";
 import type { Transfer } from "../../print.ts";
-import { leaveOut, MinioDir } from "./minio_dir.ts";
+import { MinioDir } from "./minio_dir.ts";
 import { openLayout } from "./open_minio.ts";
 import { importReplication } from "./replication.ts";
-import { findLostSettings } from "./server_settings.ts";
+import { reportLostSettings } from "./server_settings.ts";
 
 /** Returns the exit code. */
 export async function importMinio(
@@ -21,15 +21,14 @@ export async function importMinio(
   return await runImport(transfer, describeImport, async (run) => {
     const { account, print } = run;
     const layout = await openLayout(drives, config, print);
-    // These notes are not failures, because the settings can still be given to the server.
-    for (const note of await findLostSettings(layout, config)) print(note);
+    await reportLostSettings(layout, config, run);
     await using target = await kind.openOffline(config, log);
     const { store } = target;
-    const source = new MinioDir(layout, (note) => leaveOut(account, note));
+    const source = new MinioDir(layout, account);
     await source.adaptTo(store);
-    await importUsers(source, store, config, log, print);
+    await importUsers(layout, store, config, log, run);
     const totals = await importStore(source, storeSink(store), run);
-    for (const note of await importReplication(layout, store, config)) leaveOut(account, note);
+    await importReplication(layout, store, config, account);
     return totals;
   });
 }

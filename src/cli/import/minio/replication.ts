@@ -9,6 +9,7 @@ import { SYSTEM_BUCKET } from "../../../store/names.ts";
 import { type TargetSpec, TargetStore } from "../../../jobs/replication/target_store.ts";
 import type { ReplicationRule } from "../../../store/rules/replication_targets.ts";
 import type { Store } from "../../../store/store.ts";
+import type { Account } from "../../../jobs/account.ts";
 import { bytesOf, readFields } from "./bucket_settings.ts";
 import { decryptTargets } from "../../../jobs/minio_drives/kms.ts";
 import type { Layout } from "../../../jobs/minio_drives/layout.ts";
@@ -26,15 +27,15 @@ interface MinioTarget {
 }
 
 /**
- * Adds the replication of each bucket to `store`, which must already have the buckets. Returns a
- * note for each bucket whose replication cannot be imported.
+ * Adds the replication of each bucket to `store`, which must already have the buckets, and enters
+ * it in the account.
  */
 export async function importReplication(
   layout: Layout,
   store: Store<unknown>,
   { keyPairs, cluster, encryptionKeys }: Config,
-): Promise<string[]> {
-  const notes: string[] = [];
+  account: Account,
+): Promise<void> {
   const targets = new TargetStore(store, new SecretCipher(keyPairs, cluster?.clusterSecret));
   for (const { name } of await store.listBuckets()) {
     if (name === SYSTEM_BUCKET) continue;
@@ -47,13 +48,16 @@ export async function importReplication(
         rules.set(id, [...rules.get(id) ?? [], ...own]);
       }
       await targets.setRules(name, () => rules);
+      const stored = new Map((await targets.list(name)).map((each) => [each.id, each.rules]));
+      const isStored = rules.entries().every(([id, own]) => stored.get(id)?.length === own.length);
+      if (isStored) account.addVerified();
+      else account.add("failed", name, "its replication rules were not stored");
     } catch (error) {
       // The message of a SyntaxError can quote the credentials.
       const reason = error instanceof SyntaxError ? "it is damaged" : (error as Error).message;
-      notes.push(`${name}: its replication cannot be imported: ${reason}`);
+      account.add("leftOut", name, `its replication cannot be imported: ${reason}`);
     }
   }
-  return notes;
 }
 
 /** Returns each target that a rule names, with its own rules. */

@@ -3,6 +3,9 @@
  * them in the volume, whereas zs3 takes its settings only from flags, variables and its own file.
  */
 
+import { messageOf } from "../../../base/errors.ts";
+import { count } from "../../../base/quantities.ts";
+import type { ImportRun } from "../../../jobs/import/import_store.ts";
 import type { Config } from "../../../server/config/config.ts";
 import type { Layout } from "../../../jobs/minio_drives/layout.ts";
 import { findSystemJson } from "./system_json.ts";
@@ -11,24 +14,38 @@ import { asList, isFields } from "../../../jobs/minio_drives/xl_meta.ts";
 type Values = Readonly<Record<string, string | undefined>>;
 
 /**
- * Returns one note for each stored setting that clients or the protection of data depend on, unless
- * zs3 has been given the same setting.
+ * Enters each stored setting that clients or the protection of data depend on as left out, unless
+ * zs3 has been given the same setting. The other subsystems tune MinIO's own storage and logging.
  */
-export async function findLostSettings(layout: Layout, config: Config): Promise<string[]> {
-  let file;
-  try {
-    file = await findSystemJson(layout, "config/config.json", config);
-  } catch (error) {
-    return [`MinIO's server configuration cannot be read: ${(error as Error).message}`];
-  }
-  return Object.entries(file ?? {}).flatMap(([subsystem, targets]) =>
-    Object.entries(isFields(targets) ? targets : {}).flatMap(([target, pairs]) => {
+export async function reportLostSettings(
+  layout: Layout,
+  config: Config,
+  { account, print }: Pick<ImportRun, "account" | "print">,
+): Promise<void> {
+  const read = (path: string, subject: string) =>
+    findSystemJson(layout, `config/${path}`, config).catch((error) =>
+      account.add("leftOut", subject, `it cannot be read: ${messageOf(error)}`)
+    );
+  const file = await read("config.json", "MinIO's server configuration");
+  for (const [subsystem, targets] of Object.entries(file ?? {})) {
+    for (const [target, pairs] of Object.entries(isFields(targets) ? targets : {})) {
       const values = asList(pairs).filter(isFields).map(({ key, value }) => [key, value]);
       const advice = findAdvice(subsystem, target, Object.fromEntries(values), config);
       const name = target === "_" ? subsystem : `${subsystem}:${target}`;
-      return advice === undefined ? [] : [`MinIO's setting ${name} is not imported: ${advice}`];
-    })
-  );
+      if (advice !== undefined) {
+        account.add("leftOut", `MinIO's setting ${name} is not imported`, advice);
+      }
+    }
+  }
+  const subject = "MinIO's site replication";
+  if (await read("site-replication/state.json", subject)) {
+    account.add("leftOut", subject, "zs3 replicates objects, but not users, policies or settings");
+  }
+  // An incomplete upload is not yet an object, so it is not a problem.
+  const files = await Array.fromAsync(layout.keys(".minio.sys/multipart", () => {}));
+  const uploads = new Set(files.flatMap((path) => path.split("/")[1] || [])).size;
+  if (uploads === 0) return;
+  print(`skipped ${count(uploads, "incomplete multipart upload")}: clients must start again`);
 }
 
 function findAdvice(
@@ -48,9 +65,13 @@ function findAdvice(
       ? undefined
       : "set MINIO_API_CORS_ALLOW_ORIGIN";
   }
-  const hasServer = ["endpoint", "url", "config_url", "server_addr"].some((key) => values[key]);
+  const hasServer = ["endpoint", "endpoints", "url", "config_url", "server_addr"].some((key) =>
+    values[key]
+  );
   const isOn = values["enable"] === "on" || (values["enable"] !== "off" && hasServer);
-  if (!isOn || !/^(?:notify|audit|identity|policy)_/.test(subsystem)) return undefined;
+  if (!isOn || !/^(?:notify|audit|identity|policy|lambda)_|^etcd$/.test(subsystem)) {
+    return undefined;
+  }
   if (subsystem !== "notify_webhook") return "zs3 has no such setting (see zs3 help minio)";
   if (config.webhooks.some(({ name }) => name === target)) return undefined;
   const suffix = target === "_" ? "" : `_${target}`;

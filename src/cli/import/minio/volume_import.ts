@@ -8,23 +8,23 @@ import { DiskReserve } from "../../../base/disk/disk_reserve.ts";
 import { diskFiles } from "../../../base/disk/files.ts";
 import { S3Error } from "../../../base/errors.ts";
 import type { Log } from "../../../base/log.ts";
+import { oneLine } from "../../../base/one_line.ts";
 import { count, formatBytes } from "../../../base/quantities.ts";
 import { StartError } from "../../../base/start_error.ts";
 import type { Config } from "../../../server/config/config.ts";
 import { exists, prepareDataDir } from "../../../server/deployments/data_dir.ts";
 import { STANDALONE } from "../../../server/deployments/standalone.ts";
 import { listen } from "../../../server/ports/listen.ts";
-import { allVersions } from "../../../store/all_versions.ts";
 import { Account } from "../../../jobs/account.ts";
 import { describeImport, importStore } from "../../../jobs/import/import_store.ts";
 import type { ImportSink } from "../../../jobs/import/import_contract.ts";
 import { importUsers } from "../../commands/import_users.ts";
 import type { Progress } from "../../../base/progress_bar.ts";
 import { storeSink } from "../../../jobs/import/store_sink.ts";
-import { leaveOut, MinioDir } from "./minio_dir.ts";
+import { MinioDir } from "./minio_dir.ts";
 import { openLayout } from "./open_minio.ts";
 import { importReplication } from "./replication.ts";
-import { findLostSettings } from "./server_settings.ts";
+import { reportLostSettings } from "./server_settings.ts";
 import { findMinioStart, findState, saveState, STATE_FILE } from "./volume_state.ts";
 
 /** The estimated space for an object's catalog row and for the unused end of its last block. */
@@ -58,30 +58,26 @@ async function importVolume(volume: string, config: Config, log: Log): Promise<v
   const minioStart = await findMinioStart(volume);
   await saveState(folder, { phase: "importing", minioStart });
   log.notice(`importing MinIO's data from ${volume} into ${folder}`);
-  const problems = new Set<string>();
-  const onProblem = (text: string) => void problems.add(text);
+  const account = loggingAccount(log);
   const refuseProblems = () => {
-    if (problems.size > 0 && !config.acceptsIncompleteImport) throw incomplete(problems, log);
+    if (account.exitCode !== 0 && !config.acceptsIncompleteImport) throw incomplete(account);
   };
   {
     // The record of completion is durable, so the data must be durable too.
     await using target = await STANDALONE.openOffline({ ...config, durability: "strict" }, log);
-    const account = new Account(onProblem);
-    const source = new MinioDir(layout, (note) => leaveOut(account, note));
+    const source = new MinioDir(layout, account);
     const sink = storeSink(target.store);
-    (await findLostSettings(layout, config)).forEach(onProblem);
+    const run = { account, bar: progressLog(log), print: log.notice, deletes: true };
+    await reportLostSettings(layout, config, run);
     const neededBytes = await measure(source, sink);
-    await importUsers(source, target.store, { ...config, importDeletes: true }, log, log.notice);
-    // Fails before anything is copied. An import that continues reports these objects itself.
-    if (!config.acceptsIncompleteImport) source.obstacles.forEach(onProblem);
+    await importUsers(layout, target.store, config, log, run);
+    // Fails before anything is copied.
     refuseProblems();
     requireSpace(folder, neededBytes);
-    const run = { account, bar: progressLog(log), print: onProblem, deletes: true };
-    const summary = account.summarize(describeImport(await importStore(source, sink, run)));
-    (await importReplication(layout, target.store, config)).forEach(onProblem);
+    const totals = await importStore(source, sink, run);
+    await importReplication(layout, target.store, config, account);
+    log.notice(account.summarize(describeImport(totals)));
     refuseProblems();
-    for (const problem of problems) log.fault("-", problem);
-    log.notice(summary);
   }
   await saveState(folder, { phase: "imported", minioStart });
   log.notice(
@@ -94,7 +90,7 @@ async function measure(source: MinioDir, sink: ImportSink): Promise<number> {
   const existing = new Set((await sink.listBuckets()).map(({ name }) => name));
   let bytes = 0;
   for (const { name } of await source.listBuckets()) {
-    for await (const versions of allVersions(source, name)) {
+    for await (const versions of source.listKeys(name)) {
       for (const version of versions) {
         if (existing.has(name) && await sink.compare(version) !== "missing") continue;
         bytes += OVERHEAD_BYTES + (version.kind === "object" ? version.object.size : 0);
@@ -114,11 +110,24 @@ function requireSpace(folder: string, neededBytes: number): void {
   );
 }
 
-function incomplete(problems: ReadonlySet<string>, log: Log): StartError {
-  for (const problem of problems) log.fault("-", problem);
-  const [first] = problems;
+/** Returns an account that logs each problem as a fault, and each unverified item as a notice. */
+function loggingAccount(log: Log): Account {
+  let logged = 0;
+  const account: Account = new Account((line) => {
+    const { leftOut, failed } = account.counts;
+    if (leftOut + failed > logged) log.fault("-", line);
+    else log.notice(line);
+    logged = leftOut + failed;
+  });
+  return account;
+}
+
+function incomplete(account: Account): StartError {
+  const { leftOut, failed, items } = account.toJSON();
+  const { subject, reason } = items.find(({ outcome }) => outcome !== "notVerified") ?? {};
+  const first = oneLine(`${subject}: ${reason}`);
   return new StartError(
-    `the import of MinIO's data has ${count(problems.size, "problem")} (the first: ${first}). ` +
+    `the import of MinIO's data has ${count(leftOut + failed, "problem")} (the first: ${first}). ` +
       "MinIO's files are unchanged. Solve the problems and start again, " +
       "or set ZS3_ACCEPT_INCOMPLETE_IMPORT=true to serve everything else",
   );

@@ -8,25 +8,20 @@ import { StartError, systemReason } from "../../../base/start_error.ts";
 import { exists, findDataDir, findMinioFormat } from "../../../server/deployments/data_dir.ts";
 import { openSnapshot } from "../../../server/deployments/standalone.ts";
 import { MINIO_VOLUME_FOLDER } from "../../../server/deployments/minio_volume.ts";
-import { oneLine } from "../../../base/one_line.ts";
-import { allVersions, infoOf } from "../../../store/all_versions.ts";
+import { Account, type AccountItem } from "../../../jobs/account.ts";
+import { nameOf } from "../../../jobs/import/import_store.ts";
+import { infoOf } from "../../../store/all_versions.ts";
 import { isOperatorBucketName } from "../../../store/names.ts";
 import type { ListedVersionEntry } from "../../../store/object_store.ts";
 import type { SourceObject } from "../../../jobs/import/import_contract.ts";
 import type { Store } from "../../../store/store.ts";
 import type { Transfer } from "../../print.ts";
 import { orMissing, readBucketFolders } from "../../../jobs/minio_drives/layout.ts";
+import { compareUsers } from "./compare_users.ts";
+import { readUsers } from "./users.ts";
 import { MinioDir } from "./minio_dir.ts";
 import { openLayout } from "./open_minio.ts";
 import { findMinioStart, findState, saveState, STATE_FILE } from "./volume_state.ts";
-
-interface Findings {
-  verified: number;
-  /** The items that only MinIO has. Clients may have deleted or overwritten them on purpose. */
-  missing: number;
-  /** The versions whose copy has other content or cannot be read. */
-  damaged: number;
-}
 
 /** Returns the exit code. `config.dataDir` is zs3's folder inside the volume. */
 export async function removeMinioFiles(transfer: Transfer): Promise<number> {
@@ -47,24 +42,26 @@ export async function removeMinioFiles(transfer: Transfer): Promise<number> {
   const isResumed = state?.phase === "removing" &&
     (state.minioStart === minioStart || await findMinioFormat(volume) === undefined);
   if (!isResumed) {
-    // Verification detects neither an idle MinIO nor changes to tags, locks and policies.
+    // The comparison does not detect an idle MinIO.
     if (state !== undefined && state.minioStart !== minioStart && !config.isForced) {
       throw new StartError(
         `MinIO has used ${volume} since zs3 imported it, and may still be running: nothing was ` +
           "deleted. To discard the changes made through MinIO, stop it and add --force",
       );
     }
-    const { verified, missing, damaged } = await verify(volume, copy.store, transfer);
-    print(`verified ${count(verified, "version")}`);
-    if (damaged > 0) {
+    const account = new Account(print);
+    await verify(volume, copy.store, account, transfer);
+    print(account.summarize("compared MinIO's data with zs3's copy"));
+    const { leftOut, failed } = account.counts;
+    if (failed > 0) {
       throw new StartError(
-        `the copy of ${count(damaged, "version")} is damaged: nothing was deleted`,
+        `the copy of ${count(failed, "version")} is damaged: nothing was deleted`,
       );
     }
-    if (missing > 0 && !config.isForced) {
+    if (leftOut > 0 && !config.isForced) {
       throw new StartError(
         `only MinIO has ${
-          count(missing, "item")
+          count(leftOut, "item")
         }: nothing was deleted. If they are no longer needed, add --force`,
       );
     }
@@ -83,50 +80,45 @@ export async function removeMinioFiles(transfer: Transfer): Promise<number> {
   return 0;
 }
 
-/** Compares MinIO's identities and the content of all its versions with the copy. */
+/**
+ * Compares MinIO's identities and versions with the copy. It reads the bytes of both, and
+ * relies on nothing that the import recorded. An item that only MinIO has is left out, because
+ * clients may have deleted or changed it on purpose. Only a damaged copy fails.
+ */
 async function verify<Blob>(
   volume: string,
   store: Store<Blob>,
+  account: Account,
   { config, log, print }: Transfer,
-): Promise<Findings> {
-  const findings = { verified: 0, missing: 0, damaged: 0 };
-  const report = (kind: "missing" | "damaged", text: string) => {
-    findings[kind]++;
-    print(oneLine(text));
-  };
+): Promise<void> {
   const layout = await openLayout([volume], config, print);
-  const source = new MinioDir(layout, (note) => report("missing", note));
-  const { users, accounts } = await source.readUsers(config);
+  // Damage to MinIO's own files must not prevent their removal with --force.
+  const unreadable: Pick<Account, "add"> = { add: (_, ...item) => account.add("leftOut", ...item) };
+  const source = new MinioDir(layout, unreadable);
   const identities = openIdentities({
     store,
     pairs: config.keyPairs,
     clusterSecret: undefined,
     log,
   });
-  const { identities: own } = await identities.current();
-  const keys = [...own.users.flatMap(({ keys }) => keys), ...own.serviceAccounts ?? []];
-  for (const { id } of [...users.map(({ key }) => key), ...accounts]) {
-    if (!keys.some((key) => key.id === id)) {
-      report("missing", `access key ${id}: zs3 does not have it`);
-    }
-  }
+  const users = await readUsers(layout, config, unreadable);
+  compareUsers(users, (await identities.current()).identities, account, "leftOut");
   for (const { name } of await source.listBuckets()) {
     for await (const path of layout.isVersioned ? foreignFiles(volume, name) : []) {
-      report("missing", `${path}: this file is not part of an object, and was not imported`);
+      account.add("leftOut", path, "this file is not part of an object, and was not imported");
     }
     if (await store.findBucket(name) === undefined) {
-      report("missing", `${name}: zs3 does not have this bucket`);
+      account.add("leftOut", name, "zs3 does not have this bucket");
       continue;
     }
-    for await (const versions of allVersions(source, name)) {
+    for await (const versions of source.listKeys(name)) {
       for (const version of versions) {
         const problem = await compare(source, store, version);
-        if (problem === undefined) findings.verified++;
-        else report(problem.kind, `${name}/${infoOf(version).key}: ${problem.text}`);
+        if (problem === undefined) account.addVerified();
+        else account.add(problem.outcome, nameOf(version), problem.reason);
       }
     }
   }
-  return findings;
 }
 
 /** Yields the files that another program has put into a bucket of the "xl" format. */
@@ -141,12 +133,12 @@ async function compare<Blob>(
   source: MinioDir,
   store: Store<Blob>,
   version: ListedVersionEntry,
-): Promise<{ readonly kind: "missing" | "damaged"; readonly text: string } | undefined> {
+): Promise<Omit<AccountItem, "subject"> | undefined> {
   const wanted = infoOf(version);
   const found = await store.index.find(wanted);
   if (found?.kind !== version.kind || found.info.modifiedMs !== wanted.modifiedMs) {
-    const text = "zs3 does not have this version: it was deleted, overwritten or never imported";
-    return { kind: "missing", text };
+    const reason = "zs3 does not have this version: it was deleted, overwritten or never imported";
+    return { outcome: "leftOut", reason };
   }
   if (version.kind === "marker") return undefined;
   const [original, copy] = await Promise.allSettled([
@@ -154,12 +146,17 @@ async function compare<Blob>(
     store.open(wanted).then(hashOf),
   ]);
   if (copy.status === "rejected") {
-    return { kind: "damaged", text: `the copy cannot be read: ${systemReason(copy.reason)}` };
+    return { outcome: "failed", reason: `the copy cannot be read: ${systemReason(copy.reason)}` };
   }
   if (original.status === "rejected") {
-    return { kind: "missing", text: `it cannot be compared: ${systemReason(original.reason)}` };
+    return {
+      outcome: "leftOut",
+      reason: `it cannot be compared: ${systemReason(original.reason)}`,
+    };
   }
-  return original.value === copy.value ? undefined : { kind: "damaged", text: "the copy differs" };
+  return original.value === copy.value
+    ? undefined
+    : { outcome: "failed", reason: "the copy differs" };
 }
 
 async function hashOf(opened: Pick<SourceObject, "body"> & Disposable): Promise<string> {

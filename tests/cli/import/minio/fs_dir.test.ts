@@ -57,8 +57,8 @@ Deno.test("externally added files are imported, and damaged files are reported",
     "photos/link: it is a symbolic link, and its target is not imported",
     "photos/deep/er/k: its fs.json is damaged",
     "photos/dir/a.txt: its content is corrupt",
-    "photos/own.txt: not verified: MinIO has no hash of it",
-    "imported 5 objects of 5243890 bytes into 2 buckets: 3 problems (10 verified, 1 not verified, 2 left out, 1 failed)",
+    "photos/own.txt: not verified: its ETag is not a hash of its content, and MinIO has no other hash of the whole",
+    "imported 5 objects of 5243890 bytes into 2 buckets: 3 problems (10 verified, 1 not verified, 1 left out, 2 failed)",
   ]);
   const { info, bytes } = await read(store, "photos", "own.txt");
   assertEquals(new TextDecoder().decode(bytes), "mine");

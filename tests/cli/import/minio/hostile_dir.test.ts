@@ -7,10 +7,10 @@ import { assertEquals } from "@std/assert";
 import { encode } from "@msgpack/msgpack";
 import { openTestServer, texts } from "../../../support/s3_client.ts";
 import { TempDir } from "../../../support/temp_dir.ts";
-import { run } from "./support.ts";
+import { run, withBitrotHash } from "./support.ts";
 
 const PARTS = "01010101-0101-0101-0101-010101010101";
-const CONTENT = "\0".repeat(32) + "hello"; // The zeros stand in for the bitrot hash.
+const CONTENT = await withBitrotHash(new TextEncoder().encode("hello"));
 
 /**
  * Writes an object with the content "hello" in the earliest xl.meta format, with the fields in
@@ -39,7 +39,7 @@ async function writeObject(
     `${root}/bkt/${key}/xl.meta`,
     new Uint8Array([...head, ...encode(versions, { useBigInt64: true })]),
   );
-  await Deno.writeTextFile(`${root}/bkt/${key}/${PARTS}/part.1`, CONTENT);
+  await Deno.writeFile(`${root}/bkt/${key}/${PARTS}/part.1`, CONTENT);
 }
 
 const DAMAGED: Readonly<Record<string, Readonly<Record<string, unknown>>>> = {
@@ -61,6 +61,35 @@ for (const [what, changed] of Object.entries(DAMAGED)) {
     assertEquals(texts(text, "Key"), ["good"]);
   });
 }
+
+Deno.test("a version whose deletion awaits replication stays deleted", async () => {
+  await using temp = await TempDir.make();
+  const status = (text: string) => ({
+    MetaSys: { "x-minio-internal-purgestatus": new TextEncoder().encode(text) },
+  });
+  await writeObject(temp.path, "deleted", status("arn:minio:replication::id:bkt=PENDING;"));
+  await writeObject(temp.path, "kept", status(""));
+  const { store, code } = await run(temp.path, "xl");
+  const { text } = await (await openTestServer({ store })).as("admin")("GET", "/bkt?versions");
+  assertEquals([code, texts(text, "Key")], [0, ["kept"]]);
+});
+
+Deno.test("a header that is left out is reported, and the object keeps its lock", async () => {
+  await using temp = await TempDir.make();
+  const MetaUsr = {
+    "etag": "5d41402abc4b2a76b9719d911017c592",
+    "x-minio-meta-color": "red",
+    "x-amz-meta-long": "x".repeat(30_000),
+    "x-amz-object-lock-legal-hold": "ON",
+  };
+  await writeObject(temp.path, "a", { MetaUsr });
+  const { store, lines } = await run(temp.path, "xl");
+  assertEquals(lines.slice(0, -1).map((line) => line.split(": ")[1]), [
+    "its header x-minio-meta-color cannot be imported",
+    "its metadata cannot be imported",
+  ]);
+  assertEquals((await store.head({ bucket: "bkt", key: "a" })).meta.lock, { isHeld: true });
+});
 
 Deno.test("a content type that contains a line break is dropped", async () => {
   await using temp = await TempDir.make();
@@ -87,7 +116,7 @@ Deno.test("symbolic links are not followed", async () => {
   await using temp = await TempDir.make();
   const [root, outside] = [`${temp.path}/minio`, `${temp.path}/outside`];
   await Deno.mkdir(outside);
-  await Deno.writeTextFile(`${outside}/part.1`, CONTENT);
+  await Deno.writeFile(`${outside}/part.1`, CONTENT);
   for (const key of ["file", "folder"]) await writeObject(root, key);
   await Deno.remove(`${root}/bkt/file/${PARTS}/part.1`);
   await Deno.symlink(`${outside}/part.1`, `${root}/bkt/file/${PARTS}/part.1`);

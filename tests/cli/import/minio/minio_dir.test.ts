@@ -1,7 +1,6 @@
 /**
  * Tests `zs3 import` of MinIO's "xl" format. data_dir.json holds the small files of a single-disk
- * data directory written by MinIO at commit 7aac2a2c5b7c. The large files are generated here, with
- * placeholders for their hashes.
+ * data directory written by MinIO at commit 7aac2a2c5b7c. The large files are generated here.
  */
 
 import { assertEquals, assertThrows } from "@std/assert";
@@ -11,7 +10,7 @@ import { infoOf } from "../../../../src/store/all_versions.ts";
 import { withoutUuid } from "../../../../src/store/version_id.ts";
 import { openMemoryStore } from "../../../support/memory_store.ts";
 import { TempDir } from "../../../support/temp_dir.ts";
-import { pattern, read, run, writeFiles } from "./support.ts";
+import { pattern, read, run, withBitrotHash, writeFiles } from "./support.ts";
 import files from "./data_dir.json" with { type: "json" };
 
 const BLOCK_BYTES = 1024 * 1024;
@@ -31,7 +30,7 @@ async function makeDataDir(root: string): Promise<void> {
     for (const [index, part] of parts.entries()) {
       const pieces: Uint8Array<ArrayBuffer>[] = [];
       for (let at = 0; at < part.length; at += BLOCK_BYTES) {
-        pieces.push(new Uint8Array(32), part.slice(at, at + BLOCK_BYTES));
+        pieces.push(await withBitrotHash(part.slice(at, at + BLOCK_BYTES)));
       }
       await Deno.writeFile(`${folder}/part.${index + 1}`, new Blob(pieces).stream());
     }
@@ -47,8 +46,8 @@ Deno.test("MinIO's buckets, versions and metadata are imported", async () => {
   await makeDataDir(temp.path);
   const { store, lines, code } = await run(temp.path, "xl");
   assertEquals(lines, [
-    `plain/sealed: it can't be read: MinIO encrypted it with the key "k": set MINIO_KMS_SECRET_KEY`,
-    "imported 12 objects of 8253914 bytes into 3 buckets: 1 problem (26 verified, 0 not verified, 0 left out, 1 failed)",
+    `plain/sealed: MinIO encrypted it with the key "k": set MINIO_KMS_SECRET_KEY`,
+    "imported 12 objects of 8253914 bytes into 3 buckets: 1 problem (26 verified, 0 not verified, 1 left out, 0 failed)",
   ]);
   assertEquals(code, 1);
 
@@ -100,7 +99,7 @@ Deno.test("damaged objects are reported, and the rest is imported", async () => 
   assertEquals(code, 1);
   assertEquals(lines.slice(0, -1), [
     "kept/k: its xl.meta is damaged",
-    "plain/large.bin: its content is corrupt",
+    "plain/large.bin: it can't be read: its content is corrupt",
   ]);
 });
 
@@ -160,6 +159,18 @@ Deno.test("a random ETag is preserved, and MinIO's hashes verify the content", a
   const { info, bytes } = await read(store, "bkt", "a");
   assertEquals([info.etag, info.partCount], [etag, 1]);
   assertEquals(new TextDecoder().decode(bytes), "hello");
+});
+
+Deno.test("an ETag that must be a hash is never overruled by MinIO's bitrot hashes", async () => {
+  await using temp = await TempDir.make();
+  const etags = { hash: "0".repeat(32), uuid: crypto.randomUUID().replaceAll("-", "") };
+  for (const [key, etag] of Object.entries(etags)) {
+    const meta = withEtag(metaOf("plain/dir/a.txt"), etag).toBase64();
+    await writeFiles(temp.path, { [`bkt/${key}/xl.meta`]: meta });
+  }
+  const { store, lines } = await run(temp.path, "xl");
+  assertEquals(lines.slice(0, -1), ["bkt/hash: its content is corrupt"]);
+  assertEquals((await read(store, "bkt", "uuid")).info.etag, etags.uuid);
 });
 
 Deno.test("versions that an earlier release imported are not imported again", async () => {

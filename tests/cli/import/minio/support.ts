@@ -1,11 +1,14 @@
 /** Helpers that write MinIO data directories and import them. */
 
+import { concat } from "@std/bytes/concat";
+import { HighwayHash } from "highwayhasher";
+import { HASH_KEY } from "../../../../src/jobs/minio_drives/object_bytes.ts";
 import { Account } from "../../../../src/jobs/account.ts";
 import { importAll } from "../../../support/import_all.ts";
 import { storeSink } from "../../../../src/jobs/import/store_sink.ts";
 import { fsLayout } from "../../../../src/jobs/minio_drives/fs_layout.ts";
 import { xlLayout } from "../../../../src/jobs/minio_drives/xl_layout.ts";
-import { leaveOut, MinioDir } from "../../../../src/cli/import/minio/minio_dir.ts";
+import { MinioDir } from "../../../../src/cli/import/minio/minio_dir.ts";
 import type { ObjectStore } from "../../../../src/store/object_store.ts";
 import { bytesOf } from "../../../contract/object_store/support.ts";
 import { openMemoryStore } from "../../../support/memory_store.ts";
@@ -13,6 +16,13 @@ import { openMemoryStore } from "../../../support/memory_store.ts";
 /** Returns the content of the large objects, which the fixtures omit. */
 export function pattern(length: number): Uint8Array<ArrayBuffer> {
   return Uint8Array.from({ length }, (_, at) => (at * 7 + Math.floor(at / 251)) % 251);
+}
+
+/** Returns a block as a single drive stores it, which is preceded by its bitrot hash. */
+export async function withBitrotHash(block: Uint8Array): Promise<Uint8Array<ArrayBuffer>> {
+  const hash = await HighwayHash.load(HASH_KEY);
+  hash.append(block);
+  return concat([hash.finalize256(), block]);
 }
 
 /** Writes `files`, which maps paths to base64 content, below `root`. */
@@ -27,9 +37,10 @@ export async function writeFiles(
 }
 
 /** Opens a single drive, which needs no format.json. */
-export function openSource(root: string, format: "xl" | "fs", onNote: (note: string) => void) {
-  const layout = format === "xl" ? xlLayout([{ size: 1, drives: [root] }]) : fsLayout(root);
-  return new MinioDir(layout, onNote);
+export function openDrive(path: string, format: "xl" | "fs") {
+  return format === "xl"
+    ? xlLayout([{ size: 1, drives: [{ path, position: 0 }] }])
+    : fsLayout(path);
 }
 
 /** Imports `root` into the given store, or into a new one. */
@@ -41,7 +52,7 @@ export async function run(
   const store = given ?? await openMemoryStore();
   const lines: string[] = [];
   const account = new Account((line) => void lines.push(line));
-  const source = openSource(root, format, (note) => leaveOut(account, note));
+  const source = new MinioDir(openDrive(root, format), account);
   await source.adaptTo(store);
   const { code } = await importAll(source, storeSink(store), { account, lines });
   return { store, lines, code, source };

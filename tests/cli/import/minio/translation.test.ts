@@ -4,7 +4,8 @@ import { assertEquals } from "@std/assert";
 import { encode } from "@msgpack/msgpack";
 import { readBucket } from "../../../../src/cli/import/minio/bucket_settings.ts";
 import { encodeContext, hChaCha20 } from "../../../../src/jobs/minio_drives/kms.ts";
-import { findLostSettings } from "../../../../src/cli/import/minio/server_settings.ts";
+import { Account } from "../../../../src/jobs/account.ts";
+import { reportLostSettings } from "../../../../src/cli/import/minio/server_settings.ts";
 
 const bytesOf = (text) => new TextEncoder().encode(text);
 const layoutOf = (file) => ({ isVersioned: true, findSystem: () => Promise.resolve(file) });
@@ -28,12 +29,24 @@ Deno.test("an unsupported rule or event target does not drop the bucket's others
   const { settings } = await readBucket(layout, "bkt", (note) => notes.push(note));
   assertEquals(JSON.parse(settings.lifecycle).map(({ id }) => id), ["tiered", "a"]);
   assertEquals(JSON.parse(settings.notification).map(({ id }) => id), ["webhook"]);
-  assertEquals(notes.map((note) => note.split(": ")[1]), [
+  assertEquals(notes.map((note) => note.split(": ")[0]), [
     "its lifecycle transitions are not imported, because zs3 has no tiers",
     "a lifecycle rule (new) cannot be imported",
     "an event notification (kafka) cannot be imported",
   ]);
 });
+
+async function findLostSettings(layout, config): Promise<string[]> {
+  const lines = [];
+  const print = (line) => void lines.push(line);
+  const findSystem = (path) =>
+    layout.findSystem(path).then((file) => /config.json/.test(path) ? file : undefined);
+  await reportLostSettings({ findSystem, keys: () => [] }, config, {
+    account: new Account(print),
+    print,
+  });
+  return lines;
+}
 
 Deno.test("MinIO's stored settings are reported unless zs3 has them too", async () => {
   const pairs = (values) => Object.entries(values).map(([key, value]) => ({ key, value }));

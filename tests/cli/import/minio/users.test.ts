@@ -12,18 +12,27 @@ import { StartError } from "../../../../src/base/start_error.ts";
 import { openIdentityServices } from "../../../../src/api/iam/identity_services.ts";
 import { silentLog } from "../../../../src/base/log.ts";
 import type { ObjectStore } from "../../../../src/store/object_store.ts";
+import { Account } from "../../../../src/jobs/account.ts";
+import { MinioDir } from "../../../../src/cli/import/minio/minio_dir.ts";
 import { openMemoryStore } from "../../../support/memory_store.ts";
 import { TempDir } from "../../../support/temp_dir.ts";
-import { openSource, writeFiles } from "./support.ts";
+import { openDrive, writeFiles } from "./support.ts";
 import files from "./identities_dir.json" with { type: "json" };
 
 const ROOT = { accessKeyId: "oldadmin", secretKey: "oldsecret1", role: "admin" } as const;
 
-async function importAll(root: string, store: ObjectStore, pair = ROOT, importDeletes = false) {
+async function importAll(
+  root: string,
+  store: ObjectStore,
+  pair = ROOT,
+  deletes = false,
+  format = "xl",
+) {
   const lines: string[] = [];
   const print = (line: string) => void lines.push(line);
-  const config = { keyPairs: [pair], encryptionKeys: [], cluster: undefined, importDeletes };
-  await importUsers(openSource(root, "xl", print), store, config, silentLog, print);
+  const config = { keyPairs: [pair], encryptionKeys: [], cluster: undefined };
+  const run = { account: new Account(print), print, deletes };
+  await importUsers(openDrive(root, format), store, config, silentLog, run);
   return lines;
 }
 
@@ -134,8 +143,7 @@ Deno.test("an access key's embedded policy keeps its non-ASCII resources", async
   await Deno.mkdir(dir, { recursive: true });
   await Deno.writeFile(`${dir}/identity.json`, encode({ version: 1, credentials }));
   const store = await openMemoryStore();
-  const config = { keyPairs: [ROOT], encryptionKeys: [], cluster: undefined, importDeletes: false };
-  await importUsers(openSource(temp.path, "fs", () => {}), store, config, silentLog, () => {});
+  await importAll(temp.path, store, ROOT, false, "fs");
 
   const services = { store, configured: createKeyring([ROOT]), pairs: [ROOT] };
   const { keyring } = openIdentityServices({ ...services, clock: systemClock, log: silentLog });
@@ -149,7 +157,10 @@ Deno.test("a bucket keeps its quota, its encryption and its webhooks", async () 
   await writeFiles(temp.path, files);
   for (const bucket of ["docs", "enc"]) await Deno.mkdir(`${temp.path}/${bucket}`);
   const notes: string[] = [];
-  const source = openSource(temp.path, "xl", (note) => void notes.push(note));
+  const source = new MinioDir(
+    openDrive(temp.path, "xl"),
+    new Account((note) => void notes.push(note)),
+  );
   const [docs, enc] = await source.listBuckets();
   assertEquals(notes, []);
   const [notification] = JSON.parse(docs?.settings?.notification ?? "[]");
@@ -162,4 +173,68 @@ Deno.test("a bucket keeps its quota, its encryption and its webhooks", async () 
     fromMinio: "{}",
     quota: '{"bytes":1000000000,"whenFull":"refuse"}',
   });
+});
+
+/** Imports IAM files in the "fs" format, given as JSON values or as raw strings by path. */
+async function importFiles(documents: Record<string, unknown>) {
+  await using temp = await TempDir.make();
+  const credentials = { accessKey: "ann", secretKey: "annsecret1", status: "on" };
+  const all = {
+    "users/ann/identity.json": { credentials },
+    "policydb/users/ann.json": { policy: "readwrite" },
+    ...documents,
+  };
+  await writeFiles(
+    `${temp.path}/.minio.sys/config/iam`,
+    Object.fromEntries(
+      Object.entries(all).map(([path, value]) => [
+        path,
+        btoa(typeof value === "string" ? value : JSON.stringify(value)),
+      ]),
+    ),
+  );
+  const store = await openMemoryStore();
+  const lines = await importAll(temp.path, store, ROOT, false, "fs");
+  return { problems: lines.slice(0, -1), rights: (await findRights(store, ["ann"]))["ann"] };
+}
+
+const DENY = {
+  Version: "2012-10-17",
+  Statement: [{ Effect: "Deny", Action: ["s3:PutObject"], Resource: ["arn:aws:s3:::*"] }],
+};
+
+Deno.test("a Deny holds if the names of its policy and its group contain slashes", async () => {
+  const found = await importFiles({
+    "policies/staff/external/policy.json": DENY,
+    "groups/org/Domain Users/members.json": { members: ["ann"] },
+    "policydb/groups/org/Domain Users.json": { policy: "staff/external" },
+  });
+  assertEquals(found, { problems: [], rights: ["annsecret1", "s3:*", "s3:PutObject"] });
+});
+
+Deno.test("all users are disabled if the members of a group are unknown", async () => {
+  const found = await importFiles({
+    "policies/deny/policy.json": DENY,
+    "groups/guests/members.json": "{",
+    "policydb/groups/guests.json": { policy: "deny" },
+  });
+  const problems = [
+    "group guests is not imported: its file is damaged",
+    "user ann may lack a policy, because the group guests is not imported: its access keys are disabled",
+  ];
+  assertEquals(found, { problems, rights: undefined });
+});
+
+Deno.test("every IAM file that is not imported is reported", async () => {
+  const credentials = { accessKey: "odd", parentUser: "ann", sessionToken: "a.!.c" };
+  const { problems } = await importFiles({
+    "policydb/groups/cn=ops.json": { policy: "readonly" },
+    "service-accounts/odd/identity.json": { credentials },
+    "sts/TEMPORARY/identity.json": {},
+  });
+  assertEquals(problems, [
+    "access key odd is not imported: its policy is damaged",
+    "config/iam/policydb/groups/cn=ops.json is not imported: it belongs to none of MinIO's own users and groups",
+    "skipped the temporary credentials of 1 session: clients must request new ones",
+  ]);
 });
