@@ -1,0 +1,78 @@
+/**
+ * Applies random writes, copies, deletions and administration to a real MinIO, imports its drives,
+ * and compares the answers of the two servers.
+ */
+
+import { assertEquals } from "@std/assert";
+import { isDeepStrictEqual } from "node:util";
+import { IS_EXHAUSTIVE } from "../support/exhaustive.ts";
+import { findMinio, startMinio } from "../support/other_servers.ts";
+import { Program, runProgram } from "../support/program.ts";
+import { withSeed } from "../support/seed.ts";
+import { TempDir } from "../support/temp_dir.ts";
+import { KMS_KEY } from "./minio_data_set.ts";
+import { ADMIN_STEPS } from "./minio_differential/admin_steps.ts";
+import { readAnswers } from "./minio_differential/answers.ts";
+import { OBJECT_STEPS } from "./minio_differential/object_steps.ts";
+import { runSteps } from "./minio_differential/run.ts";
+
+const minio = findMinio();
+const ROUNDS = IS_EXHAUSTIVE ? 6 : 2;
+const COMPRESSION = { MINIO_COMPRESSION_ENABLE: "on", MINIO_COMPRESSION_ALLOW_ENCRYPTION: "on" };
+
+/** Each variant is the number of drives, whether MinIO computes every MD5, and compression. */
+const VARIANTS = IS_EXHAUSTIVE
+  ? [1, 4].flatMap((drives) => [0, 1, 2, 3].map((bits) => [drives, bits < 2, bits % 2 === 1]))
+  : [[1, false, true], [4, true, false]];
+
+for (const [driveCount, isCompatible, compresses] of VARIANTS) {
+  const name = `zs3 answers like MinIO after importing ${driveCount} of its drives` +
+    (isCompatible ? "" : ", with --no-compat") + (compresses ? ", with compression" : "");
+  Deno.test(name, { ignore: !minio }, () =>
+    withSeed(import.meta.url, async (random) => {
+      await using temp = await TempDir.make();
+      await using hook = Deno.serve(
+        { hostname: "127.0.0.1", port: 0, onListen() {} },
+        () => new Response(),
+      );
+      const environment = {
+        MINIO_KMS_SECRET_KEY: KMS_KEY,
+        MINIO_NOTIFY_WEBHOOK_ENABLE_hook: "on",
+        MINIO_NOTIFY_WEBHOOK_ENDPOINT_hook: `http://127.0.0.1:${hook.addr.port}/`,
+      };
+      const drives = Array.from({ length: driveCount }, (_, at) => `${temp.path}/drive${at}`);
+      let expected;
+      {
+        await using server = await startMinio(minio, {
+          drives,
+          flags: isCompatible ? [] : ["--no-compat"],
+          environment: { ...environment, ...(compresses && COMPRESSION) },
+        });
+        const run = { url: server.url, random, dir: temp.path };
+        await runSteps(run, { ...OBJECT_STEPS, ...ADMIN_STEPS }, ROUNDS);
+        expected = await readAnswers(server.url);
+      }
+
+      // A single drive is taken over by the server. The order of several drives must not matter.
+      const dataDir = driveCount === 1 ? drives[0] : `${temp.path}/imported`;
+      if (driveCount > 1) {
+        const words = ["import", `--from=${drives.toReversed()}`, `--data-dir=${dataDir}`];
+        const { code, stdout, stderr } = await runProgram(words, environment);
+        assertEquals(code, 0, stdout + stderr);
+      }
+      const flags = [...driveCount === 1 ? ["server"] : [], "--console-port=off"];
+      await using zs3 = await Program.start({ dataDir, flags, environment });
+      const actual = await readAnswers(zs3.url);
+      const differing = Object.keys({ ...expected, ...actual })
+        .filter((request) => !isDeepStrictEqual(actual[request], expected[request]));
+      const only = (answers) => Object.fromEntries(differing.map((each) => [each, answers[each]]));
+      assertEquals(only(actual), only(expected));
+
+      await zs3.stop();
+      const commands = driveCount === 1 ? ["check", "rm-minio"] : ["check"];
+      for (const command of commands) {
+        const outcome = await runProgram([command, `--data-dir=${dataDir}`], environment);
+        assertEquals(outcome.code, 0, outcome.stdout + outcome.stderr);
+      }
+    }));
+}
