@@ -122,7 +122,7 @@ for (const [name, open] of Object.entries(DEPLOYMENTS)) {
     await using other = two && await openJobs(two, { isAlone, isOwn: () => false });
     const writer = other ?? owner;
     await writer.limit(40);
-    await writer.job.targets.add(bucket, specOf({ copiesDeletions: true }));
+    await writer.job.targets.add(bucket, specOf());
     for (const key of ["a", "b"]) await writer.put(key);
     await owner.settle();
     await target.inject({ fault: "ServiceUnavailable" });
@@ -297,7 +297,7 @@ for (const versioning of [undefined, "Enabled", "Suspended"] as const) {
 test("in a versioned bucket the current version waits, and its copy stays", async () => {
   await using local = await openLocalBucket({ versioning: "Enabled" });
   await using jobs = await openJobs(local.store);
-  await jobs.job.targets.add(bucket, specOf({ copiesDeletions: true }));
+  await jobs.job.targets.add(bucket, specOf());
   await jobs.put("k");
   await jobs.settle();
   await target.inject({ fault: "ServiceUnavailable" });
@@ -310,6 +310,18 @@ test("in a versioned bucket the current version waits, and its copy stays", asyn
   await jobs.expire();
   await jobs.settle();
   assertEquals([await jobs.keys(), await listCopies()], [[], ["k"]]);
+});
+
+test("an expiry is sent as a deletion if the rule copies deletions", async () => {
+  await using local = await openLocalBucket();
+  await using jobs = await openJobs(local.store);
+  await jobs.job.targets.add(bucket, specOf({ copiesDeletions: true }));
+  await jobs.put("k");
+  await jobs.settle();
+  assertEquals(await listCopies(), ["k"]);
+  await jobs.expire();
+  await jobs.settle();
+  assertEquals([await jobs.keys(), await listCopies()], [[], []]);
 });
 
 Deno.test("retention until replication", async (t) => {

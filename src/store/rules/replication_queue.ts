@@ -4,7 +4,7 @@
  */
 
 import type { Change, EventQueue, KeyState, NewEvent, Rule } from "../model.ts";
-import type { BucketSettings, Cause } from "../object_store.ts";
+import type { BucketSettings } from "../object_store.ts";
 import { versionIdOf } from "../version_id.ts";
 import { findRule, targetsOf } from "./replication_targets.ts";
 
@@ -33,14 +33,10 @@ export function isReplicationQueue({ target }: Pick<EventQueue, "target">): bool
   return target.startsWith(QUEUE_PREFIX);
 }
 
-/**
- * Wraps a rule so that its change is also queued for the bucket's replication targets. An eviction
- * or expiry is never queued as a deletion, because the copy is then the only one.
- */
+/** Wraps a rule so that its change is also queued for the bucket's replication targets. */
 export function withReplication<Blob, Answer>(
   rule: Rule<Blob, Answer>,
   key: string,
-  cause?: Cause,
 ): Rule<Blob, Answer> {
   return (state, stamp) => {
     const decision = rule(state, stamp);
@@ -48,8 +44,6 @@ export function withReplication<Blob, Answer>(
     if (settings?.replication === undefined) return decision;
     const { change, answer } = decision;
     const kind = findKind(state, change);
-    // Neither job makes a noncurrent version current, so no update is needed either.
-    if (kind === "delete" && cause?.by === "lifecycle") return decision;
     const size = change.add?.kind === "object" ? change.add.info.size : 0;
     // Removing the current version can make a noncurrent version current.
     const mayPromote = change.add === undefined && state.bucket.versioning !== undefined;
