@@ -16,6 +16,8 @@ export async function createBuckets(
   const owner = config.keyPairs.find((pair) => pair.role === "admin")?.accessKeyId;
   for (const { name, isPublic, quota, initialAccess } of config.buckets) {
     try {
+      // Creating a bucket whose directory is missing would make its objects appear deleted.
+      if ((await store.findBucket(name))?.isMissing) throw new S3Error("BucketAlreadyExists");
       await store.createBucket(name, { owner, acl: "private" });
     } catch (error) {
       if (!(error instanceof S3Error && error.code === "BucketAlreadyExists")) throw error;

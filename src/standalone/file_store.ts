@@ -34,7 +34,11 @@ import { TreeWriter } from "./files/tree_writer.ts";
 import { VersionFiles } from "./files/version_files.ts";
 import { WriteFaults } from "./files/write_faults.ts";
 
-const MISSING_MS_MAX = 3_600_000; // how long the metadata of a missing file is retained
+/**
+ * How long the metadata of a missing file is retained. The file may be on a disk that is mounted
+ * inside its bucket, which looks the same as a deletion while it is unplugged.
+ */
+const MISSING_MS_MAX = 30 * 24 * 3_600_000;
 
 export interface FileStoreOptions extends Partial<OutageLog> {
   /** The absolute path of an existing directory. */
@@ -42,7 +46,7 @@ export interface FileStoreOptions extends Partial<OutageLog> {
   readonly durability: Durability;
   /** See `FileStoreContext.verifiesReads`. */
   readonly verifiesReads?: boolean;
-  /** How long the metadata of missing directories and files is retained in case they return. */
+  /** How long the metadata of missing files is retained in case they return. */
   readonly missingMsMax?: number;
   readonly clock?: Clock;
   /** See `FileStoreContext.objectClock`. The default is `clock`. */
@@ -77,7 +81,7 @@ export async function openFileStore(options: FileStoreOptions): Promise<FileStor
   try {
     requireStandalone(dataDir, files);
     const masterKeys = openMasterKeys(dataDir, options.encryptionKeys ?? [], files);
-    const context = await openContext({ ...options, files, missingMsMax });
+    const context = await openContext({ ...options, files });
     const buckets = new FileBuckets(context);
     const index = new FileIndex({ context, buckets, lock, missingMsMax });
     await index.sweep().catch((error) => context.onFault("removing expired catalog rows", error));
@@ -90,10 +94,10 @@ export async function openFileStore(options: FileStoreOptions): Promise<FileStor
 }
 
 async function openContext(
-  options: FileStoreOptions & { readonly files: Files; readonly missingMsMax: number },
+  options: FileStoreOptions & { readonly files: Files },
 ): Promise<FileStoreContext> {
   const { dataDir, durability, files, clock = systemClock, random = systemRandom } = options;
-  const { openDatabase, missingMsMax, changes, objectClock = clock } = options;
+  const { openDatabase, changes, objectClock = clock } = options;
   const outages = new Outages(options);
   const { snapshot } = options;
   const tree = snapshot === undefined
@@ -118,7 +122,10 @@ async function openContext(
   };
   try {
     if (isStrict) { for (const folder of [`${dataDir}/.index`, dataDir]) await files.sync(folder); }
-    for (const bucket of catalog.read.listMounted()) tree.temps.mounts.add(bucket);
+    for (const bucket of catalog.read.listMounted()) {
+      // Release 0.3.0 left this row behind when it forgot a bucket.
+      if (catalog.read.findBucket(bucket) !== undefined) tree.temps.mounts.add(bucket);
+    }
     const faults = new WriteFaults(tree, outages);
     const versions = new VersionFiles(tree, files, isStrict);
     const writer = new TreeWriter(tree, files);
@@ -129,7 +136,7 @@ async function openContext(
     const md5Thread = new Md5Thread();
     const partFiles = new PartFiles(catalog, temps);
     const shared = { ...parts, journal, partFiles, reserve };
-    const folders = new BucketFolders({ ...shared, outages, missingMsMax });
+    const folders = new BucketFolders({ ...shared, outages });
     const context = {
       ...shared,
       folders,

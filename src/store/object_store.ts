@@ -504,7 +504,8 @@ export interface ObjectStore extends AsyncDisposable {
   updateBucket(bucket: string, patch: BucketPatch): Promise<void>;
   /**
    * Deletes a bucket and aborts its incomplete uploads. Throws NoSuchBucket, or BucketNotEmpty if
-   * any version or delete marker remains.
+   * any version or delete marker remains. A bucket that `isMissing` is deleted with all its metadata,
+   * once nothing of it is left on the disk.
    */
   deleteBucket(bucket: string): Promise<void>;
 

@@ -518,9 +518,9 @@ test("a lost catalog is reported, and hides no object that differs from its copy
   assertEquals(await source.job.status(), { problems: [] });
 });
 
-test("the rules outlive the grace period of a missing folder", async () => {
+test("the rules outlive a missing folder", async () => {
   await using dir = await TempDir.make();
-  const options = { dataDir: dir.path, durability: "relaxed", missingMsMax: 0 } as const;
+  const options = { dataDir: dir.path, durability: "relaxed" } as const;
   {
     await using local = await openLocalBucket({}, dir.path);
     await openJob(local.store).add();

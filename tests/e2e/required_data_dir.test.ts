@@ -58,6 +58,8 @@ Deno.test("--require-data-dir stops every command that would create a data direc
     assertMatch(stderr, REFUSAL);
     assertEquals([code, namesIn(temp.path)], [1, []], words.join(" "));
   }
+  const doctor = await runProgram(["doctor", flag, "--port=0", "--require-data-dir"]);
+  assertStringIncludes(doctor.stdout, "an existing one is required");
 });
 
 Deno.test("a marker that could not protect the data directory is refused", async () => {

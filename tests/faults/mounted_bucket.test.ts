@@ -120,6 +120,75 @@ test("is unavailable while unmounted", async ({ store, mount, reopen }) => {
   await mount.again();
 });
 
+for (const options of ["rw", "ro"]) {
+  Deno.test({
+    name: `a disk that is only read (${options}) is not mistaken for its mount point`,
+    ignore,
+    fn: () =>
+      use("bind", async ({ mount, dataDir, folder, reopen }) => {
+        // The mount point hides a stale file, as it does after a bucket was copied to a new disk.
+        await mount.unmount();
+        await Deno.writeTextFile(`${folder}/a`, "stale");
+        await mount.again();
+        for (const key of ["a", "b"]) await Deno.writeTextFile(`${folder}/${key}`, "on the disk");
+        await mount.remount(`bind,${options}`);
+        let store = await reopen();
+        await store.updateBucket(BUCKET, { versioning: "Enabled", policy: "{}" });
+        const query = { prefix: "", delimiter: "", after: undefined, limit: 9 } as const;
+        const versions = await store.listVersions(BUCKET, query);
+        assertEquals(versions.entries.length, 2);
+        await mount.unmount();
+        for (const isRestarted of [false, true]) {
+          if (isRestarted) store = await reopen();
+          assertEquals(await store.findOutage("buckets"), "the disk of a bucket isn't mounted");
+          await assertCode(listNames(store), "ServiceUnavailable");
+          await assertCode(store.head(at("a")), "ServiceUnavailable");
+          await assertCode(put(store, "c", "x"), "ServiceUnavailable");
+          await assertCode(store.deleteBucket(BUCKET), "BucketNotEmpty");
+        }
+        await mount.again();
+        assertEquals(await store.listVersions(BUCKET, query), versions);
+        assertEquals((await store.findBucket(BUCKET))?.policy, "{}");
+        assertEquals(filesIn(`${dataDir}/.tmp`), []);
+      }),
+  });
+}
+
+test("does not send a deferred write to the mount point", async ({ store, mount, folder, reports }) => {
+  await put(store, "a", "text");
+  // The directory is checked before the body is read, so this write is committed.
+  async function* body() {
+    await mount.unmount();
+    yield new Uint8Array(1);
+  }
+  await store.put({ ...at("b"), body: body(), sizeHint: 1, seal: () => PLAIN_META });
+  while (reports.length === 0) await pause();
+  await assertCode(listNames(store), "ServiceUnavailable");
+  assertEquals([...Deno.readDirSync(folder)], []);
+  await mount.again();
+});
+
+test("can be deleted once its mount point is removed", async ({ store, mount, folder, reopen }) => {
+  await put(store, "a", "text");
+  await mount.unmount();
+  await assertCode(store.deleteBucket(BUCKET), "BucketNotEmpty");
+  await Deno.remove(folder);
+  await store.deleteBucket(BUCKET);
+  assertEquals(await store.findOutage("buckets"), undefined);
+  await createBucket(store, BUCKET);
+  assertEquals(await listNames(await reopen()), []);
+});
+
+test("can be moved to the data directory's disk", async ({ store, mount, folder, reopen }) => {
+  await put(store, "a", "text", { meta });
+  await new Deno.Command("cp", { args: ["-a", folder, `${folder}.copy`] }).output();
+  await mount.unmount();
+  await Deno.rename(`${folder}.copy`, folder);
+  const again = await reopen();
+  await put(again, "b", "text");
+  assertEquals((await again.head(at("a"))).meta.user, meta.user);
+});
+
 test("refuses writes while mounted read-only", async ({ store, mount, dataDir, folder, reports }) => {
   await put(store, "a", "text", { meta });
   await mount.remount("bind,ro");

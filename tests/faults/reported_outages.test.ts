@@ -88,3 +88,33 @@ Deno.test("a full journal that cannot be synced is an outage of writes", async (
   await assertReported(server, [200, "OK\n"], []);
   assertEquals((await send(server, "PUT", "/own/8", "text"))[0], 200);
 });
+
+Deno.test("a missing bucket is reported until an administrator deletes it", async () => {
+  await using temp = await TempDir.make();
+  const flags = [`--data-dir=${temp.path}`, "--port=0", "--threads=1"];
+  const acl = "--acl=admin:minioadmin:minioadmin,user:alice:alice-secret";
+  await using server = await startServer(parseConfig([...flags, acl], { ZS3_DISK_ALERT: "100" }));
+  const alice = new AwsClient({
+    accessKeyId: "alice",
+    secretAccessKey: "alice-secret",
+    service: "s3",
+    retries: 0,
+  });
+  const sendAsOwner = async (method) => {
+    const response = await alice.fetch(`${server.url}/own`, {
+      method,
+      headers: { connection: "close" },
+    });
+    await response.body?.cancel();
+    return response.status;
+  };
+  assertEquals(await sendAsOwner("PUT"), 200);
+  await Deno.remove(`${temp.path}/own`);
+  await assertReported(server, [200, "OK\n"], [
+    "the directory of the bucket own is missing: its requests get 503 until it is back. " +
+    "If it is gone for good, delete the bucket",
+  ]);
+  assertEquals(await sendAsOwner("DELETE"), 503);
+  assertEquals((await send(server, "DELETE", "/own"))[0], 204);
+  await assertReported(server, [200, "OK\n"], []);
+});

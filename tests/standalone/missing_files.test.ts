@@ -3,30 +3,35 @@
  * is not mounted yet.
  */
 
-import { assertEquals } from "@std/assert";
-import { openFileStore } from "../../src/standalone/file_store.ts";
+import { assertEquals, assertMatch } from "@std/assert";
+import { diskFiles } from "../../src/base/disk/files.ts";
+import { createBuckets } from "../../src/server/buckets.ts";
+import { type FileStore, openFileStore } from "../../src/standalone/file_store.ts";
 import type { ObjectStore } from "../../src/store/object_store.ts";
 import {
   assertCode,
   at,
   BUCKET,
   listNames,
+  PLAIN_META,
   put,
   readText,
 } from "../contract/object_store/support.ts";
+import { TempDir } from "../support/temp_dir.ts";
 
 const OWNER = "owner";
+const ADMIN = { accessKeyId: OWNER, secretKey: "secret", role: "admin" } as const;
 const meta = { user: { colour: "red" }, tags: { kind: "test" }, acl: "public-read" } as const;
 const SETTINGS = { acl: "public-read", cors: "<cors/>", tags: { team: "a" } } as const;
 
 interface Fixture {
-  readonly store: ObjectStore;
+  readonly store: FileStore;
   readonly dataDir: string;
   /** The absolute path of the bucket's directory. `away` is a path outside the data directory. */
   readonly folder: string;
   readonly away: string;
   /** Closes the store and opens it again. */
-  reopen(): Promise<ObjectStore>;
+  reopen(): Promise<FileStore>;
 }
 
 function test(
@@ -76,6 +81,12 @@ async function assertObjectsKnown(store: ObjectStore): Promise<void> {
   assertEquals(await readText(store, "a"), "bytes of a");
 }
 
+/** Runs `zs3 check --repair`, and ignores what it reports. */
+async function repair(store: FileStore): Promise<void> {
+  const watch = new Proxy({}, { get: (_, name) => name === "signal" ? undefined : () => {} });
+  await store.index.checkAndRepair(watch as never, { acceptsDamaged: false });
+}
+
 async function assertAway(store: ObjectStore): Promise<void> {
   assertEquals((await store.listBuckets()).map(({ name }) => name), [BUCKET]);
   const requests = [
@@ -85,7 +96,6 @@ async function assertAway(store: ObjectStore): Promise<void> {
     () => listNames(store),
     () => put(store, "new", "x"),
     () => store.delete(at("a")),
-    () => store.deleteBucket(BUCKET),
     () => store.listUploads(BUCKET, { prefix: "", delimiter: "", after: undefined, limit: 1 }),
   ];
   for (const request of requests) await assertCode(request(), "ServiceUnavailable");
@@ -120,24 +130,74 @@ test("the owner can recreate a removed bucket and keeps its settings", async ({ 
 });
 
 test(
-  "a bucket is removed after the grace period, and its name becomes available",
-  async ({ store, folder, away }) => {
+  "a missing bucket is never forgotten, not even by a repair",
+  async ({ folder, away, reopen }) => {
     Deno.renameSync(folder, away);
-    await assertCode(store.head(at("a")), "NoSuchBucket");
-    assertEquals(await store.listBuckets(), []);
-    await store.createBucket(BUCKET, { owner: "stranger", acl: "private" });
-    assertEquals((await store.findBucket(BUCKET))?.cors, undefined);
+    const store = await reopen();
+    await assertAway(store);
+    await store.index.sweep();
+    await repair(store);
+    await createBuckets(store, { buckets: [{ name: BUCKET, isPublic: true }], keyPairs: [ADMIN] });
+    await assertAway(store);
+    assertMatch(
+      (await store.index.listProblems()).join(),
+      /bucket \S+ is missing.*delete the bucket/,
+    );
+    await store.updateBucket(BUCKET, SETTINGS);
+    Deno.renameSync(away, folder);
+    await assertAllKnown(store);
   },
   { missingMsMax: 0 },
 );
 
-test("the owner can delete a removed bucket after recreating it", async ({ store, folder }) => {
+test("a missing bucket can be deleted, and its name becomes available", async ({ store, folder, reopen }) => {
+  await store.createUpload({
+    ...at("u"),
+    initiator: undefined,
+    meta: PLAIN_META,
+    checksum: undefined,
+  });
   Deno.removeSync(folder, { recursive: true });
-  await assertCode(store.deleteBucket(BUCKET), "ServiceUnavailable");
-  await store.createBucket(BUCKET, { owner: OWNER, acl: "private" });
+  await assertAway(store);
   await store.deleteBucket(BUCKET);
-  await store.createBucket(BUCKET, { owner: "stranger", acl: "private" });
-  assertEquals((await store.findBucket(BUCKET))?.cors, undefined);
+  assertEquals([await store.listBuckets(), await store.index.listProblems()], [[], []]);
+  const again = await reopen();
+  await again.createBucket(BUCKET, { owner: "stranger", acl: "private" });
+  assertEquals((await again.findBucket(BUCKET))?.cors, undefined);
+  assertEquals(await listNames(again), []);
+  const query = { prefix: "", delimiter: "", after: undefined, limit: 1 };
+  assertEquals((await again.listUploads(BUCKET, query)).entries, []);
+});
+
+test("deleting a missing bucket destroys no link and no noncurrent version", async ({ store, dataDir, folder, away }) => {
+  await store.updateBucket(BUCKET, { versioning: "Enabled" });
+  await put(store, "a", "newer");
+  Deno.renameSync(folder, away);
+  Deno.symlinkSync(`${away}-unplugged`, folder);
+  await assertAway(store);
+  for (const path of [folder, `${dataDir}/.versions/${BUCKET}`]) {
+    await assertCode(store.deleteBucket(BUCKET), "BucketNotEmpty");
+    Deno.removeSync(path, { recursive: true });
+  }
+  await store.deleteBucket(BUCKET);
+  await store.createBucket(BUCKET, { owner: OWNER, acl: "private" });
+  await store.deleteBucket(BUCKET); // This fails if the row of a version remains.
+});
+
+Deno.test("missing: a directory on a disconnected file system affects no other bucket", async () => {
+  await using temp = await TempDir.make();
+  let isConnected = true;
+  const statExpected = (path: string) => {
+    if (isConnected || !path.startsWith(`${temp.path}/${BUCKET}`)) {
+      return diskFiles.statExpected(path);
+    }
+    throw Object.assign(new Error("Transport endpoint is not connected"), { code: "ENOTCONN" });
+  };
+  const files = { ...diskFiles, statExpected };
+  await using store = await openFileStore({ dataDir: temp.path, durability: "relaxed", files });
+  await store.createBucket(BUCKET, { owner: OWNER, acl: "private" });
+  isConnected = false;
+  assertEquals((await store.listBuckets()).map(({ isMissing }) => isMissing), [true]);
 });
 
 test("objects keep their metadata when files and directories are moved away and back", async ({ store, folder, away, reopen }) => {

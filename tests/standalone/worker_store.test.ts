@@ -5,6 +5,7 @@
 
 import { assertEquals, assertRejects } from "@std/assert";
 import { S3Error } from "../../src/base/errors.ts";
+import { MainThreadNeeded } from "../../src/base/main_thread_needed.ts";
 import { catalogPath } from "../../src/base/disk/data_dir.ts";
 import { openDatabase } from "../../src/base/disk/database.ts";
 import { type FileStore, openFileStore } from "../../src/standalone/file_store.ts";
@@ -202,5 +203,18 @@ Deno.test({
       await Deno.chmod(folder, 0o2770);
       await worker.put(putRequest("k", bytes()));
       assertEquals((await Deno.stat(`${folder}/k`)).gid, 4321);
+    }),
+});
+
+Deno.test({
+  name: "a worker does not take an empty mount point for an empty bucket",
+  ignore: !await mayMount(),
+  fn: () =>
+    withThreads(async ({ dataDir, main, worker }) => {
+      await using mount = await Mount.at(`${dataDir}/${BUCKET}`, ["-t", "tmpfs", "zs3-test"]);
+      await main.put(putRequest("k", bytes()));
+      await worker.head({ bucket: BUCKET, key: "k" });
+      await mount.unmount();
+      await assertRejects(() => worker.findBucket(BUCKET), MainThreadNeeded);
     }),
 });

@@ -4,6 +4,7 @@
  * replaced or removed.
  */
 
+import { PRIVATE_FOLDER } from "../../base/disk/file_access.ts";
 import { isMissing } from "../../base/disk/files.ts";
 import { exists, refuseOverlap } from "../../server/deployments/data_dir.ts";
 import { StartError, systemReason } from "../../base/start_error.ts";
@@ -48,7 +49,9 @@ export class BackupDirectory {
     await removeUnfinished(folder.partial);
     await Deno.mkdir(folder.partial, { recursive: true });
     await Deno.writeTextFile(`${folder.partial}/${UNFINISHED}`, "");
-    for (const name of [".index", ".tmp"]) await Deno.mkdir(`${folder.partial}/${name}`);
+    for (const name of [".index", ".tmp"]) {
+      await Deno.mkdir(`${folder.partial}/${name}`, { mode: PRIVATE_FOLDER });
+    }
     return folder;
   }
 

@@ -6,6 +6,7 @@
 import { dirname, resolve } from "node:path";
 import type { Config } from "../../server/config/config.ts";
 import { findMinioFormat } from "../../server/deployments/data_dir.ts";
+import { checkDataDir } from "../../server/deployments/required_data_dir.ts";
 import { systemReason } from "../../base/start_error.ts";
 import { catalogPath, clusterPath } from "../../base/disk/data_dir.ts";
 import { findSpace, findSpaceProblem, measureMounts } from "../../base/disk/disk_usage.ts";
@@ -31,6 +32,8 @@ export async function examineDataDir(config: Config): Promise<DataDirReport> {
     return failedReport(`${path} is not accessible: ${systemReason(stat)}`);
   }
   if (stat !== undefined && !stat.isDirectory) return failedReport(`${path} is not a directory`);
+  const refusal = await checkDataDir(config).then(() => undefined, systemReason);
+  if (refusal !== undefined) return failedReport(refusal);
   const isInUse = stat !== undefined && isLocked(path);
   const folder = stat === undefined ? await nearestFolder(path) : await Deno.realPath(path);
   return {

@@ -5,6 +5,7 @@
 
 import { backoffMs } from "../../base/async/backoff.ts";
 import type { Timers } from "../../base/async/timers.ts";
+import { PRIVATE_FOLDER } from "../../base/disk/file_access.ts";
 import { diskFiles, isUnreadable } from "../../base/disk/files.ts";
 import { messageOf, S3Error } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
@@ -226,7 +227,9 @@ export class Repair {
 
   #createAsidePath({ bucket, key }: Target): string {
     const root = `${this.#options.dataDir}/.damaged`;
-    for (const folder of [root, `${root}/${bucket}`]) diskFiles.makeDirectory(folder);
+    for (const folder of [root, `${root}/${bucket}`]) {
+      diskFiles.makeDirectory(folder, PRIVATE_FOLDER);
+    }
     const time = new Date(this.#options.timers.now()).toISOString().replaceAll(":", "");
     const name = key.replace(/[^\w.-]/g, "_").slice(-ASIDE_NAME_LENGTH_MAX);
     return `${root}/${bucket}/${time}-${name}`;

@@ -1,7 +1,7 @@
 /**
- * Tracks whether each bucket's directory exists and is writable. A missing directory may return
- * soon, for example when its disk is mounted or a script moves it back. Until then the bucket's
- * metadata is retained and its name stays reserved.
+ * Tracks whether each bucket's directory exists and is writable. A missing directory may return at
+ * any time, for example when its disk is mounted. The bucket keeps its name, settings and metadata
+ * until it is deleted.
  */
 
 import { S3Error } from "../../base/errors.ts";
@@ -23,8 +23,8 @@ export interface BucketFoldersOptions {
   /** The free-space reserve of the data directory's disk. */
   readonly reserve: DiskReserve;
   readonly outages: Outages;
-  /** How long a directory may be missing before its bucket is removed from the catalog. */
-  readonly missingMsMax: number;
+  /** Whether this is a worker, which learns from the catalog which buckets are mount points. */
+  readonly isWorker?: boolean;
 }
 
 export class BucketFolders {
@@ -35,11 +35,6 @@ export class BucketFolders {
   readonly #reserves = new Map<string, DiskReserve>();
   /** The last observed status of each bucket's directory. */
   readonly #found = new Map<string, FileStat>();
-  /**
-   * When each directory went missing. Uses `performance.now`, so that a clock adjustment at boot
-   * does not end the grace period.
-   */
-  readonly #missingSinceMs = new Map<string, number>();
 
   constructor(options: BucketFoldersOptions) {
     this.#options = options;
@@ -48,11 +43,18 @@ export class BucketFolders {
 
   /** Returns whether the bucket's directory exists, taking pending journal entries into account. */
   exists(bucket: string): boolean {
-    const { journal, tree } = this.#options;
+    const { journal, tree, isWorker } = this.#options;
     const pending = journal.findPending(bucket, "");
     if (pending !== undefined) return pending.action === "makeBucket";
     const stat = tree.findBucket(bucket);
-    if (stat !== undefined) this.#compare(bucket, stat);
+    const isReplaced = stat !== undefined && this.#compare(bucket, stat);
+    if (!isWorker) {
+      if (isReplaced) tree.detectMount(bucket);
+    } else if (isReplaced || stat === undefined) {
+      if (this.#options.catalog.read.listMounted().includes(bucket)) tree.temps.mounts.add(bucket);
+      else tree.temps.mounts.delete(bucket);
+      return tree.findBucket(bucket) !== undefined;
+    }
     return stat !== undefined;
   }
 
@@ -66,38 +68,29 @@ export class BucketFolders {
 
   /** Records that the directory exists, which ends its outage. */
   noteFound(bucket: string): void {
-    if (!this.#missingSinceMs.delete(bucket)) return;
     this.#options.outages.end(bucket, `the directory of the bucket ${bucket} is back`);
   }
 
-  /**
-   * Records that the directory is missing. Returns true once the grace period has expired and the
-   * bucket should be removed from the catalog, which never happens if `isRetained`.
-   */
-  noteMissing(bucket: string, isRetained: boolean): boolean {
-    const { faults, outages, missingMsMax } = this.#options;
-    const now = performance.now();
-    const since = this.#missingSinceMs.get(bucket) ?? now;
-    this.#missingSinceMs.set(bucket, since);
-    if (isRetained || now - since < missingMsMax) {
-      const what = this.isMountPoint(bucket) ? "isn't mounted" : "is missing";
-      const minutes = Math.round(missingMsMax / 60_000);
-      const warning = `; unless it comes back within ${minutes} minutes, its owner, settings ` +
-        "and metadata will be deleted";
-      outages.begin(
-        bucket,
-        `the directory of the bucket ${bucket} ${what}: its requests get 503` +
-          (isRetained ? "" : warning),
-      );
-      return false;
-    }
-    this.#missingSinceMs.delete(bucket);
+  /** Records that the directory is missing. A worker leaves that to the main thread. */
+  noteMissing(bucket: string): void {
+    const { catalog, outages, tree } = this.#options;
+    catalog.requireWriter();
+    const state = this.isMountPoint(bucket)
+      ? "isn't mounted: its requests get 503 until it is. If you have moved its files into the " +
+        `mount point, create the directory ${tree.temps.folder(bucket)}. If they are gone for ` +
+        "good, remove the mount point and"
+      : "is missing: its requests get 503 until it is back. If it is gone for good,";
+    outages.begin(bucket, `the directory of the bucket ${bucket} ${state} delete the bucket`);
+  }
+
+  /** Clears the state of a bucket that was deleted while its directory was missing. */
+  noteDeleted(bucket: string): void {
+    const { faults, outages, tree } = this.#options;
+    tree.temps.mounts.delete(bucket);
+    this.#recordedMounts.delete(bucket);
+    this.#found.delete(bucket);
     faults.forget(bucket);
-    outages.end(
-      bucket,
-      `the bucket ${bucket} was removed from the catalog, because its directory did not come back`,
-    );
-    return true;
+    outages.end(bucket, `the bucket ${bucket}, whose directory was missing, has been deleted`);
   }
 
   /**
@@ -107,16 +100,22 @@ export class BucketFolders {
     return this.#options.tree.temps.mounts.has(bucket);
   }
 
-  /**
-   * Checks that the key is writable (see `WriteFaults.require`), and records whether the bucket is
-   * a mount point, which determines its temp directory.
-   */
+  /** Checks that the key is writable (see `WriteFaults.require`), which may detect a mount point. */
   async prepareWrite(bucket: string, key: string): Promise<void> {
-    const { catalog, faults } = this.#options;
-    faults.require(bucket, key, "write");
+    this.#options.faults.require(bucket, key, "write");
+    if (this.hasUnrecordedMount(bucket)) await this.recordMount(bucket);
+  }
+
+  /** Returns whether the catalog is out of date about whether the bucket is a mount point. */
+  hasUnrecordedMount(bucket: string): boolean {
+    return !this.#options.isWorker &&
+      this.isMountPoint(bucket) !== this.#recordedMounts.has(bucket);
+  }
+
+  /** Records whether the bucket is a mount point, so that a restart recognizes a missing disk. */
+  async recordMount(bucket: string): Promise<void> {
     const isMounted = this.isMountPoint(bucket);
-    if (isMounted === this.#recordedMounts.has(bucket)) return;
-    await catalog.transact((change) => change.setMounted(bucket, isMounted));
+    await this.#options.catalog.transact((change) => change.setMounted(bucket, isMounted));
     if (isMounted) this.#recordedMounts.add(bucket);
     else this.#recordedMounts.delete(bucket);
   }
@@ -147,10 +146,10 @@ export class BucketFolders {
    * count as an outage of the server.
    */
   findOutage(): string | undefined {
-    if ([...this.#missingSinceMs.keys()].some((bucket) => this.#isStillUnmounted(bucket))) {
+    const { faults, tree } = this.#options;
+    if ([...tree.temps.mounts].some((bucket) => this.#isMissing(bucket))) {
       return "the disk of a bucket isn't mounted";
     }
-    const { faults } = this.#options;
     const isBlocked = faults.listBlocked().some((bucket) => {
       if (this.exists(bucket)) faults.try(bucket);
       return faults.isBlocked(bucket);
@@ -162,6 +161,7 @@ export class BucketFolders {
 
   /** Returns a sentence for each bucket that refuses some or all requests. */
   listProblems(): string[] {
+    for (const { name } of this.#options.catalog.read.listBuckets()) this.#isMissing(name);
     this.findOutage(); // Ends the outages whose cause has disappeared.
     const full = this.#listFull().map((bucket) => `the disk of the bucket ${bucket} is full`);
     return [...this.#options.outages.list(), ...full];
@@ -172,27 +172,36 @@ export class BucketFolders {
    * fails before the bucket is recognized as a mount point.
    */
   #listFull(): string[] {
-    const { faults, tree } = this.#options;
+    const { faults, files, tree } = this.#options;
     const unprobed = faults.listFull();
+    // A read-only disk, such as an image, has neither free space nor a temp directory.
     const mounted = [...tree.temps.mounts]
+      .filter((bucket) => files.stat(tree.temps.folder(bucket)) !== undefined)
       .filter((bucket) => this.exists(bucket) && this.reserveOf(bucket).isFull);
     return [...new Set([...unprobed, ...mounted])];
   }
 
-  #isStillUnmounted(bucket: string): boolean {
+  /** Returns whether a known bucket's directory is missing, and begins or ends its outage. */
+  #isMissing(bucket: string): boolean {
+    const { catalog } = this.#options;
     if (this.exists(bucket)) this.noteFound(bucket);
-    return this.#missingSinceMs.has(bucket) && this.isMountPoint(bucket);
+    else if (catalog.isInPlace() && catalog.read.findBucket(bucket) !== undefined) {
+      this.noteMissing(bucket);
+      return true;
+    }
+    return false;
   }
 
   /**
    * Resets the cached state if the directory was replaced, because the new one may be on another
-   * disk or have other permissions.
+   * disk or have other permissions. Returns whether it was.
    */
-  #compare(bucket: string, stat: FileStat): void {
+  #compare(bucket: string, stat: FileStat): boolean {
     const before = this.#found.get(bucket);
-    if (before?.ino === stat.ino && before.dev === stat.dev) return;
+    if (before?.ino === stat.ino && before.dev === stat.dev) return false;
     this.#found.set(bucket, stat);
     this.#reserves.delete(bucket);
     this.#options.faults.recheck(bucket);
+    return true;
   }
 }

@@ -87,7 +87,8 @@ export class CatalogSession {
   }
 
   /**
-   * Deletes up to `limit` object rows and `limit` directory rows. Returns false if none were left.
+   * Deletes the rows of up to `limit` objects, keys with versions, and directories. Returns false if
+   * none were left.
    */
   deleteBucketContents(name: string, limit: number): boolean {
     const remove = (table: string, column: string) =>
@@ -97,7 +98,8 @@ export class CatalogSession {
         name,
         limit,
       );
-    return remove("objects", "key") + remove("directories", "prefix") > 0;
+    return remove("objects", "key") + remove("versions", "key") + remove("directories", "prefix") >
+      0;
   }
 
   // Current objects.

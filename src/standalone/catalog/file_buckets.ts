@@ -46,16 +46,13 @@ export class FileBuckets {
     if (!isThere || catalog.wasGone) catalog.requireInPlace();
     if (isThere) {
       folders.noteFound(name);
+      // A read must not fail because the catalog's disk is full. The next call tries again.
+      if (folders.hasUnrecordedMount(name)) await folders.recordMount(name).catch(() => {});
       return bucketInfo(row ?? await this.#adopt(name));
     }
     if (row === undefined) return undefined;
-    // Noncurrent versions are stored outside the directory, so a bucket that has any is retained.
-    // A replicated bucket is retained too, because its replication would otherwise end unnoticed.
-    const info = bucketInfo(row);
-    const isRetained = info.settings?.replication !== undefined || catalog.read.hasVersions(name);
-    if (!folders.noteMissing(name, isRetained)) return { ...info, isMissing: true };
-    await this.forget(name);
-    return undefined;
+    folders.noteMissing(name);
+    return { ...bucketInfo(row), isMissing: true };
   }
 
   /**
@@ -130,22 +127,37 @@ export class FileBuckets {
     });
   }
 
-  /** Removes a bucket whose directory is missing from the catalog. */
-  async forget(name: string): Promise<void> {
-    const { catalog, folders, journal } = this.#context;
-    const cancelled = await catalog.transact((change) => {
-      if (folders.exists(name)) return undefined;
-      if (journal.findPendingAction(change, name, "") !== undefined) return undefined;
+  /**
+   * Deletes the rows of a bucket whose directory is missing, and the rows that `alsoDelete` deletes.
+   * Throws BucketNotEmpty until the operator has removed what may still lead to the bucket's data.
+   * The bucket's own row goes last, so that no later bucket inherits rows after a crash.
+   */
+  async deleteMissing<T>(name: string, alsoDelete: (change: CatalogChange) => T): Promise<T> {
+    const { catalog, files, folders, journal, tree, versions } = this.#context;
+    const requireGone = (change: CatalogChange): void => {
+      if (change.findBucket(name) === undefined) throw new S3Error("NoSuchBucket");
+      versions.removeBucket(name);
+      const hasEntry = folders.exists(name) || files.statExpected(tree.bucketPath(name));
+      if (!hasEntry && !versions.exists(name)) return;
+      throw new S3Error("BucketNotEmpty", {
+        message: "The bucket's files are unavailable. If they are gone for good, remove " +
+          `${hasEntry ? name : `.versions/${name}`} from the server's data directory first.`,
+      });
+    };
+    const deleteBatch = (change: CatalogChange): boolean => {
+      requireGone(change);
+      return change.deleteBucketContents(name, RESCAN_BATCH);
+    };
+    while (await catalog.transact(deleteBatch));
+    const { result, cancelled } = await catalog.transact((change) => {
+      requireGone(change);
       change.deleteBucket(name);
-      return journal.planCancellation(change, name);
+      change.setMounted(name, false);
+      return { result: alsoDelete(change), cancelled: journal.planCancellation(change, name) };
     });
-    cancelled?.forEach((entry) => journal.scheduleFileChange(entry));
-    while (cancelled !== undefined && catalog.read.findBucket(name) === undefined) {
-      const isMore = await catalog.transact((change) =>
-        change.deleteBucketContents(name, RESCAN_BATCH)
-      );
-      if (!isMore) return;
-    }
+    folders.noteDeleted(name);
+    for (const entry of cancelled) journal.scheduleFileChange(entry);
+    return result;
   }
 }
 

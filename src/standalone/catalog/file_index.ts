@@ -9,6 +9,7 @@ import { LIMITS } from "../../base/limits.ts";
 import type { PartRow, TextRange, VersionRow } from "../../store/rows/catalog_rows.ts";
 import type { CheckPoint, CheckSummary, CheckWatch } from "../../jobs/maintenance/check.ts";
 import type { FileBlob } from "../files/file_blobs.ts";
+import type { CatalogChange } from "./catalog.ts";
 import type { FileBuckets } from "./file_buckets.ts";
 import { DirectoryScan } from "./directory_scan.ts";
 import { Indexer } from "./indexer.ts";
@@ -151,6 +152,11 @@ export class FileIndex implements KeyIndex<FileBlob> {
 
   async deleteBucket(name: string): Promise<void> {
     const { catalog, folders, journal, partFiles, tree } = this.#context;
+    const deleteUploads = (change: CatalogChange): string[] =>
+      change.uploads.listOfBucket(name).flatMap(({ id }) => deleteUpload(change, id));
+    if ((await this.#buckets.find(name))?.isMissing) {
+      return await partFiles.discardAll(await this.#buckets.deleteMissing(name, deleteUploads));
+    }
     await this.#buckets.get(name);
     folders.requireRemovable(name);
     const after = { kind: "start" } as const;
@@ -164,9 +170,7 @@ export class FileIndex implements KeyIndex<FileBlob> {
           message: `The bucket's directory still holds the file ${file}.`,
         });
       }
-      const entry = this.#buckets.planDeletion(change, name);
-      const uploads = change.uploads.listOfBucket(name);
-      return { entry, temps: uploads.flatMap(({ id }) => deleteUpload(change, id)) };
+      return { entry: this.#buckets.planDeletion(change, name), temps: deleteUploads(change) };
     });
     journal.scheduleFileChange(entry);
     await partFiles.discardAll(temps);

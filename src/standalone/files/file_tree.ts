@@ -10,6 +10,7 @@ import { PRIVATE_FOLDER } from "../../base/disk/file_access.ts";
 import {
   type Files,
   type FileStat,
+  isMissing,
   isOtherFileSystem,
   isUnreadable,
 } from "../../base/disk/files.ts";
@@ -21,7 +22,7 @@ import { FolderNames } from "./folder_names.ts";
 import { keyToAliasPath, keyToPath, keyToPortablePath } from "./key_path.ts";
 import { SkippedFiles } from "./skipped_files.ts";
 import { type BucketRoot, hasInvalidName } from "./tree_walk.ts";
-import { NEW_FILE, TempFiles } from "./temp_files.ts";
+import { BUCKET_TEMP, NEW_FILE, TempFiles } from "./temp_files.ts";
 import { VerifiedFolders } from "./verified_folders.ts";
 
 const RECHECKED_DEPTH_MAX = 32;
@@ -90,6 +91,8 @@ export class FileTree {
   readonly #writable: VerifiedFolders;
   /** The cached results of `#diskNamesOf`. */
   readonly #bucketDiskNames = new Map<string, DiskNames>();
+  /** The device and inode of each mounted bucket that has files but no temp directory. */
+  readonly #readOnlyDisks = new Map<string, string>();
 
   constructor(options: FileTreeOptions) {
     const { dataDir, files, clock, diskNames, isShared = false } = options;
@@ -131,6 +134,10 @@ export class FileTree {
    */
   probeBucket(bucket: string): void {
     const { mounts } = this.temps;
+    // The probe would take the mount point of a missing disk for an ordinary directory.
+    if (mounts.has(bucket) && this.findBucket(bucket) === undefined) {
+      throw new Deno.errors.NotFound(`the disk of the bucket ${bucket} is not mounted`);
+    }
     const own = this.temps.folder(bucket);
     const from = `${this.temps.folder()}/try`;
     const to = `${own}.try`;
@@ -189,15 +196,60 @@ export class FileTree {
   }
 
   /**
-   * Returns the status of the bucket's directory, or undefined if it is missing or is the empty
-   * mount point of an unmounted disk.
+   * Returns the status of the bucket's directory, or undefined if it is missing, is on a
+   * disconnected file system, or is the mount point of an unmounted disk.
    */
   findBucket(bucket: string): FileStat | undefined {
-    const found = this.findFolder(bucket, "");
-    const isUnmounted = found !== undefined && this.temps.mounts.has(bucket) &&
-      this.#files.stat(this.temps.folder(bucket)) === undefined &&
-      this.#files.readDirectorySync(this.bucketPath(bucket)).length === 0;
-    return isUnmounted ? undefined : found;
+    try {
+      const found = this.findFolder(bucket, "");
+      return found && this.temps.mounts.has(bucket) && !this.#hasDisk(bucket, found)
+        ? undefined
+        : found;
+    } catch (error) {
+      if (isUnreadable(error) && !(error instanceof Deno.errors.PermissionDenied)) return undefined;
+      throw error;
+    }
+  }
+
+  /** Adds the bucket to `TempFiles.mounts` if it is a mount point, even if it is never written. */
+  detectMount(bucket: string): void {
+    if (this.temps.mounts.has(bucket) || this.#isMountPoint(bucket) !== true) return;
+    try {
+      this.probeBucket(bucket);
+    } catch {
+      // The disk is not writable. Without a temp directory, only its files show that it is there.
+      if (this.findAnyFile(bucket) !== undefined) this.temps.mounts.add(bucket);
+    }
+  }
+
+  /**
+   * Returns whether the directory of a bucket that was a mount point shows its disk. The bucket's
+   * temp directory proves that. Files alone do not, because a mount point may hide stale ones, and
+   * a mount alone does not, because a container may have mounted the host's empty mount point.
+   */
+  #hasDisk(bucket: string, { dev, ino }: FileStat): boolean {
+    if (this.#files.stat(this.temps.folder(bucket)) !== undefined) return true;
+    const identity = `${dev} ${ino}`;
+    if (this.#readOnlyDisks.get(bucket) === identity) return true;
+    if (this.#isMountPoint(bucket) === false) return false;
+    if (this.#files.readDirectorySync(this.bucketPath(bucket)).length === 0) return false;
+    this.#readOnlyDisks.set(bucket, identity);
+    return true;
+  }
+
+  /**
+   * Returns undefined if the answer is unknown. Linux refuses a rename across mounts before it looks
+   * for the file, so renaming a missing file detects a bind mount without changing anything.
+   */
+  #isMountPoint(bucket: string): boolean | undefined {
+    const path = this.bucketPath(bucket);
+    try {
+      if (this.#files.stat(path)?.dev !== this.#files.stat(this.dataDir)?.dev) return true;
+      this.#files.rename(`${this.dataDir}/${BUCKET_TEMP}.none`, `${path}/${BUCKET_TEMP}.none`);
+      return false;
+    } catch (error) {
+      return isOtherFileSystem(error) || (isMissing(error) ? false : undefined);
+    }
   }
 
   /**

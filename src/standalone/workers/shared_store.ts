@@ -85,14 +85,8 @@ export function openSharedContext(shared: SharedStore): FileStoreContext {
   const onFault = needMainThread;
   const journal = viewJournal(catalog, new ChangedKeys(moving));
   const reserve = new DiskReserve(files, dataDir);
-  const outages = new Outages({ onFault });
-  const folders = new BucketFolders({
-    ...parts,
-    journal,
-    reserve,
-    outages,
-    missingMsMax: Infinity,
-  });
+  const outages = new Outages({});
+  const folders = new BucketFolders({ ...parts, journal, reserve, outages, isWorker: true });
   const partFiles = new PartFiles(catalog, temps);
   return {
     ...common,

@@ -3,6 +3,7 @@
 import { STATUS_CODE } from "@std/http/status";
 import { ORIGIN_HEADER, originOf, REPLICATION_HEADER } from "../../../jobs/remote/marker.ts";
 import { bucketArn, regionOf, requireBucket } from "./bucket.ts";
+import { isAdmin } from "../access.ts";
 import type { Handler } from "../call.ts";
 import type { BucketOperation } from "../../protocol/operation.ts";
 import { Reply } from "../../protocol/reply.ts";
@@ -24,7 +25,9 @@ export const headBucket: Handler<BucketOperation> = async ({ operation, request,
 };
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_DeleteBucket.html */
-export const deleteBucket: Handler<BucketOperation> = async ({ operation, services }) => {
+export const deleteBucket: Handler<BucketOperation> = async ({ operation, caller, services }) => {
+  // Only an administrator may give up a bucket whose directory is missing, along with its locks.
+  if (!isAdmin(caller)) await requireBucket(services.store, operation.bucket);
   await services.store.deleteBucket(operation.bucket);
   return new Reply(null, { status: STATUS_CODE.NoContent });
 };
