@@ -9,7 +9,7 @@ import { LIMITS } from "../base/limits.ts";
 import { needMainThread } from "../base/main_thread_needed.ts";
 import { withStoredKey } from "../store/minio_origin.ts";
 import { authorize } from "./s3/authorize.ts";
-import { findTagsRequest } from "./s3/buckets/resource_tags.ts";
+import { findTagsRequest } from "./s3/buckets/bucket_tagging.ts";
 import { findCorsDecision } from "./s3/cors.ts";
 import { applyHoistedHeaders } from "./s3/hoisted_headers.ts";
 import type { Address } from "./protocol/operation.ts";

@@ -1,4 +1,4 @@
-/** CORS: preflight responses, and the headers for every response to a request with an Origin. */
+/** CORS: a bucket's configuration, preflights, and the headers for requests with an Origin. */
 
 import { S3Error } from "../../base/errors.ts";
 import { type IncomingRequest, splitUrl } from "../../base/http/incoming_request.ts";
@@ -6,14 +6,21 @@ import { LIMITS } from "../../base/limits.ts";
 import { isLocalPage } from "../../base/http/this_machine.ts";
 import type { Handler, Services } from "./call.ts";
 import {
+  corsDocument,
   type CorsRequest,
   type CorsRule,
   findRule,
+  formatStoredRules,
   OPEN_RULES,
+  parseCorsXml,
   parseStoredRules,
 } from "./buckets/cors_rules.ts";
-import type { Operation } from "../protocol/operation.ts";
+import type { BucketOperation, Operation } from "../protocol/operation.ts";
 import { Reply, type ReplyHeaders } from "../protocol/reply.ts";
+import { STATUS_CODE } from "@std/http/status";
+import { readSmallBody } from "../auth/body/payload.ts";
+import { requireBucket } from "./buckets/bucket.ts";
+import { xmlReply } from "../protocol/xml.ts";
 
 /** The methods that a preflight may name. A bucket's rules can allow only the first five. */
 const PREFLIGHT_METHODS = ["GET", "HEAD", "POST", "PUT", "DELETE", "PATCH", "OPTIONS"];
@@ -160,3 +167,26 @@ function rulesFor(origin: string): readonly CorsRule[] {
 function badPreflight(message: string): S3Error {
   return new S3Error("BadRequest", { message });
 }
+
+/** https://docs.aws.amazon.com/AmazonS3/latest/API/API_GetBucketCors.html */
+export const getBucketCors: Handler<BucketOperation> = async ({ operation, services }) => {
+  const { cors } = await requireBucket(services.store, operation.bucket);
+  if (cors === undefined) {
+    throw new S3Error("NoSuchCORSConfiguration", { details: { BucketName: operation.bucket } });
+  }
+  return xmlReply(corsDocument(parseStoredRules(cors)));
+};
+
+/** https://docs.aws.amazon.com/AmazonS3/latest/API/API_PutBucketCors.html */
+export const putBucketCors: Handler<BucketOperation> = async ({ operation, payload, services }) => {
+  const body = await readSmallBody(payload, LIMITS.corsConfigurationBytesMax);
+  const rules = parseCorsXml(body);
+  await services.store.updateBucket(operation.bucket, { cors: formatStoredRules(rules) });
+  return new Reply(null);
+};
+
+/** https://docs.aws.amazon.com/AmazonS3/latest/API/API_DeleteBucketCors.html */
+export const deleteBucketCors: Handler<BucketOperation> = async ({ operation, services }) => {
+  await services.store.updateBucket(operation.bucket, { cors: null });
+  return new Reply(null, { status: STATUS_CODE.NoContent });
+};

@@ -12,7 +12,7 @@
 import { S3Error } from "../../base/errors.ts";
 import { abortMultipartUpload, createMultipartUpload } from "./uploads/create_upload.ts";
 import { getBucketAcl, getObjectAcl, putBucketAcl, putObjectAcl } from "./acl/acl.ts";
-import { deleteBucketCors, getBucketCors, putBucketCors } from "./buckets/bucket_cors.ts";
+import { deleteBucketCors, getBucketCors, preflight, putBucketCors } from "./cors.ts";
 import {
   deleteBucketEncryption,
   getBucketEncryption,
@@ -38,7 +38,10 @@ import { deleteBucket, getBucketLocation, headBucket } from "./buckets/bucket_se
 import {
   deleteBucketTagging,
   getBucketTagging,
+  listTagsForResource,
   putBucketTagging,
+  tagResource,
+  untagResource,
 } from "./buckets/bucket_tagging.ts";
 import { getBucketVersioning, putBucketVersioning } from "./buckets/bucket_versioning.ts";
 import {
@@ -58,11 +61,9 @@ import {
   putBucketRequestPayment,
   refuseWith,
 } from "./buckets/idle_settings.ts";
-import { listTagsForResource, tagResource, untagResource } from "./buckets/resource_tags.ts";
 import type { Call, Handler } from "./call.ts";
 import { completeMultipartUpload } from "./uploads/complete_upload.ts";
 import { copyObject } from "./objects/copy_object.ts";
-import { preflight } from "./cors.ts";
 import { createBucket } from "./buckets/create_bucket.ts";
 import { deleteObjects } from "./objects/delete_objects.ts";
 import { deleteObject } from "./objects/delete_object.ts";
@@ -97,8 +98,7 @@ import type {
 import { postObject } from "./forms/post_object.ts";
 import type { Reply } from "../protocol/reply.ts";
 import { putObject } from "./objects/put_object.ts";
-import { uploadPart } from "./uploads/upload_part.ts";
-import { uploadPartCopy } from "./uploads/upload_part_copy.ts";
+import { uploadPart, uploadPartCopy } from "./uploads/upload_part.ts";
 import {
   deleteBucketWebsite,
   getBucketWebsite,
@@ -252,7 +252,7 @@ export const BUCKET_OPERATIONS: readonly Entry<BucketOperation>[] = [
   row("GET", "quota", "GetBucketQuota", "inspect", getBucketQuota),
   row("PUT", "quota", "PutBucketQuota", "own", putBucketQuota),
 
-  // AWS's S3 Control API. buckets/resource_tags.ts rewrites its requests to this form.
+  // AWS's S3 Control API. buckets/bucket_tagging.ts rewrites its requests to this form.
   row("GET", "resource-tags", "ListTagsForResource", "inspect", listTagsForResource),
   row("POST", "resource-tags", "TagResource", "own", tagResource),
   row("DELETE", "resource-tags", "UntagResource", "own", untagResource),

@@ -10,9 +10,8 @@ import {
 import { S3Error } from "../../../base/errors.ts";
 import { AwsChunkedReader } from "./aws_chunked.ts";
 import type { ByteSource } from "./byte_cursor.ts";
-import type { DeclaredBody } from "./declared_body.ts";
+import type { DeclaredBody, PayloadMode } from "./declared_body.ts";
 import type { ChunkSignatures } from "./chunk_signatures.ts";
-import type { PayloadMode } from "./payload_mode.ts";
 import type { DeclaredChecksum } from "./declared_checksum.ts";
 import type { Trailers } from "./trailers.ts";
 

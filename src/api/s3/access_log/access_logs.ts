@@ -13,7 +13,7 @@ import { DAY_MS } from "../../../base/quantities.ts";
 import { createRequestIds } from "../../protocol/reply.ts";
 import type { Pass } from "../../../jobs/scheduler.ts";
 import type { BucketInfo, ObjectStore } from "../../../store/object_store.ts";
-import { DEFAULT_ALGORITHM } from "../../protocol/headers/checksum_headers.ts";
+import { DEFAULT_ALGORITHM } from "../../protocol/checksums.ts";
 import { statusOf } from "../../protocol/error_reply.ts";
 import { computeChecksum } from "../incoming_body.ts";
 import { accessLine } from "./access_line.ts";

@@ -1,4 +1,4 @@
-/** GetBucketTagging, PutBucketTagging, DeleteBucketTagging. */
+/** The tags of buckets, through S3's own operations and those of S3 Control. */
 
 import { STATUS_CODE } from "@std/http/status";
 import { readSmallBody } from "../../auth/body/payload.ts";
@@ -9,8 +9,16 @@ import { authorizeBody } from "../authorize.ts";
 import type { Handler } from "../call.ts";
 import type { BucketOperation } from "../../protocol/operation.ts";
 import { Reply } from "../../protocol/reply.ts";
-import { parseTaggingXml, taggingDocument } from "../../protocol/headers/tags.ts";
-import { xmlReply } from "../../protocol/xml.ts";
+import {
+  checkTags,
+  parseTaggingXml,
+  parseTags,
+  tagElements,
+  taggingDocument,
+} from "../../protocol/headers/tags.ts";
+import { group, plainXmlDocument, xmlReply } from "../../protocol/xml.ts";
+import { type IncomingRequest, percentDecode } from "../../../base/http/incoming_request.ts";
+import { findChild, malformed, parseXml } from "../../protocol/xml_reader.ts";
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_GetBucketTagging.html */
 export const getBucketTagging: Handler<BucketOperation> = async ({ operation, services }) => {
@@ -34,5 +42,60 @@ export const putBucketTagging: Handler<BucketOperation> = async (call) => {
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_DeleteBucketTagging.html */
 export const deleteBucketTagging: Handler<BucketOperation> = async ({ operation, services }) => {
   await services.store.updateBucket(operation.bucket, { tags: null });
+  return new Reply(null, { status: STATUS_CODE.NoContent });
+};
+
+/**
+ * ListTagsForResource, TagResource and UntagResource from the S3 Control API, for buckets only.
+ * Since version 6.23, Terraform's AWS provider reads bucket tags through this API and fails without
+ * it (github.com/hashicorp/terraform-provider-aws/issues/46202).
+ */
+const PATH = /^\/v20180820\/tags\/(arn(?::|%3a).+)$/i;
+const BUCKET_ARN = /^arn:[a-z-]+:s3:[a-z0-9-]*:\d*:(?:bucket\/)?([a-z0-9.-]+)$/;
+
+/**
+ * Rewrites an S3 Control tagging request as a bucket request. Returns undefined for any other
+ * request. The SDKs prefix the host name with the account id, which must not be taken for a bucket.
+ */
+export function findTagsRequest(sent: IncomingRequest): IncomingRequest | undefined {
+  const [, encoded] = PATH.exec(sent.rawPath) ?? [];
+  if (encoded === undefined) return undefined;
+  const [, bucket] = BUCKET_ARN.exec(percentDecode(encoded)) ?? [];
+  if (bucket === undefined) {
+    throw new S3Error("NotImplemented", { message: "Only bucket ARNs are supported." });
+  }
+  return { ...sent, rawPath: `/${bucket}`, query: [{ name: "resource-tags", value: "" }] };
+}
+
+/** https://docs.aws.amazon.com/AmazonS3/latest/API/API_control_ListTagsForResource.html */
+export const listTagsForResource: Handler<BucketOperation> = async ({ operation, services }) => {
+  const { tags = {} } = await requireBucket(services.store, operation.bucket);
+  return xmlReply(
+    plainXmlDocument("ListTagsForResourceResult", [group("Tags", tagElements(tags))]),
+  );
+};
+
+/** https://docs.aws.amazon.com/AmazonS3/latest/API/API_control_TagResource.html */
+export const tagResource: Handler<BucketOperation> = async (call) => {
+  const { operation: { bucket }, payload, services: { store } } = call;
+  const root = parseXml(await readSmallBody(payload, LIMITS.xmlBytesMax), "TagResourceRequest");
+  const element = findChild(root, "Tags");
+  if (element === undefined) throw malformed("TagResourceRequest must hold Tags.");
+  const added = parseTags(element, LIMITS.bucketTagsMax);
+  await authorizeBody(call, { requestTags: added });
+  const { tags } = await requireBucket(store, bucket);
+  const all = checkTags(Object.entries({ ...tags, ...added }), LIMITS.bucketTagsMax);
+  await store.updateBucket(bucket, { tags: all });
+  return new Reply(null, { status: STATUS_CODE.NoContent });
+};
+
+/** https://docs.aws.amazon.com/AmazonS3/latest/API/API_control_UntagResource.html */
+export const untagResource: Handler<BucketOperation> = async (call) => {
+  const { operation: { bucket }, request, services: { store } } = call;
+  const removed = new URLSearchParams(request.rawQuery).getAll("tagKeys");
+  await authorizeBody(call, { removedTagKeys: removed });
+  const { tags = {} } = await requireBucket(store, bucket);
+  const left = Object.entries(tags).filter(([key]) => !removed.includes(key));
+  await store.updateBucket(bucket, { tags: left.length === 0 ? null : Object.fromEntries(left) });
   return new Reply(null, { status: STATUS_CODE.NoContent });
 };

@@ -10,8 +10,8 @@ import {
   findText,
   malformed,
   parseXml,
+  type XmlElement,
 } from "../../protocol/xml_reader.ts";
-import type { XmlElement } from "../../protocol/xml_reader.ts";
 
 export interface CorsRule {
   readonly id?: string;

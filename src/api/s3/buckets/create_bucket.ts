@@ -1,7 +1,6 @@
 /** CreateBucket. A bucket is owned by the access key that creates it. */
 
-import { readSmallBody } from "../../auth/body/payload.ts";
-import type { Payload } from "../../auth/body/payload.ts";
+import { type Payload, readSmallBody } from "../../auth/body/payload.ts";
 import { S3Error } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import { isBucketName } from "../../../store/names.ts";

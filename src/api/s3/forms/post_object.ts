@@ -19,7 +19,7 @@ import type { IncomingRequest } from "../../../base/http/incoming_request.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import type { Body, ObjectInfo, PutRequest } from "../../../store/object_store.ts";
 import { authorizeWrite } from "../authorize.ts";
-import { DEFAULT_ALGORITHM } from "../../protocol/headers/checksum_headers.ts";
+import { DEFAULT_ALGORITHM } from "../../protocol/checksums.ts";
 import { computeChecksum, limitBody } from "../incoming_body.ts";
 import { encryptionHeaders, readEncryption } from "../../protocol/headers/encryption_headers.ts";
 import { withStoredKey } from "../../../store/minio_origin.ts";

@@ -12,7 +12,7 @@ import type { Call } from "../call.ts";
 import type { BucketOperation } from "../../protocol/operation.ts";
 import { formatXmlDate } from "../../protocol/http_date.ts";
 import { leaf, markup, optionalLeaf, text, type Xml } from "../../protocol/xml.ts";
-import { storageClassOf } from "../objects/storage_class.ts";
+import { storageClassOf } from "../objects/object_meta.ts";
 
 export interface ListParameters {
   readonly prefix: string;

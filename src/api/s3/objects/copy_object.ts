@@ -17,8 +17,7 @@ import type {
 } from "../../../store/object_store.ts";
 import type { CustomerKey, EncryptionRequest } from "../../../store/encryption/encryption.ts";
 import { authorizeRead, authorizeWrite, mayReadTags } from "../authorize.ts";
-import { findChecksumAlgorithm } from "../../protocol/headers/checksum_headers.ts";
-import { checksumLeaves } from "../checksum_xml.ts";
+import { checksumLeaves, findChecksumAlgorithm } from "../../protocol/checksums.ts";
 import { checkCopySourceConditions, findWriteCondition } from "./conditions.ts";
 import { withStoredKey } from "../../../store/minio_origin.ts";
 import {
@@ -33,13 +32,12 @@ import {
 } from "../../protocol/headers/encryption_headers.ts";
 import { formatXmlDate } from "../../protocol/http_date.ts";
 import { newVersionHeader, quote, sourceVersionHeader } from "./object_headers.ts";
-import { readObjectMeta, REDIRECT_HEADER, writtenBy } from "./object_meta.ts";
+import { readObjectMeta, REDIRECT_HEADER, STORAGE_CLASS_HEADER, writtenBy } from "./object_meta.ts";
 import type { ObjectOperation } from "../../protocol/operation.ts";
 import type { Reply } from "../../protocol/reply.ts";
 import { slowXmlReply } from "../slow_reply.ts";
 import { leaf, optionalLeaf, xmlDocument, xmlReply } from "../../protocol/xml.ts";
 import { findBucketEncryption } from "../../../store/encryption/bucket_encryption.ts";
-import { STORAGE_CLASS_HEADER } from "./storage_class.ts";
 
 type Headers = ReadonlyMap<string, string>;
 

@@ -10,15 +10,14 @@ import { withoutPartCount } from "../../../store/rules/multipart.ts";
 import type { ObjectInfo, ObjectPart } from "../../../store/object_store.ts";
 import { invalidArgument, parseCount } from "../../protocol/invalid_argument.ts";
 import type { Handler } from "../call.ts";
-import { checksumLeaves } from "../checksum_xml.ts";
+import { checksumLeaves } from "../../protocol/checksums.ts";
 import { formatHttpDate } from "../../protocol/http_date.ts";
 import { parsePartsMax } from "../uploads/list_parts.ts";
 import { readReaderKey } from "../../protocol/headers/encryption_headers.ts";
 import { versionHeader } from "./object_headers.ts";
-import { refuseUnsupported } from "./object_meta.ts";
+import { refuseUnsupported, storageClassOf } from "./object_meta.ts";
 import type { ObjectOperation } from "../../protocol/operation.ts";
 import { group, leaf, type Xml, xmlDocument, xmlReply } from "../../protocol/xml.ts";
-import { storageClassOf } from "./storage_class.ts";
 
 const HEADER = "x-amz-object-attributes";
 const ATTRIBUTES = ["ETag", "Checksum", "ObjectParts", "StorageClass", "ObjectSize"] as const;

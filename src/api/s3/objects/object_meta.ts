@@ -11,7 +11,6 @@ import { checkHeaderText, isHeaderName } from "../../../base/http/header_text.ts
 import { readLock } from "../../protocol/headers/lock_headers.ts";
 import { parseTaggingHeader } from "../../protocol/headers/tags.ts";
 import { decodeWord } from "../../../base/http/encoded_words.ts";
-import { readStorageClass, STORAGE_CLASS_HEADER } from "./storage_class.ts";
 
 type Headers = ReadonlyMap<string, string>;
 
@@ -147,4 +146,33 @@ function badMetadataName(header: string): S3Error {
 function checkRedirect(location: string | undefined): void {
   if (location === undefined || /^(?:\/|https?:\/\/)/.test(location)) return;
   throw new S3Error("InvalidRedirectLocation");
+}
+
+/**
+ * Storage classes are labels: every object is stored the same way and is readable immediately. The
+ * class is stored among the object's headers, which nodes of earlier releases preserve.
+ */
+export const STORAGE_CLASS_HEADER = "x-amz-storage-class";
+
+const RECORDED = [
+  "REDUCED_REDUNDANCY",
+  "STANDARD_IA",
+  "ONEZONE_IA",
+  "INTELLIGENT_TIERING",
+  "GLACIER_IR",
+];
+
+/** Clients skip objects of an archive class until they are restored, so these become STANDARD. */
+const AS_STANDARD = ["STANDARD", "GLACIER", "DEEP_ARCHIVE"];
+
+/** Returns the class to record, or undefined for STANDARD. Throws InvalidStorageClass. */
+export function readStorageClass(headers: ReadonlyMap<string, string>): string | undefined {
+  const name = headers.get(STORAGE_CLASS_HEADER);
+  if (name === undefined || AS_STANDARD.includes(name)) return undefined;
+  if (RECORDED.includes(name)) return name;
+  throw new S3Error("InvalidStorageClass", { details: { StorageClassRequested: name } });
+}
+
+export function storageClassOf(meta: Pick<ObjectMeta, "headers">): string {
+  return meta.headers[STORAGE_CLASS_HEADER] ?? "STANDARD";
 }

@@ -22,7 +22,7 @@ import {
 } from "./archived_object.ts";
 import { authorizeWrite } from "../authorize.ts";
 import { requireBucket } from "../buckets/bucket.ts";
-import { DEFAULT_ALGORITHM } from "../../protocol/headers/checksum_headers.ts";
+import { DEFAULT_ALGORITHM } from "../../protocol/checksums.ts";
 import { readEncryption } from "../../protocol/headers/encryption_headers.ts";
 import { computeChecksum, openIncomingBody } from "../incoming_body.ts";
 import { checksumHeaders, quote } from "./object_headers.ts";

@@ -6,7 +6,7 @@ import { causeOf, type Handler } from "../call.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import { requireAccepted } from "../acl/accept_acl.ts";
 import { isArchiveUpload } from "./archived_object.ts";
-import { DEFAULT_ALGORITHM } from "../../protocol/headers/checksum_headers.ts";
+import { DEFAULT_ALGORITHM } from "../../protocol/checksums.ts";
 import { findWriteCondition } from "./conditions.ts";
 import { encryptionHeaders, readEncryption } from "../../protocol/headers/encryption_headers.ts";
 import { openIncomingBody } from "../incoming_body.ts";

@@ -7,8 +7,12 @@ import { findAlgorithmOfHeader, parseChecksumValue } from "../../../base/hashes/
 import { S3Error } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import type { CompletedPart, CompleteRequest } from "../../../store/object_store.ts";
-import { findChecksumType } from "../../protocol/headers/checksum_headers.ts";
-import { CHECKSUM_ELEMENTS, checksumLeaves, findChecksum } from "../checksum_xml.ts";
+import {
+  CHECKSUM_ELEMENTS,
+  checksumLeaves,
+  findChecksum,
+  findChecksumType,
+} from "../../protocol/checksums.ts";
 import { findWriteCondition, unquote } from "../objects/conditions.ts";
 import { newVersionHeader, quote } from "../objects/object_headers.ts";
 import { requestUrl } from "../buckets/location.ts";

@@ -13,7 +13,7 @@ import {
   findChecksumAlgorithm,
   findChecksumType,
   TYPE_HEADER,
-} from "../../protocol/headers/checksum_headers.ts";
+} from "../../protocol/checksums.ts";
 import { encryptionHeaders, readEncryption } from "../../protocol/headers/encryption_headers.ts";
 import { readObjectMeta, writtenBy } from "../objects/object_meta.ts";
 import type { ObjectOperation } from "../../protocol/operation.ts";

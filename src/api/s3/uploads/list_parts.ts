@@ -4,7 +4,7 @@ import { findQuery } from "../../../base/http/incoming_request.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import type { PartInfo } from "../../../store/object_store.ts";
 import type { Handler } from "../call.ts";
-import { checksumLeaves } from "../checksum_xml.ts";
+import { checksumLeaves } from "../../protocol/checksums.ts";
 import { parseCount } from "../../protocol/invalid_argument.ts";
 import { formatXmlDate } from "../../protocol/http_date.ts";
 import { quote } from "../objects/object_headers.ts";
@@ -12,7 +12,7 @@ import type { ObjectOperation } from "../../protocol/operation.ts";
 import { ownerElement, unlessAnonymous } from "../buckets/bucket.ts";
 import { uploadTarget } from "./upload_target.ts";
 import { group, leaf, optionalLeaf, type Xml, xmlDocument, xmlReply } from "../../protocol/xml.ts";
-import { storageClassOf } from "../objects/storage_class.ts";
+import { storageClassOf } from "../objects/object_meta.ts";
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_ListParts.html */
 export const listParts: Handler<ObjectOperation> = async (call) => {

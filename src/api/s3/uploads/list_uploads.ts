@@ -15,7 +15,7 @@ import {
 } from "../listing/list_terms.ts";
 import type { BucketOperation } from "../../protocol/operation.ts";
 import { group, leaf, optionalLeaf, type Xml, xmlDocument, xmlReply } from "../../protocol/xml.ts";
-import { storageClassOf } from "../objects/storage_class.ts";
+import { storageClassOf } from "../objects/object_meta.ts";
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_ListMultipartUploads.html */
 export const listMultipartUploads: Handler<BucketOperation> = async (call) => {

@@ -1,0 +1,88 @@
+/**
+ * The headers that select a checksum algorithm and type, and the XML elements with checksum values.
+ * Headers that carry a value are parsed together with the payload.
+ */
+
+import { CHECKSUM_ALGORITHMS, findAlgorithm, isChecksumValue } from "../../base/hashes/checksum.ts";
+import { S3Error } from "../../base/errors.ts";
+import type { Checksum, ChecksumAlgorithm } from "../../store/object_store.ts";
+import { leaf, type Xml } from "./xml.ts";
+import { findText, type XmlElement } from "./xml_reader.ts";
+
+type Headers = ReadonlyMap<string, string>;
+
+export const ALGORITHM_HEADER = "x-amz-checksum-algorithm";
+export const TYPE_HEADER = "x-amz-checksum-type";
+
+type ChecksumValue = Pick<Checksum, "algorithm" | "value">;
+
+/** The algorithm that S3 uses when the client specifies none. */
+export const DEFAULT_ALGORITHM: ChecksumAlgorithm = "CRC64NVME";
+
+/**
+ * Parses the algorithm header, ignoring case. Returns undefined if it is absent. Throws
+ * InvalidRequest for an unknown algorithm.
+ */
+export function findChecksumAlgorithm(headers: Headers): ChecksumAlgorithm | undefined {
+  const text = headers.get(ALGORITHM_HEADER);
+  if (text === undefined) return undefined;
+  const algorithm = findAlgorithm(text);
+  if (algorithm !== undefined) return algorithm;
+  throw badChecksum(
+    `Checksum algorithm provided is unsupported. Please try again with any of the valid types: [${
+      CHECKSUM_ALGORITHMS.join(", ")
+    }]`,
+  );
+}
+
+/**
+ * Parses the type header, ignoring case. Returns undefined if it is absent. Throws InvalidRequest.
+ */
+export function findChecksumType(headers: Headers): Checksum["type"] | undefined {
+  const type = headers.get(TYPE_HEADER)?.toUpperCase();
+  if (type === undefined || type === "COMPOSITE" || type === "FULL_OBJECT") return type;
+  throw badChecksum(`Value for ${TYPE_HEADER} header is invalid.`);
+}
+
+export function badChecksum(message: string): S3Error {
+  return new S3Error("InvalidRequest", { message });
+}
+
+/** Checksums in XML: elements such as ChecksumCRC32 or ChecksumSHA256, with a base64 value. */
+const ALGORITHM_OF_ELEMENT: ReadonlyMap<string, ChecksumAlgorithm> = new Map(
+  CHECKSUM_ALGORITHMS.map((algorithm) => [elementName(algorithm), algorithm]),
+);
+
+/** The names of all checksum elements. */
+export const CHECKSUM_ELEMENTS: readonly string[] = [...ALGORITHM_OF_ELEMENT.keys()];
+
+/** Returns the checksum's element, or no element for undefined. */
+export function checksumLeaves(checksum: ChecksumValue | undefined): Xml[] {
+  return checksum === undefined ? [] : [leaf(elementName(checksum.algorithm), checksum.value)];
+}
+
+/**
+ * Returns the checksum among the element's children, if any. Throws InvalidArgument for an invalid
+ * value or for more than one checksum.
+ */
+export function findChecksum(element: XmlElement): ChecksumValue | undefined {
+  const found = element.children.flatMap(({ name }) => {
+    const algorithm = ALGORITHM_OF_ELEMENT.get(name);
+    const value = algorithm === undefined ? undefined : findText(element, name)?.trim();
+    return algorithm === undefined || value === undefined ? [] : [{ algorithm, value }];
+  });
+  const [checksum] = found;
+  const isValid = found.every(({ algorithm, value }) => isChecksumValue(algorithm, value));
+  if (found.length <= 1 && isValid) return checksum;
+  throw new S3Error("InvalidArgument", {
+    message: "Invalid Base64 or multiple checksums present in request",
+    details: {
+      ArgumentName: "Checksum",
+      ArgumentValue: found.map(({ algorithm, value }) => `${algorithm}:${value};`).join(""),
+    },
+  });
+}
+
+function elementName(algorithm: ChecksumAlgorithm): string {
+  return `Checksum${algorithm}`;
+}
