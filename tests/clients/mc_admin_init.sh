@@ -85,3 +85,19 @@ run admin group remove root staff bob
 run admin group remove root staff
 run admin policy remove root team
 run admin user list root
+
+# Identity providers use such names.
+for name in staff/external "oidc:Domain Users"; do
+  run admin policy create root "$name" team.json
+  run admin group add root "$name" bob
+  run admin policy attach root "$name" --group "$name"
+  run admin group info root "$name"
+  run admin policy entities root --policy "$name"
+  try ls bob/data
+  try ls bob/secret
+  run admin user add root "$name" other-secret-1
+  run admin user info root "$name"
+done
+run admin policy attach root readwrite --user bob
+run admin group disable root staff/external
+try ls bob/data

@@ -64,7 +64,7 @@ export async function changeSettings(t: Deno.TestContext): Promise<void> {
       JSON.stringify({ Version: "2012-10-17", Statement: statements });
     await visit.fill("Policy", policyOf(statement));
     await visit.sees(`s3:GetObject applies to objects: add "arn:aws:s3:::${Bucket}/*".`);
-    await visit.fill("Policy", policyOf({ ...statement, Action: "s3:NoSuchAction" }));
+    await visit.fill("Policy", policyOf({ ...statement, Effect: "Deny", Action: "s3:NoSuch" }));
     await visit.press("Save");
     await visit.page.waitForSelector("dialog [role=alert]");
     const good = policyOf({ ...statement, Resource: `arn:aws:s3:::${Bucket}/*` });

@@ -6,7 +6,7 @@ import { type AdminVisit, tryListing } from "./admin_visit.ts";
 
 export async function testOwnKeys(screens: AdminVisit): Promise<void> {
   const { step, visit, page, admin, press, follow } = screens;
-  const bob = await screens.makeUser("bob");
+  const bob = await screens.makeUser("ops/Bob Lee");
   const openKeys = () => follow("My keys", "My access keys");
 
   await step("the administrator is told where its credentials come from", async () => {
@@ -42,7 +42,11 @@ export async function testOwnKeys(screens: AdminVisit): Promise<void> {
 
   await step("an IAM user can view replication, but is not offered to add a rule", async () => {
     const PolicyDocument = policy(allow("admin:ServerInfo"));
-    await admin.do("PutUserPolicy", { UserName: "bob", PolicyName: "view", PolicyDocument });
+    await admin.do("PutUserPolicy", {
+      UserName: "ops/Bob Lee",
+      PolicyName: "view",
+      PolicyDocument,
+    });
     await openKeys();
     await follow("Replication");
     await visit.sees("Only an administrator from the server's configuration can change targets.");
@@ -51,7 +55,7 @@ export async function testOwnKeys(screens: AdminVisit): Promise<void> {
 
   await step("a user creates, lists and deletes their own access keys", async () => {
     const PolicyArn = "arn:aws:iam::000000000000:policy/own-keys";
-    await admin.do("AttachUserPolicy", { UserName: "bob", PolicyArn });
+    await admin.do("AttachUserPolicy", { UserName: "ops/Bob Lee", PolicyArn });
     await openKeys();
     await press("New access key");
     const second = await screens.readNewKey();
