@@ -8,6 +8,7 @@ import { md5, patternBytes, sha256 } from "../support/bytes.ts";
 import type { Program } from "../support/program.ts";
 import { type Running, type Scheme, testOverBothSchemes } from "../support/schemes.ts";
 import { TempDir } from "../support/temp_dir.ts";
+import { ConnectProxy } from "../support/connect_proxy.ts";
 import { PythonForks } from "../support/python_forks.ts";
 import {
   findTool,
@@ -95,7 +96,9 @@ class Aws {
    */
   async control(command: string, ...words: readonly string[]): Promise<string> {
     const { environment } = this.#options;
-    const options = { ...this.#options, environment: { ...environment, HTTP_PROXY: this.#url } };
+    await using tunnel = new ConnectProxy();
+    const proxies = { HTTP_PROXY: this.#url, HTTPS_PROXY: tunnel.url };
+    const options = { ...this.#options, environment: { ...environment, ...proxies } };
     const account = ["--account-id", "000000000000", "--output", "text"];
     const endpoint = ["--endpoint-url", this.#url.replace("127.0.0.1", "localhost")];
     const all = [...endpoint, "s3control", command, ...account, ...words];
