@@ -56,7 +56,7 @@ async function main(words: string[]): Promise<number> {
   await using shared = await TempDir.make();
   // PostgreSQL may run as another user.
   if (Deno.build.os !== "windows") await Deno.chmod(shared.path, 0o755);
-  const groups = groupFiles(files);
+  const groups = groupFiles(files, tier);
   printOut(`Running ${files.length} test files in ${groups.length} processes.`);
   const [startMs, startBusyMs] = [performance.now(), busyMsPerCore()];
   const results: GroupResult[] = [];
@@ -96,9 +96,9 @@ function listFiles(tier: Tier, prefixes: readonly string[]): string[] {
 }
 
 /** Returns the groups in the order in which they start. */
-function groupFiles(files: readonly string[]): Group[] {
+function groupFiles(files: readonly string[], tier: Tier): Group[] {
   return [...Map.groupBy(files, (file) => groupOf(file.replace("tests/", "")))]
-    .sort(([a], [b]) => rankOf(a) - rankOf(b))
+    .sort(([a], [b]) => rankOf(a, tier) - rankOf(b, tier))
     .map(([path, files]) => ({ path: `tests/${path}`, files }));
 }
 

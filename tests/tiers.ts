@@ -38,7 +38,7 @@ const NOT_QUICK = [
 
 /** Files that do not fit into CI's time. The comments name what CI runs in their place. */
 const ONLY_SOAK = [
-  // Kill loops and long workloads on real nodes: the simulator, faults/kill and network/counter.
+  // Kill loops and long workloads on real nodes: the simulator, faults/kill and network/.
   "faults/backup.test.ts",
   "faults/postgres.test.ts",
   "network/clocks.test.ts",
@@ -142,10 +142,29 @@ const ORDER = [
   "api/",
 ];
 
+/** The starting order of the soak tier, longest first. The remaining files are short. */
+const SOAK_ORDER = [
+  "faults/backup.test.ts",
+  "faults/postgres.test.ts",
+  "faults/fault_loop.test.ts",
+  "sim/scenarios.test.ts",
+  "sim/cluster_sim.test.ts",
+  "faults/replication",
+  "faults/kill.test.ts",
+  "e2e/package.test.ts",
+  "faults/fuzz.test.ts",
+  "network/",
+  "e2e/",
+  "contract/",
+  "clients/",
+];
+
 export interface Tier {
   /** Decides by the path of a test file, relative to this folder. */
   includes(file: string): boolean;
   readonly environment: Readonly<Record<string, string>>;
+  /** The path prefixes in their starting order, if it differs from `ORDER`. */
+  readonly order?: readonly string[];
   /** The time after which one test process counts as hung. */
   readonly processTimeoutMinutes: number;
 }
@@ -161,10 +180,10 @@ export function groupOf(file: string): string {
   return isShared ? file.replace(/[^/]+$/, "") : file;
 }
 
-/** Returns the position of a file or folder in the starting order. */
-export function rankOf(path: string): number {
-  const index = ORDER.findIndex((prefix) => path.startsWith(prefix));
-  return index === -1 ? ORDER.length : index;
+/** Returns the position of a file or folder in the tier's starting order. */
+export function rankOf(path: string, { order = ORDER }: Tier): number {
+  const index = order.findIndex((prefix) => path.startsWith(prefix));
+  return index === -1 ? order.length : index;
 }
 
 export const TIERS: Readonly<Record<string, Tier>> = {
@@ -181,6 +200,7 @@ export const TIERS: Readonly<Record<string, Tier>> = {
   },
   soak: {
     includes: (file) => isIn(SOAK, file),
+    order: SOAK_ORDER,
     environment: {
       ZS3_TEST_EXHAUSTIVE: "1",
       ZS3_TEST_FUZZ_CASES: "20000",
