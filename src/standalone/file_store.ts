@@ -34,20 +34,12 @@ import { TreeWriter } from "./files/tree_writer.ts";
 import { VersionFiles } from "./files/version_files.ts";
 import { WriteFaults } from "./files/write_faults.ts";
 
-/**
- * How long the metadata of a missing file is retained. The file may be on a disk that is mounted
- * inside its bucket, which looks the same as a deletion while it is unplugged.
- */
-const MISSING_MS_MAX = 30 * 24 * 3_600_000;
-
 export interface FileStoreOptions extends Partial<OutageLog> {
   /** The absolute path of an existing directory. */
   readonly dataDir: string;
   readonly durability: Durability;
   /** See `FileStoreContext.verifiesReads`. */
   readonly verifiesReads?: boolean;
-  /** How long the metadata of missing files is retained in case they return. */
-  readonly missingMsMax?: number;
   readonly clock?: Clock;
   /** See `FileStoreContext.objectClock`. The default is `clock`. */
   readonly objectClock?: Clock | undefined;
@@ -75,7 +67,6 @@ export type FileStore = Store<FileBlob, FileIndex> & { readonly blobs: FileBlobs
  */
 export async function openFileStore(options: FileStoreOptions): Promise<FileStore> {
   const { dataDir, files = diskFiles } = options;
-  const { missingMsMax = MISSING_MS_MAX } = options;
   if (options.snapshot === undefined) files.makeDirectory(`${dataDir}/.index`, PRIVATE_FOLDER);
   const lock = lockDataDir(dataDir, files);
   try {
@@ -83,7 +74,7 @@ export async function openFileStore(options: FileStoreOptions): Promise<FileStor
     const masterKeys = openMasterKeys(dataDir, options.encryptionKeys ?? [], files);
     const context = await openContext({ ...options, files });
     const buckets = new FileBuckets(context);
-    const index = new FileIndex({ context, buckets, lock, missingMsMax });
+    const index = new FileIndex({ context, buckets, lock });
     await index.sweep().catch((error) => context.onFault("removing expired catalog rows", error));
     const blobs = new FileBlobs(context, buckets);
     return Object.assign(new Store(index, blobs, masterKeys), { blobs });

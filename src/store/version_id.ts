@@ -5,6 +5,7 @@
  */
 
 import type { Random } from "../base/async/clock.ts";
+import type { Stamp } from "./model.ts";
 
 /** The id of a version written while versioning was not enabled. A key has at most one. */
 export const NULL_VERSION = "null";
@@ -63,6 +64,20 @@ export function toUuid(hex: string): string {
 /** Returns an id that sorts after the key's newest id, `last`, even if the clock went backward. */
 export function newVersionId(nowMs: number, last: string | undefined, random: Random): string {
   return idAfter(nowMs, last, random.bytes(6).toHex());
+}
+
+/** Returns a stamp that makes its version id on demand. `findLast` returns the key's greatest id. */
+export function newStamp(
+  timeMs: number,
+  random: Random,
+  findLast: () => string | undefined,
+): Stamp {
+  return {
+    timeMs,
+    get versionId() {
+      return newVersionId(timeMs, findLast(), random);
+    },
+  };
 }
 
 /** Returns a deterministic sort key that places the "null" version among the other versions. */

@@ -37,13 +37,12 @@ interface Fixture {
 function test(
   name: string,
   run: (fixture: Fixture) => Promise<void>,
-  options: { readonly missingMsMax?: number } = {},
 ): void {
   Deno.test(`missing: ${name}`, async () => {
     const root = await Deno.makeTempDir({ prefix: "zs3-missing-" });
     const dataDir = `${root}/data`;
     await Deno.mkdir(dataDir);
-    const open = () => openFileStore({ dataDir, durability: "relaxed", ...options });
+    const open = () => openFileStore({ dataDir, durability: "relaxed" });
     let store = await open();
     const reopen = async () => {
       await store[Symbol.asyncDispose]();
@@ -135,6 +134,9 @@ test(
     Deno.renameSync(folder, away);
     const store = await reopen();
     await assertAway(store);
+    const { now } = performance;
+    performance.now = () => now.call(performance) + 365 * 24 * 3_600_000;
+    await assertAway(store).finally(() => Reflect.deleteProperty(performance, "now"));
     await store.index.sweep();
     await repair(store);
     await createBuckets(store, { buckets: [{ name: BUCKET, isPublic: true }], keyPairs: [ADMIN] });
@@ -147,7 +149,6 @@ test(
     Deno.renameSync(away, folder);
     await assertAllKnown(store);
   },
-  { missingMsMax: 0 },
 );
 
 test("a missing bucket can be deleted, and its name becomes available", async ({ store, folder, reopen }) => {

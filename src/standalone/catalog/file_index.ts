@@ -18,10 +18,10 @@ import type { VersionFiles } from "../files/version_files.ts";
 import type { FileStoreContext } from "../files/file_store_context.ts";
 import type { CommitMetrics } from "../../base/disk/group_commit.ts";
 import {
+  changeKey,
   type ChangeTarget,
   deleteUpload,
   findUploadState,
-  KeyChanges,
   versionFileMissing,
 } from "./key_changes.ts";
 import type { KeyIndex } from "../../store/key_index.ts";
@@ -60,13 +60,17 @@ import { StoreSurvey, type Survey } from "../maintenance/store_survey.ts";
 /** Files that one status request opens to find unreadable ones, at about 20 µs each. */
 const STATUS_WALK_ENTRIES_MAX = 1_000;
 
+/**
+ * How long the metadata of a missing file is retained. The file may be on a disk that is mounted
+ * inside its bucket, which looks the same as a deletion while it is unplugged.
+ */
+const MISSING_MS_MAX = 30 * 24 * 3_600_000;
+
 export interface FileIndexOptions {
   readonly context: FileStoreContext;
   readonly buckets: FileBuckets;
   /** The lock on the data directory. */
   readonly lock: Disposable;
-  /** How long the metadata of a missing file is retained in case the file returns. */
-  readonly missingMsMax: number;
 }
 
 export class FileIndex implements KeyIndex<FileBlob> {
@@ -76,7 +80,6 @@ export class FileIndex implements KeyIndex<FileBlob> {
   readonly #buckets: FileBuckets;
   readonly #reconciler: FileReconciler;
   readonly #hasher: FileHasher;
-  readonly #changes: KeyChanges;
   readonly #listing: FileListing;
   readonly #survey: StoreSurvey;
 
@@ -87,7 +90,6 @@ export class FileIndex implements KeyIndex<FileBlob> {
     this.#buckets = buckets;
     this.#reconciler = new FileReconciler(context);
     this.#hasher = new FileHasher(context, this.#reconciler);
-    this.#changes = new KeyChanges(context, this.#reconciler, buckets);
     const scan = new DirectoryScan(context, this.#reconciler);
     this.#listing = new FileListing(context, this.#reconciler, scan);
     this.indexer = new Indexer(context.catalog, scan);
@@ -221,7 +223,7 @@ export class FileIndex implements KeyIndex<FileBlob> {
   }
 
   change<Answer>(target: ChangeTarget, rule: Rule<FileBlob, Answer>): Promise<Answer> {
-    return this.#changes.run(target, rule);
+    return changeKey(this.#context, this.#reconciler, this.#buckets, target, rule);
   }
 
   // deno-lint-ignore require-await -- as above
@@ -380,7 +382,7 @@ export class FileIndex implements KeyIndex<FileBlob> {
     await catalog.transact((change) =>
       change.uploads.forgetCompletedBefore(clock.now() - LIMITS.completedUploadsRememberedMs)
     );
-    await this.#reconciler.forgetMissing(clock.now() - this.#options.missingMsMax);
+    await this.#reconciler.forgetMissing(clock.now() - MISSING_MS_MAX);
   }
 
   /** Removes the uploads and returns how many of them existed. */

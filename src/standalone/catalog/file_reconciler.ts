@@ -27,8 +27,8 @@ import {
   markerRow,
   objectInfo,
 } from "../../store/rows/object_row.ts";
-import { newVersionId } from "../../store/version_id.ts";
-import { newEntries } from "../../store/rules/replication_queue.ts";
+import { newStamp } from "../../store/version_id.ts";
+import { externalChange } from "../../store/rules/changes.ts";
 import { RESCAN_BATCH } from "../../store/all_versions.ts";
 
 /** A larger file that was added by hand gets a placeholder ETag, and is hashed in the background. */
@@ -167,10 +167,8 @@ export class FileReconciler {
   }
 
   /**
-   * Records within a transaction that a file was added or modified externally. In a versioned
-   * bucket the file becomes a new version, which replaces the current one because that version's
-   * data is gone. Without `facts`, the file is hashed when the object is first requested. The key
-   * is queued for replication.
+   * Records within a transaction that a file was added or modified externally. Without `facts`, the
+   * file is hashed when the object is first requested.
    */
   noteFound(
     change: CatalogChange,
@@ -180,7 +178,7 @@ export class FileReconciler {
     facts?: FileFacts,
   ): void {
     if (this.#keepDamaged(change, bucket, key, stat)) return;
-    const version = this.#newVersion(change, bucket, key);
+    const version = this.#applyRule(change, { bucket, key }, stat.size);
     if (change.isReturned(bucket, key, stat)) change.restoreObject(bucket, key, version);
     else {
       const row = { ...foundRow(bucket, key, stat), ...facts, version };
@@ -188,12 +186,6 @@ export class FileReconciler {
       change.putObject(stored, null);
       const isLeft = stored.etag === null ? stat.size > ADOPTED_HASH_BYTES_MAX : !isHashed(stored);
       if (isLeft) this.onUnhashed({ bucket, key });
-    }
-    const home = change.findBucket(bucket);
-    if (home === undefined || home.settings === null) return;
-    const entry = { kind: "found", timeMs: this.#context.clock.now(), size: stat.size } as const;
-    for (const event of newEntries(bucketInfo(home).settings, key, entry)) {
-      change.events.add({ bucket, key, ...event }, entry.timeMs);
     }
   }
 
@@ -224,24 +216,29 @@ export class FileReconciler {
   }
 
   /**
-   * Records within a transaction that the object's file is missing. A versioned bucket gets a
-   * delete marker, because a noncurrent version would otherwise reappear. Throws ServiceUnavailable
-   * if the bucket's directory is missing.
+   * Records within a transaction that the object's file is missing. Throws ServiceUnavailable if
+   * the bucket's directory is missing.
    */
   noteMissing(change: CatalogChange, bucket: string, key: string): void {
     this.#context.folders.require(bucket);
     const now = this.#context.clock.now();
-    const id = this.#newVersion(change, bucket, key);
+    const id = this.#applyRule(change, { bucket, key });
     if (id !== null) change.putVersion(markerRow({ bucket, key }, id, false, now), null);
     change.setObjectMissing(bucket, key, now);
   }
 
-  /** Returns a new version id, or null if the bucket has never been versioned. */
-  #newVersion(change: CatalogChange, bucket: string, key: string): string | null {
-    if ((change.findBucket(bucket)?.versioning ?? null) === null) return null;
-    const { clock, random } = this.#context;
-    const last = change.findObject(bucket, key)?.version ?? change.findLastVersion(bucket, key)?.id;
-    return newVersionId(clock.now(), last, random);
+  /** Queues the events that `externalChange` decides on, and returns the id of its new version. */
+  #applyRule(change: CatalogChange, { bucket, key }: Target, size?: number): string | null {
+    const row = change.findBucket(bucket);
+    if (row === undefined) return null;
+    const stamp = newStamp(
+      this.#context.clock.now(),
+      this.#context.random,
+      () => change.findObject(bucket, key)?.version ?? change.findLastVersion(bucket, key)?.id,
+    );
+    const { versionId, events } = externalChange(bucketInfo(row), key, stamp, size);
+    for (const event of events) change.events.add({ bucket, key, ...event }, stamp.timeMs);
+    return versionId ?? null;
   }
 
   /** Deletes the metadata of objects whose files went missing before `timeMs`. */

@@ -69,48 +69,35 @@ interface Prepared {
   readonly restored: Map<string, string>;
 }
 
-export class KeyChanges {
-  readonly #context: FileStoreContext;
-  readonly #reconciler: FileReconciler;
-  readonly #buckets: FileBuckets;
-
-  constructor(context: FileStoreContext, reconciler: FileReconciler, buckets: FileBuckets) {
-    this.#context = context;
-    this.#reconciler = reconciler;
-    this.#buckets = buckets;
-  }
-
-  async run<Answer>(target: ChangeTarget, rule: Rule<FileBlob, Answer>): Promise<Answer> {
-    const { catalog, journal, partFiles, temps } = this.#context;
-    const prepared: Prepared = { kept: new Map(), restored: new Map() };
-    for (;;) {
-      try {
-        const { answer, attempt } = await catalog.transact((change) => {
-          const attempt = new Attempt(
-            this.#context,
-            this.#reconciler,
-            this.#buckets,
-            change,
-            target,
-            prepared,
-          );
-          const decision = rule(attempt, attempt);
-          attempt.apply(decision.change);
-          return { answer: decision.answer, attempt };
-        });
-        for (const entry of attempt.entries) journal.scheduleFileChange(entry);
-        if (attempt.partTemps.length > 0) await partFiles.discardAll(attempt.partTemps);
-        if (prepared.restored.size > 0) {
-          const used = journal.temps();
-          await temps.discard(
-            [...prepared.restored.values()].filter((temp) => !used.includes(temp)),
-          );
-        }
-        return answer;
-      } catch (error) {
-        if (!(error instanceof PreparationNeeded)) throw error;
-        await error.prepare();
+export async function changeKey<Answer>(
+  context: FileStoreContext,
+  reconciler: FileReconciler,
+  buckets: FileBuckets,
+  target: ChangeTarget,
+  rule: Rule<FileBlob, Answer>,
+): Promise<Answer> {
+  const { catalog, journal, partFiles, temps } = context;
+  const prepared: Prepared = { kept: new Map(), restored: new Map() };
+  for (;;) {
+    try {
+      const { answer, attempt } = await catalog.transact((change) => {
+        const attempt = new Attempt(context, reconciler, buckets, change, target, prepared);
+        const decision = rule(attempt, attempt);
+        attempt.apply(decision.change);
+        return { answer: decision.answer, attempt };
+      });
+      for (const entry of attempt.entries) journal.scheduleFileChange(entry);
+      if (attempt.partTemps.length > 0) await partFiles.discardAll(attempt.partTemps);
+      if (prepared.restored.size > 0) {
+        const used = journal.temps();
+        await temps.discard(
+          [...prepared.restored.values()].filter((temp) => !used.includes(temp)),
+        );
       }
+      return answer;
+    } catch (error) {
+      if (!(error instanceof PreparationNeeded)) throw error;
+      await error.prepare();
     }
   }
 }

@@ -13,8 +13,9 @@ import { parentOf } from "../../base/disk/paths.ts";
 
 const TEMP = ".tmp";
 
-/** The name of the temp directory inside a bucket. No key maps to this path. */
+/** The directories of zs3 inside a bucket that is a mount point. No key maps to these paths. */
 export const BUCKET_TEMP = "%~tmp";
+export const BUCKET_VERSIONS = "%~versions";
 
 /** The name of a new file in the folder from which it inherits its access (folder_access.ts). */
 export const NEW_FILE = `${BUCKET_TEMP}.new`;

@@ -8,8 +8,7 @@ import { join, nameOf } from "../../base/disk/paths.ts";
 import { systemReason } from "../../base/start_error.ts";
 import { isStoredBucketName } from "../../store/names.ts";
 import { directoryToPrefix, pathToKey } from "./key_path.ts";
-import { BUCKET_TEMP } from "./temp_files.ts";
-import { BUCKET_VERSIONS } from "./version_files.ts";
+import { BUCKET_TEMP, BUCKET_VERSIONS } from "./temp_files.ts";
 
 /** The directory of a bucket. */
 export interface BucketRoot {

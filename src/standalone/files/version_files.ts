@@ -13,15 +13,9 @@ import { type Files, type FileStat, isUnreadable } from "../../base/disk/files.t
 import { join, parentsOf } from "../../base/disk/paths.ts";
 import type { FileTree } from "./file_tree.ts";
 import { keyToAliasPath, keyToPortablePath, pathToKey } from "./key_path.ts";
-import { RESTORED } from "./temp_files.ts";
+import { BUCKET_VERSIONS, RESTORED } from "./temp_files.ts";
 import type { TreeChange } from "./tree_writer.ts";
 import { isVersionId } from "../../store/version_id.ts";
-
-/**
- * The name of the versions directory inside a bucket that is a mount point. No key maps to this
- * path.
- */
-export const BUCKET_VERSIONS = "%~versions";
 
 interface VersionFile {
   /** The bucket's versions directory that contains the file. */

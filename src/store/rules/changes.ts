@@ -6,7 +6,8 @@
 
 import { S3Error } from "../../base/errors.ts";
 import { checkCondition } from "./condition.ts";
-import type { Change, KeyState, NewObject, Rule, Stamp, Version } from "../model.ts";
+import type { Change, KeyState, NewEvent, NewObject, Rule, Stamp, Version } from "../model.ts";
+import { newEntries } from "./replication_queue.ts";
 import { isRepeatedCompletion } from "./multipart.ts";
 import { changedLock, lockOfNew, requireUnlocked } from "./object_lock.ts";
 import { ownerOfNew } from "./object_owner.ts";
@@ -189,6 +190,23 @@ export function notFoundError(marker: Version | undefined, versionId: string | u
     deleteMarker,
     details: { ResourceType: "DeleteMarker" },
   });
+}
+
+/**
+ * Decides what follows when another program writes an object's file of `size` bytes, or removes it.
+ * In a versioned bucket a new version replaces the current one, whose data is gone. After a removal
+ * that is a delete marker, so that no noncurrent version reappears. Removals are not replicated.
+ */
+export function externalChange(
+  bucket: BucketInfo,
+  key: string,
+  stamp: Stamp,
+  size?: number,
+): { readonly versionId: string | undefined; readonly events: readonly NewEvent[] } {
+  const versionId = bucket.versioning && stamp.versionId;
+  if (size === undefined) return { versionId, events: [] };
+  const entry = { kind: "found", timeMs: stamp.timeMs, size } as const;
+  return { versionId, events: newEntries(bucket.settings, key, entry) };
 }
 
 /**

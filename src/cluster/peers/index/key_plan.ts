@@ -9,7 +9,7 @@ import type { VersionTarget } from "../../../store/object_store.ts";
 import type { ClusterRecord, Timestamp as Ballot } from "../records/record.ts";
 import type { JsonObject } from "../../../base/json.ts";
 import { objectName, uploadName, versionName } from "../records/record.ts";
-import { newVersionId } from "../../../store/version_id.ts";
+import { newStamp } from "../../../store/version_id.ts";
 import type { Timers } from "../../../base/async/timers.ts";
 import type { BlockBlob } from "../../blocks/block_blobs.ts";
 import { Preempted } from "../consensus/contention.ts";
@@ -87,13 +87,7 @@ export class KeyPlan<Answer> {
           : uploadState(records, uploadId, chain.isVersioned);
       },
     };
-    const timeMs = timers.now();
-    const stamp: Stamp = {
-      timeMs,
-      get versionId() {
-        return newVersionId(timeMs, chain.greatestId, random);
-      },
-    };
+    const stamp = newStamp(timers.now(), random, () => chain.greatestId);
     const { change, answer } = rule(state, stamp);
     const plan = new KeyPlan(options, answer, chain);
     await plan.#apply(change, stamp);
