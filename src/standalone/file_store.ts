@@ -19,7 +19,7 @@ import { FileBuckets } from "./catalog/file_buckets.ts";
 import { FileIndex } from "./catalog/file_index.ts";
 import type { FileStoreContext } from "./files/file_store_context.ts";
 import { FileTree, openFileTree } from "./files/file_tree.ts";
-import { PRIVATE_FOLDER } from "../base/disk/file_access.ts";
+import { loadUmask, PRIVATE_FOLDER } from "../base/disk/file_access.ts";
 import { diskFiles, type Files } from "../base/disk/files.ts";
 import { openMasterKeys } from "../store/encryption/key_file.ts";
 import type { MasterKey } from "../store/encryption/master_keys.ts";
@@ -67,6 +67,7 @@ export type FileStore = Store<FileBlob, FileIndex> & { readonly blobs: FileBlobs
  */
 export async function openFileStore(options: FileStoreOptions): Promise<FileStore> {
   const { dataDir, files = diskFiles } = options;
+  loadUmask();
   if (options.snapshot === undefined) files.makeDirectory(`${dataDir}/.index`, PRIVATE_FOLDER);
   const lock = lockDataDir(dataDir, files);
   try {

@@ -316,7 +316,7 @@ test("a bucket that became a symlink is missing, and the target is not modified"
   const before = describeTree(outside);
   await assertCode(store.head(at("folder/a")), "ServiceUnavailable");
   await assertCode(store.delete(at("folder/a")), "ServiceUnavailable");
-  await assertCode(store.deleteBucket(BUCKET), "ServiceUnavailable");
+  await assertCode(store.deleteBucket(BUCKET), "BucketNotEmpty");
   await assertCode(createBucket(store, BUCKET), "InvalidBucketName");
   assertEquals(describeTree(outside), before);
 });

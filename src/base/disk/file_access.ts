@@ -12,9 +12,17 @@ export const SETGID = 0o2000;
 
 let umask: number | undefined;
 
+/**
+ * Returns the umask. The first call changes it for a moment, as POSIX requires, so make that call
+ * before other threads create files.
+ */
+export function loadUmask(): number {
+  return umask ??= Deno.build.os === "windows" ? 0 : process.umask();
+}
+
 /** Returns the mode that the umask leaves of `mode`. */
 export function applyUmask(mode: number): number {
-  return mode & ~(umask ??= process.umask());
+  return mode & ~loadUmask();
 }
 
 /** Returns the rights to read and write that a new file would have, and that this one lacks. */
