@@ -95,3 +95,15 @@ Deno.test("zs3 status shows the objects, jobs and problems of a node of 0.3.0", 
   assertEquals(expected.filter((part) => !text.includes(part)), []);
   assertEquals(text.match(/undefined|NaN|null/), null);
 });
+
+Deno.test("zs3 status invents no figures for an old scrub or a target in an unknown state", () => {
+  const lastPass = { started: "A", ended: "B", bytes: 5, found: 0 };
+  const target = { bucket: "b", url: "u", state: "unknown", backlog: 0, lagSeconds: 0, rules: [] };
+  const scrub = { running: null, lastPass, nextPass: null, repairedCount: 0 };
+  const lines: string[] = [];
+  showStatus({ problems: [], scrub, replication: [target] }, false, (line) => lines.push(line));
+  assertEquals(lines.slice(2, 4).map((line) => line.trim()), [
+    "last scrub ended B: 5 bytes read, 0 problems found (the number of verified items is unknown)",
+    "replication of b to u  unknown",
+  ]);
+});

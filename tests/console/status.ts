@@ -75,6 +75,7 @@ export async function watchStatus(t: Deno.TestContext): Promise<void> {
     await page.keyboard.press("Enter");
     await page.waitForSelector(".scrub li ::-p-text(photos/4.jpg)");
     await page.waitForSelector(".scrub dl > :first-child ::-p-text(1 problem found)");
+    await visit.sees("(8 verified, 0 not verified, 0 left out, 1 failed)");
     await visit.seesNo("Nothing needs attention");
   });
 

@@ -68,7 +68,10 @@ Deno.test("damage that the scrub finds is named and never served, but an edit is
 
   const lines: string[] = [];
   assertEquals(showStatus(await server.status(), false, (line) => lines.push(line)), 1);
-  assertMatch(lines.join("\n"), /last scrub ended 20.*, 3 problems found\n {2}next scrub at 20/);
+  assertMatch(
+    lines.join("\n"),
+    /last scrub ended 20.*, 3 problems found \(\d verified, \d not verified, 0 left out, 3 failed\)\n {2}next scrub at 20/,
+  );
   assertMatch(lines.join("\n"), /^! bkt\/rotten \(version .*\) is damaged: /m);
   const { text: metrics } = await server.send("GET", "/_zs3/metrics");
   assertMatch(metrics, /^zs3_scrub_last_found 3$[^]*^zs3_damaged_objects 3$/m);

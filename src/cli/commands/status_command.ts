@@ -4,7 +4,8 @@ import type { NodeStatus, Status } from "../../api/admin/status.ts";
 import { count, formatBytes, formatDuration } from "../../base/quantities.ts";
 import { alignColumns, oneLine } from "../../base/one_line.ts";
 import type { JobStatus } from "../../jobs/scheduler.ts";
-import type { ScrubStatus } from "../../jobs/maintenance/integrity.ts";
+import { describeCounts } from "../../jobs/account.ts";
+import type { PassStatus, ScrubStatus } from "../../jobs/maintenance/integrity.ts";
 import type { TargetReport } from "../../jobs/replication/target_report.ts";
 
 /** The first release's nodes report neither a version nor problems, so their health is unknown. */
@@ -83,8 +84,10 @@ function describeTotals(status: Partial<Status>): string {
 
 function* scrubLines(scrub: ScrubStatus): Generator<string> {
   const { running, lastPass, nextPass, repairedCount } = scrub;
-  const result = ({ bytes, found }: { bytes: number; found: number }) =>
-    `${formatBytes(bytes)} read, ${count(found, "problem")} found`;
+  // A pass of 0.3.0 has no account.
+  const result = ({ bytes, found, account }: PassStatus) =>
+    `${formatBytes(bytes)} read, ${count(found, "problem")} found ` +
+    `(${account ? describeCounts(account) : "the number of verified items is unknown"})`;
   yield lastPass === null
     ? "no scrub has finished yet"
     : `last scrub ended ${lastPass.ended}: ${result(lastPass)}`;
@@ -113,8 +116,8 @@ function nodeRow(node: NodeStatus): string[] {
 function targetRow(target: TargetReport): string[] {
   const { bucket, url, state, backlog, lagSeconds, failedObjects } = target;
   const name = `replication of ${bucket} to ${url}`;
-  // The figures of a target were lost together with its rules.
-  if (state === "down" && target.rules.length === 0) return [name, state, "backlog unknown"];
+  const isLost = state === "down" && target.rules.length === 0; // Its figures were lost too.
+  if (isLost || state === "unknown") return [name, state];
   return [
     name,
     state,

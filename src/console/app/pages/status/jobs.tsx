@@ -93,8 +93,14 @@ export function Scrub(
   );
 }
 
-function resultOf({ bytes, found }: PassStatus): string {
-  return `${formatBytes(bytes)} read, ${counted(found, "problem")} found`;
+function resultOf({ bytes, found, account }: PassStatus): string {
+  const counts = account === null
+    ? "the number of verified items is unknown"
+    : `${formatCount(account.verified)} verified, ${
+      formatCount(account.notVerified)
+    } not verified, ` +
+      `${formatCount(account.leftOut)} left out, ${formatCount(account.failed)} failed`;
+  return `${formatBytes(bytes)} read, ${counted(found, "problem")} found (${counts})`;
 }
 
 export function Jobs({ jobs }: { readonly jobs: readonly JobStatus[] }) {
