@@ -107,6 +107,7 @@ Deno.test("the commands of the README and the manual succeed", async (t) => {
         PATH: `${bin}:${Deno.env.get("PATH") ?? ""}`,
         HOME: temp.path,
         ZS3_PORT: port,
+        ZS3_DISK_ALERT: "100",
       },
       clearEnv: true,
     }).output();
