@@ -31,7 +31,7 @@ export class ConnectProxy implements AsyncDisposable {
   async #tunnel(client: Deno.TcpConn): Promise<void> {
     this.#connections.add(client);
     const request = await readText(client);
-    const port = Number(/^CONNECT [^ ]+:(\d+) HTTP\/1\.1\r\n/.exec(request)?.[1]);
+    const port = Number(/^CONNECT [^ ]+:(\d+) HTTP\/1\.[01]\r\n/.exec(request)?.[1]);
     const server = await Deno.connect({ hostname: "127.0.0.1", port });
     this.#connections.add(server);
     await client.write(new TextEncoder().encode("HTTP/1.1 200 OK\r\n\r\n"));
