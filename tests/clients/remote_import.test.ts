@@ -16,11 +16,11 @@ import {
 } from "../support/remote_targets.ts";
 import { runInProcess } from "../support/run_in_process.ts";
 import { TempDir } from "../support/temp_dir.ts";
-import { findOptionalTool } from "../support/tools.ts";
+import { findTool } from "../support/tools.ts";
 
 const [minio, mc] = [findMinio(), findMc()];
 // `serve s3` exists since rclone 1.65.
-const rclone = findOptionalTool("rclone", ["version"], /^rclone v1\.(?:6[5-9]|[7-9]\d)/);
+const rclone = findTool("rclone", ["version"], /^rclone v1\.(?:6[5-9]|[7-9]\d)/);
 const BYTES = patternBytes(100_000);
 
 type Server = Pick<OtherServer, "url" | "accessKey" | "secretKey">;

@@ -38,7 +38,7 @@ export function findTool(
     skipUnlessRequired(describeMissing(name, versionPattern));
 }
 
-/** Like `findTool`, but never throws. Use it for clients that some machines cannot install. */
+/** Like `findTool`, but never throws. Use it only for a program that CI may be unable to install. */
 export function findOptionalTool(
   name: string,
   versionWords: readonly string[],
