@@ -5,7 +5,7 @@ import { allow, policy } from "../../support/actions.ts";
 import { texts } from "../../support/s3_client.ts";
 import { type AdminVisit, MARKUP, tryListing } from "./admin_visit.ts";
 
-const GroupName = "readers";
+const GroupName = "/org:1/All <b>readers";
 
 export async function testGroups(screens: AdminVisit): Promise<void> {
   const { step, visit, page, admin, press, type, toggle } = screens;
@@ -16,7 +16,7 @@ export async function testGroups(screens: AdminVisit): Promise<void> {
   await step("a group is created only with a valid name", async () => {
     await screens.follow("Groups");
     await press("Create group");
-    await type("Name", MARKUP);
+    await type("Name", `${MARKUP}%2F`);
     await page.keyboard.press("Enter");
     await page.waitForSelector("dialog [role=alert]");
     await type("Name", GroupName);
