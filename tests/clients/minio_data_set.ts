@@ -50,11 +50,17 @@ async function must(url, method, path, options) {
 }
 
 /** Uploads an object in two parts. */
-export async function putParts(url, path, headers = {}, second = patternBytes(70_000, 3)) {
+export async function putParts(
+  url,
+  path,
+  headers = {},
+  second = patternBytes(70_000, 3),
+  firstBytes = 5 * MiB + 1,
+) {
   const { text } = await must(url, "POST", `${path}?uploads`, { headers });
   const upload = `${path}?uploadId=${valuesOf(text, "UploadId")[0]}`;
   let parts = "";
-  for (const [index, body] of [patternBytes(5 * MiB + 1, 2), second].entries()) {
+  for (const [index, body] of [patternBytes(firstBytes, 2), second].entries()) {
     const reply = await must(url, "PUT", `${upload}&partNumber=${index + 1}`, { body });
     const etag = reply.headers.get("etag");
     parts += `<Part><PartNumber>${index + 1}</PartNumber><ETag>${etag}</ETag></Part>`;

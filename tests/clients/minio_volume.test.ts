@@ -27,10 +27,12 @@ import { findMinio, startMinio } from "../support/other_servers.ts";
 import { Program, runProgram, spawnProgram } from "../support/program.ts";
 import { TempDir } from "../support/temp_dir.ts";
 import { filesBelow, readTree } from "../support/tree.ts";
+import { findTool, tryTool } from "../support/tools.ts";
 import { until } from "../support/until.ts";
 import { fill, KMS_KEY, readAccess, readObjects, readWithMc, send } from "./minio_data_set.ts";
 
 const [minio, mcTool] = [findMinio(), findMc()];
+const rclone = findTool("rclone", ["version"]);
 
 Deno.test("zs3 takes over MinIO's volume", { ignore: !minio || !mcTool }, async ({ step }) => {
   await using temp = await TempDir.make();
@@ -62,10 +64,28 @@ Deno.test("zs3 takes over MinIO's volume", { ignore: !minio || !mcTool }, async 
       [alias]: { url },
       [`${alias}_reader`]: { url, accessKey: "reader", secretKey: "reader-secret" },
     });
+  // Unless it is told to expect SSE-KMS, rclone takes every ETag of 32 digits for an MD5.
+  const readWithRclone = async (url) => {
+    const accepted = {};
+    for (const [key, sse] of [["kms", ""], ["kms", "aws:kms"], ["packed.log", ""]]) {
+      const environment = {
+        RCLONE_S3_PROVIDER: "Minio",
+        RCLONE_S3_ENDPOINT: url,
+        RCLONE_S3_ACCESS_KEY_ID: "minioadmin",
+        RCLONE_S3_SECRET_ACCESS_KEY: "minioadmin",
+        RCLONE_S3_SERVER_SIDE_ENCRYPTION: sse,
+      };
+      const words = ["copyto", "-I", "--retries=1", `:s3:secret/${key}`, `${temp.path}/download`];
+      accepted[`${key} ${sse}`] = (await tryTool(rclone, words, { environment })).code === 0;
+    }
+    assert(accepted["kms aws:kms"] && accepted["packed.log "]);
+    return accepted;
+  };
   const readAll = async (url) => ({
     objects: await readObjects(url),
     access: await readAccess(url),
     policy: JSON.parse((await send(url, "GET", "/plain?policy")).text).Statement.length,
+    rclone: rclone && await readWithRclone(url),
     mc: await readWithMc(mcFor("any", url), "any"),
   });
   const readMinioFiles = async () =>

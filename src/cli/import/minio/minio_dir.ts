@@ -110,7 +110,7 @@ export class MinioDir implements ImportSource {
 
   async *listKeys(bucket: string): AsyncGenerator<readonly ListedVersionEntry[]> {
     for (const key of await this.#keysOf(bucket)) {
-      const versions = await this.#list(bucket, key);
+      const versions = await this.listVersions(bucket, key);
       if (versions.length > 0) yield versions;
     }
   }
@@ -121,7 +121,7 @@ export class MinioDir implements ImportSource {
   }
 
   /** Returns the versions of a key that can be imported, and reports the others. */
-  async #list(bucket: string, key: string): Promise<ListedVersionEntry[]> {
+  async listVersions(bucket: string, key: string): Promise<ListedVersionEntry[]> {
     const name = `${bucket}/${key}`;
     try {
       return (await this.#find(bucket, key)).flatMap(({ entry, version }) => {

@@ -3,7 +3,8 @@
 import { assertEquals, assertRejects } from "@std/assert";
 import { silentLog } from "../../../../src/base/log.ts";
 import { StartError } from "../../../../src/base/start_error.ts";
-import { openVolume } from "../../../../src/cli/open_volume.ts";
+import { removeMinioFiles } from "../../../../src/cli/import/minio/volume_removal.ts";
+import { openVolume, withVolumeFolder } from "../../../../src/cli/open_volume.ts";
 import { loadConfig } from "../../../../src/server/config/load.ts";
 import { exists } from "../../../../src/server/deployments/data_dir.ts";
 import { TempDir } from "../../../support/temp_dir.ts";
@@ -46,6 +47,24 @@ Deno.test("an incomplete import is served only on request, and is then never rep
   await Deno.remove(`${dataDir}/.minio-import`);
   await open(temp.path);
   assertEquals([...Deno.readDirSync(`${dataDir}/bkt`)].map(({ name }) => name), ["b"]);
+});
+
+Deno.test("rm-minio names a policy that the import has missed, and deletes nothing", async () => {
+  await using temp = await TempDir.make();
+  await writeVolume(temp.path);
+  await open(temp.path);
+  const Statement = [{ Effect: "Deny", Action: ["s3:*"], Resource: ["arn:aws:s3:::bkt/*"] }];
+  const policy = btoa(JSON.stringify({ Version: "2012-10-17", Statement }));
+  await writeFiles(temp.path, {
+    ".minio.sys/config/iam/policies/staff/external/policy.json": policy,
+  });
+  const { config } = await loadConfig(["rm-minio", `--data-dir=${temp.path}`], {});
+  const lines = [];
+  const print = (line) => void lines.push(line);
+  const transfer = { config: await withVolumeFolder(config), log: silentLog, print };
+  await assertRejects(() => removeMinioFiles(transfer), StartError, "only MinIO has 1 item");
+  assertEquals(lines[0], "policy staff/external: zs3 does not have it");
+  assertEquals(await exists(`${temp.path}/bkt/a`), true);
 });
 
 Deno.test("a volume whose format cannot be read is not served as an empty one", async () => {
