@@ -30,6 +30,7 @@ const NOT_QUICK = [
   "cluster/transport/http_transport.test.ts",
   "console/console.test.ts",
   "server/thread_count.test.ts",
+  "standalone/file_access.test.ts",
   "standalone/other_disks.test.ts",
   "standalone/released_data_dirs.test.ts",
   "standalone/store_backup.test.ts",

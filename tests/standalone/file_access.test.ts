@@ -15,6 +15,7 @@ import {
 } from "../contract/object_store/support.ts";
 import { patternBytes } from "../support/bytes.ts";
 import { TempDir } from "../support/temp_dir.ts";
+import { skipUnlessRequired } from "../support/tools.ts";
 
 const LARGE = patternBytes(100_000);
 const GROUP = 4321;
@@ -93,7 +94,9 @@ function runAclTool(program: string, ...args: string[]): string | undefined {
 
 async function hasAcls(): Promise<boolean> {
   await using temp = await TempDir.make();
-  return runAclTool("setfacl", "-dm", "o::-", temp.path) !== undefined;
+  if (runAclTool("setfacl", "-dm", "o::-", temp.path) !== undefined) return true;
+  skipUnlessRequired("setfacl is not installed, or the temporary directory has no ACLs");
+  return false;
 }
 
 test("a new file and its new folders get the group of a setgid folder", async (store, folder) => {
