@@ -118,3 +118,40 @@ Deno.test("a missing bucket is reported until an administrator deletes it", asyn
   assertEquals((await send(server, "DELETE", "/own"))[0], 204);
   await assertReported(server, [200, "OK\n"], []);
 });
+
+Deno.test({
+  name: "lifecycle and replication do not take an unplugged disk for deletions",
+  ignore,
+  async fn() {
+    await using temp = await TempDir.make();
+    await using target = await start(`${temp.path}/target`);
+    const copy = target.url.replace("//", "//minioadmin:minioadmin@");
+    const flags = [`--data-dir=${temp.path}/data`, "--buckets=own", "--port=0", "--testing"];
+    await using server = await startServer(
+      parseConfig([...flags, `--replicate=own=${copy}/own;deletions`], {}),
+    );
+    await Deno.mkdir(`${temp.path}/disk`);
+    await using mount = await Mount.at(`${temp.path}/data/own`, ["--bind", `${temp.path}/disk`]);
+    const settings = {
+      versioning: "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>",
+      lifecycle: "<LifecycleConfiguration><Rule><Status>Enabled</Status><Filter/>" +
+        "<NoncurrentVersionExpiration><NoncurrentDays>365</NoncurrentDays></NoncurrentVersionExpiration>" +
+        "<Expiration><ExpiredObjectDeleteMarker>true</ExpiredObjectDeleteMarker></Expiration>" +
+        "</Rule></LifecycleConfiguration>",
+    };
+    for (const [name, body] of Object.entries(settings)) {
+      assertEquals((await send(server, "PUT", `/own?${name}`, body))[0], 200);
+    }
+    for (const body of ["old", "new"]) await send(server, "PUT", "/own/a", body);
+    const isCopied = async () => equal(await send(target, "GET", "/own/a"), [200, "new"]);
+    await until(isCopied, "the copy");
+    const versions = await send(server, "GET", "/own?versions");
+    await until(() => mount.unmount().then(() => true, () => false), "the disk to be idle");
+    const advance = '{"duration": "90d"}';
+    assertEquals((await send(server, "POST", "/_zs3/testing/advance-clock", advance))[0], 200);
+    assertEquals((await send(server, "GET", "/own/a"))[0], 503);
+    await mount.again();
+    assertEquals(await send(server, "GET", "/own?versions"), versions);
+    assertEquals(await isCopied(), true);
+  },
+});
