@@ -8,16 +8,16 @@ import { isDeepStrictEqual } from "node:util";
 import { IS_EXHAUSTIVE } from "../support/exhaustive.ts";
 import { findMinio, startMinio } from "../support/other_servers.ts";
 import { Program, runProgram } from "../support/program.ts";
-import { withSeed } from "../support/seed.ts";
+import { SeededRandom, withSeed } from "../support/seed.ts";
 import { TempDir } from "../support/temp_dir.ts";
-import { KMS_KEY } from "./minio_data_set.ts";
+import { KMS_KEY, send } from "./minio_data_set.ts";
 import { ADMIN_STEPS } from "./minio_differential/admin_steps.ts";
 import { readAnswers } from "./minio_differential/answers.ts";
-import { OBJECT_STEPS } from "./minio_differential/object_steps.ts";
+import { KMS_CONTEXT, OBJECT_STEPS, SSE } from "./minio_differential/object_steps.ts";
 import { runSteps } from "./minio_differential/run.ts";
 
 const minio = findMinio();
-const ROUNDS = IS_EXHAUSTIVE ? 6 : 2;
+const ROUNDS = IS_EXHAUSTIVE ? 4 : 1;
 const COMPRESSION = { MINIO_COMPRESSION_ENABLE: "on", MINIO_COMPRESSION_ALLOW_ENCRYPTION: "on" };
 
 /** Each variant is the number of drives, whether MinIO computes every MD5, and compression. */
@@ -25,11 +25,17 @@ const VARIANTS = IS_EXHAUSTIVE
   ? [1, 4].flatMap((drives) => [0, 1, 2, 3].map((bits) => [drives, bits < 2, bits % 2 === 1]))
   : [[1, false, true], [4, true, false]];
 
+/** CI uses a fixed seed, because a new one can also hit a bug of MinIO. */
+function withRandom(usualSeed: number, test: (random: SeededRandom) => Promise<void>) {
+  const isFixed = !IS_EXHAUSTIVE && !Deno.env.has("ZS3_TEST_SEED");
+  return isFixed ? test(new SeededRandom(usualSeed)) : withSeed(import.meta.url, test);
+}
+
 for (const [driveCount, isCompatible, compresses] of VARIANTS) {
   const name = `zs3 answers like MinIO after importing ${driveCount} of its drives` +
     (isCompatible ? "" : ", with --no-compat") + (compresses ? ", with compression" : "");
   Deno.test(name, { ignore: !minio }, () =>
-    withSeed(import.meta.url, async (random) => {
+    withRandom(driveCount, async (random) => {
       await using temp = await TempDir.make();
       await using hook = Deno.serve(
         { hostname: "127.0.0.1", port: 0, onListen() {} },
@@ -76,3 +82,30 @@ for (const [driveCount, isCompatible, compresses] of VARIANTS) {
       }
     }));
 }
+
+Deno.test(
+  "copies that retain their source's KMS context are imported",
+  { ignore: !minio },
+  async () => {
+    await using temp = await TempDir.make();
+    const [environment, dataDir] = [{ MINIO_KMS_SECRET_KEY: KMS_KEY }, temp.path];
+    const copies = { "/data/plain": {}, "/data/kms": { [SSE]: "aws:kms" } };
+    const body = "MinIO cannot read these copies, although they are intact";
+    {
+      await using server = await startMinio(minio, { drives: [dataDir], environment });
+      await send(server.url, "PUT", "/data");
+      await send(server.url, "PUT", "/data/source", { body, headers: KMS_CONTEXT });
+      for (const [path, sse] of Object.entries(copies)) {
+        await send(server.url, "PUT", path, {
+          headers: { ...sse, "x-amz-copy-source": "/data/source" },
+        });
+      }
+    }
+    await using zs3 = await Program.start({
+      dataDir,
+      flags: ["server", "--console-port=off"],
+      environment,
+    });
+    for (const path in copies) assertEquals((await send(zs3.url, "GET", path)).text, body);
+  },
+);

@@ -32,9 +32,12 @@ const IV_BYTES = 16;
 const NONCE_BYTES = 12;
 const MD5_HEX_LENGTH = 32;
 
-/** Returns whether MinIO encrypted the object, with either its own key or the client's. */
+/**
+ * Returns whether MinIO encrypted the object, with either its own key or the client's. A context
+ * alone is a remnant from the source of a copy.
+ */
 export function isEncrypted({ notes }: Pick<ObjectMetadata, "notes">): boolean {
-  return notes.keys().some((name) => name.startsWith(SSE));
+  return notes.keys().some((name) => name.startsWith(SSE) && name !== `${SSE}-context`);
 }
 
 /** Returns an encrypted object's key, and its metadata as clients saw it. Throws MissingKey. */
@@ -47,13 +50,19 @@ export function unsealObject(
     throw new MissingKey("it is encrypted with a key that only its client has (SSE-C)");
   }
   const isKms = notes.has(`${SSE}-kms-sealed-key`);
-  const [keyId = "", context] = [notes.get(`${SSE}-s3-kms-key-id`), notes.get(`${SSE}-context`)];
+  const keyId = notes.get(`${SSE}-s3-kms-key-id`) ?? "";
   const path = posix.join(bucket, key).replace(/\/$/, "");
-  // CopyObject retains the source's context, which MinIO ignores unless the copy uses SSE-KMS.
-  const given = !isKms || context === undefined
-    ? {}
-    : JSON.parse(decodeUtf8(Uint8Array.fromBase64(context)));
-  const objectKey = unsealObjectKey(notes, path, { [bucket]: path, ...given }, masterKeys);
+  const unseal = (given: Context) =>
+    unsealObjectKey(notes, path, { [bucket]: path, ...given }, masterKeys);
+  let context = isKms ? notes.get(`${SSE}-context`) : undefined;
+  let objectKey: Uint8Array;
+  try {
+    objectKey = unseal(context ? JSON.parse(decodeUtf8(Uint8Array.fromBase64(context))) : {});
+  } catch (error) {
+    if (!(error instanceof MissingKey && context)) throw error;
+    // CopyObject retains the context of its source even if the copy's key is sealed without one.
+    [objectKey, context] = [unseal({}), undefined];
+  }
   const etag = unsealEtag(headers.get("etag") ?? "", isKms ? undefined : objectKey);
   return {
     objectKey,
@@ -61,7 +70,7 @@ export function unsealObject(
       kind: isKms ? "aws:kms" : "AES256",
       keyId,
       wrappedKey: "",
-      ...(isKms && context && { context }),
+      ...(context && { context }),
     },
     headers: new Map([...headers, ["etag", etag]]),
     parts: notes.has("compression")

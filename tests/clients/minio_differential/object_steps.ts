@@ -11,7 +11,12 @@ const KEYS = ["a", "b.log", "dir/", "dir/c.txt", "dir/sub/d", "e f+&%ü=", "tmp/
 /** The sizes lie around the limits of an encrypted package, of inlined data and of a block. */
 const SIZES = [0, 1, 7, 5000, 65_536, 65_537, 131_073, 300_001, MiB + 1];
 const ALGORITHMS = ["CRC32", "CRC32C", "SHA1", "SHA256"];
-const SSE = "x-amz-server-side-encryption";
+export const SSE = "x-amz-server-side-encryption";
+export const KMS_CONTEXT = {
+  [SSE]: "aws:kms",
+  [`${SSE}-aws-kms-key-id`]: KEY_NAME,
+  [`${SSE}-context`]: btoa('{"team":"<a>"}'),
+};
 
 export const OBJECT_STEPS: Steps = {
   put: [8, (run) => {
@@ -31,6 +36,13 @@ export const OBJECT_STEPS: Steps = {
         "x-minio-source-etag": run.random.bytes(16).with(6, 0x40).with(8, 0x80).toHex(),
       },
     })],
+  // A copy retains its source's KMS context, with which MinIO can read only an SSE-S3 copy.
+  // `pickVersion` therefore avoids these keys.
+  putWithContext: [1, async (run) => {
+    await send(run.url, "PUT", "/plain/context/a", { body: bodyOf(run), headers: KMS_CONTEXT });
+    const headers = { "x-amz-copy-source": "/plain/context/a", [SSE]: "AES256" };
+    return await send(run.url, "PUT", "/plain/context/b", { headers });
+  }],
   postForm: [1, postForm],
   extractArchive: [1, extractArchive],
   multipart: [4, (run) => upload(run, true)],
@@ -101,7 +113,7 @@ function newPath({ random }: Run): string {
 
 /** Returns the path of an existing version, or of its key. */
 async function pickVersion(run: Run, bucket = run.random.pick(BUCKETS)): Promise<string> {
-  const paths = await listVersionPaths(run.url, bucket);
+  const paths = (await listVersionPaths(run.url, bucket)).filter((path) => !/context/.test(path));
   const path = paths.length === 0 ? newPath(run) : run.random.pick(paths);
   return run.random.oneIn(2) ? path : path.split("?")[0];
 }
@@ -134,11 +146,7 @@ function headersOf(run: Run, path: string): Record<string, string> {
     { "x-amz-meta-color": random.pick(["red", "a, b", ""]), "x-amz-meta-under_score": "1" },
     { "x-amz-tagging": random.pick(["keep=yes", "a%20b=c%2Bd&e="]) },
     { "x-amz-storage-class": random.pick(["STANDARD", "REDUCED_REDUNDANCY"]) },
-    random.pick([{ [SSE]: "AES256" }, { [SSE]: "aws:kms" }, {
-      [SSE]: "aws:kms",
-      [`${SSE}-aws-kms-key-id`]: KEY_NAME,
-      [`${SSE}-context`]: btoa('{"team":"<a>"}'),
-    }]),
+    { [SSE]: random.pick(["AES256", "aws:kms"]) },
     path.startsWith("/locked/") && {
       "x-amz-object-lock-mode": modeOf(run),
       "x-amz-object-lock-retain-until-date": "2097-01-01T00:00:00Z",
@@ -212,6 +220,9 @@ async function postForm(run: Run) {
 /** Uploads a tar file, which MinIO extracts into an object with the file's own time. */
 async function extractArchive(run: Run) {
   await Deno.writeFile(`${run.dir}/extracted`, bodyOf(run));
+  // The times differ, because the order of versions with the same time is arbitrary.
+  const seconds = 1.6e9 + run.random.below(1e8);
+  await Deno.utime(`${run.dir}/extracted`, seconds, seconds);
   const args = ["c", "-C", run.dir, "extracted"];
   const { stdout: body } = await new Deno.Command("tar", { args }).output();
   const headers = { "x-amz-meta-snowball-auto-extract": "true" };
