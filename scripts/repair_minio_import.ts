@@ -14,7 +14,7 @@ import { silentLog } from "../src/base/log.ts";
 import { count } from "../src/base/quantities.ts";
 import { StartError } from "../src/base/start_error.ts";
 import { MinioDir } from "../src/cli/import/minio/minio_dir.ts";
-import { openLayout } from "../src/cli/import/minio/open_minio.ts";
+import { openLayout } from "../src/jobs/minio_drives/open_layout.ts";
 import { printLine } from "../src/cli/print.ts";
 import { Account } from "../src/jobs/account.ts";
 import type { SourceObject } from "../src/jobs/import/import_contract.ts";

@@ -5,7 +5,7 @@ import { importAll } from "../support/import_all.ts";
 import { Account } from "../../src/jobs/account.ts";
 import { storeSink } from "../../src/jobs/import/store_sink.ts";
 import { MinioDir } from "../../src/cli/import/minio/minio_dir.ts";
-import { openLayout } from "../../src/cli/import/minio/open_minio.ts";
+import { openLayout } from "../../src/jobs/minio_drives/open_layout.ts";
 import { StartError } from "../../src/base/start_error.ts";
 import { bytesOf } from "../contract/object_store/support.ts";
 import { patternBytes, sha256 } from "../support/bytes.ts";

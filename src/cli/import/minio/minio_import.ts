@@ -2,12 +2,12 @@
 
 import type { DeploymentKind } from "../../../server/deployments/deployment.ts";
 import { describeImport, importStore } from "../../../jobs/import/import_store.ts";
-import { importUsers } from "../../commands/import_users.ts";
+import { importUsers } from "./import_users.ts";
 import { runImport } from "../import_run.ts";
 import { storeSink } from "../../../jobs/import/store_sink.ts";
 import type { Transfer } from "../../print.ts";
 import { MinioDir } from "./minio_dir.ts";
-import { openLayout } from "./open_minio.ts";
+import { openLayout } from "../../../jobs/minio_drives/open_layout.ts";
 import { importReplication } from "./replication.ts";
 import { reportLostSettings } from "./server_settings.ts";
 

@@ -8,7 +8,7 @@ import { count } from "../../../base/quantities.ts";
 import type { ImportRun } from "../../../jobs/import/import_store.ts";
 import type { Config } from "../../../server/config/config.ts";
 import type { Layout } from "../../../jobs/minio_drives/layout.ts";
-import { findSystemJson } from "./system_json.ts";
+import { findSystemJson } from "../../../jobs/minio_drives/system_json.ts";
 import { asList, isFields } from "../../../jobs/minio_drives/xl_meta.ts";
 
 type Values = Readonly<Record<string, string | undefined>>;

@@ -11,7 +11,7 @@ import { decodeUtf8 } from "../../../base/text.ts";
 import type { Account } from "../../../jobs/account.ts";
 import { MissingKey } from "../../../jobs/minio_drives/kms.ts";
 import type { Layout } from "../../../jobs/minio_drives/layout.ts";
-import { findSystemJson, type Secrets } from "./system_json.ts";
+import { findSystemJson, type Secrets } from "../../../jobs/minio_drives/system_json.ts";
 import { asList, type Fields, isFields } from "../../../jobs/minio_drives/xl_meta.ts";
 
 export interface MinioKey {

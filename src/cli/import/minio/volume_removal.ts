@@ -20,7 +20,7 @@ import { orMissing, readBucketFolders } from "../../../jobs/minio_drives/layout.
 import { compareUsers } from "./compare_users.ts";
 import { readUsers } from "./users.ts";
 import { MinioDir } from "./minio_dir.ts";
-import { openLayout } from "./open_minio.ts";
+import { openLayout } from "../../../jobs/minio_drives/open_layout.ts";
 import { findMinioStart, findState, saveState, STATE_FILE } from "./volume_state.ts";
 
 /** Returns the exit code. `config.dataDir` is zs3's folder inside the volume. */

@@ -7,7 +7,7 @@
 import { assertEquals, assertRejects } from "@std/assert";
 import { systemClock } from "../../../../src/base/async/clock.ts";
 import { createKeyring } from "../../../../src/api/auth/keyring.ts";
-import { importUsers } from "../../../../src/cli/commands/import_users.ts";
+import { importUsers } from "../../../../src/cli/import/minio/import_users.ts";
 import { StartError } from "../../../../src/base/start_error.ts";
 import { openIdentityServices } from "../../../../src/api/iam/identity_services.ts";
 import { silentLog } from "../../../../src/base/log.ts";

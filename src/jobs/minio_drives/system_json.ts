@@ -1,15 +1,18 @@
 /** Reads the JSON files of MinIO's system bucket, which MinIO may have encrypted. */
 
 import { isUtf8 } from "node:buffer";
-import { decryptBody } from "../../../base/sio_stream.ts";
-import { decodeUtf8 } from "../../../base/text.ts";
-import type { Config } from "../../../server/config/config.ts";
-import { findDecryptedConfig, MissingKey } from "../../../jobs/minio_drives/kms.ts";
-import type { Layout } from "../../../jobs/minio_drives/layout.ts";
-import { type Fields, isFields } from "../../../jobs/minio_drives/xl_meta.ts";
+import { decryptBody } from "../../base/sio_stream.ts";
+import { decodeUtf8 } from "../../base/text.ts";
+import type { MasterKey } from "../../store/encryption/master_keys.ts";
+import { findDecryptedConfig, MissingKey } from "./kms.ts";
+import type { Layout } from "./layout.ts";
+import { type Fields, isFields } from "./xl_meta.ts";
 
 /** The administrators' credentials and the master keys, which are expected to be MinIO's. */
-export type Secrets = Pick<Config, "keyPairs" | "encryptionKeys">;
+export interface Secrets {
+  readonly keyPairs: readonly Readonly<Record<"accessKeyId" | "secretKey" | "role", string>>[];
+  readonly encryptionKeys: readonly MasterKey[];
+}
 
 /**
  * Returns undefined if the file does not exist. Throws an error whose message says why the file

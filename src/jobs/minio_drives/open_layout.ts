@@ -1,14 +1,13 @@
 /** Opens MinIO's drives as an import source. */
 
 import { decode } from "@msgpack/msgpack";
-import { StartError } from "../../../base/start_error.ts";
-import type { Config } from "../../../server/config/config.ts";
-import { findMinioFormat } from "../../../server/deployments/data_dir.ts";
-import { findErasureSets } from "../../../jobs/minio_drives/erasure_sets.ts";
-import { fsLayout } from "../../../jobs/minio_drives/fs_layout.ts";
-import type { Layout } from "../../../jobs/minio_drives/layout.ts";
-import { asList, isFields } from "../../../jobs/minio_drives/xl_meta.ts";
-import { xlLayout } from "../../../jobs/minio_drives/xl_layout.ts";
+import { StartError } from "../../base/start_error.ts";
+import { findErasureSets } from "./erasure_sets.ts";
+import { fsLayout } from "./fs_layout.ts";
+import type { Layout } from "./layout.ts";
+import type { Secrets } from "./system_json.ts";
+import { asList, isFields } from "./xl_meta.ts";
+import { xlLayout } from "./xl_layout.ts";
 
 /** The size of the format and version numbers that precede the MessagePack value in pool.bin. */
 const HEAD_BYTES = 4;
@@ -16,11 +15,12 @@ const HEAD_BYTES = 4;
 /** Throws StartError unless the directories are enough of the drives of one MinIO deployment. */
 export async function openLayout(
   paths: readonly string[],
-  { encryptionKeys }: Pick<Config, "encryptionKeys">,
+  { encryptionKeys }: Pick<Secrets, "encryptionKeys">,
   print: (line: string) => void,
 ): Promise<Layout> {
   const [path = "", ...others] = paths;
-  if (others.length === 0 && await findMinioFormat(path) === "fs") return fsLayout(path);
+  const format = await Deno.readTextFile(`${path}/.minio.sys/format.json`).catch(() => "");
+  if (others.length === 0 && /"format"\s*:\s*"fs/.test(format)) return fsLayout(path);
   const { sets, poolCount } = await findErasureSets(paths, print);
   const layout = xlLayout(sets, encryptionKeys);
   const expected = await countPools(layout);

@@ -1,5 +1,17 @@
-/** Adds MinIO's identities to zs3's, so that clients keep their credentials and permissions. */
+/** Imports MinIO's users, groups and policies as part of `zs3 import`. */
 
+import { systemRandom } from "../../../base/async/clock.ts";
+import type { Config } from "../../../server/config/config.ts";
+import { S3Error } from "../../../base/errors.ts";
+import { openIdentities } from "../../../api/iam/identity_services.ts";
+import type { Log } from "../../../base/log.ts";
+import type { ImportRun } from "../../../jobs/import/import_store.ts";
+import type { Layout } from "../../../jobs/minio_drives/layout.ts";
+import { compareUsers } from "./compare_users.ts";
+import { type MinioHolder, type MinioKey, type MinioUsers, readUsers } from "./users.ts";
+import type { ObjectStore } from "../../../store/object_store.ts";
+import { count } from "../../../base/quantities.ts";
+import { StartError } from "../../../base/start_error.ts";
 import { type Draft, newEntity } from "../../../api/access/identities/access_keys.ts";
 import {
   type AccessKey,
@@ -9,13 +21,53 @@ import {
 } from "../../../api/access/identities/identities.ts";
 import { seal } from "../../../api/access/identities/secret_box.ts";
 import { findAttachableArn, putPolicy } from "../../../api/access/named_policies.ts";
-import type { MinioHolder, MinioKey, MinioUsers } from "./users.ts";
+
+export type ImportUsersConfig = Pick<Config, "keyPairs" | "encryptionKeys" | "cluster">;
+
+/** Throws StartError if the store already has users whose secret keys cannot be decrypted. */
+export async function importUsers(
+  layout: Layout,
+  store: ObjectStore,
+  { keyPairs, encryptionKeys, cluster }: ImportUsersConfig,
+  log: Log,
+  { account, print, deletes }: Omit<ImportRun, "bar">,
+): Promise<void> {
+  const found = await readUsers(layout, { keyPairs, encryptionKeys }, account);
+  const { users, groups, accounts, policies, sessionCount } = found;
+  if (sessionCount > 0) {
+    print(
+      `skipped the temporary credentials of ${
+        count(sessionCount, "session")
+      }: clients must request new ones`,
+    );
+  }
+  if (users.length + groups.length + accounts.length + policies.size === 0 && !deletes) return;
+  const clusterSecret = cluster?.clusterSecret;
+  const identities = openIdentities({ store, pairs: keyPairs, clusterSecret, log });
+  const given = { random: systemRandom, nowMs: Date.now() };
+  try {
+    await identities.change((draft, dataKey) =>
+      mergeUsers(found, { ...given, identities: draft, dataKey }, deletes)
+    );
+  } catch (error) {
+    if (!(error instanceof S3Error && error.code === "ServiceFailure")) throw error;
+    throw new StartError(
+      "the existing users' secret keys are encrypted with the administrator's secret key: set ZS3_ACCESS_KEY and ZS3_SECRET_KEY",
+      { cause: error },
+    );
+  }
+  compareUsers(found, (await identities.current()).identities, account, "failed");
+  print(
+    `imported ${count(users.length, "user")}, ${count(groups.length, "group")} and ` +
+      count(accounts.length, "service account"),
+  );
+}
 
 /**
  * Overwrites the entries that have the same names as MinIO's. With `deletes`, also removes the
  * users, groups and service accounts that MinIO does not have.
  */
-export function mergeUsers(found: MinioUsers, draft: Draft, deletes: boolean): void {
+function mergeUsers(found: MinioUsers, draft: Draft, deletes: boolean): void {
   const { identities } = draft;
   const isIn = (all: readonly MinioHolder[], name: string) =>
     found.skipped.has(name) || all.some((one) => one.name === name);
