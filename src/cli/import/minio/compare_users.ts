@@ -2,6 +2,7 @@
 
 import type { Holder, Identities } from "../../../api/access/identities/identities.ts";
 import {
+  CANNED_POLICIES,
   findDefaultVersion,
   findNamedPolicy,
   policyNames,
@@ -31,6 +32,13 @@ export function compareUsers(
     enter(`policy ${name}`, policy, (copy) => findDefaultVersion(copy)?.source === source);
   }
   for (const group of found.groups) {
+    const lost = group.policies.find((name) =>
+      !found.policies.has(name) && !CANNED_POLICIES.has(name)
+    );
+    if (lost !== undefined) {
+      account.add("leftOut", `group ${group.name}`, `its policy ${lost.trim()} is missing`);
+      continue;
+    }
     const ids = own.users.filter(({ name }) => group.members.includes(name)).map(({ id }) => id);
     enter(`group ${group.name}`, own.groups.find(({ name }) => name === group.name), (copy) => {
       const members = group.isDisabled ? copy.suspendedMembers : copy.members;

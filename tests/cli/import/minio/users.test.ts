@@ -228,6 +228,8 @@ Deno.test("all users are disabled if the members of a group are unknown", async 
 Deno.test("every IAM file that is not imported is reported", async () => {
   const credentials = { accessKey: "odd", parentUser: "ann", sessionToken: "a.!.c" };
   const { problems } = await importFiles({
+    "groups/empty/members.json": { members: [] },
+    "policydb/groups/empty.json": { policy: "gone" },
     "policydb/groups/cn=ops.json": { policy: "readonly" },
     "service-accounts/odd/identity.json": { credentials },
     "sts/TEMPORARY/identity.json": {},
@@ -236,5 +238,6 @@ Deno.test("every IAM file that is not imported is reported", async () => {
     "access key odd is not imported: its policy is damaged",
     "config/iam/policydb/groups/cn=ops.json is not imported: it belongs to none of MinIO's own users and groups",
     "skipped the temporary credentials of 1 session: clients must request new ones",
+    "group empty: its policy gone is missing",
   ]);
 });
