@@ -53,6 +53,8 @@ export interface Blobs<Blob> {
   open(info: ObjectInfo, blob: Blob, mustVerify?: boolean): Promise<OpenObject>;
   /** Throws ObjectDamaged if the version is known to be damaged. It does not read from the disk. */
   requireSound?(info: ObjectInfo, blob: Blob): void;
+  /** Forgets the damage of a version whose bytes were replaced. */
+  forgetDamage?(info: ObjectInfo): void;
   /**
    * Returns the blob in a form that is verified without the object's ETag. Only a cluster implements
    * this method, because nodes of earlier releases compare inline bytes with the ETag.

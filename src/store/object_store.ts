@@ -515,6 +515,8 @@ export interface ObjectStore extends AsyncDisposable {
    * version throw the same errors.
    */
   head(target: VersionTarget): Promise<ObjectInfo>;
+  /** Returns whether the version is known to be damaged, without reading it. */
+  isDamaged?(target: VersionTarget): Promise<boolean>;
   /**
    * Opens an object, which the caller must dispose of. `customerKey` is required for SSE-C objects
    * and forbidden for others. Throws InvalidRequest, AccessDenied or KMS.NotFoundException.

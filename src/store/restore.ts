@@ -28,6 +28,7 @@ export async function restore<Blob>(
     return core.index.change(info, rule);
   };
   await core.orDiscard(object.blob, () => core.commit(object, commit));
+  core.blobs.forgetDamage?.(info);
 }
 
 export async function replaceBytes<Blob>(

@@ -6,6 +6,7 @@
 
 import type { Blobs } from "./blobs.ts";
 import { copy } from "./copy.ts";
+import { ObjectDamaged } from "./damaged_objects.ts";
 import { encryptionOfNew } from "./encryption/bucket_encryption.ts";
 import type { CustomerKey, EncryptionRequest } from "./encryption/encryption.ts";
 import { MasterKeys } from "./encryption/master_keys.ts";
@@ -86,6 +87,13 @@ export class Store<Blob, Index extends KeyIndex<Blob> = KeyIndex<Blob>> implemen
     if (!target.isBackground) this.#core.quotas?.noteRead(target);
     const stored = await withStoredVersionId(this.index, target);
     return rules.requireObject(await this.index.find(stored), target);
+  }
+
+  isDamaged(target: api.VersionTarget): Promise<boolean> {
+    return this.#core.withObject(target, () => Promise.resolve(false)).catch((error) => {
+      if (error instanceof ObjectDamaged) return true;
+      throw error;
+    });
   }
 
   open(target: api.VersionTarget, customerKey?: CustomerKey): Promise<api.OpenObject> {

@@ -11,6 +11,7 @@ export function workerStore(store: ObjectStore, writes: Partial<ObjectStore>): O
     knownPolicy: store.knownPolicy.bind(store),
     knownSettings: store.knownSettings.bind(store),
     head: store.head.bind(store),
+    ...(store.isDamaged && { isDamaged: store.isDamaged.bind(store) }),
     open: store.open.bind(store),
     findParts: store.findParts.bind(store),
     findUpload: store.findUpload.bind(store),

@@ -55,7 +55,9 @@ Deno.test("objects of MinIO with --no-compat are imported", { ignore: !minio }, 
   }
   await remote.call("md5", { method: "PUT", body: "sent with Content-MD5" });
   for (const imported of [5, 0]) {
-    const report = JSON.parse((await importFrom(server, temp.path, "--json")).output);
+    const [remark, json] = (await importFrom(server, temp.path, "--json")).output.split("\n");
+    assertMatch(remark, /MinIO does not list a key a\/b/);
+    const report = JSON.parse(json);
     assertEquals(
       [
         report.imported,

@@ -34,7 +34,7 @@ export interface ImportSink extends Pick<ObjectStore, "listBuckets" | "listVersi
   open(info: ObjectInfo): Promise<OpenObject>;
   /** Describes the existing copy of `info`. */
   inspect(info: ObjectInfo): Promise<{
-    /** The result of `hashStateOf`. */
+    /** The result of `hashStateOf`, or NOT_HASHED if only reading the copy can confirm it. */
     readonly hash: string;
     readonly isCurrent: boolean;
     /** Whether the stored headers and the user metadata equal those of `info`. */

@@ -8,8 +8,9 @@ import { count } from "../../base/quantities.ts";
 import type { ObjectLock, ObjectMeta } from "../../store/object_store.ts";
 import type { Account } from "../account.ts";
 import { parseTags } from "../remote/remote_bucket.ts";
+import { isFromMinio } from "../remote/remote_object.ts";
 import { childrenOf, textOf, type XmlElement } from "../remote/response_xml.ts";
-import { type Described, isFromMinio } from "./remote_evidence.ts";
+import type { Described } from "./remote_evidence.ts";
 import { findSubresource, read, type RemotePlace } from "./remote_read.ts";
 
 /** The subresources, with their names in messages and the actions that read them. */

@@ -7,7 +7,7 @@ import { NOT_HASHED, UNPROVEN } from "../../store/etag_hash.ts";
 import type { Body, ObjectPart } from "../../store/object_store.ts";
 import { HASH_HEADER } from "../remote/marker.ts";
 import { unlessStatus } from "../remote/remote_error.ts";
-import type { RemoteObject } from "../remote/remote_object.ts";
+import { isFromMinio, type RemoteObject } from "../remote/remote_object.ts";
 import type { ResponseHeaders } from "../remote/s3_client.ts";
 import type { Evidence } from "./import_contract.ts";
 import { download, type RemotePlace } from "./remote_read.ts";
@@ -94,10 +94,6 @@ export async function readParts(
   const areProven = whole !== undefined &&
     compositeChecksum(whole.algorithm, checksums) === whole.value;
   return areProven ? parts : parts.map(({ number, size }) => ({ number, size }));
-}
-
-export function isFromMinio(headers: ResponseHeaders): boolean {
-  return headers.server?.startsWith("MinIO") === true;
 }
 
 /**

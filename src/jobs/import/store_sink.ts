@@ -2,7 +2,12 @@
 
 import { isDeepStrictEqual } from "node:util";
 import { allUploads, allVersions, infoOf } from "../../store/all_versions.ts";
-import { explainMissingHash, findContentHash, hashStateOf } from "../../store/etag_hash.ts";
+import {
+  explainMissingHash,
+  findContentHash,
+  hashStateOf,
+  NOT_HASHED,
+} from "../../store/etag_hash.ts";
 import type { KeyIndex } from "../../store/key_index.ts";
 import type { BucketInfo, ObjectMeta, ObjectPatch } from "../../store/object_store.ts";
 import { createBucket } from "../../store/rules/changes.ts";
@@ -85,7 +90,8 @@ export function storeSink<Blob>(store: Store<Blob, KeyIndex<Blob>>): ImportSink 
       const isCurrent = current !== undefined && versionIdOf(current.info) === versionIdOf(info);
       const hasSameMetadata = (["headers", "user"] as const)
         .every((name) => isDeepStrictEqual({ ...copy.meta[name] }, { ...info.meta[name] }));
-      return { hash: hashStateOf(copy), isCurrent, hasSameMetadata };
+      const hash = await store.isDamaged(info) ? NOT_HASHED : hashStateOf(copy);
+      return { hash, isCurrent, hasSameMetadata };
     },
     updateObject: async (info) => {
       await store.update(info, changesOf((await store.head(info)).meta, info.meta));

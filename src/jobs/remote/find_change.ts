@@ -34,6 +34,9 @@ export async function findChange(
 ): Promise<Change | undefined> {
   const original = originalOf(info, origin);
   const reason = findUploadReason(info, original.etag, copy);
+  if (reason === undefined && copy.isDamaged) {
+    return { kind: "upload", reason: "the copy is damaged on the target" };
+  }
   const theirs = copy.marker ?? { ...copy, origin: undefined };
   if (theirs.origin === origin) {
     if (reason !== undefined) return { kind: "upload", reason };

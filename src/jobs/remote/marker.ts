@@ -9,7 +9,7 @@ import type { BucketInfo, ObjectInfo } from "../../store/object_store.ts";
 /** The name of the entry, without `x-amz-meta-`. */
 export const MARKER_NAME = "zs3-source";
 
-/** The request header that asks a zs3 server for the next three response headers. */
+/** The request header that asks a zs3 server for the next four response headers. */
 export const REPLICATION_HEADER = "x-zs3-replication";
 /** The `originOf` a bucket, in the response to HeadBucket. */
 export const ORIGIN_HEADER = "x-zs3-origin";
@@ -17,6 +17,8 @@ export const ORIGIN_HEADER = "x-zs3-origin";
 export const MODIFIED_HEADER = "x-zs3-modified-ms";
 /** The `plainHashStateOf` an object, in the response to HeadObject. */
 export const HASH_HEADER = "x-zs3-content-hash";
+/** The header that marks an object that is known to be damaged, in the response to HeadObject. */
+export const DAMAGED_HEADER = "x-zs3-damaged";
 
 export interface Marker {
   /** The bucket that received the original write. See `originOf`. */

@@ -6,7 +6,7 @@
 import type { Target } from "../../store/object_store.ts";
 import { ORIGIN_HEADER, REPLICATION_HEADER } from "./marker.ts";
 import { RemoteError, unlessStatus } from "./remote_error.ts";
-import { ENCRYPTION_HEADER } from "./remote_object.ts";
+import { ENCRYPTION_HEADER, isFromMinio } from "./remote_object.ts";
 import { findRoot, textOf } from "./response_xml.ts";
 import type { S3Client } from "./s3_client.ts";
 
@@ -17,6 +17,8 @@ export interface Features {
   readonly isLockDenied: boolean;
   /** The bucket's identity in markers, if the server is zs3. */
   readonly origin: string | undefined;
+  /** Whether the server is MinIO, whose listings omit a key `a/b` if there is a key `a`. */
+  readonly isMinio: boolean;
 }
 
 /** A key that is never written. */
@@ -41,6 +43,7 @@ export async function probeFeatures(client: S3Client, root: Target): Promise<Fea
     hasLock: textOf(findRoot(lockXml ?? ""), "ObjectLockEnabled") === "Enabled",
     isLockDenied: lockXml === undefined,
     origin: head?.headers[ORIGIN_HEADER],
+    isMinio: head !== undefined && isFromMinio(head.headers),
   };
 }
 

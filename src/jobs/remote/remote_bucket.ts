@@ -34,7 +34,7 @@ export interface RemoteOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
-export interface Capabilities extends Omit<Features, "origin"> {
+export interface Capabilities extends Omit<Features, "origin" | "isMinio"> {
   readonly hasEncryption: boolean;
 }
 

@@ -4,7 +4,13 @@ import { CHECKSUM_ALGORITHMS, checksumHeaderName } from "../../base/hashes/check
 import { decodeWord, encodeWord } from "../../base/http/encoded_words.ts";
 import { isHeaderName, isHeaderValue } from "../../base/http/header_text.ts";
 import type { Checksum, ObjectLock, ObjectMeta, Target } from "../../store/object_store.ts";
-import { findMarker, type Marker, MODIFIED_HEADER, withoutMarker } from "./marker.ts";
+import {
+  DAMAGED_HEADER,
+  findMarker,
+  type Marker,
+  MODIFIED_HEADER,
+  withoutMarker,
+} from "./marker.ts";
 import type { ResponseHeaders } from "./s3_client.ts";
 
 /** An object on another server, as the response to a HEAD or GET describes it. */
@@ -18,6 +24,8 @@ export interface RemoteObject {
   readonly meta: Pick<ObjectMeta, "headers" | "user" | "lock" | "checksum">;
   readonly hasTags: boolean;
   readonly isEncrypted: boolean;
+  /** Whether the server knows that the bytes are damaged. Only zs3 reports that. */
+  readonly isDamaged: boolean;
   readonly marker: Marker | undefined;
 }
 
@@ -61,8 +69,13 @@ export function parseRemoteObject(target: Target, headers: ResponseHeaders): Rem
     },
     hasTags: Number(headers["x-amz-tagging-count"] ?? 0) > 0,
     isEncrypted: headers[ENCRYPTION_HEADER] !== undefined,
+    isDamaged: headers[DAMAGED_HEADER] !== undefined,
     marker,
   };
+}
+
+export function isFromMinio(headers: ResponseHeaders): boolean {
+  return headers.server?.startsWith("MinIO") === true;
 }
 
 export function unquote(etag = ""): string {

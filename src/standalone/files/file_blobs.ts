@@ -192,6 +192,10 @@ export class FileBlobs implements Blobs<FileBlob> {
     if (this.#context.damaged.has(info)) throw new ObjectDamaged();
   }
 
+  forgetDamage(info: ObjectInfo): void {
+    if (this.#context.damaged.has(info)) this.#context.damaged.remove(info);
+  }
+
   looksEncrypted(blob: FileBlob): boolean {
     return blob.kind === "bytes"
       ? endsWithTrailer(blob.bytes)

@@ -12,7 +12,12 @@ import { findQuery, type IncomingRequest } from "../../../base/http/incoming_req
 import { requireCustomerKey } from "../../../store/encryption/object_key.ts";
 import { plainHashStateOf } from "../../../store/etag_hash.ts";
 import type { ByteRange, ObjectInfo } from "../../../store/object_store.ts";
-import { HASH_HEADER, MODIFIED_HEADER, REPLICATION_HEADER } from "../../../jobs/remote/marker.ts";
+import {
+  DAMAGED_HEADER,
+  HASH_HEADER,
+  MODIFIED_HEADER,
+  REPLICATION_HEADER,
+} from "../../../jobs/remote/marker.ts";
 import { mayReadTags } from "../authorize.ts";
 import { findFailedCondition } from "./conditions.ts";
 import { readReaderKey } from "../../protocol/headers/encryption_headers.ts";
@@ -58,6 +63,9 @@ export async function headObject(call: ReadCall): Promise<Reply> {
   const info = await call.services.store.head(call.operation);
   requireCustomerKey(info.meta.encryption, customerKey);
   const { status, headers } = planRead(call, info, wanted);
+  if (HASH_HEADER in headers && await call.services.store.isDamaged?.(call.operation)) {
+    headers[DAMAGED_HEADER] = "true";
+  }
   if (call.services.readEvents.areWanted) notifyRead("ObjectAccessed:Head", call, info);
   addExpiration(headers, call, info);
   const replicating = addReplicationStatus(headers, call, info);

@@ -4,9 +4,10 @@ import { StartError } from "../../../base/start_error.ts";
 import type { RemoteConfig } from "../../../server/config/remote.ts";
 import { findDeploymentKind } from "../../../server/deployments/deployment_kinds.ts";
 import { infoOf } from "../../../store/all_versions.ts";
+import { NOT_HASHED, UNPROVEN } from "../../../store/etag_hash.ts";
 import { findObject } from "../../../store/find_object.ts";
 import { isOperatorBucketName } from "../../../store/names.ts";
-import type { ObjectStore } from "../../../store/object_store.ts";
+import type { ObjectMeta, ObjectStore } from "../../../store/object_store.ts";
 import { RemoteBucket, type RemoteTarget } from "../../../jobs/remote/remote_bucket.ts";
 import { childrenOf, textOf } from "../../../jobs/remote/response_xml.ts";
 import { S3Client } from "../../../jobs/remote/s3_client.ts";
@@ -27,6 +28,9 @@ import { listEntries } from "../../../jobs/import/remote_versions.ts";
 import { RemoteError } from "../../../jobs/remote/remote_error.ts";
 import { findDocument, readAllSettings, readStorageSettings } from "./remote_settings.ts";
 import { RemoteSource, type SourceBucket } from "../../../jobs/import/remote_source.ts";
+
+const HIDDEN_KEYS = "MinIO does not list a key a/b if it also has a key a, so such objects are " +
+  "neither copied nor counted: if you have any, copy them by name";
 
 /**
  * Imports the bucket that the URL names, or all buckets if it names none. With `restoredBucket`,
@@ -53,6 +57,7 @@ async function copyBuckets(
   using remotes = new DisposableStack();
   const buckets: SourceBucket[] = [];
   const deniedSettings = new Map<string, ReadonlySet<string>>();
+  let isMinio = false;
   for (const url of await listBucketUrls(target)) {
     const remote = remotes.use(new RemoteBucket({ ...target, url }));
     const name = restoredBucket ?? remote.bucket;
@@ -65,6 +70,7 @@ async function copyBuckets(
       continue;
     }
     await withRetries(REMOTE_PART_ATTEMPTS_MAX, () => remote.ping());
+    isMinio ||= (await withRetries(REMOTE_PART_ATTEMPTS_MAX, () => remote.features())).isMinio;
     if (restoredBucket !== undefined && await isEmpty(remote)) {
       throw new StartError(`${url} has no objects to restore: check the bucket and the prefix`);
     }
@@ -95,6 +101,7 @@ async function copyBuckets(
       "users, their policies, quotas, and buckets that are hidden from this access key are not imported",
     );
   }
+  if (isMinio) run.print(HIDDEN_KEYS);
   const totals = await importStore(source, sink, run);
   for (const { info, attributes } of buckets) attributes.enterOmissions(run.account, info.name);
   return totals;
@@ -154,7 +161,7 @@ function keepingSink(
   };
 }
 
-/** Protects what is already in the store: a bucket's settings, and objects that are newer. */
+/** Protects what is already in the store: settings, metadata, and objects that are newer. */
 function restoreSink(
   sink: ImportSink,
   store: ObjectStore,
@@ -174,14 +181,32 @@ function restoreSink(
       );
       return info;
     },
-    // An original may have metadata that its replica lacks.
-    inspect: async (info) => ({ ...await sink.inspect(info), hasSameMetadata: true }),
+    async inspect(info) {
+      const { hash, isCurrent } = await sink.inspect(info);
+      // The local bytes are read, because damage to them may be the reason for the restore. An
+      // original may have metadata that its replica lacks.
+      return { hash: hash === UNPROVEN ? hash : NOT_HASHED, isCurrent, hasSameMetadata: true };
+    },
+    async updateObject(info) {
+      const { meta } = await store.head(info);
+      await sink.updateObject({ ...info, meta: fillGaps(meta, info.meta) });
+    },
     async compare(version) {
       const state = await sink.compare(version);
+      if (state === "changed" && version.kind === "object") {
+        const { meta } = await store.head(version.object);
+        const object = { ...version.object, meta: fillGaps(meta, version.object.meta) };
+        return await sink.compare({ ...version, object });
+      }
       if (state !== "missing") return state;
       const { bucket, key, modifiedMs } = infoOf(version);
       const current = await findObject(store, { bucket, key });
       return current === undefined || current.modifiedMs <= modifiedMs ? state : "outdated";
     },
   };
+}
+
+/** Takes the tags and the lock of a replica only if the local object has none. */
+function fillGaps(local: ObjectMeta, { tags, lock }: ObjectMeta): ObjectMeta {
+  return { ...(lock && { lock }), ...local, ...(Object.keys(local.tags).length === 0 && { tags }) };
 }
