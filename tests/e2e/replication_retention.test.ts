@@ -14,12 +14,14 @@ import { Replication } from "../../src/jobs/replication/replication.ts";
 import { REPLICATION_SETTLE_MS } from "../../src/jobs/replication/replicator.ts";
 import { allObjects } from "../../src/store/all_versions.ts";
 import type { Store } from "../../src/store/store.ts";
+import { flipByte } from "../support/flip_byte.ts";
 import { openLocalBucket } from "../support/local_bucket.ts";
 import { openMemoryCluster } from "../support/memory_cluster.ts";
+import { findMinio, startMinio } from "../support/other_servers.ts";
 import { openTestDatabase } from "../support/postgres.ts";
 import { openPostgresStores } from "../support/postgres_store.ts";
 import { Program, runProgram } from "../support/program.ts";
-import { openRemote, startZs3 } from "../support/remote_targets.ts";
+import { createRemoteBucket, openRemote, startZs3 } from "../support/remote_targets.ts";
 import { runJob } from "../support/run_job.ts";
 import { TempDir } from "../support/temp_dir.ts";
 import { until } from "../support/until.ts";
@@ -266,6 +268,63 @@ test("a copy that the target has lost is sent again before the object expires", 
   await until(() => jobs.expire().then(jobs.keys).then((keys) => keys.length === 0), "the expiry");
   assertEquals(await listCopies(), ["b"]);
 });
+
+test("a copy that the target knows to be damaged is replaced before the object expires", async () => {
+  await using copy = await Program.start({ flags: ["--buckets=copy"] });
+  await using local = await openLocalBucket();
+  await using jobs = await openJobs(local.store);
+  const keys = { accessKeyId: "minioadmin", secretKey: "minioadmin" };
+  await jobs.job.targets.add(bucket, { ...specOf(), ...keys, url: `${copy.url}/copy` });
+  await local.put("k", "x".repeat(200_000));
+  await jobs.settle();
+  await until(() => Deno.stat(`${copy.dataDir}/copy/k`).catch(() => false), "the copy's file");
+  await flipByte(`${copy.dataDir}/copy/k`, 0);
+  assertEquals((await runProgram(["check", `--data-dir=${copy.dataDir}`])).code, 1);
+  await runProgram(["status", `--port=${new URL(copy.url).port}`]); // loads the damage
+  await until(() => jobs.expire().then(jobs.keys).then((keys) => keys.length === 0), "the expiry");
+  assertEquals((await Deno.readTextFile(`${copy.dataDir}/copy/k`)).slice(0, 2), "xx");
+});
+
+test("writes to a small bucket wait for a healthy target", async () => {
+  await using local = await openLocalBucket();
+  await using jobs = await openJobs(local.store);
+  await jobs.job.targets.add(bucket, specOf());
+  await jobs.limit(15);
+  await jobs.settle();
+  await target.inject({ operation: "PutObject", fault: { kind: "delay", ms: 200 } });
+  for (const key of "abc") await jobs.put(key);
+  await jobs.settle();
+  assertEquals([await jobs.keys(), await listCopies()], [["c"], ["a", "b", "c"]]);
+});
+
+test("a target that hangs delays only the first of several checks", async () => {
+  await using local = await openLocalBucket();
+  await using jobs = await openJobs(local.store);
+  await jobs.job.targets.add(bucket, specOf());
+  await jobs.put("a");
+  await jobs.settle();
+  await target.inject({ operation: "HeadObject", fault: { kind: "delay", ms: 6000 } });
+  await jobs.expire();
+  assertEquals(await jobs.keys(), ["a"]);
+  await jobs.expire();
+  assertEquals(await jobs.keys(), []);
+});
+
+const minio = findMinio();
+if (minio !== undefined) {
+  test("an object is kept while MinIO hides its copy from listings", async () => {
+    await using server = await startMinio(minio);
+    await createRemoteBucket(server, "copy");
+    await using local = await openLocalBucket();
+    await using jobs = await openJobs(local.store);
+    const keys = { accessKeyId: server.accessKey, secretKey: server.secretKey };
+    await jobs.job.targets.add(bucket, { ...specOf(), ...keys, url: `${server.url}/copy` });
+    for (const key of ["a", "a/", "a/b/c", "d/e"]) await local.put(key, "");
+    await jobs.settle();
+    await jobs.expire();
+    assertEquals(await jobs.keys(), ["a/b/c"]);
+  });
+}
 
 for (const versioning of [undefined, "Enabled", "Suspended"] as const) {
   test(`a write after the check is kept (versioning ${versioning})`, async () => {

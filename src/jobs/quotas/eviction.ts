@@ -7,11 +7,7 @@ import { S3Error } from "../../base/errors.ts";
 import { allVersions, infoOf } from "../../store/all_versions.ts";
 import { NULL_VERSION } from "../../store/version_id.ts";
 import type { ListedVersionEntry, ObjectStore } from "../../store/object_store.ts";
-import {
-  COPY_CHECK_BATCH,
-  COPY_CHECK_CONCURRENCY,
-  type CopyGuard,
-} from "../replication/copy_guard.ts";
+import { BEING_COPIED, COPY_CHECK_BATCH, type CopyGuard } from "../replication/copy_guard.ts";
 
 export interface EvictionOptions {
   readonly store: ObjectStore;
@@ -27,6 +23,8 @@ export interface Evicted {
   /** The number of keys that were kept until they are replicated, and the first one's reason. */
   held: number;
   holdReason?: string;
+  /** Whether a key was kept only because its copy is under way. */
+  isCopying?: boolean;
 }
 
 /** A key with all its versions, newest first. */
@@ -47,6 +45,9 @@ interface Window {
 const MINUTE_MS = 60_000;
 /** Bounds the memory. A minute with more keys than this is evicted in batches, by key. */
 const SORTED_KEYS_MAX = 10_000;
+/** The range of concurrent checks for copies. Writes wait for each round trip to the target. */
+const CHECKS_MIN = 16;
+const CHECKS_MAX = 128;
 const CAUSE = { by: "lifecycle" } as const;
 
 /**
@@ -123,7 +124,9 @@ async function removeUntil(
     const batch = sorted.splice(0, COPY_CHECK_BATCH);
     await using check = await options.copies?.open(options.bucket);
     while (batch.length > 0 && evicted.bytes < goal) {
-      const group = batch.splice(0, COPY_CHECK_CONCURRENCY);
+      let bytes = evicted.bytes;
+      const needed = batch.slice(0, CHECKS_MAX).filter((one) => (bytes += one.bytes) <= goal);
+      const group = batch.splice(0, Math.max(CHECKS_MIN, needed.length));
       const holds = await Promise.all(
         group.map(({ versions: [newest] }) =>
           newest.kind === "object" ? check?.findHold(newest.object) : undefined
@@ -134,6 +137,7 @@ async function removeUntil(
         if (evicted.bytes >= goal) return;
         if (hold === undefined) await remove(options, candidate, evicted);
         else if (evicted.held++ === 0) evicted.holdReason = hold;
+        if (hold === BEING_COPIED) evicted.isCopying = true;
       }
     }
   }

@@ -25,6 +25,8 @@ const QUOTA_FILLED_AFTER_EVICTION = 0.9; // eviction frees space down to this fr
 const QUOTA_COUNT_SHARE = 20;
 const QUOTA_IDLE_SHARE = 200; // the corresponding multiple for background counts
 const QUOTA_COUNT_WAIT_MS = 500; // the longest that a write waits for the next count to be due
+const QUOTA_COPY_WAIT_MS = 10_000; // the longest that a write waits for replication to free space
+const QUOTA_COPY_POLL_MS = 100;
 
 export interface QuotasOptions extends Pick<EvictionOptions, "store" | "copies"> {
   readonly clock: Clock;
@@ -146,17 +148,25 @@ export class Quotas implements QuotaTracker, AsyncDisposable {
 
   /** Recounts the bucket, and evicts if the quota allows it. Returns whether the write fits. */
   async #makeRoom(bucket: string, usage: Usage, quota: Quota, bytes: number): Promise<boolean> {
+    const { timers } = this.#options;
     const work = async () => {
       const isFull = () => sum(usage) + bytes > quota.bytes;
       await this.#recount(bucket, usage);
-      const isStuck = usage.stuckUntil > this.#options.timers.elapsed();
-      if (isFull() && quota.whenFull === "evict" && !isStuck) {
+      const isStuck = usage.stuckUntil > timers.elapsed();
+      // After one wait in vain, writes fail immediately until an eviction succeeds.
+      const deadlineMs = timers.elapsed() + (usage.refused === undefined ? QUOTA_COPY_WAIT_MS : 0);
+      while (isFull() && quota.whenFull === "evict" && !isStuck) {
         const goal = quota.bytes * QUOTA_FILLED_AFTER_EVICTION;
         const evicted = await this.#evict(bucket, sum(usage) + bytes - Math.max(goal, bytes));
         usage.countedAt = -Infinity;
         await this.#recount(bucket, usage);
+        if (isFull() && evicted.isCopying && timers.elapsed() < deadlineMs) {
+          await sleep(timers, QUOTA_COPY_POLL_MS);
+          continue;
+        }
         usage.refused = evicted.held === 0 ? undefined : { bytes, reason: explainHold(evicted) };
         if (isFull()) usage.stuckUntil = usage.countedAt + usage.tookMs * QUOTA_COUNT_SHARE;
+        break;
       }
       if (!isFull() || quota.whenFull !== "evict") usage.refused = undefined;
       return !isFull();

@@ -5,6 +5,7 @@
  * decide, so that a full bucket can still evict what was sent earlier. Both work on any node.
  */
 
+import type { Timers } from "../../base/async/timers.ts";
 import { S3Error } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
 import { findObject } from "../../store/find_object.ts";
@@ -28,15 +29,17 @@ import { type DeclaredTarget, normalizeUrl, type TargetStore } from "./target_st
 
 /** The longest wait for a target's answer. A write to a full bucket waits for it too. */
 const COPY_CHECK_TIMEOUT_MS = 5_000;
+/** The time for which a target that missed that timeout counts as down without being asked. */
+const COPY_CHECK_PAUSE_MS = 30_000;
 /** The objects per `CopyCheck`. Opening one reads the bucket's whole queue. */
 export const COPY_CHECK_BATCH = 1000;
-export const COPY_CHECK_CONCURRENCY = 16;
 
 export interface CopyGuardOptions {
   readonly store: Store<unknown>;
   readonly targets: TargetStore;
   readonly declared: readonly DeclaredTarget[];
   readonly isAlone: boolean;
+  readonly timers: Timers;
 }
 
 export interface CopyCheck extends AsyncDisposable {
@@ -48,10 +51,14 @@ export interface CopyCheck extends AsyncDisposable {
   findHold(info: ObjectInfo): Promise<string | undefined>;
 }
 
+/** The reason for a hold that usually ends within a second. */
+export const BEING_COPIED = "it is being copied";
 const NOT_COPIED = "it has not been copied yet";
 
 export class CopyGuard {
   readonly #options: CopyGuardOptions;
+  /** The elapsed time until which a target is not asked, by URL. */
+  readonly #pauses = new Map<string, number>();
 
   constructor(options: CopyGuardOptions) {
     this.#options = options;
@@ -67,7 +74,8 @@ export class CopyGuard {
       // A failure is stored before its entry leaves the queue, so the queue is read first.
       const queued = await listQueuedKeys(store, bucket, target);
       const progress = await loadProgress(store, bucket, target);
-      checks.push(new TargetCheck({ ...this.#options, bucket, target, queued, progress }));
+      const pauses = this.#pauses;
+      checks.push(new TargetCheck({ ...this.#options, bucket, target, queued, progress, pauses }));
     }
     return {
       async findHold(info) {
@@ -95,6 +103,7 @@ interface TargetCheckOptions extends CopyGuardOptions {
   readonly target: ReplicationTarget;
   readonly queued: ReadonlySet<string>;
   readonly progress: Progress;
+  readonly pauses: Map<string, number>;
 }
 
 class TargetCheck implements CopyCheck {
@@ -103,6 +112,8 @@ class TargetCheck implements CopyCheck {
   readonly #opened = new DisposableStack();
   /** The copies that the target lacks, although the progress says that they were sent. */
   readonly #lost: Failure[] = [];
+  /** Whether the target has an object at a key, for the keys that could hide others. */
+  readonly #parents = new Map<string, Promise<boolean>>();
   #remote: Promise<RemoteBucket> | undefined;
 
   constructor(options: TargetCheckOptions) {
@@ -113,7 +124,7 @@ class TargetCheck implements CopyCheck {
   async findHold(info: ObjectInfo): Promise<string | undefined> {
     const { target, queued, progress } = this.#options;
     // An existing copy is not enough for these keys, because the pending change may be a deletion.
-    if (queued.has(info.key)) return NOT_COPIED;
+    if (queued.has(info.key)) return progress.outage === undefined ? BEING_COPIED : NOT_COPIED;
     if (progress.failures.some(({ key }) => key === info.key)) return "copying it has failed";
     let remote: RemoteBucket;
     try {
@@ -126,7 +137,7 @@ class TargetCheck implements CopyCheck {
       return isSent ? undefined : NOT_COPIED;
     }
     try {
-      return await remote.within(COPY_CHECK_TIMEOUT_MS, this.#ask(remote, info));
+      return await this.#within(remote, this.#ask(remote, info));
     } catch (error) {
       if (!(error instanceof RemoteError)) throw error;
       return "its replication target did not confirm the copy";
@@ -149,9 +160,25 @@ class TargetCheck implements CopyCheck {
   }
 
   async #connect(): Promise<RemoteBucket> {
-    const remote = this.#opened.use(await this.#options.targets.openRemote(this.target));
-    await remote.within(COPY_CHECK_TIMEOUT_MS, remote.features());
+    const { targets, pauses, timers } = this.#options;
+    if ((pauses.get(this.target.url) ?? -Infinity) > timers.elapsed()) {
+      throw new RemoteError("Unreachable", "the target did not respond recently");
+    }
+    pauses.delete(this.target.url);
+    const remote = this.#opened.use(await targets.openRemote(this.target));
+    await this.#within(remote, remote.features());
     return remote;
+  }
+
+  /** Pauses the target after a timeout, which every further batch would otherwise wait for. */
+  #within<T>(remote: RemoteBucket, requests: Promise<T>): Promise<T> {
+    const { pauses, timers } = this.#options;
+    return remote.within(COPY_CHECK_TIMEOUT_MS, requests).catch((error) => {
+      if (remote.signal.aborted) {
+        pauses.set(this.target.url, timers.elapsed() + COPY_CHECK_PAUSE_MS);
+      }
+      throw error;
+    });
   }
 
   async #ask(remote: RemoteBucket, info: ObjectInfo): Promise<string | undefined> {
@@ -160,13 +187,29 @@ class TargetCheck implements CopyCheck {
     if (await cameFrom(remote, info)) return undefined;
     const copy = await remote.head(key);
     const change = copy && await findChange(info, await findOrigin(store, bucket), copy, remote);
-    if (copy !== undefined && change === undefined) return undefined;
+    if (copy !== undefined && change === undefined) {
+      return await this.#isHidden(remote, key)
+        ? "its replication target does not list it"
+        : undefined;
+    }
     const current = await findObject(store, { bucket, key, isBackground: true });
     if (current?.modifiedMs === info.modifiedMs && isProgressComplete(target, progress)) {
       const reason = change?.reason ?? "the target no longer has the copy";
       this.#lost.push({ key, kind: "write", reason, attempts: 0, retryAtMs: 0 });
     }
     return NOT_COPIED;
+  }
+
+  /** Returns whether MinIO omits the key from listings, so that a restore would miss it. */
+  async #isHidden(remote: RemoteBucket, key: string): Promise<boolean> {
+    if (!(await remote.features()).isMinio) return false;
+    for (const { index } of key.matchAll(/(?<=[^/])\/(?!$)/g)) {
+      const parent = key.slice(0, index);
+      const exists = this.#parents.get(parent) ?? remote.head(parent).then(Boolean);
+      this.#parents.set(parent, exists);
+      if (await exists) return true;
+    }
+    return false;
   }
 }
 
