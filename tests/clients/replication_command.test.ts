@@ -119,7 +119,8 @@ async function testLifeOfCopy(target: OtherServer, isFull: boolean) {
     await until(async () => (await run("status")).code === 0, "a healthy status");
     assertEquals(await run("verify", "photos"), {
       code: 0,
-      output: `compared ${expected.length} keys with ${url}: no problems ` +
+      output: `compared the recorded hashes and metadata of ${expected.length} keys ` +
+        `with ${url}: no problems ` +
         `(${expected.length} verified, 0 not verified, 0 left out, 0 failed)`,
     });
 
@@ -143,9 +144,9 @@ async function testLifeOfCopy(target: OtherServer, isFull: boolean) {
   await assertRejects(() => runInProcess(mistyped, credentials), Error, "no objects to restore");
   assertMatch(
     (await runInProcess(restore, credentials)).output,
-    /^imported \d objects .*: no problems /,
+    /^imported \d objects .*: no problems /m,
   );
-  assertMatch((await runInProcess(restore, credentials)).output, /^imported 0 .* already present/);
+  assertMatch((await runInProcess(restore, credentials)).output, /^imported 0 .* already present/m);
   await using restored = await openStore(`${temp.path}/new`);
   assertEquals(await dump(restored, "photos"), expected);
 }

@@ -121,7 +121,7 @@ Deno.test("verifying a copy", async ({ step }) => {
     assertEquals(batches[0].verified, 3);
   });
 
-  await step("an extra copy is a difference, unless it may have been evicted", async () => {
+  await step("an extra copy is a difference even if the bucket evicts", async () => {
     await remote.call("extra/a", { method: "PUT", body: "a" });
     const target = { rules: [{ prefix: "extra/", isEnabled: true, copiesDeletions: true }] };
     const count = async () => {
@@ -131,7 +131,7 @@ Deno.test("verifying a copy", async ({ step }) => {
     assertEquals(await count(), [1, 0]);
     const quota = JSON.stringify({ bytes: 1, whenFull: "evict" });
     await store.updateBucket(bucket, { settings: { quota } });
-    assertEquals(await count(), [0, 1]);
+    assertEquals(await count(), [1, 0]);
   });
 });
 
@@ -145,6 +145,6 @@ Deno.test("the response of release 0.3.0 to verify is not a success", async () =
     runInProcess([...words, `--port=${server.addr.port}`, ...more]);
   const { code, output } = await run();
   assertEquals(code, 1);
-  assertMatch(output, /upgrade it .*\ncompared 3 keys .*: 1 problem \(0 verified, /);
+  assertMatch(output, /upgrade it .*\ncompared .* 3 keys .*: 1 problem \(0 verified, /);
   assertEquals(JSON.parse((await run("--json")).output).account.leftOut, 1);
 });

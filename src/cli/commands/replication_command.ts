@@ -128,7 +128,8 @@ async function verify(config: Config, print: Print): Promise<number> {
     if (isJson) print(JSON.stringify({ url, compared, differences, ...(isLast && { account }) }));
   }
   const where = urls.length === 1 ? urls[0] : count(urls.length, "target");
-  if (!isJson) print(account.summarize(`compared ${count(total, "key")} with ${where}`));
+  const work = `compared the recorded hashes and metadata of ${count(total, "key")} with ${where}`;
+  if (!isJson) print(account.summarize(work));
   return account.exitCode;
 }
 

@@ -3,7 +3,6 @@
 import { eachLimited } from "../../base/async/concurrency.ts";
 import { findObject } from "../../store/find_object.ts";
 import { isKey } from "../../store/names.ts";
-import { parseQuota } from "../../store/quota.ts";
 import {
   commonPrefix,
   findRule,
@@ -70,12 +69,7 @@ async function findExtras(
     if (!isKey(key) || await remote.head(key) !== undefined) found.add(key);
   });
   const extras = keys.filter((key) => found.has(key));
-  const batch = { ...EMPTY, compared: extras.length };
-  const { lifecycle, quota } = (await store.findBucket(bucket))?.settings ?? {};
   const reason = "only the target has this object";
-  if (lifecycle === undefined && (quota === undefined || parseQuota(quota).whenFull !== "evict")) {
-    return { ...batch, differences: extras.map((key) => ({ key, kind: "extra", reason })) };
-  }
-  const removed = `${reason}, which may have been evicted or expired here`;
-  return { ...batch, unverified: extras.map((key) => ({ key, reason: removed })) };
+  const differences = extras.map((key) => ({ key, kind: "extra", reason } as const));
+  return { ...EMPTY, compared: extras.length, differences };
 }
