@@ -1,5 +1,6 @@
 /** The commands that read a whole store: `zs3 check`, `zs3 backup` and `zs3 index`. */
 
+import { isDeepStrictEqual } from "node:util";
 import { systemClock } from "../base/async/clock.ts";
 import { lockDataDir } from "../base/disk/data_dir.ts";
 import { diskFiles } from "../base/disk/files.ts";
@@ -9,9 +10,12 @@ import type { Config } from "../server/config/config.ts";
 import { findDataDir } from "../server/deployments/data_dir.ts";
 import { type Listing } from "../server/deployments/deployment.ts";
 import { findDeploymentKind, findKindOfDataDir } from "../server/deployments/deployment_kinds.ts";
+import { STANDALONE } from "../server/deployments/standalone.ts";
+import { SkippedFiles } from "../standalone/files/skipped_files.ts";
 import { BackupFiles } from "../jobs/maintenance/backup.ts";
 import { CheckStateFile, checkStatePath } from "../jobs/maintenance/check_state.ts";
 import { DamagedObjects } from "../store/damaged_objects.ts";
+import { createKeyCheck, keyFilePath, readKeyFile } from "../store/encryption/key_file.ts";
 import { makeBackup } from "./commands/backup_command.ts";
 import { BackupDirectory } from "./commands/backup_directory.ts";
 import { checkStore } from "./commands/check_command.ts";
@@ -43,6 +47,7 @@ async function check(config: Config, log: Log, print: Print): Promise<number> {
     pace: new ReadRateLimiter(bytesPerSecondMax, systemClock),
     state: new CheckStateFile(stateFile ?? checkStatePath(dataDir)),
     damaged: new DamagedObjects(dataDir),
+    checkKey: createKeyCheck(dataDir, config.encryptionKeys, diskFiles),
     isRepair,
     isRestart,
     isJson,
@@ -71,6 +76,8 @@ async function backup(config: Config, log: Log, print: Print): Promise<number> {
     previous: folder.hasPrevious ? folder.path : undefined,
   };
   try {
+    if (paths.previous !== undefined) requireKeysOf(paths.previous, source, config);
+    const checkKey = createKeyCheck(paths.target, config.encryptionKeys, diskFiles);
     const damaged = {
       source: new DamagedObjects(source),
       target: new DamagedObjects(paths.target),
@@ -86,7 +93,15 @@ async function backup(config: Config, log: Log, print: Print): Promise<number> {
           check: { ...config.check, isRepair: kind === "content" },
         }, log),
       finish: ({ kind }) => folder.finish(source, kind === "files" ? "catalog.db" : "cluster.db"),
-    }, { bar, print, stop: stop.signal, to: folder.path, isJson: config.check.isJson, damaged });
+    }, {
+      bar,
+      print,
+      stop: stop.signal,
+      to: folder.path,
+      isJson: config.check.isJson,
+      damaged,
+      checkKey,
+    });
   } catch (error) {
     await folder.discard();
     if (error === stop.signal.reason) throw new StartError("stopped: no backup was made");
@@ -101,7 +116,27 @@ async function index(config: Config, log: Log, print: Print): Promise<number> {
       : findDeploymentKind(config));
   await using listing: Listing = await (kind.openListing ?? kind.openOffline)(config, log);
   await printIndex(listing.store, print, listing.hashes);
+  if (kind === STANDALONE) {
+    // A server does not list these entries either, so they do not change the exit code.
+    for (const text of await new SkippedFiles(diskFiles, config.dataDir).list(Infinity)) {
+      log.notice(text);
+    }
+  }
   return 0;
+}
+
+/** Throws StartError if replacing the earlier backup could delete the last copy of a master key. */
+function requireKeysOf(previous: string, source: string, { encryptionKeys }: Config): void {
+  const remaining = [...encryptionKeys, ...readKeyFile(source, diskFiles)];
+  const lost = readKeyFile(previous, diskFiles)
+    .find((key) => !remaining.some((other) => isDeepStrictEqual(key, other)));
+  if (lost === undefined) return;
+  throw new StartError(
+    `the master key ${lost.name} is missing from ${source}, and the earlier backup may hold its only copy: ` +
+      `copy the key back from ${
+        keyFilePath(previous)
+      }, or delete that file if you keep the key elsewhere`,
+  );
 }
 
 function requireStopped(dataDir: string): void {

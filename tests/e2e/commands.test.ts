@@ -13,6 +13,7 @@ import {
   UploadPartCommand,
 } from "@aws-sdk/client-s3";
 import { assertEquals, assertMatch } from "@std/assert";
+import { globSync } from "node:fs";
 import { AwsClient } from "../support/aws_client.ts";
 import { md5, patternBytes } from "../support/bytes.ts";
 import { flipByte } from "../support/flip_byte.ts";
@@ -125,6 +126,9 @@ Deno.test("import creates a node's data directory and leaves the source unchange
   const again =
     "imported 0 objects of 0 bytes into 1 bucket, 4 objects already present: no problems (5 verified, 0 not verified, 0 left out, 0 failed)\n";
   assertEquals(await runProgram(words), { code: 0, stdout: again, stderr: "" });
+  // A further run replaces the copies that have been damaged since.
+  for (const path of globSync(`${fresh}/.cas/*/*.blob`)) await flipByte(path, 0);
+  assertMatch((await runProgram(words)).stdout, /^imported [12] objects? .*: no problems/);
 
   const check = await runProgram(["check", `--data-dir=${fresh}`]);
   assertEquals([check.code, check.stderr], [0, ""]);

@@ -2,10 +2,12 @@
 
 import { assertEquals, assertMatch } from "@std/assert";
 import { HttpStore } from "../contract/http_store.ts";
+import { flipByte } from "../support/flip_byte.ts";
 import { LocalCluster } from "../support/local_cluster.ts";
 import { hasPostgres } from "../support/postgres.ts";
 import { Program, runProgram } from "../support/program.ts";
 import { Scale } from "../support/scale.ts";
+import { until } from "../support/until.ts";
 import { TempDir } from "../support/temp_dir.ts";
 
 const KEYS = { accessKey: "minioadmin", secretKey: "minioadmin", region: "us-east-1" };
@@ -38,6 +40,8 @@ Deno.test({
   assertEquals(await contentAt(scale.programs[0]), before);
   assertMatch(await usersOf(scale.programs[0], "list"), /^ci /m);
   await run("backup", `--to=${to}`);
+  await flipByte(`${to}/kept/a`, 2_999_999);
+  assertMatch(await run("backup", `--to=${to}`), /^imported 1 object .*3 objects already present/m);
   assertEquals(await withStore(to, contentOf), before);
 });
 
@@ -70,6 +74,39 @@ Deno.test({
     flags: ["--distributed", "--discovery=off"],
   });
   assertEquals(await contentAt(program), after);
+});
+
+Deno.test({
+  name: "the scrub of a PostgreSQL cluster counts inline objects, and finds objects without blocks",
+  ignore,
+}, async () => {
+  await using scale = await Scale.start(1);
+  const [{ url, dataDir }] = scale.programs;
+  await using store = new HttpStore(url, KEYS);
+  await fill(store);
+  // An operator's repair makes the node forget a lost block, as the loss of its disk does.
+  scale.programs[0].signal("SIGKILL");
+  await scale.programs[0].ended();
+  for (const { name } of Deno.readDirSync(`${dataDir}/.cas`)) {
+    await Deno.remove(`${dataDir}/.cas/${name}`, { recursive: true });
+  }
+  const { stdout } = await runProgram(["check", "--repair", `--data-dir=${dataDir}`]);
+  assertMatch(stdout, /on this node, but not the objects in PostgreSQL/);
+  await using node = await Program.start({
+    dataDir,
+    environment: scale.environment,
+    flags: ["--distributed", "--discovery=off"],
+  });
+  const command = async (...words: string[]) =>
+    (await runProgram([...words, `--port=${new URL(node.url).port}`])).stdout;
+  await command("scrub");
+  let scrub;
+  await until(async () => {
+    ({ scrub } = JSON.parse(await command("status", "--json")));
+    return scrub.lastPass !== null;
+  }, "the end of the scrub");
+  const { verified, failed } = scrub.lastPass.account;
+  assertEquals([verified, failed, scrub.damaged.map(({ key }) => key)], [2, 1, ["a"]]);
 });
 
 async function usersOf(program: Program | undefined, ...words: readonly string[]): Promise<string> {

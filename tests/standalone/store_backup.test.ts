@@ -76,6 +76,7 @@ async function backUp(
       watch: {
         progress: () => {},
         problem: (subject) => problems.push(subject),
+        deleted: (subject) => problems.push(subject),
         pace: () => Promise.resolve(),
       },
     }).run();
@@ -280,4 +281,20 @@ test("an unreadable source is reported, but a failing target aborts the backup",
   assertBytes(Deno.readFileSync(`${to}/${BUCKET}/b`), pattern(LARGE));
   const failing = { isElsewhere: true, faults: { create: fail } };
   await assertRejects(() => backUp(dataDir, `${to}2`, failing), Error, "Input/output error");
+});
+
+test("a backup keeps its earlier copy of a file that cannot be looked up", async ({ store, dataDir, to }) => {
+  await put(store, "a", pattern(LARGE));
+  await settled(dataDir);
+  await backUp(dataDir, to, { isElsewhere: true });
+  const isSource = (path: string) => path === `${dataDir}/${BUCKET}/a`;
+  const faults: Partial<Files> = {
+    stat: (path) => isSource(path) ? undefined : diskFiles.stat(path),
+    statExpected(path) {
+      if (isSource(path)) throw Object.assign(new Error("Input/output error"), { code: "EIO" });
+      return diskFiles.statExpected(path);
+    },
+  };
+  await backUp(dataDir, `${to}2`, { previous: to, faults });
+  assertBytes(Deno.readFileSync(`${to}2/${BUCKET}/a`), pattern(LARGE));
 });

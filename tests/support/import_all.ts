@@ -8,13 +8,13 @@ import { describeImport, importStore } from "../../src/jobs/import/import_store.
 export async function importAll(
   source: ImportSource,
   sink: ImportSink,
-  options: { deletes?: boolean; account?: Account; lines?: string[] } = {},
+  options: { deletes?: boolean; isBackup?: boolean; account?: Account; lines?: string[] } = {},
 ): Promise<{ code: number; lines: string[] }> {
-  const { deletes = false, lines = [] } = options;
+  const { deletes = false, isBackup = false, lines = [] } = options;
   const print = (line: string) => void lines.push(line);
   const account = options.account ?? new Account(print);
   const bar = { show: () => {}, erase: () => {} };
-  const totals = await importStore(source, sink, { account, bar, print, deletes });
+  const totals = await importStore(source, sink, { account, bar, print, deletes, isBackup });
   print(account.summarize(describeImport(totals)));
   return { code: account.exitCode, lines };
 }

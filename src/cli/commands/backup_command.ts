@@ -8,8 +8,14 @@ import type { ProgressBar } from "../../base/progress_bar.ts";
 import { count } from "../../base/quantities.ts";
 import { Account } from "../../jobs/account.ts";
 import type { BackupSummary, BackupWatch } from "../../jobs/maintenance/backup.ts";
-import { type Checkable, type CheckWatch, reasonOf } from "../../jobs/maintenance/check.ts";
+import {
+  type Checkable,
+  type CheckWatch,
+  reasonOf,
+  watchKeys,
+} from "../../jobs/maintenance/check.ts";
 import { type DamagedObjects, describeObject } from "../../store/damaged_objects.ts";
+import type { KeyCheck } from "../../store/encryption/key_file.ts";
 
 export interface BackupSteps {
   /** Makes the copy, and propagates any error that `watch` throws. */
@@ -29,8 +35,11 @@ export interface BackupCommandOptions {
   readonly isJson: boolean;
   /** The damaged objects. A server that is restored from the backup refuses those of `target`. */
   readonly damaged: Readonly<Record<"source" | "target", DamagedObjects>>;
+  /** The check with the master keys that a server restored from the backup would have. */
+  readonly checkKey: KeyCheck;
 }
 
+const DELETED = "its file was deleted outside zs3, so the object is not in the backup";
 const DAMAGED_COPY = "its copy in the backup is damaged; run zs3 check, and then back up again";
 
 /** Returns the exit code, which is 1 if anything was left out or is damaged. */
@@ -38,7 +47,7 @@ export async function makeBackup(
   steps: BackupSteps,
   options: BackupCommandOptions,
 ): Promise<number> {
-  const { bar, print, stop, to, isJson, damaged } = options;
+  const { bar, print, stop, to, isJson, damaged, checkKey } = options;
   const account = new Account((line) => {
     if (isJson) return;
     bar.erase();
@@ -58,12 +67,14 @@ export async function makeBackup(
       if (!leftOut.has(subject)) account.add("leftOut", subject, what);
       leftOut.add(subject);
     },
+    deleted: (subject) => account.add("notVerified", subject, DELETED),
   });
   {
     await using copy = await steps.openCopy(summary);
     await copy.check({
       ...common,
       verified: () => account.addVerified(),
+      lacksKey: watchKeys(checkKey, (subject, why) => account.add("notVerified", subject, why)),
       skipped({ outcome, subject, reason }) {
         if (!leftOut.has(subject)) account.add(outcome, subject, reason);
       },

@@ -14,6 +14,7 @@ import {
   type CheckWatch,
   enterProblem,
   reasonOf,
+  watchKeys,
 } from "../../jobs/maintenance/check.ts";
 import {
   CHECK_FORMAT,
@@ -22,6 +23,7 @@ import {
   type CheckStateFile,
 } from "../../jobs/maintenance/check_state.ts";
 import type { DamagedObjects } from "../../store/damaged_objects.ts";
+import type { KeyCheck } from "../../store/encryption/key_file.ts";
 import { count } from "../../base/quantities.ts";
 import { oneLine } from "../../base/one_line.ts";
 import type { ProgressBar } from "../../base/progress_bar.ts";
@@ -35,6 +37,7 @@ export interface CheckOptions {
   readonly state: CheckStateFile;
   /** Receives the damaged objects, so that the server refuses to serve them and repairs them. */
   readonly damaged?: Pick<DamagedObjects, "add">;
+  readonly checkKey?: KeyCheck;
   /** The signal that interrupts the check. */
   readonly stop: AbortSignal;
   readonly dataDir: string;
@@ -151,7 +154,7 @@ class Check {
   }
 
   #watch(): CheckWatch {
-    const { bar, isJson, pace, stop, damaged } = this.#options;
+    const { bar, isJson, pace, stop, damaged, checkKey } = this.#options;
     return {
       progress: (done, total, subject) => {
         stop.throwIfAborted();
@@ -159,6 +162,11 @@ class Check {
       },
       verified: () => this.#account.addVerified(),
       skipped: ({ outcome, subject, reason }) => this.#account.add(outcome, subject, reason),
+      // The server may have a key that this command was not given, so the object does not fail.
+      lacksKey: watchKeys(
+        checkKey,
+        (subject, why) => this.#account.add("notVerified", subject, why),
+      ),
       problem: (problem, object) => {
         if (object !== undefined) damaged?.add(object, reasonOf(problem));
         this.#recordProblem(problem, object !== undefined && damaged !== undefined);
@@ -251,11 +259,14 @@ function summaryText(summary: CheckSummary): string {
         count(summary.buckets, "bucket") + unread + unrecorded;
     }
     case "content": {
+      const blocks = `${count(summary.blocks, "block")} of ${count(summary.bytes, "byte")}`;
+      if (summary.hasOnlyBlocks) {
+        return `${blocks} on this node, but not the objects in PostgreSQL, which zs3 scrub checks`;
+      }
       const elsewhere = summary.blocksElsewhere === 0
         ? ""
         : `, which refer to ${count(summary.blocksElsewhere, "block")} that this node doesn't hold`;
-      return `${count(summary.blocks, "block")} of ${count(summary.bytes, "byte")} and ` +
-        count(summary.records, "record") + elsewhere;
+      return `${blocks} and ${count(summary.records, "record")}${elsewhere}`;
     }
   }
 }

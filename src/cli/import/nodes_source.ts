@@ -11,6 +11,7 @@ import { diskFiles } from "../../base/disk/files.ts";
 import { ContentView } from "../../cluster/peers/records/content_view.ts";
 import { NO_BLOCKS } from "../../cluster/blocks/block.ts";
 import { openAlone, openContent, openOfflineNode } from "../../server/deployments/peer_data_dir.ts";
+import { createKeyCheck } from "../../store/encryption/key_file.ts";
 import type { Transfer } from "../print.ts";
 import { runImport } from "./import_run.ts";
 import { describeRescue, mergeRecords, readFrom, rescueNodes } from "./rescue.ts";
@@ -54,5 +55,11 @@ export async function importNodes(
   using opened = new DisposableStack();
   const views = dataDirs.map((dataDir) => opened.use(ContentView.open(dataDir, diskFiles)));
   await using node = await openOfflineNode(transfer.config, transfer.log);
-  return await runImport(transfer, describeRescue, (run) => rescueNodes(views, node.content, run));
+  const { dataDir, encryptionKeys } = transfer.config;
+  const checkKey = createKeyCheck(dataDir, encryptionKeys, diskFiles);
+  return await runImport(
+    transfer,
+    describeRescue,
+    (run) => rescueNodes(views, node.content, { ...run, checkKey }),
+  );
 }

@@ -13,7 +13,6 @@ import type { ContentStore, RecordStore } from "../../cluster/peers/records/cont
 import type { ContentView } from "../../cluster/peers/records/content_view.ts";
 import type { ClusterRecord } from "../../cluster/peers/records/record.ts";
 import { recordPages } from "../../cluster/peers/records/record_ranges.ts";
-import type { Account } from "../../jobs/account.ts";
 import type { ImportRun } from "../../jobs/import/import_store.ts";
 import { WRONG_HASH } from "../../store/damaged_objects.ts";
 import {
@@ -37,7 +36,7 @@ export interface RescueTotals {
 export async function rescueNodes(
   sources: readonly ContentView[],
   target: ContentStore,
-  { account, bar, print }: ImportRun,
+  { account, bar, print, checkKey }: ImportRun,
 ): Promise<RescueTotals> {
   await mergeRecords(sources, target);
   const missing = await copyBlocks(sources, target, bar);
@@ -50,7 +49,7 @@ export async function rescueNodes(
     for (const kind of ["object", "version", "part"] as const) {
       for (const page of recordPages(scan, kind, bucket, REAPER_PAGE)) {
         if (isCounted && kind === "object") totals.imported += page.length;
-        for (const record of page) enterRecord(account, record, missing);
+        for (const record of page) await enterRecord({ account, checkKey }, record, missing);
       }
     }
   }
@@ -64,7 +63,11 @@ export function describeRescue({ imported, buckets }: RescueTotals): string {
 }
 
 /** Every block that is not in `missing` has been compared with its hash. */
-function enterRecord(account: Account, record: ClusterRecord, missing: ReadonlySet<string>): void {
+async function enterRecord(
+  { account, checkKey }: Pick<ImportRun, "account" | "checkKey">,
+  record: ClusterRecord,
+  missing: ReadonlySet<string>,
+): Promise<void> {
   const { kind, bucket, key, sub, blocks, inline, data } = record;
   const name = `${bucket}/${key}${kind === "object" ? "" : ` (${kind} ${sub})`}`;
   const lacking = blocks.filter(({ hash }) => missing.has(hash)).length;
@@ -80,7 +83,9 @@ function enterRecord(account: Account, record: ClusterRecord, missing: ReadonlyS
   } else if (inline?.length && (!info || !findContentHash(info) || (info.partCount ?? 1) > 1)) {
     account.add("notVerified", name, "its bytes have no recorded hash");
   } else {
-    account.addVerified();
+    const reason = info && await checkKey?.(info.meta);
+    if (reason === undefined) account.addVerified();
+    else account.add("notVerified", name, reason);
   }
 }
 

@@ -22,7 +22,7 @@ import { type DeploymentKind } from "../../server/deployments/deployment.ts";
 import { findClusterKind, findDeploymentKind } from "../../server/deployments/deployment_kinds.ts";
 import { openSnapshot, STANDALONE } from "../../server/deployments/standalone.ts";
 import { diskFiles } from "../../base/disk/files.ts";
-import { keyFilePath } from "../../store/encryption/key_file.ts";
+import { createKeyCheck, keyFilePath } from "../../store/encryption/key_file.ts";
 import { openStandaloneSource } from "./standalone_source.ts";
 import { runImport } from "./import_run.ts";
 import type { Transfer } from "../print.ts";
@@ -35,7 +35,7 @@ export async function exportStore(kind: DeploymentKind, transfer: Transfer): Pro
   return await runImport(transfer, describeImport, async (run) => {
     // A running cluster always has work in progress, which must not fail its backup.
     await enterUnfinished(source.store, run.account, "notVerified");
-    return await copy(storeSource(source.store), STANDALONE, target, run);
+    return await copy(storeSource(source.store), STANDALONE, target, { ...run, isBackup: true });
   });
 }
 
@@ -77,7 +77,7 @@ export async function importData(transfer: Transfer): Promise<number> {
     const source = await openStandaloneSource(snapshot.store, dataDir, run.account);
     await enterUnfinished(snapshot.store, run.account, "leftOut");
     // A standalone data directory is always imported into a cluster, even without --distributed.
-    const totals = await copy(source, await findClusterKind(config), transfer, run);
+    const totals = await copy(source, await findClusterKind(config), transfer, run, dataDir);
     const keyFile = keyFilePath(dataDir);
     if (diskFiles.stat(keyFile) !== undefined) {
       run.print(
@@ -88,12 +88,15 @@ export async function importData(transfer: Transfer): Promise<number> {
   });
 }
 
+/** `keyDir` is the data directory whose key file supplements the configured master keys. */
 async function copy(
   source: ImportSource,
   kind: DeploymentKind,
   { config, log }: Transfer,
   run: ImportRun,
+  keyDir: string = config.dataDir,
 ): Promise<ImportTotals> {
   await using target = await kind.openOffline(config, log);
-  return await importStore(source, storeSink(target.store), run);
+  const checkKey = createKeyCheck(keyDir, config.encryptionKeys, diskFiles);
+  return await importStore(source, storeSink(target.store), { ...run, rereads: true, checkKey });
 }

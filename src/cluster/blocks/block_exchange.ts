@@ -168,6 +168,18 @@ export class BlockExchange {
     });
   }
 
+  /** Returns whether a reachable node has the block. Unlike `requireStored`, takes no leases. */
+  async isStored(hash: string): Promise<boolean> {
+    const { placement, peers, blocks } = this.#options;
+    if (blocks.hasFile(hash)) return true;
+    for (const holder of placement.holders(placeOfBlock(hash))) {
+      if (holder === this.#options.membership.self || peers.isSuspect(holder)) continue;
+      const missing = await this.missingOn(holder, [hash], "peek").catch(ignoreUnavailable);
+      if (missing?.length === 0) return true;
+    }
+    return await succeeds(this.fetch({ hash }));
+  }
+
   /** Leases each block on the members to ask, and returns the blocks that too few of them have. */
   async #confirm(
     hashes: readonly string[],

@@ -4,18 +4,19 @@ import { S3Error } from "../../base/errors.ts";
 import { allVersions, infoOf } from "../../store/all_versions.ts";
 import type { CheckPoint, CheckWatch } from "../../jobs/maintenance/check.ts";
 import { type DamagedObjects, describeObject, WRONG_HASH } from "../../store/damaged_objects.ts";
+import { explainMissingHash, hashStateOf, UNPROVEN } from "../../store/etag_hash.ts";
 import type { StoredObject } from "../../store/model.ts";
 import { SYSTEM_BUCKET } from "../../store/names.ts";
 import type { ObjectInfo } from "../../store/object_store.ts";
 import type { Store } from "../../store/store.ts";
 import type { BlockBlob } from "./block_blobs.ts";
-import { isInlineDamaged } from "./inline_hash.ts";
+import type { BlockExchange } from "./block_exchange.ts";
+import { findInlineHash, isInlineDamaged } from "./inline_hash.ts";
 import type { LostBlocks } from "./lost_blocks.ts";
-import { RECORD_INLINE_BYTES_MAX } from "./block.ts";
 
 type BlockStoreOfObjects = Pick<Store<BlockBlob>, "index" | "listBuckets" | "listVersions">;
 
-/** The first element of a checkpoint of `checkInlineObjects`. It sorts after every block hash. */
+/** The first element of a checkpoint of `checkSharedObjects`. It sorts after every block hash. */
 const INLINE_PHASE = "inline";
 
 const LOST = "a block of it cannot be found on any reachable node";
@@ -33,7 +34,7 @@ export function createLostBlockTracer(
   return async (pace) => {
     const lost = lostBlocks.list();
     for (const bucket of lost.isSubsetOf(traced) ? [] : await listBucketNames(store)) {
-      for await (const { info, blob } of walk(store, bucket, "", pace, () => true)) {
+      for await (const { info, blob } of walk(store, bucket, "", pace)) {
         if (blob.blocks.some(({ hash }) => lost.has(hash))) damaged.add(info, LOST);
       }
     }
@@ -43,27 +44,65 @@ export function createLostBlockTracer(
   };
 }
 
-/** Verifies the objects that are stored in a shared index, in the buckets that this node owns. */
-export async function checkInlineObjects(
-  store: BlockStoreOfObjects,
+/**
+ * Verifies the objects of a shared index, in the buckets that this node owns. The nodes scan only
+ * their own disks, so nothing else notices a block of which no copy is left.
+ */
+export async function checkSharedObjects(
+  { store, exchange }: {
+    readonly store: BlockStoreOfObjects;
+    readonly exchange: Pick<BlockExchange, "isStored">;
+  },
   isOwn: (bucket: string) => boolean,
   watch: CheckWatch,
   from: CheckPoint | undefined,
 ): Promise<void> {
   const [, fromBucket = "", fromKey = ""] = from?.place[0] === INLINE_PHASE ? from.place : [];
-  const isSmall = ({ size }: ObjectInfo) => size <= RECORD_INLINE_BYTES_MAX;
   for (const bucket of await listBucketNames(store)) {
     if (bucket < fromBucket || !isOwn(bucket)) continue;
     let last = bucket === fromBucket ? fromKey : "";
-    for await (const { info, blob } of walk(store, bucket, last, watch.pace, isSmall)) {
+    for await (const { info, blob } of walk(store, bucket, last, watch.pace)) {
       if (info.key !== last) watch.passed({ place: [INLINE_PHASE, bucket, last], counts: {} });
       last = info.key;
       await watch.pace(blob.inline?.length ?? 0);
-      if (!isInlineDamaged(info, blob.inline)) continue;
       const subject = describeObject(info);
-      watch.problem({ kind: "damaged", subject, what: WRONG_HASH, isRepaired: false }, info);
+      if (await hasAllBlocks(blob, exchange, watch.pace)) {
+        await checkRecordedObject(watch, subject, info, blob.inline);
+      } else watch.problem({ kind: "missing", subject, what: LOST, isRepaired: false }, info);
     }
   }
+}
+
+/**
+ * Verifies an object's inline bytes and its master key. A sound object that consists of blocks is
+ * not reported, because its blocks are.
+ */
+export async function checkRecordedObject(
+  watch: CheckWatch,
+  subject: string,
+  info: ObjectInfo,
+  inline: Uint8Array | undefined,
+): Promise<void> {
+  const skip = (reason: string) => watch.skipped({ outcome: "notVerified", subject, reason });
+  if (isInlineDamaged(info, inline)) {
+    return watch.problem({ kind: "damaged", subject, what: WRONG_HASH, isRepaired: false }, info);
+  }
+  if (hashStateOf(info) === UNPROVEN) return skip(explainMissingHash(info));
+  if (await watch.lacksKey?.(subject, info.meta) || inline === undefined) return;
+  if (findInlineHash(info) === undefined) skip("its bytes have no recorded hash");
+  else watch.verified();
+}
+
+async function hasAllBlocks(
+  { blocks }: BlockBlob,
+  exchange: Pick<BlockExchange, "isStored">,
+  pace: CheckWatch["pace"],
+): Promise<boolean> {
+  for (const { hash } of blocks) {
+    if (!await exchange.isStored(hash)) return false;
+    await pace(0);
+  }
+  return true;
 }
 
 async function listBucketNames(store: BlockStoreOfObjects): Promise<string[]> {
@@ -71,20 +110,19 @@ async function listBucketNames(store: BlockStoreOfObjects): Promise<string[]> {
   return [...new Set([SYSTEM_BUCKET, ...names])].sort();
 }
 
-/** Yields the wanted versions of the keys after `afterKey`. A deleted bucket has none. */
+/** Yields the versions of the keys after `afterKey`. A deleted bucket has none. */
 async function* walk(
   store: BlockStoreOfObjects,
   bucket: string,
   afterKey: string,
   pace: CheckWatch["pace"],
-  isWanted: (info: ObjectInfo) => boolean,
 ): AsyncGenerator<StoredObject<BlockBlob>> {
   const after = afterKey === "" ? undefined : { key: afterKey, versionId: undefined };
   try {
     for await (const versions of allVersions(store, bucket, { after })) {
       for (const version of versions) {
         await pace(0);
-        if (version.kind !== "object" || !isWanted(version.object)) continue;
+        if (version.kind !== "object") continue;
         const { key, versionId } = infoOf(version);
         const found = await store.index.find({ bucket, key, versionId });
         if (found?.kind === "object") yield found;

@@ -10,6 +10,7 @@ import { oneLine } from "../../base/one_line.ts";
 import type { ProgressBar } from "../../base/progress_bar.ts";
 import { count } from "../../base/quantities.ts";
 import { allVersions, infoOf } from "../../store/all_versions.ts";
+import type { KeyCheck } from "../../store/encryption/key_file.ts";
 import { UNPROVEN } from "../../store/etag_hash.ts";
 import { SYSTEM_BUCKET } from "../../store/names.ts";
 import type { Body, BucketInfo, ListedVersionEntry, ObjectInfo } from "../../store/object_store.ts";
@@ -24,7 +25,13 @@ import {
   Unsupported,
 } from "./import_contract.ts";
 import { matchListings } from "./import_leftovers.ts";
-import { asProblem, ContentCheck, findExpected, ObjectProblem } from "./source_content.ts";
+import {
+  asProblem,
+  ContentCheck,
+  findExpected,
+  ObjectDeleted,
+  ObjectProblem,
+} from "./source_content.ts";
 
 /** The settings and the outputs that all steps of one import share. */
 export interface ImportRun {
@@ -34,6 +41,12 @@ export interface ImportRun {
   readonly print: (line: string) => void;
   /** Whether to delete the versions that the source does not have. */
   readonly deletes: boolean;
+  /** Whether to read every earlier copy, instead of trusting the hash that was stored with it. */
+  readonly rereads?: boolean;
+  /** Whether this is the backup of a running cluster, whose clients add and delete objects. */
+  readonly isBackup?: boolean;
+  /** The check for objects that are copied as ciphertext. */
+  readonly checkKey?: KeyCheck | undefined;
 }
 
 /** The numbers of buckets and object versions, without the system bucket and its contents. */
@@ -150,7 +163,7 @@ class Import {
 
   /** Deletes or reports the versions that the source confirms it does not have. */
   async #handleLeftovers(bucket: string, listed: number): Promise<void> {
-    const { account, bar, print, deletes } = this.#run;
+    const { account, bar, print, deletes, isBackup } = this.#run;
     let kept = 0;
     let shared = 0;
     const matches = matchListings(this.#source.listKeys(bucket), allVersions(this.#sink, bucket));
@@ -166,13 +179,16 @@ class Import {
       });
     }
     bar.erase();
-    if (shared > listed) {
+    if (shared > listed && !isBackup) {
       const omitted = count(shared - listed, "version");
       account.add("leftOut", bucket, `the source's listing is incomplete: it omits ${omitted}`);
     }
     if (kept === 0) return;
     const what = `${count(kept, "version")} not in the source`;
-    print(`${bucket}: kept ${what}: import with --delete to delete them`);
+    const remedy = isBackup
+      ? "back up to a new directory to omit them"
+      : "import with --delete to delete them";
+    print(`${bucket}: kept ${what}: ${remedy}`);
   }
 
   /** Returns the versions with their metadata, and reports those that cannot be described. */
@@ -232,7 +248,7 @@ class Import {
     const kept = state === "missing" ? undefined : await this.#recheck(object);
     const { hash } = kept ?? await this.#copy(object);
     this.#count(info, kept === undefined ? "imported" : state === "same" ? "present" : "updated");
-    if (evidence.kind !== "none") return undefined;
+    if (evidence.kind !== "none") return await this.#run.checkKey?.(info.meta);
     return hash !== undefined && hash === evidence.candidate?.hash ? undefined : evidence.reason;
   }
 
@@ -261,8 +277,8 @@ class Import {
 
   /**
    * Compares an earlier copy with the source's evidence. An equal ETag, size and time prove nothing,
-   * because the import copies them. The copy is read only if the hash that was recorded when it was
-   * stored does not settle the question. Returns undefined if the copy must be replaced.
+   * because the import copies them. Without `rereads`, the copy is read only if the hash that was
+   * stored with it does not settle the question. Returns undefined if the copy must be replaced.
    */
   async #recheck(object: SourceObject): Promise<Pick<ContentCheck, "hash"> | undefined> {
     const { info, evidence } = object;
@@ -275,7 +291,7 @@ class Import {
       );
     };
     if (!hasSameMetadata) return reject("its metadata differs from the source's");
-    if (recorded === expected) return { hash: recorded };
+    if (recorded === expected && !this.#run.rereads) return { hash: recorded };
     if (recorded === UNPROVEN && info.meta.contentHash !== UNPROVEN && isCurrent) return undefined;
     if (expected === undefined && evidence.kind === "none") return { hash: undefined };
     // Without a value to compare with, only the source's bytes can confirm a suspect copy.
@@ -304,6 +320,13 @@ class Import {
     try {
       await work();
     } catch (error) {
+      if (error instanceof ObjectDeleted && this.#run.isBackup) {
+        return this.#run.account.add(
+          "notVerified",
+          nameOf(version),
+          "it was deleted during the backup",
+        );
+      }
       const isLocked = error instanceof S3Error && error.code === "AccessDenied";
       const isLeftOut = error instanceof Unsupported;
       if (!(error instanceof ObjectProblem || isLocked || isLeftOut)) throw error;

@@ -16,6 +16,9 @@ import {
 /** A failure that affects one version and does not abort the import. */
 export class ObjectProblem extends Error {}
 
+/** The source deleted a version after listing it. */
+export class ObjectDeleted extends ObjectProblem {}
+
 /** One pass over an object's bytes, which may be the source's or those of an earlier copy. */
 export class ContentCheck {
   readonly #object: SourceObject;
@@ -124,9 +127,8 @@ async function* readAll(open: () => Body | Uint8Array): Body {
 
 function toProblem(error: unknown): Error {
   if (error instanceof ImportStopped || error instanceof Unsupported) return error;
-  const isGone = error instanceof S3Error && error.code === "NoSuchKey";
-  return new ObjectProblem(
-    isGone ? "it was deleted during the import" : `it can't be read: ${systemReason(error)}`,
-    { cause: error },
-  );
+  const isGone = error instanceof S3Error && ["NoSuchKey", "NoSuchVersion"].includes(error.code);
+  return isGone
+    ? new ObjectDeleted("it was deleted during the import", { cause: error })
+    : new ObjectProblem(`it can't be read: ${systemReason(error)}`, { cause: error });
 }

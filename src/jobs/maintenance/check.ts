@@ -1,6 +1,8 @@
 /** Defines what all integrity checks share: their reports and their resume points. */
 
 import { type ObjectIdentity, WRONG_HASH } from "../../store/damaged_objects.ts";
+import type { KeyCheck } from "../../store/encryption/key_file.ts";
+import type { ObjectMeta } from "../../store/object_store.ts";
 import type { Account, AccountItem } from "../account.ts";
 
 /**
@@ -51,11 +53,13 @@ export interface Checkable {
   check(watch: CheckWatch, from: CheckPoint | undefined): Promise<CheckSummary>;
 }
 
-/** Receives each item of a check once, through `verified`, `skipped` or `problem`. */
+/** Receives each item of a check once, through `verified`, `skipped`, `problem` or `lacksKey`. */
 export interface CheckWatch {
   verified(): void;
   /** Reports an item that was not compared with a hash, although no problem is known. */
   skipped(item: AccountItem): void;
+  /** Returns whether no master key decrypts an intact object, and reports the object if so. */
+  lacksKey?(subject: string, meta: ObjectMeta): Promise<boolean>;
   /** Reports progress. The check chooses the unit of `done` and `total`. */
   progress(done: number, total: number, subject: string): void;
   /** `object` is set if the problem is unrepaired damage to the bytes of that version. */
@@ -89,12 +93,26 @@ export type CheckSummary =
     readonly blocks: number;
     readonly bytes: number;
     readonly records: number;
+    /** Whether the node's metadata is in PostgreSQL, which the check does not read. */
+    readonly hasOnlyBlocks?: true;
     /** The number of referenced blocks that this node does not store. */
     readonly blocksElsewhere: number;
   };
 
 export function reasonOf({ kind, what }: CheckProblem): string {
   return kind === "damaged" ? WRONG_HASH : what;
+}
+
+/** Returns an implementation of `CheckWatch.lacksKey`. */
+export function watchKeys(
+  checkKey: KeyCheck | undefined,
+  report: (subject: string, reason: string) => void,
+): NonNullable<CheckWatch["lacksKey"]> {
+  return async (subject, meta) => {
+    const reason = await checkKey?.(meta);
+    if (reason !== undefined) report(subject, reason);
+    return reason !== undefined;
+  };
 }
 
 /** Enters an item that has a problem. */

@@ -6,6 +6,7 @@
 import type { Timers } from "../../base/async/timers.ts";
 import type { Log } from "../../base/log.ts";
 import { count } from "../../base/quantities.ts";
+import type { KeyCheck } from "../../store/encryption/key_file.ts";
 import { Account, type AccountReport } from "../account.ts";
 import type { Pass } from "../scheduler.ts";
 import {
@@ -14,6 +15,7 @@ import {
   type CheckWatch,
   enterProblem,
   reasonOf,
+  watchKeys,
 } from "./check.ts";
 import { CHECK_FORMAT, CHECK_SAVE_INTERVAL_MS, CheckStateFile } from "./check_state.ts";
 import type { Integrity, PassStatus, ScrubStatus } from "./integrity.ts";
@@ -24,6 +26,7 @@ const SCRUB_ITEMS_SHOWN_MAX = 20; // items of a pass that its state and status n
 export interface ScrubOptions {
   readonly integrity: Pick<Integrity, "check" | "damaged">;
   readonly dataDir: string;
+  readonly checkKey?: KeyCheck;
   /** The time between the starts of two passes, or Infinity to run only on request. */
   readonly intervalMs: number;
   readonly createPace: (signal: AbortSignal) => CheckWatch["pace"];
@@ -143,7 +146,7 @@ export class Scrub {
     signal: AbortSignal,
     report: Pass["report"],
   ): CheckWatch {
-    const { integrity: { damaged }, createPace, timers } = this.#options;
+    const { integrity: { damaged }, createPace, timers, checkKey } = this.#options;
     const pace = createPace(signal);
     return {
       progress: (done, total) => {
@@ -151,6 +154,10 @@ export class Scrub {
       },
       verified: () => account.addVerified(),
       skipped: ({ outcome, subject, reason }) => account.add(outcome, subject, reason),
+      lacksKey: watchKeys(checkKey, (subject, what) => {
+        account.add("failed", subject, what);
+        this.#note(pass, { kind: "missing", subject, what, isRepaired: false }, false);
+      }),
       problem: (problem, object) => {
         if (object !== undefined) damaged.add(object, reasonOf(problem));
         // The advice that `zs3 check` gives for damage does not apply, because a repair follows.

@@ -7,6 +7,8 @@ import type { Exposition } from "../../base/metrics/exposition.ts";
 import type { Job, Pass } from "../../jobs/scheduler.ts";
 import type { ScrubStatus } from "../../jobs/maintenance/integrity.ts";
 import { Repair, type RepairOptions } from "../../jobs/maintenance/repair.ts";
+import { diskFiles } from "../../base/disk/files.ts";
+import { createKeyCheck } from "../../store/encryption/key_file.ts";
 import { Scrub } from "../../jobs/maintenance/scrub.ts";
 import { createPace } from "../../jobs/maintenance/scrub_pace.ts";
 import type { Config } from "../config/config.ts";
@@ -38,7 +40,8 @@ export function createIntegrityJobs(
   const { dataDir, scrub: { intervalMs, bytesPerSecondMax } } = config;
   const pacing = { timers, bytesPerSecondMax, wasBusy: () => takeActivity(load) };
   const common = { integrity, dataDir, timers, log, createPace: createPace.bind(null, pacing) };
-  const scrub = new Scrub({ ...common, intervalMs });
+  const checkKey = createKeyCheck(dataDir, config.encryptionKeys, diskFiles);
+  const scrub = new Scrub({ ...common, intervalMs, checkKey });
   const repair = new Repair({ ...common, store, targets });
   const status = () => ({ ...scrub.status(), ...repair.status() });
   const { hashing } = integrity;

@@ -11,7 +11,7 @@ import { StartError } from "../../base/start_error.ts";
 import { VERSION } from "../../base/version.ts";
 import { NO_BLOCKS } from "../../cluster/blocks/block.ts";
 import { openNodeBlocks } from "../../cluster/blocks/node_blocks.ts";
-import { checkInlineObjects } from "../../cluster/blocks/object_search.ts";
+import { checkSharedObjects } from "../../cluster/blocks/object_search.ts";
 import { requireNamed, stillReachable } from "../../cluster/members/named_node.ts";
 import { findProblems } from "../../cluster/members/problems.ts";
 import { DatabaseNode, type DatabaseNodeOptions } from "../../cluster/postgres/database_node.ts";
@@ -82,7 +82,7 @@ async function open(config: Config, log: Log): Promise<Deployment> {
       ...integrity,
       async check(watch, from) {
         await integrity.check(watch, from);
-        await checkInlineObjects(store, owns, watch, from);
+        await checkSharedObjects(node, owns, watch, from);
       },
     },
     cooperation: { ownsLifecycle: owns, ownsEvents: owns, reads, listening },

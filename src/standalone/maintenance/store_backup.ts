@@ -21,12 +21,14 @@ import {
   readSource,
   reportUnreadable,
 } from "../../jobs/maintenance/backup.ts";
-import type { ObjectRow } from "../../store/rows/catalog_rows.ts";
+import type { ObjectInfo } from "../../store/object_store.ts";
+import { noncurrentInfo } from "./read_verifier.ts";
+import type { ObjectRow, VersionRow } from "../../store/rows/catalog_rows.ts";
 import { CatalogSession } from "../catalog/catalog_session.ts";
 import type { CatalogView } from "../catalog/catalog_view.ts";
 import type { Database } from "../../base/disk/database.ts";
 import { type Files, FSYNC_CONCURRENCY } from "../../base/disk/files.ts";
-import type { FileTree } from "../files/file_tree.ts";
+import type { FileTree, FoundFile } from "../files/file_tree.ts";
 import { type TreeChange, TreeWriter } from "../files/tree_writer.ts";
 import { directoryToPrefix } from "../files/key_path.ts";
 import {
@@ -90,6 +92,7 @@ export class StoreBackup {
   readonly #writer: TreeWriter;
   readonly #sourceVersions: VersionFiles;
   readonly #targetVersions: VersionFiles;
+  readonly #previousVersions: VersionFiles | undefined;
   readonly #damaged: DamagedObjects;
   readonly #damagedInPrevious: DamagedObjects | undefined;
   readonly #folders = new Set<string>();
@@ -104,6 +107,7 @@ export class StoreBackup {
     this.#options = options;
     this.#sourceVersions = new VersionFiles(source.tree, files, true);
     this.#targetVersions = new VersionFiles(target.tree, files, true);
+    this.#previousVersions = previous && new VersionFiles(previous.tree, files, true);
     this.#damaged = new DamagedObjects(source.tree.dataDir);
     this.#damagedInPrevious = previous && new DamagedObjects(previous.tree.dataDir);
     this.#writer = new TreeWriter(target.tree, files);
@@ -254,7 +258,7 @@ export class StoreBackup {
       if (
         snapshot.versions.length > 0 && !isSameSnapshot(snapshot, this.#takeSnapshot(bucket, key))
       ) continue;
-      if (outcome === "gone") watch.problem(`${bucket}/${key}`, FILE_GONE);
+      if (outcome === "gone") watch.deleted?.(`${bucket}/${key}`);
       if (outcome === "absent" || outcome === "gone") return this.#write.deleteObject(bucket, key);
       const { row, parts, temp, size } = outcome;
       const change = this.#writer.move(bucket, key, target.tree.temps.path(temp));
@@ -280,7 +284,8 @@ export class StoreBackup {
         const { name, changed } = this.#targetVersions.makePlace(bucket, key, id);
         for (const path of changed) this.#folders.add(path);
         try {
-          const found = readSource(() => this.#sourceVersions.findExpected(bucket, key, id));
+          const found = this.#findPreviousVersion(row) ??
+            readSource(() => this.#sourceVersions.findExpected(bucket, key, id));
           if (found === undefined) {
             // A version's file is created before its row and removed after it.
             if (source.view.read.findVersionAt(bucket, key, id) === undefined) return false;
@@ -326,9 +331,16 @@ export class StoreBackup {
         return { row, parts, temp, size: row.size };
       }
     }
-    const found = entry?.action === "remove"
-      ? undefined
-      : readSource(() => source.tree.findRecorded(bucket, key, undefined));
+    let found: FoundFile | undefined;
+    try {
+      found = entry?.action === "remove"
+        ? undefined
+        : readSource(() => source.tree.findRecorded(bucket, key, undefined));
+    } catch (error) {
+      // The previous backup may hold the only readable copy. The walk reports the directory.
+      if (row === undefined || !await this.#takePrevious(row, to)) throw error;
+      return { row, parts, temp, size: row.size };
+    }
     if (found === undefined) {
       if (!isSame() || entry !== undefined) return outcomeWithoutFile(snapshot);
       return row === undefined ? "absent" : "gone";
@@ -367,11 +379,34 @@ export class StoreBackup {
     const { previous, placing } = this.#options;
     const known = previous?.view.read.findObject(row.bucket, row.key);
     if (previous === undefined || known?.etag !== row.etag) return false;
-    const info = objectInfo(row, null);
-    if (this.#damagedInPrevious?.has(info) && !this.#damaged.has(info)) return false;
+    if (this.#isWorseInPrevious(objectInfo(row, null))) return false;
     const found = previous.tree.findFile(row.bucket, row.key);
     if (found === undefined || !describesFile(row, found.stat)) return false;
     return await placing.place(found.path, to, row.mtime, () => true);
+  }
+
+  /**
+   * Finds a noncurrent version's file in the previous backup, where the version may still have been
+   * current. Applies the same rule to damaged copies as `#takePrevious`.
+   */
+  #findPreviousVersion(row: VersionRow): { readonly path: string } | undefined {
+    const { previous } = this.#options;
+    const { bucket, key, id } = row;
+    const info = noncurrentInfo(row);
+    if (previous === undefined || info === undefined || this.#isWorseInPrevious(info)) {
+      return undefined;
+    }
+    const noncurrent = previous.view.read.findVersionAt(bucket, key, id);
+    const known = noncurrent ?? previous.view.read.findObject(bucket, key);
+    if (known?.etag !== row.etag || known.modified !== row.modified) return undefined;
+    const found = noncurrent === undefined
+      ? previous.tree.findFile(bucket, key)
+      : this.#previousVersions?.find(bucket, key, id);
+    return found?.stat.size === row.size && found.stat.mtimeMs === row.mtime ? found : undefined;
+  }
+
+  #isWorseInPrevious(info: ObjectInfo): boolean {
+    return this.#damagedInPrevious?.has(info) === true && !this.#damaged.has(info);
   }
 
   #takeSnapshot(bucket: string, key: string): Snapshot {

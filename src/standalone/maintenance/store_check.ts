@@ -190,7 +190,7 @@ export class StoreCheck {
     if (info === undefined || read.findVersionAt(bucket, key, id) === undefined) return;
     this.#count(row, verdict);
     const { kind, path = "" } = verdict;
-    if (kind === "verified") return this.#watch.verified();
+    if (kind === "verified") return await this.#noteIntact(subject, info);
     if (kind === "unhashed") {
       return await this.#noteUnhashed(
         subject,
@@ -276,8 +276,9 @@ export class StoreCheck {
     const info = objectInfo(row, read.findBucket(bucket)?.versioning ?? null);
     const { kind } = verdict;
     this.#count(row, verdict);
-    if (kind === "verified" || (isScrub && isIntact(verdict))) this.#watch.verified();
-    else if (kind === "unhashed") {
+    if (kind === "verified" || (isScrub && isIntact(verdict))) {
+      await this.#noteIntact(subject, info);
+    } else if (kind === "unhashed") {
       await this.#noteUnhashed(subject, info, (pace) => hasher?.hashCurrent(bucket, key, pace));
     } else if (isScrub && !DAMAGE.includes(kind)) this.#noteUnverified(subject, verdict.what);
     else if (!isSettled) this.#noteUnverified(subject, "it kept changing during the check");
@@ -345,6 +346,10 @@ export class StoreCheck {
       if (!(error instanceof S3Error || isUnreadable(error))) throw error;
     }
     this.#noteUnverified(subject, reason);
+  }
+
+  async #noteIntact(subject: string, { meta }: ObjectInfo): Promise<void> {
+    if (!await this.#watch.lacksKey?.(subject, meta)) this.#watch.verified();
   }
 
   #noteUnverified(subject: string, reason: string): void {

@@ -7,6 +7,11 @@
 import type { Files } from "../../base/disk/files.ts";
 import { type MasterKey, MasterKeys, parseMasterKeys } from "./master_keys.ts";
 import { decodeText } from "../../base/text.ts";
+import type { ObjectMeta } from "../object_store.ts";
+import { openObjectKey } from "./object_key.ts";
+
+/** Returns the reason why no available master key decrypts an object, or undefined. */
+export type KeyCheck = (meta: ObjectMeta) => Promise<string | undefined>;
 
 const KEY_BYTES = 32;
 const FILE_BYTES_MAX = 64 * 1024;
@@ -26,12 +31,38 @@ export function openMasterKeys(
   configured: readonly MasterKey[],
   files: Files,
 ): MasterKeys {
-  const path = keyFilePath(dataDir);
-  const bytes = readBytes(path, files);
   const names = configured.map(({ name }) => name);
-  const older = bytes === undefined ? [] : parseFile(path, bytes);
+  const older = readKeyFile(dataDir, files);
   const keys = [...configured, ...older.filter(({ name }) => !names.includes(name))];
   return new MasterKeys(keys, () => makeKey(dataDir, files));
+}
+
+/**
+ * Returns a check that unwraps each object's data key. It reads the key file every time, because a
+ * running server may generate its key at any moment. SSE-C objects need no master key, and pass.
+ */
+export function createKeyCheck(
+  dataDir: string,
+  configured: readonly MasterKey[],
+  files: Files,
+): KeyCheck {
+  return async ({ encryption }) => {
+    if (encryption === undefined || encryption.kind === "customer") return undefined;
+    try {
+      await openObjectKey(encryption, undefined, openMasterKeys(dataDir, configured, files));
+      return undefined;
+    } catch {
+      return `it cannot be decrypted, because the master key ${encryption.keyId} is missing, ` +
+        "unreadable or different; provide that key in ZS3_ENCRYPTION_KEYS_FILE";
+    }
+  };
+}
+
+/** Returns the keys in a data directory's key file, or none if it has no such file. */
+export function readKeyFile(dataDir: string, files: Files): MasterKey[] {
+  const path = keyFilePath(dataDir);
+  const bytes = readBytes(path, files);
+  return bytes === undefined ? [] : parseFile(path, bytes);
 }
 
 function parseFile(path: string, bytes: Uint8Array): MasterKey[] {

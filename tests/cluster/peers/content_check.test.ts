@@ -156,6 +156,7 @@ Deno.test("blocks of a PostgreSQL node are checked without naming their objects"
     bytes: TEXTS.slice(1).join("").length,
     records: 0,
     blocksElsewhere: 0,
+    hasOnlyBlocks: true,
   });
 });
 

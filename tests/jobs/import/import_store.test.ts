@@ -302,6 +302,20 @@ Deno.test("import continues after an unreadable object", async () => {
   ]]);
 });
 
+Deno.test("an object that is deleted during the backup of a running cluster is no failure", async () => {
+  const store = await openMemoryStore();
+  await fill(store);
+  const source: ImportSource = {
+    ...storeSource(store),
+    open: async (target) => {
+      if (target.key === "large") await store.delete(target);
+      return await storeSource(store).open(target);
+    },
+  };
+  const { code, lines } = await importAll(source, new FakeSink(), { isBackup: true });
+  assertEquals([code, lines[0]], [0, "one/large: not verified: it was deleted during the backup"]);
+});
+
 Deno.test("a second import copies changes, and deletes only with --delete", async () => {
   const source = await openMemoryStore();
   const target = await openMemoryStore();

@@ -6,6 +6,8 @@ import { systemTimers } from "../../../src/base/async/timers.ts";
 import { silentLog } from "../../../src/base/log.ts";
 import { StartError } from "../../../src/base/start_error.ts";
 import { MAINTENANCE } from "../../../src/cli/maintenance.ts";
+import { diskFiles } from "../../../src/base/disk/files.ts";
+import { createKeyCheck } from "../../../src/store/encryption/key_file.ts";
 import { Scrub } from "../../../src/jobs/maintenance/scrub.ts";
 import { parseConfig } from "../../../src/server/config/config.ts";
 import { openFileStore } from "../../../src/standalone/file_store.ts";
@@ -57,7 +59,8 @@ async function accountOf(command, dataDir, ...flags) {
 
 function openScrub(dataDir, integrity, pace = unpaced) {
   const options = { dataDir, intervalMs: Infinity, timers: systemTimers, log: silentLog };
-  const scrub = new Scrub({ ...options, integrity, createPace: () => pace });
+  const checkKey = createKeyCheck(dataDir, [], diskFiles);
+  const scrub = new Scrub({ ...options, integrity, checkKey, createPace: () => pace });
   const pass = {
     signal: new AbortController().signal,
     listBuckets: () => Promise.resolve([]),
@@ -115,7 +118,7 @@ test("each item has one outcome", async ({ data, to, versionId, uploadId }) => {
   assertEquals(await accountOf("backup", data, to), {
     code: 1,
     ...common,
-    [gone]: "leftOut",
+    [gone]: "notVerified",
     [version]: "leftOut",
   });
   assertEquals(await accountOf("check", data), {
@@ -178,6 +181,69 @@ test("a backup keeps the good copy of a damaged object, and replaces its own dam
   await flipByte(`${backup}/${BUCKET}/b`, 0);
   assertEquals(await accountOf("backup", data, to), { code: 1, verified: 3, "bucket/b": "failed" });
   assertEquals(await accountOf("backup", data, to), { code: 0, verified: 4 });
+});
+
+test("a backup keeps the good copy of a damaged noncurrent version", async ({ data, backup, to, versionId }) => {
+  await run("backup", data, to);
+  let newer;
+  {
+    await using store = await open(data);
+    newer = (await store.head(at("a"))).versionId;
+    await put(store, "a", "newest");
+  }
+  for (const id of [versionId, newer]) {
+    // The file gets its own inode, as if the backup were on another disk.
+    const path = `${data}/.versions/${BUCKET}/%~=a/${id}`;
+    const { mtime } = await Deno.stat(path);
+    await Deno.copyFile(path, `${path}.new`);
+    await Deno.utime(`${path}.new`, mtime, mtime);
+    await Deno.rename(`${path}.new`, path);
+    await flipByte(path, 0);
+  }
+  assertEquals(await accountOf("backup", data, to), { code: 0, verified: 5 });
+  assertEquals(await Deno.readTextFile(`${backup}/.versions/${BUCKET}/%~=a/${versionId}`), "old");
+});
+
+test("the index names the entries that it cannot list", async ({ data }) => {
+  await Deno.mkdir(`${data}/No Bucket`);
+  await Deno.writeTextFile(`${data}/No Bucket/file`, "");
+  const notices: string[] = [];
+  const log = { ...silentLog, notice: (text) => void notices.push(text) };
+  await MAINTENANCE.index(parseConfig(["index", `--data-dir=${data}`], {}), log, () => {});
+  assertMatch(notices.join(), /No Bucket/);
+});
+
+test("a file that was deleted by hand does not fail a backup", async ({ data, to }) => {
+  await Deno.remove(`${data}/${BUCKET}/b`);
+  assertEquals(await accountOf("backup", data, to), {
+    code: 0,
+    verified: 3,
+    "bucket/b": "notVerified",
+  });
+});
+
+test("an object is not verified without its master key, and a backup keeps that key", async ({ data, backup, to }) => {
+  {
+    await using store = await open(data);
+    await put(store, "secret", "text", { encryption: { kind: "AES256" } });
+  }
+  assertEquals(await accountOf("backup", data, to), { code: 0, verified: 5 });
+  const keyFile = `${data}/.encryption-keys`;
+  const key = (await Deno.readTextFile(keyFile)).trim();
+  const expected = { code: 0, verified: 4, "bucket/secret": "notVerified" };
+  const sameName = key.replace(/:.*/, `:${new Uint8Array(32).toBase64()}`);
+  for (const lose of [() => Deno.writeTextFile(keyFile, sameName), () => Deno.remove(keyFile)]) {
+    await lose();
+    assertEquals(await accountOf("check", data), expected);
+    assertEquals(await scrub(data), { verified: 4, "bucket/secret": "failed" });
+    await assertRejects(() => run("backup", data, to), StartError, "may hold its only copy");
+  }
+  assertEquals(await accountOf("check", backup), { code: 0, verified: 5 });
+  assertEquals(await accountOf("backup", data, `${to}2`), expected);
+  assertEquals(await accountOf("backup", data, to, `--encryption-keys=${key}`), {
+    code: 0,
+    verified: 5,
+  });
 });
 
 test("a backup is not replaced while it holds a bucket whose directory is missing", async ({ data, backup, to }) => {

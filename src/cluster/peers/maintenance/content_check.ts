@@ -14,11 +14,8 @@ import type {
   CheckWatch,
   ProblemKind,
 } from "../../../jobs/maintenance/check.ts";
-import { WRONG_HASH } from "../../../store/damaged_objects.ts";
-import { explainMissingHash, hashStateOf, UNPROVEN } from "../../../store/etag_hash.ts";
-import { findInlineHash } from "../../blocks/inline_hash.ts";
+import { checkRecordedObject } from "../../blocks/object_search.ts";
 import { objectInfo } from "../index/object_record.ts";
-import { findInlineDamage } from "./inline_repair.ts";
 import type { ContentView } from "../records/content_view.ts";
 import { textToName } from "../records/name_text.ts";
 import type { ClusterRecord, RecordName } from "../records/record.ts";
@@ -73,7 +70,8 @@ export class ContentCheck {
     const records = await this.#readRecords();
     for (const [hash, users] of this.#unsound) this.#reportBlock(hash, users);
     const blocksElsewhere = this.#refetch === undefined ? this.#countNotHeld() : 0;
-    return { kind: "content", ...this.#counts, records, blocksElsewhere };
+    const scope = this.#content.hasRecords ? {} : { hasOnlyBlocks: true } as const;
+    return { kind: "content", ...this.#counts, records, blocksElsewhere, ...scope };
   }
 
   async #verifyBlocks(after: string): Promise<void> {
@@ -180,7 +178,7 @@ export class ContentCheck {
         const page = this.#content.names(isDeleted, after, RESCAN_BATCH);
         for (const name of page) {
           const record = this.#readRecord(isDeleted, name);
-          if (record !== undefined && !isDeleted) this.#examine(record);
+          if (record !== undefined && !isDeleted) await this.#examine(record);
           if (this.#refetch !== undefined) await this.#watch.pace(record?.inline?.length ?? 0);
         }
         count += page.length;
@@ -203,35 +201,17 @@ export class ContentCheck {
   }
 
   /** Verifies the record's inline bytes, and notes the damaged blocks that it uses. */
-  #examine(record: ClusterRecord): void {
-    if (record.data["meta"] !== undefined && record.kind !== "upload") this.#checkObject(record);
+  async #examine(record: ClusterRecord): Promise<void> {
+    if (record.data["meta"] !== undefined && record.kind !== "upload") {
+      const info = objectInfo(record, record.kind === "version" || "id" in record.data);
+      await checkRecordedObject(this.#watch, nameText(record), info, record.inline);
+    }
     if (this.#unsound.size === 0) return;
     for (const { hash } of record.blocks) {
       const users = this.#unsound.get(hash);
       if (users === undefined) continue;
       users.first ??= nameText(record);
       users.count++;
-    }
-  }
-
-  #checkObject(record: ClusterRecord): void {
-    const subject = nameText(record);
-    const info = objectInfo(record);
-    const object = findInlineDamage(record);
-    if (object !== undefined) {
-      this.#watch.problem(
-        { kind: "damaged", subject, what: WRONG_HASH, isRepaired: false },
-        object,
-      );
-    } else if (hashStateOf(info) === UNPROVEN) {
-      this.#watch.skipped({ outcome: "notVerified", subject, reason: explainMissingHash(info) });
-    } else if (record.inline !== undefined) {
-      if (findInlineHash(info) !== undefined) return this.#watch.verified();
-      this.#watch.skipped({
-        outcome: "notVerified",
-        subject,
-        reason: "its bytes have no recorded hash",
-      });
     }
   }
 
