@@ -67,7 +67,11 @@ async function add(config: Config, { target, ...rule }: RemoteConfig, print: Pri
   }
   const { bucket, url } = added.target;
   print(`${bucket} is being copied to ${url}: zs3 replication status shows the progress`);
-  if (!rule.copiesDeletions) print("deletions are not copied: add --deletions to copy them");
+  print(
+    rule.copiesDeletions
+      ? "deletions are copied, so evicted and expired objects are deleted on the target too"
+      : "deletions are not copied: add --deletions to copy them",
+  );
   const warnings = {
     ...MISSING_CAPABILITIES,
     ...(added.capabilities.isLockDenied && { hasLock: LOCK_DENIED }),
