@@ -83,8 +83,8 @@ const plugin: Deno.lint.Plugin = {
 export default plugin;
 
 /**
- * Returns whether `node` is an `import type` in browser code. Such a declaration may name any layer,
- * because it adds nothing to the bundle.
+ * Returns whether `node` is an `import type` in browser code. Such a declaration may name any
+ * layer, because it adds nothing to the bundle.
  */
 function isSharedType(file: string, node: object): boolean {
   return "importKind" in node && node.importKind === "type" && isBrowserCode(file);

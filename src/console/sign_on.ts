@@ -13,7 +13,7 @@ import {
 } from "../api/iam/provider_documents.ts";
 import { KiB, LIMITS } from "../base/limits.ts";
 
-/** Holds the query of a redirect, whose code may be a long token. */
+/** The longest form. It holds a redirect's query, whose authorization code may be a long token. */
 const SIGN_ON_FORM_CHARS_MAX = 32 * KiB;
 
 export interface SignOn {

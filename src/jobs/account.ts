@@ -30,7 +30,7 @@ export interface AccountReport extends AccountCounts {
   readonly items: readonly AccountItem[];
 }
 
-export const NO_COUNTS: AccountCounts = { verified: 0, notVerified: 0, leftOut: 0, failed: 0 };
+const NO_COUNTS: AccountCounts = { verified: 0, notVerified: 0, leftOut: 0, failed: 0 };
 
 export class Account {
   readonly #print: (line: string) => void;

@@ -6,7 +6,7 @@ import { allUploads } from "../store/all_versions.ts";
 import type { ObjectStore } from "../store/object_store.ts";
 import type { Pass } from "./scheduler.ts";
 
-export const UPLOAD_SWEEP_INTERVAL_MS = 3_600_000;
+export const UPLOAD_SWEEP_INTERVAL_MS = 3_600_000; // also the interval of each engine's cleanup
 
 export interface UploadExpiryOptions {
   readonly store: Pick<ObjectStore, "listUploads" | "abortUpload">;

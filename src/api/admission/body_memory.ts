@@ -7,7 +7,7 @@ import { KiB } from "../../base/limits.ts";
 import { type SharedLoad, USER_COUNTERS } from "./shared_load.ts";
 import { ANONYMOUS, findUserCounter } from "./user_shares.ts";
 
-/** Per streamed body, whose buffers take 320 KiB if memory is tight. */
+/** The default reservation for one streamed body. Its buffers take 320 KiB if memory is tight. */
 export const BODY_BYTES_IN_MEMORY = 384 * KiB;
 export const BODY_MEMORY_WAIT_MS = 5_000;
 const KIB = 1024;

@@ -1,4 +1,4 @@
-/** Defines credentials, roles and callers, and the keyring that looks up credentials. */
+/** Defines credentials, roles and callers, the keyring, and the cache of signing keys. */
 
 import { S3Error } from "../../base/errors.ts";
 import { LRUCache } from "lru-cache";
@@ -200,9 +200,9 @@ export function isWellKnown({ accessKeyId, secretKey }: KeyPair): boolean {
   return accessKeyId === DEFAULT_KEY_PAIR.accessKeyId && secretKey === DEFAULT_KEY_PAIR.secretKey;
 }
 
-/** Caches derived signing keys, because each derivation takes four HMACs. */
 export const SIGNING_KEYS_CACHED_MAX = 1000;
 
+/** Caches derived signing keys, because each derivation takes four HMACs. */
 export class SigningKeys {
   readonly #keys = new LRUCache<string, { readonly secretKey: string; readonly key: Uint8Array }>({
     max: SIGNING_KEYS_CACHED_MAX,

@@ -31,7 +31,7 @@ import type { OpenIdConfig } from "./openid_config.ts";
 import { unseal } from "../access/identities/secret_box.ts";
 import { findRole, isOriginValid, openSession, type Session } from "./session_token.ts";
 
-const SESSIONS_CACHED_MAX = 1000; // cached session tokens
+const SESSIONS_CACHED_MAX = 1000;
 
 /**
  * How long a request may reuse the caller's policies before it reloads them. One request can

@@ -16,7 +16,7 @@ export async function getServerInfo({ operator, request, services }: AdminCall):
     [name]: objects === undefined ? null : value,
     error,
   });
-  // `mc` ignores these errors and prints null as 0. The version is the only free text that it shows.
+  // `mc` ignores these errors and prints null as 0. The only free text it shows is the version.
   const note = error === undefined ? "" : ` (${error})`;
   const uptimeSeconds = Math.floor(performance.now() / 1000);
   const own = { address: request.headers.get("host"), isReachable: true, version, uptimeSeconds };

@@ -48,7 +48,7 @@ export function badChecksum(message: string): S3Error {
   return new S3Error("InvalidRequest", { message });
 }
 
-/** Checksums in XML: elements such as ChecksumCRC32 or ChecksumSHA256, with a base64 value. */
+/** The algorithm of each XML element, such as ChecksumCRC32, whose content is base64. */
 const ALGORITHM_OF_ELEMENT: ReadonlyMap<string, ChecksumAlgorithm> = new Map(
   CHECKSUM_ALGORITHMS.map((algorithm) => [elementName(algorithm), algorithm]),
 );

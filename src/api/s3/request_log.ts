@@ -101,7 +101,6 @@ function findMissing({ details }: S3Error): string | undefined {
   return name !== undefined && FEATURE_NAME.test(name) ? name : undefined;
 }
 
-/** Extracts the unverified access key from a request, for logging. */
 const IN_HEADER = /(?:\bCredential=|^AWS )([^/:,\s]+)[/:]/;
 const IN_QUERY = /[?&](?:X-Amz-Credential|AWSAccessKeyId)=([^&/%]+)/;
 /** The syntax of a plausible access key. */

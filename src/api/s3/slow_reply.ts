@@ -11,9 +11,6 @@ import { errorDocument, toS3Error } from "../protocol/error_reply.ts";
 import { Reply } from "../protocol/reply.ts";
 import { XML_DECLARATION } from "../protocol/xml.ts";
 
-const REPLY_GRACE_MS = 4_000; // the wait before a slow operation starts to send keep-alive bytes
-const REPLY_KEEP_ALIVE_MS = 4_000; // the interval between the keep-alive bytes
-
 export interface SlowReplyTiming {
   /** The delay before the 200 is sent. An error within this period keeps its own status. */
   readonly graceMs: number;
@@ -21,7 +18,7 @@ export interface SlowReplyTiming {
   readonly beatMs: number;
 }
 
-const TIMING: SlowReplyTiming = { graceMs: REPLY_GRACE_MS, beatMs: REPLY_KEEP_ALIVE_MS };
+const TIMING: SlowReplyTiming = { graceMs: 4_000, beatMs: 4_000 };
 const encoder = new TextEncoder();
 
 /**

@@ -2,7 +2,7 @@
 
 import { S3Error } from "../errors.ts";
 
-export const RESTART_BACKOFF_MS_MAX = 1_000; // the maximum backoff before a restart
+export const RESTART_BACKOFF_MS_MAX = 1_000; // before a listener or a worker is restarted
 
 /** Returns the exponential backoff after the given number of earlier retries. */
 export function backoffMs(retries: number, firstMs: number, msMax: number): number {

@@ -4,7 +4,7 @@ import { backup, DatabaseSync } from "node:sqlite";
 import { MiB } from "../limits.ts";
 import { scaleToBudget } from "../memory.ts";
 
-/** Per SQLite connection; the kernel caches the file too. */
+/** The page cache of each SQLite connection. The kernel caches the file too. */
 export const PAGE_CACHE_BYTES_MAX = 4 * MiB;
 
 /** A connection: `DatabaseSync` of node:sqlite, or a fault-injecting replacement in tests. */

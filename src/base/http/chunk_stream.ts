@@ -8,7 +8,7 @@ import { scaleToBudget } from "../memory.ts";
 
 const RESPONSE_CHUNKS_BYTES = 4 * MiB; // per thread: one chunk of each file that is being streamed
 export const RESPONSE_CHUNK_BYTES_MIN = 64 * KiB;
-/** Small enough to stay in the CPU's cache until it is sent. */
+/** The largest chunk, which still stays in the CPU's cache until it is sent. */
 export const RESPONSE_CHUNK_BYTES_MAX = 256 * KiB;
 
 /** A source of a known number of bytes. */

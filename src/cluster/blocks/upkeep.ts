@@ -85,7 +85,7 @@ export class Upkeep {
     return this.#unreachable.values().reduce((sum, count) => sum + count, this.#queue.size);
   }
 
-  /** The number of missing copies, or undefined if none have been found but the scan has not completed. */
+  /** The number of missing copies, or undefined while an unfinished scan has found none. */
   get knownMissing(): number | undefined {
     return this.missing > 0 || this.isCurrent ? this.missing : undefined;
   }

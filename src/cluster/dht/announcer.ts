@@ -31,9 +31,7 @@ export interface AnnouncerOptions {
   readonly k: number;
   readonly timers: Timers;
   findAround(key: DhtKey): Promise<Neighborhood>;
-  /**
-   * Sends at most `DHT_ANNOUNCED_KEYS_MAX` keys, and returns whether the node accepted them.
-   */
+  /** Sends at most `DHT_ANNOUNCED_KEYS_MAX` keys, and returns whether the node accepted them. */
   send(to: Contact, keys: readonly DhtKey[]): Promise<boolean>;
   /** Stores a provider record locally, when this node is itself among the closest to the key. */
   keep(key: DhtKey): void;

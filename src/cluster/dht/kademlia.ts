@@ -30,12 +30,10 @@ import * as messages from "./messages.ts";
 import { Providers } from "./providers.ts";
 import { RoutingTable } from "./routing_table.ts";
 
-export const DHT_BUCKET_CONTACTS_MAX = 20; // k
-export const DHT_LOOKUP_CONCURRENCY = 3; // α
+export const DHT_BUCKET_CONTACTS_MAX = 20; // k in the Kademlia paper
+export const DHT_LOOKUP_CONCURRENCY = 3; // α in the Kademlia paper
 export const DHT_CALL_MS = 2_000;
-const DHT_SLOW_MS = 300; // a lookup stops waiting for a call that takes longer
 export const DHT_IDLE_MS = 3_600_000; // a bucket unused for this long is refreshed
-const DHT_PROVIDER_MS = 24 * 3_600_000; // the lifetime of a provider record
 export const DHT_PROVIDERS_FOUND_MAX = 64;
 
 export interface KademliaOptions {
@@ -80,8 +78,8 @@ const DEFAULTS = {
   k: DHT_BUCKET_CONTACTS_MAX,
   alpha: DHT_LOOKUP_CONCURRENCY,
   callTimeoutMs: DHT_CALL_MS,
-  slowMs: DHT_SLOW_MS,
-  providerTtlMs: DHT_PROVIDER_MS,
+  slowMs: 300, // a lookup stops waiting for a call that takes longer
+  providerTtlMs: 24 * 3_600_000, // the lifetime of a provider record
   idleMs: DHT_IDLE_MS,
   onLookup: (_report: LookupReport) => {},
 };

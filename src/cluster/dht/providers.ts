@@ -7,7 +7,6 @@ import type { Contact, NodeId } from "../transport/transport.ts";
 import type { Timers } from "../../base/async/timers.ts";
 import type { DhtKey } from "./dht.ts";
 
-const DHT_PROVIDERS_PER_KEY_MAX = 20;
 export const DHT_PROVIDER_RECORDS_MAX = 250_000;
 
 interface ProviderRecord {
@@ -21,7 +20,7 @@ export interface ProviderBounds {
 }
 
 const BOUNDS: ProviderBounds = {
-  perKeyMax: DHT_PROVIDERS_PER_KEY_MAX,
+  perKeyMax: 20,
   recordsMax: DHT_PROVIDER_RECORDS_MAX,
 };
 

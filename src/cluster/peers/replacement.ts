@@ -8,7 +8,7 @@ import { nodeOf } from "../members/member.ts";
 import type { MemberInfo } from "./membership_view.ts";
 import { isStaying, STAGE } from "./stages.ts";
 
-export const WATCH_INTERVAL_MS = 5_000;
+export const WATCH_INTERVAL_MS = 5_000; // the interval at which the failure detector probes
 export const TAKE_OVER_MS = 15_000; // how long a member is unreachable before its jobs move
 
 /** Returns the addresses of members at which a node responds that is not a member yet. */

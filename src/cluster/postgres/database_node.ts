@@ -24,7 +24,7 @@ import { PeerFault } from "../transport/transport.ts";
 import type { BlockBlob } from "../blocks/block_blobs.ts";
 import { NodeCore, type NodeOptions } from "../blocks/node_core.ts";
 import type { Database } from "./index/database.ts";
-import { PostgresBuckets } from "./index/postgres_buckets.ts";
+import { BUCKETS_POLL_MS, PostgresBuckets } from "./index/postgres_buckets.ts";
 import { PostgresIndex } from "./index/postgres_index.ts";
 import { type BlockStore, findRefusal } from "../blocks/block.ts";
 import { isJsonObject, type JsonObject } from "../../base/json.ts";
@@ -32,7 +32,6 @@ import type { Store } from "../../store/store.ts";
 import { answerPeer, findHandler, type PeerAnswer } from "../members/answer_peer.ts";
 import { UPLOAD_SWEEP_INTERVAL_MS } from "../../jobs/upload_expiry.ts";
 
-export const BUCKETS_POLL_MS = 3_000;
 const HEARTBEAT_MS = 5_000;
 
 export interface DatabaseNodeOptions extends Omit<NodeOptions, "md5Thread"> {

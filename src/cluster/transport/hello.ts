@@ -8,6 +8,9 @@ import type { Random } from "../../base/async/clock.ts";
 import { isJsonObject, type Json, type JsonObject } from "../../base/json.ts";
 import { isAddress } from "./address.ts";
 import { type Contact, type NodeId, PeerFault } from "./transport.ts";
+import { KiB } from "../../base/limits.ts";
+
+export const PEER_HELLO_BYTES_MAX = 4 * KiB;
 
 /** The identity and address of this node. */
 export interface SelfNode {

@@ -13,7 +13,6 @@
 
 import { Semaphore } from "../../base/async/semaphore.ts";
 import type { Random } from "../../base/async/clock.ts";
-import { KiB } from "../../base/limits.ts";
 import type { JsonObject } from "../../base/json.ts";
 import type { Timers } from "../../base/async/timers.ts";
 import { CALL_PATH, HELLO_PATH, isAddress } from "./address.ts";
@@ -21,7 +20,13 @@ import { abortable } from "@std/async/abortable";
 import { Deadline } from "./deadline.ts";
 import { openDirectClient } from "./direct_client.ts";
 import { decodeFrame, decodeJson, FRAME_BYTES_MAX } from "./frame.ts";
-import { checkProtocols, createHello, isWelcome, type SelfNode } from "./hello.ts";
+import {
+  checkProtocols,
+  createHello,
+  isWelcome,
+  PEER_HELLO_BYTES_MAX,
+  type SelfNode,
+} from "./hello.ts";
 import { decodeAnswer, encodeMessage, errorOfOutcome, readReply } from "./message_bytes.ts";
 import type { ProofKey } from "./proof_key.ts";
 import { findBytes } from "./receive.ts";
@@ -36,7 +41,6 @@ import {
   type Transport,
 } from "./transport.ts";
 
-export const PEER_HELLO_BYTES_MAX = 4 * KiB;
 export const PEER_SESSIONS_MAX = 1024;
 const PEER_HELLO_MS_MAX = 5_000;
 export const PEER_CALLS_IN_FLIGHT_MAX = 256;

@@ -23,6 +23,7 @@ import {
   type Caller,
   checkConfig,
   parseHello,
+  PEER_HELLO_BYTES_MAX,
   PROTOCOLS,
   type SelfNode,
   type Welcome,
@@ -33,7 +34,6 @@ import { findBytes, type Incoming, PEER_READ_WHOLE_BYTES_MAX } from "./receive.t
 import { findSeal, openSealed, type Seal, seal, SEAL_HEADER } from "./seal.ts";
 import { PEER_SESSION_MS_MAX, SessionTable } from "./link/session_table.ts";
 import { type Contact, type MessageHandler, PeerFault } from "./transport.ts";
-import { PEER_HELLO_BYTES_MAX } from "./http_transport.ts";
 
 export const PEER_RECEIVE_MEMORY_BYTES_MAX = 256 * MiB;
 const PEER_RECEIVES_WAITING_MAX = 1024;

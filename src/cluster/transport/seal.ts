@@ -8,8 +8,9 @@ import { createHash } from "node:crypto";
 import { blake3Hex } from "../../base/hashes/blake3.ts";
 import { bodyStart } from "./frame.ts";
 import type { ProofKey, ProofPurpose } from "./proof_key.ts";
-import { PEER_HEAD_CHARS_MAX } from "./link/link_ticket.ts";
 import { PEER_READ_WHOLE_BYTES_MAX } from "./receive.ts";
+
+export const PEER_HEAD_CHARS_MAX = 2048; // the value of SEAL_HEADER
 
 /** The name of the HTTP header that carries the seal. */
 export const SEAL_HEADER = "x-zs3-peer";

@@ -20,7 +20,7 @@ import { type Credentials, encodeComponent, encodeQuery, RequestSigner } from ".
 import { isRemoteRegion } from "./target_url.ts";
 
 const REMOTE_IDLE_MS = 60_000; // a connection without any traffic for this long has failed
-/** An XML response; 1,000 percent-encoded keys take up to 4 MiB. */
+/** The largest XML response. A list page of 1,000 percent-encoded keys takes up to 4 MiB. */
 const REMOTE_RESPONSE_BYTES_MAX = 16 * MiB;
 const REMOTE_MESSAGE_CHARS_MAX = 300; // the part of a server's error message that is reported
 

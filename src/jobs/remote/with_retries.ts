@@ -1,7 +1,7 @@
 import { sleep, systemTimers } from "../../base/async/timers.ts";
 import { RemoteError } from "./remote_error.ts";
 
-export const REMOTE_PART_ATTEMPTS_MAX = 3;
+export const REMOTE_PART_ATTEMPTS_MAX = 3; // attempts of one part, listing or comparison
 /** Attempts of an import to read from a server that fails temporarily. */
 export const REMOTE_READ_ATTEMPTS_MAX = 5;
 const REMOTE_RETRY_MS = 500; // the step of the linear backoff between attempts

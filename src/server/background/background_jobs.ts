@@ -24,7 +24,7 @@ const ACCESS_LOG_INTERVAL_MS = 60_000;
 const EVENTS_POLL_MS = 500; // the polling interval of the event queues
 const READ_NOTIFICATIONS_MS = 30_000; // the interval for reloading notification rules
 const REPLICATION_INTERVAL_MS = 5_000; // the interval for noticing takeovers and full queues
-const QUOTA_INTERVAL_MS = 60_000; // the interval of the quota job
+const QUOTA_INTERVAL_MS = 60_000;
 
 export interface BackgroundJobs extends AsyncDisposable {
   readonly scheduler: Scheduler;

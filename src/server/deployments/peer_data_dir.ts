@@ -19,7 +19,6 @@ import { findDataDir, prepareDataDir } from "./data_dir.ts";
 import { outageLog } from "../log/log.ts";
 import type { Listing, OfflineStore } from "./deployment.ts";
 import { logFault } from "./node_settings.ts";
-import { UPLOAD_SWEEP_INTERVAL_MS } from "../../jobs/upload_expiry.ts";
 
 /** Opens the records and blocks in a node's data directory, which is created if it is missing. */
 export async function openContent(config: Config, log: Log): Promise<DiskContent> {
@@ -84,7 +83,7 @@ export function openAlone(
     terms: { replicas: 1, writeQuorum: 1, readQuorum: 1 },
     bootstrap: [],
     discoveryMs: 0,
-    gossipIntervalMs: UPLOAD_SWEEP_INTERVAL_MS,
+    gossipIntervalMs: 3_600_000, // This node has no peers.
     gcGraceMs: LIMITS.uploadAgeMsMax,
     goneAfterMs: LIMITS.uploadAgeMsMax,
     onFault: (what, cause) => logFault(log, what, cause),

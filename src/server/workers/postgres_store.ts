@@ -11,7 +11,7 @@ import { type BlockBlob, BlockBlobs } from "../../cluster/blocks/block_blobs.ts"
 import { MasterKeys } from "../../store/encryption/master_keys.ts";
 import type { PostgresAddress } from "../../cluster/postgres/index/address.ts";
 import { Database } from "../../cluster/postgres/index/database.ts";
-import { PostgresBuckets } from "../../cluster/postgres/index/postgres_buckets.ts";
+import { BUCKETS_POLL_MS, PostgresBuckets } from "../../cluster/postgres/index/postgres_buckets.ts";
 import { PostgresIndex } from "../../cluster/postgres/index/postgres_index.ts";
 import { findIdentity } from "../../cluster/postgres/index/schema.ts";
 import type { Blobs } from "../../store/blobs.ts";
@@ -19,7 +19,6 @@ import { workerStore } from "../../store/worker_store.ts";
 import { needMainThread } from "../../base/main_thread_needed.ts";
 import type * as api from "../../store/object_store.ts";
 import { Store } from "../../store/store.ts";
-import { BUCKETS_POLL_MS } from "../../cluster/postgres/database_node.ts";
 import { BLOCK_MEMORY_BYTES_MAX, RECORD_INLINE_BYTES_MAX } from "../../cluster/blocks/block.ts";
 
 /** An upper bound on the bytes that encryption adds to a small object. */

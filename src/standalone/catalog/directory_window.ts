@@ -13,9 +13,7 @@ import { contains, type KeyRange } from "./key_ranges.ts";
 
 export interface WindowQuery {
   readonly from: string;
-  /**
-   * The window has between `size` and twice `size` entries, unless fewer follow `from`.
-   */
+  /** The window has between `size` and twice `size` entries, unless fewer follow `from`. */
   readonly size: number;
   readonly signal?: AbortSignal | undefined;
 }

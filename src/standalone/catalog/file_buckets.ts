@@ -128,7 +128,7 @@ export class FileBuckets {
   }
 
   /**
-   * Deletes the rows of a bucket whose directory is missing, and the rows that `alsoDelete` deletes.
+   * Deletes the rows of a bucket whose directory is missing, and those that `alsoDelete` deletes.
    * Throws BucketNotEmpty until the operator has removed what may still lead to the bucket's data.
    * The bucket's own row goes last, so that no later bucket inherits rows after a crash.
    */

@@ -51,7 +51,7 @@ export class FileHasher {
     }
   }
 
-  /** Records the key's file and its hash, unless the hash is known or the file changes meanwhile. */
+  /** Records the key's file and its hash, unless the hash is known or the file changes. */
   async hashCurrent(bucket: string, key: string, pace: Pace): Promise<void> {
     const { catalog, files } = this.#context;
     const wasStale = this.#reconciler.locate(bucket, key).kind === "stale";

@@ -65,7 +65,7 @@ export function keyTaken(id: string): S3Error {
 }
 
 /**
- * Generates IDs and secret keys in AWS's format:
+ * The alphabet and the lengths of AWS's IDs and secret keys:
  * https://docs.aws.amazon.com/IAM/latest/UserGuide/reference_identifiers.html#identifiers-unique-ids
  */
 const LETTERS = "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567";

@@ -214,7 +214,7 @@ export function findManagedPolicy(
   return [...policies, ...BUILT_IN].find((policy) => policyArn(policy) === arn);
 }
 
-/** Adds a policy. Throws EntityAlreadyExists, because `a/b` has the ARN of `b` in the path `/a/`. */
+/** Throws EntityAlreadyExists if the ARN is taken: `a/b` has the ARN of `b` in the path `/a/`. */
 export function addManagedPolicy(identities: Identities, policy: ManagedPolicy): void {
   const arn = policyArn(policy);
   if (findManagedPolicy(identities, arn) !== undefined) {

@@ -7,7 +7,6 @@ import { LRUCache } from "lru-cache";
 import type { CredentialCipher } from "../../../jobs/replication/target_store.ts";
 import { DEFAULT_KEY_PAIR, type KeyPair } from "../../auth/keyring.ts";
 import { unwrapKey, wrapKey } from "./secret_box.ts";
-import { REPLICATION_CACHED_MAX } from "../../../store/rules/replication_targets.ts";
 
 type Decrypted = ReturnType<CredentialCipher["decrypt"]>;
 
@@ -16,7 +15,7 @@ export class SecretCipher implements CredentialCipher {
   /** The secrets that may decrypt. The first one encrypts. */
   #secrets: readonly string[];
   /** The results of `decrypt`, whose key derivation is deliberately slow. */
-  readonly #cache = new LRUCache<string, Decrypted>({ max: REPLICATION_CACHED_MAX });
+  readonly #cache = new LRUCache<string, Decrypted>({ max: 1000 });
 
   constructor(pairs: readonly KeyPair[], clusterSecret: string | undefined) {
     this.#clusterSecret = clusterSecret;

@@ -6,7 +6,7 @@ import type { SignedCaller } from "../../auth/keyring.ts";
 import { evaluateIdentity, type Verdict } from "./evaluate.ts";
 import { parsePolicy, type Policy, type PolicyScope } from "./policy.ts";
 
-const POLICIES_CACHED_MAX = 1000; // cached parsed policies
+const POLICIES_CACHED_MAX = 1000;
 
 const cache = new LRUCache<string, { readonly policy: Policy | undefined }>({
   max: POLICIES_CACHED_MAX,

@@ -146,7 +146,7 @@ function parseTrailerNames(header: string | undefined, mode: PayloadMode): reado
   });
 }
 
-/** Parses `x-amz-content-sha256`, which declares the framing of a body and how it is verified. */
+/** The framing of a body and how it is verified, as `x-amz-content-sha256` declares them. */
 export type PayloadMode =
   /** An unframed body. `sha256` is its declared hash, if any, as 64 lowercase hex digits. */
   | { readonly kind: "plain"; readonly sha256: string | undefined }
@@ -166,13 +166,13 @@ const NAMED_MODES: ReadonlyMap<string, PayloadMode> = new Map<string, PayloadMod
 ]);
 
 /** The mode of anonymous clients that use `aws-chunked` without `x-amz-content-sha256`. */
-export const UNSIGNED_CHUNKS: PayloadMode = { kind: "chunked", isSigned: false, hasTrailer: true };
+const UNSIGNED_CHUNKS: PayloadMode = { kind: "chunked", isSigned: false, hasTrailer: true };
 
 /**
  * Parses the header. Throws NotImplemented for ECDSA signatures, and InvalidArgument for a value
  * that is neither a known mode nor a SHA-256.
  */
-export function parsePayloadMode(contentSha256: string | undefined): PayloadMode {
+function parsePayloadMode(contentSha256: string | undefined): PayloadMode {
   if (contentSha256 === undefined) return UNSIGNED;
   if (/^[0-9a-fA-F]{64}$/.test(contentSha256)) {
     return { kind: "plain", sha256: contentSha256.toLowerCase() };

@@ -1,4 +1,4 @@
-/** A bucket's logging configuration: the PutBucketLogging document and its stored form. */
+/** A bucket's logging configuration: its XML document, its stored form and its log keys. */
 
 import { S3Error } from "../../../base/errors.ts";
 import { isKey } from "../../../store/names.ts";
@@ -97,7 +97,6 @@ function parseFormat(element: XmlElement): NonNullable<Logging["keys"]> {
   throw malformed("PartitionDateSource must be EventTime or DeliveryTime.");
 }
 
-/** Builds the keys of access log objects. */
 export interface LogObject {
   /** The name of the source bucket. */
   readonly name: string;

@@ -46,9 +46,9 @@ export const deleteBucketTagging: Handler<BucketOperation> = async ({ operation,
 };
 
 /**
- * ListTagsForResource, TagResource and UntagResource from the S3 Control API, for buckets only.
- * Since version 6.23, Terraform's AWS provider reads bucket tags through this API and fails without
- * it (github.com/hashicorp/terraform-provider-aws/issues/46202).
+ * The path of S3 Control's tagging operations, which zs3 serves only for buckets. Since version
+ * 6.23, Terraform's AWS provider reads bucket tags through this API and fails without it
+ * (github.com/hashicorp/terraform-provider-aws/issues/46202).
  */
 const PATH = /^\/v20180820\/tags\/(arn(?::|%3a).+)$/i;
 const BUCKET_ARN = /^arn:[a-z-]+:s3:[a-z0-9-]*:\d*:(?:bucket\/)?([a-z0-9.-]+)$/;

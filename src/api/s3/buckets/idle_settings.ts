@@ -84,10 +84,9 @@ async function put(
 }
 
 /**
- * Handlers for reading bucket settings that zs3 does not implement. They respond as S3 does for a
- * setting that was never configured, with either a specific error or an empty document. Terraform
- * and mc read most of these settings after creating a bucket. Writing them is NotImplemented.
- * Sources: each operation's API reference page, and S3's actual responses.
+ * Returns a handler for reading a setting that zs3 lacks. It sends the error that S3 sends if the
+ * setting was never configured. Terraform and mc read most settings after creating a bucket. The
+ * sources are each operation's API reference page, and S3's actual responses.
  */
 export function refuseWith(code: S3ErrorCode): Handler<BucketOperation> {
   return async ({ operation: { bucket }, services }) => {

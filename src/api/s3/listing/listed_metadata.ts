@@ -19,7 +19,7 @@ import { formatTaggingHeader } from "../../protocol/headers/tags.ts";
 import { nameFor } from "../../access/policy/actions.ts";
 import { group, leaf, markup, optionalLeaf, type Xml } from "../../protocol/xml.ts";
 
-/** Objects authorized at a time, which may each look up the bucket. */
+/** The number of objects that are authorized concurrently. Each may look up the bucket. */
 const LISTED_METADATA_CONCURRENCY = 32;
 
 /** The additional elements of each listed object. */

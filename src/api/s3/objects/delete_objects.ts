@@ -28,7 +28,7 @@ import {
   type XmlElement,
 } from "../../protocol/xml_reader.ts";
 
-/** Per request; more make the young generation grow within a second. */
+/** Concurrent deletions per request. More would make V8's young generation grow within a second. */
 const PARALLEL_DELETES_MAX = 128;
 
 /** One unvalidated `Object` element. An invalid value fails only this key, not the request. */

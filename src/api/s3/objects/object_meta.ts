@@ -166,7 +166,7 @@ const RECORDED = [
 const AS_STANDARD = ["STANDARD", "GLACIER", "DEEP_ARCHIVE"];
 
 /** Returns the class to record, or undefined for STANDARD. Throws InvalidStorageClass. */
-export function readStorageClass(headers: ReadonlyMap<string, string>): string | undefined {
+function readStorageClass(headers: ReadonlyMap<string, string>): string | undefined {
   const name = headers.get(STORAGE_CLASS_HEADER);
   if (name === undefined || AS_STANDARD.includes(name)) return undefined;
   if (RECORDED.includes(name)) return name;

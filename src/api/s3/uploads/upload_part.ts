@@ -77,7 +77,7 @@ export const uploadPart: Handler<ObjectOperation> = async (call) => {
 };
 
 /** Returns the algorithm of the stored part checksums: the upload's algorithm, or S3's default. */
-export function partChecksumAlgorithm(upload: UploadInfo): PayloadChecksum["algorithm"] {
+function partChecksumAlgorithm(upload: UploadInfo): PayloadChecksum["algorithm"] {
   return upload.checksum?.algorithm ?? DEFAULT_ALGORITHM;
 }
 

@@ -18,7 +18,7 @@ import { Connection, type ConnectionTimeouts } from "./connection.ts";
 const CONNECTION_SWEEP_MS = 250; // the precision of the three connection timeouts
 /** Gives a connection that was just admitted time to send its request. */
 const EVICTABLE_IDLE_MS_MIN = 250;
-/** Per thread; each holds a file descriptor while it waits for a slot. */
+/** The connections per thread that may wait for a slot. Each holds a file descriptor. */
 export const WAITING_CONNECTIONS_MAX = 512;
 
 export interface ConnectionLimits extends ConnectionTimeouts {

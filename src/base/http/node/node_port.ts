@@ -22,9 +22,9 @@ import { readRequest } from "./read_request.ts";
 import { correctTlsSocket, type ServerTlsSocket } from "./tls_socket.ts";
 import { writeResponse } from "./write_response.ts";
 
-/** More headers than fit into headerSectionBytesMax; `Headers` takes quadratic time. */
+/** More than fit into `LIMITS.headerSectionBytesMax`. Building `Headers` takes quadratic time. */
 const PARSED_HEADERS_MAX = 2000;
-/** Exceeds headerSectionBytesMax, so that S3's error is sent instead. */
+/** The parser's limit. It exceeds `LIMITS.headerSectionBytesMax`, so clients get S3's error. */
 const PARSED_HEAD_BYTES_MAX = 64 * KiB;
 
 export interface NodePortOptions {

@@ -9,7 +9,7 @@ import type { GroupCommit } from "../../../base/disk/group_commit.ts";
 import type { ClusterRecord } from "./record.ts";
 import { type BodyRow, type HeadRow, rowToRecord } from "./record_rows.ts";
 
-const RECORD_CACHE_BYTES_MAX = 32 * MiB; // the record cache
+const RECORD_CACHE_BYTES_MAX = 32 * MiB;
 const CACHED_RECORD_BYTES_MAX = 64 * KiB; // the largest record that is cached
 
 export interface CachedRecord {

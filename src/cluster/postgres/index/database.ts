@@ -275,9 +275,7 @@ export class Database implements AsyncDisposable {
     });
   }
 
-  /**
-   * Retries transient errors for up to `DATABASE_WAIT_MS`, to ride out a restart or failover.
-   */
+  /** Retries transient errors for up to `DATABASE_WAIT_MS`, to ride out a restart or failover. */
   async #withRetries<T>(work: () => Promise<T>): Promise<T> {
     let isLate = false;
     const cancel = afterExcludingPauses(this.#timers, DATABASE_WAIT_MS, () => isLate = true);

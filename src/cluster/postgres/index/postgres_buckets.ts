@@ -9,10 +9,11 @@ import { S3Error } from "../../../base/errors.ts";
 import type { BucketInfo } from "../../../store/object_store.ts";
 import type { BucketRow } from "../../../store/rows/catalog_rows.ts";
 import { bucketInfo, bucketRow } from "../../../store/rows/object_row.ts";
-import type { Database } from "./database.ts";
+import { type Database, retryConflicts } from "./database.ts";
 import { bindQuery, type Query, type Row, statement } from "./statement.ts";
-import { retryConflicts } from "./database.ts";
 import { newNumber } from "./rows.ts";
+
+export const BUCKETS_POLL_MS = 3_000; // the interval at which each thread calls `refresh`
 
 export interface CachedBucket {
   /** The bucket's id, which changes when the bucket is deleted and created again. */

@@ -245,7 +245,7 @@ export function parseRemoteRegion(text: string): string {
 }
 
 /** Allows only characters that are safe in a credential scope, a form field and --acl. */
-export function parseAccessKey(text: string): string {
+function parseAccessKey(text: string): string {
   if (/^[0-9A-Za-z_.@+-]{1,128}$/.test(text)) return text;
   throw new ValueError("must be 1 to 128 letters, digits or any of _ . @ + -");
 }
