@@ -13,8 +13,6 @@ import type {
   VersionQuery,
 } from "./object_store.ts";
 
-export const RESCAN_BATCH = 1000; // rows per step of any engine's or job's scan of a bucket
-
 /** Yields the versions of each key, newest first. */
 export async function* allVersions(
   store: Pick<ObjectStore, "listVersions">,

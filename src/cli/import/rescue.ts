@@ -6,10 +6,13 @@
 
 import { count } from "../../base/quantities.ts";
 import type { BlockRef } from "../../cluster/blocks/block.ts";
-import { REAPER_PAGE } from "../../cluster/peers/consensus/record_codec.ts";
 import { objectInfo } from "../../cluster/peers/index/object_record.ts";
 import { findInlineDamage } from "../../cluster/peers/maintenance/inline_repair.ts";
-import type { ContentStore, RecordStore } from "../../cluster/peers/records/content_store.ts";
+import {
+  type ContentStore,
+  RECORD_SCAN_BATCH,
+  type RecordStore,
+} from "../../cluster/peers/records/content_store.ts";
 import type { ContentView } from "../../cluster/peers/records/content_view.ts";
 import type { ClusterRecord } from "../../cluster/peers/records/record.ts";
 import { recordPages } from "../../cluster/peers/records/record_ranges.ts";
@@ -47,7 +50,7 @@ export async function rescueNodes(
     const isCounted = bucket !== SYSTEM_BUCKET;
     if (isCounted) totals.buckets++;
     for (const kind of ["object", "version", "part"] as const) {
-      for (const page of recordPages(scan, kind, bucket, REAPER_PAGE)) {
+      for (const page of recordPages(scan, kind, bucket, RECORD_SCAN_BATCH)) {
         if (isCounted && kind === "object") totals.imported += page.length;
         for (const record of page) await enterRecord({ account, checkKey }, record, missing);
       }
@@ -100,7 +103,7 @@ export async function mergeRecords(
   for (const source of sources) {
     for (const isDeleted of [false, true]) {
       for (let after = "";;) {
-        const names = source.names(isDeleted, after, REAPER_PAGE);
+        const names = source.names(isDeleted, after, RECORD_SCAN_BATCH);
         await records.apply(names.flatMap((name) => {
           const record = source.find(isDeleted, name);
           if (record === undefined || findInlineDamage(record) === undefined) return record ?? [];
@@ -112,7 +115,7 @@ export async function mergeRecords(
             .find((copy) => copy.inline && findInlineDamage(copy) === undefined) ?? record;
         }));
         const last = names.at(-1);
-        if (last === undefined || names.length < REAPER_PAGE) break;
+        if (last === undefined || names.length < RECORD_SCAN_BATCH) break;
         after = last;
       }
     }
@@ -129,7 +132,7 @@ async function copyBlocks(
   const total = records.stats().distinctBytes;
   let done = 0;
   for (let page: readonly BlockRef[] = [], after = "";; after = page.at(-1)?.hash ?? "") {
-    page = records.references(after, REAPER_PAGE);
+    page = records.references(after, RECORD_SCAN_BATCH);
     for (const { hash, size } of page) {
       done += size;
       bar.show({ done, total }, "blocks");
@@ -138,7 +141,7 @@ async function copyBlocks(
       if (bytes === undefined) missing.add(hash);
       else await blocks.write(hash, bytes, true);
     }
-    if (page.length < REAPER_PAGE) return missing;
+    if (page.length < RECORD_SCAN_BATCH) return missing;
   }
 }
 

@@ -5,7 +5,7 @@
  */
 
 import { ignoreUnavailable } from "../members/unavailable.ts";
-import type { RecordStore } from "./records/content_store.ts";
+import { RECORD_SCAN_BATCH, type RecordStore } from "./records/content_store.ts";
 import {
   bucketName,
   type ClusterRecord,
@@ -23,7 +23,6 @@ import type { PeerBuckets } from "./index/peer_buckets.ts";
 import { type Quorum } from "./consensus/quorum.ts";
 import type { ClusterRules } from "./rules.ts";
 import type { Sync } from "./consensus/sync.ts";
-import { REAPER_PAGE } from "./consensus/record_codec.ts";
 
 export interface ReaperOptions {
   readonly records: RecordStore;
@@ -82,7 +81,7 @@ export class Reaper {
       before: key + "\0",
     } as const;
     for (;;) {
-      const parts = this.#options.records.scan(range, REAPER_PAGE)
+      const parts = this.#options.records.scan(range, RECORD_SCAN_BATCH)
         .filter((part) => part.sub.startsWith(`${sub}/`));
       if (parts.length === 0) return;
       await this.#deleteParts(parts, version);
@@ -132,7 +131,7 @@ export class Reaper {
       oldVersion: versionAt(timers.now() - tombstoneAgeMs),
     });
     for (let after = 0;;) {
-      const page = records.tombstones(after, untilSeq, before, REAPER_PAGE);
+      const page = records.tombstones(after, untilSeq, before, RECORD_SCAN_BATCH);
       if (page.length === 0) return;
       await records.purge(
         page.filter(({ name }) => !this.#hidesVersions(name) && !hasEvents(records.find(name))),
@@ -163,10 +162,10 @@ export class Reaper {
     const until = { kind, bucket: "\u{10ffff}", key: "", sub: "" };
     let after: RecordName = { kind, bucket: "", key: "", sub: "" };
     for (;;) {
-      const page = this.#options.records.names(after, until, REAPER_PAGE);
+      const page = this.#options.records.names(after, until, RECORD_SCAN_BATCH);
       for (const { name } of page) yield name;
       const last = page.at(-1);
-      if (last === undefined || page.length < REAPER_PAGE) return;
+      if (last === undefined || page.length < RECORD_SCAN_BATCH) return;
       after = last.name;
     }
   }

@@ -19,8 +19,8 @@ import {
 } from "./key_copier.ts";
 import type { Comparison } from "./progress.ts";
 import { commonPrefix, findRule } from "../../store/rules/replication_targets.ts";
-import { RESCAN_BATCH } from "../../store/all_versions.ts";
 
+const SCAN_BATCH = 1000;
 const REPLICATION_COMPARE_RETRY_MS_MAX = 86_400_000;
 /** The interval of routine comparisons. Each costs one request per object on the target. */
 const REPLICATION_COMPARE_INTERVAL_MS = 30 * 86_400_000;
@@ -89,7 +89,7 @@ export class CatchUp {
       : Math.max(REPLICATION_SCAN_MS_MIN, tookMs * REPLICATION_SCAN_SHARE);
     const startedMs = timers.elapsed();
     if (startedMs < endedMs + restMs) return;
-    const query = { prefix: commonPrefix(target), delimiter: "", limit: RESCAN_BATCH };
+    const query = { prefix: commonPrefix(target), delimiter: "", limit: SCAN_BATCH };
     for (let after: ListPosition | undefined = { kind: "start" }; after !== undefined;) {
       signal.throwIfAborted();
       after = (await store.list(bucket, { ...query, after })).next;

@@ -23,6 +23,8 @@ import {
 import type { Statements } from "../../base/disk/statements.ts";
 import { NULL_VERSION } from "../../store/version_id.ts";
 
+export const RESCAN_BATCH = 1000; // rows that a scan of the catalog reads or deletes at a time
+
 /** The columns of ListedRow. */
 const LISTED_COLUMNS = "key, etag, size, modified, mtime, part_count, meta, version";
 const OBJECT_COLUMNS = "bucket, key, etag, size, modified, mtime, part_count, meta, version";

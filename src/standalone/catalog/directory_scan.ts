@@ -29,7 +29,7 @@ import { earlier, findGap, type KeyRange } from "./key_ranges.ts";
 import type { FileReconciler } from "./file_reconciler.ts";
 import { yieldToEventLoop } from "../../base/async/concurrency.ts";
 import { COARSEST_DISK_CLOCK_MS } from "../files/folder_names.ts";
-import { RESCAN_BATCH } from "../../store/all_versions.ts";
+import { RESCAN_BATCH } from "./catalog_session.ts";
 
 /** The entries of a large directory that are indexed at a time. Each window rereads it. */
 export const SCAN_WINDOWS = { listing: 2048, indexing: 50_000 };

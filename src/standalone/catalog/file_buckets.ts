@@ -13,7 +13,7 @@ import { missingBucket } from "../../store/find_object.ts";
 import { bucketInfo, bucketRow } from "../../store/rows/object_row.ts";
 import { createBucket } from "../../store/rules/changes.ts";
 import type { BucketInfo } from "../../store/object_store.ts";
-import { RESCAN_BATCH } from "../../store/all_versions.ts";
+import { RESCAN_BATCH } from "./catalog_session.ts";
 
 export class FileBuckets {
   readonly #context: FileStoreContext;

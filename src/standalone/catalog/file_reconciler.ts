@@ -29,7 +29,7 @@ import {
 } from "../../store/rows/object_row.ts";
 import { newStamp } from "../../store/version_id.ts";
 import { externalChange } from "../../store/rules/changes.ts";
-import { RESCAN_BATCH } from "../../store/all_versions.ts";
+import { RESCAN_BATCH } from "./catalog_session.ts";
 
 /** A larger file that was added by hand gets a placeholder ETag, and is hashed in the background. */
 export const ADOPTED_HASH_BYTES_MAX = 64 * MiB;

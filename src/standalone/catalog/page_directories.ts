@@ -15,11 +15,10 @@ import {
 import type { ListQuery } from "../../store/object_store.ts";
 import type { DirectoryRow } from "../../store/rows/catalog_rows.ts";
 import { directoryToPrefix, keyToPath, keyToPortablePath } from "../files/key_path.ts";
-import type { CatalogSession } from "./catalog_session.ts";
+import { type CatalogSession, RESCAN_BATCH } from "./catalog_session.ts";
 import { type DirectoryScan, textRange } from "./directory_scan.ts";
 import { earlier, type KeyRange } from "./key_ranges.ts";
 import { findFold } from "./skip_scan.ts";
-import { RESCAN_BATCH } from "../../store/all_versions.ts";
 
 const RESCAN_CONCURRENCY = 8;
 const SAMPLE_CONCURRENCY = 64; // common prefixes for which a listing seeks a file concurrently

@@ -7,7 +7,6 @@
 import { isUnreadable } from "../../base/disk/files.ts";
 import { S3Error } from "../../base/errors.ts";
 import type { CheckWatch } from "../../jobs/maintenance/check.ts";
-import { RESCAN_BATCH } from "../../store/all_versions.ts";
 import { hashStateOf, NOT_HASHED, withHashState } from "../../store/etag_hash.ts";
 import { objectId } from "../../store/names.ts";
 import type { ObjectInfo, Target } from "../../store/object_store.ts";
@@ -17,6 +16,7 @@ import { ADOPTED_HASH_BYTES_MAX, type FileReconciler } from "../catalog/file_rec
 import { hashFile } from "../files/file_hash.ts";
 import type { FileStoreContext } from "../files/file_store_context.ts";
 import { noncurrentInfo } from "./read_verifier.ts";
+import { RESCAN_BATCH } from "../catalog/catalog_session.ts";
 
 type Pace = CheckWatch["pace"];
 

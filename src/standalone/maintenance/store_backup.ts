@@ -24,7 +24,7 @@ import {
 import type { ObjectInfo } from "../../store/object_store.ts";
 import { noncurrentInfo } from "./read_verifier.ts";
 import type { ObjectRow, VersionRow } from "../../store/rows/catalog_rows.ts";
-import { CatalogSession } from "../catalog/catalog_session.ts";
+import { CatalogSession, RESCAN_BATCH } from "../catalog/catalog_session.ts";
 import type { CatalogView } from "../catalog/catalog_view.ts";
 import type { Database } from "../../base/disk/database.ts";
 import { type Files, FSYNC_CONCURRENCY } from "../../base/disk/files.ts";
@@ -43,7 +43,6 @@ import { describesFile, objectInfo } from "../../store/rows/object_row.ts";
 import { Statements } from "../../base/disk/statements.ts";
 import { VersionFiles } from "../files/version_files.ts";
 import { eachLimited, nextTurn } from "../../base/async/concurrency.ts";
-import { RESCAN_BATCH } from "../../store/all_versions.ts";
 
 const BACKUP_ROUNDS_MAX = 50;
 

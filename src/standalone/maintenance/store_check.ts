@@ -15,14 +15,13 @@ import type {
   CheckWatch,
   ProblemKind,
 } from "../../jobs/maintenance/check.ts";
-import { RESCAN_BATCH } from "../../store/all_versions.ts";
 import type { ObjectIdentity } from "../../store/damaged_objects.ts";
 import { explainMissingHash, hashStateOf, NOT_HASHED } from "../../store/etag_hash.ts";
 import { SYSTEM_BUCKET } from "../../store/names.ts";
 import type { ObjectInfo } from "../../store/object_store.ts";
 import type { ObjectRow, UploadRow, VersionRow } from "../../store/rows/catalog_rows.ts";
 import { objectInfo } from "../../store/rows/object_row.ts";
-import type { CatalogSession } from "../catalog/catalog_session.ts";
+import { type CatalogSession, RESCAN_BATCH } from "../catalog/catalog_session.ts";
 import { isSameSnapshot, takeSnapshot } from "../catalog/object_snapshot.ts";
 import type { FileTree } from "../files/file_tree.ts";
 import {

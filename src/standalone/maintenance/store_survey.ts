@@ -6,11 +6,10 @@
 import { type BucketTotal, EMPTY_TOTAL, SURVEY_PAGE } from "../../store/totals.ts";
 import { SYSTEM_BUCKET } from "../../store/names.ts";
 import type { VersionRow } from "../../store/rows/catalog_rows.ts";
-import type { CatalogSession } from "../catalog/catalog_session.ts";
+import { type CatalogSession, RESCAN_BATCH } from "../catalog/catalog_session.ts";
 import type { FileStoreContext } from "../files/file_store_context.ts";
 import { type Aged, StaleWhileRevalidate } from "../../base/async/stale_while_revalidate.ts";
 import { forEachBatch, TimeSlice } from "../../base/async/concurrency.ts";
-import { RESCAN_BATCH } from "../../store/all_versions.ts";
 
 export interface Survey {
   /** The totals by bucket name. */

@@ -7,7 +7,7 @@ import type {
 } from "../../../src/jobs/maintenance/check.ts";
 import { Account } from "../../../src/jobs/account.ts";
 import { md5 } from "../../support/bytes.ts";
-import { ContentCheck } from "../../../src/cluster/peers/maintenance/content_check.ts";
+import { ContentCheck, SCAN_BATCH } from "../../../src/cluster/peers/maintenance/content_check.ts";
 import { ContentView } from "../../../src/cluster/peers/records/content_view.ts";
 import {
   type DiskContent,
@@ -18,7 +18,6 @@ import { bucketName, objectName, partName } from "../../../src/cluster/peers/rec
 import { flipByte } from "../../support/flip_byte.ts";
 import { TempDir } from "../../support/temp_dir.ts";
 import { record } from "../../contract/content_store/support.ts";
-import { RESCAN_BATCH } from "../../../src/store/all_versions.ts";
 
 const TEXTS = ["one", "two", "three", "of nobody"];
 const HASHES = TEXTS.map((text) => blake3Hex(text));
@@ -212,7 +211,7 @@ Deno.test("an unreadable record is reported and does not stop the check", async 
 Deno.test("records beyond the first batch are checked", async () => {
   await using temp = await TempDir.make();
   await using content = await openDiskContent({ dataDir: temp.path, durability: "relaxed" });
-  const count = RESCAN_BATCH + 5;
+  const count = SCAN_BATCH + 5;
   await content.records.apply(
     Array.from({ length: count }, (_, n) =>
       record({

@@ -14,7 +14,6 @@ import { isVersion } from "./hybrid_clock.ts";
 
 export const RECORD_BATCH_MAX = 200;
 export const RECORD_BATCH_BYTES = 4 * MiB;
-export const REAPER_PAGE = 500; // names scanned per batch
 
 const KINDS: readonly RecordKind[] = ["bucket", "object", "part", "upload", "version"];
 const FIELD = /^[a-z]{1,16}$/;

@@ -2,7 +2,7 @@
 
 import type { Random } from "../../../base/async/clock.ts";
 import { S3Error } from "../../../base/errors.ts";
-import type { RecordStore } from "../records/content_store.ts";
+import { RECORD_SCAN_BATCH, type RecordStore } from "../records/content_store.ts";
 import type { BucketInfo } from "../../../store/object_store.ts";
 import { bucketName, type ClusterRecord, nameOf, type RecordName } from "../records/record.ts";
 import type { Timers } from "../../../base/async/timers.ts";
@@ -12,7 +12,6 @@ import { type Quorum } from "../consensus/quorum.ts";
 import type { Registers } from "../consensus/registers.ts";
 import type { Sync } from "../consensus/sync.ts";
 import { BucketClosing, ignoreUnavailable } from "../../members/unavailable.ts";
-import { REAPER_PAGE } from "../consensus/record_codec.ts";
 
 const CLOSING_MS_MAX = 2_000; // a bucket deletion that takes longer counts as interrupted
 
@@ -155,10 +154,10 @@ export class PeerBuckets {
     const until = bucketName("\u{10ffff}");
     const names: RecordName[] = [];
     for (let after = bucketName("");;) {
-      const page = this.#options.records.names(after, until, REAPER_PAGE);
+      const page = this.#options.records.names(after, until, RECORD_SCAN_BATCH);
       names.push(...page.map(({ name }) => nameOf(name)));
       const last = page.at(-1);
-      if (last === undefined || page.length < REAPER_PAGE) return names;
+      if (last === undefined || page.length < RECORD_SCAN_BATCH) return names;
       after = last.name;
     }
   }

@@ -7,7 +7,7 @@ import { sleep, type Timers } from "../../../base/async/timers.ts";
 import type { Quorum } from "../consensus/quorum.ts";
 import type { Registers } from "../consensus/registers.ts";
 import type { EventQueue, QueuedEvent } from "../../../store/model.ts";
-import type { RecordStore } from "../records/content_store.ts";
+import { RECORD_SCAN_BATCH, type RecordStore } from "../records/content_store.ts";
 import {
   type ClusterRecord,
   nameKey,
@@ -16,7 +16,6 @@ import {
   type RecordName,
 } from "../records/record.ts";
 import { eventsOf, hasEvents, withEvents } from "./record_events.ts";
-import { REAPER_PAGE } from "../consensus/record_codec.ts";
 
 export interface PeerEventsOptions {
   readonly records: RecordStore;
@@ -137,7 +136,7 @@ export class PeerEvents {
   *#nameBatches(): Generator<readonly RecordName[]> {
     const until = objectName("\u{10ffff}", "");
     for (let after = objectName("", "");;) {
-      const page = this.#options.records.names(after, until, REAPER_PAGE);
+      const page = this.#options.records.names(after, until, RECORD_SCAN_BATCH);
       yield page.map(({ name }) => nameOf(name));
       const last = page.at(-1);
       if (last === undefined) return;

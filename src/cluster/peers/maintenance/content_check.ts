@@ -19,8 +19,8 @@ import { objectInfo } from "../index/object_record.ts";
 import type { ContentView } from "../records/content_view.ts";
 import { textToName } from "../records/name_text.ts";
 import type { ClusterRecord, RecordName } from "../records/record.ts";
-import { RESCAN_BATCH } from "../../../store/all_versions.ts";
 
+export const SCAN_BATCH = 1000;
 const UNSOUND_BLOCKS_NAMED_MAX = 10_000;
 
 export interface ContentCheckOptions {
@@ -175,7 +175,7 @@ export class ContentCheck {
     let count = 0;
     for (const isDeleted of [false, true]) {
       for (let after = "";;) {
-        const page = this.#content.names(isDeleted, after, RESCAN_BATCH);
+        const page = this.#content.names(isDeleted, after, SCAN_BATCH);
         for (const name of page) {
           const record = this.#readRecord(isDeleted, name);
           if (record !== undefined && !isDeleted) await this.#examine(record);
@@ -222,7 +222,7 @@ export class ContentCheck {
   #countNotHeld(): number {
     let count = 0;
     for (let after = "";;) {
-      const page = this.#content.references(after, RESCAN_BATCH);
+      const page = this.#content.references(after, SCAN_BATCH);
       for (const { hash } of page.filter(({ hash }) => !this.#content.hasFile(hash))) {
         count++;
         if (this.#unsound.has(hash) || this.#content.isIndexed(hash)) continue; // already reported

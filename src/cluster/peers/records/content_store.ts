@@ -8,6 +8,8 @@ import type { BlockRef, BlockStore } from "../../blocks/block.ts";
 import type { Json } from "../../../base/json.ts";
 import type { References } from "../../blocks/references.ts";
 
+export const RECORD_SCAN_BATCH = 500; // local records or names read at a time
+
 /**
  * A range of records of one kind in one bucket, ordered by the UTF-8 bytes of `key` and then `sub`.
  */
