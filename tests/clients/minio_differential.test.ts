@@ -18,7 +18,15 @@ import { runSteps } from "./minio_differential/run.ts";
 
 const minio = findMinio();
 const ROUNDS = IS_EXHAUSTIVE ? 4 : 1;
-const COMPRESSION = { MINIO_COMPRESSION_ENABLE: "on", MINIO_COMPRESSION_ALLOW_ENCRYPTION: "on" };
+/**
+ * MinIO damages an object if a copy onto itself changes whether it qualifies for compression. The
+ * key's extension therefore decides alone, and the steps avoid the exceptions to that rule.
+ */
+const COMPRESSION = {
+  MINIO_COMPRESSION_ENABLE: "on",
+  MINIO_COMPRESSION_ALLOW_ENCRYPTION: "on",
+  MINIO_COMPRESSION_MIME_TYPES: "x/none",
+};
 
 /** Each variant is the number of drives, whether MinIO computes every MD5, and compression. */
 const VARIANTS = IS_EXHAUSTIVE

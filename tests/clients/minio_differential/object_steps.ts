@@ -179,11 +179,12 @@ async function upload(run: Run, completes: boolean) {
   const created = await send(url, "POST", `${path}?uploads`, { headers });
   const target = `${path}?uploadId=${valuesOf(created.text, "UploadId")[0]}`;
   const numbers = completes ? random.pick([[1], [1, 2], [1, 2], [2, 7]]) : [1];
+  const lastBytes = random.pick(numbers.length > 1 ? SIZES : SIZES.filter((size) => size > 4096));
   let parts = "";
   for (const number of numbers) {
     const isLast = number === numbers.at(-1);
-    const body = bodyOf(run, isLast ? undefined : 5 * MiB + random.below(2));
-    const options = isLast && !algorithm && random.oneIn(3)
+    const body = bodyOf(run, isLast ? lastBytes : 5 * MiB + random.below(2));
+    const options = isLast && number > 1 && !algorithm && random.oneIn(3)
       ? { headers: { "x-amz-copy-source": await pickVersion(run) } }
       : {
         body,
@@ -204,7 +205,7 @@ async function upload(run: Run, completes: boolean) {
 /** Uploads with a browser's form, which is signed with Signature Version 2. */
 async function postForm(run: Run) {
   const bucket = run.random.pick(BUCKETS);
-  const fields = { key: run.random.pick(["a", "dir/c.txt"]), "x-amz-meta-origin": "form" };
+  const fields = { key: run.random.pick(["a", "tmp/g"]), "x-amz-meta-origin": "form" };
   const conditions = Object.entries({ bucket, ...fields })
     .map(([name, value]) => ["eq", `$${name}`, value]);
   const policy = btoa(JSON.stringify({ expiration: "2099-01-01T00:00:00Z", conditions }));
