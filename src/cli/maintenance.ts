@@ -8,7 +8,7 @@ import type { Log } from "../base/log.ts";
 import { StartError } from "../base/start_error.ts";
 import type { Config } from "../server/config/config.ts";
 import { findDataDir } from "../server/deployments/data_dir.ts";
-import { type Listing } from "../server/deployments/deployment.ts";
+import type { Listing } from "../server/deployments/deployment.ts";
 import { findDeploymentKind, findKindOfDataDir } from "../server/deployments/deployment_kinds.ts";
 import { STANDALONE } from "../server/deployments/standalone.ts";
 import { SkippedFiles } from "../standalone/files/skipped_files.ts";

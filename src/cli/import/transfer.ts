@@ -18,7 +18,7 @@ import {
   prepareDataDir,
   refuseOverlap,
 } from "../../server/deployments/data_dir.ts";
-import { type DeploymentKind } from "../../server/deployments/deployment.ts";
+import type { DeploymentKind } from "../../server/deployments/deployment.ts";
 import { findClusterKind, findDeploymentKind } from "../../server/deployments/deployment_kinds.ts";
 import { openSnapshot, STANDALONE } from "../../server/deployments/standalone.ts";
 import { diskFiles } from "../../base/disk/files.ts";
