@@ -8,7 +8,7 @@ import { isJsonObject } from "../../base/json.ts";
 import { LIMITS } from "../../base/limits.ts";
 import { checkDocument } from "./policy/check_document.ts";
 import { allActions, kindOfAction } from "./policy/actions.ts";
-import { NO_EFFECT, respellDocument } from "./policy/minio_spelling.ts";
+import { grantsSts, NO_EFFECT, respellDocument } from "./policy/minio_spelling.ts";
 import { matchesAction } from "./policy/evaluate.ts";
 import type { Fields } from "../protocol/json_body.ts";
 
@@ -81,7 +81,8 @@ function translateStatement(statement: Fields): Fields[] {
   const actions = { isExcept, of: expandActions(given, isAllow, isExcept) };
   const base = { ...statement, [isExcept ? "NotAction" : "Action"]: actions.of };
   // MinIO ignores the resources of these actions.
-  if (!isExcept && given.every((action) => /^(?:admin|sts|kms):/.test(action))) {
+  const hasNoResources = given.every((action) => /^(?:admin|sts|kms):/.test(action));
+  if (!isExcept && hasNoResources && !grantsSts(statement)) {
     return [{ ...base, Resource: "*", NotResource: undefined }];
   }
   const covers = (action: string) => matchesAction(actions, action, newBudget());

@@ -4,7 +4,7 @@ import { S3Error } from "../../base/errors.ts";
 import type { Caller, SignedCaller } from "../auth/keyring.ts";
 import { type FactSources, RequestFacts } from "../access/policy/facts.ts";
 import { evaluatePolicy, type Verdict } from "../access/policy/evaluate.ts";
-import { evaluateOwnPolicies } from "../access/policy/policy_cache.ts";
+import { evaluateOwnPolicies, mergeOwnPolicies } from "../access/policy/policy_cache.ts";
 import type { ServiceCall } from "./actions/action.ts";
 import { listOf, tagsOf } from "./actions/input.ts";
 import { findByArn, type Identities } from "../access/identities/identities.ts";
@@ -64,6 +64,26 @@ export function evaluateCaller(
 ): Promise<Verdict> {
   const question = { ...right, caller, facts: factsOf(caller, right, call) };
   return evaluateOwnPolicies(caller, (policy) => evaluatePolicy(policy, question));
+}
+
+/**
+ * Throws AccessDenied if a user's policies deny a session without a role. Only a statement that
+ * names an `sts:` action counts, because a broad Deny is meant for what the session does.
+ */
+export function refuseDeniedSession(
+  caller: Caller,
+  documents: readonly string[],
+  { action, claims }: Required<Pick<Right, "action" | "claims">>,
+  call: ServiceCall,
+): void {
+  const policy = mergeOwnPolicies(documents);
+  if (policy === undefined) return; // Every request of the session is denied.
+  const statements = policy.statements
+    .filter(({ actions }) => !actions.isExcept && actions.of.some((name) => /^sts:/i.test(name)));
+  const right = { action, resource: "*", claims };
+  const question = { ...right, caller, facts: factsOf(caller, right, call) };
+  if (evaluatePolicy({ ...policy, statements }, question) !== "deny") return;
+  throw new S3Error("AccessDenied", { message: `A policy of the user denies ${action}.` });
 }
 
 export function factsOf(

@@ -8,9 +8,6 @@ import { S3Error } from "../../base/errors.ts";
 import type { Claims } from "../auth/keyring.ts";
 import { CANNED_POLICIES, findAttachableArn, findNamedPolicy } from "../access/named_policies.ts";
 import { findIgnoringCase, normalised } from "../access/policy/facts.ts";
-import { evaluatePolicy } from "../access/policy/evaluate.ts";
-import { mergeOwnPolicies } from "../access/policy/policy_cache.ts";
-import { factsOf } from "./authorize_action.ts";
 import type { ServiceCall } from "./actions/action.ts";
 import { policyArn } from "../access/identities/identities.ts";
 import type { OpenIdConfig } from "./openid_config.ts";
@@ -48,26 +45,6 @@ export async function originOfUser(
     attached,
     proof: proofOfOpenId(config, await call.store.requireDataKey()),
   };
-}
-
-/**
- * Throws AccessDenied if the user's own policies deny the sign-in, as MinIO does. Only a statement
- * that names an `sts:` action counts, because a broad Deny is meant for what the session does.
- */
-export function refuseDeniedSignIn(
-  call: ServiceCall,
-  documents: readonly string[],
-  claims: Claims,
-): void {
-  const policy = mergeOwnPolicies(documents);
-  if (policy === undefined) return; // Every request of the session is denied.
-  const statements = policy.statements
-    .filter(({ actions }) => !actions.isExcept && actions.of.some((name) => /^sts:/i.test(name)));
-  const right = { action: "sts:AssumeRoleWithWebIdentity", resource: "*", claims };
-  const caller = { kind: "anonymous" } as const;
-  const question = { ...right, caller, facts: factsOf(caller, right, call) };
-  if (evaluatePolicy({ ...policy, statements }, question) !== "deny") return;
-  throw new S3Error("AccessDenied", { message: `A policy of the user denies ${right.action}.` });
 }
 
 /** Reads a list, or names that are separated by commas. */

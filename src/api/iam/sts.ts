@@ -10,7 +10,7 @@ import type { Result, ServiceCall } from "./actions/action.ts";
 import { checkDocument } from "../access/policy/check_document.ts";
 import { type Input, invalid, requireRoleName, requireString, secondsOf } from "./actions/input.ts";
 import { requirePolicy } from "./actions/policies.ts";
-import { evaluateCaller } from "./authorize_action.ts";
+import { evaluateCaller, refuseDeniedSession } from "./authorize_action.ts";
 import {
   arnOf,
   boundaryOf,
@@ -25,7 +25,7 @@ import {
 } from "../access/identities/identities.ts";
 import { HOUR, issue, issueForRole, issueOwn, originOf, sessionArn } from "./issue_credentials.ts";
 import type { OpenIdConfig } from "./openid_config.ts";
-import { originOfUser, refuseDeniedSignIn } from "./openid_session.ts";
+import { originOfUser } from "./openid_session.ts";
 import { notTrusted, requireTrust, rightsOf } from "./role_trust.ts";
 import { parseRequestAttributes, parseTokenAttributes } from "./session_attributes.ts";
 import { verifyConfigured, verifyRegistered } from "./web_identity.ts";
@@ -89,6 +89,9 @@ async function assumeRole(call: ServiceCall, caller: SignedCaller): Promise<Resu
   if (isPlaceholder(roleArn, identities)) {
     input.ignore("RoleSessionName", "ExternalId");
     const seconds = secondsOf(input, "DurationSeconds", HOUR, SESSION_SECONDS);
+    const { own = [], boundary = [] } = await caller.identity?.findPolicies() ?? {};
+    const right = { action: "sts:AssumeRole", claims: durationClaim(input, HOUR) };
+    refuseDeniedSession(caller, [...own, ...boundary], right, call);
     const Credentials = await issueOwn(call, caller, seconds, policies);
     const name = caller.identity?.name ?? caller.accessKeyId;
     const Arn = arnOf("user", { path: "/", name });
@@ -188,7 +191,10 @@ async function issueForOpenIdUser(call: ServiceCall, config: OpenIdConfig): Prom
   const { identities } = await store.current();
   const policies = sessionPolicies(input, identities);
   const own = documentsOf(identities, origin.attached);
-  refuseDeniedSignIn(call, own, { ...user.claims, ...durationClaim(input, sessionSeconds) });
+  refuseDeniedSession({ kind: "anonymous" }, own, {
+    action: "sts:AssumeRoleWithWebIdentity",
+    claims: { ...user.claims, ...durationClaim(input, sessionSeconds) },
+  }, call);
   const documents = [...own, ...policies ?? []];
   const provider = { url: user.issuer };
   const claims = {

@@ -190,3 +190,18 @@ Deno.test("a slash in a user's name is not taken for a path", async () => {
     assertEquals([await read(ann), await read(other)], [403, 200]);
   }
 });
+
+Deno.test("a principal is refused if its path and name spell the name of another user", async () => {
+  const { server, admin, setPolicy } = await openWorld();
+  const [ann, other] = [await makeUser(server, "ann"), await makeUser(server, "team/ann")];
+  const ambiguous = { Effect: "Allow", Principal: { AWS: `${ACCOUNT}user/team/ann` } };
+  const text = policy({ ...ambiguous, Action: "s3:GetObject", Resource: "arn:aws:s3:::bkt/*" });
+  assertEquals((await admin.s3("PUT", "/bkt?policy", JSON.stringify(text))).status, 400);
+  const AssumeRolePolicyDocument = policy({ ...ambiguous, Action: "sts:AssumeRole" });
+  const { code } = await admin.act("CreateRole", { RoleName: "job", AssumeRolePolicyDocument });
+  assertEquals(code, "MalformedPolicyDocument");
+  await setPolicy({ Effect: "Allow", Principal: { AWS: `${ACCOUNT}user/team%2Fann` } });
+  assertEquals([await read(ann), await read(other)], [403, 200]);
+  await setPolicy({ Effect: "Allow", Principal: { AWS: `${ACCOUNT}user/guests/ann` } });
+  assertEquals([await read(ann), await read(other)], [200, 403]);
+});

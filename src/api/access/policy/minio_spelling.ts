@@ -8,7 +8,7 @@
 import { S3Error } from "../../../base/errors.ts";
 import { isJsonObject } from "../../../base/json.ts";
 import type { Fields } from "../../protocol/json_body.ts";
-import { parsePolicyJson, type PolicyScope } from "./policy.ts";
+import { parsePolicyJson, type PolicyScope, S3_ARN } from "./policy.ts";
 
 const FIELDS = [
   ...["Version", "Id", "Statement", "Sid", "Effect", "Condition", "AWS"],
@@ -52,8 +52,18 @@ function respellStatement(given: Fields, kind: "bucket" | "identity"): Fields {
   const { AWS = Principal } = Object(statement["Principal"]);
   if ([AWS].flat().includes("*")) delete statement["Principal"];
   const needsNoResource = [Action].flat().every((name) => /^(?:admin|kms|sts):/.test(String(name)));
-  if (needsNoResource && (Resource ?? NotResource) === undefined) statement["Resource"] = "*";
+  if (needsNoResource && (Resource ?? NotResource) === undefined) {
+    statement["Resource"] = grantsSts(statement) ? `${S3_ARN}*` : "*";
+  }
   return statement;
+}
+
+/**
+ * Returns whether a statement allows an STS action. MinIO ignores its resources, but in zs3 they are
+ * the roles that the user may assume, so they must never be widened to "*".
+ */
+export function grantsSts({ Effect, Action }: Fields): boolean {
+  return Effect === "Allow" && [Action].flat().some((name) => String(name).startsWith("sts:"));
 }
 
 function respellCondition(condition: Fields): Fields {

@@ -6,6 +6,7 @@
 import { S3Error } from "../../../base/errors.ts";
 import { isJsonObject } from "../../../base/json.ts";
 import { LIMITS } from "../../../base/limits.ts";
+import { escapeUserName } from "../identities/names.ts";
 import { type ActionKind, allActions, kindOfAction } from "./actions.ts";
 import { type Condition, isOperator, isValueOf } from "./conditions.ts";
 import { isClaimName, isFactName, normalised } from "./facts.ts";
@@ -40,8 +41,8 @@ export interface Except<T> {
 
 export type Principal =
   | { readonly kind: "everybody" }
-  /** An IAM user name or a configured access key ID. */
-  | { readonly kind: "key"; readonly accessKeyId: string }
+  /** An IAM user name or a configured access key ID. `withPath` is set if its ARN has a path. */
+  | { readonly kind: "key"; readonly accessKeyId: string; readonly withPath?: string }
   | { readonly kind: "role"; readonly name: string }
   /** Any principal whose own policies allow the action. */
   | { readonly kind: "account" }
@@ -118,9 +119,34 @@ export function parsePolicy(text: string, scope: PolicyScope): Policy {
  */
 export function principalNames({ statements }: Policy): readonly string[] {
   return statements.flatMap(({ principals }) => principals.of).flatMap((principal) => {
-    if (principal.kind === "key") return [`user/${principal.accessKeyId}`];
-    return principal.kind === "role" ? [`role/${principal.name}`] : [];
+    if (principal.kind !== "key") {
+      return principal.kind === "role" ? [`role/${principal.name}`] : [];
+    }
+    return [principal.accessKeyId, principal.withPath ?? []].flat().map((name) => `user/${name}`);
   });
+}
+
+/**
+ * Throws `code` if a principal such as `user/team/ann`, which means `ann`, also spells the name of
+ * an existing user. `ids` are the IDs of the policy's `principalNames`.
+ */
+export function refuseAmbiguousPrincipals(
+  ids: Readonly<Record<string, string>>,
+  { statements }: Policy,
+  code: "MalformedPolicy" | "MalformedPolicyDocument",
+): void {
+  for (const principal of statements.flatMap(({ principals }) => principals.of)) {
+    if (principal.kind !== "key" || principal.withPath === undefined) continue;
+    const { accessKeyId, withPath } = principal;
+    if (ids[`user/${withPath}`] === undefined) continue;
+    throw new S3Error(code, {
+      message: `The principal user/${withPath} is ambiguous. Write user/${
+        escapeUserName(withPath)
+      } for the user ${withPath}, or user/${
+        escapeUserName(accessKeyId)
+      } for the user ${accessKeyId}.`,
+    });
+  }
 }
 
 /**
@@ -276,7 +302,7 @@ function parsePrincipal(name: string, scope: PolicyScope, isGranted: boolean): P
   if (scope.kind === "trust" && /^(?:arn:aws:iam::\d{12}:root|\d{12})$/.test(name)) {
     return { kind: "account" };
   }
-  const [, kind, last] = /^arn:aws:iam::\d*:(user|role)\/(?:.*\/)?([^/]+)$/.exec(name) ?? [];
+  const [, kind, path, last] = /^arn:aws:iam::\d*:(user|role)\/(.*\/)?([^/]+)$/.exec(name) ?? [];
   const own = last?.replaceAll("%2F", "/") ?? name;
   if (/[*?]|^arn:|^\d{12}$/.test(own)) {
     if (isGranted && scope.kind === "bucket") return { kind: "nobody" };
@@ -285,7 +311,8 @@ function parsePrincipal(name: string, scope: PolicyScope, isGranted: boolean): P
       name,
     );
   }
-  return kind === "role" ? { kind, name: own } : { kind: "key", accessKeyId: own };
+  if (kind === "role") return { kind, name: own };
+  return { kind: "key", accessKeyId: own, ...(path !== undefined && { withPath: path + own }) };
 }
 
 function parseConditions(

@@ -2,7 +2,11 @@
  * Operations on roles. A role is a set of permissions that callers assume temporarily through STS.
  */
 
-import { parsePolicy, principalNames } from "../../access/policy/policy.ts";
+import {
+  parsePolicy,
+  principalNames,
+  refuseAmbiguousPrincipals,
+} from "../../access/policy/policy.ts";
 import { arnOf, idsOf, type Role } from "../../access/identities/identities.ts";
 import { newId } from "../../access/identities/access_keys.ts";
 import {
@@ -101,8 +105,10 @@ function requireTrust(
   parameter: string,
 ): Pick<Role, "trust" | "trustedIds"> {
   const trust = requireDocument(input, parameter, "trust");
-  const names = principalNames(parsePolicy(trust, { kind: "trust" }));
-  return { trust, trustedIds: idsOf(identities, names, isConfigured) };
+  const parsed = parsePolicy(trust, { kind: "trust" });
+  const trustedIds = idsOf(identities, principalNames(parsed), isConfigured);
+  refuseAmbiguousPrincipals(trustedIds, parsed, "MalformedPolicyDocument");
+  return { trust, trustedIds };
 }
 
 function deleteRole({ input, identities }: ActionCall): void {

@@ -12,7 +12,11 @@ import type { BucketOperation } from "../../protocol/operation.ts";
 import { isPublic } from "../../access/policy/evaluate.ts";
 import { respellPolicy } from "../../access/policy/minio_spelling.ts";
 import { findPolicy } from "../../access/policy/policy_cache.ts";
-import { parsePolicy, principalNames } from "../../access/policy/policy.ts";
+import {
+  parsePolicy,
+  principalNames,
+  refuseAmbiguousPrincipals,
+} from "../../access/policy/policy.ts";
 import { Reply } from "../../protocol/reply.ts";
 import { leaf, xmlDocument, xmlReply } from "../../protocol/xml.ts";
 import { findPolicySource } from "../../../store/minio_origin.ts";
@@ -43,6 +47,7 @@ export const putBucketPolicy: Handler<BucketOperation> = async (call) => {
   // inherit the access.
   const named = principalNames(parsed);
   const ids = named.length === 0 ? undefined : await keyring.findIds?.(named);
+  refuseAmbiguousPrincipals(ids ?? {}, parsed, "MalformedPolicy");
   const policyPrincipals = ids === undefined || Object.keys(ids).length === 0
     ? null
     : JSON.stringify(ids);
