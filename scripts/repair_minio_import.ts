@@ -91,7 +91,7 @@ async function repairAll(
         try {
           const original = await asProblem(find(suspect));
           if (typeof original === "string") {
-            account.add("notVerified", nameOf(version), original);
+            account.add("leftOut", nameOf(version), original);
             continue;
           }
           const isCurrent = version === versions[0];

@@ -123,10 +123,11 @@ Deno.test("objects that 0.3.0 scrambled are found and repaired", { ignore }, asy
   }
 
   await step("a wrong erasure code replaces nothing", async () => {
-    const { text } = await runScript(SCRIPT, `--data-dir=${old}`, "--erasure=1+1");
+    const { code, text } = await runScript(SCRIPT, `--data-dir=${old}`, "--erasure=1+1");
+    assertEquals(code, 1);
     assertStringIncludes(
       text,
-      "0 objects: not everything was verified (0 verified, 5 not verified",
+      "0 objects: 5 problems (0 verified, 0 not verified, 5 left out",
     );
   });
 
