@@ -3,7 +3,7 @@
  * and compares the answers of the two servers.
  */
 
-import { assertEquals } from "@std/assert";
+import { assertEquals, assertStringIncludes } from "@std/assert";
 import { isDeepStrictEqual } from "node:util";
 import { IS_EXHAUSTIVE } from "../support/exhaustive.ts";
 import { findMinio, startMinio } from "../support/other_servers.ts";
@@ -72,7 +72,9 @@ for (const [driveCount, isCompatible, compresses] of VARIANTS) {
       if (driveCount > 1) {
         const words = ["import", `--from=${drives.toReversed()}`, `--data-dir=${dataDir}`];
         const { code, stdout, stderr } = await runProgram(words, environment);
-        assertEquals(code, 0, stdout + stderr);
+        const uploads = stdout.split("this incomplete multipart upload is not copied").length - 1;
+        assertStringIncludes(stdout, ` ${uploads} left out, 0 failed)`, stdout + stderr);
+        assertEquals(code, uploads === 0 ? 0 : 1);
       }
       const flags = [...driveCount === 1 ? ["server"] : [], "--console-port=off"];
       await using zs3 = await Program.start({ dataDir, flags, environment });

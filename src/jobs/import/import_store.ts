@@ -336,7 +336,7 @@ class Import {
 }
 
 /** Returns a bucket's settings by name. Every bucket has an ACL, which stands for the bucket. */
-function settingsOf(bucket: BucketInfo): Record<string, unknown> {
+export function settingsOf(bucket: BucketInfo): Record<string, unknown> {
   const { acl, policy, cors, tags, versioning, settings } = bucket;
   return { acl, policy, cors, tags, versioning, ...settings };
 }

@@ -15,6 +15,9 @@ import { META, readVersions, type ShardedObject } from "./version_quorum.ts";
 /** The directory name suffix of a key that ends with a slash. */
 const FOLDER_KEY = "__XLDIR__";
 
+/** Matches the directory that holds a version's part files, and captures the object's path. */
+const DATA_FOLDER = /^(.+)\/[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}\/$/s;
+
 export function xlLayout(
   sets: readonly ErasureSet[],
   masterKeys: readonly MasterKey[] = [],
@@ -125,16 +128,22 @@ async function* walk(
   root: string,
   path: string,
   onSkipped: OnSkipped,
+  hasParentMeta = true,
 ): AsyncGenerator<string> {
   const folders: string[] = [];
   const entries = await readEntries(root, path, onSkipped) ?? [];
   const hasFile = (wanted: string) => entries.some(({ name, isFile }) => isFile && name === wanted);
   if (hasFile("xl.json") && !hasFile(META)) onSkipped(path, "a MinIO from before 2021 wrote it");
+  if (!hasParentMeta && entries.some(({ name, isFile }) => isFile && /^part\.\d+$/.test(name))) {
+    const [, key] = DATA_FOLDER.exec(path) ?? [];
+    if (key !== undefined) onSkipped(key, `it has data files, but no ${META}`);
+  }
   for (const { name, isDirectory, isFile } of entries) {
     if (isDirectory) folders.push(name);
     if (!isFile || name !== META || path === "") continue;
     const key = path.slice(0, -1);
     yield key.endsWith(FOLDER_KEY) ? `${key.slice(0, -FOLDER_KEY.length)}/` : key;
   }
-  for (const folder of folders) yield* walk(root, `${path}${folder}/`, onSkipped);
+  const hasMeta = hasFile(META) || hasFile("xl.json");
+  for (const folder of folders) yield* walk(root, `${path}${folder}/`, onSkipped, hasMeta);
 }

@@ -35,6 +35,8 @@ import { importedVersionId, NULL_VERSION, toUuid, withoutUuid } from "../../../s
 import { readBucket } from "./bucket_settings.ts";
 import { evidenceOf, infoOf, metaOf, partsOf } from "./object_info.ts";
 
+const UPLOADS = ".minio.sys/multipart";
+
 interface Found {
   readonly entry: ListedVersionEntry;
   readonly version: FoundObject | MinioMarker;
@@ -112,6 +114,15 @@ export class MinioDir implements ImportSource {
     for (const key of await this.#keysOf(bucket)) {
       const versions = await this.listVersions(bucket, key);
       if (versions.length > 0) yield versions;
+    }
+  }
+
+  /** Enters the incomplete multipart uploads, whose keys MinIO records only as hashes. */
+  async enterUploads(account: Account, outcome: "leftOut" | "notVerified"): Promise<void> {
+    const files = await Array.fromAsync(this.#layout.keys(UPLOADS, () => {}));
+    for (const folder of new Set(files.flatMap((path) => /^[^/]+\/[^/]+/.exec(path) ?? []))) {
+      const reason = "this incomplete multipart upload is not copied: its client must start again";
+      account.add(outcome, `${UPLOADS}/${folder}`, reason);
     }
   }
 

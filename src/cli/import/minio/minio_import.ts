@@ -21,11 +21,12 @@ export async function importMinio(
   return await runImport(transfer, describeImport, async (run) => {
     const { account, print } = run;
     const layout = await openLayout(drives, config, print);
-    await reportLostSettings(layout, config, run);
+    await reportLostSettings(layout, config, account);
     await using target = await kind.openOffline(config, log);
     const { store } = target;
     const source = new MinioDir(layout, account);
     await source.adaptTo(store);
+    await source.enterUploads(account, "leftOut");
     await importUsers(layout, store, config, log, run);
     const totals = await importStore(source, storeSink(store), run);
     await importReplication(layout, store, config, account);

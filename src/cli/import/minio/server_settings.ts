@@ -4,8 +4,7 @@
  */
 
 import { messageOf } from "../../../base/errors.ts";
-import { count } from "../../../base/quantities.ts";
-import type { ImportRun } from "../../../jobs/import/import_store.ts";
+import type { Account } from "../../../jobs/account.ts";
 import type { Config } from "../../../server/config/config.ts";
 import type { Layout } from "../../../jobs/minio_drives/layout.ts";
 import { findSystemJson } from "../../../jobs/minio_drives/system_json.ts";
@@ -20,7 +19,7 @@ type Values = Readonly<Record<string, string | undefined>>;
 export async function reportLostSettings(
   layout: Layout,
   config: Config,
-  { account, print }: Pick<ImportRun, "account" | "print">,
+  account: Account,
 ): Promise<void> {
   const read = (path: string, subject: string) =>
     findSystemJson(layout, `config/${path}`, config).catch((error) =>
@@ -41,11 +40,6 @@ export async function reportLostSettings(
   if (await read("site-replication/state.json", subject)) {
     account.add("leftOut", subject, "zs3 replicates objects, but not users, policies or settings");
   }
-  // An incomplete upload is not yet an object, so it is not a problem.
-  const files = await Array.fromAsync(layout.keys(".minio.sys/multipart", () => {}));
-  const uploads = new Set(files.flatMap((path) => path.split("/")[1] || [])).size;
-  if (uploads === 0) return;
-  print(`skipped ${count(uploads, "incomplete multipart upload")}: clients must start again`);
 }
 
 function findAdvice(

@@ -68,7 +68,9 @@ async function importVolume(volume: string, config: Config, log: Log): Promise<v
     const source = new MinioDir(layout, account);
     const sink = storeSink(target.store);
     const run = { account, bar: progressLog(log), print: log.notice, deletes: true };
-    await reportLostSettings(layout, config, run);
+    await reportLostSettings(layout, config, account);
+    // Most volumes have abandoned uploads, which must not keep the server from starting.
+    await source.enterUploads(account, "notVerified");
     const neededBytes = await measure(source, sink);
     await importUsers(layout, target.store, config, log, run);
     // Fails before anything is copied.

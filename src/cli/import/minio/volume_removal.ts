@@ -2,6 +2,7 @@
 
 import { createHash } from "node:crypto";
 import { dirname } from "node:path";
+import { isDeepStrictEqual } from "node:util";
 import { openIdentities } from "../../../api/iam/identity_services.ts";
 import { count } from "../../../base/quantities.ts";
 import { StartError, systemReason } from "../../../base/start_error.ts";
@@ -9,10 +10,11 @@ import { exists, findDataDir, findMinioFormat } from "../../../server/deployment
 import { openSnapshot } from "../../../server/deployments/standalone.ts";
 import { MINIO_VOLUME_FOLDER } from "../../../server/deployments/minio_volume.ts";
 import { Account, type AccountItem } from "../../../jobs/account.ts";
-import { nameOf } from "../../../jobs/import/import_store.ts";
+import { nameOf, settingsOf } from "../../../jobs/import/import_store.ts";
+import { storeSink } from "../../../jobs/import/store_sink.ts";
 import { infoOf } from "../../../store/all_versions.ts";
 import { isOperatorBucketName } from "../../../store/names.ts";
-import type { ListedVersionEntry } from "../../../store/object_store.ts";
+import type { BucketInfo, ListedVersionEntry } from "../../../store/object_store.ts";
 import type { SourceObject } from "../../../jobs/import/import_contract.ts";
 import type { Store } from "../../../store/store.ts";
 import type { Transfer } from "../../print.ts";
@@ -81,7 +83,7 @@ export async function removeMinioFiles(transfer: Transfer): Promise<number> {
 }
 
 /**
- * Compares MinIO's identities and versions with the copy. It reads the bytes of both, and
+ * Compares MinIO's identities, settings and versions with the copy. It reads the bytes of both, and
  * relies on nothing that the import recorded. An item that only MinIO has is left out, because
  * clients may have deleted or changed it on purpose. Only a damaged copy fails.
  */
@@ -103,14 +105,18 @@ async function verify<Blob>(
   });
   const users = await readUsers(layout, config, unreadable);
   compareUsers(users, (await identities.current()).identities, account, "leftOut");
-  for (const { name } of await source.listBuckets()) {
+  await source.enterUploads(account, "notVerified");
+  for (const bucket of await source.listBuckets()) {
+    const { name } = bucket;
     for await (const path of layout.isVersioned ? foreignFiles(volume, name) : []) {
       account.add("leftOut", path, "this file is not part of an object, and was not imported");
     }
-    if (await store.findBucket(name) === undefined) {
+    const copy = await store.findBucket(name);
+    if (copy === undefined) {
       account.add("leftOut", name, "zs3 does not have this bucket");
       continue;
     }
+    compareSettings(bucket, copy, account);
     for await (const versions of source.listKeys(name)) {
       for (const version of versions) {
         const problem = await compare(source, store, version);
@@ -119,6 +125,24 @@ async function verify<Blob>(
       }
     }
   }
+}
+
+function compareSettings(original: BucketInfo, copy: BucketInfo, account: Account): void {
+  const stored = settingsOf(copy);
+  // `fromMinio` is a record of the import, and not one of MinIO's settings.
+  const { fromMinio: _, ...settings } = settingsOf(original);
+  for (const [name, value] of Object.entries(settings)) {
+    if (value === undefined) continue;
+    if (isDeepStrictEqual(withoutIds(value), withoutIds(stored[name]))) account.addVerified();
+    else account.add("leftOut", original.name, `its ${name} setting differs in zs3`);
+  }
+}
+
+/** Removes the random IDs that the parsers give to rules without an ID. */
+function withoutIds(setting: unknown): unknown {
+  return typeof setting === "string"
+    ? setting.replace(/(?<="id":"|<ID>)[\da-f-]{36}/g, "")
+    : setting;
 }
 
 /** Yields the files that another program has put into a bucket of the "xl" format. */
@@ -154,9 +178,12 @@ async function compare<Blob>(
       reason: `it cannot be compared: ${systemReason(original.reason)}`,
     };
   }
-  return original.value === copy.value
-    ? undefined
-    : { outcome: "failed", reason: "the copy differs" };
+  if (original.value !== copy.value) return { outcome: "failed", reason: "the copy differs" };
+  const sink = storeSink(store);
+  const isSame = await sink.compare(version) === "same" &&
+    (await sink.inspect(version.object)).hasSameMetadata;
+  if (isSame) return undefined;
+  return { outcome: "leftOut", reason: "its metadata, tags or lock differ in zs3" };
 }
 
 async function hashOf(opened: Pick<SourceObject, "body"> & Disposable): Promise<string> {

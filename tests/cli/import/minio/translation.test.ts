@@ -41,10 +41,7 @@ async function findLostSettings(layout, config): Promise<string[]> {
   const print = (line) => void lines.push(line);
   const findSystem = (path) =>
     layout.findSystem(path).then((file) => /config.json/.test(path) ? file : undefined);
-  await reportLostSettings({ findSystem, keys: () => [] }, config, {
-    account: new Account(print),
-    print,
-  });
+  await reportLostSettings({ findSystem }, config, new Account(print));
   return lines;
 }
 

@@ -1,14 +1,18 @@
 /** Tests the automatic import's refusals. tests/clients/minio_volume.test.ts uses a real MinIO. */
 
-import { assertEquals, assertRejects } from "@std/assert";
+import { encode } from "@msgpack/msgpack";
+import { assertArrayIncludes, assertEquals, assertRejects } from "@std/assert";
 import { silentLog } from "../../../../src/base/log.ts";
 import { StartError } from "../../../../src/base/start_error.ts";
 import { removeMinioFiles } from "../../../../src/cli/import/minio/volume_removal.ts";
+import { importData } from "../../../../src/cli/import/transfer.ts";
 import { openVolume, withVolumeFolder } from "../../../../src/cli/open_volume.ts";
 import { loadConfig } from "../../../../src/server/config/load.ts";
 import { exists } from "../../../../src/server/deployments/data_dir.ts";
 import { TempDir } from "../../../support/temp_dir.ts";
-import { writeFiles } from "./support.ts";
+import { run, writeFiles } from "./support.ts";
+
+const MD5_OF_A = "0cc175b9c0f1b6a831c399e269772661";
 
 /** Writes a volume in the "fs" format with one object. */
 function writeVolume(root: string): Promise<void> {
@@ -18,9 +22,16 @@ function writeVolume(root: string): Promise<void> {
   });
 }
 
-async function open(volume: string, environment = {}) {
+async function open(volume: string, environment = {}, log = silentLog) {
   const { config } = await loadConfig(["minio", "server", "--port=0", volume], environment);
-  return await openVolume(config, silentLog);
+  return await openVolume(config, log);
+}
+
+/** Runs `zs3 rm-minio`, and appends its output to `lines`. */
+async function remove(volume: string, lines: string[]): Promise<number> {
+  const { config } = await loadConfig(["rm-minio", `--data-dir=${volume}`], {});
+  const print = (line: string) => void lines.push(line);
+  return await removeMinioFiles({ config: await withVolumeFolder(config), log: silentLog, print });
 }
 
 Deno.test("nothing is copied if the volume is too small", async () => {
@@ -58,11 +69,8 @@ Deno.test("rm-minio names a policy that the import has missed, and deletes nothi
   await writeFiles(temp.path, {
     ".minio.sys/config/iam/policies/staff/external/policy.json": policy,
   });
-  const { config } = await loadConfig(["rm-minio", `--data-dir=${temp.path}`], {});
   const lines = [];
-  const print = (line) => void lines.push(line);
-  const transfer = { config: await withVolumeFolder(config), log: silentLog, print };
-  await assertRejects(() => removeMinioFiles(transfer), StartError, "only MinIO has 1 item");
+  await assertRejects(() => remove(temp.path, lines), StartError, "only MinIO has 1 item");
   assertEquals(lines[0], "policy staff/external: zs3 does not have it");
   assertEquals(await exists(`${temp.path}/bkt/a`), true);
 });
@@ -73,4 +81,59 @@ Deno.test("a volume whose format cannot be read is not served as an empty one", 
   for (const _attempt of [1, 2]) {
     await assertRejects(() => open(temp.path), StartError, "format.json is missing, damaged");
   }
+});
+
+Deno.test("rm-minio names the tags and settings that differ, and deletes nothing", async () => {
+  await using temp = await TempDir.make();
+  await writeVolume(temp.path);
+  const describe = (meta: object) =>
+    writeFiles(temp.path, {
+      ".minio.sys/buckets/bkt/a/fs.json": btoa(
+        JSON.stringify({ meta: { etag: MD5_OF_A, ...meta } }),
+      ),
+    });
+  await describe({});
+  await open(temp.path);
+  await describe({ "X-Amz-Tagging": "keep=yes" });
+  const grant = { Effect: "Allow", Principal: "*", Action: "s3:GetObject" };
+  const policy = { Statement: [{ ...grant, Resource: "arn:aws:s3:::bkt/*" }] };
+  const fields = encode({ PolicyConfigJSON: new TextEncoder().encode(JSON.stringify(policy)) });
+  await writeFiles(temp.path, {
+    ".minio.sys/buckets/bkt/.metadata.bin": Uint8Array.of(1, 0, 1, 0, ...fields).toBase64(),
+  });
+  const lines = [];
+  await assertRejects(() => remove(temp.path, lines), StartError, "only MinIO has");
+  assertArrayIncludes(lines, [
+    "bkt: its policy setting differs in zs3",
+    "bkt/a: its metadata, tags or lock differ in zs3",
+  ]);
+});
+
+Deno.test("an incomplete upload is in the account of every command", async () => {
+  await using temp = await TempDir.make();
+  const volume = `${temp.path}/volume`;
+  await writeVolume(volume);
+  await writeFiles(volume, {
+    ".minio.sys/buckets/bkt/a/fs.json": btoa(JSON.stringify({ meta: { etag: MD5_OF_A } })),
+    ".minio.sys/multipart/hash/upload/fs.json": btoa("{}"),
+  });
+  const lines = [];
+  const print = (line) => void lines.push(line);
+  const words = ["import", `--from=${volume}`, `--data-dir=${temp.path}/copy`];
+  const { config } = await loadConfig(words, {});
+  assertEquals(await importData({ config, log: silentLog, print }), 1);
+  await open(volume, {}, { ...silentLog, notice: print });
+  assertEquals(await remove(volume, lines), 0);
+  assertEquals(lines.flatMap((line) => /\d+ not verified, \d+ left out/.exec(line) ?? []), [
+    "0 not verified, 1 left out",
+    "1 not verified, 0 left out",
+    "1 not verified, 0 left out",
+  ]);
+});
+
+Deno.test("data files that have lost their xl.meta are left out", async () => {
+  await using temp = await TempDir.make();
+  await writeFiles(temp.path, { [`bkt/video/${crypto.randomUUID()}/part.1`]: btoa("data") });
+  const { code, lines } = await run(temp.path, "xl");
+  assertEquals([code, lines[0]], [1, "bkt/video: it has data files, but no xl.meta"]);
 });
