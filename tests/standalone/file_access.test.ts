@@ -215,3 +215,37 @@ test("a file that a crash left in a folder blocks nothing", async (store, folder
   await store.deleteBucket(BUCKET);
   assertEquals(await store.listBuckets(), []);
 }, { isIgnored: false });
+
+test(
+  "an overwrite that moves a file back to its plain name keeps its mode",
+  async (store, folder) => {
+    for (const key of ["dir/name/below", "dir/name"]) await put(store, key, "old");
+    await store.delete(at("dir/name/below"));
+    Deno.chmodSync(`${folder}/dir/%~=name`, 0o600);
+    await put(store, "dir/name", "new");
+    assertEquals(await store.findOutage("buckets"), undefined);
+    assertEquals(Deno.readTextFileSync(`${folder}/dir/name`), "new");
+    assertEquals(accessOf(`${folder}/dir/name`), "600 0:0");
+  },
+);
+
+const calls: string[] = [];
+
+test("an ordinary PUT and DELETE do not probe their folder", async (store, folder) => {
+  await put(store, "a/b/other", "text");
+  calls.length = 0;
+  await put(store, "a/b/key", "text");
+  assertEquals(calls.splice(0), ["create", "setMtime"]);
+  await store.delete(at("a/b/key"));
+  assertEquals(calls.splice(0), ["setMtime"]);
+  await store.delete(at("a/b/other"));
+  assertEquals(diskFiles.stat(`${folder}/a`), undefined);
+}, {
+  isIgnored: Deno.build.os !== "linux",
+  files: {
+    ...diskFiles,
+    create: (path, mode) => (calls.push("create"), diskFiles.create(path, mode)),
+    setMtime: (path, mtimeMs) => (calls.push("setMtime"), diskFiles.setMtime(path, mtimeMs)),
+    removeDirectory: (path) => (calls.push("removeDirectory"), diskFiles.removeDirectory(path)),
+  },
+});

@@ -91,15 +91,13 @@ function withEmptyFile<T>(
   files: Files,
   path: string,
   use: () => T,
-): T | undefined {
-  let result: T | undefined;
-  tree.names.preservingMtime(path, () => {
+): T {
+  return tree.names.preservingMtime(path, () => {
     createNewFile(files, path).close();
     try {
-      result = use();
+      return use();
     } finally {
       files.remove(path);
     }
   });
-  return result;
 }

@@ -57,16 +57,17 @@ export class FolderNames {
    * Runs `change`, which modifies the entry at the absolute `path`, and then restores the parent
    * directory's mtime.
    */
-  preservingMtime(path: string, change: () => void): void {
+  preservingMtime<T>(path: string, change: () => T): T {
     const folder = parentOf(path);
     const before = this.#files.statExpected(folder);
-    change();
+    const result = change();
     this.#update(folder, path);
     try {
       if (before !== undefined) this.#files.setMtime(folder, before.mtimeMs);
     } catch {
       // The change itself succeeded. A different mtime only causes one extra scan.
     }
+    return result;
   }
 
   /**

@@ -61,21 +61,35 @@ export class TreeWriter {
   /** Writes `body` as the key's file, with the access of the file that it replaces, if any. */
   write(bucket: string, key: string, body: Uint8Array, mtime: number): TreeChange {
     const { names } = this.#tree;
+    const files = this.#files;
     const path = this.#tree.choosePath(bucket, key);
-    const replaced = this.#findAccess(bucket, key);
-    const from = newFilePath(this.#tree, this.#files, bucket, path);
-    let isAtomic = findWithheld(replaced) !== 0;
-    try {
-      names.preservingMtime(from, () => {
-        using file = createNewFile(this.#files, from, replaced && replaced.mode & 0o777 | 0o400);
+    const to = this.#absolute(bucket, path);
+    const found = this.#tree.findFile(bucket, key);
+    const replaced = found && files.findAccess(found.path);
+    const sibling = `${parentOf(to)}/${NEW_FILE}`;
+    const from = found?.plainPath === to ? sibling : newFilePath(this.#tree, files, bucket, path);
+    const others = found === undefined ? [] : this.#listOthers(bucket, key, path);
+    const create = (): Source => {
+      {
+        using file = createNewFile(files, from, replaced && replaced.mode & 0o777 | 0o400);
         file.writeSync(body);
         file.setMtime(mtime);
+      }
+      return { from, isAtomic: applyAccess(files, from, replaced) || findWithheld(replaced) !== 0 };
+    };
+    try {
+      const isBucketThere = found !== undefined || this.#tree.findFolder(bucket, "") !== undefined;
+      if (from !== sibling || others.length > 0 || !isBucketThere) {
+        return this.#place(bucket, path, names.preservingMtime(from, create), others);
+      }
+      // The usual write changes only one folder, whose path has just been verified.
+      const change = this.#change((change) => {
+        names.preservingMtime(to, () => this.#replace(bucket, create(), to, change));
       });
-      if (applyAccess(this.#files, from, replaced)) isAtomic = true;
-      return this.#place(bucket, key, path, { from, isAtomic });
+      return { ...change, file: to };
     } catch (error) {
       try {
-        names.preservingMtime(from, () => this.#files.remove(from));
+        names.preservingMtime(from, () => files.remove(from));
       } catch {
         // The next attempt replaces the file.
       }
@@ -88,25 +102,23 @@ export class TreeWriter {
    * that it replaces, if any. Its mtime must already be set.
    */
   move(bucket: string, key: string, temp: string): TreeChange {
-    const replaced = this.#findAccess(bucket, key);
+    const found = this.#tree.findFile(bucket, key);
+    const replaced = found && this.#files.findAccess(found.path);
     // A restored version keeps its own access, except for the rights that the replaced file lacks.
     const own = temp.endsWith(RESTORED) ? this.#files.findAccess(temp) : undefined;
     const mode = own && replaced && own.mode & (replaced.mode | 0o700);
     const access = own ? { ...own, mode: mode ?? own.mode } : replaced;
     if (own === undefined || access?.mode !== own.mode) applyAccess(this.#files, temp, access);
-    return this.#place(bucket, key, this.#tree.choosePath(bucket, key), { from: temp, access });
+    const path = this.#tree.choosePath(bucket, key);
+    const others = found === undefined ? [] : this.#listOthers(bucket, key, path);
+    return this.#place(bucket, path, { from: temp, access }, others);
   }
 
-  #findAccess(bucket: string, key: string): FileAccess | undefined {
-    const found = this.#tree.findFile(bucket, key);
-    return found && this.#files.findAccess(found.path);
-  }
-
-  #place(bucket: string, key: string, path: string, source: Source): TreeChange {
+  #place(bucket: string, path: string, source: Source, others: readonly string[]): TreeChange {
     const change = this.#change((change) => {
       // Removes the key's other files first, so that none takes precedence over the new file after
       // a crash. Reads use the journal in the meantime.
-      this.#removeOthers(bucket, key, path, change);
+      this.#removeOthers(bucket, path, others, change);
       this.#makeParents(bucket, path, change);
       this.#rename(bucket, source, path, change);
     });
@@ -121,7 +133,7 @@ export class TreeWriter {
     const change: Changes = { touched: [], made: [], trash: [] };
     const path = this.#tree.choosePath(bucket, key);
     if (this.#tree.findEntry(bucket, path) !== undefined) {
-      this.#removeOthers(bucket, key, path, change);
+      this.#removeOthers(bucket, path, this.#listOthers(bucket, key, path), change);
     }
     const folders = this.#tree.foldersOf(bucket, key);
     change.touched.push(...folders.map((folder) => this.#absolute(bucket, folder)));
@@ -130,15 +142,24 @@ export class TreeWriter {
 
   /**
    * Removes the key's file and any directories that become empty, except those with their own
-   * permissions. `neighbor` is another key of the bucket that probably has a file. If that file is
-   * in the same directory, no rmdir is attempted, because a failing one takes a third of the time
-   * of a removal.
+   * permissions. `findNeighbor` returns another key with the given prefix that probably has a file.
+   * Finding that file is much cheaper than examining the directory and failing to remove it.
    */
-  remove(bucket: string, key: string, neighbor?: string): TreeChange {
-    const other = neighbor === undefined ? undefined : keyToPath(neighbor);
+  remove(
+    bucket: string,
+    key: string,
+    findNeighbor?: (prefix: string) => string | undefined,
+  ): TreeChange {
+    const isInUse = (folder: string): boolean => {
+      const prefix = directoryToPrefix(folder);
+      const neighbor = prefix === undefined ? undefined : findNeighbor?.(prefix);
+      const path = neighbor === undefined ? "" : keyToPath(neighbor);
+      return path.startsWith(`${folder}/`) &&
+        this.#files.stat(this.#absolute(bucket, path)) !== undefined;
+    };
     return this.#change((change) => {
       for (const toPath of this.#tree.placesOf(bucket)) {
-        this.#removeFile(bucket, toPath(key), change, other);
+        this.#removeFile(bucket, toPath(key), change, isInUse);
       }
     });
   }
@@ -183,28 +204,35 @@ export class TreeWriter {
     return join(this.#tree.bucketPath(bucket), path);
   }
 
-  #removeOthers(bucket: string, key: string, path: string, change: Changes): void {
-    for (const toPath of this.#tree.placesOf(bucket)) {
-      const other = toPath(key);
-      if (other !== path) this.#removeFile(bucket, other, change);
-    }
+  /** Returns the key's relative paths, other than `path`, at which an entry exists. */
+  #listOthers(bucket: string, key: string, path: string): string[] {
+    return this.#tree.placesOf(bucket).map((toPath) => toPath(key))
+      .filter((other) => other !== path && this.#tree.findEntry(bucket, other) !== undefined);
   }
 
-  #removeFile(bucket: string, path: string, change: Changes, neighbor?: string): void {
+  #removeOthers(bucket: string, path: string, others: readonly string[], change: Changes): void {
+    // `hasOwnAccess` must not examine the folders of `path`: it would replace the new file there.
+    const isInUse = (folder: string): boolean => path.startsWith(`${folder}/`);
+    for (const other of others) this.#removeFile(bucket, other, change, isInUse);
+  }
+
+  /** Removes a file, and then its parent directories until one is in use or cannot be removed. */
+  #removeFile(
+    bucket: string,
+    path: string,
+    change: Changes,
+    isInUse: (folder: string) => boolean,
+  ): void {
     const { names } = this.#tree;
     const absolute = this.#absolute(bucket, path);
     const kind = this.#tree.findEntry(bucket, path)?.kind;
     if (kind !== "file" && kind !== "symlink") return;
     names.preservingMtime(absolute, () => this.#moveToTrash(bucket, absolute, change));
     change.touched.push(parentOf(absolute));
-    const isSibling = neighbor !== undefined && parentOf(neighbor) === parentOf(path);
-    if (isSibling && this.#files.stat(this.#absolute(bucket, neighbor)) !== undefined) return;
     for (const parent of parentsOf(path).reverse()) {
       const folder = this.#absolute(bucket, parent);
-      if (hasOwnAccess(this.#tree, this.#files, folder)) return;
-      let isRemoved = false;
-      names.preservingMtime(folder, () => isRemoved = this.#files.removeDirectory(folder));
-      if (!isRemoved) return;
+      if (isInUse(parent) || hasOwnAccess(this.#tree, this.#files, folder)) return;
+      if (!names.preservingMtime(folder, () => this.#files.removeDirectory(folder))) return;
       change.touched.push(parentOf(folder));
     }
   }
@@ -245,33 +273,36 @@ export class TreeWriter {
     change.touched.push(parentOf(absolute));
   }
 
-  /**
-   * Moves a file into place. An existing file is moved to the trash first, because renaming over it
-   * makes ext4 flush the new file immediately, which blocks the thread for 800 µs instead of 115.
-   * Concurrent readers find the object in the journal.
-   */
+  /** Moves a file to a relative path, and preserves the mtimes of both directories. */
   #rename(bucket: string, source: Source, path: string, change: Changes): void {
     const { names, temps } = this.#tree;
-    const { from, isAtomic } = source;
+    const { from } = source;
     const to = this.#absolute(bucket, path);
-    const rename = () =>
-      names.preservingMtime(to, () => {
-        if (isAtomic) {
-          // The link defers freeing the file's blocks, which takes seconds if it is large.
-          const name = temps.newName(bucket);
-          if (this.#files.link(to, temps.path(name))) change.trash.push(name);
-        } else if (this.#files.stat(to) !== undefined) this.#moveToTrash(bucket, to, change);
-        try {
-          this.#files.rename(from, to);
-        } catch (error) {
-          if (!isOtherFileSystem(error)) throw error;
-          this.#copyInto(source, to);
-        }
-      });
+    const rename = () => names.preservingMtime(to, () => this.#replace(bucket, source, to, change));
     const folder = parentOf(from);
     const isTemp = folder === temps.folder() || folder === temps.folder(bucket);
     if (isTemp || (folder === parentOf(to) && from.endsWith(NEW_FILE))) rename();
     else names.preservingMtime(from, rename);
+  }
+
+  /**
+   * Moves a file to an absolute path. An existing file is moved to the trash first, because renaming
+   * over it makes ext4 flush the new file immediately, which blocks the thread for 800 µs instead of
+   * 115. Concurrent readers find the object in the journal.
+   */
+  #replace(bucket: string, source: Source, to: string, change: Changes): void {
+    const { temps } = this.#tree;
+    if (source.isAtomic) {
+      // The link defers freeing the file's blocks, which takes seconds if it is large.
+      const name = temps.newName(bucket);
+      if (this.#files.link(to, temps.path(name))) change.trash.push(name);
+    } else if (this.#files.stat(to) !== undefined) this.#moveToTrash(bucket, to, change);
+    try {
+      this.#files.rename(source.from, to);
+    } catch (error) {
+      if (!isOtherFileSystem(error)) throw error;
+      this.#copyInto(source, to);
+    }
     change.touched.push(parentOf(to));
   }
 

@@ -124,7 +124,11 @@ export function materialize(
     }
     case "remove": {
       const isSeries = next?.action === "remove" && next.bucket === bucket;
-      return writer.remove(bucket, key, isSeries ? next.key : undefined);
+      return writer.remove(bucket, key, (prefix) => {
+        if (isSeries && next.key.startsWith(prefix)) return next.key;
+        const range = { from: prefix, isFromIncluded: true, before: undefined };
+        return catalog.read.scanObjects(bucket, range, 1)[0]?.key;
+      });
     }
     case "dropVersion": {
       const version = parseVersionPlace(key);
