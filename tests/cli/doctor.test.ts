@@ -1,7 +1,7 @@
 import { assert, assertEquals, assertMatch } from "@std/assert";
-import { catalogPath } from "../../src/base/disk/data_dir.ts";
+import { catalogPath, databaseIdPath } from "../../src/base/disk/data_dir.ts";
 import { examineBuckets } from "../../src/cli/doctor/buckets.ts";
-import { judgeClock, judgeSpace } from "../../src/cli/doctor/data_dir.ts";
+import { examineDataDir, judgeClock, judgeSpace } from "../../src/cli/doctor/data_dir.ts";
 import { type FileSystem, findMountOf, judgeFileSystem } from "../../src/cli/doctor/file_system.ts";
 import { findingLine, joinFindings } from "../../src/cli/doctor/finding.ts";
 import { judgeChain, judgeOpenFiles } from "../../src/cli/doctor/machine.ts";
@@ -143,4 +143,14 @@ Deno.test("doctor does not call the buckets writable if it cannot read the catal
   assertEquals((await examineBuckets(temp.path)).state, "ok");
   await Deno.writeTextFile(catalogPath(temp.path), "not a database".repeat(1000));
   assertMatch((await examineBuckets(temp.path)).text, /the catalog cannot be read/);
+});
+
+Deno.test("doctor recognizes a PostgreSQL node, and claims nothing about its buckets", async () => {
+  await using temp = await TempDir.make();
+  await Deno.mkdir(`${temp.path}/.index`);
+  await Deno.writeTextFile(databaseIdPath(temp.path), "id");
+  const config = { dataDir: temp.path, cluster: {}, diskAlertPercent: 90 };
+  const report = (await examineDataDir(config)).findings.map(findingLine).join("\n");
+  assertMatch(report, /, cluster node,[^]*are not examined: run zs3 status/);
+  assert(!report.includes("all writable"), report);
 });

@@ -9,6 +9,7 @@ import { CatalogView } from "../../standalone/catalog/catalog_view.ts";
 import { catalogPath } from "../../base/disk/data_dir.ts";
 import { diskFiles } from "../../base/disk/files.ts";
 import { SkippedFiles } from "../../standalone/files/skipped_files.ts";
+import { BUCKET_TEMP } from "../../standalone/files/temp_files.ts";
 import { isStoredBucketName, SYSTEM_BUCKET } from "../../store/names.ts";
 import type { BucketRow } from "../../store/rows/catalog_rows.ts";
 import type { Finding } from "./finding.ts";
@@ -26,10 +27,18 @@ export async function examineBuckets(dataDir: string): Promise<Finding> {
   const missing = (recorded ?? []).map(({ name }) => name).filter((name) =>
     !folders.includes(name)
   );
+  const mounted = readCatalog(dataDir, (view) => view.read.listMounted()) ?? [];
+  const findProblem = (name: string): string | undefined => {
+    const folder = `${dataDir}/${name}`;
+    const problem = findWriteProblem(folder, name);
+    if (!mounted.includes(name) || existsSync(`${folder}/${BUCKET_TEMP}`)) return problem;
+    // A read-only disk has no temp directory either.
+    return `the disk of ${name} is not mounted${problem === undefined ? "" : ", or is read-only"}`;
+  };
   const problems = [
     ...(recorded === undefined ? ["the catalog cannot be read, so buckets may be missing"] : []),
     ...missing.map((name) => `${name} has no directory`),
-    ...folders.flatMap((name) => findWriteProblem(`${dataDir}/${name}`, name) ?? []),
+    ...folders.flatMap((name) => findProblem(name) ?? []),
   ];
   const subject = "buckets";
   if (problems.length === 0) {
@@ -87,11 +96,18 @@ function listRecorded(
   dataDir: string,
   { skipsFirstRelease = false } = {},
 ): BucketRow[] | undefined {
+  // A public bucket of the first release gets its policy when the server next starts.
+  return readCatalog(
+    dataDir,
+    (view) => skipsFirstRelease && view.version === 1 ? [] : view.read.listBuckets(),
+  );
+}
+
+function readCatalog<T>(dataDir: string, list: (view: CatalogView) => T[]): T[] | undefined {
   if (!existsSync(catalogPath(dataDir))) return [];
   try {
     using view = CatalogView.open(catalogPath(dataDir));
-    // A public bucket of the first release gets its policy when the server next starts.
-    return skipsFirstRelease && view.version === 1 ? [] : view.read.listBuckets();
+    return list(view);
   } catch {
     return undefined;
   }

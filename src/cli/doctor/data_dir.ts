@@ -8,7 +8,7 @@ import type { Config } from "../../server/config/config.ts";
 import { findMinioFormat } from "../../server/deployments/data_dir.ts";
 import { checkDataDir } from "../../server/deployments/required_data_dir.ts";
 import { systemReason } from "../../base/start_error.ts";
-import { catalogPath, clusterPath } from "../../base/disk/data_dir.ts";
+import { catalogPath, clusterPath, databaseIdPath } from "../../base/disk/data_dir.ts";
 import { findSpace, findSpaceProblem, measureMounts } from "../../base/disk/disk_usage.ts";
 import type { DiskSpace } from "../../base/disk/files.ts";
 import { examineBuckets, examineFiles, examineKnownDamage, examinePublicAcls } from "./buckets.ts";
@@ -24,6 +24,12 @@ export interface DataDirReport {
 
 const GiB = 1024 ** 3;
 const CLOCK_SLACK_MS = 2_000;
+
+const CLUSTER_NOT_EXAMINED: Finding = {
+  subject: "cluster",
+  state: "note",
+  text: "the buckets, the other nodes and any database are not examined: run zs3 status",
+};
 
 export async function examineDataDir(config: Config): Promise<DataDirReport> {
   const path = resolve(config.dataDir);
@@ -49,7 +55,12 @@ export async function examineDataDir(config: Config): Promise<DataDirReport> {
         return { ...finding, text: `${name}: ${finding.text}` };
       }),
       ...await probeDisk(folder, config),
-      ...(stat === undefined ? [] : [await examineBuckets(path), await judgeClockByFiles(path)]),
+      ...(config.cluster !== undefined
+        ? [CLUSTER_NOT_EXAMINED]
+        : stat === undefined
+        ? []
+        : [await examineBuckets(path)]),
+      ...(stat === undefined ? [] : [await judgeClockByFiles(path)]),
       ...(stat === undefined || config.cluster !== undefined ? [] : await examineFiles(path)),
       ...examineKnownDamage(path),
       ...examinePublicAcls(path),
@@ -86,7 +97,8 @@ async function describe(
   isInUse: boolean,
   { cluster }: Config,
 ): Promise<Omit<Finding, "subject">> {
-  const isNodes = await statOf(clusterPath(path)) !== undefined;
+  const isNodes = await statOf(clusterPath(path)) !== undefined ||
+    await statOf(databaseIdPath(path)) !== undefined;
   const isStandalone = await statOf(catalogPath(path)) !== undefined;
   const kind = isNodes ? "cluster node" : isStandalone ? "standalone server" : "new";
   const text = [
@@ -97,6 +109,9 @@ async function describe(
   const hasOtherOwner = uid !== null && Deno.build.os !== "windows" && uid !== Deno.uid();
   if (cluster !== undefined && isStandalone && !isNodes) {
     return { state: "bad", text: `${text}, but --distributed is given` };
+  }
+  if (cluster === undefined && isNodes && !isStandalone) {
+    return { state: "note", text: `${text}: pass the node's settings, such as --distributed` };
   }
   const format = await findMinioFormat(path);
   if (format !== undefined) {
