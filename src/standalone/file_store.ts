@@ -92,9 +92,10 @@ async function openContext(
   const { openDatabase, changes, objectClock = clock } = options;
   const outages = new Outages(options);
   const { snapshot } = options;
+  const sampleKeys = (bucket: string): string[] => catalog.read.sampleKeys(bucket);
   const tree = snapshot === undefined
-    ? openFileTree({ dataDir, files, clock, random })
-    : new FileTree({ dataDir, files, clock, random, diskNames: snapshot.diskNames });
+    ? openFileTree({ dataDir, files, clock, random, sampleKeys })
+    : new FileTree({ dataDir, files, clock, random, sampleKeys, diskNames: snapshot.diskNames });
   const isStrict = durability === "strict";
   const path = snapshot?.catalogPath ?? catalogPath(dataDir);
   const reserve = new DiskReserve(files, dataDir);

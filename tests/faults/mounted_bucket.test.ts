@@ -4,6 +4,7 @@
  */
 
 import { assertEquals } from "@std/assert";
+import { examineBuckets } from "../../src/cli/doctor/buckets.ts";
 import { openFileStore } from "../../src/standalone/file_store.ts";
 import type { ObjectStore } from "../../src/store/object_store.ts";
 import { patternBytes } from "../support/bytes.ts";
@@ -119,6 +120,38 @@ test("is unavailable while unmounted", async ({ store, mount, reopen }) => {
   await assertCode(put(after, "b", "x"), "ServiceUnavailable");
   await mount.again();
 });
+
+test("is reported by doctor while unmounted", async ({ store, mount, dataDir }) => {
+  await put(store, "a", "text");
+  assertEquals((await examineBuckets(dataDir)).state, "ok");
+  await mount.unmount();
+  const { state, text } = await examineBuckets(dataDir);
+  assertEquals([state, text], ["bad", `the disk of ${BUCKET} is not mounted`]);
+});
+
+for (const [entry, options] of [["lost+found", "rw"], ["lost+found", "ro"], ["photos", "rw"]]) {
+  Deno.test({
+    name: `another disk with ${entry} (${options}) is not mistaken for the bucket's disk`,
+    ignore,
+    fn: () =>
+      use("bind", async ({ store, mount, folder }) => {
+        await store.updateBucket(BUCKET, { versioning: "Enabled" });
+        await put(store, "a", "text");
+        const query = { prefix: "", delimiter: "", after: undefined, limit: 9 } as const;
+        const versions = await store.listVersions(BUCKET, query);
+        await mount.unmount();
+        await using other = await Mount.at(folder, ["-t", "tmpfs", "zs3-test"]);
+        await Deno.mkdir(`${folder}/${entry}`);
+        await other.remount(options);
+        await assertCode(store.head(at("a")), "ServiceUnavailable");
+        await assertCode(put(store, "b", "x"), "ServiceUnavailable");
+        assertEquals([...Deno.readDirSync(folder)].map(({ name }) => name), [entry]);
+        await other.unmount();
+        await mount.again();
+        assertEquals(await store.listVersions(BUCKET, query), versions);
+      }),
+  });
+}
 
 for (const options of ["rw", "ro"]) {
   Deno.test({

@@ -8,7 +8,11 @@ import type { Log } from "../../base/log.ts";
 import { explainFailure } from "../../standalone/catalog/catalog.ts";
 import { CatalogView } from "../../standalone/catalog/catalog_view.ts";
 import { openFileStore } from "../../standalone/file_store.ts";
-import { type FileTree, openFileTree } from "../../standalone/files/file_tree.ts";
+import {
+  type FileTree,
+  type FileTreeOptions,
+  openFileTree,
+} from "../../standalone/files/file_tree.ts";
 import { StoreBackup } from "../../standalone/maintenance/store_backup.ts";
 import { StoreCheck } from "../../standalone/maintenance/store_check.ts";
 import { keyFilePath } from "../../store/encryption/key_file.ts";
@@ -75,14 +79,20 @@ function openCatalog(dataDir: string): CatalogView {
 
 /** Opens the files of a data directory that a running server may be writing to. */
 function openSourceTree(dataDir: string, view: CatalogView): FileTree {
-  const tree = openTree(dataDir, { isShared: true });
+  const tree = openTree(dataDir, {
+    isShared: true,
+    sampleKeys: (name) => view.read.sampleKeys(name),
+  });
   for (const bucket of view.read.listMounted()) tree.temps.mounts.add(bucket);
   return tree;
 }
 
-function openTree(dataDir: string, { isShared = false } = {}): FileTree {
+function openTree(
+  dataDir: string,
+  options: Pick<FileTreeOptions, "isShared" | "sampleKeys"> = {},
+): FileTree {
   const [clock, random] = [systemClock, systemRandom];
-  return openFileTree({ dataDir, files: diskFiles, isShared, clock, random });
+  return openFileTree({ ...options, dataDir, files: diskFiles, clock, random });
 }
 
 /** Copies the generated master key, without which the backup could not be decrypted. */

@@ -387,6 +387,12 @@ export class CatalogSession {
 
   // Buckets that are mount points.
 
+  /** Returns the first keys of a bucket, whose files identify its disk. */
+  sampleKeys(bucket: string): string[] {
+    const everything = { from: "", isFromIncluded: true, before: undefined };
+    return this.scanObjects(bucket, everything, 100).map(({ key }) => key);
+  }
+
   listMounted(): string[] {
     return this.#rows.all<{ bucket: string }>("SELECT bucket FROM mounted").map((row) =>
       row.bucket

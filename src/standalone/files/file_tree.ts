@@ -21,7 +21,7 @@ import type { Target } from "../../store/object_store.ts";
 import { FolderNames } from "./folder_names.ts";
 import { keyToAliasPath, keyToPath, keyToPortablePath } from "./key_path.ts";
 import { SkippedFiles } from "./skipped_files.ts";
-import { type BucketRoot, hasInvalidName } from "./tree_walk.ts";
+import { type BucketRoot, hasInvalidName, SYSTEM_FOLDERS } from "./tree_walk.ts";
 import { BUCKET_TEMP, NEW_FILE, TempFiles } from "./temp_files.ts";
 import { VerifiedFolders } from "./verified_folders.ts";
 
@@ -45,6 +45,8 @@ export interface FileTreeOptions {
   readonly diskNames: DiskNames;
   /** Whether a server may be writing to the tree concurrently. */
   readonly isShared?: boolean;
+  /** Returns some of the bucket's keys from the catalog, to tell its disk from another one. */
+  readonly sampleKeys?: (bucket: string) => readonly string[];
   readonly clock: Clock;
   readonly random: Random;
 }
@@ -86,6 +88,7 @@ export class FileTree {
   readonly skipped: SkippedFiles;
   readonly #files: Files;
   readonly #isShared: boolean;
+  readonly #sampleKeys: FileTreeOptions["sampleKeys"];
   /** The caches of `#isSymlinkFree` and of `isBehindLink`, which also accepts missing paths. */
   readonly #readable: VerifiedFolders;
   readonly #writable: VerifiedFolders;
@@ -106,6 +109,7 @@ export class FileTree {
     this.#readable = new VerifiedFolders(clock);
     this.#writable = new VerifiedFolders(clock);
     this.#isShared = isShared;
+    this.#sampleKeys = options.sampleKeys;
   }
 
   bucketPath(bucket: string): string {
@@ -226,13 +230,19 @@ export class FileTree {
    * Returns whether the directory of a bucket that was a mount point shows its disk. The bucket's
    * temp directory proves that. Files alone do not, because a mount point may hide stale ones, and
    * a mount alone does not, because a container may have mounted the host's empty mount point.
+   * A mounted disk without the temp directory, such as a read-only one, must have a known file.
    */
   #hasDisk(bucket: string, { dev, ino }: FileStat): boolean {
     if (this.#files.stat(this.temps.folder(bucket)) !== undefined) return true;
     const identity = `${dev} ${ino}`;
     if (this.#readOnlyDisks.get(bucket) === identity) return true;
+    this.#readOnlyDisks.delete(bucket); // The next disk may get the same device number.
     if (this.#isMountPoint(bucket) === false) return false;
-    if (this.#files.readDirectorySync(this.bucketPath(bucket)).length === 0) return false;
+    const entries = this.#files.readDirectorySync(this.bucketPath(bucket));
+    if (entries.every(({ name }) => SYSTEM_FOLDERS.has(name))) return false;
+    const keys = this.#sampleKeys?.(bucket) ?? [];
+    const hasFile = (key: string) => this.#files.stat(this.#absolute(bucket, keyToPath(key)));
+    if (keys.length > 0 && !keys.some(hasFile)) return false;
     this.#readOnlyDisks.set(bucket, identity);
     return true;
   }

@@ -38,7 +38,7 @@ export type TreeEntry =
   );
 
 /** Directories that operating systems and storage appliances create at the root of a volume. */
-const SYSTEM_FOLDERS: ReadonlySet<string> = new Set([
+export const SYSTEM_FOLDERS: ReadonlySet<string> = new Set([
   "lost+found",
   "$RECYCLE.BIN",
   "System Volume Information",

@@ -76,7 +76,8 @@ export function openSharedContext(shared: SharedStore): FileStoreContext {
   const catalog = Catalog.openForWorker(catalogPath(dataDir), new ChangedKeys(rows));
   const files = diskFiles;
   const common = { files, clock: systemClock, objectClock: systemClock, random: systemRandom };
-  const tree = new FileTree({ ...common, dataDir, diskNames, isShared: true });
+  const sampleKeys = (bucket: string): string[] => catalog.read.sampleKeys(bucket);
+  const tree = new FileTree({ ...common, dataDir, diskNames, isShared: true, sampleKeys });
   const faults = new WriteFaults(tree, new Outages({}));
   const versions = new VersionFiles(tree, files, true);
   const writer = new TreeWriter(tree, files);
