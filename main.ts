@@ -66,9 +66,16 @@ async function serve(loaded: Loaded, load: () => Promise<Loaded>, isNew: boolean
   // The port opens before the reloader can be created.
   const created = Promise.withResolvers<Reloader>();
   const reload = async () => (await created.promise).request();
-  await using server = await openServer(config, { serve: Deno.serve, log, reload });
+  let findReloadProblem = (): string | undefined => undefined;
+  await using server = await openServer(config, {
+    serve: Deno.serve,
+    log,
+    reload,
+    findReloadProblem: () => findReloadProblem(),
+  });
   const reloader = new Reloader({ ...server.reloadable, loaded, load, log });
   created.resolve(reloader);
+  findReloadProblem = () => reloader.findProblem();
   // If there is nothing to reload, closing the terminal ends the server, as SIGHUP usually does.
   using _hangup = canReload(loaded) || !Deno.stdin.isTerminal()
     ? onHangup(() => void reloader.request())

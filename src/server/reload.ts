@@ -35,6 +35,7 @@ export class Reloader {
   #loaded: Loaded;
   #running: Promise<string | undefined> | undefined;
   #isPending = false;
+  #hasFailed = false;
 
   constructor(options: ReloadOptions) {
     this.#options = options;
@@ -52,6 +53,13 @@ export class Reloader {
     return this.#running;
   }
 
+  /** Returns a sentence for the status from a failed reload until the next successful one. */
+  findProblem(): string | undefined {
+    if (!this.#hasFailed) return undefined;
+    return "the last reload failed, so the previous credentials and certificate are still in use. " +
+      "Correct the error that the log names, and send SIGHUP again";
+  }
+
   /** Resolves when no reload is running or pending. */
   async ended(): Promise<void> {
     await this.#running;
@@ -63,7 +71,9 @@ export class Reloader {
       this.#isPending = false;
       try {
         problem = await this.#reload();
+        this.#hasFailed = false;
       } catch (error) {
+        this.#hasFailed = true;
         this.#options.log.fault(
           "-",
           `SIGHUP: reload failed, nothing changed: ${systemReason(error)}`,

@@ -18,10 +18,11 @@ export interface StatusSources {
   /** The certificates in use. The list is empty without TLS. */
   readonly chain: readonly Validity[];
   readonly keyringProblem: string | undefined;
+  readonly reloadProblem: string | undefined;
 }
 
 export async function readStatus(
-  { dataDir, deployment, jobs, chain, keyringProblem }: StatusSources,
+  { dataDir, deployment, jobs, chain, keyringProblem, reloadProblem }: StatusSources,
 ): Promise<Status> {
   const status = await deployment.status();
   const replication = await jobs.replication.status();
@@ -40,6 +41,7 @@ export async function readStatus(
       ...replication.problems,
       ...jobs.quotas.listProblems(),
       keyringProblem,
+      reloadProblem,
       ...jobs.integrity.listProblems(),
       findUnrepairedProblems(dataDir),
       ...jobs.events.listProblems(),

@@ -43,6 +43,7 @@ export interface StartOptions {
   readonly log?: ServerLog;
   /** The reload that `mc admin service restart` requests, if there is a configuration to reload. */
   readonly reload?: OperatorView["reload"];
+  readonly findReloadProblem?: () => string | undefined;
 }
 
 export interface RunningServer extends AsyncDisposable {
@@ -79,8 +80,9 @@ export async function startServer(config: Config, options?: StartOptions): Promi
  */
 export async function openServer(
   config: Config,
-  { serve = Deno.serve, log = createServerLog(config, () => {}), reload }: StartOptions = {},
+  options: StartOptions = {},
 ): Promise<ListeningServer> {
+  const { serve = Deno.serve, log = createServerLog(config, () => {}), reload } = options;
   await using opened = new AsyncDisposableStack();
   await checkDataDir(config);
   const testingMode = config.isTesting
@@ -105,6 +107,7 @@ export async function openServer(
         jobs,
         chain: readChain(),
         keyringProblem: api.keyring.findProblem?.(),
+        reloadProblem: options.findReloadProblem?.(),
       }),
     startScrub: jobs.integrity.startScrub,
     reload,

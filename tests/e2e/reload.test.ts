@@ -91,6 +91,13 @@ Deno.test({
     );
     assertEquals(await sizeOf(reader, "slow"), 2 * HALF.length);
     assertEquals(/another secret|readers secret|stranger secret/.test(program.stderr), false);
+
+    const readProblems = async (): Promise<string> =>
+      (await (await fetch(`${program.url}/_zs3/status`)).json()).problems.join("\n");
+    assertMatch(await readProblems(), /the last reload failed, so the previous credentials/);
+    await write({ "access-key": "root", "secret-key": "another secret" });
+    program.signal("SIGHUP");
+    await until(async () => !(await readProblems()).includes("reload"), "the problem to end");
     assertEquals((await program.stop()).code, 0);
   },
 });
