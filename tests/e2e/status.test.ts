@@ -113,3 +113,13 @@ Deno.test("a lost node can be replaced immediately", async () => {
   const wrong = await ask(first, "nodes", "remove", "127.0.0.1:1");
   assertMatch(wrong.stderr, /rejected the request: No other node has this address or id/);
 });
+
+Deno.test("status says that a quorum is lost, and does not promise a repair", async () => {
+  await using cluster = await LocalCluster.start({ nodes: 2, flags: ["--gossip-interval-ms=500"] });
+  await cluster.node(2).stop("SIGKILL");
+  const { code, stdout } = await ask(cluster.node(1), "status");
+  assertEquals(code, 1);
+  assertMatch(stdout, /\n! this node refuses writes: 1 of 2 nodes answers, 2 are needed\n/);
+  assertMatch(stdout, /has been unreachable for .*cannot be evicted without a majority/);
+  assert(!stdout.includes("zs3 nodes remove"), stdout);
+});

@@ -40,6 +40,8 @@ export interface ClusterTerms {
   /** The port of the reporting node. */
   readonly port: number;
   readonly diskAlertPercent: number;
+  /** Whether only a majority of the members can evict one, as in a peer cluster. */
+  readonly needsMajority?: boolean;
 }
 
 /** The state of a node that has not joined its cluster yet. */
@@ -109,9 +111,10 @@ const SCAN_PENDING =
 
 export function findProblems(
   members: readonly MemberView[],
-  { replicas, goneAfterMs, nowMs, port, diskAlertPercent }: ClusterTerms,
+  { replicas, goneAfterMs, nowMs, port, diskAlertPercent, needsMajority }: ClusterTerms,
 ): string[] {
   const problems: string[] = [];
+  const reachable = members.filter(({ report }) => report !== undefined).length;
   for (const { address, report, silentMs, rejection, hasHeartbeat } of members) {
     if (report === undefined && rejection !== undefined) {
       problems.push(rejection);
@@ -121,6 +124,13 @@ export function findProblems(
       problems.push(
         `${address} recently reported to the database but does not answer this node, so its state ` +
           "is unknown. Check that it is running, and that the nodes can reach each other",
+      );
+      continue;
+    }
+    if (report === undefined && needsMajority && 2 * reachable <= members.length) {
+      problems.push(
+        `${address} has been unreachable for ${formatDuration(silentMs)}, and cannot be evicted ` +
+          "without a majority of the nodes. Bring the unreachable nodes back, or restore the cluster",
       );
       continue;
     }

@@ -185,7 +185,8 @@ async function describeNode(
   config: Config,
 ): Promise<Omit<Status, "version">> {
   const { replicas, goneAfterMs } = requireCluster(config);
-  const reports = (await node.reports()).filter(({ stage }) => isStaying(stage))
+  const [all, outage] = await Promise.all([node.reports(), node.store.findOutage("writes")]);
+  const reports = all.filter(({ stage }) => isStaying(stage))
     .map(({ address, isSelf, heardAgoMs = 0, ...info }) => ({
       ...info,
       // The repair job describes this node's own damaged objects in more detail.
@@ -197,6 +198,9 @@ async function describeNode(
   const port = Number(/\d+$/.exec(ownAddress)?.[0]);
   const { diskAlertPercent } = config;
   const terms = { replicas, goneAfterMs, nowMs: systemClock.now(), port, diskAlertPercent };
+  // An outage of this node's own disk is already in its report.
+  const isReported = all.some(({ isSelf, report }) => isSelf && report?.outage === outage);
+  const refusal = outage === undefined || isReported ? [] : [`this node refuses writes: ${outage}`];
   return {
     ...status,
     ...(node.knownMissing !== undefined && { underReplicatedBlocks }),
@@ -215,7 +219,7 @@ async function describeNode(
       ...describeMember(view),
     })),
     problems: node.obstacle === undefined
-      ? findProblems(reports, terms)
+      ? [...refusal, ...findProblems(reports, { ...terms, needsMajority: true })]
       : [`this node ${node.obstacle}`],
   };
 }
