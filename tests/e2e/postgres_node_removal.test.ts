@@ -10,6 +10,7 @@ import { Program, runProgram } from "../support/program.ts";
 import { until } from "../support/until.ts";
 
 const url = await openTestDatabase();
+const secondUrl = await openTestDatabase();
 const OBJECTS = 20;
 
 Deno.test("status reports missing copies after nodes remove, until they are made", {
@@ -65,4 +66,33 @@ Deno.test("status reports missing copies after nodes remove, until they are made
     const { Body } = await survivor.send(new s3.GetObjectCommand({ Bucket: "bucket", Key }));
     assertEquals(await Body.transformToString(), Key.padEnd(5000));
   }
+});
+
+Deno.test("status reports a copy that a write has just missed", {
+  ignore: url === undefined,
+}, async () => {
+  const options = {
+    flags: ["--distributed", "--discovery=off", `--index=${secondUrl}`],
+    environment: { ZS3_CLUSTER_SECRET: crypto.randomUUID() },
+  };
+  await using writer = await Program.start(options);
+  await using _second = await Program.start(options);
+  await using third = await Program.start(options);
+  const readProblems = async () =>
+    (await (await fetch(`${writer.url}/_zs3/status`)).json()).problems.join("\n");
+  using client = new AwsClient(writer);
+  await client.send(new s3.CreateBucketCommand({ Bucket: "bucket" }));
+  await until(async () => await readProblems() === "", "a healthy cluster");
+  const blocks = `${third.dataDir}/.cas`;
+  await Deno.rename(blocks, `${blocks}.away`);
+  await Deno.writeTextFile(blocks, "");
+  await client.send(new s3.PutObjectCommand({ Bucket: "bucket", Key: "a", Body: "".padEnd(5000) }));
+  assertMatch(await readProblems(), /the nodes lack 1 copy/);
+  await Deno.remove(blocks);
+  await Deno.rename(`${blocks}.away`, blocks);
+  await until(async () => await readProblems() === "", "the repair");
+  assertEquals([...Deno.readDirSync(blocks)].length, 1);
+  const port = `--port=${new URL(writer.url).port}`;
+  const { stderr } = await runProgram(["nodes", "remove", new URL(third.url).host, port]);
+  assertMatch(stderr, /has reported to the database in the last 15 seconds/);
 });

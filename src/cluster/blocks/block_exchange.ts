@@ -42,6 +42,8 @@ export interface BlockExchangeOptions extends SearchOptions {
   readonly terms: QuorumTerms;
   /** Runs work in the background. */
   readonly run: RunInBackground;
+  /** Receives each holder that did not store a block which a write quorum has stored. */
+  readonly onMissed?: (hash: string, holder: MemberKey) => void;
 }
 
 /** The transfer of a block to one node. */
@@ -100,7 +102,10 @@ export class BlockExchange {
     const open = new Set<MemberKey>(holders);
     // The quorum has the block, so a failure of this node's own disk is only logged.
     const all = pushes.map(({ member, done }) =>
-      done.catch(() => run("storing a block", () => done)).finally(() => open.delete(member))
+      done.catch(() => {
+        this.#options.onMissed?.(hash, member);
+        run("storing a block", () => done);
+      }).finally(() => open.delete(member))
     );
     await new Promise<void>((resolve) => {
       const cancel = timers.after(BLOCK_LAG_MS, () => {

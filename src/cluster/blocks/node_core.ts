@@ -73,6 +73,7 @@ export class NodeCore {
       ...parts,
       peers: this.peers,
       run: this.run,
+      onMissed: (hash, holder) => this.upkeep.noteMissed(hash, holder),
     });
     this.upkeep = new Upkeep({ ...parts, exchange, signal: this.background.signal });
     this.upkeepIntervalMs = Math.min(Math.max(gcGraceMs / 4, 1_000), 60_000);

@@ -122,6 +122,14 @@ export class Upkeep {
     if (this.#isAbsentHere(hash)) this.#enqueue(hash, this.#options.membership.self);
   }
 
+  /**
+   * Queues a copy that a write has missed, which would otherwise go uncounted until the next scan.
+   * With a local index, the member notices that itself when it receives the record.
+   */
+  noteMissed(hash: string, member: MemberKey): void {
+    if (this.#isIndexShared && this.#homes(hash).includes(member)) this.#enqueue(hash, member);
+  }
+
   /** Makes one pass over all blocks. Throws ServiceUnavailable when the index is unavailable. */
   scan(): Promise<void> {
     return this.#record(this.#lastScan, this.#scan());

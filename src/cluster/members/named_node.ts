@@ -31,8 +31,8 @@ export function requireNamed<Node extends NamedNode>(nodes: readonly Node[], nam
 }
 
 /** Returns the error for an attempt to remove a reachable node without --force. */
-export function stillReachable(): S3Error {
+export function stillReachable(evidence = "is still reachable"): S3Error {
   return new S3Error("InvalidRequest", {
-    message: "This node is still reachable. To remove it anyway, add --force.",
+    message: `This node ${evidence}. To remove it anyway, add --force.`,
   });
 }

@@ -7,6 +7,7 @@ import { openNodeId } from "../../base/disk/node_id.ts";
 import { S3Error } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
 import type { Log } from "../../base/log.ts";
+import { formatDuration } from "../../base/quantities.ts";
 import { StartError } from "../../base/start_error.ts";
 import { VERSION } from "../../base/version.ts";
 import { NO_BLOCKS } from "../../cluster/blocks/block.ts";
@@ -97,7 +98,10 @@ async function open(config: Config, log: Log): Promise<Deployment> {
       providers: (hash) => node.findProviders(hash),
       async remove(name, isForced) {
         const member = requireNamed(members(), name);
-        if (!isForced && !member.isSilent) throw stillReachable();
+        if (!isForced && !member.isSilent) {
+          const period = formatDuration(LIMITS.nodeUnreachableMs);
+          throw stillReachable(`has reported to the database in the last ${period}`);
+        }
         await registry.remove(member.id);
         return member.id;
       },
