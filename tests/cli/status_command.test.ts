@@ -63,7 +63,7 @@ function showRelease(release: string, isJson: boolean) {
   return { status, lines, code: showStatus(status, isJson, (line) => lines.push(line)) };
 }
 
-Deno.test("zs3 status shows a node of b3b3913, which reports no problems, as unverified", () => {
+Deno.test("zs3 status shows a node of 0.1.0, which reports no problems, as unverified", () => {
   const { code, lines } = showRelease("b3b3913", false);
   assertEquals([code, ...lines], [
     1,
@@ -76,7 +76,7 @@ Deno.test("zs3 status shows a node of b3b3913, which reports no problems, as unv
   assertEquals(json.lines, [JSON.stringify(json.status)]);
 });
 
-Deno.test("zs3 status shows a node of f50f774, which reports no jobs", () => {
+Deno.test("zs3 status shows a node of 0.2.0, which reports no jobs", () => {
   const { status, lines } = showRelease("f50f774", false);
   assertEquals(lines, [
     "zs3 0.1.0, a cluster of 1 node",

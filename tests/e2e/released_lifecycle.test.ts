@@ -1,5 +1,5 @@
 /**
- * In a mixed cluster, a node of f50f774 may evaluate lifecycle rules that use MinIO's extensions.
+ * In a mixed cluster, a node of 0.2.0 may evaluate lifecycle rules that use MinIO's extensions.
  * It must not remove anything that the current code would keep.
  */
 

@@ -1,5 +1,5 @@
 /**
- * Opens a cluster node's data directory that the release f50f774 wrote before it was killed. The
+ * Opens a cluster node's data directory that release 0.2.0 wrote before it was killed. The
  * accompanying JSON file holds the output of `describeServer` for that release.
  */
 
@@ -12,7 +12,7 @@ import { unpack } from "../support/fixtures.ts";
 import { Program } from "../support/program.ts";
 import { TempDir } from "../support/temp_dir.ts";
 
-Deno.test("a node's data directory of f50f774 opens without data loss", async () => {
+Deno.test("a node's data directory of 0.2.0 opens without data loss", async () => {
   await using temp = await TempDir.make();
   await unpack("node_f50f774", temp.path);
   await using program = await Program.start({

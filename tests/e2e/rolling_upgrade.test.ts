@@ -148,7 +148,7 @@ async function upgradeNodeByNode(main) {
   await until(async () => (await cluster.status(0)).problems.length === 0, "a healthy status");
 }
 
-Deno.test("a node of f50f774 refuses encrypted parts and service accounts", {
+Deno.test("a node of 0.2.0 refuses encrypted parts and service accounts", {
   ignore: second === undefined,
 }, async () => {
   await using cluster = await Cluster.start(second);
@@ -161,7 +161,7 @@ Deno.test("a node of f50f774 refuses encrypted parts and service accounts", {
   await assertOldNodeHonorsMinioUsers(cluster.nodes[1], cluster.nodes[0], Bucket);
 });
 
-Deno.test("a node names its peers of b3b3913 as incompatible, and resumes once they are upgraded", {
+Deno.test("a node names its peers of 0.1.0 as incompatible, and resumes once they are upgraded", {
   ignore: first === undefined,
 }, async () => {
   await using cluster = await Cluster.start(first);

@@ -1,4 +1,4 @@
-/** Checks that apply to both kinds of cluster while they have nodes of f50f774. */
+/** Checks that apply to both kinds of cluster while they have nodes of 0.2.0. */
 
 import * as s3 from "@aws-sdk/client-s3";
 import { assertEquals, assertRejects } from "@std/assert";

@@ -189,7 +189,7 @@ for (const [release, { spellings, defaults, commands }] of RELEASES) {
   });
 }
 
-Deno.test("a configuration file of b3b3913 applies both connection limits", async () => {
+Deno.test("a configuration file of 0.1.0 applies both connection limits", async () => {
   const { http } = (await loadConfig([`--config=${samplePath("config_b3b3913.json")}`], {})).config;
   assertEquals([http.listener, http.connectionsMax, http.idleMsMax], ["node", 500, 30_000]);
 });
