@@ -1,5 +1,6 @@
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { catalogPath, databaseIdPath } from "../../src/base/disk/data_dir.ts";
+import { toDiskSpace } from "../../src/base/disk/files.ts";
 import { examineBuckets } from "../../src/cli/doctor/buckets.ts";
 import { examineDataDir, judgeClock, judgeSpace } from "../../src/cli/doctor/data_dir.ts";
 import { type FileSystem, findMountOf, judgeFileSystem } from "../../src/cli/doctor/file_system.ts";
@@ -153,4 +154,11 @@ Deno.test("doctor recognizes a PostgreSQL node, and claims nothing about its buc
   const report = (await examineDataDir(config)).findings.map(findingLine).join("\n");
   assertMatch(report, /, cluster node,[^]*are not examined: run zs3 status/);
   assert(!report.includes("all writable"), report);
+});
+
+Deno.test("the disk alert leaves out reserved blocks, as df does", () => {
+  const judge = (bfree: number, bavail: number) =>
+    judgeSpace(toDiskSpace({ bsize: 1e9, blocks: 1000, bfree, bavail, files: 0, ffree: 0 }), 90);
+  assertEquals(judge(950, 50).state, "ok");
+  assertMatch(judge(525, 25).text, /\(5 %\): the disk is 95% full/);
 });

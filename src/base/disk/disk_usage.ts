@@ -33,9 +33,10 @@ export function findSpaceProblem(
   alertPercent: number,
 ): string | undefined {
   if (alertPercent === 100) return undefined;
-  const { freeBytes, totalBytes, freeFiles, totalFiles } = space ?? {};
+  const { freeBytes, totalBytes, reservedBytes = 0, freeFiles, totalFiles } = space ?? {};
   if (freeBytes === undefined || !totalBytes) return `the free space of ${disk} is unknown`;
-  const bytesPercent = usedPercent(freeBytes, totalBytes);
+  // As in df, the reserved blocks count as neither used nor available.
+  const bytesPercent = usedPercent(freeBytes, totalBytes - reservedBytes);
   if (bytesPercent >= alertPercent) {
     return `${disk} is ${bytesPercent}% full, with ${formatBytes(freeBytes)} left. Free some space`;
   }

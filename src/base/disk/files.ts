@@ -45,6 +45,8 @@ export interface DirectoryEntry {
 export interface DiskSpace {
   readonly totalBytes: number;
   readonly freeBytes: number;
+  /** The unused space that only root may use, which `freeBytes` does not include. */
+  readonly reservedBytes?: number;
   readonly totalFiles: number;
   readonly freeFiles: number;
 }
@@ -251,6 +253,7 @@ interface FileSystemStat {
   readonly bsize: number;
   readonly frsize?: number;
   readonly blocks: number;
+  readonly bfree?: number;
   readonly bavail: number;
   readonly files: number;
   readonly ffree: number;
@@ -261,11 +264,12 @@ interface FileSystemStat {
  * which is 256 times larger on the shared folders of Docker Desktop.
  */
 export function toDiskSpace(stat: FileSystemStat): DiskSpace {
-  const { blocks, bavail, files, ffree } = stat;
+  const { blocks, bavail, bfree = bavail, files, ffree } = stat;
   const blockBytes = stat.frsize || stat.bsize;
   return {
     totalBytes: blocks * blockBytes,
     freeBytes: bavail * blockBytes,
+    ...(bfree > bavail && { reservedBytes: (bfree - bavail) * blockBytes }),
     // btrfs and others allocate inodes on demand and report 0.
     totalFiles: files === 0 ? Infinity : files,
     freeFiles: files === 0 ? Infinity : ffree,

@@ -143,8 +143,8 @@ function isLocked(dataDir: string): boolean {
 export function judgeSpace(space: DiskSpace | undefined, alertPercent: number): Finding {
   const subject = "free space";
   if (space === undefined) return { subject, state: "note", text: "unknown" };
-  const { totalBytes, freeBytes, freeFiles } = space;
-  const part = freeBytes / totalBytes;
+  const { totalBytes, freeBytes, reservedBytes = 0, freeFiles } = space;
+  const part = freeBytes / (totalBytes - reservedBytes);
   const files = freeFiles === Infinity ? "" : `, ${freeFiles} more files`;
   const text = `${gib(freeBytes)} of ${gib(totalBytes)} (${Math.round(part * 100)} %)${files}`;
   const isOut = freeBytes < GiB / 16 || freeFiles < 1000;

@@ -11,6 +11,7 @@ export interface MemberView {
     readonly uptimeSeconds?: number;
     readonly freeBytes?: number;
     readonly totalBytes?: number;
+    readonly reservedBytes?: number;
     readonly freeFiles?: number;
     readonly totalFiles?: number;
     /** Whether the missing copies have yet to be counted for the current members. */
