@@ -20,7 +20,7 @@ import { versionAt, type VersionClock, versionMs } from "./consensus/hybrid_cloc
 import { currentVersion, isClosing, tombstone, versionOf } from "./index/object_record.ts";
 import { hasEvents } from "./index/record_events.ts";
 import type { PeerBuckets } from "./index/peer_buckets.ts";
-import { type Quorum } from "./consensus/quorum.ts";
+import type { Quorum } from "./consensus/quorum.ts";
 import type { ClusterRules } from "./rules.ts";
 import type { Sync } from "./consensus/sync.ts";
 

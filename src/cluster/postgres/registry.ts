@@ -6,7 +6,7 @@
 
 import { LIMITS } from "../../base/limits.ts";
 import type { Contact, NodeId } from "../transport/transport.ts";
-import { type Database } from "./index/database.ts";
+import type { Database } from "./index/database.ts";
 import { bindQuery, type Row, statement } from "./index/statement.ts";
 import { type QuorumTerms, writesNeeded } from "../members/quorum_terms.ts";
 import { type MemberKey, memberKey, type Members, nodeOf } from "../members/member.ts";

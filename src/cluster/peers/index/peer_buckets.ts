@@ -8,7 +8,7 @@ import { bucketName, type ClusterRecord, nameOf, type RecordName } from "../reco
 import type { Timers } from "../../../base/async/timers.ts";
 import type { VersionClock } from "../consensus/hybrid_clock.ts";
 import { bucketInfo, bucketRecord, closingBucket, isClosing, tombstone } from "./object_record.ts";
-import { type Quorum } from "../consensus/quorum.ts";
+import type { Quorum } from "../consensus/quorum.ts";
 import type { Registers } from "../consensus/registers.ts";
 import type { Sync } from "../consensus/sync.ts";
 import { BucketClosing, ignoreUnavailable } from "../../members/unavailable.ts";

@@ -4,7 +4,7 @@
  */
 
 import type { EventQueue, QueuedEvent } from "../../../store/model.ts";
-import { type Database } from "./database.ts";
+import type { Database } from "./database.ts";
 import { bindQuery, type Query, type Row, statement } from "./statement.ts";
 import { decodeKey, encodeKey } from "./rows.ts";
 

@@ -30,7 +30,7 @@ import type {
 } from "../../../store/object_store.ts";
 import { NULL_VERSION } from "../../../store/version_id.ts";
 import { objectInfo, versionOf } from "../../../store/rows/object_row.ts";
-import { type Database } from "./database.ts";
+import type { Database } from "./database.ts";
 import { bindQuery, type Row, statement } from "./statement.ts";
 import type { CachedBucket } from "./postgres_buckets.ts";
 import { encodeKey, keyRow, METADATA_COLUMNS, PAST_KEYS, placedRow } from "./rows.ts";
