@@ -23,7 +23,6 @@ const TOOLS = {
 const FLAGS = [
   "--buckets=site:public,own",
   "--website-domain=web.localhost",
-  "--webhooks=thumbs=http://127.0.0.1:1/new",
 ];
 
 /** This process's environment, without the variables that would affect the clients. */
@@ -81,7 +80,12 @@ Deno.test("the commands of the README and the manual succeed", async (t) => {
   ).map(([name]) => name);
   await using temp = await TempDir.make();
   const bin = await makeShim(temp.path);
-  await using program = await Program.start({ dataDir: `${temp.path}/data`, flags: FLAGS });
+  await using webhook = Deno.serve(
+    { hostname: "127.0.0.1", port: 0, onListen() {} },
+    () => new Response(),
+  );
+  const flags = [...FLAGS, `--webhooks=thumbs=http://127.0.0.1:${webhook.addr.port}/new`];
+  await using program = await Program.start({ dataDir: `${temp.path}/data`, flags });
   const { port } = new URL(program.url);
   await Deno.writeTextFile(`${temp.path}/data/own/hello.txt`, "hello");
   for (const name of ["beach.jpg", "index.html"]) {

@@ -143,7 +143,10 @@ for (const [name, open] of Object.entries(CLUSTERS)) {
       await first.awaitCurrent();
       await Promise.all(["a", "b", "c"].map((key) => put(two, key)));
       await first.awaitCurrent();
-      const report = await standby.awaitReport(({ copiedObjects }) => copiedObjects === 4);
+      // The state is unknown until the standby's own probe of the target has ended.
+      const report = await standby.awaitReport(({ copiedObjects, state }) =>
+        copiedObjects === 4 && state === "current"
+      );
       assertEquals(report.problems, []);
     }
     await put(two, "a", "changed");
