@@ -1,7 +1,8 @@
 /**
- * Recovers an object that release 0.3.0 assembled from the wrong shards. For each block, that release
- * concatenated the shards of the first drives of the set, instead of the data shards. Any such
- * selection determines the block, so only the erasure code and the part size have to be found again.
+ * Recovers an object that release 0.3.0 assembled from the wrong shards. For each block, that
+ * release concatenated the shards of the first drives of the set, instead of the data shards. Any
+ * such selection determines the block, so only the erasure code and the part size have to be found
+ * again.
  */
 
 import { Buffer } from "node:buffer";

@@ -56,8 +56,8 @@ export interface Blobs<Blob> {
   /** Forgets the damage of a version whose bytes were replaced. */
   forgetDamage?(info: ObjectInfo): void;
   /**
-   * Returns the blob in a form that is verified without the object's ETag. Only a cluster implements
-   * this method, because nodes of earlier releases compare inline bytes with the ETag.
+   * Returns the blob in a form that is verified without the object's ETag. Only a cluster
+   * implements this method, because nodes of earlier releases compare inline bytes with the ETag.
    */
   withOwnHash?(blob: Blob): Promise<Blob>;
   /** Deletes a blob unless a version references it. */

@@ -119,8 +119,9 @@ export class EtagHash {
 }
 
 /**
- * Yields the object's plaintext from `copy`. Throws before the last chunk unless it has the recorded
- * hash. An encrypted object records no hash of its plaintext, so its ETag must be that hash.
+ * Yields the object's plaintext from `copy`. Throws before the last chunk unless it has the
+ * recorded hash. An encrypted object records no hash of its plaintext, so its ETag must be that
+ * hash.
  */
 export async function* verifiedCopy(
   copy: Body,

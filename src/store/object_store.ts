@@ -31,7 +31,10 @@ export interface BucketInfo {
   readonly createdMs: number;
   /** The creator's access key, or undefined for a directory that was created by hand. */
   readonly owner: string | undefined;
-  /** The ACL as serialized by api/protocol/headers/grants.ts. "private" grants nothing to other users. */
+  /**
+   * The ACL as serialized by api/protocol/headers/grants.ts. "private" grants nothing to other
+   * users.
+   */
   readonly acl: string;
   /** The region requested at creation, or undefined for the server's region. */
   readonly region: string | undefined;
@@ -504,8 +507,8 @@ export interface ObjectStore extends AsyncDisposable {
   updateBucket(bucket: string, patch: BucketPatch): Promise<void>;
   /**
    * Deletes a bucket and aborts its incomplete uploads. Throws NoSuchBucket, or BucketNotEmpty if
-   * any version or delete marker remains. A bucket that `isMissing` is deleted with all its metadata,
-   * once nothing of it is left on the disk.
+   * any version or delete marker remains. A bucket that `isMissing` is deleted with all its
+   * metadata, once nothing of it is left on the disk.
    */
   deleteBucket(bucket: string): Promise<void>;
 

@@ -66,7 +66,9 @@ export function newVersionId(nowMs: number, last: string | undefined, random: Ra
   return idAfter(nowMs, last, random.bytes(6).toHex());
 }
 
-/** Returns a stamp that makes its version id on demand. `findLast` returns the key's greatest id. */
+/**
+ * Returns a stamp that makes its version id on demand. `findLast` returns the key's greatest id.
+ */
 export function newStamp(
   timeMs: number,
   random: Random,

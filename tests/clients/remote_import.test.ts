@@ -1,4 +1,6 @@
-/** Tests `zs3 import --from=URL` against real servers whose ETags, listings or permissions differ. */
+/**
+ * Tests `zs3 import --from=URL` against real servers whose ETags, listings or permissions differ.
+ */
 
 import { assertEquals, assertMatch } from "@std/assert";
 import { openFileStore } from "../../src/standalone/file_store.ts";

@@ -1,5 +1,6 @@
 /**
- * Upgrades from earlier releases with a PostgreSQL index. released_data.test.ts opens that of 0.3.0.
+ * Upgrades from earlier releases with a PostgreSQL index. released_data.test.ts opens that of
+ * 0.3.0.
  *
  * Release 0.2.0 wrote the fixture. It holds a `pg_dump --inserts` of the database, the node's data
  * directory, and in `served.json` the result of `describeServer` and the credentials of a user.

@@ -38,7 +38,9 @@ export function findTool(
     skipUnlessRequired(describeMissing(name, versionPattern));
 }
 
-/** Like `findTool`, but never throws. Use it only for a program that CI may be unable to install. */
+/**
+ * Like `findTool`, but never throws. Use it only for a program that CI may be unable to install.
+ */
 export function findOptionalTool(
   name: string,
   versionWords: readonly string[],

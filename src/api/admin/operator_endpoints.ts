@@ -29,7 +29,9 @@ export interface OperatorView {
   findHistory(): Promise<readonly HistoryPoint[]>;
   /** Starts a scrub pass. Returns false if one is already running. */
   startScrub(): boolean;
-  /** Reloads the configuration. Resolves to the reason if some of it is not in effect afterwards. */
+  /**
+   * Reloads the configuration. Resolves to the reason if some of it is not in effect afterwards.
+   */
   readonly reload?: (() => Promise<string | undefined>) | undefined;
 }
 

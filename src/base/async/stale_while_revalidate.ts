@@ -31,7 +31,9 @@ export class StaleWhileRevalidate<T> {
     this.#onFault = onFault;
   }
 
-  /** Returns the newest value with its age, or undefined if none has been computed. Never rejects. */
+  /**
+   * Returns the newest value with its age, or undefined if none has been computed. Never rejects.
+   */
   async latest(): Promise<Aged<T> | undefined> {
     const { startMs = -Infinity, tookMs = 0 } = this.#last ?? {};
     if (performance.now() - startMs >= tookMs * REFRESH_SHARE) {

@@ -3,7 +3,9 @@
 import { EtagHash, findContentHash } from "../../store/etag_hash.ts";
 import type { ObjectInfo } from "../../store/object_store.ts";
 
-/** Returns the hash of inline bytes. Those of several parts, which 0.3.0 could import, have none. */
+/**
+ * Returns the hash of inline bytes. Those of several parts, which 0.3.0 could import, have none.
+ */
 export function findInlineHash(info: ObjectInfo): string | undefined {
   return (info.partCount ?? 1) > 1 ? undefined : findContentHash(info);
 }

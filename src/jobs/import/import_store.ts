@@ -276,9 +276,10 @@ class Import {
   }
 
   /**
-   * Compares an earlier copy with the source's evidence. An equal ETag, size and time prove nothing,
-   * because the import copies them. Without `rereads`, the copy is read only if the hash that was
-   * stored with it does not settle the question. Returns undefined if the copy must be replaced.
+   * Compares an earlier copy with the source's evidence. An equal ETag, size and time prove
+   * nothing, because the import copies them. Without `rereads`, the copy is read only if the hash
+   * that was stored with it does not settle the question. Returns undefined if the copy must be
+   * replaced.
    */
   async #recheck(object: SourceObject): Promise<Pick<ContentCheck, "hash"> | undefined> {
     const { info, evidence } = object;

@@ -1,7 +1,8 @@
 /**
- * Reads the tags, lock and ACL of the objects in a bucket on another S3 server. S3 omits the headers
- * for tags and locks if the credentials may not read them, so an absent header proves nothing.
- * Permissions can differ from key to key, so each object is asked for what its headers omit.
+ * Reads the tags, lock and ACL of the objects in a bucket on another S3 server. S3 omits the
+ * headers for tags and locks if the credentials may not read them, so an absent header proves
+ * nothing. Permissions can differ from key to key, so each object is asked for what its headers
+ * omit.
  */
 
 import { count } from "../../base/quantities.ts";

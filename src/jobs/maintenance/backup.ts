@@ -26,7 +26,9 @@ export interface BackupWatch {
   progress(done: number, total: number, subject: string): void;
   /** Reports something that is missing from the backup, printed as "subject: what". */
   problem(subject: string, what: string): void;
-  /** Reports an object whose file was deleted outside zs3, which is a supported way to delete it. */
+  /**
+   * Reports an object whose file was deleted outside zs3, which is a supported way to delete it.
+   */
   deleted?(subject: string): void;
   /** Throttles the backup after `bytes` were copied. If it throws, the backup ends. */
   pace(bytes: number): Promise<void>;

@@ -21,9 +21,9 @@ export type ContentVerdict =
 const VERIFIED = { kind: "verified" } as const;
 
 /**
- * Compares the copy's ETag with the recorded hash. If they differ, as they do when the copy was sent
- * in parts, it computes the expected ETag from the local bytes. Servers derive ETags in different
- * ways, so only a download decides that the content differs. Throws RemoteError.
+ * Compares the copy's ETag with the recorded hash. If they differ, as they do when the copy was
+ * sent in parts, it computes the expected ETag from the local bytes. Servers derive ETags in
+ * different ways, so only a download decides that the content differs. Throws RemoteError.
  */
 export async function compareContent(
   store: SourceStore,

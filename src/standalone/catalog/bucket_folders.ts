@@ -100,7 +100,9 @@ export class BucketFolders {
     return this.#options.tree.temps.mounts.has(bucket);
   }
 
-  /** Checks that the key is writable (see `WriteFaults.require`), which may detect a mount point. */
+  /**
+   * Checks that the key is writable (see `WriteFaults.require`), which may detect a mount point.
+   */
   async prepareWrite(bucket: string, key: string): Promise<void> {
     this.#options.faults.require(bucket, key, "write");
     if (this.hasUnrecordedMount(bucket)) await this.recordMount(bucket);

@@ -89,8 +89,8 @@ export class CatalogSession {
   }
 
   /**
-   * Deletes the rows of up to `limit` objects, keys with versions, and directories. Returns false if
-   * none were left.
+   * Deletes the rows of up to `limit` objects, keys with versions, and directories. Returns false
+   * if none were left.
    */
   deleteBucketContents(name: string, limit: number): boolean {
     const remove = (table: string, column: string) =>

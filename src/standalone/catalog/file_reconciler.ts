@@ -31,7 +31,9 @@ import { newStamp } from "../../store/version_id.ts";
 import { externalChange } from "../../store/rules/changes.ts";
 import { RESCAN_BATCH } from "./catalog_session.ts";
 
-/** A larger file that was added by hand gets a placeholder ETag, and is hashed in the background. */
+/**
+ * A larger file that was added by hand gets a placeholder ETag, and is hashed in the background.
+ */
 export const ADOPTED_HASH_BYTES_MAX = 64 * MiB;
 
 export type Located =

@@ -248,8 +248,8 @@ export class FileTree {
   }
 
   /**
-   * Returns undefined if the answer is unknown. Linux refuses a rename across mounts before it looks
-   * for the file, so renaming a missing file detects a bind mount without changing anything.
+   * Returns undefined if the answer is unknown. Linux refuses a rename across mounts before it
+   * looks for the file, so renaming a missing file detects a bind mount without changing anything.
    */
   #isMountPoint(bucket: string): boolean | undefined {
     const path = this.bucketPath(bucket);

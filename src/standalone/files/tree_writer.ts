@@ -286,9 +286,9 @@ export class TreeWriter {
   }
 
   /**
-   * Moves a file to an absolute path. An existing file is moved to the trash first, because renaming
-   * over it makes ext4 flush the new file immediately, which blocks the thread for 800 µs instead of
-   * 115. Concurrent readers find the object in the journal.
+   * Moves a file to an absolute path. An existing file is moved to the trash first, because
+   * renaming over it makes ext4 flush the new file immediately, which blocks the thread for 800 µs
+   * instead of 115. Concurrent readers find the object in the journal.
    */
   #replace(bucket: string, source: Source, to: string, change: Changes): void {
     const { temps } = this.#tree;

@@ -1,4 +1,6 @@
-/** Finds the files of noncurrent versions that have no row, which remain after a catalog is lost. */
+/**
+ * Finds the files of noncurrent versions that have no row, which remain after a catalog is lost.
+ */
 
 import { describesFile } from "../../store/rows/object_row.ts";
 import type { CatalogView } from "../catalog/catalog_view.ts";

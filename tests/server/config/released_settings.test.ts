@@ -115,8 +115,8 @@ const SAMPLES: Record<string, readonly [value: string | number | true, context?:
 };
 
 /**
- * The first two releases disagree about these variables, and the later one is followed. They configure
- * the clients in a shell, and must not make a server in that shell refuse other regions.
+ * The first two releases disagree about these variables, and the later one is followed. They
+ * configure the clients in a shell, and must not make a server in that shell refuse other regions.
  */
 const WITHDRAWN = ["AWS_REGION", "AWS_DEFAULT_REGION"];
 

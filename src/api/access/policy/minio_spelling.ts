@@ -1,8 +1,8 @@
 /**
  * Rewrites the spellings that MinIO accepts in AWS's grammar, without changing a policy's meaning.
  * MinIO reads policies with Go's JSON decoder, which ignores the case of field names and skips
- * unknown fields. Here an unknown field stays, so that the parser refuses it: it may be a misspelled
- * restriction.
+ * unknown fields. Here an unknown field stays, so that the parser refuses it: it may be a
+ * misspelled restriction.
  */
 
 import { S3Error } from "../../../base/errors.ts";
@@ -59,8 +59,8 @@ function respellStatement(given: Fields, kind: "bucket" | "identity"): Fields {
 }
 
 /**
- * Returns whether a statement allows an STS action. MinIO ignores its resources, but in zs3 they are
- * the roles that the user may assume, so they must never be widened to "*".
+ * Returns whether a statement allows an STS action. MinIO ignores its resources, but in zs3 they
+ * are the roles that the user may assume, so they must never be widened to "*".
  */
 export function grantsSts({ Effect, Action }: Fields): boolean {
   return Effect === "Allow" && [Action].flat().some((name) => String(name).startsWith("sts:"));

@@ -54,9 +54,9 @@ export const MIGRATIONS: Migrations = [
       id text COLLATE "C" PRIMARY KEY, address text NOT NULL, zone text NOT NULL, version text NOT NULL, total_bytes bigint NOT NULL,
       free_bytes bigint NOT NULL, seen bigint NOT NULL, is_removed boolean NOT NULL)`,
   ],
-  // Logical replication needs a replica identity, and only `versions` has no primary key to serve as
-  // one. The upgrade must not fail if the role does not own the table, or block the other servers
-  // behind a long reader such as pg_dump. In both cases `checkForServing` warns instead.
+  // Logical replication needs a replica identity, and only `versions` has no primary key to serve
+  // as one. The upgrade must not fail if the role does not own the table, or block the other
+  // servers behind a long reader such as pg_dump. In both cases `checkForServing` warns instead.
   [
     `DO $$ BEGIN
       SET LOCAL lock_timeout = '2s';
