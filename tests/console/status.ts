@@ -129,12 +129,14 @@ export async function watchStatus(t: Deno.TestContext): Promise<void> {
     await using first = await Program.start({ flags: [...flags, "--console-port=0"], environment });
     const bootstrap = `--bootstrap=${new URL(first.url).host}`;
     await using second = await Program.start({ flags: [...flags, bootstrap], environment });
+    // Only a majority can evict a node, and only then does the status announce a time.
+    await using _third = await Program.start({ flags: [...flags, bootstrap], environment });
     await visit.signIn("root", "root-secret", /^ {2}console +(\S+)$/m.exec(first.stdout)[1]);
     await visit.follow("Status");
-    await visit.sees("2 of 2 online");
+    await visit.sees("3 of 3 online");
     await second.stop("SIGKILL");
     await page.reload();
-    await visit.sees("1 of 2 online");
+    await visit.sees("2 of 3 online");
     assertEquals(await findViolations(visit.page), []);
     const [nodes, problems] = await read(".status-page > *");
     assertMatch(nodes, /^Nodes\s.*this node\s+Online/s);

@@ -7,6 +7,7 @@ import { LIMITS } from "../../src/base/limits.ts";
 import { AwsClient } from "../support/aws_client.ts";
 import { patternBytes } from "../support/bytes.ts";
 import { Connections } from "../support/connections.ts";
+import { readMetric } from "../support/metric.ts";
 import { Program } from "../support/program.ts";
 import { type Header, joinBytes, latin1, serializeHead, signed } from "../support/raw_request.ts";
 import { until } from "../support/until.ts";
@@ -37,7 +38,13 @@ Deno.test("unfinished forms do not use the body memory or request slots of signe
   // fill the slots for a moment. Afterwards each thread holds at most a quarter of them.
   let refused = 0;
   for (const form of forms.all) readStatus(form).then(() => refused++, () => {});
-  await until(() => refused >= 4200 - 2 * LIMITS.requestsMax / 4, "the surplus forms' refusal");
+  const heldMax = 2 * LIMITS.requestsMax / 4;
+  await until(() => refused >= 4200 - heldMax, "the surplus forms' refusal");
+  // The server frees a slot only after it has sent the refusal. The scrape takes one slot too.
+  await until(
+    async () => await readMetric(program, "zs3_requests_in_flight") <= heldMax + 1,
+    "free slots",
+  );
   await assertServes(program);
 });
 

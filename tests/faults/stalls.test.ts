@@ -16,6 +16,7 @@ import { Connections } from "../support/connections.ts";
 import { Program } from "../support/program.ts";
 import { latin1, serialize, signed } from "../support/raw_request.ts";
 import { untilReceiving } from "../support/receiving.ts";
+import { ThreadConnections, THREADS } from "../support/thread_connections.ts";
 import { findTool, runTool } from "../support/tools.ts";
 import { until } from "../support/until.ts";
 
@@ -73,7 +74,11 @@ Deno.test({
   name: "the server recovers when idle clients leave only one free file descriptor",
   ignore: prlimit === undefined,
   fn: async () => {
-    await using program = await Program.start({ flags: [`--buckets=${Bucket}`] });
+    await using program = await Program.start({
+      flags: [`--buckets=${Bucket}`, `--threads=${THREADS}`],
+    });
+    // A worker that is still starting would fail at the limit, and free its own descriptors.
+    using _started = await ThreadConnections.open(program);
     using silent = new Connections(program);
     await silent.open(100, latin1("GET /"));
     await until(() => isHealthy(program), "an answer to a health check");

@@ -16,7 +16,8 @@ const MAIN = new URL("../../../main.ts", import.meta.url).pathname;
 
 /** Runs `zs3 config` in another directory, and returns what it prints. */
 async function configIn(cwd: string, assignments: string): Promise<string> {
-  const script = `env ${assignments} "$0" run -A --no-check "$1" config 2>&1`;
+  // Without --quiet, Deno reports any package metadata that it downloads.
+  const script = `env ${assignments} "$0" run --quiet -A --no-check "$1" config 2>&1`;
   const args = ["-c", script, Deno.execPath(), MAIN];
   return new TextDecoder().decode((await new Deno.Command("sh", { args, cwd }).output()).stdout);
 }
