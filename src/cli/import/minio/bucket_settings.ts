@@ -56,10 +56,9 @@ export async function readBucket(
     }
   };
   for (const file of found === undefined ? LEGACY_FILES : []) {
-    if (await layout.findSystem(`buckets/${name}/${file}`).catch(() => undefined) === undefined) {
-      continue;
-    }
-    note(`its ${file} is not imported, because a MinIO from before 2021 wrote it`);
+    // A file that cannot be read may hold a policy or a lock, so it is reported too.
+    const exists = await layout.findSystem(`buckets/${name}/${file}`).then(Boolean, () => true);
+    if (exists) note(`its ${file} is not imported, because a MinIO from before 2021 wrote it`);
   }
   const lifecycle = take(
     "LifecycleConfigXML",

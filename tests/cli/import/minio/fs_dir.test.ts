@@ -78,3 +78,16 @@ Deno.test("a second import applies changed tags", async () => {
   ]);
   assertEquals((await read(store, "photos", "dir/a.txt")).info.meta.tags, { x: "9", y: "2" });
 });
+
+Deno.test("a settings file from before 2021 is reported even if it cannot be read", async () => {
+  await using temp = await TempDir.make();
+  await makeDataDir(temp.path);
+  const folder = `${temp.path}/.minio.sys/buckets/plain`;
+  await Deno.remove(`${folder}/.metadata.bin`);
+  await Deno.symlink("policy.json", `${folder}/policy.json`); // Not even root can read a loop.
+  const { lines, code } = await run(temp.path, "fs");
+  assertEquals(
+    [lines[0], code],
+    ["plain: its policy.json is not imported, because a MinIO from before 2021 wrote it", 1],
+  );
+});
