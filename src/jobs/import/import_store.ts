@@ -5,6 +5,7 @@
  */
 
 import { isDeepStrictEqual } from "node:util";
+import { allSettled } from "../../base/async/concurrency.ts";
 import { S3Error } from "../../base/errors.ts";
 import { oneLine } from "../../base/one_line.ts";
 import type { ProgressBar } from "../../base/progress_bar.ts";
@@ -154,10 +155,7 @@ class Import {
         await this.#importKey(await this.#describe(versions.toReversed()));
       }
     };
-    const outcomes = await Promise.allSettled(
-      Array.from({ length: IMPORT_CONCURRENCY }, importNext),
-    );
-    for (const outcome of outcomes) if (outcome.status === "rejected") throw outcome.reason;
+    await allSettled(Array.from({ length: IMPORT_CONCURRENCY }, importNext));
     return listed;
   }
 

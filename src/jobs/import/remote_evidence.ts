@@ -99,7 +99,7 @@ export async function readParts(
 /**
  * Returns the hash that the server vouches for. zs3 sends the hash that it has recorded. S3 defines
  * the ETag as the MD5 of the object or of its parts' MD5s, except with SSE-KMS and SSE-C. MinIO
- * departs from that without a sign. With `--no-compat` it uses a UUID, or in old releases a random
+ * deviates without indicating it. With `--no-compat` it uses a UUID, or in old releases a random
  * value with a part count, and an object that its CopyObject has encrypted keeps a sealed ETag.
  */
 function findStatedHash({ object, headers, parts }: Described): string | undefined {
