@@ -53,10 +53,11 @@ Deno.test("externally added files are imported, and damaged files are reported",
   await Deno.writeTextFile(`${temp.path}/${SYSTEM}/deep/er/k/fs.json`, "{");
   await Deno.symlink("/etc/hostname", `${temp.path}/photos/link`);
   const { store, lines } = await run(temp.path, "fs");
-  assertEquals(lines, [
-    "photos/link: it is a symbolic link, and its target is not imported",
+  // Objects are imported concurrently, so their lines have no order.
+  assertEquals([...lines.slice(0, -1).sort(), lines.at(-1)], [
     "photos/deep/er/k: its fs.json is damaged",
     "photos/dir/a.txt: its content is corrupt",
+    "photos/link: it is a symbolic link, and its target is not imported",
     "photos/own.txt: not verified: its ETag is not a hash of its content, and MinIO has no other hash of the whole",
     "imported 5 objects of 5243890 bytes into 2 buckets: 3 problems (10 verified, 1 not verified, 1 left out, 2 failed)",
   ]);
