@@ -151,7 +151,10 @@ function openSimNode(database, lag, { contact, content, transport, timers, rando
   return {
     store: { put, delete: (key) => query(() => database.objects.delete(key)) },
     handler: (_, message) =>
-      answerPeer(() => findHandler(exchange.handlers, message.kind)(message), () => registry.self),
+      answerPeer(
+        () => findHandler(exchange.local.handlers, message.kind)(message),
+        () => registry.self,
+      ),
     isReady: () => true,
     describe: () => registry.epoch,
   };

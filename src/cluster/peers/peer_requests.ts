@@ -99,10 +99,10 @@ export function peerRequests(options: PeerRequestsOptions): PeerRequests {
       requireMember(as);
       return listening.answer(as);
     },
-    ...exchange.handlers,
+    ...exchange.local.handlers,
     "block.put": async (message, as) => {
       requireMember(as);
-      await exchange.answerPut(message);
+      await exchange.local.answerPut(message);
     },
   };
 }

@@ -86,7 +86,7 @@ export class DatabaseNode implements AsyncDisposable {
     this.counters = counters;
     this.upkeep = upkeep;
     this.reads = new PeerReads(peers, () => registry.liveOthers());
-    this.#handlers = { ...this.#ownHandlers, ...exchange.handlers };
+    this.#handlers = { ...this.#ownHandlers, ...exchange.local.handlers };
     const notifyPeers = (name: string) => this.#notifyBucketChanged(name);
     const buckets = this.#buckets = new PostgresBuckets({ ...options, notifyPeers });
     const findBlockOutage = async () =>

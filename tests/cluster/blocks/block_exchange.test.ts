@@ -8,7 +8,7 @@ import { LIMITS } from "../../../src/base/limits.ts";
 import { PeerFault } from "../../../src/cluster/transport/transport.ts";
 import { Bench, contactOf, indexOf, keyOf } from "../peers/bench.ts";
 import { BLOCK_HEDGE_MS } from "../../../src/cluster/blocks/block_search.ts";
-import { BLOCK_LAG_MS } from "../../../src/cluster/blocks/block_exchange.ts";
+import { BLOCK_LAG_MS } from "../../../src/cluster/blocks/block_pushes.ts";
 
 const BYTES = new Uint8Array(10_000).fill(7);
 const HASH = blake3Hex(BYTES);
@@ -162,7 +162,7 @@ Deno.test("blocks: a block with a wrong hash or an invalid size is refused", asy
   const bench = new Bench(2);
   const { exchange } = bench.node(0);
   const put = (body: Uint8Array<ArrayBuffer> | undefined, hash: string = HASH) =>
-    exchange.answerPut({ data: { hash }, ...(body && { body }) });
+    exchange.local.answerPut({ data: { hash }, ...(body && { body }) });
   await assertRejects(() => put(BYTES.slice(1)), Error, "its hash");
   await assertRejects(() => put(undefined), PeerFault);
   await assertRejects(() => put(new Uint8Array()), PeerFault);
@@ -206,7 +206,7 @@ Deno.test("blocks: an unreadable local replica is fetched from a peer", async ()
   await bench.drive(exchange.store(HASH, BYTES));
   blocks.read = blocks.verify = denied;
   assertEquals(await bench.drive(exchange.fetch({ hash: HASH })), BYTES);
-  assertEquals(await bench.drive(exchange.answerOffer({ hash: HASH })), { isHeld: false });
+  assertEquals(await bench.drive(exchange.local.answerOffer({ hash: HASH })), { isHeld: false });
 });
 
 Deno.test("blocks: a failed local disk is logged, and does not fail a store with a quorum", async () => {

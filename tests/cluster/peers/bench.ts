@@ -287,14 +287,14 @@ export class BenchNode {
       case "record.names":
         return { data: this.rangeSync.answerNames(data) };
       case "block.offer":
-        return { data: await this.exchange.answerOffer(data) };
+        return { data: await this.exchange.local.answerOffer(data) };
       case "block.put":
-        await this.exchange.answerPut({ data, ...(body && { body }) });
+        await this.exchange.local.answerPut({ data, ...(body && { body }) });
         return { data: {} };
       case "block.renew":
-        return { data: this.exchange.answerRenew(data) };
+        return { data: this.exchange.local.answerRenew(data) };
       case "block.get":
-        return await this.exchange.answerGet(data);
+        return await this.exchange.local.answerGet(data);
       default:
         throw new PeerFault("unknownKind", kind);
     }

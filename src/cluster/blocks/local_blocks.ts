@@ -1,0 +1,103 @@
+/** Stores and leases blocks on this node, and answers the block messages of other nodes. */
+
+import { isUnreadable } from "../../base/disk/files.ts";
+import type { JsonObject } from "../../base/json.ts";
+import { LIMITS } from "../../base/limits.ts";
+import type { Dht } from "../dht/dht.ts";
+import type { Counters } from "../members/counters.ts";
+import { decodeHash, decodeHashes, malformed } from "../transport/message_fields.ts";
+import { type Message, PeerFault, type Reply } from "../transport/transport.ts";
+import { type BlockStore, findRefusal } from "./block.ts";
+import type { Leases } from "./leases.ts";
+import { placeOfBlock } from "./placement.ts";
+
+export const HASHES_PER_MESSAGE_MAX = 10_000;
+
+export interface LocalBlocksOptions {
+  readonly blocks: BlockStore;
+  readonly leases: Leases;
+  readonly dht: Pick<Dht, "announce">;
+  readonly counters: Counters;
+}
+
+export class LocalBlocks {
+  readonly #options: LocalBlocksOptions;
+
+  constructor(options: LocalBlocksOptions) {
+    this.#options = options;
+  }
+
+  /** Stores and leases the block on this node. `isChecked` means that the hash was verified. */
+  async store(
+    hash: string,
+    bytes: Uint8Array<ArrayBuffer>,
+    isChecked: boolean,
+  ): Promise<void> {
+    const { leases, blocks, dht, counters } = this.#options;
+    leases.renew(hash);
+    await blocks.write(hash, bytes, isChecked);
+    leases.renew(hash);
+    dht.announce([placeOfBlock(hash)]);
+    counters.add("blocks_stored");
+  }
+
+  /** The handlers of the block messages, by message kind. */
+  readonly handlers = {
+    "block.offer": ({ data }: Message) => this.answerOffer(data),
+    "block.put": (message: Message) => this.answerPut(message),
+    "block.renew": ({ data }: Message) => this.answerRenew(data),
+    "block.get": ({ data }: Message) => this.answerGet(data),
+  };
+
+  /** Answers `block.offer`: leases the block, and reports whether an intact copy is stored here. */
+  async answerOffer(data: JsonObject): Promise<JsonObject> {
+    const hash = decodeHash(data["hash"]);
+    const { leases, blocks } = this.#options;
+    leases.renew(hash);
+    const isHeld = !leases.isBeingRemoved(hash) &&
+      await blocks.verify(hash).catch(ignoreUnreadable);
+    return { isHeld: isHeld === true };
+  }
+
+  async answerPut({ data, body, bodyHash }: Reply): Promise<void> {
+    const hash = decodeHash(data["hash"]);
+    if (body === undefined || body.length === 0 || body.length > LIMITS.blockBytesMax) {
+      throw new PeerFault("malformed", "the block is empty or too large");
+    }
+    try {
+      await this.store(hash, body, bodyHash === hash);
+    } catch (cause) {
+      // The block store throws TypeError when the bytes do not match the hash.
+      if (cause instanceof TypeError) throw malformed("a block that matches its hash");
+      throw cause;
+    }
+  }
+
+  /**
+   * Answers `block.renew`: lists the missing blocks, and renews the leases unless it is a peek. The
+   * caller relies on a leased block, so its file is checked as well as the index.
+   */
+  answerRenew(data: JsonObject): JsonObject {
+    const { blocks, leases } = this.#options;
+    const hashes = decodeHashes(data["hashes"], HASHES_PER_MESSAGE_MAX);
+    // The health check uses this message because every release answers it.
+    if (data["isProbe"] === true) return { missing: [], outage: findRefusal(blocks) ?? null };
+    const isPeek = data["isPeek"] === true;
+    if (!isPeek) hashes.forEach((hash) => leases.renew(hash));
+    const isHeld = (hash: string) => isPeek ? blocks.has(hash) : blocks.hasFile(hash);
+    return { missing: hashes.filter((hash) => !isHeld(hash) || leases.isBeingRemoved(hash)) };
+  }
+
+  /** Answers `block.get`. Throws PeerFault "noBlock". */
+  async answerGet(data: JsonObject): Promise<Reply> {
+    const bytes = await this.#options.blocks.read(decodeHash(data["hash"]));
+    if (bytes === undefined) throw new PeerFault("noBlock", "the block isn't here");
+    this.#options.counters.add("blocks_sent");
+    return { data: {}, body: bytes };
+  }
+}
+
+/** Treats a replica that cannot be read as absent, so that an intact one replaces it. */
+export function ignoreUnreadable(error: unknown): undefined {
+  if (!isUnreadable(error)) throw error;
+}
