@@ -7,6 +7,7 @@ import { copyObject, findOrigin } from "../../src/jobs/remote/copy_object.ts";
 import { originalOf } from "../../src/jobs/remote/marker.ts";
 import { readSource, REMOTE_PART_BYTES } from "../../src/jobs/remote/source_bytes.ts";
 import { uploadObject } from "../../src/jobs/remote/upload_object.ts";
+import { BucketDestination } from "../../src/jobs/replication/bucket_destination.ts";
 import { verifyBatch } from "../../src/jobs/replication/verify_batch.ts";
 import { ADOPTED_HASH_BYTES_MAX } from "../../src/standalone/catalog/file_reconciler.ts";
 import { md5, patternBytes } from "../support/bytes.ts";
@@ -112,9 +113,18 @@ Deno.test("verifying a copy", async ({ step }) => {
       return Promise.resolve({ objects, ...(token !== "4" && { token: `${Number(token) + 1}` }) });
     };
     const target = { rules: [{ prefix: "order/", isEnabled: true, copiesDeletions: true }] };
-    const batches = [await verifyBatch(store, bucket, target, reversed, undefined)];
+    const batches = [
+      await verifyBatch(bucket, target, new BucketDestination(store, "", reversed), undefined),
+    ];
     while (batches.at(-1).next !== undefined) {
-      batches.push(await verifyBatch(store, bucket, target, reversed, batches.at(-1).next));
+      batches.push(
+        await verifyBatch(
+          bucket,
+          target,
+          new BucketDestination(store, "", reversed),
+          batches.at(-1).next,
+        ),
+      );
     }
     const differences = batches.flatMap((batch) => batch.differences);
     assertEquals(differences.map(({ kind, key }) => `${kind} ${key}`), ["extra order/0"]);
@@ -125,7 +135,12 @@ Deno.test("verifying a copy", async ({ step }) => {
     await remote.call("extra/a", { method: "PUT", body: "a" });
     const target = { rules: [{ prefix: "extra/", isEnabled: true, copiesDeletions: true }] };
     const count = async () => {
-      const { differences, unverified } = await verifyBatch(store, bucket, target, remote, "");
+      const { differences, unverified } = await verifyBatch(
+        bucket,
+        target,
+        new BucketDestination(store, "", remote),
+        "",
+      );
       return [differences.length, unverified.length];
     };
     assertEquals(await count(), [1, 0]);

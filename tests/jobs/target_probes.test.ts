@@ -13,13 +13,13 @@ Deno.test("1,000 targets on one server share a few probes, in turn", async () =>
   const all = Array.from({ length: 1000 }, (_, id) => ({ id, url: `http://server.test/b${id}` }));
   let [nowMs, requests] = [0, 0];
   let errorOf = (_id: number): Error | undefined => undefined;
-  const openRemote = ({ id }) => ({
+  const openDestination = ({ id }) => ({
     ping: () => (requests++, errorOf(id) ? Promise.reject(errorOf(id)) : Promise.resolve()),
     within: (_, request) => request,
     [Symbol.dispose]() {},
   });
   const timers = { ...systemTimers, elapsed: () => nowMs };
-  await using probes = new TargetProbes({ targets: { openRemote }, timers, log: silentLog });
+  await using probes = new TargetProbes({ targets: { openDestination }, timers, log: silentLog });
   /** Returns the number of requests, and the targets that are down afterwards. */
   const update = async (afterMs: number) => {
     [nowMs, requests] = [nowMs + afterMs, 0];

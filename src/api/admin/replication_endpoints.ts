@@ -137,6 +137,6 @@ async function verifyTarget(
   const { targets } = requireReplication(services);
   const target = requireTarget(await targets.list(bucket), id);
   if (!isActive(target)) throw invalidArgument("The target has no enabled rule.");
-  using remote = await targets.openRemote(target);
-  return await verifyBatch(services.store, bucket, target, remote, after);
+  using destination = await targets.openDestination(target);
+  return await verifyBatch(bucket, target, destination, after);
 }

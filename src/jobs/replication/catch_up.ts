@@ -8,7 +8,6 @@ import { backoffMs } from "../../base/async/backoff.ts";
 import { eachLimited, yieldToEventLoop } from "../../base/async/concurrency.ts";
 import { sleep } from "../../base/async/timers.ts";
 import type { ListPosition } from "../../store/object_store.ts";
-import { compareBucket } from "../remote/compare_bucket.ts";
 import {
   type KeyCopier,
   reasonOf,
@@ -109,11 +108,11 @@ export class CatchUp {
   }
 
   async #copyDifferences(comparison: Comparison): Promise<void> {
-    const { store, bucket, target, remote, copier, signal } = this.#options;
+    const { bucket, target, destination, copier, signal } = this.#options;
     const { after } = comparison;
     const covers = (key: string): boolean => findRule(target, key) !== undefined;
     const range = { prefix: commonPrefix(target), after, covers };
-    for await (const { differences, last } of compareBucket(store, bucket, remote, range)) {
+    for await (const { differences, last } of destination.compare(bucket, range)) {
       await eachLimited(differences, REPLICATION_CONCURRENCY, async ({ key }) => {
         while (!signal.aborted && !await copier.sync({ key, kind: "write" }));
       });

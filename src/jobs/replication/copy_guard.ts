@@ -18,10 +18,8 @@ import {
   type ReplicationTarget,
 } from "../../store/rules/replication_targets.ts";
 import type { Store } from "../../store/store.ts";
-import { cameFrom, findOrigin } from "../remote/copy_object.ts";
-import { findChange } from "../remote/find_change.ts";
-import type { RemoteBucket } from "../remote/remote_bucket.ts";
 import { isServerDown, RemoteError } from "../remote/remote_error.ts";
+import type { Destination } from "./destination.ts";
 import { type Failure, loadProgress, type Progress, ProgressWriter } from "./progress.ts";
 import { REPLICATION_BATCH_MAX } from "./queue_drain.ts";
 import { isProgressComplete } from "./target_report.ts";
@@ -112,9 +110,7 @@ class TargetCheck implements CopyCheck {
   readonly #opened = new DisposableStack();
   /** The copies that the target lacks, although the progress says that they were sent. */
   readonly #lost: Failure[] = [];
-  /** Whether the target has an object at a key, for the keys that could hide others. */
-  readonly #parents = new Map<string, Promise<boolean>>();
-  #remote: Promise<RemoteBucket> | undefined;
+  #destination: Promise<Destination> | undefined;
 
   constructor(options: TargetCheckOptions) {
     this.#options = options;
@@ -126,9 +122,9 @@ class TargetCheck implements CopyCheck {
     // An existing copy is not enough for these keys, because the pending change may be a deletion.
     if (queued.has(info.key)) return progress.outage === undefined ? BEING_COPIED : NOT_COPIED;
     if (progress.failures.some(({ key }) => key === info.key)) return "copying it has failed";
-    let remote: RemoteBucket;
+    let destination: Destination;
     try {
-      remote = await (this.#remote ??= this.#connect());
+      destination = await (this.#destination ??= this.#connect());
     } catch (error) {
       if (!(error instanceof RemoteError || error instanceof S3Error)) throw error;
       // A target that refuses the credentials or has lost its bucket may have lost the copies.
@@ -137,7 +133,7 @@ class TargetCheck implements CopyCheck {
       return isSent ? undefined : NOT_COPIED;
     }
     try {
-      return await this.#within(remote, this.#ask(remote, info));
+      return await this.#within(destination, this.#ask(destination, info));
     } catch (error) {
       if (!(error instanceof RemoteError)) throw error;
       return "its replication target did not confirm the copy";
@@ -159,57 +155,39 @@ class TargetCheck implements CopyCheck {
     });
   }
 
-  async #connect(): Promise<RemoteBucket> {
+  async #connect(): Promise<Destination> {
     const { targets, pauses, timers } = this.#options;
     if ((pauses.get(this.target.url) ?? -Infinity) > timers.elapsed()) {
       throw new RemoteError("Unreachable", "the target did not respond recently");
     }
     pauses.delete(this.target.url);
-    const remote = this.#opened.use(await targets.openRemote(this.target));
-    await this.#within(remote, remote.features());
-    return remote;
+    const destination = this.#opened.use(await targets.openDestination(this.target));
+    await this.#within(destination, destination.connect());
+    return destination;
   }
 
   /** Pauses the target after a timeout, which every further batch would otherwise wait for. */
-  #within<T>(remote: RemoteBucket, requests: Promise<T>): Promise<T> {
+  #within<T>(destination: Destination, requests: Promise<T>): Promise<T> {
     const { pauses, timers } = this.#options;
-    return remote.within(COPY_CHECK_TIMEOUT_MS, requests).catch((error) => {
-      if (remote.signal.aborted) {
+    return destination.within(COPY_CHECK_TIMEOUT_MS, requests).catch((error) => {
+      if (destination.signal.aborted) {
         pauses.set(this.target.url, timers.elapsed() + COPY_CHECK_PAUSE_MS);
       }
       throw error;
     });
   }
 
-  async #ask(remote: RemoteBucket, info: ObjectInfo): Promise<string | undefined> {
+  async #ask(destination: Destination, info: ObjectInfo): Promise<string | undefined> {
     const { store, bucket, target, progress } = this.#options;
     const { key } = info;
-    if (await cameFrom(remote, info)) return undefined;
-    const copy = await remote.head(key);
-    const change = copy && await findChange(info, await findOrigin(store, bucket), copy, remote);
-    if (copy !== undefined && change === undefined) {
-      return await this.#isHidden(remote, key)
-        ? "its replication target does not list it"
-        : undefined;
-    }
+    const copy = await destination.confirm(info);
+    if (copy.kind === "present") return undefined;
+    if (copy.kind === "unlisted") return "its replication target does not list it";
     const current = await findObject(store, { bucket, key, isBackground: true });
     if (current?.modifiedMs === info.modifiedMs && isProgressComplete(target, progress)) {
-      const reason = change?.reason ?? "the target no longer has the copy";
-      this.#lost.push({ key, kind: "write", reason, attempts: 0, retryAtMs: 0 });
+      this.#lost.push({ key, kind: "write", reason: copy.reason, attempts: 0, retryAtMs: 0 });
     }
     return NOT_COPIED;
-  }
-
-  /** Returns whether MinIO omits the key from listings, so that a restore would miss it. */
-  async #isHidden(remote: RemoteBucket, key: string): Promise<boolean> {
-    if (!(await remote.features()).isMinio) return false;
-    for (const { index } of key.matchAll(/(?<=[^/])\/(?!$)/g)) {
-      const parent = key.slice(0, index);
-      const exists = this.#parents.get(parent) ?? remote.head(parent).then(Boolean);
-      this.#parents.set(parent, exists);
-      if (await exists) return true;
-    }
-    return false;
   }
 }
 

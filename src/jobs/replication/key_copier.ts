@@ -11,18 +11,12 @@ import { messageOf } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
 import type { Log } from "../../base/log.ts";
 import { DamagedBytes } from "../../store/encryption/decrypt_range.ts";
-import { copyObject, deleteCopy, findOrigin } from "../remote/copy_object.ts";
-import { originOf } from "../remote/marker.ts";
-import type { RemoteBucket } from "../remote/remote_bucket.ts";
 import { RemoteError } from "../remote/remote_error.ts";
 import type { Store } from "../../store/store.ts";
+import type { Destination } from "./destination.ts";
 import type { Progress } from "./progress.ts";
 import type { ChangeKind } from "../../store/rules/replication_queue.ts";
-import {
-  findRule,
-  type ReplicationTarget,
-  targetsOf,
-} from "../../store/rules/replication_targets.ts";
+import { findRule, type ReplicationTarget } from "../../store/rules/replication_targets.ts";
 
 export const REPLICATION_CONCURRENCY = 32; // objects copied at the same time
 const REPLICATION_REASON_CHARS_MAX = 300;
@@ -36,7 +30,7 @@ export interface TargetContext {
   readonly store: Store<unknown>;
   readonly bucket: string;
   readonly target: ReplicationTarget;
-  readonly remote: RemoteBucket;
+  readonly destination: Destination;
   readonly progress: Progress;
   readonly timers: Timers;
   readonly log: Log;
@@ -109,24 +103,14 @@ export class KeyCopier {
   }
 
   async #transfer({ key, kind }: DirtyKey): Promise<void> {
-    const { store, bucket, target, remote, progress } = this.#context;
+    const { bucket, target, destination, progress } = this.#context;
     const rule = findRule(target, key);
     if (rule === undefined) return;
-    const { outcome, bytes } = await copyObject(store, { bucket, key }, remote);
+    const mayDelete = kind === "delete" && rule.copiesDeletions;
+    const { outcome, bytes } = await destination.copy({ bucket, key }, mayDelete);
     if (outcome === "newer") throw new RemoteError("Superseded", SUPERSEDED);
     if (outcome === "copied") progress.copiedObjects++;
     progress.copiedBytes += bytes;
-    if (outcome === "gone" && kind === "delete" && rule.copiesDeletions) {
-      await deleteCopy(store, { bucket, key }, remote, (origin) => this.#isSibling(origin));
-    }
-  }
-
-  /** Returns whether `origin` is another bucket of this server that has the same target. */
-  async #isSibling(origin: string): Promise<boolean> {
-    const { store, bucket, target } = this.#context;
-    if (origin === await findOrigin(store, bucket)) return false;
-    const other = (await store.listBuckets()).find((each) => originOf(each) === origin);
-    return targetsOf(other?.settings).some(({ id }) => id === target.id);
   }
 
   async #noteError({ key, kind }: DirtyKey, error: unknown, attempts: number): Promise<boolean> {
@@ -189,10 +173,10 @@ export class KeyCopier {
   }
 
   async #findOutage(): Promise<string | undefined> {
-    const { store, bucket, remote } = this.#context;
+    const { store, bucket, destination } = this.#context;
     const found = await store.findBucket(bucket);
     if (found === undefined || found.isMissing) return "the source bucket's directory is missing";
-    await remote.ping();
+    await destination.ping();
     return await store.findOutage("reads");
   }
 }

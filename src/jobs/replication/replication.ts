@@ -231,8 +231,14 @@ export class Replication implements AsyncDisposable {
     if (this.#running.has(nameOf(each))) return;
     try {
       const progress = await loadProgress(this.#options.store, bucket, target);
-      const remote = await this.targets.openRemote(target);
-      const replicator = new Replicator({ ...this.#options, bucket, target, progress, remote });
+      const destination = await this.targets.openDestination(target);
+      const replicator = new Replicator({
+        ...this.#options,
+        bucket,
+        target,
+        progress,
+        destination,
+      });
       this.#running.set(nameOf(each), { ...each, replicator });
     } catch (error) {
       if (!(error instanceof S3Error)) throw error;

@@ -25,7 +25,7 @@ export class Replicator implements AsyncDisposable {
   /** Stores the progress now. It also works after disposal. */
   readonly save: () => Promise<void>;
 
-  /** Starts the work, and takes ownership of `options.remote`. */
+  /** Starts the work, and takes ownership of `options.destination`. */
   constructor(options: ReplicatorOptions) {
     this.#options = options;
     const writer = new ProgressWriter(options.store, options.bucket, options.target.id);
@@ -71,7 +71,7 @@ export class Replicator implements AsyncDisposable {
   /** Aborts the requests in flight. Their entries stay in the queue. */
   async [Symbol.asyncDispose](): Promise<void> {
     const stopped = this.#background[Symbol.asyncDispose]();
-    this.#options.remote[Symbol.dispose]();
+    this.#options.destination[Symbol.dispose]();
     await stopped;
   }
 }

@@ -22,7 +22,7 @@ const PROBE_TIMEOUT_MS = 10_000;
 export const PROBE_STALE_MS = 120_000;
 
 export interface TargetProbesOptions {
-  readonly targets: Pick<TargetStore, "openRemote">;
+  readonly targets: Pick<TargetStore, "openDestination">;
   readonly timers: Timers;
   readonly log: Log;
 }
@@ -107,8 +107,11 @@ export class TargetProbes implements AsyncDisposable {
 
   async #probe(target: ReplicationTarget): Promise<Error | undefined> {
     try {
-      using remote = await this.#options.targets.openRemote(target, this.#background.signal);
-      await remote.within(PROBE_TIMEOUT_MS, remote.ping());
+      using destination = await this.#options.targets.openDestination(
+        target,
+        this.#background.signal,
+      );
+      await destination.within(PROBE_TIMEOUT_MS, destination.ping());
       return undefined;
     } catch (error) {
       if (error instanceof RemoteError || error instanceof S3Error) return error;

@@ -8,6 +8,8 @@ import { parseTargetUrl, RemoteBucket, type RemoteTarget } from "../remote/remot
 import { RemoteError } from "../remote/remote_error.ts";
 import { updateBucket } from "../../store/rules/changes.ts";
 import type { Store } from "../../store/store.ts";
+import { BucketDestination } from "./bucket_destination.ts";
+import type { Destination } from "./destination.ts";
 import { deleteProgress, findProgress, listProgress, type StoredTarget } from "./progress.ts";
 import {
   findRule,
@@ -154,6 +156,11 @@ export class TargetStore {
       return updateBucket({ settings: { replication } })(found);
     });
     for (const { id } of removed) await deleteProgress(this.#store, bucket, id);
+  }
+
+  /** Opens a destination that the caller must dispose of. Throws like `openRemote`. */
+  async openDestination(target: ReplicationTarget, signal?: AbortSignal): Promise<Destination> {
+    return new BucketDestination(this.#store, target.id, await this.openRemote(target, signal));
   }
 
   /** Opens a client that the caller must dispose of. Throws if the credentials are unreadable. */

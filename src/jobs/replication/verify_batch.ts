@@ -1,20 +1,12 @@
 /** Runs one step of `zs3 replication verify`: the local keys first, and then the target's. */
 
-import { eachLimited } from "../../base/async/concurrency.ts";
-import { findObject } from "../../store/find_object.ts";
-import { isKey } from "../../store/names.ts";
 import {
   commonPrefix,
   findRule,
   type ReplicationTarget,
 } from "../../store/rules/replication_targets.ts";
-import {
-  compareBucket,
-  type ComparedBatch,
-  REMOTE_COMPARE_CONCURRENCY,
-} from "../remote/compare_bucket.ts";
-import type { RemoteBucket } from "../remote/remote_bucket.ts";
-import type { SourceStore } from "../remote/source_bytes.ts";
+import type { ComparedBatch } from "../remote/compare_bucket.ts";
+import type { Destination } from "./destination.ts";
 
 /** The response of the endpoint. Each compared key is verified, unverified or a difference. */
 export interface VerifiedBatch extends Omit<ComparedBatch, "last"> {
@@ -29,10 +21,9 @@ const TARGET_POSITION = "../";
 const EMPTY = { differences: [], unverified: [], verified: 0, compared: 0 };
 
 export async function verifyBatch(
-  store: SourceStore,
   bucket: string,
   target: ReplicationTarget,
-  remote: RemoteBucket,
+  destination: Destination,
   after: string | undefined,
 ): Promise<VerifiedBatch> {
   const deletes = target.rules.some((rule) => rule.isEnabled && rule.copiesDeletions);
@@ -43,33 +34,16 @@ export async function verifyBatch(
   if (token === undefined) {
     const covers = (key: string): boolean => findRule(target, key) !== undefined;
     const query = { prefix, after, covers, isVerifying: true };
-    for await (const { last, ...batch } of compareBucket(store, bucket, remote, query)) {
+    for await (const { last, ...batch } of destination.compare(bucket, query)) {
       return { ...batch, next: last, deletes };
     }
   }
   // An object that only the target has is expected unless its rule copies deletions.
   if (!deletes) return { ...EMPTY, deletes };
-  const page = await remote.listPage(prefix, { "continuation-token": token });
-  const keys = page.objects.map(({ key }) => key)
-    .filter((key) => findRule(target, key)?.copiesDeletions);
-  const next = page.token && TARGET_POSITION + page.token;
-  return { ...await findExtras(store, bucket, remote, keys), next, deletes };
-}
-
-/** Looks up each listed key on both sides, so the listing's order does not matter. */
-async function findExtras(
-  store: SourceStore,
-  bucket: string,
-  remote: RemoteBucket,
-  keys: readonly string[],
-): Promise<Omit<ComparedBatch, "last">> {
-  const found = new Set<string>();
-  await eachLimited(keys, REMOTE_COMPARE_CONCURRENCY, async (key) => {
-    if (isKey(key) && await findObject(store, { bucket, key, isBackground: true })) return;
-    if (!isKey(key) || await remote.head(key) !== undefined) found.add(key);
-  });
-  const extras = keys.filter((key) => found.has(key));
+  const covers = (key: string): boolean => findRule(target, key)?.copiesDeletions === true;
+  const page = await destination.findExtras(bucket, { prefix, covers, token });
   const reason = "only the target has this object";
-  const differences = extras.map((key) => ({ key, kind: "extra", reason } as const));
-  return { ...EMPTY, compared: extras.length, differences };
+  const differences = page.keys.map((key) => ({ key, kind: "extra", reason } as const));
+  const next = page.token && TARGET_POSITION + page.token;
+  return { ...EMPTY, compared: differences.length, differences, next, deletes };
 }
