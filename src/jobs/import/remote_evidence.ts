@@ -9,7 +9,7 @@ import { HASH_HEADER } from "../remote/marker.ts";
 import { unlessStatus } from "../remote/remote_error.ts";
 import { isFromMinio, type RemoteObject } from "../remote/remote_object.ts";
 import type { ResponseHeaders } from "../remote/s3_client.ts";
-import type { Evidence } from "./import_contract.ts";
+import type { Evidence, ExpectedHash } from "./import_contract.ts";
 import { download, type RemotePlace } from "./remote_read.ts";
 
 /** The response to a HEAD, and the object's parts on the server. */
@@ -33,13 +33,13 @@ export function evidenceOf(place: RemotePlace, described: Described): Evidence {
     // An MD5 covers the whole object, whichever parts the copy has.
     return { kind: "hash", hash: original, partSizes: [] };
   }
+  if (original !== undefined && marker?.partSizes !== undefined) {
+    return { kind: "hash", hash: original, partSizes: marker.partSizes };
+  }
   const partSizes = parts?.map(({ size }) => size);
   const stated = findStatedHash(described);
   if (stated !== undefined) return { kind: "hash", hash: stated, partSizes };
-  const candidate = {
-    hash: object.hasOpaqueEtag ? marker?.hash ?? originalEtag(object) : object.etag,
-    partSizes,
-  };
+  const candidate = candidateOf(object, partSizes);
   if (checksum !== undefined && (checksum.type === "FULL_OBJECT" || parts !== undefined)) {
     return { kind: "checksum", checksum, parts, candidate };
   }
@@ -55,13 +55,25 @@ export function evidenceOf(place: RemotePlace, described: Described): Evidence {
   return { kind: "none", reason, candidate, ...(!isProtected && { readAgain }) };
 }
 
-/** Returns the ETag from before the replication, if the object's parts on the server allow it. */
+/** Returns the ETag from before the replication, if the marker or the server's parts allow it. */
 export function originalEtag({ etag, marker, hasOpaqueEtag, isEncrypted }: RemoteObject): string {
-  if (marker !== undefined && [undefined, partCountOf(etag)].includes(partCountOf(marker.etag))) {
-    return marker.etag;
-  }
+  const isRecorded = marker?.hash !== undefined || marker?.partSizes !== undefined;
+  const fits = marker && [undefined, partCountOf(etag)].includes(partCountOf(marker.etag));
+  if (marker !== undefined && (isRecorded || fits)) return marker.etag;
   // A suffix without parts tells clients that the ETag is not an MD5.
   return hasOpaqueEtag && !isEncrypted ? `${hash("md5", etag)}-0` : etag;
+}
+
+/** Returns the parts of the object that an import creates, which has the `originalEtag`. */
+export function originalParts({ object, parts }: Described): readonly ObjectPart[] | undefined {
+  const recorded = object.marker?.partSizes;
+  if (recorded === undefined) {
+    return partCountOf(originalEtag(object)) === parts?.length ? parts : undefined;
+  }
+  // Only the server's parts have checksums.
+  const areSame = parts?.length === recorded.length &&
+    parts.every(({ size }, index) => size === recorded[index]);
+  return areSame ? parts : recorded.map((size, index) => ({ number: index + 1, size }));
 }
 
 /** Returns the part count that S3 appends to the ETag of a multipart object. */
@@ -70,11 +82,15 @@ export function partCountOf(etag: string): number | undefined {
   return suffix === undefined ? undefined : Number(suffix);
 }
 
-/** Returns undefined if the object is not multipart, or if the server does not tell its parts. */
+/**
+ * Asks the server for the parts. Returns undefined if the object is not multipart, if the server
+ * does not tell its parts, or if they would add nothing to the marker.
+ */
 export async function readParts(
-  { etag, size, meta: { checksum: whole } }: RemoteObject,
+  { etag, size, marker, meta: { checksum: whole } }: RemoteObject,
   head: (partNumber: string) => Promise<ResponseHeaders>,
 ): Promise<ObjectPart[] | undefined> {
+  if (marker?.partSizes !== undefined && whole?.type !== "COMPOSITE") return undefined;
   const count = partCountOf(etag) ?? 0;
   if (!(count >= 1 && count <= LIMITS.partNumberMax)) return undefined;
   const parts: ObjectPart[] = [];
@@ -94,6 +110,16 @@ export async function readParts(
   const areProven = whole !== undefined &&
     compositeChecksum(whole.algorithm, checksums) === whole.value;
   return areProven ? parts : parts.map(({ number, size }) => ({ number, size }));
+}
+
+/** Returns the value that is most likely to be a hash, where none is known to be one. */
+function candidateOf(object: RemoteObject, partSizes: number[] | undefined): ExpectedHash {
+  const { etag, marker, hasOpaqueEtag } = object;
+  // Release 0.3.0 sent a large SSE-S3 object in parts, and recorded its ETag, which is the MD5.
+  if (marker !== undefined && partCountOf(marker.etag) === undefined) {
+    return { hash: marker.etag, partSizes: [] };
+  }
+  return { hash: hasOpaqueEtag ? marker?.hash ?? originalEtag(object) : etag, partSizes };
 }
 
 /**

@@ -7,10 +7,16 @@ import { NULL_VERSION } from "../../store/version_id.ts";
 import { HASH_HEADER } from "../remote/marker.ts";
 import { DESCRIBE_HEADERS, type RemoteBucket } from "../remote/remote_bucket.ts";
 import { findTransportError, unlessStatus } from "../remote/remote_error.ts";
-import { ENCRYPTION_HEADER, parseRemoteObject } from "../remote/remote_object.ts";
+import { ARCHIVED, ENCRYPTION_HEADER, parseRemoteObject } from "../remote/remote_object.ts";
 import { type ImportSource, type SourceObject, Unsupported } from "./import_contract.ts";
 import type { RemoteAttributes } from "./remote_attributes.ts";
-import { evidenceOf, originalEtag, partCountOf, readParts } from "./remote_evidence.ts";
+import {
+  evidenceOf,
+  originalEtag,
+  originalParts,
+  partCountOf,
+  readParts,
+} from "./remote_evidence.ts";
 import { download, read, type RemotePlace } from "./remote_read.ts";
 import {
   hasVersion,
@@ -30,7 +36,7 @@ export interface SourceBucket {
 /** Returns the metadata of a version in the destination, if it is there. */
 export type FindCopy = (target: api.VersionTarget) => Promise<api.ObjectMeta | undefined>;
 
-const NO_META: api.ObjectMeta = { headers: {}, user: {}, tags: {}, acl: "private" };
+export const NO_META: api.ObjectMeta = { headers: {}, user: {}, tags: {}, acl: "private" };
 
 export class RemoteSource implements ImportSource {
   readonly #buckets: ReadonlyMap<string, SourceBucket>;
@@ -73,50 +79,10 @@ export class RemoteSource implements ImportSource {
 
   async describe(listed: api.ObjectInfo): Promise<api.ObjectInfo> {
     const place = required(this.#places.get(listed));
-    const { remote, key, versionId } = place;
-    checkKey(key);
-    const head = async (partNumber?: string) => {
-      const query = { versionId, partNumber };
-      const request = { method: "HEAD", query, headers: DESCRIBE_HEADERS } as const;
-      return (await read(() => remote.call(key, request))).headers;
-    };
-    const headers = await unlessStatus([400], head());
-    if (headers === undefined) {
-      throw new Unsupported("the server refuses it, as it does with SSE-C");
-    }
-    const object = parseRemoteObject(remote.locate(key), headers);
-    // AWS encrypts every object, so the marker decides whether the original was encrypted.
-    const isEncrypted = object.marker?.isEncrypted ?? object.isEncrypted;
-    const insecure = isEncrypted && findTransportError(remote.client.origin);
-    if (insecure) throw new Unsupported(insecure.message);
-    const described = { object, headers, parts: await readParts(object, head) };
-    const etag = originalEtag(object);
-    const parts = partCountOf(etag) === described.parts?.length ? described.parts : undefined;
-    const { checksum, ...meta } = object.meta;
-    const kept = checksum?.type === "COMPOSITE" && parts === undefined ? undefined : checksum;
-    // Clients take the ETag of an SSE-S3 object for its MD5, so an SSE-KMS object stays SSE-KMS.
-    const kind = headers[ENCRYPTION_HEADER]?.startsWith("aws:kms") ? "aws:kms" : "AES256";
     const { attributes } = required(this.#buckets.get(listed.bucket));
-    const info: api.ObjectInfo = {
-      ...listed,
-      size: object.size,
-      etag,
-      modifiedMs: (object.marker ?? object).modifiedMs,
-      partCount: parts?.length,
-      meta: {
-        ...NO_META,
-        ...meta,
-        ...await attributes.read(place, described, () => this.#findCopy(listed)),
-        ...(kept && { checksum: kept }),
-        // Without `bytes`, the store encrypts the plaintext with its own master key.
-        ...(isEncrypted && { encryption: { kind, keyId: "", wrappedKey: "" } }),
-        ...(headers[HASH_HEADER] === UNPROVEN && { contentHash: UNPROVEN }),
-      },
-    };
-    const evidence = evidenceOf(place, described);
-    const body = () => download(place, object);
-    this.#objects.set(info, { info, parts, evidence, body, [Symbol.dispose]() {} });
-    return info;
+    const object = await describeRemote(place, listed, attributes, () => this.#findCopy(listed));
+    this.#objects.set(object.info, object);
+    return object.info;
   }
 
   /** Opens an object that `describe` has returned. The request is sent when the body is read. */
@@ -138,6 +104,59 @@ export class RemoteSource implements ImportSource {
     this.#places.set(object, { remote, key, versionId: remoteId });
     return { kind: "object", isLatest, object };
   }
+}
+
+/** Completes a listed object, and prepares its download. Throws Unsupported and RemoteError. */
+export async function describeRemote(
+  place: RemotePlace,
+  listed: api.ObjectInfo,
+  attributes: RemoteAttributes,
+  findCopy: () => Promise<api.ObjectMeta | undefined>,
+): Promise<SourceObject> {
+  const { remote, key, versionId } = place;
+  checkKey(key);
+  const head = async (partNumber?: string) => {
+    const query = { versionId, partNumber };
+    const request = { method: "HEAD", query, headers: DESCRIBE_HEADERS } as const;
+    return (await read(() => remote.call(key, request))).headers;
+  };
+  const headers = await unlessStatus([400], head());
+  if (headers === undefined) {
+    throw new Unsupported("the server refuses it, as it does with SSE-C");
+  }
+  const object = parseRemoteObject(remote.locate(key), headers);
+  if (object.isArchived) throw new Unsupported(ARCHIVED);
+  // AWS encrypts every object, so the marker decides whether the original was encrypted.
+  const isEncrypted = object.marker?.isEncrypted ?? object.isEncrypted;
+  const insecure = isEncrypted && findTransportError(remote.client.origin);
+  if (insecure) throw new Unsupported(insecure.message);
+  const described = { object, headers, parts: await readParts(object, head) };
+  const etag = originalEtag(object);
+  const parts = originalParts(described);
+  const { checksum, ...meta } = object.meta;
+  const hasSameParts = parts !== undefined && parts.length === partCountOf(object.etag);
+  const kept = checksum?.type === "COMPOSITE" && !hasSameParts ? undefined : checksum;
+  // Clients take the ETag of an SSE-S3 object for its MD5, so an SSE-KMS object stays SSE-KMS.
+  const kind = headers[ENCRYPTION_HEADER]?.startsWith("aws:kms") ? "aws:kms" : "AES256";
+  const info: api.ObjectInfo = {
+    ...listed,
+    size: object.size,
+    etag,
+    modifiedMs: (object.marker ?? object).modifiedMs,
+    partCount: parts?.length,
+    meta: {
+      ...NO_META,
+      ...meta,
+      ...await attributes.read(place, described, findCopy),
+      ...(kept && { checksum: kept }),
+      // Without `bytes`, the store encrypts the plaintext with its own master key.
+      ...(isEncrypted && { encryption: { kind, keyId: "", wrappedKey: "" } }),
+      ...(headers[HASH_HEADER] === UNPROVEN && { contentHash: UNPROVEN }),
+    },
+  };
+  const evidence = evidenceOf(place, described);
+  const body = () => download(place, object);
+  return { info, parts, evidence, body, [Symbol.dispose]() {} };
 }
 
 function required<T>(found: T | undefined): T {

@@ -16,6 +16,7 @@ import { findChange } from "./find_change.ts";
 import { findMarker } from "./marker.ts";
 import type { RemoteBucket } from "./remote_bucket.ts";
 import { RemoteError } from "./remote_error.ts";
+import { ARCHIVED } from "./remote_object.ts";
 import type { SourceStore } from "./source_bytes.ts";
 import { REMOTE_PART_ATTEMPTS_MAX, withRetries } from "./with_retries.ts";
 
@@ -29,9 +30,17 @@ export interface Difference {
    * - "newer": the target has a newer object from another writer.
    * - "extra": only the target has the key.
    * - "unlisted": the target has the object but omits it from listings, so a restore misses it.
+   * - "archived": the copy is in an archive storage class, so a restore cannot read it.
    * - "uncopyable": an error prevents the copy or the comparison of this key.
    */
-  readonly kind: "missing" | "different" | "newer" | "extra" | "unlisted" | "uncopyable";
+  readonly kind:
+    | "missing"
+    | "different"
+    | "newer"
+    | "extra"
+    | "unlisted"
+    | "archived"
+    | "uncopyable";
   readonly reason: string;
 }
 
@@ -193,6 +202,7 @@ async function findVerdict(
     }
   }
   if (!isVerifying) return { kind: "same" };
+  if (copy.isArchived) return { kind: "archived", reason: ARCHIVED };
   const verdict = await compareContent(store, info, copy, remote);
   return verdict.kind === "different" ? verdict : { ...verdict, hasCopy: true };
 }

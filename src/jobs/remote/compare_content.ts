@@ -16,7 +16,7 @@ import {
 
 export type ContentVerdict =
   | { readonly kind: "verified" }
-  | { readonly kind: "unverified" | "different"; readonly reason: string };
+  | { readonly kind: "unverified" | "different" | "archived"; readonly reason: string };
 
 const VERIFIED = { kind: "verified" } as const;
 

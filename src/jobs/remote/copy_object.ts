@@ -44,15 +44,20 @@ export interface CopyResult {
   readonly bytes: number;
 }
 
-/** Copies the current version of a key. Throws RemoteError and the errors of the store. */
+/**
+ * Copies the current version of a key. With `isResend`, it replaces a copy whose metadata matches.
+ * Throws RemoteError and the errors of the store.
+ */
 export async function copyObject(
   store: SourceStore,
   { bucket, key }: Target,
   remote: RemoteBucket,
+  isResend = false,
 ): Promise<CopyResult> {
+  const target = { bucket, key, isBackground: true };
   for (let attempt = 1;; attempt++) {
     try {
-      return await attemptCopy(store, { bucket, key, isBackground: true }, remote, attempt > 1);
+      return await attemptCopy(store, target, remote, attempt > 1, isResend);
     } catch (error) {
       if (error instanceof S3Error && error.code === "NoSuchKey") return result("gone");
       if (!isConflict(error)) throw error;
@@ -132,6 +137,7 @@ async function attemptCopy(
   target: VersionTarget,
   remote: RemoteBucket,
   isRetry: boolean,
+  isResend: boolean,
 ): Promise<CopyResult> {
   const features = await remote.features();
   const origin = await findOrigin(store, target.bucket);
@@ -153,7 +159,8 @@ async function attemptCopy(
     findMarker(info)?.origin === findMarker(first)?.origin;
   if (!isAsChecked) throw sourceChanged();
   if (copy !== undefined) {
-    const change = await findChange(info, origin, copy, remote);
+    const isDamaged = copy.isDamaged || isResend;
+    const change = await findChange(info, origin, { ...copy, isDamaged }, remote);
     if (change === undefined) return result("unchanged");
     if (change.kind === "newer") return result("newer");
     if (change.kind === "update") {
@@ -170,10 +177,12 @@ async function attemptCopy(
   return { outcome: "copied", bytes: info.size };
 }
 
-/** Adds the hash, unless the object is a replica or its bytes were never verified. */
-function markerOf(info: ObjectInfo, origin: string, { hash }: SourceBytes): Marker {
+/** Adds the hash and the parts, unless the object is a replica or its bytes were never verified. */
+function markerOf(info: ObjectInfo, origin: string, { hash, partSizes }: SourceBytes): Marker {
   const marker = originalOf(info, origin);
-  return isReplica(info) || hashStateOf(info) === UNPROVEN ? marker : { ...marker, hash };
+  return isReplica(info) || hashStateOf(info) === UNPROVEN
+    ? marker
+    : { ...marker, hash, partSizes };
 }
 
 async function update(

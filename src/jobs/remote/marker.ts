@@ -4,6 +4,7 @@
  */
 
 import { hash as digest } from "node:crypto";
+import { LIMITS } from "../../base/limits.ts";
 import type { BucketInfo, ObjectInfo } from "../../store/object_store.ts";
 
 /** The name of the entry, without `x-amz-meta-`. */
@@ -27,10 +28,12 @@ export interface Marker {
   /** The original's ETag. The replica's differs if it was uploaded in different parts. */
   readonly etag: string;
   /**
-   * The hash of the original's plaintext, in the format of an ETag over the original's parts. It is
-   * recorded only if it is known and `etag` is something else. Release 0.3.0 never records it.
+   * The hash of the original's plaintext: an ETag over `partSizes`, or else an MD5. It is omitted if
+   * it is unknown, or if it equals the ETag of an unencrypted original. Release 0.3.0 omits it.
    */
   readonly hash?: string | undefined;
+  /** The sizes of the original's parts, if `canRecordParts`. Release 0.3.0 omits them. */
+  readonly partSizes?: readonly number[] | undefined;
   /** Whether the original is encrypted. Some servers encrypt every object. */
   readonly isEncrypted: boolean;
   /** Whether the original has a composite checksum. Garage does not return the type. */
@@ -43,8 +46,18 @@ type Marked = Place & Pick<ObjectInfo, "etag"> & {
 };
 
 const FORMAT = /^(\w{12}) (\d{1,15}) ([\w-]{1,128}) (plain|encrypted)(,composite)? (\w{12})$/;
-/** The hash is appended to the ETag, so that release 0.3.0 still recognizes a replica. */
-const ETAG_AND_HASH = /^(.+?)(?:_([0-9a-f]{32}(?:-\d+)?))?$/;
+/**
+ * The hash and the part sizes are appended to the ETag, so that release 0.3.0 still recognizes a
+ * replica. The sizes are run-length encoded: `p8388608x2p100` is two parts of 8 MiB and a short one.
+ */
+const CONTENT = /^(.+?)(?:_([0-9a-f]{32}(?:-\d+)?))?(?:_((?:p\d+(?:x\d{1,5})?)+))?$/;
+/** The room for the part sizes that the longest ETag and hash leave in FORMAT. */
+const PARTS_CHARS_MAX = 50;
+/**
+ * Precedes the time if the ETag of an encrypted original is its hash. Release 0.3.0 would ignore the
+ * marker of a small object if the hash were appended, but it parses a leading zero.
+ */
+const ETAG_IS_HASH = "0";
 
 /** Returns whether a user metadata entry has the name and the format of a marker. */
 export function isMarkerEntry(name: string, value: string): boolean {
@@ -58,10 +71,16 @@ export function originOf({ name, createdMs }: Pick<BucketInfo, "name" | "created
 
 /** Formats the marker for a replica that is stored at `place`. */
 export function formatMarker(marker: Marker, place: Place): string {
-  const { origin, modifiedMs, etag, hash, isEncrypted, isComposite } = marker;
+  const { origin, modifiedMs, etag, hash, partSizes, isEncrypted, isComposite } = marker;
   const kind = (isEncrypted ? "encrypted" : "plain") + (isComposite ? ",composite" : "");
-  const content = hash === undefined || hash === etag ? etag : `${etag}_${hash}`;
-  return `${origin} ${modifiedMs} ${content} ${kind} ${placeHash(place)}`;
+  const time = `${isEncrypted && hash === etag ? ETAG_IS_HASH : ""}${modifiedMs}`;
+  const content = [etag, hash !== etag && hash, partSizes && formatPartSizes(partSizes)];
+  return `${origin} ${time} ${content.filter(Boolean).join("_")} ${kind} ${placeHash(place)}`;
+}
+
+/** Returns whether a marker has room for the part sizes. Most clients use one or two sizes. */
+export function canRecordParts(sizes: readonly number[]): boolean {
+  return formatPartSizes(sizes).length <= PARTS_CHARS_MAX;
 }
 
 /**
@@ -72,9 +91,11 @@ export function formatMarker(marker: Marker, place: Place): string {
 export function findMarker(object: Marked, hasOpaqueEtag = false): Marker | undefined {
   const text = object.meta.user[MARKER_NAME];
   if (text === undefined) return undefined;
-  const [, origin = "", time, content = "", kind, composite, place] = FORMAT.exec(text) ?? [];
+  const [, origin = "", time = "", content = "", kind, composite, place] = FORMAT.exec(text) ?? [];
   if (place !== placeHash(object)) return undefined;
-  const [, etag = "", hash] = ETAG_AND_HASH.exec(content) ?? [];
+  const [, etag = "", appended, runs] = CONTENT.exec(content) ?? [];
+  const hash = appended ?? (time.length > 1 && time.startsWith(ETAG_IS_HASH) ? etag : undefined);
+  const partSizes = runs === undefined ? undefined : findPartSizes(runs, object.size);
   const expected = hash ?? etag;
   const areComparable = !hasOpaqueEtag && !expected.includes("-") && !object.etag.includes("-");
   if (areComparable && expected !== object.etag) return undefined;
@@ -84,6 +105,7 @@ export function findMarker(object: Marked, hasOpaqueEtag = false): Marker | unde
     modifiedMs: Number(time),
     etag,
     ...(hash && { hash }),
+    ...(partSizes && { partSizes }),
     isEncrypted,
     isComposite,
   };
@@ -108,6 +130,29 @@ export function originalOf(info: ObjectInfo, origin: string): Marker {
 export function withoutMarker(user: Marked["meta"]["user"]): Record<string, string> {
   const { [MARKER_NAME]: _, ...others } = user;
   return others;
+}
+
+function formatPartSizes(sizes: readonly number[]): string {
+  let text = "";
+  let repeats = 0;
+  for (const [index, size] of sizes.entries()) {
+    repeats++;
+    if (size === sizes[index + 1]) continue;
+    text += repeats === 1 ? `p${size}` : `p${size}x${repeats}`;
+    repeats = 0;
+  }
+  return text;
+}
+
+/** Returns undefined unless the parts add up to the object's size. */
+function findPartSizes(text: string, objectSize: number): number[] | undefined {
+  const sizes: number[] = [];
+  for (const run of text.split("p").slice(1)) {
+    const [size = 0, repeats = 1] = run.split("x").map(Number);
+    if (sizes.length + repeats > LIMITS.partNumberMax) return undefined;
+    sizes.push(...Array<number>(repeats).fill(size));
+  }
+  return sizes.reduce((sum, size) => sum + size, 0) === objectSize ? sizes : undefined;
 }
 
 function placeHash({ bucket, key, size }: Place): string {

@@ -26,8 +26,14 @@ export interface RemoteObject {
   readonly isEncrypted: boolean;
   /** Whether the server knows that the bytes are damaged. Only zs3 reports that. */
   readonly isDamaged: boolean;
+  /** Whether the bytes are in an archive storage class, and a GET fails until they are restored. */
+  readonly isArchived: boolean;
   readonly marker: Marker | undefined;
 }
+
+/** The explanation of `isArchived` for the operator. */
+export const ARCHIVED = "it is in an archive storage class such as Glacier, and cannot be read: " +
+  "retrieve it with aws s3api restore-object, and run the command again when that has finished";
 
 export const USER_PREFIX = "x-amz-meta-";
 export const ENCRYPTION_HEADER = "x-amz-server-side-encryption";
@@ -70,6 +76,7 @@ export function parseRemoteObject(target: Target, headers: ResponseHeaders): Rem
     hasTags: Number(headers["x-amz-tagging-count"] ?? 0) > 0,
     isEncrypted: headers[ENCRYPTION_HEADER] !== undefined,
     isDamaged: headers[DAMAGED_HEADER] !== undefined,
+    isArchived: isArchived(headers),
     marker,
   };
 }
@@ -119,6 +126,15 @@ export function lockHeaders({ retention, isHeld }: ObjectLock): Record<string, s
     }),
     ...(isHeld && { "x-amz-object-lock-legal-hold": "ON" }),
   };
+}
+
+/** https://docs.aws.amazon.com/AmazonS3/latest/API/API_HeadObject.html */
+function isArchived(headers: ResponseHeaders): boolean {
+  // zs3 stores the name of a storage class, but never moves the bytes.
+  if (headers[MODIFIED_HEADER] !== undefined) return false;
+  const isOffline = ["GLACIER", "DEEP_ARCHIVE"].includes(headers["x-amz-storage-class"] ?? "") ||
+    headers["x-amz-archive-status"] !== undefined;
+  return isOffline && !headers["x-amz-restore"]?.includes('ongoing-request="false"');
 }
 
 function copiedHeaders(headers: ResponseHeaders): Record<string, string> {

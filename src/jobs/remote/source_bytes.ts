@@ -16,6 +16,7 @@ import type {
   OpenObject,
 } from "../../store/object_store.ts";
 import { multipartEtag } from "../../store/rules/multipart.ts";
+import { canRecordParts } from "./marker.ts";
 import { RemoteError } from "./remote_error.ts";
 
 /** Larger objects are read twice instead of held in memory. */
@@ -36,8 +37,10 @@ export interface SourcePart {
 export interface SourceBytes {
   readonly isMultipart: boolean;
   readonly parts: readonly SourcePart[];
-  /** The hash of the plaintext over the object's own parts. */
+  /** The hash of the plaintext: an ETag over `partSizes`, or else an MD5. */
   readonly hash: string;
+  /** The sizes of the object's own parts, if it has parts and a marker has room for them. */
+  readonly partSizes?: readonly number[] | undefined;
   /** The ETag that S3 gives to an upload of `parts`. */
   readonly etag: string;
 }
@@ -66,23 +69,24 @@ export async function readSource(
   const sizes = stored?.map(({ size }) => size) ?? splitSizes(info);
   const isSplit = stored === undefined && sizes.length > 1;
   const expected = findPlainHash(info);
-  const whole = isSplit ? new EtagHash(undefined) : undefined;
+  const partSizes = stored !== undefined && canRecordParts(sizes) ? sizes : undefined;
+  const isMultipart = stored !== undefined || isSplit;
+  const whole = isMultipart && partSizes === undefined ? new EtagHash(undefined) : undefined;
   const hashes = await hashParts(chunksOf(object.body()), sizes, info.meta.checksum, (chunk) => {
     signal.throwIfAborted();
     whole?.update(chunk);
   });
   if (hashes === undefined) throw sourceDamaged();
   const digests = hashes.map(({ md5 }) => Uint8Array.fromBase64(md5).toHex());
-  const isMultipart = stored !== undefined || isSplit;
   const etag = isMultipart ? multipartEtag(digests) : digests[0] ?? "";
   const actual = whole?.digest() ?? etag;
-  if (expected !== undefined && actual !== expected) throw sourceDamaged();
+  if (expected !== undefined && (isSplit ? actual : etag) !== expected) throw sourceDamaged();
   let end = 0;
   const parts = hashes.map(({ size, ...hashes }) => {
     const start = (end += size) - size;
     return { ...hashes, body: { size, open: () => readRange(store, info, start, size) } };
   });
-  return { isMultipart, parts, hash: actual, etag };
+  return { isMultipart, parts, hash: actual, partSizes, etag };
 }
 
 async function readBuffered(object: OpenObject): Promise<SourceBytes> {

@@ -60,6 +60,8 @@ export interface Failure {
   readonly key: string;
   readonly kind: ChangeKind;
   readonly reason: string;
+  /** Whether reading the copy back has failed, so it is sent again although its metadata matches. */
+  readonly isDamaged?: boolean | undefined;
   readonly attempts: number;
   readonly retryAtMs: number;
 }

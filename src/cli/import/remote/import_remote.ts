@@ -25,7 +25,7 @@ import type { Transfer } from "../../print.ts";
 import type { Account } from "../../../jobs/account.ts";
 import { RemoteAttributes } from "../../../jobs/import/remote_attributes.ts";
 import { listEntries } from "../../../jobs/import/remote_versions.ts";
-import { RemoteError } from "../../../jobs/remote/remote_error.ts";
+import { isServerDown, RemoteError } from "../../../jobs/remote/remote_error.ts";
 import { findDocument, readAllSettings, readStorageSettings } from "./remote_settings.ts";
 import { RemoteSource, type SourceBucket } from "../../../jobs/import/remote_source.ts";
 
@@ -69,7 +69,14 @@ async function copyBuckets(
       );
       continue;
     }
-    await withRetries(REMOTE_PART_ATTEMPTS_MAX, () => remote.ping());
+    try {
+      await withRetries(REMOTE_PART_ATTEMPTS_MAX, () => remote.ping());
+    } catch (error) {
+      // One bucket of an account may be denied, or be served by another endpoint.
+      if (url === target.url || !(error instanceof RemoteError) || isServerDown(error)) throw error;
+      run.account.add("leftOut", name, `the bucket cannot be listed: ${error.message}`);
+      continue;
+    }
     isMinio ||= (await withRetries(REMOTE_PART_ATTEMPTS_MAX, () => remote.features())).isMinio;
     if (restoredBucket !== undefined && await isEmpty(remote)) {
       throw new StartError(`${url} has no objects to restore: check the bucket and the prefix`);

@@ -41,9 +41,12 @@ export interface ReadSettings {
   readonly hasAcls: boolean;
 }
 
+const MFA_DELETE = /<MfaDelete>[^<]*<\/MfaDelete>/i;
+
 /** The settings that are not imported, with the test of whether a document sets anything. */
 const UNSUPPORTED: Readonly<Record<string, (root: XmlElement | undefined) => boolean>> = {
   acl: hasGrants,
+  versioning: (root) => textOf(root, "MfaDelete") === "Enabled",
   logging: (root) => childrenOf(root, "LoggingEnabled").length > 0,
   replication: (root) => childrenOf(root, "Rule").length > 0,
 };
@@ -54,9 +57,11 @@ const UNSUPPORTED: Readonly<Record<string, (root: XmlElement | undefined) => boo
  */
 export async function readStorageSettings(remote: RemoteBucket): Promise<RemoteSettings> {
   const states = await findDocument(remote, "versioning");
+  // MFA delete restricts requests to that server, and does not affect how objects are stored.
+  const text = states === undefined ? "" : decodeUtf8(states).replace(MFA_DELETE, "");
   // A bucket that was never versioned has a document without a status.
-  const { versioning, exclusions } = states && decodeUtf8(states).includes("<Status>")
-    ? parseVersioningXml(states)
+  const { versioning, exclusions } = text.includes("<Status>")
+    ? parseVersioningXml(new TextEncoder().encode(text))
     : { versioning: undefined, exclusions: undefined };
   const lockXml = versioning && await findDocument(remote, "object-lock");
   const settings = {
@@ -110,7 +115,8 @@ export async function readAllSettings(
   for (const [resource, isSet] of Object.entries(UNSUPPORTED)) {
     const root = await take(resource, rootOf);
     if (resource === "acl") hasAcls = root !== undefined || denied.has(resource);
-    if (isSet(root)) account.add("leftOut", bucket, `its ${resource} setting is not imported`);
+    const name = resource === "versioning" ? "MFA delete" : resource;
+    if (isSet(root)) account.add("leftOut", bucket, `its ${name} setting is not imported`);
   }
   const all = {
     versioning,
