@@ -42,6 +42,11 @@ export interface BlockStore extends AsyncDisposable {
   findOutage(): string | undefined;
   /** Whether the disk has no room for another large block. */
   readonly isFull: boolean;
+  /**
+   * A counter that increases when blocks vanish or appear in bulk, as when a disk fails or returns.
+   * Earlier scans of this store are then out of date. It restarts at 0 with the process.
+   */
+  readonly generation: number;
 }
 
 export interface BlockStoreStats {
@@ -84,5 +89,6 @@ export const NO_BLOCKS: BlockStore = {
   stats: () => ({ blocks: 0, bytes: 0, damaged: 0 }),
   findOutage: () => undefined,
   isFull: false,
+  generation: 0,
   [Symbol.asyncDispose]: () => Promise.resolve(),
 };

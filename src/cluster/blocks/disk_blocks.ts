@@ -43,6 +43,7 @@ export class DiskBlocks implements BlockStore {
   readonly #queues = new Map<string, Promise<unknown>>();
   #reconciling: Promise<void> = Promise.resolve();
   #damaged = 0;
+  #generation = 0;
   #isClosing = false;
 
   private constructor(files: BlockFiles, index: BlockIndex, options: DiskBlocksOptions) {
@@ -144,6 +145,10 @@ export class DiskBlocks implements BlockStore {
     return this.#reserve?.isFull ?? false;
   }
 
+  get generation(): number {
+    return this.#generation;
+  }
+
   /**
    * Reads the block again with exclusive access, and deletes it if it is corrupt. With exclusive
    * access, a mismatch cannot be caused by a concurrent replacement.
@@ -205,24 +210,27 @@ export class DiskBlocks implements BlockStore {
   async #reconcile(onFault: (what: string, error: unknown) => void): Promise<void> {
     const turn = new TimeSlice();
     await turn.rest();
+    let corrections = 0;
     for (const folder of FOLDERS) {
       if (turn.isOver) await turn.rest();
       if (this.#isClosing) return;
       try {
-        this.#reconcileFolder(folder);
+        corrections += this.#reconcileFolder(folder);
       } catch (error) {
         if (!isUnreadable(error)) throw error;
         onFault(`reading the blocks in .cas/${folder}`, error);
       }
     }
+    if (corrections > 0) this.#generation++;
   }
 
-  #reconcileFolder(folder: string): void {
+  /** Returns the number of rows that were added or deleted. */
+  #reconcileFolder(folder: string): number {
     const files = new Set(this.#files.listFolder(folder));
-    for (const hash of this.#index.listFolder(folder)) {
-      if (!files.delete(hash)) this.#index.delete(hash);
-    }
+    const lost = this.#index.listFolder(folder).filter((hash) => !files.delete(hash));
+    for (const hash of lost) this.#index.delete(hash);
     for (const hash of files) this.#adopt(hash);
+    return lost.length + files.size;
   }
 
   /** Runs `work` after all earlier operations on the same block have settled. */
