@@ -85,7 +85,7 @@ async function startGarage(program: string, dir: string): Promise<Subject> {
 }
 
 /** Starts a child and waits until it accepts connections on `port`. */
-async function listen(port: number, options: ChildOptions): Promise<Child> {
+export async function listen(port: number, options: ChildOptions): Promise<Child> {
   await using started = new AsyncDisposableStack();
   const child = started.use(new Child(options));
   await child.waitFor(() => isListening(port));

@@ -47,6 +47,10 @@ export class Subject implements Endpoint, AsyncDisposable {
     return this.#children[0]?.pid ?? NaN;
   }
 
+  get pids(): number[] {
+    return this.#children.map(({ pid }) => pid);
+  }
+
   /**
    * Pauses a single server. Cluster nodes keep running, because they would consider each other
    * unreachable.

@@ -64,6 +64,7 @@ export async function startGarage(tool: Tool, region = "garage"): Promise<OtherS
 export async function configureGarage(
   path: string,
   region: string,
+  settings: readonly string[] = ["replication_factor = 1"],
 ): Promise<{ readonly port: number; readonly environment: Environment }> {
   const port = findFreePorts(2);
   const environment = { GARAGE_CONFIG_FILE: `${path}/garage.toml` };
@@ -72,7 +73,7 @@ export async function configureGarage(
     [
       `metadata_dir = "${path}/meta"`,
       `data_dir = "${path}/data"`,
-      `replication_factor = 1`,
+      ...settings,
       `rpc_bind_addr = "127.0.0.1:${port + 1}"`,
       `rpc_public_addr = "127.0.0.1:${port + 1}"`,
       `rpc_secret = "${"5".repeat(64)}"`,
@@ -93,6 +94,15 @@ export async function initializeGarage(
   const [node = ""] = (await garage("node", "id", "--quiet")).split("@");
   await garage("layout", "assign", "--zone=local", "--capacity=100G", node);
   await garage("layout", "apply", "--version=1");
+  return await createGarageKey(tool, environment);
+}
+
+/** Returns new credentials that may create buckets. */
+export async function createGarageKey(
+  tool: Tool,
+  environment: Environment,
+): Promise<Pick<OtherServer, "accessKey" | "secretKey">> {
+  const garage = (...words: string[]) => runTool(tool, words, { environment });
   const [accessKey, secretKey] = [`GK${"1".repeat(24)}`, "2".repeat(64)];
   await garage("key", "import", "--yes", accessKey, secretKey);
   await garage("key", "allow", "--create-bucket", accessKey);
