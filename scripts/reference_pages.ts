@@ -29,11 +29,7 @@ export const METRIC_GROUPS: Readonly<Record<string, string>> = {
 const USER_LIMITS: Readonly<Record<string, readonly (readonly [string, string])[]>> = {
   "Objects": [
     ["Object on a single server", size(LIMITS.objectBytesMax)],
-    ["Object in a cluster", size(LIMITS.objectBlocksMax * LIMITS.blockBytes)],
-    [
-      "Object in a cluster, if every part is larger than 256 MiB",
-      size(LIMITS.objectBlocksMax * LIMITS.blockBytesMax),
-    ],
+    ["Object in a cluster", size(LIMITS.objectBlocksMax * LIMITS.blockBytesMax)],
     ["One PUT request", size(LIMITS.putBytesMax)],
     ["Part, except the last", `${size(LIMITS.partBytesMin)} to ${size(LIMITS.partBytesMax)}`],
     ["Parts per upload", count(LIMITS.partNumberMax)],

@@ -104,6 +104,7 @@ export const LIMITS = {
   membersEverMax: 20_000, // includes former members
   blockBytes: 1 * MiB,
   blockBytesMax: 4 * MiB,
+  smallBlocksBytesMax: 64 * GiB, // the parts of an object beyond this offset get the largest blocks
   objectBlocksMax: 262_144,
 
   // Scrub and check.

@@ -11,6 +11,7 @@ import { hashBytes } from "../../store/hashed_body.ts";
 import { isInlineDamaged } from "./inline_hash.ts";
 import type { Body, BodyDigest, ObjectInfo, OpenObject } from "../../store/object_store.ts";
 import type { BlockExchange } from "./block_exchange.ts";
+import { blockBytesFor, countBlocksToMerge } from "./block_sizes.ts";
 import { readBlocks } from "./block_stream.ts";
 import { type BodyIntakeOptions, type Content, renewAll, storeBody } from "./body_intake.ts";
 
@@ -41,7 +42,13 @@ export class BlockBlobs implements Blobs<BlockBlob> {
     await prepare(target);
     // A part is never inline, because a multipart object is a list of blocks.
     const options = target.part === undefined ? intake : { ...intake, inlineBytes: 0 };
-    const { content, digest, heldSince } = await storeBody(body, target.sizeHint, options);
+    const blockBytes = blockBytesFor(target);
+    const { content, digest, heldSince } = await storeBody(
+      body,
+      target.sizeHint,
+      options,
+      blockBytes,
+    );
     return { blob: { ...content, heldSince }, digest };
   }
 
@@ -51,12 +58,27 @@ export class BlockBlobs implements Blobs<BlockBlob> {
     return source;
   }
 
+  /** Copies no bytes, unless the parts have more blocks than a record can list. */
   async join(parts: readonly BlockBlob[]): Promise<BlockBlob> {
     const blocks = parts.flatMap((part) => part.blocks);
-    if (blocks.length > LIMITS.objectBlocksMax) throw new S3Error("EntityTooLarge");
-    await this.#options.exchange.requireStored(blocks);
+    const mergeCount = countBlocksToMerge(blocks);
+    if (mergeCount === undefined) throw new S3Error("EntityTooLarge");
+    const { exchange, intake } = this.#options;
+    await exchange.requireStored(blocks);
     const heldSince = Math.min(...parts.map((part) => part.heldSince));
-    return { blocks, inline: undefined, heldSince };
+    if (mergeCount === 0) return { blocks, inline: undefined, heldSince };
+    const body = readBlocks(blocks.slice(0, mergeCount), exchange);
+    const merged = await storeBody(
+      body,
+      undefined,
+      { ...intake, inlineBytes: 0 },
+      LIMITS.blockBytesMax,
+    );
+    return {
+      blocks: merged.content.blocks.concat(blocks.slice(mergeCount)),
+      inline: undefined,
+      heldSince: Math.min(heldSince, merged.heldSince),
+    };
   }
 
   async open(info: ObjectInfo, blob: BlockBlob, mustVerify = false): Promise<OpenObject> {

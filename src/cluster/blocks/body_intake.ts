@@ -51,8 +51,9 @@ export async function storeBody(
   body: Body,
   sizeHint: number | undefined,
   options: BodyIntakeOptions,
+  blockBytes: number = LIMITS.blockBytes,
 ): Promise<Intake> {
-  const intake = new BodyIntake(options, blockBytesFor(sizeHint), sizeHint);
+  const intake = new BodyIntake(options, blockBytes, sizeHint);
   // A short body arrives in one or two chunks, so reusing a read buffer would gain nothing.
   const isLong = (sizeHint ?? Infinity) > BODY_READ_BUFFER_BYTES;
   try {
@@ -61,13 +62,6 @@ export async function storeBody(
   } finally {
     await intake.close();
   }
-}
-
-/** Chooses a block size. Larger bodies get larger blocks, so that block lists stay short. */
-export function blockBytesFor(sizeHint: number | undefined): number {
-  const size = sizeHint ?? 0;
-  if (size > 256 * LIMITS.blockBytes) return 4 * LIMITS.blockBytes;
-  return size > 64 * LIMITS.blockBytes ? 2 * LIMITS.blockBytes : LIMITS.blockBytes;
 }
 
 class BodyIntake {

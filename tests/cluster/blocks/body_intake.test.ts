@@ -5,7 +5,6 @@ import { createHash } from "node:crypto";
 import { blake3Hex } from "../../../src/base/hashes/blake3.ts";
 import {
   BLOCK_BYTES_IN_FLIGHT_PER_UPLOAD,
-  blockBytesFor,
   type BodyIntakeOptions,
   storeBody,
 } from "../../../src/cluster/blocks/body_intake.ts";
@@ -93,22 +92,12 @@ Deno.test("intake: a body is inline below the limit, and is otherwise split into
   }
 });
 
-Deno.test("intake: larger bodies get larger blocks, so block lists stay within the limit", () => {
-  const cases = [[undefined, 1], [0, 1], [64, 1], [65, 2], [256, 2], [257, 4], [1024 * 1024, 4]];
-  for (const [mib, expected] of cases) {
-    const size = mib === undefined ? undefined : mib * MiB;
-    assertEquals(blockBytesFor(size), (expected ?? 0) * MiB, `${mib}`);
-    assert((size ?? 0) / blockBytesFor(size) <= LIMITS.objectBlocksMax);
-  }
-});
-
 Deno.test("intake: the bytes in flight are limited", async () => {
-  for (const sizeHint of [undefined, 300 * MiB]) {
+  for (const blockBytes of [LIMITS.blockBytes, LIMITS.blockBytesMax]) {
     const world = new World();
     world.store = () => new Promise((resolve) => world.loop.after(10, resolve));
     const body = bodyOf(...Array.from({ length: 12 }, () => bytesOf(MiB)));
-    await world.loop.drive(storeBody(body, sizeHint, world.options));
-    const blockBytes = blockBytesFor(sizeHint);
+    await world.loop.drive(storeBody(body, undefined, world.options, blockBytes));
     assertEquals(world.openMax, BLOCK_BYTES_IN_FLIGHT_PER_UPLOAD / blockBytes);
   }
 });
