@@ -17,6 +17,7 @@ export interface OtherServer extends AsyncDisposable {
   readonly region: string;
   readonly accessKey: string;
   readonly secretKey: string;
+  readonly sessionToken?: string;
 }
 
 export interface MinioOptions {

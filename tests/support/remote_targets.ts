@@ -36,8 +36,8 @@ export function findTarget(name: TargetName): (() => Promise<OtherServer>) | und
 
 /** Opens `bucket` or `bucket/prefix` without a region, so that the client has to discover it. */
 export function openRemote(server: OtherServer, path: string, options?: RemoteOptions) {
-  const { url, accessKey: accessKeyId, secretKey } = server;
-  return new RemoteBucket({ url: `${url}/${path}`, accessKeyId, secretKey }, options);
+  const { url, accessKey: accessKeyId, secretKey, sessionToken } = server;
+  return new RemoteBucket({ url: `${url}/${path}`, accessKeyId, secretKey, sessionToken }, options);
 }
 
 export async function createRemoteBucket(server: OtherServer, bucket: string, hasLock = false) {
@@ -47,6 +47,10 @@ export async function createRemoteBucket(server: OtherServer, bucket: string, ha
 }
 
 /** Returns the environment that gives a zs3 command the credentials of `server`. */
-export function remoteCredentials({ accessKey, secretKey }: OtherServer) {
-  return { ZS3_REMOTE_ACCESS_KEY: accessKey, ZS3_REMOTE_SECRET_KEY: secretKey };
+export function remoteCredentials({ accessKey, secretKey, sessionToken }: OtherServer) {
+  return {
+    ZS3_REMOTE_ACCESS_KEY: accessKey,
+    ZS3_REMOTE_SECRET_KEY: secretKey,
+    ...(sessionToken && { ZS3_REMOTE_SESSION_TOKEN: sessionToken }),
+  };
 }
