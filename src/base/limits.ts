@@ -122,6 +122,7 @@ export const LIMITS = {
 
   // Replication.
   replicationTargetsMax: 8, // per bucket; each target adds a queue entry to every write
+  replicationServerTargetsMax: 32, // targets of `zs3 replication add --all`
   replicationRulesMax: 100, // per bucket
   replicationBytesPerSecondMin: 1 * KiB,
   /** The entries in a queue, beyond which only deletions are added. Peers index them in memory. */

@@ -25,7 +25,12 @@ import type { Services } from "../s3/call.ts";
 import { errorMessage, headersOf, statusOf, toS3Error } from "../protocol/error_reply.ts";
 import { jsonReply, type Reply, requireGetOrHead } from "../protocol/reply.ts";
 import { Fields } from "../protocol/json_fields.ts";
-import { addTarget, explainRemoteError, requireReplication } from "../s3/replication/add_target.ts";
+import {
+  addServerTarget,
+  addTarget,
+  explainRemoteError,
+  requireReplication,
+} from "../s3/replication/add_target.ts";
 
 export const REPLICATION_PATH = /^\/_zs3\/replication(?:\/(add|remove|verify))?$/;
 
@@ -43,7 +48,7 @@ export async function answerReplication(services: Services, request: AdminReques
 }
 
 async function answer(services: Services, request: AdminRequest): Promise<unknown> {
-  const { raw, rawPath, requestId } = request;
+  const { raw, rawPath } = request;
   const command = REPLICATION_PATH.exec(rawPath)?.[1];
   if (command === "add" || command === "remove") requireCommand(raw);
   else requireGetOrHead(raw);
@@ -51,11 +56,20 @@ async function answer(services: Services, request: AdminRequest): Promise<unknow
   if (command === undefined) await requirePermission(services, request, ["ServerInfo"]);
   else requireAdmin(request);
   const replication = requireReplication(services);
-  const { bucket, id, after, ...others } = Object.fromEntries(new URL(raw.url).searchParams);
+  const { bucket, all, id, after, ...others } = Object.fromEntries(new URL(raw.url).searchParams);
   // A misspelled `id` would otherwise remove all targets.
   const unknown = Object.keys(others).find((name) => !/^x-amz-/i.test(name));
   if (unknown !== undefined) {
     throw invalidArgument(`There is no parameter ${JSON.stringify(unknown)}.`);
+  }
+  if (all !== undefined) {
+    if (all !== "true" || bucket !== undefined || (command !== "add" && command !== "remove")) {
+      throw invalidArgument("all=true replaces the bucket, and only in add and remove.");
+    }
+    if (command === "add") return await addForAll(services, await readBody(request));
+    const removed = await replication.serverTargets.remove(id);
+    await replication.refresh();
+    return { removed };
   }
   if (command === undefined && bucket === undefined) {
     return { targets: await replication.report(), canChange: isAdmin(request) };
@@ -63,9 +77,7 @@ async function answer(services: Services, request: AdminRequest): Promise<unknow
   if (bucket === undefined || !isOperatorBucketName(bucket)) throw new S3Error("InvalidBucketName");
   switch (command) {
     case "add": {
-      const payload = openPayload(openIncomingRequest(raw, requestId), requireAdmin(request));
-      const body = await readSmallBody(payload, LIMITS.actionBytesMax);
-      const spec = parseSpec(body, await replication.targets.list(bucket));
+      const spec = parseSpec(await readBody(request), await replication.targets.list(bucket));
       const { id, capabilities } = await addTarget(services, bucket, spec);
       const target = (await replication.report(bucket)).find((report) => report.id === id);
       return { target, capabilities };
@@ -80,6 +92,32 @@ async function answer(services: Services, request: AdminRequest): Promise<unknow
     default:
       return { targets: await replication.report(bucket) };
   }
+}
+
+async function readBody(request: AdminRequest): Promise<Fields> {
+  const incoming = openIncomingRequest(request.raw, request.requestId);
+  const payload = openPayload(incoming, requireAdmin(request));
+  return new Fields(parseFields(await readSmallBody(payload, LIMITS.actionBytesMax)), "the body");
+}
+
+async function addForAll(services: Services, fields: Fields): Promise<unknown> {
+  const excluded = parseBucketNames(fields, "excluded");
+  const included = parseBucketNames(fields, "included");
+  const both = excluded.find((name) => included.includes(name));
+  if (both !== undefined) throw invalidArgument(`${both} cannot be both excluded and included.`);
+  const spec = { ...parseSpec(fields, []), excluded, included };
+  if (spec.rules.some(({ prefix }) => prefix !== "")) {
+    throw invalidArgument("A target for all buckets cannot have a prefix rule.");
+  }
+  const { id, capabilities } = await addServerTarget(services, spec);
+  return { target: { id, url: normalizeUrl(spec.url) }, capabilities };
+}
+
+function parseBucketNames(fields: Fields, name: string): string[] {
+  const value = fields.take(name) ?? [];
+  const isName = (item: unknown): boolean => typeof item === "string" && isOperatorBucketName(item);
+  if (Array.isArray(value) && value.every(isName)) return value;
+  throw invalidArgument(`${name} must be a list of bucket names.`);
 }
 
 /** Returns whether the caller may add and remove targets. The console hides its buttons if not. */
@@ -103,8 +141,7 @@ function requireCommand({ method, headers }: Request): void {
  * Parses the body of `add`. Without a prefix, a known target keeps its prefixes, so that it never
  * receives excluded keys. With a new prefix, it keeps its bandwidth limit unless another is given.
  */
-function parseSpec(body: Uint8Array, known: readonly ReplicationTarget[]): TargetSpec {
-  const fields = new Fields(parseFields(body), "the body");
+function parseSpec(fields: Fields, known: readonly ReplicationTarget[]): TargetSpec {
   const copiesDeletions = fields.take("copiesDeletions") ?? false;
   if (typeof copiesDeletions !== "boolean") {
     throw invalidArgument("copiesDeletions must be true or false.");

@@ -54,19 +54,25 @@ export async function runReplicationCommand(transfer: Transfer): Promise<number>
 }
 
 async function add(config: Config, { target, ...rule }: RemoteConfig, print: Print) {
+  const { wholeServer } = config;
+  const { excluded, included } = wholeServer ?? {};
   const added = await call<{ target: TargetReport; capabilities: Capabilities }>(
     config,
     "POST",
     "/add",
     {},
-    JSON.stringify({ ...target, ...rule }),
+    JSON.stringify({ ...target, ...rule, ...(wholeServer && { excluded, included }) }),
   );
   if (config.check.isJson) {
     print(JSON.stringify(added));
     return 0;
   }
   const { bucket, url } = added.target;
-  print(`${bucket} is being copied to ${url}: zs3 replication status shows the progress`);
+  print(
+    `${
+      wholeServer ? "the server" : bucket
+    } is being copied to ${url}: zs3 replication status shows the progress`,
+  );
   print(
     rule.copiesDeletions
       ? "deletions are copied, so evicted and expired objects are deleted on the target too"
@@ -183,7 +189,8 @@ async function call<Response>(
   parameters: Readonly<Record<string, string | undefined>>,
   body?: string,
 ): Promise<Response> {
-  const query = Object.entries({ bucket: config.operands[1], ...parameters })
+  const all = config.wholeServer && method === "POST" ? "true" : undefined;
+  const query = Object.entries({ bucket: config.operands[1], all, ...parameters })
     .flatMap(([name, value]) => value === undefined ? [] : `${name}=${encodeURIComponent(value)}`);
   const target = `/_zs3/replication${path}?${query.join("&")}`;
   const timeoutMs = path === "/verify" ? VERIFY_TIMEOUT_MS : undefined;

@@ -16,12 +16,14 @@ import {
   findRule,
   isActive,
   type ReplicationTarget,
+  targetsOf,
 } from "../../store/rules/replication_targets.ts";
 import type { Store } from "../../store/store.ts";
 import { isServerDown, RemoteError } from "../remote/remote_error.ts";
 import type { Destination } from "./destination.ts";
 import { type Failure, loadProgress, type Progress, ProgressWriter } from "./progress.ts";
 import { REPLICATION_BATCH_MAX } from "./queue_drain.ts";
+import { ALL_BUCKETS, covers, listServerTargets, listUnapplied } from "./server/server_target.ts";
 import { isProgressComplete } from "./target_report.ts";
 import { type DeclaredTarget, normalizeUrl, type TargetStore } from "./target_store.ts";
 
@@ -64,7 +66,16 @@ export class CopyGuard {
 
   async open(bucket: string): Promise<CopyCheck> {
     const { store, targets, declared, isAlone } = this.#options;
-    const stored = await targets.list(bucket);
+    const servers = await listServerTargets(store);
+    const found = await store.findBucket(bucket);
+    if (found === undefined) throw new S3Error("NoSuchBucket");
+    const stored = targetsOf(found.settings);
+    // The job gives a new bucket its server-wide targets only after some seconds.
+    const isPending = listUnapplied(servers, found).length > 0 ||
+      declared.some(({ bucket, url, excluded = [], included = [] }) =>
+        bucket === ALL_BUCKETS && covers({ excluded, included }, found) &&
+        !servers.some((server) => server.url === normalizeUrl(url))
+      );
     const hasLostTarget = isAlone && (await targets.listLost(bucket)).length > 0;
     const configured = declared.filter((spec) => spec.bucket === bucket);
     const checks: TargetCheck[] = [];
@@ -82,7 +93,7 @@ export class CopyGuard {
         const isUnapplied = ({ url, rules }: DeclaredTarget): boolean =>
           rules.some(({ prefix }) => info.key.startsWith(prefix)) &&
           !matching.some(({ target }) => target.url === normalizeUrl(url));
-        if (configured.some(isUnapplied)) return "its replication has not started yet";
+        if (isPending || configured.some(isUnapplied)) return "its replication has not started yet";
         for (const check of matching) {
           const hold = await check.findHold(info);
           if (hold !== undefined) return hold;

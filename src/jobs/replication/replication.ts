@@ -3,17 +3,27 @@
  * for each active target of the buckets that this node is responsible for.
  */
 
+import { eachLimited } from "../../base/async/concurrency.ts";
 import { KeyedQueue } from "../../base/async/keyed_queue.ts";
 import { S3Error } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
 import type { Pass } from "../scheduler.ts";
 import type { EventQueue } from "../../store/model.ts";
+import { SYSTEM_BUCKET } from "../../store/names.ts";
 import type { BucketInfo } from "../../store/object_store.ts";
 import { CopyGuard } from "./copy_guard.ts";
 import { reasonOf } from "./key_copier.ts";
 import { deleteProgress, listProgress, loadProgress } from "./progress.ts";
 import { isReplicationQueue, parseEntry, queueOf } from "../../store/rules/replication_queue.ts";
 import { Replicator, type ReplicatorOptions } from "./replicator.ts";
+import {
+  ALL_BUCKETS,
+  deriveTarget,
+  isApplied,
+  listUnapplied,
+  type ServerTarget,
+} from "./server/server_target.ts";
+import { ServerTargetStore } from "./server/server_target_store.ts";
 import {
   type Backlog,
   reportLostTarget,
@@ -29,6 +39,7 @@ import {
 } from "./target_store.ts";
 import {
   isActive,
+  ownTargets,
   type ReplicationTarget,
   targetsOf,
 } from "../../store/rules/replication_targets.ts";
@@ -41,6 +52,9 @@ import { REPLICATION_BATCH_MAX } from "./queue_drain.ts";
 export const REPLICATION_POLLED_BUCKETS = 1000;
 /** The multiple of `LIMITS.replicationQueueMax` beyond which entries are dropped. */
 export const REPLICATION_QUEUE_STRETCH = 5;
+
+/** The buckets whose settings are changed concurrently, so that they share commits. */
+const APPLY_CONCURRENCY = 16;
 
 const NOT_PROBED = "the target has not been probed recently";
 const NOT_SCANNED = "the bucket has not been searched for files that were changed by hand yet";
@@ -62,6 +76,7 @@ interface BucketTarget {
 
 export class Replication implements AsyncDisposable {
   readonly targets: TargetStore;
+  readonly serverTargets: ServerTargetStore;
   readonly copies: CopyGuard;
   readonly #options: ReplicationOptions;
   readonly #probes: TargetProbes;
@@ -79,12 +94,14 @@ export class Replication implements AsyncDisposable {
   #refreshes = 0;
   /** The number of runs until a cluster without targets lists its buckets again. */
   #runsToSkip = 0;
+  #hasDeclaredAll = false;
   #isDisposed = false;
   #backlog = 0;
 
   constructor(options: ReplicationOptions) {
     this.#options = options;
     this.targets = new TargetStore(options.store, options.cipher);
+    this.serverTargets = new ServerTargetStore(options.store, options.cipher);
     this.copies = new CopyGuard({ ...options, targets: this.targets });
     this.#probes = new TargetProbes({ ...options, targets: this.targets });
   }
@@ -102,12 +119,14 @@ export class Replication implements AsyncDisposable {
     const refreshes = this.#refreshes;
     const buckets = await pass.listBuckets();
     this.#runsToSkip = Math.floor(buckets.length / REPLICATION_POLLED_BUCKETS);
-    this.#isUsed = this.#running.size + declared.length > 0 || this.#refreshes > refreshes ||
+    const servers = await this.#maintainServerTargets();
+    this.#isUsed = this.#running.size + declared.length + servers.length > 0 ||
+      this.#refreshes > refreshes ||
       listTargets(buckets).length > 0 || (isAlone && (await listProgress(store)).length > 0);
     await pass.eachBucket(async (bucket) => {
       await this.#declare(bucket);
       if (!isOwn(bucket.name)) return;
-      for (const target of targetsOf(bucket.settings)) {
+      for (const target of ownTargets(targetsOf(bucket.settings))) {
         await this.targets.renewCredentials(bucket.name, target);
       }
     });
@@ -120,10 +139,9 @@ export class Replication implements AsyncDisposable {
     this.#refreshes++;
     return this.#updates.run("", async () => {
       if (this.#isDisposed) return;
-      const { store, isOwn } = this.#options;
-      const active = listTargets(await store.listBuckets()).filter(({ target }) =>
-        isActive(target)
-      );
+      const { isOwn } = this.#options;
+      const active = listTargets(await this.#applyServerTargets())
+        .filter(({ target }) => isActive(target));
       this.#probes.update(active.map(({ target }) => target));
       const own = active.filter(({ bucket }) => isOwn(bucket));
       await this.#stopOutdated(own, active);
@@ -136,9 +154,9 @@ export class Replication implements AsyncDisposable {
   /** Reports the targets of one bucket or of all buckets. Any node can answer. */
   async report(bucket?: string): Promise<TargetReport[]> {
     const { store } = this.#options;
-    const all = bucket === undefined
-      ? listTargets(await store.listBuckets())
-      : (await this.targets.list(bucket)).map((target) => ({ bucket, target }));
+    const buckets = bucket === undefined ? await store.listBuckets() : [await this.#find(bucket)];
+    const servers = await this.serverTargets.list();
+    const all = listExpectedTargets(buckets, servers);
     const queues = all.length === 0 ? [] : await store.index.listEventQueues();
     const reports: TargetReport[] = [];
     for (const each of all) {
@@ -171,6 +189,7 @@ export class Replication implements AsyncDisposable {
     try {
       const replication = await this.report();
       const unapplied = this.#options.declared
+        .filter((one) => one.bucket !== ALL_BUCKETS)
         .filter((one) => !replication.some((it) => it.bucket === one.bucket && it.url === one.url))
         .map(({ bucket, url }) =>
           `replication of ${bucket} to ${url} is configured but has not started: ` +
@@ -193,6 +212,46 @@ export class Replication implements AsyncDisposable {
     });
   }
 
+  async #find(bucket: string): Promise<BucketInfo> {
+    const found = await this.#options.store.findBucket(bucket);
+    if (found === undefined) throw new S3Error("NoSuchBucket");
+    return found;
+  }
+
+  /** Applies the configuration to the server-wide targets once, and returns those targets. */
+  async #maintainServerTargets(): Promise<readonly ServerTarget[]> {
+    const { declared, isOwn, log } = this.#options;
+    if (!this.#hasDeclaredAll) {
+      const specs = declared.filter(({ bucket }) => bucket === ALL_BUCKETS);
+      for (const url of isOwn(SYSTEM_BUCKET) ? await this.serverTargets.undeclare(specs) : []) {
+        log.notice(`replication of all buckets to ${url} is no longer configured`);
+      }
+      await this.serverTargets.declare(specs);
+      this.#hasDeclaredAll = true;
+    }
+    const servers = await this.serverTargets.list();
+    if (isOwn(SYSTEM_BUCKET)) {
+      for (const server of servers) await this.serverTargets.renewCredentials(server);
+    }
+    return servers;
+  }
+
+  /** Gives this node's buckets the targets that the server-wide ones imply. Returns all buckets. */
+  async #applyServerTargets(): Promise<readonly BucketInfo[]> {
+    const { store, isOwn } = this.#options;
+    // In this order, a target that another node has just added never looks like a removed one.
+    const buckets = await store.listBuckets();
+    const servers = await this.serverTargets.list();
+    const outdated = buckets.filter((bucket) => !isApplied(servers, bucket) && isOwn(bucket.name));
+    await eachLimited(outdated, APPLY_CONCURRENCY, async ({ name }) => {
+      await this.targets.applyServerTargets(name, servers).catch((error) => {
+        // The reports show the bucket as behind, and the next run tries again.
+        if (!(error instanceof S3Error)) throw error;
+      });
+    });
+    return outdated.length === 0 ? buckets : await store.listBuckets();
+  }
+
   /**
    * Applies the configuration to a bucket once. Only the responsible node removes declared targets,
    * so that starting one node without the setting does not always end the replication.
@@ -201,8 +260,8 @@ export class Replication implements AsyncDisposable {
     const specs = this.#options.declared.filter(({ bucket }) => bucket === name);
     const isAffected = specs.length > 0 ||
       (targetsOf(settings).some(({ isDeclared }) => isDeclared) && this.#options.isOwn(name));
-    const isApplied = this.#declared.get(name) === createdMs && settings?.replication !== undefined;
-    if (!isAffected || isApplied) return;
+    const isDone = this.#declared.get(name) === createdMs && settings?.replication !== undefined;
+    if (!isAffected || isDone) return;
     for (const url of await this.targets.declare(name, specs)) {
       this.#options.log.notice(`replication of ${name} to ${url} is no longer configured`);
     }
@@ -300,6 +359,21 @@ function listTargets(buckets: readonly BucketInfo[]): BucketTarget[] {
   return buckets.flatMap(({ name: bucket, settings }) =>
     targetsOf(settings).map((target) => ({ bucket, target }))
   );
+}
+
+/** Lists the targets as they will be once the server-wide targets have reached all buckets. */
+function listExpectedTargets(
+  buckets: readonly BucketInfo[],
+  servers: readonly ServerTarget[],
+): BucketTarget[] {
+  return buckets.flatMap((info) => {
+    const added = listUnapplied(servers, info).map((server) => deriveTarget(server, info.name, 0));
+    const kept = targetsOf(info.settings).filter(({ id, serverTargetId }) =>
+      !added.some((target) => target.id === id) &&
+      (serverTargetId === undefined || servers.some((server) => server.id === serverTargetId))
+    );
+    return [...kept, ...added].map((target) => ({ bucket: info.name, target }));
+  });
 }
 
 function nameOf({ bucket, target }: { bucket: string; target: { id: string } }): string {

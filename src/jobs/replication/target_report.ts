@@ -7,9 +7,11 @@ import type { LostTarget } from "./target_store.ts";
 import { isActive, type ReplicationTarget } from "../../store/rules/replication_targets.ts";
 
 /** Scripts depend on this type, so fields are added but never changed. */
-export interface TargetReport
-  extends
-    Pick<ReplicationTarget, "id" | "url" | "region" | "bytesPerSecond" | "isDeclared" | "rules"> {
+export interface TargetReport extends
+  Pick<
+    ReplicationTarget,
+    "id" | "url" | "region" | "bytesPerSecond" | "isDeclared" | "rules" | "serverTargetId"
+  > {
   readonly bucket: string;
   /**
    * - `current`: nothing is waiting, and the target's server has recently answered. Objects may
@@ -54,6 +56,7 @@ export function reportTarget(
   const { id, url, region, bytesPerSecond, isDeclared, rules } = target;
   const report = {
     ...{ bucket, id, url, region, bytesPerSecond, isDeclared, rules },
+    ...(target.serverTargetId !== undefined && { serverTargetId: target.serverTargetId }),
     ...stateOf(target, progress, waiting, doubt),
     isBehind: isActive(target) && findBehindReason(target, progress) !== undefined,
     backlog: waiting,

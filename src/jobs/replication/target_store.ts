@@ -1,18 +1,24 @@
 /** Reads and changes the replication targets in the settings of buckets. */
 
-import { hash } from "node:crypto";
 import { S3Error } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
-import type { Target } from "../../store/object_store.ts";
+import type { BucketInfo, Target } from "../../store/object_store.ts";
 import { parseTargetUrl, RemoteBucket, type RemoteTarget } from "../remote/remote_bucket.ts";
 import { RemoteError } from "../remote/remote_error.ts";
 import { updateBucket } from "../../store/rules/changes.ts";
 import type { Store } from "../../store/store.ts";
 import { BucketDestination } from "./bucket_destination.ts";
 import type { Destination } from "./destination.ts";
+import {
+  type BucketChoice,
+  type ServerTarget,
+  targetIdOf,
+  withServerTargets,
+} from "./server/server_target.ts";
 import { deleteProgress, findProgress, listProgress, type StoredTarget } from "./progress.ts";
 import {
   findRule,
+  ownTargets,
   type ReplicationRule,
   type ReplicationTarget,
   targetsOf,
@@ -36,7 +42,8 @@ export interface TargetSpec extends RemoteTarget {
 }
 
 /** A target from the server's configuration. */
-export interface DeclaredTarget extends TargetSpec {
+export interface DeclaredTarget extends TargetSpec, Partial<BucketChoice> {
+  /** The bucket's name, or ALL_BUCKETS. */
   readonly bucket: string;
 }
 
@@ -66,11 +73,12 @@ export class TargetStore {
   async add(bucket: string, spec: TargetSpec, isDeclared = false): Promise<string> {
     const { region, bytesPerSecond } = spec;
     const url = normalizeUrl(spec.url);
-    const id = idOf(url);
+    const id = targetIdOf(url);
     const sealed = await this.#cipher.encrypt(credentialsText(spec));
     await this.change(bucket, (targets, nowMs) => {
       const old = targets.find((target) => target.id === id);
       if (old?.isDeclared && !isDeclared) throw declaredError(old);
+      if (old?.serverTargetId !== undefined) throw serverWideError(old);
       const others = targets.filter((target) => target !== old);
       const kept = isDeclared ? [] : old?.rules ?? [];
       const rules = withRules(kept, spec.rules, id, others.flatMap(({ rules }) => rules));
@@ -87,10 +95,13 @@ export class TargetStore {
       .filter(({ id }) => name === undefined || id === idOfName(name));
     let removed: Targets = [];
     await this.change(bucket, (targets) => {
-      if (name === undefined) removed = targets;
+      const own = ownTargets(targets);
+      if (name === undefined) removed = own.length + lost.length > 0 ? own : targets;
       else if (lost.length === 0) removed = [requireTarget(targets, name)];
       const declared = removed.find(({ isDeclared }) => isDeclared);
       if (declared !== undefined) throw declaredError(declared);
+      const derived = removed.find(({ serverTargetId }) => serverTargetId !== undefined);
+      if (derived !== undefined) throw serverWideError(derived);
       return targets.filter((target) => !removed.includes(target));
     });
     for (const { id } of lost) await deleteProgress(this.#store, bucket, id);
@@ -112,14 +123,15 @@ export class TargetStore {
     return lost;
   }
 
-  /** Replaces the rules of all targets. `assign` returns the rules by target id, or throws. */
+  /** Replaces the rules of the own targets. `assign` returns the rules by target id, or throws. */
   async setRules(
     bucket: string,
     assign: (targets: Targets) => ReadonlyMap<string, readonly ReplicationRule[]>,
   ): Promise<void> {
     await this.change(bucket, (targets, nowMs) => {
-      const assigned = assign(targets);
+      const assigned = assign(ownTargets(targets));
       return targets.map((target) => {
+        if (target.serverTargetId !== undefined) return target;
         const rules = byPriority(assigned.get(target.id) ?? []);
         if (rulesText(rules) === rulesText(target.rules)) return { ...target, rules };
         if (target.isDeclared) throw declaredError(target);
@@ -134,7 +146,7 @@ export class TargetStore {
    */
   async declare(bucket: string, specs: readonly TargetSpec[]): Promise<string[]> {
     const targets = await this.list(bucket);
-    const ids = specs.map(({ url }) => idOf(normalizeUrl(url)));
+    const ids = specs.map(({ url }) => targetIdOf(normalizeUrl(url)));
     const isWanted = ({ id, isDeclared }: ReplicationTarget) => !isDeclared || ids.includes(id);
     if (!targets.every(isWanted)) await this.change(bucket, (all) => all.filter(isWanted));
     for (const [index, spec] of specs.entries()) {
@@ -144,13 +156,21 @@ export class TargetStore {
     return targets.filter((target) => !isWanted(target)).map(({ url }) => url);
   }
 
+  /** Makes the bucket's targets match the server-wide targets. */
+  applyServerTargets(bucket: string, servers: readonly ServerTarget[]): Promise<void> {
+    return this.change(bucket, (_, nowMs, info) => withServerTargets(servers, info, nowMs));
+  }
+
   /** Atomically replaces the bucket's targets. `edit` may be called more than once. */
-  async change(bucket: string, edit: (targets: Targets, nowMs: number) => Targets): Promise<void> {
+  async change(
+    bucket: string,
+    edit: (targets: Targets, nowMs: number, info: BucketInfo) => Targets,
+  ): Promise<void> {
     let removed: Targets = [];
     await this.#store.index.changeBucket(bucket, (found, nowMs) => {
       if (found === undefined) throw new S3Error("NoSuchBucket");
-      const targets = edit(targetsOf(found.settings), nowMs);
-      requireWithinLimits(targets);
+      const targets = edit(targetsOf(found.settings), nowMs, found);
+      requireWithinLimits(ownTargets(targets));
       removed = targetsOf(found.settings).filter((old) => !targets.some(({ id }) => id === old.id));
       const replication = targets.length === 0 ? null : JSON.stringify(targets);
       return updateBucket({ settings: { replication } })(found);
@@ -164,7 +184,10 @@ export class TargetStore {
   }
 
   /** Opens a client that the caller must dispose of. Throws if the credentials are unreadable. */
-  async openRemote(target: ReplicationTarget, signal?: AbortSignal): Promise<RemoteBucket> {
+  async openRemote(
+    target: Pick<ReplicationTarget, "url" | "region" | "bytesPerSecond" | "sealed">,
+    signal?: AbortSignal,
+  ): Promise<RemoteBucket> {
     const { url, region, bytesPerSecond, sealed } = target;
     const opened = await this.#cipher.decrypt(sealed);
     if (opened === undefined) throw new S3Error("InvalidRequest", { message: UNREADABLE });
@@ -238,15 +261,11 @@ export function normalizeUrl(url: string): string {
   }
 }
 
-function idOfName(idOrUrl: string): string {
-  return idOrUrl.includes("/") ? idOf(normalizeUrl(idOrUrl)) : idOrUrl;
+export function idOfName(idOrUrl: string): string {
+  return idOrUrl.includes("/") ? targetIdOf(normalizeUrl(idOrUrl)) : idOrUrl;
 }
 
-function idOf(normalizedUrl: string): string {
-  return hash("sha256", normalizedUrl).slice(0, 12);
-}
-
-function credentialsText({ accessKeyId, secretKey }: RemoteTarget): string {
+export function credentialsText({ accessKeyId, secretKey }: RemoteTarget): string {
   return JSON.stringify([accessKeyId, secretKey]);
 }
 
@@ -285,7 +304,13 @@ function requireWithinLimits(targets: Targets): void {
   });
 }
 
-function declaredError({ url }: ReplicationTarget): S3Error {
+function serverWideError({ url }: ReplicationTarget): S3Error {
+  const message = `The target ${url} belongs to a target for all buckets. To stop copying this ` +
+    "bucket, run zs3 replication add --all again with --exclude.";
+  return new S3Error("InvalidRequest", { message });
+}
+
+export function declaredError({ url }: Pick<ReplicationTarget, "url">): S3Error {
   const message = `The target ${url} comes from the setting replicate. Change it there.`;
   return new S3Error("InvalidRequest", { message });
 }

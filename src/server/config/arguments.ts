@@ -102,7 +102,8 @@ export function parseArguments(given: readonly string[], environment: Environmen
   if (
     command === "user" || command === "key" || command === "policy" || command === "replication"
   ) {
-    return { command, operands: requireAction(command, rest), flags };
+    const isAll = command === "replication" && new Settings(flags, {}).value("all") === true;
+    return { command, operands: requireAction(command, rest, isAll), flags };
   }
   const known = command === undefined ? "serve" : parseCommand(command);
   if (rest.length > 0) {
@@ -128,18 +129,21 @@ export const ACTIONS = {
     ...["attach NAME USER", "detach NAME USER"],
   ],
   replication: [
-    ...["add BUCKET", "list [BUCKET]", "status [BUCKET]"],
-    ...["verify BUCKET", "restore BUCKET", "remove BUCKET"],
+    ...["add BUCKET", "add --all", "list [BUCKET]", "status [BUCKET]"],
+    ...["verify BUCKET", "verify --all", "restore BUCKET", "restore --all"],
+    ...["remove BUCKET", "remove --all"],
   ],
 } as const;
 
 function requireAction(
   command: keyof typeof ACTIONS,
   words: readonly string[],
+  isAll: boolean,
 ): readonly string[] {
   if (words.length === 0 && command !== "key") return ["list"];
   const matches = (usage: string) => {
     const [action, ...names] = usage.split(" ");
+    if (isAll || names[0] === "--all") return isAll && usage === `${words.join(" ")} --all`;
     const required = names.filter((name) => !name.startsWith("["));
     return action === words[0] && [names.length, required.length].includes(words.length - 1);
   };

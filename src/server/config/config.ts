@@ -15,7 +15,12 @@ import { type HttpConfig, parseHttp } from "./http.ts";
 import { REMOVED_FLAG_NAMES } from "./flags/flags.ts";
 import type { OpenIdConfig } from "../../api/iam/openid_config.ts";
 import { parseOpenId } from "./openid.ts";
-import { parseRemote, type RemoteConfig } from "./remote.ts";
+import {
+  parseRemote,
+  parseWholeServer,
+  type RemoteConfig,
+  type WholeServerConfig,
+} from "./remote.ts";
 import { parseDeletes, parseSecondDirectory } from "./second_directory.ts";
 import { Settings } from "./settings.ts";
 import type { Environment } from "./flags/flag.ts";
@@ -121,6 +126,8 @@ export interface Config {
   readonly remote: RemoteConfig | undefined;
   /** The URL or id with which a `replication` command selects one of a bucket's targets. */
   readonly replicationTarget: string | undefined;
+  /** The options of `replication --all`, or undefined without that flag. */
+  readonly wholeServer: WholeServerConfig | undefined;
   readonly check: CheckConfig;
   /**
    * The command's action and its arguments, for example "remove" and a node's address or id prefix.
@@ -217,6 +224,7 @@ export function parseConfig(
     acceptsIncompleteImport: settings.value("accept-incomplete-import") ?? false,
     remote: parseRemote(command, operands, settings),
     replicationTarget: command === "replication" ? settings.find("to")?.text : undefined,
+    wholeServer: parseWholeServer(command, operands, settings),
     check: parseCheck(command, settings),
     operands,
     isForced: settings.value("force") ?? false,

@@ -132,11 +132,13 @@ export const COMMAND_HELP: Readonly<Record<Command, CommandHelp>> = {
     flags: [...CLIENT, "json"],
   },
   replication: {
-    summary: "Keep a copy of a bucket on another S3 server, verify it, or restore from it.",
+    summary:
+      "Keep a copy of the server or of a bucket on another S3 server, verify it, or restore from it.",
     forms: ACTIONS.replication,
-    example: "zs3 replication add photos --to=https://s3.example.com/photos-copy",
+    example: "zs3 replication add --all --to=https://s3.example.com/my-backup",
     flags: [
       ...["to", "prefix", "deletions", "bandwidth", "from", "data-dir"] as const,
+      ...["all", "exclude", "include", "take-over", "detached", "before"] as const,
       ...[...REMOTE, ...CLIENT, "json"] as const,
     ],
   },

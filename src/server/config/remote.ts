@@ -18,6 +18,23 @@ export interface RemoteConfig {
   readonly bytesPerSecond: number | undefined;
 }
 
+export interface WholeServerConfig {
+  readonly excluded: readonly string[];
+  readonly included: readonly string[];
+  readonly takesOver: boolean;
+  readonly isDetached: boolean;
+  readonly beforeMs: number | undefined;
+}
+
+/** The action that each option of `--all` belongs to. */
+const WHOLE_SERVER_FLAGS: readonly (readonly [FlagName, string])[] = [
+  ["exclude", "add"],
+  ["include", "add"],
+  ["take-over", "add"],
+  ["detached", "restore"],
+  ["before", "restore"],
+];
+
 /** The flags that each use of a command accepts, among those that describe another server. */
 const ACCEPTED: Readonly<Record<string, readonly FlagName[]>> = {
   "replication add": ["to", "prefix", "deletions", "bandwidth", "remote-region"],
@@ -28,6 +45,39 @@ const ACCEPTED: Readonly<Record<string, readonly FlagName[]>> = {
   "backup": ["to"],
 };
 const RULE_FLAGS: readonly FlagName[] = ["prefix", "deletions", "bandwidth", "remote-region"];
+
+/** Returns undefined without `--all`. Throws UsageError. */
+export function parseWholeServer(
+  command: Command,
+  [action]: readonly string[],
+  settings: Settings,
+): WholeServerConfig | undefined {
+  const isAll = settings.value("all") === true;
+  if (isAll && command !== "replication") throw new UsageError("--all is a flag of replication");
+  for (const [name, owner] of WHOLE_SERVER_FLAGS) {
+    if (settings.find(name) === undefined || (isAll && action === owner)) continue;
+    throw new UsageError(`--${name} is a flag of replication ${owner} --all`);
+  }
+  if (!isAll) return undefined;
+  if (settings.find("prefix") !== undefined) throw new UsageError("--all cannot have a --prefix");
+  const namesOf = (flag: "exclude" | "include"): string[] => {
+    const names = settings.value(flag)?.split(",") ?? [];
+    if (names.every((name) => isOperatorBucketName(name))) return names;
+    throw new UsageError(`--${flag} needs bucket names, separated by commas`);
+  };
+  const before = settings.value("before");
+  const beforeMs = before === undefined ? undefined : Date.parse(before);
+  if (before !== undefined && (!/^\d{4}-\d\d-\d\d/.test(before) || Number.isNaN(beforeMs))) {
+    throw new UsageError("--before needs a time such as 2026-05-01T12:00Z");
+  }
+  return {
+    excluded: namesOf("exclude"),
+    included: namesOf("include"),
+    takesOver: settings.value("take-over") ?? false,
+    isDetached: settings.value("detached") === true || before !== undefined,
+    beforeMs,
+  };
+}
 
 export function isUrl(text: string | undefined): boolean {
   return /^\w+:\/\//.test(text ?? "");

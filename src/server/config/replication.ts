@@ -2,6 +2,7 @@
 
 import { S3Error } from "../../base/errors.ts";
 import { isOperatorBucketName } from "../../store/names.ts";
+import { ALL_BUCKETS } from "../../jobs/replication/server/server_target.ts";
 import { type DeclaredTarget, normalizeUrl } from "../../jobs/replication/target_store.ts";
 import { parseBandwidth, type Parser, parseRemoteRegion, splitList } from "./flags/values.ts";
 import { ValueError } from "./usage_error.ts";
@@ -45,14 +46,26 @@ function addEntry(targets: DeclaredTarget[], entry: DeclaredTarget): void {
 function parseEntry(entry: string): DeclaredTarget {
   const [, bucket = "", scheme, accessKey = "", secretKey = "", address, rest = ""] =
     ENTRY.exec(entry) ?? [];
-  const words = rest.split(";").slice(1);
+  const all = rest.split(";").slice(1);
+  const isAll = bucket === ALL_BUCKETS;
+  const words = all.filter((word) => !isAll || !/^(ex|in)clude=/.test(word));
+  const namesOf = (option: string): string[] =>
+    all.filter((word) => word.startsWith(option)).map((word) => word.slice(option.length));
+  const [excluded, included] = [namesOf("exclude="), namesOf("include=")];
   const options = new Map(words.map((word) => {
     const [name = "", ...value] = word.split("=");
     return [value.length === 0 ? name : `${name}=`, value.join("=")];
   }));
   const isKnown = options.size === words.length && options.keys()
     .every((name) => ["prefix=", "deletions", "bandwidth=", "region="].includes(name));
-  if (!isOperatorBucketName(bucket) || !isKnown) throw new ValueError(FORM);
+  const names = isAll ? [...excluded, ...included] : [bucket];
+  if (!names.every((name) => isOperatorBucketName(name)) || !isKnown) throw new ValueError(FORM);
+  if (isAll && options.has("prefix=")) {
+    throw new ValueError("is for all buckets, so it cannot have a prefix");
+  }
+  if (excluded.some((name) => included.includes(name))) {
+    throw new ValueError("both excludes and includes a bucket");
+  }
   const [region, bandwidth] = [options.get("region="), options.get("bandwidth=")];
   try {
     const prefix = decodeURIComponent(options.get("prefix=") ?? "");
@@ -64,6 +77,7 @@ function parseEntry(entry: string): DeclaredTarget {
       ...(region !== undefined && { region: parseRemoteRegion(region) }),
       bytesPerSecond: bandwidth === undefined ? undefined : parseBandwidth(bandwidth),
       rules: [{ prefix, copiesDeletions: options.has("deletions") }],
+      ...(isAll && { excluded, included }),
     };
   } catch (error) {
     if (error instanceof URIError) throw new ValueError("must write a percent sign as %25");

@@ -47,26 +47,35 @@ export function withReplication<Blob, Answer>(
     const size = change.add?.kind === "object" ? change.add.info.size : 0;
     // Removing the current version can make a noncurrent version current.
     const mayPromote = change.add === undefined && state.bucket.versioning !== undefined;
-    const entry = kind && { kind, timeMs: stamp.timeMs, size };
-    const entries = entry && newEntries(settings, key, entry, mayPromote);
-    if (entries === undefined || entries.length === 0) return decision;
+    if (kind === undefined && (change.add ?? change.update ?? change.remove) === undefined) {
+      return decision;
+    }
+    const entry = { kind: kind ?? "update", timeMs: stamp.timeMs, size };
+    const entries = newEntries(settings, key, entry, mayPromote, kind === undefined);
+    if (entries.length === 0) return decision;
     return { answer, change: { ...change, events: change.events?.concat(entries) ?? entries } };
   };
 }
 
-/** Returns one event for each target that needs the change. */
+/**
+ * Returns one event for each target that needs the change. A server-wide target records the whole
+ * history of a key, so it also needs deletions that it does not copy, and `isNoncurrent` changes.
+ */
 export function newEntries(
   settings: BucketSettings | undefined,
   key: string,
   { kind, timeMs, size }: QueueEntry,
   mayPromote = false,
+  isNoncurrent = false,
 ): NewEvent[] {
   const events: NewEvent[] = [];
   for (const target of targetsOf(settings)) {
     const rule = findRule(target, key);
-    if (rule === undefined) continue;
-    const queued = kind === "delete" && mayPromote && !rule.copiesDeletions ? "update" : kind;
-    if (queued === "delete" ? !rule.copiesDeletions : target.isOverflowed) continue;
+    const hasHistory = target.serverTargetId !== undefined;
+    if (rule === undefined || (isNoncurrent && !hasHistory)) continue;
+    const takesDeletions = rule.copiesDeletions || hasHistory;
+    const queued = kind === "delete" && mayPromote && !takesDeletions ? "update" : kind;
+    if (queued === "delete" ? !takesDeletions : target.isOverflowed) continue;
     events.push({ target: QUEUE_PREFIX + target.id, text: `${queued} ${timeMs} ${size}` });
   }
   return events;

@@ -26,6 +26,13 @@ export interface ReplicationTarget {
   readonly changedMs: number;
   /** Whether the queue is full. It then takes only deletions, which no comparison finds. */
   readonly isOverflowed?: boolean;
+  /**
+   * The id of the server-wide target from which this one is derived. Such a target also receives
+   * noncurrent versions, and cannot be changed through its bucket.
+   */
+  readonly serverTargetId?: string;
+  /** The `addedMs` of that server-wide target. */
+  readonly serverAddedMs?: number;
 }
 
 export interface ReplicationRule {
@@ -55,6 +62,11 @@ export function targetsOf(settings: BucketSettings | undefined): readonly Replic
   const targets: readonly ReplicationTarget[] = JSON.parse(text);
   parsed.set(text, targets);
   return targets;
+}
+
+/** Returns the targets that were added to this bucket, rather than to the whole server. */
+export function ownTargets(targets: readonly ReplicationTarget[]): ReplicationTarget[] {
+  return targets.filter(({ serverTargetId }) => serverTargetId === undefined);
 }
 
 /** Returns the rule that applies to the key, or undefined if the key is not replicated. */

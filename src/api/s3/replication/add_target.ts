@@ -7,6 +7,7 @@ import { type Capabilities, RemoteBucket } from "../../../jobs/remote/remote_buc
 import { RemoteError } from "../../../jobs/remote/remote_error.ts";
 import { isRemoteRegion } from "../../../jobs/remote/target_url.ts";
 import type { Replication } from "../../../jobs/replication/replication.ts";
+import type { ServerTargetSpec } from "../../../jobs/replication/server/server_target_store.ts";
 import { normalizeUrl, type TargetSpec } from "../../../jobs/replication/target_store.ts";
 import { invalidArgument } from "../../protocol/invalid_argument.ts";
 import { requireBucket } from "../buckets/bucket.ts";
@@ -32,6 +33,24 @@ export async function addTarget(
     throw invalidArgument("A bucket cannot be replicated to itself.");
   }
   const id = await replication.targets.add(bucket, spec);
+  await replication.refresh();
+  return { id, capabilities };
+}
+
+/** Works like `addTarget`, for all present and future buckets. */
+export async function addServerTarget(
+  services: Pick<Services, "replication" | "store">,
+  spec: ServerTargetSpec,
+): Promise<AddedTarget> {
+  requireValid(spec);
+  const replication = requireReplication(services);
+  using remote = new RemoteBucket(spec);
+  const capabilities = await explainRemoteError(remote.check());
+  const { origin } = await explainRemoteError(remote.features());
+  if ((await services.store.listBuckets()).some((bucket) => originOf(bucket) === origin)) {
+    throw invalidArgument("A server cannot be replicated to one of its own buckets.");
+  }
+  const id = await replication.serverTargets.add(spec);
   await replication.refresh();
   return { id, capabilities };
 }

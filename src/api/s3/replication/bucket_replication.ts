@@ -8,7 +8,7 @@ import { S3Error } from "../../../base/errors.ts";
 import { findQuery } from "../../../base/http/incoming_request.ts";
 import type { TargetReport } from "../../../jobs/replication/target_report.ts";
 import { LIMITS } from "../../../base/limits.ts";
-import { targetsOf } from "../../../store/rules/replication_targets.ts";
+import { ownTargets, targetsOf } from "../../../store/rules/replication_targets.ts";
 import { readSmallBody } from "../../auth/body/payload.ts";
 import { requireAction } from "../../access/authorize_admin.ts";
 import { requireBucket } from "../buckets/bucket.ts";
@@ -27,7 +27,8 @@ import {
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_GetBucketReplication.html */
 export const getBucketReplication: Handler<BucketOperation> = async ({ operation, services }) => {
-  const targets = targetsOf((await requireBucket(services.store, operation.bucket)).settings);
+  const { settings } = await requireBucket(services.store, operation.bucket);
+  const targets = ownTargets(targetsOf(settings));
   if (targets.some(({ rules }) => rules.length > 0)) return xmlReply(replicationDocument(targets));
   const details = { BucketName: operation.bucket };
   throw new S3Error("ReplicationConfigurationNotFoundError", { details });

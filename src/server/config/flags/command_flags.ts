@@ -78,6 +78,47 @@ export const COMMAND_FLAGS = {
     parse: parseSwitch,
     isCommandLineOnly: true,
   },
+  "all": {
+    group: "Replication",
+    help:
+      "Replicate, verify or restore the whole server: every present and future bucket, with versions, settings and users.",
+    parse: parseSwitch,
+    isCommandLineOnly: true,
+  },
+  "exclude": {
+    group: "Replication",
+    help: "With add --all, the buckets whose objects are not copied.",
+    placeholder: "BUCKET,…",
+    parse: parseText,
+    isCommandLineOnly: true,
+  },
+  "include": {
+    group: "Replication",
+    help: "With add --all, the caches and formerly excluded buckets that are copied too.",
+    placeholder: "BUCKET,…",
+    parse: parseText,
+    isCommandLineOnly: true,
+  },
+  "take-over": {
+    group: "Replication",
+    help: "With add --all, write to a target that holds the copy of another server.",
+    parse: parseSwitch,
+    isCommandLineOnly: true,
+  },
+  "detached": {
+    group: "Replication",
+    help: "With restore --all, leave out all replication targets, as a trial restore should.",
+    parse: parseSwitch,
+    isCommandLineOnly: true,
+  },
+  "before": {
+    group: "Replication",
+    help:
+      "With restore --all, undo the deletions and the changes of users and settings since this time, such as 2026-05-01T12:00Z. It implies --detached.",
+    placeholder: "TIME",
+    parse: parseText,
+    isCommandLineOnly: true,
+  },
   "prefix": {
     group: "Replication",
     help: "With add, copy only the keys that start with this prefix.",
