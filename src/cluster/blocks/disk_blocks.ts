@@ -22,6 +22,8 @@ export interface DiskBlocksOptions {
    * durability, the existing entries of `.cas` must already be durable.
    */
   readonly dataDir: string;
+  /** The path of the index, if it is not in `dataDir`. */
+  readonly indexPath?: string;
   readonly durability: Durability;
   readonly files: Files;
   readonly random?: Random;
@@ -33,6 +35,7 @@ export interface DiskBlocksOptions {
 }
 
 export class DiskBlocks implements BlockStore {
+  onLoss: BlockStore["onLoss"];
   readonly #files: BlockFiles;
   readonly #index: BlockIndex;
   readonly #isStrict: boolean;
@@ -43,7 +46,7 @@ export class DiskBlocks implements BlockStore {
   readonly #queues = new Map<string, Promise<unknown>>();
   #reconciling: Promise<void> = Promise.resolve();
   #damaged = 0;
-  #generation = 0;
+  #isIndexComplete = false;
   #isClosing = false;
 
   private constructor(files: BlockFiles, index: BlockIndex, options: DiskBlocksOptions) {
@@ -60,7 +63,8 @@ export class DiskBlocks implements BlockStore {
   static open(options: DiskBlocksOptions): DiskBlocks {
     const { dataDir, random = systemRandom, onFault = () => {} } = options;
     const files = new BlockFiles({ ...options, random });
-    const index = BlockIndex.open({ ...options, path: `${dataDir}/.index/blocks.db` });
+    const path = options.indexPath ?? `${dataDir}/.index/blocks.db`;
+    const index = BlockIndex.open({ ...options, path });
     const blocks = new DiskBlocks(files, index, options);
     blocks.#reconciling = blocks.#reconcile(onFault)
       .catch((error) => onFault("reconciling the block index with the files", error));
@@ -145,8 +149,9 @@ export class DiskBlocks implements BlockStore {
     return this.#reserve?.isFull ?? false;
   }
 
-  get generation(): number {
-    return this.#generation;
+  /** Whether the reconciliation has finished, and could list all files. */
+  get isIndexComplete(): boolean {
+    return this.#isIndexComplete;
   }
 
   /**
@@ -157,7 +162,9 @@ export class DiskBlocks implements BlockStore {
     const bytes = await this.#files.read(hash);
     if (bytes !== undefined && blake3Hex(bytes) === hash) return bytes;
     if (bytes !== undefined) this.#noteDamaged(hash);
+    const wasHeld = this.has(hash);
     await this.#drop(hash);
+    if (wasHeld) this.onLoss?.(hash);
     return undefined;
   }
 
@@ -211,6 +218,7 @@ export class DiskBlocks implements BlockStore {
     const turn = new TimeSlice();
     await turn.rest();
     let corrections = 0;
+    let isComplete = true;
     for (const folder of FOLDERS) {
       if (turn.isOver) await turn.rest();
       if (this.#isClosing) return;
@@ -218,10 +226,12 @@ export class DiskBlocks implements BlockStore {
         corrections += this.#reconcileFolder(folder);
       } catch (error) {
         if (!isUnreadable(error)) throw error;
+        isComplete = false;
         onFault(`reading the blocks in .cas/${folder}`, error);
       }
     }
-    if (corrections > 0) this.#generation++;
+    this.#isIndexComplete = isComplete;
+    if (corrections > 0) this.onLoss?.();
   }
 
   /** Returns the number of rows that were added or deleted. */

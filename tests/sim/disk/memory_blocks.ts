@@ -25,7 +25,7 @@ export class MemoryBlocks implements BlockStore {
   #sorted: readonly string[] | undefined;
   /** Set this to refuse new blocks. A crash resets it. */
   isFull = false;
-  generation = 0;
+  onLoss: BlockStore["onLoss"];
   #damaged = 0;
   #isDead = false;
 
@@ -121,7 +121,9 @@ export class MemoryBlocks implements BlockStore {
     const bytes = this.#files.get(hash);
     if (bytes !== undefined && blake3Hex(bytes) === hash) return bytes;
     if (this.#files.delete(hash)) this.#damaged++;
+    const wasKnown = this.has(hash);
     this.#forget(hash);
+    if (wasKnown) this.onLoss?.(hash);
     return undefined;
   }
 
