@@ -43,10 +43,12 @@ export interface BlockStore extends AsyncDisposable {
   /** Whether the disk has no room for another large block. */
   readonly isFull: boolean;
   /**
-   * The subscriber to losses. It receives the hash of a block that was dropped as damaged or
-   * missing, and no hash when blocks vanish or appear in bulk, as when a disk fails or returns.
+   * A counter that increases when blocks vanish or appear in bulk, as when a disk fails or returns.
+   * Earlier scans of this store are then out of date. It restarts at 0 with the process.
    */
-  onLoss?: ((hash?: string) => void) | undefined;
+  readonly generation: number;
+  /** The subscriber to the blocks that are dropped because they are damaged or missing. */
+  onLoss?: ((hash: string) => void) | undefined;
   /** Resolves when `has` and `list` reflect the files, which is shortly after startup. */
   reconciled?(): Promise<void>;
 }
@@ -91,5 +93,6 @@ export const NO_BLOCKS: BlockStore = {
   stats: () => ({ blocks: 0, bytes: 0, damaged: 0 }),
   findOutage: () => undefined,
   isFull: false,
+  generation: 0,
   [Symbol.asyncDispose]: () => Promise.resolve(),
 };

@@ -46,6 +46,7 @@ export class DiskBlocks implements BlockStore {
   readonly #queues = new Map<string, Promise<unknown>>();
   #reconciling: Promise<void> = Promise.resolve();
   #damaged = 0;
+  #generation = 0;
   #isIndexComplete = false;
   #isClosing = false;
 
@@ -149,6 +150,10 @@ export class DiskBlocks implements BlockStore {
     return this.#reserve?.isFull ?? false;
   }
 
+  get generation(): number {
+    return this.#generation;
+  }
+
   /** Whether the reconciliation has finished, and could list all files. */
   get isIndexComplete(): boolean {
     return this.#isIndexComplete;
@@ -231,7 +236,7 @@ export class DiskBlocks implements BlockStore {
       }
     }
     this.#isIndexComplete = isComplete;
-    if (corrections > 0) this.onLoss?.();
+    if (corrections > 0) this.#generation++;
   }
 
   /** Returns the number of rows that were added or deleted. */

@@ -25,6 +25,7 @@ export class MemoryBlocks implements BlockStore {
   #sorted: readonly string[] | undefined;
   /** Set this to refuse new blocks. A crash resets it. */
   isFull = false;
+  generation = 0;
   onLoss: BlockStore["onLoss"];
   #damaged = 0;
   #isDead = false;
