@@ -56,7 +56,9 @@ async function answer(services: Services, request: AdminRequest): Promise<unknow
   if (command === undefined) await requirePermission(services, request, ["ServerInfo"]);
   else requireAdmin(request);
   const replication = requireReplication(services);
-  const { bucket, all, id, after, ...others } = Object.fromEntries(new URL(raw.url).searchParams);
+  const { bucket, all, id, after, read, ...others } = Object.fromEntries(
+    new URL(raw.url).searchParams,
+  );
   // A misspelled `id` would otherwise remove all targets.
   const unknown = Object.keys(others).find((name) => !/^x-amz-/i.test(name));
   if (unknown !== undefined) {
@@ -88,7 +90,7 @@ async function answer(services: Services, request: AdminRequest): Promise<unknow
       return { removed };
     }
     case "verify":
-      return await explainRemoteError(verifyTarget(services, bucket, id, after));
+      return await explainRemoteError(verifyTarget(services, bucket, id, after, read));
     default:
       return { targets: await replication.report(bucket) };
   }
@@ -170,10 +172,15 @@ async function verifyTarget(
   bucket: string,
   id: string | undefined,
   after: string | undefined,
+  read: string | undefined,
 ): Promise<VerifiedBatch> {
+  if (read !== undefined && read !== "true") throw invalidArgument("read must be true or absent.");
   const { targets } = requireReplication(services);
   const target = requireTarget(await targets.list(bucket), id);
   if (!isActive(target)) throw invalidArgument("The target has no enabled rule.");
   using destination = await targets.openDestination(target);
+  if (read) {
+    return await requireReplication(services).verifyRead({ bucket, target, destination }, after);
+  }
   return await verifyBatch(bucket, target, destination, after);
 }

@@ -10,7 +10,7 @@ import { Account } from "../../jobs/account.ts";
 import type { VerifiedBatch } from "../../jobs/replication/verify_batch.ts";
 import { LOCK_PERMISSION } from "../../jobs/remote/permissions.ts";
 import type { Capabilities } from "../../jobs/remote/remote_bucket.ts";
-import type { TargetReport } from "../../jobs/replication/target_report.ts";
+import { describeProof, type TargetReport } from "../../jobs/replication/target_report.ts";
 import type { Transfer } from "../print.ts";
 import { callAdminEndpoint } from "./admin_client.ts";
 import { ProgressBar } from "../../base/progress_bar.ts";
@@ -105,6 +105,7 @@ async function verify(config: Config, print: Print): Promise<number> {
   /** The kind of the difference that is being entered, which precedes its line. */
   let label = "";
   const account = new Account((line) => isJson || print(label + line));
+  const read = config.readsCopies ? "true" : undefined;
   let total = 0;
   for (const url of urls) {
     using bar = new ProgressBar(isJson ? Deno.stderr : Deno.stdout);
@@ -114,7 +115,7 @@ async function verify(config: Config, print: Print): Promise<number> {
     let batch: Omit<VerifiedBatch, NewFields> & Partial<Pick<VerifiedBatch, NewFields>>;
     let after: string | undefined;
     do {
-      batch = await call(config, "GET", "/verify", { id: url, after });
+      batch = await call(config, "GET", "/verify", { id: url, after, read });
       bar.erase();
       for (const difference of batch.differences) {
         if (isJson) print(JSON.stringify({ url, ...difference }));
@@ -138,7 +139,8 @@ async function verify(config: Config, print: Print): Promise<number> {
     if (isJson) print(JSON.stringify({ url, compared, differences, ...(isLast && { account }) }));
   }
   const where = urls.length === 1 ? urls[0] : count(urls.length, "target");
-  const work = `compared the recorded hashes and metadata of ${count(total, "key")} with ${where}`;
+  const what = read ? "content" : "recorded hashes";
+  const work = `compared the ${what} and metadata of ${count(total, "key")} with ${where}`;
   if (!isJson) print(account.summarize(work));
   return account.exitCode;
 }
@@ -166,13 +168,25 @@ function statusLines(targets: readonly TargetReport[]): string[] {
     formatDuration(target.lagSeconds * 1000),
     `${count(target.copiedObjects, "object")} of ${formatBytes(target.copiedBytes)}`,
     String(target.failedObjects),
+    describeProof(target),
   ]);
   const problems = targets.flatMap(({ bucket, problems, failures }) => [
     ...problems.map((problem) => `! ${problem}`),
     ...failures.map(({ key, reason }) => `  ${bucket}/${key}: ${reason}`),
   ]);
+  const notes = new Set(targets.flatMap(({ drillNote }) => drillNote ?? []));
   return [
-    ...alignColumns([["bucket", "target", "state", "waiting", "lag", "copied", "failed"], ...rows]),
+    ...alignColumns([[
+      "bucket",
+      "target",
+      "state",
+      "waiting",
+      "lag",
+      "copied",
+      "failed",
+      "proved restorable",
+    ], ...rows]),
+    ...Array.from(notes, (note) => `last restore drill: ${note}`),
     ...(problems.length === 0 ? ["nothing needs attention"] : problems),
   ];
 }

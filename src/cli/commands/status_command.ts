@@ -6,7 +6,7 @@ import { alignColumns, oneLine } from "../../base/one_line.ts";
 import type { JobStatus } from "../../jobs/scheduler.ts";
 import { describeCounts } from "../../jobs/account.ts";
 import type { PassStatus, ScrubStatus } from "../../jobs/maintenance/integrity.ts";
-import type { TargetReport } from "../../jobs/replication/target_report.ts";
+import { describeProof, type TargetReport } from "../../jobs/replication/target_report.ts";
 
 /** The first release's nodes report neither a version nor problems, so their health is unknown. */
 const NO_REPORT = "this node is too old to report its problems: upgrade it, or ask a newer node";
@@ -124,6 +124,7 @@ function targetRow(target: TargetReport): string[] {
     `${backlog} waiting`,
     `lag ${formatDuration(lagSeconds * 1000)}`,
     `${failedObjects} failed`,
+    `proved restorable: ${describeProof(target)}`,
   ];
 }
 

@@ -75,7 +75,7 @@ interface Pair {
 }
 
 /** The result for one key. "same" means that the content was not looked at. */
-type Verdict =
+export type Verdict =
   | (ContentVerdict & { readonly hasCopy?: true })
   | { readonly kind: "same" }
   | Omit<Difference, "key">;
@@ -128,7 +128,8 @@ export async function* compareBucket(
   if (pairs.length > 0) yield await compare(pairs);
 }
 
-function tally(verdicts: ReadonlyMap<string, Verdict>): Omit<ComparedBatch, "last"> {
+/** Counts the verdicts, which are given by key. */
+export function tally(verdicts: ReadonlyMap<string, Verdict>): Omit<ComparedBatch, "last"> {
   const differences: Difference[] = [];
   const unverified: Omit<Difference, "kind">[] = [];
   let verified = 0;

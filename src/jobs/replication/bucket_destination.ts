@@ -5,12 +5,14 @@ import { findObject } from "../../store/find_object.ts";
 import { isKey } from "../../store/names.ts";
 import type { ObjectInfo, ObjectStore, Target } from "../../store/object_store.ts";
 import { targetsOf } from "../../store/rules/replication_targets.ts";
+import { readBack } from "../import/read_back.ts";
 import {
   compareBucket,
   type ComparedBatch,
   type CompareQuery,
   REMOTE_COMPARE_CONCURRENCY,
 } from "../remote/compare_bucket.ts";
+import type { ContentVerdict } from "../remote/compare_content.ts";
 import {
   cameFrom,
   copyObject,
@@ -66,8 +68,8 @@ export class BucketDestination implements Destination {
     return this.remote.within(timeoutMs, operations);
   }
 
-  async copy(target: Target, mayDelete: boolean): Promise<CopyResult> {
-    const result = await copyObject(this.#store, target, this.remote);
+  async copy(target: Target, mayDelete: boolean, isResend = false): Promise<CopyResult> {
+    const result = await copyObject(this.#store, target, this.remote, isResend);
     if (result.outcome === "gone" && mayDelete) {
       const isSibling = (origin: string) => this.#isSibling(target.bucket, origin);
       await deleteCopy(this.#store, target, this.remote, isSibling);
@@ -99,6 +101,10 @@ export class BucketDestination implements Destination {
     const change = await findChange(info, await findOrigin(this.#store, info.bucket), copy, remote);
     if (change !== undefined) return { kind: "lost", reason: change.reason };
     return { kind: await this.#isHidden(info.key) ? "unlisted" : "present" };
+  }
+
+  readBack({ key }: Target): Promise<ContentVerdict | undefined> {
+    return readBack(this.remote, key);
   }
 
   /** Returns whether `origin` is another bucket of this server that has the same target. */

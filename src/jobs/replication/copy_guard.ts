@@ -7,7 +7,6 @@
 
 import type { Timers } from "../../base/async/timers.ts";
 import { S3Error } from "../../base/errors.ts";
-import { LIMITS } from "../../base/limits.ts";
 import { findObject } from "../../store/find_object.ts";
 import type { QueuedEvent } from "../../store/model.ts";
 import type { ObjectInfo } from "../../store/object_store.ts";
@@ -21,7 +20,7 @@ import {
 import type { Store } from "../../store/store.ts";
 import { isServerDown, RemoteError } from "../remote/remote_error.ts";
 import type { Destination } from "./destination.ts";
-import { type Failure, loadProgress, type Progress, ProgressWriter } from "./progress.ts";
+import { addFailures, type Failure, loadProgress, type Progress } from "./progress.ts";
 import { REPLICATION_BATCH_MAX } from "./queue_drain.ts";
 import { ALL_BUCKETS, covers, listServerTargets, listUnapplied } from "./server/server_target.ts";
 import { isProgressComplete } from "./target_report.ts";
@@ -155,12 +154,7 @@ class TargetCheck implements CopyCheck {
   async [Symbol.asyncDispose](): Promise<void> {
     const { store, bucket, target } = this.#options;
     this.#opened.dispose();
-    if (this.#lost.length === 0) return;
-    const progress = await loadProgress(store, bucket, target);
-    const room = Math.max(0, LIMITS.replicationFailuresMax - progress.failures.length);
-    progress.failures.push(...this.#lost.splice(0, room));
-    progress.unlistedFailures += this.#lost.length;
-    await new ProgressWriter(store, bucket, target.id).save(progress).catch((error) => {
+    await addFailures(store, bucket, target, this.#lost).catch((error) => {
       // After a conflict with another writer, the next check finds the same copies missing.
       if (!(error instanceof S3Error)) throw error;
     });
@@ -202,7 +196,7 @@ class TargetCheck implements CopyCheck {
   }
 }
 
-async function listQueuedKeys(
+export async function listQueuedKeys(
   { index }: Store<unknown>,
   bucket: string,
   { id }: ReplicationTarget,

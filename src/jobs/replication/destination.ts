@@ -5,6 +5,7 @@
 
 import type { ObjectInfo, Target } from "../../store/object_store.ts";
 import type { ComparedBatch, CompareQuery } from "../remote/compare_bucket.ts";
+import type { ContentVerdict } from "../remote/compare_content.ts";
 import type { CopyResult } from "../remote/copy_object.ts";
 
 /** Disposing of a destination aborts its operations. */
@@ -18,15 +19,18 @@ export interface Destination extends Disposable {
   within<T>(timeoutMs: number, operations: Promise<T>): Promise<T>;
   /**
    * Makes the key on the target match its current state. It is idempotent, and the caller must
-   * serialize the calls for each key. Nothing is deleted unless `mayDelete` is set.
+   * serialize the calls for each key. Nothing is deleted unless `mayDelete` is set. With
+   * `isResend`, the bytes are sent even if the copy's metadata matches.
    */
-  copy(target: Target, mayDelete: boolean): Promise<CopyResult>;
+  copy(target: Target, mayDelete: boolean, isResend?: boolean): Promise<CopyResult>;
   /** Compares the local keys with their copies, in key order. */
   compare(bucket: string, query: CompareQuery): AsyncIterable<ComparedBatch>;
   /** Returns one page of the keys that only the target has. */
   findExtras(bucket: string, query: ExtrasQuery): Promise<ExtrasPage>;
   /** Looks up the copy of a current version, before that version is evicted or expired. */
   confirm(info: ObjectInfo): Promise<Confirmation>;
+  /** Reads the whole copy as a restore does. Returns undefined if there is none. */
+  readBack(target: Target): Promise<ContentVerdict | undefined>;
 }
 
 export interface ExtrasQuery extends Required<Pick<CompareQuery, "prefix" | "covers">> {

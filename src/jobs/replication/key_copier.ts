@@ -40,6 +40,7 @@ export interface TargetContext {
 export interface DirtyKey {
   readonly key: string;
   readonly kind: ChangeKind;
+  readonly isDamaged?: boolean | undefined;
 }
 
 const SUPERSEDED = "the target has another object that is not older, and it was left in place: " +
@@ -74,7 +75,8 @@ export class KeyCopier {
       if (signal.aborted) return false;
       const failed = progress.failures.find(({ key }) => key === dirty.key);
       // An update must not cancel a deletion that is still waiting for its retry.
-      const work = dirty.kind === "update" && failed?.kind === "delete" ? failed : dirty;
+      const { kind } = dirty.kind === "update" && failed?.kind === "delete" ? failed : dirty;
+      const work = { key: dirty.key, kind, isDamaged: failed?.isDamaged };
       try {
         await this.#transfer(work);
         if (failed !== undefined) this.#forgetFailure(dirty.key);
@@ -102,18 +104,19 @@ export class KeyCopier {
     return outage !== undefined;
   }
 
-  async #transfer({ key, kind }: DirtyKey): Promise<void> {
+  async #transfer({ key, kind, isDamaged }: DirtyKey): Promise<void> {
     const { bucket, target, destination, progress } = this.#context;
     const rule = findRule(target, key);
     if (rule === undefined) return;
     const mayDelete = kind === "delete" && rule.copiesDeletions;
-    const { outcome, bytes } = await destination.copy({ bucket, key }, mayDelete);
+    const { outcome, bytes } = await destination.copy({ bucket, key }, mayDelete, isDamaged);
     if (outcome === "newer") throw new RemoteError("Superseded", SUPERSEDED);
     if (outcome === "copied") progress.copiedObjects++;
     progress.copiedBytes += bytes;
   }
 
-  async #noteError({ key, kind }: DirtyKey, error: unknown, attempts: number): Promise<boolean> {
+  async #noteError(dirty: DirtyKey, error: unknown, attempts: number): Promise<boolean> {
+    const { key, kind } = dirty;
     const { store, bucket, progress, timers, signal } = this.#context;
     const isDamaged = error instanceof DamagedBytes ||
       (error instanceof RemoteError && error.code === "SourceDamaged");
@@ -126,7 +129,7 @@ export class KeyCopier {
     if (progress.failures.length < LIMITS.replicationFailuresMax) {
       const retryAtMs = timers.now() +
         backoffMs(attempts, REPLICATION_RETRY_MS, REPLICATION_OBJECT_RETRY_MS_MAX);
-      progress.failures.push({ key, kind, reason, attempts: attempts + 1, retryAtMs });
+      progress.failures.push({ ...dirty, reason, attempts: attempts + 1, retryAtMs });
       return true;
     }
     // So many temporary failures suggest a target that answers reads but refuses writes.

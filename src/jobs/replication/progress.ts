@@ -4,13 +4,13 @@
  */
 
 import { KeyedQueue } from "../../base/async/keyed_queue.ts";
-import { S3Error } from "../../base/errors.ts";
+import { LIMITS } from "../../base/limits.ts";
 import { allObjects } from "../../store/all_versions.ts";
-import { ObjectDamaged } from "../../store/damaged_objects.ts";
 import { SYSTEM_BUCKET } from "../../store/names.ts";
 import type { ObjectStore, Target } from "../../store/object_store.ts";
 import type { ChangeKind } from "../../store/rules/replication_queue.ts";
 import type { ReplicationTarget } from "../../store/rules/replication_targets.ts";
+import { deleteStored, findStored, putStored, retryConflicts } from "./stored_state.ts";
 
 /** The components of one `Replicator` share and update a single instance. */
 export interface Progress {
@@ -81,7 +81,7 @@ export async function loadProgress(
   bucket: string,
   { id, url, addedMs, changedMs }: ReplicationTarget,
 ): Promise<Progress> {
-  const stored = await findStored(store, placeOf(bucket, id));
+  const stored = await findStored<Progress>(store, placeOf(bucket, id));
   if (stored?.addedMs === addedMs) {
     if (stored.changedMs === changedMs) return stored;
     return { ...stored, changedMs, isBehind: true, comparison: undefined };
@@ -122,25 +122,35 @@ export class ProgressWriter {
   save(progress: Progress): Promise<void> {
     return this.#saves.run("", async () => {
       const store = this.#store;
-      const current = await store.head(this.#place)
-        .catch((error) => ignore(error, "NoSuchBucket", "NoSuchKey"));
-      if (current === undefined) await createSystemBucket(store);
-      const isOwn = current !== undefined && current.etag === this.#saved?.etag;
-      if (!isOwn) adoptFailures(progress, await findStored(store, this.#place));
-      const text = JSON.stringify(progress);
-      if (isOwn && text === this.#saved?.text) return;
-      const bytes = new TextEncoder().encode(text);
-      const headers = { "content-type": "application/json" };
-      const { etag } = await store.put({
-        ...this.#place,
-        body: ReadableStream.from([bytes]),
-        sizeHint: bytes.length,
-        seal: () => ({ headers, user: {}, tags: {}, acl: "private" }),
-        condition: current === undefined ? { ifAbsent: true } : { ifMatch: current.etag },
+      let text = "";
+      const etag = await putStored(store, this.#place, async (current) => {
+        const isOwn = current !== undefined && current === this.#saved?.etag;
+        if (!isOwn) adoptFailures(progress, await findStored<Progress>(store, this.#place));
+        text = JSON.stringify(progress);
+        return isOwn && text === this.#saved?.text ? undefined : text;
       });
-      this.#saved = { text, etag };
+      if (etag !== undefined) this.#saved = { text, etag };
     });
   }
+}
+
+/** Stores failures that were found outside the replicator, which adopts and retries them. */
+export async function addFailures(
+  store: ObjectStore,
+  bucket: string,
+  target: ReplicationTarget,
+  failures: readonly Failure[],
+): Promise<void> {
+  if (failures.length === 0) return;
+  await retryConflicts(async () => {
+    const progress = await loadProgress(store, bucket, target);
+    const known = new Set(progress.failures.map(({ key }) => key));
+    const added = failures.filter(({ key }) => !known.has(key));
+    const room = Math.max(0, LIMITS.replicationFailuresMax - progress.failures.length);
+    progress.failures.push(...added.splice(0, room));
+    progress.unlistedFailures += added.length;
+    await new ProgressWriter(store, bucket, target.id).save(progress);
+  });
 }
 
 export async function deleteProgress(
@@ -148,7 +158,7 @@ export async function deleteProgress(
   bucket: string,
   targetId: string,
 ): Promise<void> {
-  await store.delete(placeOf(bucket, targetId)).catch((error) => ignore(error, "NoSuchBucket"));
+  await deleteStored(store, placeOf(bucket, targetId));
 }
 
 /** Returns the targets that have a stored progress. On one server, it outlives the catalog. */
@@ -184,31 +194,6 @@ function adoptFailures(progress: Progress, other: Progress | undefined): void {
   }
 }
 
-async function createSystemBucket(store: ObjectStore): Promise<void> {
-  if (await store.findBucket(SYSTEM_BUCKET) !== undefined) return;
-  await store.createBucket(SYSTEM_BUCKET, { owner: undefined, acl: "private" })
-    .catch((error) => ignore(error, "BucketAlreadyExists"));
-}
-
 function placeOf(bucket: string, targetId: string): Target {
   return { bucket: SYSTEM_BUCKET, key: `${FOLDER}${bucket}.${targetId}.json` };
-}
-
-/** Treats damaged progress as missing, because a comparison rebuilds it. */
-async function findStored(
-  store: Pick<ObjectStore, "open">,
-  place: Target,
-): Promise<Progress | undefined> {
-  try {
-    using object = await store.open(place);
-    return JSON.parse(await new Response(object.body()).text());
-  } catch (error) {
-    const isDamaged = error instanceof SyntaxError || error instanceof ObjectDamaged;
-    if (!isDamaged) ignore(error, "NoSuchBucket", "NoSuchKey");
-    return undefined;
-  }
-}
-
-function ignore(error: unknown, ...codes: readonly S3Error["code"][]): undefined {
-  if (!(error instanceof S3Error && codes.includes(error.code))) throw error;
 }

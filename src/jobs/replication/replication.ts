@@ -12,6 +12,10 @@ import type { EventQueue } from "../../store/model.ts";
 import { SYSTEM_BUCKET } from "../../store/names.ts";
 import type { BucketInfo } from "../../store/object_store.ts";
 import { CopyGuard } from "./copy_guard.ts";
+import { Drills, type DrillSettings } from "./drills.ts";
+import type { ProvedTarget } from "./prove_copies.ts";
+import type { VerifiedBatch } from "./verify_batch.ts";
+import { verifyReadBatch } from "./verify_read.ts";
 import { reasonOf } from "./key_copier.ts";
 import { deleteProgress, listProgress, loadProgress } from "./progress.ts";
 import { isReplicationQueue, parseEntry, queueOf } from "../../store/rules/replication_queue.ts";
@@ -65,6 +69,7 @@ export interface ReplicationOptions
   readonly declared: readonly DeclaredTarget[];
   /** Selects the buckets that this node is responsible for. */
   readonly isOwn: (bucket: string) => boolean;
+  readonly drill?: DrillSettings;
   /** The length at which a queue overflows, by default LIMITS.replicationQueueMax. */
   readonly queueMax?: number;
 }
@@ -80,6 +85,7 @@ export class Replication implements AsyncDisposable {
   readonly copies: CopyGuard;
   readonly #options: ReplicationOptions;
   readonly #probes: TargetProbes;
+  readonly #drills: Drills;
   /** The running replicators, by the name of their queue. */
   readonly #running = new Map<string, BucketTarget & { readonly replicator: Replicator }>();
   /** The reasons why replicators could not start, by the name of their queue. */
@@ -103,6 +109,7 @@ export class Replication implements AsyncDisposable {
     this.targets = new TargetStore(options.store, options.cipher);
     this.serverTargets = new ServerTargetStore(options.store, options.cipher);
     this.copies = new CopyGuard({ ...options, targets: this.targets });
+    this.#drills = new Drills({ ...options, targets: this.targets });
     this.#probes = new TargetProbes({ ...options, targets: this.targets });
   }
 
@@ -148,6 +155,7 @@ export class Replication implements AsyncDisposable {
       this.#startErrors.clear();
       for (const each of own) await this.#start(each);
       await this.#limitQueues(own);
+      void this.#drills.update(active);
     });
   }
 
@@ -159,6 +167,7 @@ export class Replication implements AsyncDisposable {
     const all = listExpectedTargets(buckets, servers);
     const queues = all.length === 0 ? [] : await store.index.listEventQueues();
     const reports: TargetReport[] = [];
+    const withProof = this.#drills.reporter();
     for (const each of all) {
       const { bucket, target } = each;
       const running = this.#running.get(nameOf(each));
@@ -170,13 +179,19 @@ export class Replication implements AsyncDisposable {
       const isScanned = !this.#options.isAlone || running?.replicator.hasScanned;
       const doubt = probe === undefined ? NOT_PROBED : isScanned ? undefined : NOT_SCANNED;
       const backlog = await this.#measure(queues.find((queue) => isQueueOf(queue, each)));
-      reports.push(reportTarget(bucket, target, { ...progress, outage }, { ...backlog, doubt }));
+      const report = reportTarget(bucket, target, { ...progress, outage }, { ...backlog, doubt });
+      reports.push(await withProof(each, report));
     }
     if (!this.#options.isAlone) return reports;
     // A replicator stores its progress until the job notices that its target was removed.
     const lost = (await this.targets.listLost(bucket))
       .filter(({ bucket, id }) => !this.#running.has(nameOf({ bucket, target: { id } })));
     return [...reports, ...lost.map(reportLostTarget)];
+  }
+
+  /** Runs one step of `verify --read`. */
+  verifyRead(proved: Omit<ProvedTarget, "store">, after?: string): Promise<VerifiedBatch> {
+    return verifyReadBatch({ ...proved, store: this.#options.store }, after);
   }
 
   /** Returns the fields for `zs3 status`, also while the store is unavailable. */
@@ -207,7 +222,7 @@ export class Replication implements AsyncDisposable {
     this.#isDisposed = true;
     await this.#updates.run("", async () => {
       const running = [...this.#running.values()];
-      const tasks = [this.#probes, ...running.map(({ replicator }) => replicator)];
+      const tasks = [this.#probes, this.#drills, ...running.map(({ replicator }) => replicator)];
       await Promise.all(tasks.map((task) => task[Symbol.asyncDispose]()));
     });
   }

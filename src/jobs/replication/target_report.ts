@@ -36,6 +36,12 @@ export interface TargetReport extends
   readonly failedObjects: number;
   /** The first LIMITS.replicationFailuresMax of the failed objects. */
   readonly failures: readonly { readonly key: string; readonly reason: string }[];
+  /** The end of the last restore drill or `verify --read` that passed, in ISO 8601. */
+  readonly provedAt?: string | null;
+  /** Whether a copy could not be restored, and has not been read back successfully since. */
+  readonly hasFailedDrill?: boolean;
+  /** What the last drill could not check, or why it reached no result. */
+  readonly drillNote?: string | undefined;
   /** Everything that needs the operator's attention. */
   readonly problems: readonly string[];
 }
@@ -80,6 +86,12 @@ export function reportLostTarget({ bucket, id, url }: LostTarget): TargetReport 
     failures: [],
     problems: [problem],
   };
+}
+
+/** Says how long ago the copy was last proved restorable. */
+export function describeProof({ provedAt }: TargetReport): string {
+  if (!provedAt) return "not yet";
+  return `${formatDuration(Math.max(0, Date.now() - Date.parse(provedAt)))} ago`;
 }
 
 /** Returns why changes are missing from the queue, or undefined if none are. */

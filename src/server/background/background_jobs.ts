@@ -62,6 +62,7 @@ export function openJobs(
       ...common,
       cipher,
       declared: config.replicate,
+      drill: config.drill,
       isOwn: ownsEvents,
       isAlone: deployment.cluster === undefined,
     }),

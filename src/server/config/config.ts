@@ -100,6 +100,7 @@ export interface Config {
   readonly uploadAgeMsMax: number;
   readonly lifecycleDayMs: number;
   /** The interval is Infinity if passes run only on request. */
+  readonly drill: { readonly intervalMs: number; readonly bytesMax: number };
   readonly scrub: { readonly intervalMs: number; readonly bytesPerSecondMax: number };
   /** The disk usage from which the status reports a problem. 100 turns the alert off. */
   readonly diskAlertPercent: number;
@@ -128,6 +129,8 @@ export interface Config {
   readonly replicationTarget: string | undefined;
   /** The options of `replication --all`, or undefined without that flag. */
   readonly wholeServer: WholeServerConfig | undefined;
+  /** Whether `replication verify` downloads every copy. */
+  readonly readsCopies: boolean;
   readonly check: CheckConfig;
   /**
    * The command's action and its arguments, for example "remove" and a node's address or id prefix.
@@ -205,6 +208,7 @@ export function parseConfig(
     trustedProxies: settings.value("trusted-proxy") ?? [],
     uploadAgeMsMax: settings.value("upload-max-age"),
     lifecycleDayMs: settings.value("lifecycle-day"),
+    drill: { intervalMs: settings.value("drill-interval"), bytesMax: settings.value("drill-size") },
     scrub: {
       intervalMs: settings.value("scrub-interval"),
       bytesPerSecondMax: settings.value("scrub-rate") * 1_000_000,
@@ -223,6 +227,7 @@ export function parseConfig(
     importDeletes: parseDeletes(command, settings),
     acceptsIncompleteImport: settings.value("accept-incomplete-import") ?? false,
     remote: parseRemote(command, operands, settings),
+    readsCopies: settings.value("read") ?? false,
     replicationTarget: command === "replication" ? settings.find("to")?.text : undefined,
     wholeServer: parseWholeServer(command, operands, settings),
     check: parseCheck(command, settings),

@@ -137,8 +137,8 @@ export const COMMAND_HELP: Readonly<Record<Command, CommandHelp>> = {
     forms: ACTIONS.replication,
     example: "zs3 replication add --all --to=https://s3.example.com/my-backup",
     flags: [
-      ...["to", "prefix", "deletions", "bandwidth", "from", "data-dir"] as const,
       ...["all", "exclude", "include", "take-over", "detached", "before"] as const,
+      ...["to", "prefix", "deletions", "bandwidth", "read", "from", "data-dir"] as const,
       ...[...REMOTE, ...CLIENT, "json"] as const,
     ],
   },

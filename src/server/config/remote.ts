@@ -38,13 +38,19 @@ const WHOLE_SERVER_FLAGS: readonly (readonly [FlagName, string])[] = [
 /** The flags that each use of a command accepts, among those that describe another server. */
 const ACCEPTED: Readonly<Record<string, readonly FlagName[]>> = {
   "replication add": ["to", "prefix", "deletions", "bandwidth", "remote-region"],
-  "replication verify": ["to"],
+  "replication verify": ["read", "to"],
   "replication remove": ["to"],
   "replication restore": ["from", "remote-region"],
   "import": ["from", "remote-region"],
   "backup": ["to"],
 };
-const RULE_FLAGS: readonly FlagName[] = ["prefix", "deletions", "bandwidth", "remote-region"];
+const RULE_FLAGS: readonly FlagName[] = [
+  "read",
+  "prefix",
+  "deletions",
+  "bandwidth",
+  "remote-region",
+];
 
 /** Returns undefined without `--all`. Throws UsageError. */
 export function parseWholeServer(

@@ -37,6 +37,16 @@ export function exposeReplication(metrics: Exposition, reports: readonly TargetR
     "1 if nothing is waiting for a replication target but its state is unconfirmed, otherwise 0.",
     samples(({ state }) => Number(state === "unknown")),
   );
+  metrics.gauge(
+    "zs3_replication_proved_timestamp_seconds",
+    "Time at which a replication target was last proved restorable, or 0 if it never was.",
+    samples(({ provedAt }) => provedAt ? Date.parse(provedAt) / 1000 : 0),
+  );
+  metrics.gauge(
+    "zs3_replication_drill_failed",
+    "1 if a copy on a replication target failed its last restore drill, otherwise 0.",
+    samples(({ hasFailedDrill }) => Number(hasFailedDrill === true)),
+  );
   metrics.counter(
     "zs3_replication_copied_objects_total",
     "Number of objects copied to a replication target since it was added.",

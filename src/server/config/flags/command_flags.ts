@@ -132,6 +132,12 @@ export const COMMAND_FLAGS = {
     parse: parseSwitch,
     isCommandLineOnly: true,
   },
+  "read": {
+    group: "Replication",
+    help: "With verify, download every copy as a restore would, and send damaged ones again.",
+    parse: parseSwitch,
+    isCommandLineOnly: true,
+  },
   "bandwidth": {
     group: "Replication",
     help: "With add, the maximum number of bytes to send per second, such as 10M.",

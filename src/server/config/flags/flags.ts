@@ -314,6 +314,21 @@ export const FLAGS = {
     parse: parseReplicate,
     isSecret: true,
   },
+  "drill-interval": {
+    group: "Storage",
+    help:
+      "Time between two restore drills, which read a random sample back from a replication target, or off.",
+    placeholder: "DURATION",
+    parse: (text: string) => text === "off" ? Infinity : parseDurationMs(text),
+    fallback: "7d",
+  },
+  "drill-size": {
+    group: "Storage",
+    help: "Maximum number of bytes that one restore drill downloads from a replication target.",
+    placeholder: "SIZE",
+    parse: parseBytes,
+    fallback: "256M",
+  },
   "webhooks": {
     group: "Storage",
     help:

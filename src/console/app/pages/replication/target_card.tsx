@@ -5,7 +5,13 @@ import type { ReplicationRule } from "../../../../store/rules/replication_target
 import { removeRule, removeTarget } from "../../api/replication.ts";
 import { useClient } from "../../parts/client_context.ts";
 import { ConfirmButton } from "../../parts/confirm_button.tsx";
-import { counted, formatBytes, formatCount, formatSeconds } from "../../parts/format.ts";
+import {
+  counted,
+  formatBytes,
+  formatCount,
+  formatDateTime,
+  formatSeconds,
+} from "../../parts/format.ts";
 
 const STATES: Readonly<Record<TargetReport["state"], string>> = {
   current: "Up to date",
@@ -37,6 +43,7 @@ export function TargetCard({ target, canChange, onChange }: TargetCardProps) {
     Backlog: counted(target.backlog, "change"),
     Failed: counted(failedObjects, "object"),
     Copied: `${counted(target.copiedObjects, "object")}, ${formatBytes(target.copiedBytes)}`,
+    "Proved restorable": target.provedAt ? formatDateTime(new Date(target.provedAt)) : "Not yet",
     ...(bytesPerSecond && { Limit: `${formatBytes(bytesPerSecond)}/s` }),
   });
   return (
@@ -65,6 +72,7 @@ export function TargetCard({ target, canChange, onChange }: TargetCardProps) {
           </div>
         ))}
       </dl>
+      {target.drillNote && <p class="hint">Last restore drill: {target.drillNote}</p>}
       {problems.map((text, at) => <p key={at} class="problem">{text}</p>)}
       {failures.length > 0 && (
         <details>

@@ -1,0 +1,110 @@
+/** Runs one restore drill: reads a random sample of a target's copies back, within a byte budget. */
+
+import { yieldToEventLoop } from "../../base/async/concurrency.ts";
+import { LIMITS } from "../../base/limits.ts";
+import { count, formatBytes } from "../../base/quantities.ts";
+import { allObjects } from "../../store/all_versions.ts";
+import {
+  commonPrefix,
+  findRule,
+  type ReplicationTarget,
+} from "../../store/rules/replication_targets.ts";
+import type { Store } from "../../store/store.ts";
+import type { Destination } from "./destination.ts";
+import { loadProgress } from "./progress.ts";
+import type { UnrestorableCopy } from "./proof.ts";
+import { proveCopies } from "./prove_copies.ts";
+import { isProgressComplete } from "./target_report.ts";
+
+/** Each object costs about four requests. */
+export const DRILL_OBJECTS_MAX = 16;
+
+export interface DrilledTarget {
+  readonly bucket: string;
+  readonly target: ReplicationTarget;
+}
+
+export interface DrillOptions {
+  readonly store: Store<unknown>;
+  readonly open: (target: ReplicationTarget) => Promise<Destination>;
+  readonly bytesMax: number;
+  /** The failures of earlier drills, which are read first. */
+  readonly suspects: readonly UnrestorableCopy[];
+  readonly signal: AbortSignal;
+}
+
+export interface DrillResult {
+  readonly verified: number;
+  readonly failures: readonly UnrestorableCopy[];
+  /** What the drill could not check. */
+  readonly note: string | undefined;
+  /** Whether a first copy is still running, so that an empty sample should be retried soon. */
+  readonly isEarly: boolean;
+}
+
+interface Candidate {
+  readonly place: DrilledTarget;
+  readonly key: string;
+  readonly size: number;
+  /** A random number. The lowest ranks form a uniform sample. */
+  readonly rank: number;
+}
+
+/** Drills the targets together, with one budget. Throws RemoteError and the errors of the store. */
+export async function runDrill(
+  places: readonly DrilledTarget[],
+  options: DrillOptions,
+): Promise<DrillResult> {
+  const { store, open, bytesMax } = options;
+  const { sample, tooLarge, isEarly } = await drawSample(places, options);
+  let bytesLeft = bytesMax;
+  const chosen = sample.filter(({ size }) => size <= bytesLeft && (bytesLeft -= size) >= 0);
+  const failures: UnrestorableCopy[] = [];
+  const notes = tooLarge === 0 ? [] : [
+    `the drill skips ${count(tooLarge, "object")} above its budget of ${formatBytes(bytesMax)}`,
+  ];
+  let verified = 0;
+  for (const [place, candidates] of Map.groupBy(chosen, ({ place }) => place)) {
+    const { bucket, target } = place;
+    using destination = await open(target);
+    const keys = candidates.map(({ key }) => key);
+    const batch = await proveCopies({ store, bucket, target, destination }, keys);
+    verified += batch.verified;
+    failures.push(...batch.differences.map(({ key, reason }) => ({ bucket, key, reason })));
+    notes.push(...batch.unverified.map((it) => `${bucket}/${it.key}: not verified: ${it.reason}`));
+  }
+  return { verified, failures, note: notes.join("; ") || undefined, isEarly };
+}
+
+/** Samples the objects that the progress records as sent, and holds only the sample in memory. */
+async function drawSample(
+  places: readonly DrilledTarget[],
+  { store, bytesMax, suspects, signal }: DrillOptions,
+): Promise<{ sample: Candidate[]; tooLarge: number; isEarly: boolean }> {
+  const sample: Candidate[] = [];
+  let [seen, tooLarge, isEarly] = [0, 0, false];
+  for (const place of places) {
+    const { bucket, target } = place;
+    const progress = await loadProgress(store, bucket, target);
+    const isComplete = isProgressComplete(target, progress);
+    isEarly ||= !isComplete;
+    if (!isComplete) continue;
+    const failed = new Set(progress.failures.map(({ key }) => key));
+    const suspected = new Set(suspects.filter((it) => it.bucket === bucket).map(({ key }) => key));
+    for await (const info of allObjects(store, bucket, { prefix: commonPrefix(target) })) {
+      signal.throwIfAborted();
+      if (++seen % LIMITS.listKeysMax === 0) await yieldToEventLoop();
+      const { key, size } = info;
+      const isSuspect = suspected.has(key);
+      if (findRule(target, key) === undefined || (failed.has(key) && !isSuspect)) continue;
+      if (info.modifiedMs > progress.syncedMs) continue;
+      const rank = Math.random() - Number(isSuspect);
+      if (size > bytesMax) tooLarge++;
+      else if (rank < (sample[DRILL_OBJECTS_MAX - 1]?.rank ?? Infinity)) {
+        sample.push({ place, key, size, rank });
+        sample.sort((a, b) => a.rank - b.rank).splice(DRILL_OBJECTS_MAX);
+      }
+    }
+  }
+  return { sample, tooLarge, isEarly };
+}

@@ -1,0 +1,162 @@
+/** Schedules the restore drills, and adds their results to the reports of the targets. */
+
+import { type Background, storeBackground } from "../../base/async/background.ts";
+import type { Timers } from "../../base/async/timers.ts";
+import type { Log } from "../../base/log.ts";
+import { count, formatDuration } from "../../base/quantities.ts";
+import type { Store } from "../../store/store.ts";
+import { type DrilledTarget, type DrillResult, runDrill } from "./drill.ts";
+import { reasonOf } from "./key_copier.ts";
+import {
+  changeProof,
+  deleteProof,
+  loadProof,
+  type Proof,
+  proofNameOf,
+  type UnrestorableCopy,
+} from "./proof.ts";
+import type { TargetReport } from "./target_report.ts";
+import type { TargetStore } from "./target_store.ts";
+
+/** The delay of a target's first drill, and of the retry of one that reached no result. */
+export const DRILL_RETRY_MS = 3_600_000;
+
+export interface DrillSettings {
+  /** The time between the drills of a target, or Infinity if they are off. */
+  readonly intervalMs: number;
+  readonly bytesMax: number;
+}
+
+export interface DrillsOptions {
+  readonly store: Store<unknown>;
+  readonly targets: Pick<TargetStore, "openDestination">;
+  readonly timers: Timers;
+  readonly log: Log;
+  /** Selects the buckets and the server-wide targets that this node is responsible for. */
+  readonly isOwn: (name: string) => boolean;
+  readonly drill?: DrillSettings | undefined;
+}
+
+const OFF: DrillSettings = { intervalMs: Infinity, bytesMax: 0 };
+
+export class Drills implements AsyncDisposable {
+  readonly #options: DrillsOptions;
+  readonly #settings: DrillSettings;
+  readonly #background: Background;
+  /** The time before which the stored proof need not be read again, by the name of the proof. */
+  readonly #dueMs = new Map<string, number>();
+  #running: Promise<void> | undefined;
+
+  constructor(options: DrillsOptions) {
+    this.#options = options;
+    this.#settings = options.drill ?? OFF;
+    this.#background = storeBackground(options.timers, options.log);
+  }
+
+  /** Runs the drills that are due, one at a time. Never rejects, and need not be awaited. */
+  update(active: readonly DrilledTarget[]): Promise<void> {
+    return this.#running ??= new Promise<void>((resolve) => {
+      if (this.#background.isStopping) resolve();
+      this.#background.run("replication", () => this.#runDue(active).finally(resolve));
+    }).finally(() => this.#running = undefined);
+  }
+
+  /** Returns a function that adds the proof to reports. It reads each proof only once. */
+  reporter(): (place: DrilledTarget, report: TargetReport) => Promise<TargetReport> {
+    const proofs = new Map<string, Proof>();
+    return async ({ bucket, target }, report) => {
+      const name = proofNameOf(bucket, target);
+      const isFirst = !proofs.has(name);
+      const proof = proofs.get(name) ?? await loadProof(this.#options.store, name);
+      proofs.set(name, proof);
+      const failures = (proof.failures ?? []).filter((failure) => failure.bucket === bucket);
+      const overdue = isFirst ? this.#findOverdue(proof, target.addedMs) : undefined;
+      const problems = [describeFailures(failures), overdue].filter((text) => text !== undefined)
+        .map((text) => `the copy of ${bucket} at ${target.url} ${text}`);
+      return {
+        ...report,
+        provedAt: proof.provedMs === undefined ? null : new Date(proof.provedMs).toISOString(),
+        hasFailedDrill: failures.length > 0,
+        drillNote: proof.note,
+        problems: report.state === "off" ? [] : [...report.problems, ...problems],
+      };
+    };
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.#background[Symbol.asyncDispose]();
+  }
+
+  async #runDue(active: readonly DrilledTarget[]): Promise<void> {
+    const { store, timers, isOwn } = this.#options;
+    const groups = Map.groupBy(active, ({ bucket, target }) => proofNameOf(bucket, target));
+    for (const name of this.#dueMs.keys()) {
+      if (!groups.has(name) && this.#dueMs.delete(name)) await deleteProof(store, name);
+    }
+    for (const [name, places] of groups) {
+      const [first] = places;
+      if (first === undefined || !isOwn(first.target.serverTargetId ?? first.bucket)) continue;
+      if (timers.now() < (this.#dueMs.get(name) ?? 0)) continue;
+      const proof = await loadProof(store, name);
+      const addedMs = places.reduce((ms, { target }) => Math.min(ms, target.addedMs), Infinity);
+      const dueMs = this.#dueMsOf(proof, addedMs);
+      this.#dueMs.set(name, dueMs);
+      if (timers.now() >= dueMs) await this.#drill(name, places, proof.failures ?? []);
+    }
+  }
+
+  #dueMsOf({ startedMs, drilledMs }: Proof, addedMs: number): number {
+    const { intervalMs } = this.#settings;
+    if (intervalMs === Infinity) return Infinity;
+    const retryMs = (startedMs ?? addedMs) + Math.min(intervalMs, DRILL_RETRY_MS);
+    const dueMs = Math.max(retryMs, drilledMs === undefined ? 0 : drilledMs + intervalMs);
+    // A time that was stored under a wrong clock must not postpone the drills for years.
+    return dueMs > this.#options.timers.now() + 2 * intervalMs ? 0 : dueMs;
+  }
+
+  async #drill(
+    name: string,
+    places: readonly DrilledTarget[],
+    suspects: readonly UnrestorableCopy[],
+  ): Promise<void> {
+    const { store, targets, timers, log } = this.#options;
+    const { signal } = this.#background;
+    // The start is stored first, so that a server that keeps restarting does not keep downloading.
+    await changeProof(store, name, () => ({ startedMs: timers.now() }));
+    let result: DrillResult;
+    try {
+      const open = (target: DrilledTarget["target"]) => targets.openDestination(target, signal);
+      result = await runDrill(places, { ...this.#settings, store, open, suspects, signal });
+    } catch (error) {
+      if (signal.aborted) return;
+      return await changeProof(store, name, () => ({ note: reasonOf(error) }));
+    }
+    const { verified, failures, note, isEarly } = result;
+    for (const { bucket, key, reason } of failures) {
+      log.notice(`the restore drill failed for ${JSON.stringify(`${bucket}/${key}`)}: ${reason}`);
+    }
+    if (verified + failures.length === 0) {
+      const why = note ?? (isEarly ? "the target has not caught up yet" : undefined);
+      const drilled = !isEarly && note !== undefined && { drilledMs: timers.now() };
+      return await changeProof(store, name, () => ({ note: why, ...drilled }));
+    }
+    const proved = failures.length === 0 && { provedMs: timers.now() };
+    await changeProof(store, name, () => ({ drilledMs: timers.now(), failures, note, ...proved }));
+  }
+
+  /** Describes drills that keep ending without a result. Empty buckets leave no note. */
+  #findOverdue({ drilledMs, note }: Proof, addedMs: number): string | undefined {
+    const ageMs = this.#options.timers.now() - (drilledMs ?? addedMs);
+    const limitMs = 2 * Math.max(this.#settings.intervalMs, DRILL_RETRY_MS);
+    if (note === undefined || ageMs < limitMs) return undefined;
+    return `has had no restore drill for ${formatDuration(ageMs)}: ${note}`;
+  }
+}
+
+function describeFailures(failures: readonly UnrestorableCopy[]): string | undefined {
+  const [first] = failures;
+  return first &&
+    `failed a restore drill for ${count(failures.length, "object")}, such as ` +
+      `${JSON.stringify(first.key)}: ${first.reason}. Damaged copies are sent again; ` +
+      `then run zs3 replication verify ${first.bucket} --read`;
+}

@@ -1,0 +1,142 @@
+/** Tests the restore drill and `zs3 replication verify --read`, with zs3 as the target. */
+
+import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
+import { systemTimers } from "../../src/base/async/timers.ts";
+import { silentLog } from "../../src/base/log.ts";
+import { DAY_MS } from "../../src/base/quantities.ts";
+import { BucketDestination } from "../../src/jobs/replication/bucket_destination.ts";
+import { copyObject } from "../../src/jobs/remote/copy_object.ts";
+import { DRILL_OBJECTS_MAX } from "../../src/jobs/replication/drill.ts";
+import { DRILL_RETRY_MS, Drills } from "../../src/jobs/replication/drills.ts";
+import { loadProgress, ProgressWriter } from "../../src/jobs/replication/progress.ts";
+import { patternBytes } from "../support/bytes.ts";
+import { flipByte } from "../support/flip_byte.ts";
+import { openLocalBucket } from "../support/local_bucket.ts";
+import { Program } from "../support/program.ts";
+import { openRemote, remoteCredentials, startZs3 } from "../support/remote_targets.ts";
+import { runInProcess } from "../support/run_in_process.ts";
+import { TempDir } from "../support/temp_dir.ts";
+import { until } from "../support/until.ts";
+
+const WEEK_MS = 7 * DAY_MS;
+const META = { headers: {}, user: {}, tags: {}, acl: "private" };
+
+Deno.test("the schedule and the budget of drills", async ({ step }) => {
+  await using server = await startZs3({ buckets: ["copy"] });
+  await using local = await openLocalBucket();
+  const { store } = local;
+  await store.createBucket("videos", { owner: undefined, acl: "private" });
+  let nowMs = Date.now();
+  const rules = [{ prefix: "", isEnabled: true }];
+  const places = ["photos", "videos"].map((bucket) => ({
+    bucket,
+    target: { id: "1", url: bucket, serverTargetId: "all", rules, addedMs: nowMs, changedMs: 0 },
+  }));
+  for (const { bucket, target } of places) {
+    using remote = openRemote(server, `copy/${bucket}`);
+    for (let index = 0; index < 10; index++) {
+      const [key, body] = [`k${index}`, ReadableStream.from([patternBytes(1000)])];
+      await store.put({ bucket, key, body, seal: () => META });
+      await copyObject(store, { bucket, key }, remote);
+    }
+    const progress = await loadProgress(store, bucket, target);
+    await new ProgressWriter(store, bucket, target.id)
+      .save({ ...progress, isBehind: false, syncedMs: nowMs + DAY_MS });
+  }
+  let path = "copy";
+  /** Advances the clock, and runs what is due in a new instance, as after a restart. */
+  const restartAfter = async (ms: number, bytesMax = 1e6, intervalMs = WEEK_MS) => {
+    nowMs += ms;
+    const before = (await server.requests()).length;
+    const openDestination = ({ id, url }) =>
+      Promise.resolve(new BucketDestination(store, id, openRemote(server, `${path}/${url}`)));
+    await using drills = new Drills({
+      ...{ store, targets: { openDestination }, log: silentLog, isOwn: () => true },
+      timers: { ...systemTimers, now: () => nowMs },
+      drill: { intervalMs, bytesMax },
+    });
+    await drills.update(places);
+    const downloads = (await server.requests()).slice(before)
+      .filter(({ operation }) => operation === "GetObject").length;
+    return { downloads, ...await drills.reporter()(places[0], { problems: [] }) };
+  };
+
+  await step(
+    "the first drill reads one sample for all buckets of a server-wide target",
+    async () => {
+      assertEquals((await restartAfter(0)).provedAt, null);
+      const { downloads, provedAt, problems } = await restartAfter(DRILL_RETRY_MS);
+      assertEquals([downloads, Date.parse(provedAt), problems], [DRILL_OBJECTS_MAX, nowMs, []]);
+    },
+  );
+
+  await step("a restart neither repeats nor postpones a drill", async () => {
+    assertEquals((await restartAfter(WEEK_MS - 1)).downloads, 0);
+    assertEquals((await restartAfter(1)).downloads, DRILL_OBJECTS_MAX);
+    assertEquals((await restartAfter(WEEK_MS, 1e6, Infinity)).downloads, 0);
+  });
+
+  await step("a drill stays within its budget, and names what is too large", async () => {
+    const { downloads, provedAt } = await restartAfter(WEEK_MS, 3500);
+    assertEquals(downloads, 3);
+    const small = await restartAfter(WEEK_MS, 999);
+    assertEquals([small.downloads, small.provedAt], [0, provedAt]);
+    assertMatch(small.drillNote, /skips 20 objects above its budget/);
+  });
+
+  await step("drills that cannot run are retried, and need attention in the end", async () => {
+    path = "no-such-bucket";
+    assertEquals((await restartAfter(WEEK_MS)).problems, []);
+    assertMatch((await restartAfter(WEEK_MS)).problems[0], /no restore drill for 14 days/);
+    path = "copy";
+    const { provedAt, problems } = await restartAfter(DRILL_RETRY_MS);
+    assertEquals([Date.parse(provedAt), problems], [nowMs, []]);
+  });
+});
+
+Deno.test("a damaged copy is found and sent again", async ({ step }) => {
+  await using temp = await TempDir.make();
+  await using server = await startZs3({ buckets: ["copy"], dataDir: `${temp.path}/target` });
+  const start = (interval: string) =>
+    Program.start({
+      dataDir: `${temp.path}/source`,
+      flags: ["--buckets=photos", "--log=off", `--drill-interval=${interval}`],
+    });
+  const run = ({ url }: Program, ...words: string[]) =>
+    runInProcess(
+      ["replication", ...words, `--port=${new URL(url).port}`],
+      remoteCredentials(server),
+    );
+  const report = async (source: Program) =>
+    JSON.parse((await run(source, "status", "--json")).output)[0];
+  const [bytes, path] = [patternBytes(200_000), `${temp.path}/target/copy/k`];
+  const isRepaired = async (source: Program) =>
+    (await Deno.readFile(path))[0] === bytes[0] && (await report(source)).failedObjects === 0;
+  await Deno.mkdir(`${temp.path}/source/photos`, { recursive: true });
+  await Deno.writeFile(`${temp.path}/source/photos/k`, bytes);
+  {
+    await using source = await start("off");
+    await run(source, "add", "photos", `--to=${server.url}/copy`);
+    await until(async () => (await report(source)).state === "current", "the first copy");
+    await flipByte(path, 0);
+
+    await step("by verify --read, and status needs attention until that passes", async () => {
+      await assertRejects(() => run(source, "status", "--read"), Error, "not a flag");
+      assertEquals((await run(source, "verify", "photos")).code, 0);
+      const { code, output } = await run(source, "verify", "photos", "--read");
+      assertEquals(code, 1);
+      assertMatch(output, /^different: k: its copy cannot be restored/);
+      await until(() => isRepaired(source), "the repair");
+      assertMatch((await run(source, "status")).output, /not yet\n! .* failed a restore drill/);
+      assertMatch((await run(source, "verify", "photos", "--read")).output, /\(1 verified, 0 not/);
+      assertMatch((await run(source, "status")).output, / ago\nnothing needs attention/);
+    });
+  }
+
+  await step("by a drill", async () => {
+    await flipByte(path, 0);
+    await using source = await start("1s");
+    await until(() => isRepaired(source), "the repair");
+    assert((await report(source)).provedAt);
+  });
+});
