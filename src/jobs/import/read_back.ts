@@ -1,9 +1,9 @@
 /** Proves that a copy can be restored, by running the steps of a restore without storing anything. */
 
 import { messageOf } from "../../base/errors.ts";
+import { ARCHIVED, isOffline } from "../remote/archived.ts";
 import type { ContentVerdict } from "../remote/compare_content.ts";
 import type { RemoteBucket } from "../remote/remote_bucket.ts";
-import { ARCHIVED } from "../remote/remote_object.ts";
 import { ImportStopped, Unsupported } from "./import_contract.ts";
 import { RemoteAttributes } from "./remote_attributes.ts";
 import { describeRemote, NO_META } from "./remote_source.ts";
@@ -21,7 +21,7 @@ export async function readBack(
 ): Promise<ContentVerdict | undefined> {
   const before = await remote.head(key);
   if (before === undefined) return undefined;
-  if (before.isArchived) return { kind: "archived", reason: ARCHIVED };
+  if (await isOffline(remote, key, before)) return { kind: "archived", reason: ARCHIVED };
   const { size, etag, modifiedMs } = before;
   const listed = { bucket: remote.bucket, key, size, etag, modifiedMs, meta: NO_META };
   try {

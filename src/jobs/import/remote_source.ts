@@ -4,10 +4,11 @@ import { UNPROVEN } from "../../store/etag_hash.ts";
 import { checkKey } from "../../store/names.ts";
 import type * as api from "../../store/object_store.ts";
 import { NULL_VERSION } from "../../store/version_id.ts";
+import { ARCHIVED, isOffline } from "../remote/archived.ts";
 import { HASH_HEADER } from "../remote/marker.ts";
 import { DESCRIBE_HEADERS, type RemoteBucket } from "../remote/remote_bucket.ts";
 import { findTransportError, unlessStatus } from "../remote/remote_error.ts";
-import { ARCHIVED, ENCRYPTION_HEADER, parseRemoteObject } from "../remote/remote_object.ts";
+import { ENCRYPTION_HEADER, parseRemoteObject } from "../remote/remote_object.ts";
 import { type ImportSource, type SourceObject, Unsupported } from "./import_contract.ts";
 import type { RemoteAttributes } from "./remote_attributes.ts";
 import {
@@ -125,7 +126,7 @@ export async function describeRemote(
     throw new Unsupported("the server refuses it, as it does with SSE-C");
   }
   const object = parseRemoteObject(remote.locate(key), headers);
-  if (object.isArchived) throw new Unsupported(ARCHIVED);
+  if (await read(() => isOffline(remote, key, object, versionId))) throw new Unsupported(ARCHIVED);
   // AWS encrypts every object, so the marker decides whether the original was encrypted.
   const isEncrypted = object.marker?.isEncrypted ?? object.isEncrypted;
   const insecure = isEncrypted && findTransportError(remote.client.origin);

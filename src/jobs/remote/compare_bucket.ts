@@ -10,13 +10,13 @@ import { systemReason } from "../../base/start_error.ts";
 import { allObjects } from "../../store/all_versions.ts";
 import { compareUtf8 } from "../../store/names.ts";
 import type { ObjectInfo } from "../../store/object_store.ts";
+import { ARCHIVED, isOffline } from "./archived.ts";
 import { compareContent, type ContentVerdict } from "./compare_content.ts";
 import { cameFrom, findObstacle, findOrigin } from "./copy_object.ts";
 import { findChange } from "./find_change.ts";
 import { findMarker } from "./marker.ts";
 import type { RemoteBucket } from "./remote_bucket.ts";
 import { RemoteError } from "./remote_error.ts";
-import { ARCHIVED } from "./remote_object.ts";
 import type { SourceStore } from "./source_bytes.ts";
 import { REMOTE_PART_ATTEMPTS_MAX, withRetries } from "./with_retries.ts";
 
@@ -203,7 +203,7 @@ async function findVerdict(
     }
   }
   if (!isVerifying) return { kind: "same" };
-  if (copy.isArchived) return { kind: "archived", reason: ARCHIVED };
+  if (await isOffline(remote, key, copy)) return { kind: "archived", reason: ARCHIVED };
   const verdict = await compareContent(store, info, copy, remote);
   return verdict.kind === "different" ? verdict : { ...verdict, hasCopy: true };
 }

@@ -26,14 +26,10 @@ export interface RemoteObject {
   readonly isEncrypted: boolean;
   /** Whether the server knows that the bytes are damaged. Only zs3 reports that. */
   readonly isDamaged: boolean;
-  /** Whether the bytes are in an archive storage class, and a GET fails until they are restored. */
+  /** Whether the headers name an archive storage class. `isOffline` confirms what that means. */
   readonly isArchived: boolean;
   readonly marker: Marker | undefined;
 }
-
-/** The explanation of `isArchived` for the operator. */
-export const ARCHIVED = "it is in an archive storage class such as Glacier, and cannot be read: " +
-  "retrieve it with aws s3api restore-object, and run the command again when that has finished";
 
 export const USER_PREFIX = "x-amz-meta-";
 export const ENCRYPTION_HEADER = "x-amz-server-side-encryption";
@@ -130,11 +126,9 @@ export function lockHeaders({ retention, isHeld }: ObjectLock): Record<string, s
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_HeadObject.html */
 function isArchived(headers: ResponseHeaders): boolean {
-  // zs3 stores the name of a storage class, but never moves the bytes.
-  if (headers[MODIFIED_HEADER] !== undefined) return false;
-  const isOffline = ["GLACIER", "DEEP_ARCHIVE"].includes(headers["x-amz-storage-class"] ?? "") ||
+  const isInArchive = ["GLACIER", "DEEP_ARCHIVE"].includes(headers["x-amz-storage-class"] ?? "") ||
     headers["x-amz-archive-status"] !== undefined;
-  return isOffline && !headers["x-amz-restore"]?.includes('ongoing-request="false"');
+  return isInArchive && !headers["x-amz-restore"]?.includes('ongoing-request="false"');
 }
 
 function copiedHeaders(headers: ResponseHeaders): Record<string, string> {
