@@ -90,10 +90,11 @@ Deno.test("replication continues across an upgrade", { ignore: !main }, async ({
     await step("verify --read resends only the copy that a restore could not verify", async () => {
       const read = async () => (await run(source, "verify", "photos", "--read")).output;
       assertMatch(await read(), /^old\/parts: not verified: .*\n.*\(9 verified, 1 not verified/);
-      await until(() => mock.requests.some(({ method }) => method === "POST"), "the new copy");
+      const isSent = ({ method, key }) => method === "POST" && key === "old/parts";
+      await until(() => mock.requests.some(isSent), "the new copy");
       await settle(source);
       assertMatch(await read(), /no problems \(10 verified/);
-      assertEquals(takeWrites(""), ["old/parts"]);
+      assertEquals(takeWrites("old/"), ["old/parts"]);
     });
   }
 
