@@ -24,6 +24,7 @@ import { ProgressBar } from "../base/progress_bar.ts";
 import { ReadRateLimiter } from "../base/async/read_rate_limiter.ts";
 import { exportStore } from "./import/transfer.ts";
 import { openStopSignal } from "./stop_signal.ts";
+import { BucketPlaces, protectFolders } from "../standalone/files/bucket_places.ts";
 
 type Print = (line: string) => void;
 
@@ -82,9 +83,10 @@ async function backup(config: Config, log: Log, print: Print): Promise<number> {
       source: new DamagedObjects(source),
       target: new DamagedObjects(paths.target),
     };
+    // A hard link would change the link count of a file in a read-only folder.
+    const files = protectFolders(diskFiles, new BucketPlaces(diskFiles, source).folders);
     return await makeBackup({
-      copy: (watch) =>
-        copy({ ...paths, files: diskFiles, placing: new BackupFiles(diskFiles, watch), watch }),
+      copy: (watch) => copy({ ...paths, files, placing: new BackupFiles(files, watch), watch }),
       // A repair moves damaged blocks aside, so that the next backup does not reuse them.
       openCopy: ({ kind }) =>
         openCheck({

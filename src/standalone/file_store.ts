@@ -33,11 +33,19 @@ import type { Changes } from "./workers/shared_store.ts";
 import { TreeWriter } from "./files/tree_writer.ts";
 import { VersionFiles } from "./files/version_files.ts";
 import { WriteFaults } from "./files/write_faults.ts";
+import {
+  BucketPlaces,
+  protectFolders,
+  recordFolders,
+  type ServedFolders,
+} from "./files/bucket_places.ts";
 
 export interface FileStoreOptions extends Partial<OutageLog> {
   /** The absolute path of an existing directory. */
   readonly dataDir: string;
   readonly durability: Durability;
+  /** The folders to serve from now on. By default they stay as they are recorded. */
+  readonly folders?: ServedFolders | undefined;
   /** See `FileStoreContext.verifiesReads`. */
   readonly verifiesReads?: boolean;
   readonly clock?: Clock;
@@ -73,7 +81,10 @@ export async function openFileStore(options: FileStoreOptions): Promise<FileStor
   try {
     requireStandalone(dataDir, files);
     const masterKeys = openMasterKeys(dataDir, options.encryptionKeys ?? [], files);
-    const context = await openContext({ ...options, files });
+    const known = new BucketPlaces(files, dataDir).folders;
+    const { folders = known } = options;
+    await recordFolders(files, dataDir, folders);
+    const context = await openContext({ ...options, files: protectFolders(files, folders) }, known);
     const buckets = new FileBuckets(context);
     const index = new FileIndex({ context, buckets, lock });
     await index.sweep().catch((error) => context.onFault("removing expired catalog rows", error));
@@ -87,6 +98,7 @@ export async function openFileStore(options: FileStoreOptions): Promise<FileStor
 
 async function openContext(
   options: FileStoreOptions & { readonly files: Files },
+  knownFolders: ServedFolders,
 ): Promise<FileStoreContext> {
   const { dataDir, durability, files, clock = systemClock, random = systemRandom } = options;
   const { openDatabase, changes, objectClock = clock } = options;
@@ -118,6 +130,11 @@ async function openContext(
     for (const bucket of catalog.read.listMounted()) {
       // Release 0.3.0 left this row behind when it forgot a bucket.
       if (catalog.read.findBucket(bucket) !== undefined) tree.temps.mounts.add(bucket);
+    }
+    for (const [bucket, { path, isReadOnly }] of tree.places.folders) {
+      const known = knownFolders.get(bucket);
+      const isNew = known?.path !== path || known.isReadOnly;
+      if (isNew && !isReadOnly) tree.claimFolder(bucket);
     }
     const faults = new WriteFaults(tree, outages);
     const versions = new VersionFiles(tree, files, isStrict);

@@ -88,11 +88,11 @@ Deno.test("doctor reports a missing bucket directory and leaves the others uncha
     await store.createBucket(name, { owner: undefined, acl: "private" });
   }
   const { mtime } = await Deno.stat(`${temp.path}/kept`);
-  assertEquals((await examineBuckets(temp.path)).state, "ok");
+  assertEquals(examineBuckets(temp.path).state, "ok");
   assertEquals([...Deno.readDirSync(`${temp.path}/kept`)], []);
   assertEquals((await Deno.stat(`${temp.path}/kept`)).mtime, mtime);
   await Deno.remove(`${temp.path}/removed`);
-  const { state, text } = await examineBuckets(temp.path);
+  const { state, text } = examineBuckets(temp.path);
   assertEquals([state, text], ["bad", "removed has no directory"]);
 });
 
@@ -141,9 +141,9 @@ Deno.test("a combined finding has the worst state of its parts", () => {
 Deno.test("doctor does not call the buckets writable if it cannot read the catalog", async () => {
   await using temp = await TempDir.make();
   await (await openFileStore({ dataDir: temp.path }))[Symbol.asyncDispose]();
-  assertEquals((await examineBuckets(temp.path)).state, "ok");
+  assertEquals(examineBuckets(temp.path).state, "ok");
   await Deno.writeTextFile(catalogPath(temp.path), "not a database".repeat(1000));
-  assertMatch((await examineBuckets(temp.path)).text, /the catalog cannot be read/);
+  assertMatch(examineBuckets(temp.path).text, /the catalog cannot be read/);
 });
 
 Deno.test("doctor recognizes a PostgreSQL node, and claims nothing about its buckets", async () => {

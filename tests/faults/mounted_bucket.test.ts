@@ -123,9 +123,9 @@ test("is unavailable while unmounted", async ({ store, mount, reopen }) => {
 
 test("is reported by doctor while unmounted", async ({ store, mount, dataDir }) => {
   await put(store, "a", "text");
-  assertEquals((await examineBuckets(dataDir)).state, "ok");
+  assertEquals(examineBuckets(dataDir).state, "ok");
   await mount.unmount();
-  const { state, text } = await examineBuckets(dataDir);
+  const { state, text } = examineBuckets(dataDir);
   assertEquals([state, text], ["bad", `the disk of ${BUCKET} is not mounted`]);
 });
 

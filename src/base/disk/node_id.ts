@@ -3,6 +3,7 @@
 import { Buffer } from "node:buffer";
 import { type Random, systemRandom } from "../async/clock.ts";
 import { diskFiles, type Files } from "./files.ts";
+import { replaceFile } from "./replace_file.ts";
 
 export interface NodeIdOptions {
   /** The absolute path of an existing directory that no other process uses. */
@@ -24,31 +25,16 @@ export async function openNodeId(options: NodeIdOptions): Promise<string> {
   const { dataDir, files = diskFiles, random = systemRandom } = options;
   const path = `${dataDir}/.node_id`;
   const known = readText(path, files);
-  if (known === undefined) return await makeNodeId(dataDir, path, files, random);
+  if (known === undefined) {
+    const id = random.bytes(ID_BYTES).toHex();
+    await replaceFile(files, path, `${id}\n`);
+    return id;
+  }
   const id = TEXT.exec(known)?.[1];
   if (id !== undefined) return id;
   throw new Error(
     `${path} does not contain a valid node id (40 hex digits): restore it, or remove it to join the cluster as a new node`,
   );
-}
-
-async function makeNodeId(
-  dataDir: string,
-  path: string,
-  files: Files,
-  random: Random,
-): Promise<string> {
-  const id = Buffer.from(random.bytes(ID_BYTES)).toString("hex");
-  const temp = `${path}.new`;
-  files.remove(temp);
-  {
-    using file = files.create(temp);
-    file.writeSync(Buffer.from(`${id}\n`));
-    await file.sync();
-  }
-  files.rename(temp, path);
-  await files.sync(dataDir);
-  return id;
 }
 
 function readText(path: string, files: Files): string | undefined {

@@ -1,35 +1,42 @@
-/** A view of a file system that refuses every change, as a read-only mount does. */
+/** A view of a file system that refuses changes, as a read-only mount does. */
 
 import type { Files } from "./files.ts";
 
-export function readOnlyFiles(files: Files): Files {
-  const refuse = (path: string): never => {
+/** Refuses to change the paths for which `isProtected` holds, and by default all paths. */
+export function readOnlyFiles(
+  files: Files,
+  isProtected: (path: string) => boolean = () => true,
+): Files {
+  const writable = (path: string): string => {
+    if (!isProtected(path)) return path;
     throw Object.assign(new Error(`${path} is opened for reading only`), { code: "EROFS" });
   };
-  const reject = (path: string): Promise<never> => Promise.resolve(path).then(refuse);
   return {
     stat: (path) => files.stat(path),
     statExpected: (path) => files.statExpected(path),
     findAccess: (path) => files.findAccess(path),
     realPath: (path) => files.realPath(path),
-    open: (path) => files.open(path),
+    open: (path, toSync) => files.open(path, toSync && !isProtected(path)),
     readDirectory: (path) => files.readDirectory(path),
     readDirectorySync: (path) => files.readDirectorySync(path),
     space: (path) => files.space(path),
     lock: (path) => files.lock(path),
-    sync: () => Promise.resolve(),
-    makeDirectory: (path) => files.stat(path)?.kind === "directory" ? false : refuse(path),
-    link: () => false,
-    create: refuse,
-    rename: refuse,
-    remove: refuse,
-    removeDirectory: refuse,
-    setMode: refuse,
-    setOwner: refuse,
-    setMtime: refuse,
-    copySync: refuse,
-    openWritable: reject,
-    discard: reject,
-    copy: reject,
+    sync: (path) => isProtected(path) ? Promise.resolve() : files.sync(path),
+    makeDirectory: (path, mode) =>
+      isProtected(path) && files.stat(path)?.kind === "directory"
+        ? false
+        : files.makeDirectory(writable(path), mode),
+    link: (path, name) => !isProtected(path) && !isProtected(name) && files.link(path, name),
+    create: (path, mode) => files.create(writable(path), mode),
+    rename: (from, to) => files.rename(writable(from), writable(to)),
+    remove: (path) => files.remove(writable(path)),
+    removeDirectory: (path) => files.removeDirectory(writable(path)),
+    setMode: (path, mode) => files.setMode(writable(path), mode),
+    setOwner: (path, uid, gid) => files.setOwner(writable(path), uid, gid),
+    setMtime: (path, mtimeMs) => files.setMtime(writable(path), mtimeMs),
+    copySync: (from, to) => files.copySync(from, writable(to)),
+    openWritable: async (path) => await files.openWritable(writable(path)),
+    discard: async (path) => await files.discard(writable(path)),
+    copy: async (from, to) => await files.copy(from, writable(to)),
   };
 }

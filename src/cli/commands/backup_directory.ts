@@ -8,6 +8,8 @@ import { PRIVATE_FOLDER } from "../../base/disk/file_access.ts";
 import { isMissing } from "../../base/disk/files.ts";
 import { exists, refuseOverlap } from "../../server/deployments/data_dir.ts";
 import { StartError, systemReason } from "../../base/start_error.ts";
+import { BucketPlaces } from "../../standalone/files/bucket_places.ts";
+import { diskFiles } from "../../base/disk/files.ts";
 
 /**
  * The marker file of a backup. It records the source, and the size and mtime of the database, which
@@ -43,6 +45,9 @@ export class BackupDirectory {
   static async open(to: string, dataDir: string): Promise<BackupDirectory> {
     const path = await absolute(to);
     refuseOverlap(path, dataDir);
+    for (const folder of new BucketPlaces(diskFiles, dataDir).folders.values()) {
+      refuseOverlap(path, folder.path);
+    }
     await finishReplacing(path);
     const hasPrevious = await findReplaceable(path);
     const folder = new BackupDirectory(path, hasPrevious);

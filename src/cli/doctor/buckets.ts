@@ -10,26 +10,26 @@ import { catalogPath } from "../../base/disk/data_dir.ts";
 import { diskFiles } from "../../base/disk/files.ts";
 import { SkippedFiles } from "../../standalone/files/skipped_files.ts";
 import { BUCKET_TEMP } from "../../standalone/files/temp_files.ts";
-import { isStoredBucketName, SYSTEM_BUCKET } from "../../store/names.ts";
+import { SYSTEM_BUCKET } from "../../store/names.ts";
 import type { BucketRow } from "../../store/rows/catalog_rows.ts";
 import type { Finding } from "./finding.ts";
+import { BucketPlaces } from "../../standalone/files/bucket_places.ts";
 
 /** Files that `doctor` opens to find unreadable ones, which takes about two seconds. */
 const DOCTOR_WALK_ENTRIES_MAX = 100_000;
 const NAMED_MAX = 5;
 
-export async function examineBuckets(dataDir: string): Promise<Finding> {
-  const folders: string[] = [];
-  for await (const { name, isDirectory } of Deno.readDir(dataDir)) {
-    if (isDirectory && isStoredBucketName(name)) folders.push(name);
-  }
+export function examineBuckets(dataDir: string): Finding {
+  const places = new BucketPlaces(diskFiles, dataDir);
+  const folders = places.list().filter((name) => existsSync(places.pathOf(name)));
   const recorded = listRecorded(dataDir);
   const missing = (recorded ?? []).map(({ name }) => name).filter((name) =>
     !folders.includes(name)
   );
   const mounted = readCatalog(dataDir, (view) => view.read.listMounted()) ?? [];
   const findProblem = (name: string): string | undefined => {
-    const folder = `${dataDir}/${name}`;
+    const folder = places.pathOf(name);
+    if (places.isReadOnly(name)) return undefined;
     const problem = findWriteProblem(folder, name);
     if (!mounted.includes(name) || existsSync(`${folder}/${BUCKET_TEMP}`)) return problem;
     // A read-only disk has no temp directory either.
@@ -45,7 +45,8 @@ export async function examineBuckets(dataDir: string): Promise<Finding> {
     return {
       subject,
       state: "ok",
-      text: `${folders.filter((name) => name !== SYSTEM_BUCKET).length}, all writable`,
+      text: `${folders.filter((name) => name !== SYSTEM_BUCKET).length}, all writable` +
+        (folders.some((name) => places.isReadOnly(name)) ? " or configured as readonly" : ""),
     };
   }
   const more = problems.length > NAMED_MAX ? `, and ${problems.length - NAMED_MAX} more` : "";

@@ -59,7 +59,7 @@ export async function examineDataDir(config: Config): Promise<DataDirReport> {
         ? [CLUSTER_NOT_EXAMINED]
         : stat === undefined
         ? []
-        : [await examineBuckets(path)]),
+        : [examineBuckets(path)]),
       ...(stat === undefined ? [] : [await judgeClockByFiles(path)]),
       ...(stat === undefined || config.cluster !== undefined ? [] : await examineFiles(path)),
       ...examineKnownDamage(path),

@@ -7,6 +7,7 @@ import type { Store } from "../../store/store.ts";
 import type { Account } from "../../jobs/account.ts";
 import type { ImportSource } from "../../jobs/import/import_contract.ts";
 import { storeSource } from "../../jobs/import/store_sink.ts";
+import { BucketPlaces } from "../../standalone/files/bucket_places.ts";
 
 /** Enters the entries that the store does not list in the account, as left out. */
 export async function openStandaloneSource(
@@ -19,8 +20,9 @@ export async function openStandaloneSource(
   listNonBuckets(diskFiles, dataDir, { includesFiles: true }).forEach(report);
   // `--delete` must not mistake the objects in an unreadable directory for deleted objects.
   const unreadablePrefixes: string[] = [];
+  const places = new BucketPlaces(diskFiles, dataDir);
   for (const { name: bucket } of await store.listBuckets()) {
-    for await (const entry of walkBucket({ files: diskFiles, dataDir, bucket })) {
+    for await (const entry of walkBucket(places.rootOf(bucket))) {
       if (entry.kind === "file") continue;
       report(entry);
       if (entry.kind !== "unreadable") continue;

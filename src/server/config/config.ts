@@ -25,7 +25,8 @@ import { parseDeletes, parseSecondDirectory } from "./second_directory.ts";
 import { Settings } from "./settings.ts";
 import type { Environment } from "./flags/flag.ts";
 import { UsageError } from "./usage_error.ts";
-import type { BucketSpec, SystemUser } from "./flags/values.ts";
+import type { BucketSpec } from "./flags/bucket_specs.ts";
+import type { SystemUser } from "./flags/values.ts";
 import type { MasterKey } from "../../store/encryption/master_keys.ts";
 import { parseWebhooks } from "./webhooks.ts";
 import type { Webhook } from "../../jobs/events/webhook.ts";
@@ -246,6 +247,19 @@ export function parseConfig(
 
 function parseAllBuckets(settings: Settings, environment: Environment): readonly BucketSpec[] {
   const own = settings.value("buckets") ?? [];
+  if (own.some(({ folder }) => folder !== undefined)) {
+    // A reset of a test server would delete the folder's files.
+    const other = (["distributed", "index", "testing"] as const).find((flag) =>
+      settings.value(flag)
+    );
+    if (other !== undefined) {
+      throw new UsageError(
+        `dir= in ${settings.findOrigin("buckets")} cannot be used with ${
+          settings.findOrigin(other)
+        }`,
+      );
+    }
+  }
   const isNew = ({ name }: BucketSpec) => !own.some((bucket) => bucket.name === name);
   return [...own, ...parseDefaultBuckets(environment).filter(isNew)];
 }

@@ -31,6 +31,7 @@ import { countThreads } from "../workers/thread_count.ts";
 import type { Deployment, DeploymentKind, OfflineStore } from "./deployment.ts";
 import { describeTotals } from "./status_parts.ts";
 import { UPLOAD_SWEEP_INTERVAL_MS } from "../../jobs/upload_expiry.ts";
+import { resolveFolders } from "./served_folders.ts";
 
 export const STANDALONE: DeploymentKind = {
   isOfflineLocal: true,
@@ -87,7 +88,7 @@ async function open(config: Config, log: Log, objectClock?: Clock): Promise<Depl
     async exposeMetrics(metrics) {
       exposeCommits(metrics, index.commits);
       exposeJournal(metrics, index.journalLoad);
-      exposeBucketDisks(metrics, toBucketDisks(measureMounts(config.dataDir)));
+      exposeBucketDisks(metrics, toBucketDisks(await measureDisks(store, config.dataDir)));
       exposeIndexing(metrics, index.indexer.backlog());
       const survey = await index.survey();
       if (survey !== undefined) exposeSurvey(metrics, survey);
@@ -105,7 +106,7 @@ async function readStatus(
   const outages = await Promise.all(
     (["reads", "writes", "buckets"] as const).map((of) => store.findOutage(of)),
   );
-  const [space, mounts] = [findSpace(dataDir), measureMounts(dataDir)];
+  const [space, mounts] = [findSpace(dataDir), await measureDisks(store, dataDir)];
   const problems = new Set([
     ...outages,
     ...await index.listProblems(),
@@ -126,6 +127,19 @@ async function readStatus(
   };
 }
 
+/** Measures the mount points in the data directory, and the served folders that are present. */
+async function measureDisks(
+  store: FileStore,
+  dataDir: string,
+): Promise<Map<string, DiskSpace | undefined>> {
+  const disks = measureMounts(dataDir);
+  for (const [bucket, { path, isReadOnly }] of store.index.places.folders) {
+    const isWritten = !isReadOnly && !(await store.findBucket(bucket))?.isMissing;
+    if (isWritten) disks.set(bucket, findSpace(path));
+  }
+  return disks;
+}
+
 function describeMount(name: string): string {
   return `the disk of the ${isOperatorBucketName(name) ? "bucket" : "directory"} ${name}`;
 }
@@ -144,8 +158,12 @@ async function openStore(
   log: Log,
   options: Pick<FileStoreOptions, "changes" | "objectClock"> = {},
 ): Promise<FileStore> {
+  const dataDir = await prepareDataDir(config.dataDir);
+  const folders = resolveFolders(config.buckets, dataDir);
   const store = await openFileStore({
-    dataDir: await prepareDataDir(config.dataDir),
+    dataDir,
+    // A command that runs without the server's configuration leaves the folders as they are.
+    folders: config.command === "serve" || folders.size > 0 ? folders : undefined,
     durability: config.durability,
     verifiesReads: config.verifiesReads,
     encryptionKeys: config.encryptionKeys,

@@ -7,6 +7,10 @@ import { isWellKnown } from "../../api/auth/keyring.ts";
 import { joinAddress } from "../../cluster/transport/address.ts";
 import { isLoopback } from "../../base/http/this_machine.ts";
 import { VERSION } from "../../base/version.ts";
+import { diskFiles } from "../../base/disk/files.ts";
+import { listNonBuckets } from "../../standalone/files/tree_walk.ts";
+
+const UNSERVED_NAMED_MAX = 10;
 
 /** Returns the URL for clients on this machine. A wildcard address becomes the loopback address. */
 export function baseUrl(config: Pick<Config, "host" | "tls">, port: number): string {
@@ -38,6 +42,7 @@ export function bannerLines(
     ...(isNewDataDir ? ["            created a new data directory"] : []),
     ...(config.cluster === undefined ? [] : [`  cluster   ${clusterText(config.cluster)}`]),
     ...(config.buckets.length === 0 ? [] : [`  buckets   ${bucketList(config)}`]),
+    ...unservedLines(config),
     ...warningLines(config),
     `  try       ${tryLine(config, url)}`,
   ];
@@ -46,6 +51,23 @@ export function bannerLines(
 export function warningLines(config: Config): string[] {
   return [...warnings(config), ...config.warnings, ...withoutEffectWarning(config)]
     .map((text) => `  warning   ${text}`);
+}
+
+/** Names what a single server finds in its data directory and does not serve. */
+function unservedLines({ dataDir, cluster }: Config): string[] {
+  const entries = cluster
+    ? []
+    : listNonBuckets(diskFiles, resolve(dataDir), { includesFiles: true });
+  if (entries.length === 0) return [];
+  const names = entries.map(({ subject }) => JSON.stringify(subject)).sort();
+  const more = names.length - UNSERVED_NAMED_MAX;
+  return [
+    `  skipped   ${names.slice(0, UNSERVED_NAMED_MAX).join(", ")}${
+      more > 0 ? ` and ${more} more` : ""
+    }`,
+    "            Only folders with valid bucket names are served. To serve everything here,",
+    `            use another --data-dir with --buckets=NAME:dir=${resolve(dataDir)}`,
+  ];
 }
 
 function consoleLines({ console }: Config, url: string | undefined): string[] {
@@ -140,8 +162,12 @@ function clusterText(cluster: ClusterConfig): string {
 }
 
 function bucketList(config: Config): string {
-  return config.buckets.map(({ name, isPublic }) => isPublic ? `${name} (public)` : name)
-    .join(", ");
+  return config.buckets.map(({ name, isPublic, folder }) => {
+    const notes = [folder?.path, folder?.isReadOnly && "read-only", isPublic && "public"].filter(
+      Boolean,
+    );
+    return notes.length === 0 ? name : `${name} (${notes.join(", ")})`;
+  }).join(", ");
 }
 
 function isAnyAddress(host: string): boolean {

@@ -52,7 +52,7 @@ export class BucketFolders {
       if (isReplaced) tree.detectMount(bucket);
     } else if (isReplaced || stat === undefined) {
       if (this.#options.catalog.read.listMounted().includes(bucket)) tree.temps.mounts.add(bucket);
-      else tree.temps.mounts.delete(bucket);
+      else if (!tree.places.folders.has(bucket)) tree.temps.mounts.delete(bucket);
       return tree.findBucket(bucket) !== undefined;
     }
     return stat !== undefined;
@@ -73,14 +73,26 @@ export class BucketFolders {
 
   /** Records that the directory is missing. A worker leaves that to the main thread. */
   noteMissing(bucket: string): void {
-    const { catalog, outages, tree } = this.#options;
+    const { catalog, outages } = this.#options;
     catalog.requireWriter();
-    const state = this.isMountPoint(bucket)
+    outages.begin(bucket, `the directory of the bucket ${bucket} ${this.#explainMissing(bucket)}`);
+  }
+
+  #explainMissing(bucket: string): string {
+    const { files, tree } = this.#options;
+    const [path, marker] = [tree.bucketPath(bucket), tree.temps.marker(bucket)];
+    if (tree.places.folders.has(bucket)) {
+      const remedy = tree.places.isReadOnly(bucket)
+        ? ""
+        : `. To continue with the folder as it is, create the directory ${marker}`;
+      return `is missing: its requests get 503 until its disk is back at ${path}${remedy}`;
+    }
+    const state = this.isMountPoint(bucket) && files.stat(path) !== undefined
       ? "isn't mounted: its requests get 503 until it is. If you have moved its files into the " +
-        `mount point, create the directory ${tree.temps.folder(bucket)}. If they are gone for ` +
+        `mount point, create the directory ${marker}. If they are gone for ` +
         "good, remove the mount point and"
       : "is missing: its requests get 503 until it is back. If it is gone for good,";
-    outages.begin(bucket, `the directory of the bucket ${bucket} ${state} delete the bucket`);
+    return `${state} delete the bucket`;
   }
 
   /** Clears the state of a bucket that was deleted while its directory was missing. */
@@ -132,6 +144,17 @@ export class BucketFolders {
   }
 
   /**
+   * Throws AccessDenied for a served folder, which only the configuration can remove.
+   */
+  refuseServedFolder(bucket: string): void {
+    if (!this.#options.tree.places.folders.has(bucket)) return;
+    throw new S3Error("AccessDenied", {
+      message:
+        "The bucket is a folder that the server's configuration names: remove it there first.",
+    });
+  }
+
+  /**
    * Throws AccessDenied for a mount point, whose directory cannot be removed and would become a
    * bucket again. Also throws the errors of `WriteFaults.require`.
    */
@@ -178,8 +201,8 @@ export class BucketFolders {
     const unprobed = faults.listFull();
     // A read-only disk, such as an image, has neither free space nor a temp directory.
     const mounted = [...tree.temps.mounts]
-      .filter((bucket) => files.stat(tree.temps.folder(bucket)) !== undefined)
-      .filter((bucket) => this.exists(bucket) && this.reserveOf(bucket).isFull);
+      .filter((bucket) => !tree.places.isReadOnly(bucket) && this.exists(bucket))
+      .filter((bucket) => files.stat(tree.temps.folder(bucket)) && this.reserveOf(bucket).isFull);
     return [...new Set([...unprobed, ...mounted])];
   }
 

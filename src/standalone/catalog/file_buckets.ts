@@ -40,7 +40,7 @@ export class FileBuckets {
   }
 
   async find(name: string): Promise<BucketInfo | undefined> {
-    const { catalog, folders } = this.#context;
+    const { catalog, folders, tree } = this.#context;
     const row = catalog.read.findBucket(name);
     const isThere = folders.exists(name);
     if (!isThere || catalog.wasGone) catalog.requireInPlace();
@@ -50,9 +50,9 @@ export class FileBuckets {
       if (folders.hasUnrecordedMount(name)) await folders.recordMount(name).catch(() => {});
       return bucketInfo(row ?? await this.#adopt(name));
     }
-    if (row === undefined) return undefined;
+    if (row === undefined && !tree.places.folders.has(name)) return undefined;
     folders.noteMissing(name);
-    return { ...bucketInfo(row), isMissing: true };
+    return { ...bucketInfo(row ?? await this.#adopt(name)), isMissing: true };
   }
 
   /**

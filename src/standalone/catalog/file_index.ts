@@ -56,6 +56,7 @@ import { hasLostTimes } from "../maintenance/lost_times.ts";
 import { StoreCheck } from "../maintenance/store_check.ts";
 import { createStoreRepair } from "../maintenance/store_repair.ts";
 import { StoreSurvey, type Survey } from "../maintenance/store_survey.ts";
+import type { BucketPlaces } from "../files/bucket_places.ts";
 
 /** Files that one status request opens to find unreadable ones, at about 20 µs each. */
 const STATUS_WALK_ENTRIES_MAX = 1_000;
@@ -156,6 +157,7 @@ export class FileIndex implements KeyIndex<FileBlob> {
     const { catalog, folders, journal, partFiles, tree } = this.#context;
     const deleteUploads = (change: CatalogChange): string[] =>
       change.uploads.listOfBucket(name).flatMap(({ id }) => deleteUpload(change, id));
+    folders.refuseServedFolder(name);
     if ((await this.#buckets.find(name))?.isMissing) {
       return await partFiles.discardAll(await this.#buckets.deleteMissing(name, deleteUploads));
     }
@@ -183,7 +185,7 @@ export class FileIndex implements KeyIndex<FileBlob> {
     const { read } = this.#context.catalog;
     const revision = read.revisionOf(bucket, key);
     let located = this.#reconciler.locate(bucket, key);
-    if (located.kind === "stale") located = await this.#reconciler.find(bucket, key);
+    if (located.kind === "stale") located = await this.#reconciler.find(bucket, key, true);
     if (located.kind !== "absent") {
       const { info } = located.hot;
       const isWanted = versionId === undefined || versionId === versionIdOf(info);
@@ -328,6 +330,10 @@ export class FileIndex implements KeyIndex<FileBlob> {
 
   get integrity(): Integrity<FileBlob> {
     return fileIntegrity(this.#context, this.#hasher);
+  }
+
+  get places(): BucketPlaces {
+    return this.#context.tree.places;
   }
 
   get diskNames(): DiskNames {

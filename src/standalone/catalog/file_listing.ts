@@ -114,6 +114,7 @@ export class FileListing {
     await this.#context.journal.recordNewDirectories();
     const end = performance.now() + LIMITS.listMsMax;
     const unreadable: Unreadable = new Set();
+    const recorded = new Set<string>();
     const directories = new PageDirectories(this.#context.catalog.read, this.#scan);
     for (;;) {
       const { found, page } = this.#context.catalog.inSnapshot(() => {
@@ -123,7 +124,7 @@ export class FileListing {
       const isLate = performance.now() > end;
       if (
         query.limit <= 0 || isLate ||
-        await this.#reconcilePage(bucket, query, found, unreadable, directories)
+        await this.#reconcilePage(bucket, query, found, { unreadable, recorded }, directories)
       ) {
         return page;
       }
@@ -201,25 +202,25 @@ export class FileListing {
 
   /**
    * Compares the page with the files. Returns false if the catalog was updated and the page must be
-   * read again.
+   * read again. A key is `recorded` only once per request, because its file may keep growing.
    */
   async #reconcilePage(
     bucket: string,
     query: ListQuery,
     found: CatalogPage,
-    unreadable: Unreadable,
+    { unreadable, recorded }: { unreadable: Unreadable; recorded: Set<string> },
     directories: PageDirectories,
   ): Promise<boolean> {
     const missing = found.witnesses.filter((witness) => !isProven(() => this.#exists(witness)));
     const page = { bucket, query, range: pageRange(query, found.page), prefixes: found.prefixes };
     if (!await directories.reconcile(page, missing.map(({ key }) => key))) return false;
     const changed = [...this.#changedFiles(bucket, found, query), ...missing]
-      .filter(({ key }) => !unreadable.has(key));
+      .filter(({ key, etag }) => !unreadable.has(key) && !(recorded.has(key) && etag !== ""));
     let unread = PAGE_HASH_BYTES_MAX;
     await eachLimited(changed, REFRESH_CONCURRENCY, async ({ key, size }) => {
       unread -= size;
       try {
-        await this.#reconciler.refresh(bucket, key, unread >= 0);
+        if (await this.#reconciler.refresh(bucket, key, unread >= 0)) recorded.add(key);
       } catch (error) {
         if (!isUnreadable(error)) throw error;
         unreadable.add(key);

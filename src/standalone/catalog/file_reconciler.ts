@@ -56,7 +56,7 @@ export class FileReconciler {
   onUnhashed: (target: Target) => void = () => {};
   readonly #context: FileStoreContext;
   /** The refreshes in flight, at most one per key. */
-  readonly #refreshing = new Map<string, Promise<void>>();
+  readonly #refreshing = new Map<string, Promise<boolean>>();
 
   constructor(context: FileStoreContext) {
     this.#context = context;
@@ -70,7 +70,7 @@ export class FileReconciler {
    * before the journal. Otherwise the previous version's file could be paired with a newly
    * committed row.
    */
-  locate(bucket: string, key: string): Located {
+  locate(bucket: string, key: string, mayHaveGrown = false): Located {
     const { journal, catalog, tree } = this.#context;
     const hot = catalog.read.findHotObject(bucket, key);
     const pending = journal.findPending(bucket, key);
@@ -95,7 +95,8 @@ export class FileReconciler {
     if (found === undefined) return hot === undefined ? ABSENT : STALE;
     if (hot === undefined) return STALE;
     const { row, bytes } = hot;
-    if (row.etag === null || !describesFile(row, found.stat)) return STALE;
+    const isMatch = describesFile(row, found.stat) || (mayHaveGrown && found.stat.size > row.size);
+    if (row.etag === null || !isMatch) return STALE;
     hot.path = found.plainPath;
     return bytes === undefined
       ? { kind: "file", hot, path: found.path }
@@ -121,15 +122,21 @@ export class FileReconciler {
 
   /**
    * Locates the object, refreshing its row if the file was changed externally. Throws SlowDown if
-   * another process keeps changing the file.
+   * another process keeps changing the file. With `isRead`, a file that has only grown since that
+   * refresh is served with the length that the refresh recorded.
    */
-  async find(bucket: string, key: string): Promise<Exclude<Located, { kind: "stale" }>> {
+  async find(
+    bucket: string,
+    key: string,
+    isRead = false,
+  ): Promise<Exclude<Located, { kind: "stale" }>> {
+    let isRecorded = false;
     for (let round = 1; round <= REFRESHES_MAX; round++) {
-      const located = this.locate(bucket, key);
+      const located = this.locate(bucket, key, isRead && isRecorded);
       if (located.kind !== "stale") return located;
       // A missing directory says nothing about its files. The caller reports the bucket's state.
       if (!this.#context.folders.exists(bucket)) return ABSENT;
-      await this.refresh(bucket, key).catch((error) => {
+      isRecorded = await this.refresh(bucket, key).catch((error) => {
         throw this.#context.tree.explainReadError({ bucket, key }, error);
       });
     }
@@ -140,9 +147,9 @@ export class FileReconciler {
 
   /**
    * Updates the catalog to match the key's file. If `mayRead` is false, the ETag is derived without
-   * hashing the file.
+   * hashing the file. Returns whether it recorded a file, which may have grown in the meantime.
    */
-  async refresh(bucket: string, key: string, mayRead = true): Promise<void> {
+  async refresh(bucket: string, key: string, mayRead = true): Promise<boolean> {
     this.#context.catalog.requireWriter();
     const id = objectId(bucket, key);
     let refreshing = this.#refreshing.get(id);
@@ -150,21 +157,24 @@ export class FileReconciler {
       refreshing = this.#refresh(bucket, key, mayRead).finally(() => this.#refreshing.delete(id));
       this.#refreshing.set(id, refreshing);
     }
-    await refreshing;
+    return await refreshing;
   }
 
-  async #refresh(bucket: string, key: string, mayRead: boolean): Promise<void> {
+  async #refresh(bucket: string, key: string, mayRead: boolean): Promise<boolean> {
     const { catalog, tree } = this.#context;
     const found = tree.findFile(bucket, key);
     const isNew = found !== undefined && !catalog.read.isReturned(bucket, key, found.stat);
     const facts = isNew ? await this.#describe(bucket, key, found, mayRead) : undefined;
-    await catalog.transact((change) => {
-      if (this.locateIn(change, bucket, key) !== "stale") return;
+    return await catalog.transact((change) => {
+      if (this.locateIn(change, bucket, key) !== "stale") return false;
       const now = tree.findFile(bucket, key);
       if (now === undefined) this.noteMissing(change, bucket, key);
-      else if (!isNew || (facts !== undefined && isSameFile(found, now))) {
-        this.noteFound(change, bucket, key, now.stat, facts);
+      else if (!isNew) this.noteFound(change, bucket, key, now.stat);
+      else if (facts !== undefined && isSameOrLonger(found, now)) {
+        this.noteFound(change, bucket, key, found.stat, facts);
+        return true;
       }
+      return false;
     });
   }
 
@@ -302,7 +312,9 @@ export function factsOfFile(
   return { etag, meta: encodeMeta({ ...guessedMeta(key), ...found }) };
 }
 
-function isSameFile(a: FoundFile | undefined, b: FoundFile): boolean {
-  return a !== undefined && a.path === b.path && a.stat.size === b.stat.size &&
-    a.stat.mtimeMs === b.stat.mtimeMs;
+/** Returns whether `now` is the file `before`, either unchanged or with more bytes. */
+function isSameOrLonger(before: FoundFile, { path, stat }: FoundFile): boolean {
+  if (path !== before.path || stat.ino !== before.stat.ino) return false;
+  return stat.size > before.stat.size ||
+    (stat.size === before.stat.size && stat.mtimeMs === before.stat.mtimeMs);
 }

@@ -10,19 +10,20 @@ import { PRIVATE_FOLDER } from "../../base/disk/file_access.ts";
 import {
   type Files,
   type FileStat,
-  isMissing,
   isOtherFileSystem,
   isUnreadable,
 } from "../../base/disk/files.ts";
 import { FolderSyncs } from "../../base/disk/folder_syncs.ts";
 import { join, nameOf, parentOf, parentsOf } from "../../base/disk/paths.ts";
-import { isStoredBucketName } from "../../store/names.ts";
+
 import type { Target } from "../../store/object_store.ts";
+import { BucketDisks } from "./bucket_disks.ts";
+import { BucketPlaces } from "./bucket_places.ts";
 import { FolderNames } from "./folder_names.ts";
 import { keyToAliasPath, keyToPath, keyToPortablePath } from "./key_path.ts";
 import { SkippedFiles } from "./skipped_files.ts";
-import { type BucketRoot, hasInvalidName, SYSTEM_FOLDERS } from "./tree_walk.ts";
-import { BUCKET_TEMP, NEW_FILE, TempFiles } from "./temp_files.ts";
+import { type BucketRoot, hasInvalidName, isInSystemFolder } from "./tree_walk.ts";
+import { NEW_FILE, TempFiles } from "./temp_files.ts";
 import { VerifiedFolders } from "./verified_folders.ts";
 
 const RECHECKED_DEPTH_MAX = 32;
@@ -68,8 +69,9 @@ const PLACES = {
  * tree.
  */
 export function openFileTree(options: Omit<FileTreeOptions, "diskNames">): FileTree {
-  const { files, random } = options;
-  const tempFolder = new TempFiles(options).folder();
+  const { files, random, dataDir } = options;
+  const places = new BucketPlaces(files, dataDir);
+  const tempFolder = new TempFiles({ ...options, places }).folder();
   files.makeDirectory(tempFolder, PRIVATE_FOLDER);
   const diskNames = probeDiskNames(files, `${tempFolder}/${random.bytes(16).toHex()}`);
   return new FileTree({ ...options, diskNames });
@@ -77,6 +79,7 @@ export function openFileTree(options: Omit<FileTreeOptions, "diskNames">): FileT
 
 export class FileTree {
   readonly dataDir: string;
+  readonly places: BucketPlaces;
   /** The temp files, which hold incoming bodies and replaced files that await deletion. */
   readonly temps: TempFiles;
   /** Cached directory listings, which verify exact names on file systems that fold names. */
@@ -88,36 +91,35 @@ export class FileTree {
   readonly skipped: SkippedFiles;
   readonly #files: Files;
   readonly #isShared: boolean;
-  readonly #sampleKeys: FileTreeOptions["sampleKeys"];
+  readonly #disks: BucketDisks;
   /** The caches of `#isSymlinkFree` and of `isBehindLink`, which also accepts missing paths. */
   readonly #readable: VerifiedFolders;
   readonly #writable: VerifiedFolders;
   /** The cached results of `#diskNamesOf`. */
   readonly #bucketDiskNames = new Map<string, DiskNames>();
-  /** The device and inode of each mounted bucket that has files but no temp directory. */
-  readonly #readOnlyDisks = new Map<string, string>();
 
   constructor(options: FileTreeOptions) {
     const { dataDir, files, clock, diskNames, isShared = false } = options;
-    this.temps = new TempFiles(options);
+    const places = this.places = new BucketPlaces(files, dataDir);
+    this.temps = new TempFiles({ ...options, places });
     this.names = new FolderNames(files, clock, isShared);
     this.folderSyncs = new FolderSyncs(files);
-    this.skipped = new SkippedFiles(files, dataDir);
+    this.skipped = new SkippedFiles(files, dataDir, places);
     this.diskNames = diskNames;
     this.dataDir = dataDir;
     this.#files = files;
     this.#readable = new VerifiedFolders(clock);
     this.#writable = new VerifiedFolders(clock);
     this.#isShared = isShared;
-    this.#sampleKeys = options.sampleKeys;
+    this.#disks = new BucketDisks({ ...options, places, temps: this.temps });
   }
 
   bucketPath(bucket: string): string {
-    return `${this.dataDir}/${bucket}`;
+    return this.places.pathOf(bucket);
   }
 
   rootOf(bucket: string): BucketRoot {
-    return { files: this.#files, dataDir: this.dataDir, bucket };
+    return this.places.rootOf(bucket);
   }
 
   /**
@@ -143,22 +145,43 @@ export class FileTree {
       throw new Deno.errors.NotFound(`the disk of the bucket ${bucket} is not mounted`);
     }
     const own = this.temps.folder(bucket);
-    const from = `${this.temps.folder()}/try`;
     const to = `${own}.try`;
     this.names.preservingMtime(to, () => {
-      this.#files.makeDirectory(from);
-      try {
-        this.#files.rename(from, to);
-        mounts.delete(bucket);
-      } catch (error) {
-        if (!isOtherFileSystem(error)) throw error;
+      if (!this.places.folders.has(bucket) && this.#renameFromTemp(to)) mounts.delete(bucket);
+      else {
         this.#files.makeDirectory(to);
-        this.#files.makeDirectory(own, PRIVATE_FOLDER);
+        this.#disks.mark(bucket);
         mounts.add(bucket);
       }
       this.#files.removeDirectory(to);
     });
     this.#bucketDiskNames.delete(bucket);
+  }
+
+  /** Moves a new directory from the temp directory to `to`, unless that is on another mount. */
+  #renameFromTemp(to: string): boolean {
+    const from = `${this.temps.folder()}/try`;
+    this.#files.makeDirectory(from);
+    try {
+      this.#files.rename(from, to);
+      return true;
+    } catch (error) {
+      if (!isOtherFileSystem(error)) throw error;
+      return false;
+    }
+  }
+
+  /**
+   * Marks a served folder as the bucket's, unless it is unwritable or lacks the files that the
+   * catalog knows. Call it only for a folder that has not been served before.
+   */
+  claimFolder(bucket: string): void {
+    try {
+      if (!this.#disks.mayHoldFiles(bucket)) return;
+      this.names.preservingMtime(this.temps.folder(bucket), () => this.#disks.mark(bucket));
+    } catch {
+      // The first write reports why the folder is not writable.
+    }
   }
 
   /**
@@ -191,12 +214,8 @@ export class FileTree {
   }
 
   /** Returns the sorted names of the directories that are buckets. */
-  async listBuckets(): Promise<string[]> {
-    const names: string[] = [];
-    for await (const entry of this.#files.readDirectory(this.dataDir)) {
-      if (entry.kind === "directory" && isStoredBucketName(entry.name)) names.push(entry.name);
-    }
-    return names.sort();
+  listBuckets(): Promise<string[]> {
+    return Promise.try(() => this.places.list());
   }
 
   /**
@@ -206,7 +225,7 @@ export class FileTree {
   findBucket(bucket: string): FileStat | undefined {
     try {
       const found = this.findFolder(bucket, "");
-      return found && this.temps.mounts.has(bucket) && !this.#hasDisk(bucket, found)
+      return found && this.temps.mounts.has(bucket) && !this.#disks.isThere(bucket, found)
         ? undefined
         : found;
     } catch (error) {
@@ -217,48 +236,12 @@ export class FileTree {
 
   /** Adds the bucket to `TempFiles.mounts` if it is a mount point, even if it is never written. */
   detectMount(bucket: string): void {
-    if (this.temps.mounts.has(bucket) || this.#isMountPoint(bucket) !== true) return;
+    if (this.temps.mounts.has(bucket) || this.#disks.isMountPoint(bucket) !== true) return;
     try {
       this.probeBucket(bucket);
     } catch {
       // The disk is not writable. Without a temp directory, only its files show that it is there.
       if (this.findAnyFile(bucket) !== undefined) this.temps.mounts.add(bucket);
-    }
-  }
-
-  /**
-   * Returns whether the directory of a bucket that was a mount point shows its disk. The bucket's
-   * temp directory proves that. Files alone do not, because a mount point may hide stale ones, and
-   * a mount alone does not, because a container may have mounted the host's empty mount point.
-   * A mounted disk without the temp directory, such as a read-only one, must have a known file.
-   */
-  #hasDisk(bucket: string, { dev, ino }: FileStat): boolean {
-    if (this.#files.stat(this.temps.folder(bucket)) !== undefined) return true;
-    const identity = `${dev} ${ino}`;
-    if (this.#readOnlyDisks.get(bucket) === identity) return true;
-    this.#readOnlyDisks.delete(bucket); // The next disk may get the same device number.
-    if (this.#isMountPoint(bucket) === false) return false;
-    const entries = this.#files.readDirectorySync(this.bucketPath(bucket));
-    if (entries.every(({ name }) => SYSTEM_FOLDERS.has(name))) return false;
-    const keys = this.#sampleKeys?.(bucket) ?? [];
-    const hasFile = (key: string) => this.#files.stat(this.#absolute(bucket, keyToPath(key)));
-    if (keys.length > 0 && !keys.some(hasFile)) return false;
-    this.#readOnlyDisks.set(bucket, identity);
-    return true;
-  }
-
-  /**
-   * Returns undefined if the answer is unknown. Linux refuses a rename across mounts before it
-   * looks for the file, so renaming a missing file detects a bind mount without changing anything.
-   */
-  #isMountPoint(bucket: string): boolean | undefined {
-    const path = this.bucketPath(bucket);
-    try {
-      if (this.#files.stat(path)?.dev !== this.#files.stat(this.dataDir)?.dev) return true;
-      this.#files.rename(`${this.dataDir}/${BUCKET_TEMP}.none`, `${path}/${BUCKET_TEMP}.none`);
-      return false;
-    } catch (error) {
-      return isOtherFileSystem(error) || (isMissing(error) ? false : undefined);
     }
   }
 
@@ -332,6 +315,11 @@ export class FileTree {
     return false;
   }
 
+  /** Returns whether the relative path is in a system folder that the bucket does not serve. */
+  isIgnored(bucket: string, path: string): boolean {
+    return this.places.folders.has(bucket) && isInSystemFolder(path);
+  }
+
   /**
    * Returns the relative paths of the directories that writing the key may create, starting with
    * the bucket's root.
@@ -370,15 +358,16 @@ export class FileTree {
    * is not a directory.
    */
   #follow(bucket: string, path: string): FileStat | undefined {
-    let folder = this.dataDir;
-    let isExact = this.diskNames === "exact";
-    let stat: FileStat | undefined;
-    for (const name of join(bucket, path).split("/")) {
-      if (!isExact && !this.names.has(folder, name)) return undefined;
+    if (this.isIgnored(bucket, path)) return undefined;
+    const isFolded = this.diskNames !== "exact" && !this.places.folders.has(bucket);
+    if (isFolded && !this.names.has(this.dataDir, bucket)) return undefined;
+    let folder = this.bucketPath(bucket);
+    let stat = this.#files.statExpected(folder);
+    for (const name of path === "" ? [] : path.split("/")) {
+      if (stat?.kind !== "directory") break;
+      if (!this.#isExact(bucket) && !this.names.has(folder, name)) return undefined;
       folder += `/${name}`;
       stat = this.#files.statExpected(folder);
-      if (stat?.kind !== "directory") break;
-      isExact = this.#isExact(bucket);
     }
     return stat;
   }
@@ -387,6 +376,7 @@ export class FileTree {
    * Returns the status of the entry with exactly this relative path, unless a parent is a symlink.
    */
   findEntry(bucket: string, path: string): FileStat | undefined {
+    if (this.isIgnored(bucket, path)) return undefined;
     const absolute = this.#absolute(bucket, path);
     if (this.#isExact(bucket)) {
       const stat = this.#files.stat(absolute);

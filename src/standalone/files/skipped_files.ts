@@ -6,7 +6,7 @@
 
 import type { Files } from "../../base/disk/files.ts";
 import { parentOf } from "../../base/disk/paths.ts";
-import { isStoredBucketName } from "../../store/names.ts";
+import { BucketPlaces } from "./bucket_places.ts";
 import {
   absolutePath,
   type BucketRoot,
@@ -29,10 +29,12 @@ const FILES_PER_BUCKET = 10;
 export class SkippedFiles {
   readonly #files: Files;
   readonly #dataDir: string;
+  readonly #places: BucketPlaces;
   /** The entries that requests have encountered, by their path in the data directory. */
   readonly #noted = new Map<string, { readonly bucket: string; readonly path: string }>();
 
-  constructor(files: Files, dataDir: string) {
+  constructor(files: Files, dataDir: string, places = new BucketPlaces(files, dataDir)) {
+    this.#places = places;
     this.#files = files;
     this.#dataDir = dataDir;
   }
@@ -55,18 +57,15 @@ export class SkippedFiles {
   }
 
   async *#find(entriesMax: number): AsyncGenerator<SkippedEntry> {
-    const [files, dataDir] = [this.#files, this.#dataDir];
-    yield* listNonBuckets(files, dataDir);
+    yield* listNonBuckets(this.#files, this.#dataDir);
     for (const [id, { bucket, path }] of this.#noted) {
-      const entry = await inspect({ files, dataDir, bucket }, path);
+      const entry = await inspect(this.#places.rootOf(bucket), path);
       if (entry === undefined) this.#noted.delete(id);
       else yield entry;
     }
-    const buckets = files.readDirectorySync(dataDir)
-      .filter(({ name, kind }) => kind === "directory" && isStoredBucketName(name))
-      .slice(0, Math.ceil(entriesMax / FILES_PER_BUCKET));
-    for (const { name: bucket } of buckets) {
-      const root = { files, dataDir, bucket };
+    const buckets = this.#places.list().slice(0, Math.ceil(entriesMax / FILES_PER_BUCKET));
+    for (const bucket of buckets) {
+      const root = this.#places.rootOf(bucket);
       let remaining = entriesMax / buckets.length;
       for await (const entry of walkBucket(root)) {
         const skipped = entry.kind === "file" ? findUnreadable(root, entry.path) : entry;

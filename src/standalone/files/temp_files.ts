@@ -1,7 +1,7 @@
 /**
  * Temp files hold incoming bodies, and replaced files that await deletion. Each is on the same file
  * system as its bucket, so that a rename can move it into place. They are in the data directory's
- * `.tmp`, or in the bucket's own temp directory if the bucket is a mount point.
+ * `.tmp`, or in the bucket's own temp directory if it is a mount point or a served folder.
  */
 
 import { eachLimited } from "../../base/async/concurrency.ts";
@@ -10,8 +10,10 @@ import { PRIVATE_FOLDER } from "../../base/disk/file_access.ts";
 import { DISCARD_CONCURRENCY, type Files, isUnreadable } from "../../base/disk/files.ts";
 import { FolderSyncs } from "../../base/disk/folder_syncs.ts";
 import { parentOf } from "../../base/disk/paths.ts";
+import type { BucketPlaces } from "./bucket_places.ts";
 
 const TEMP = ".tmp";
+const MARKER_PREFIX = "bucket-";
 
 /** The directories of zs3 inside a bucket that is a mount point. No key maps to these paths. */
 export const BUCKET_TEMP = "%~tmp";
@@ -27,17 +29,19 @@ export interface TempFilesOptions {
   readonly dataDir: string;
   readonly files: Files;
   readonly random: Random;
+  readonly places: BucketPlaces;
 }
 
 export class TempFiles {
-  /** The buckets that are mount points, as detected by `FileTree.probeBucket`. */
-  readonly mounts = new Set<string>();
+  /** The served folders, and the mount points that `FileTree.probeBucket` has detected. */
+  readonly mounts: Set<string>;
   readonly #options: TempFilesOptions;
   readonly #folderSyncs: FolderSyncs;
   readonly #trash: string[] = [];
   #discarding: Promise<void> | undefined;
 
   constructor(options: TempFilesOptions) {
+    this.mounts = new Set(options.places.folders.keys());
     this.#options = options;
     this.#folderSyncs = new FolderSyncs(options.files);
   }
@@ -47,8 +51,20 @@ export class TempFiles {
    * `mounts`.
    */
   folder(bucket?: string): string {
-    const { dataDir } = this.#options;
-    return bucket === undefined ? `${dataDir}/${TEMP}` : `${dataDir}/${bucket}/${BUCKET_TEMP}`;
+    const { dataDir, places } = this.#options;
+    return bucket === undefined ? `${dataDir}/${TEMP}` : `${places.pathOf(bucket)}/${BUCKET_TEMP}`;
+  }
+
+  /** Returns the path of the empty directory that identifies a disk as the bucket's own. */
+  marker(bucket: string): string {
+    return `${this.folder(bucket)}/${MARKER_PREFIX}${bucket}`;
+  }
+
+  /** Returns the buckets whose markers are in the bucket's temp directory. */
+  listMarked(bucket: string): string[] {
+    return this.#options.files.readDirectorySync(this.folder(bucket))
+      .filter(({ name }) => name.startsWith(MARKER_PREFIX))
+      .map(({ name }) => name.slice(MARKER_PREFIX.length));
   }
 
   /**
@@ -71,7 +87,13 @@ export class TempFiles {
   /** Returns the names of all temp files. */
   async list(): Promise<string[]> {
     const names: string[] = [];
-    for (const bucket of [undefined, ...this.mounts]) {
+    const { places } = this.#options;
+    for (
+      const bucket of [
+        undefined,
+        ...[...this.mounts].filter((one) => !places.isReadOnly(one)),
+      ]
+    ) {
       try {
         for await (const { name, kind } of this.#options.files.readDirectory(this.folder(bucket))) {
           if (kind === "file") names.push(bucket === undefined ? name : `${bucket}/${name}`);

@@ -13,16 +13,18 @@ import { BUCKET_TEMP, BUCKET_VERSIONS } from "./temp_files.ts";
 /** The directory of a bucket. */
 export interface BucketRoot {
   readonly files: Files;
-  /** The absolute path of the data directory. */
-  readonly dataDir: string;
   readonly bucket: string;
+  /** The absolute path. */
+  readonly path: string;
+  /** Whether this is an existing folder that the configuration names. */
+  readonly isServedFolder: boolean;
 }
 
 /** An entry that is not served. */
 export interface SkippedEntry {
   /** "unreadable" if the system denies access; "skipped" if it cannot be a bucket or an object. */
   readonly kind: "unreadable" | "skipped";
-  /** The path relative to the data directory. */
+  /** The path, beginning with the bucket or with an entry of the data directory. */
   readonly subject: string;
   /** The reason and the remedy, which complete "subject: …". */
   readonly what: string;
@@ -37,7 +39,7 @@ export type TreeEntry =
     | SkippedEntry
   );
 
-/** Directories that operating systems and storage appliances create at the root of a volume. */
+/** Directories in which operating systems and storage appliances keep indexes, trash or snapshots. */
 export const SYSTEM_FOLDERS: ReadonlySet<string> = new Set([
   "lost+found",
   "$RECYCLE.BIN",
@@ -45,7 +47,27 @@ export const SYSTEM_FOLDERS: ReadonlySet<string> = new Set([
   "@eaDir",
   "#recycle",
   "#snapshot",
+  "@Recycle",
+  "@Recently-Snapshot",
+  ".@__thumb",
+  ".AppleDouble",
+  ".DocumentRevisions-V100",
+  ".fseventsd",
+  ".Spotlight-V100",
+  ".TemporaryItems",
+  ".Trashes",
+  ".recycle",
+  ".snapshots",
+  ".zfs",
 ]);
+
+/** The empty file that holds a folder's custom icon on macOS. No key maps to this name. */
+const FOLDER_ICON = "Icon\r";
+
+/** Returns whether the relative path leads through a directory that a served folder ignores. */
+export function isInSystemFolder(path: string): boolean {
+  return path.split("/").some((name) => SYSTEM_FOLDERS.has(name) || /^\.Trash-\d+$/.test(name));
+}
 
 /** Deno substitutes this character for invalid bytes in a name, and cannot open such an entry. */
 const REPLACEMENT = "\ufffd";
@@ -84,7 +106,8 @@ export async function* readFolder(
       if (isWanted?.(entry) === false) continue;
       const { name, kind } = entry;
       const isInternal = name.startsWith(BUCKET_TEMP) || (path === "" && name === BUCKET_VERSIONS);
-      if (!isInternal) yield classifyEntry(root, join(path, name), kind);
+      const isIgnored = name === FOLDER_ICON || (root.isServedFolder && isInSystemFolder(name));
+      if (!isInternal && !isIgnored) yield classifyEntry(root, join(path, name), kind);
     }
   } catch (error) {
     // A bucket that is a mount point may contain `lost+found`, which only root can read.
@@ -151,7 +174,8 @@ export function listNonBuckets(
   const reasons = {
     directory: "its name is not a valid bucket name; rename it, using lowercase letters, " +
       "digits, dots and hyphens",
-    symlink: "it is a symbolic link, which cannot be a bucket; use a bind mount instead",
+    symlink: "it is a symbolic link, which cannot be a bucket; remove it, and serve its target " +
+      "with --buckets=NAME:dir=PATH",
     file: includesFiles ? "it is a file outside of any bucket" : undefined,
     other: undefined,
   };
@@ -168,8 +192,8 @@ export function hasInvalidName(files: Files, path: string): boolean {
   return nameOf(path).includes(REPLACEMENT) && files.statExpected(path) === undefined;
 }
 
-export function absolutePath({ dataDir, bucket }: BucketRoot, path: string): string {
-  return join(`${dataDir}/${bucket}`, path);
+export function absolutePath(root: BucketRoot, path: string): string {
+  return join(root.path, path);
 }
 
 function leadsToOwnFile(root: BucketRoot, path: string): boolean {

@@ -161,7 +161,7 @@ export class VersionFiles {
           }
         } catch (error) {
           if (!isUnreadable(error)) throw error;
-          onUnreadable(join(root, folder).slice(this.#tree.dataDir.length + 1), error);
+          onUnreadable(join(root, folder).replace(`${this.#tree.dataDir}/`, ""), error);
         }
       }
     }

@@ -59,9 +59,18 @@ export class WriteFaults {
 
   /**
    * Throws ServiceUnavailable or StorageFull if writing or removing the key's file is expected to
-   * fail.
+   * fail, and AccessDenied if it is not allowed.
    */
   require(bucket: string, key: string, action: "write" | "remove"): void {
+    if (this.#tree.places.isReadOnly(bucket)) {
+      throw new S3Error("AccessDenied", {
+        message: "The server's configuration makes this bucket read-only.",
+      });
+    }
+    if (action === "write" && this.#tree.isIgnored(bucket, key)) {
+      const message = "This bucket does not serve system folders such as @eaDir and #recycle.";
+      throw new S3Error("AccessDenied", { message });
+    }
     const isFull = !this.#writable.has(bucket) && this.try(bucket) === "full";
     if (isFull && action === "write") throw new S3Error("StorageFull");
     const fault = this.#faults.get(bucket);

@@ -60,7 +60,7 @@ export interface CheckedStore {
 /** The repair operations, which require exclusive use of the store. */
 export interface StoreRepair {
   /** Updates the row to match the key's file, as a request for the object would. */
-  refresh(bucket: string, key: string): Promise<void>;
+  refresh(bucket: string, key: string): Promise<unknown>;
   /** Sets the file's mtime to the recorded one. */
   retime(row: ObjectRow, path: string): void;
   /**

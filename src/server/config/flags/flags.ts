@@ -10,7 +10,6 @@ import {
   oneOf,
   parseAcl,
   parseAddresses,
-  parseBuckets,
   parseBytes,
   parseConsolePort,
   parseConsoleUrl,
@@ -35,6 +34,7 @@ import {
   parseWebhookUrls,
 } from "./values.ts";
 import { parseReplicate } from "../replication.ts";
+import { BUCKET_SYNTAX, parseBuckets } from "./bucket_specs.ts";
 
 const WITHOUT_EFFECT = {
   group: "Server",
@@ -302,7 +302,7 @@ export const FLAGS = {
   "buckets": {
     group: "Storage",
     help:
-      "Buckets to create at startup, as a list of NAME[:public][:size=10G[:evict]]. Anonymous clients can read a public bucket. A full bucket refuses writes, or with evict deletes its least recently read objects.",
+      `Buckets to create at startup, as a list of ${BUCKET_SYNTAX}. Anonymous clients can read a public bucket. A full bucket refuses writes, or with evict deletes its least recently read objects. With dir, a single server serves an existing folder, which it never changes with readonly.`,
     placeholder: "LIST",
     parse: parseBuckets,
   },

@@ -6,22 +6,8 @@ import { parsePostgresUrl, type PostgresAddress } from "../../../cluster/postgre
 import { isIP, isIPv6 } from "node:net";
 import type { KeyPair, Role } from "../../../api/auth/keyring.ts";
 import { type MasterKey, parseMasterKeys } from "../../../store/encryption/master_keys.ts";
-import { isOperatorBucketName } from "../../../store/names.ts";
-import type { Quota } from "../../../store/quota.ts";
 import { isRemoteRegion } from "../../../jobs/remote/target_url.ts";
-import type { AnonymousAccess } from "../../../store/rules/public_policy.ts";
 import { ValueError } from "../usage_error.ts";
-
-/** A bucket to create at startup. */
-export interface BucketSpec {
-  readonly name: string;
-  /** Whether anonymous clients may list the bucket and read its objects. */
-  readonly isPublic: boolean;
-  /** The quota to set. If it is absent, the bucket keeps its current quota. */
-  readonly quota?: Quota;
-  /** The anonymous access of a new bucket. If it is present, an existing bucket is not changed. */
-  readonly initialAccess?: AnonymousAccess | "none";
-}
 
 /** A user of the operating system. */
 export interface SystemUser {
@@ -317,39 +303,6 @@ function parseAclEntry(entry: string, number: number): KeyPair {
     accessKeyId,
     secretKey: field("the secret key", parseSecretKey, secretTexts.join(":")),
   };
-}
-
-/** Parses `name[:public][:size=10G[:evict]],…`. */
-export const parseBuckets = list((text): readonly BucketSpec[] => {
-  const buckets: BucketSpec[] = [];
-  for (const entry of splitList(text)) {
-    const [name = "", ...words] = entry.split(":").map((word) => word.trim());
-    const size = words.find((word) => word.startsWith("size="));
-    const known = ["public", "evict", size];
-    const isKnown = words.every((word, at) => known.includes(word) && words.indexOf(word) === at);
-    if (!isOperatorBucketName(name) || !isKnown || (words.includes("evict") && !size)) {
-      throw new ValueError(
-        "must be a list of NAME[:public][:size=10G[:evict]], with names of up to 63 lowercase letters, digits, dots and hyphens",
-      );
-    }
-    if (buckets.some((earlier) => earlier.name === name)) {
-      throw new ValueError("must name each bucket once");
-    }
-    const whenFull = words.includes("evict") ? "evict" : "refuse";
-    const quota = size && { bytes: parseBucketSize(size.slice("size=".length)), whenFull } as const;
-    buckets.push({ name, isPublic: words.includes("public"), ...(quota && { quota }) });
-  }
-  return buckets;
-});
-
-/** Wraps `parseBytes`, whose error message would appear to describe the whole list. */
-function parseBucketSize(text: string): number {
-  try {
-    return parseBytes(text);
-  } catch (error) {
-    if (!(error instanceof ValueError)) throw error;
-    throw new ValueError("must have bucket sizes of at least 1M, such as size=64M or size=10G");
-  }
 }
 
 /** Allows only characters that are safe in an ARN and in the name of an environment variable. */

@@ -1,7 +1,7 @@
 /** Parses MINIO_DEFAULT_BUCKETS, with which Bitnami's image creates buckets. */
 
 import { isOperatorBucketName } from "../../../store/names.ts";
-import type { BucketSpec } from "../flags/values.ts";
+import type { BucketSpec } from "../flags/bucket_specs.ts";
 import type { Environment } from "../flags/flag.ts";
 import { UsageError } from "../usage_error.ts";
 import { findMinioValue } from "./variables.ts";

@@ -1,0 +1,66 @@
+/** Parses the value of `--buckets`. */
+
+import type { ServedFolder } from "../../../standalone/files/bucket_places.ts";
+import { isOperatorBucketName } from "../../../store/names.ts";
+import type { Quota } from "../../../store/quota.ts";
+import type { AnonymousAccess } from "../../../store/rules/public_policy.ts";
+import { ValueError } from "../usage_error.ts";
+import { list, parseBytes, splitList } from "./values.ts";
+
+/** A bucket to create at startup. */
+export interface BucketSpec {
+  readonly name: string;
+  /** Whether anonymous clients may list the bucket and read its objects. */
+  readonly isPublic: boolean;
+  /** The quota to set. If it is absent, the bucket keeps its current quota. */
+  readonly quota?: Quota;
+  /** The anonymous access of a new bucket. If it is present, an existing bucket is not changed. */
+  readonly initialAccess?: AnonymousAccess | "none";
+  /** The existing folder to serve. Its path is as the operator wrote it. */
+  readonly folder?: ServedFolder;
+}
+
+export const BUCKET_SYNTAX = "NAME[:public][:size=10G[:evict]][:dir=PATH[:readonly]]";
+
+/** Matches the colons between options. The colon of a Windows drive belongs to its path. */
+const SEPARATOR = /(?<!dir=[A-Za-z]):|:(?![\\/])/;
+
+export const parseBuckets = list((text): readonly BucketSpec[] => {
+  const buckets = splitList(text).map(parseBucket);
+  if (new Set(buckets.map(({ name }) => name)).size === buckets.length) return buckets;
+  throw new ValueError("must name each bucket once");
+});
+
+function parseBucket(entry: string): BucketSpec {
+  const [name = "", ...words] = entry.split(SEPARATOR).map((word) => word.trim());
+  const size = words.find((word) => word.startsWith("size="));
+  const dir = words.find((word) => /^dir=./.test(word));
+  const known = ["public", size, size && "evict", dir, dir && "readonly"];
+  const isKnown = words.every((word, at) => known.includes(word) && words.indexOf(word) === at);
+  if (!isOperatorBucketName(name) || !isKnown) {
+    throw new ValueError(
+      `must be a list of ${BUCKET_SYNTAX}, with names of up to 63 lowercase letters, digits, dots and hyphens`,
+    );
+  }
+  const whenFull = words.includes("evict") ? "evict" : "refuse";
+  const isReadOnly = words.includes("readonly");
+  if (isReadOnly && whenFull === "evict") throw new ValueError("must not evict a readonly bucket");
+  const quota = size && { bytes: parseBucketSize(size.slice("size=".length)), whenFull } as const;
+  const path = dir?.slice("dir=".length).replace(/%(2C|3A|20|25)/gi, decodeURIComponent);
+  return {
+    name,
+    isPublic: words.includes("public"),
+    ...(quota && { quota }),
+    ...(path && { folder: { path, isReadOnly } }),
+  };
+}
+
+/** Wraps `parseBytes`, whose error message would appear to describe the whole list. */
+function parseBucketSize(text: string): number {
+  try {
+    return parseBytes(text);
+  } catch (error) {
+    if (!(error instanceof ValueError)) throw error;
+    throw new ValueError("must have bucket sizes of at least 1M, such as size=64M or size=10G");
+  }
+}

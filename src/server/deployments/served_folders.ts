@@ -1,0 +1,52 @@
+/** Validates the folders that `--buckets` names, before the store is opened. */
+
+import { resolve } from "node:path";
+import { diskFiles, isUnreadable } from "../../base/disk/files.ts";
+import { StartError } from "../../base/start_error.ts";
+import {
+  BucketPlaces,
+  type ServedFolder,
+  type ServedFolders,
+} from "../../standalone/files/bucket_places.ts";
+import type { BucketSpec } from "../config/flags/bucket_specs.ts";
+import { refuseOverlap } from "./data_dir.ts";
+
+/**
+ * Resolves the folders. Throws StartError if one overlaps another or the data directory, or if it
+ * is missing and has never been served. `dataDir` is a real path.
+ */
+export function resolveFolders(buckets: readonly BucketSpec[], dataDir: string): ServedFolders {
+  const known = new BucketPlaces(diskFiles, dataDir).folders;
+  const folders = new Map<string, ServedFolder>();
+  for (const { name, folder } of buckets) {
+    if (folder === undefined) continue;
+    // The disk of a known folder may be unplugged, which must not keep the other buckets down.
+    const path = findDirectory(folder.path) ?? (known.has(name) ? resolve(folder.path) : undefined);
+    if (path === undefined) {
+      throw new StartError(
+        `${folder.path}, the dir of the bucket ${name}, is not a directory that can be read: ` +
+          "mount its disk, or create it",
+      );
+    }
+    for (const other of [{ path: dataDir }, ...folders.values()]) refuseOverlap(other.path, path);
+    const inside = `${dataDir}/${name}`;
+    if (diskFiles.stat(inside) !== undefined && diskFiles.readDirectorySync(inside).length > 0) {
+      throw new StartError(
+        `the bucket ${name} already has files in ${inside}: move them to ${folder.path}, or ` +
+          "remove dir= from its entry in --buckets",
+      );
+    }
+    folders.set(name, { ...folder, path });
+  }
+  return folders;
+}
+
+function findDirectory(path: string): string | undefined {
+  try {
+    const real = diskFiles.realPath(resolve(path));
+    return real !== undefined && diskFiles.stat(real)?.kind === "directory" ? real : undefined;
+  } catch (error) {
+    if (!isUnreadable(error)) throw error;
+    return undefined;
+  }
+}

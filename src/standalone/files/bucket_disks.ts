@@ -1,0 +1,98 @@
+/**
+ * Tells the disk of a bucket from its empty mount point and from any other disk. This concerns the
+ * buckets in `TempFiles.mounts`.
+ */
+
+import { PRIVATE_FOLDER } from "../../base/disk/file_access.ts";
+import { type Files, type FileStat, isMissing, isOtherFileSystem } from "../../base/disk/files.ts";
+import type { BucketPlaces } from "./bucket_places.ts";
+import { keyToPath } from "./key_path.ts";
+import { BUCKET_TEMP, type TempFiles } from "./temp_files.ts";
+import { SYSTEM_FOLDERS } from "./tree_walk.ts";
+
+export interface BucketDisksOptions {
+  readonly dataDir: string;
+  readonly files: Files;
+  readonly places: BucketPlaces;
+  readonly temps: TempFiles;
+  /** Returns some of the bucket's keys from the catalog. */
+  readonly sampleKeys?: (bucket: string) => readonly string[];
+}
+
+export class BucketDisks {
+  readonly #options: BucketDisksOptions;
+  /** The device and inode of each directory that was recognized without a marker. */
+  readonly #unmarked = new Map<string, string>();
+
+  constructor(options: BucketDisksOptions) {
+    this.#options = options;
+  }
+
+  /** Creates the bucket's temp directory and its marker, and removes those of other buckets. */
+  mark(bucket: string): void {
+    const { files, temps } = this.#options;
+    files.makeDirectory(temps.folder(bucket), PRIVATE_FOLDER);
+    const own = temps.marker(bucket);
+    if (!files.makeDirectory(own)) return;
+    for (const other of temps.listMarked(bucket).filter((name) => name !== bucket)) {
+      files.removeDirectory(own.slice(0, -bucket.length) + other);
+    }
+  }
+
+  /**
+   * Returns whether the bucket's directory shows its disk. The bucket's marker proves that, and so
+   * does a temp directory without any marker, which release 0.3.0 created.
+   */
+  isThere(bucket: string, { dev, ino }: FileStat): boolean {
+    const { files, temps, places } = this.#options;
+    if (files.stat(temps.marker(bucket)) !== undefined) return true;
+    const hasTemp = !places.isReadOnly(bucket) && files.stat(temps.folder(bucket)) !== undefined;
+    const identity = `${dev} ${ino} ${hasTemp}`;
+    if (this.#unmarked.get(bucket) === identity) return true;
+    this.#unmarked.delete(bucket); // The next disk may get the same device number.
+    if (hasTemp ? temps.listMarked(bucket).length > 0 : !this.#showsFiles(bucket)) return false;
+    this.#unmarked.set(bucket, identity);
+    return true;
+  }
+
+  /** Returns false if the catalog knows files of the bucket, and the directory has none of them. */
+  mayHoldFiles(bucket: string): boolean {
+    const { files, places, sampleKeys } = this.#options;
+    const keys = sampleKeys?.(bucket) ?? [];
+    return keys.length === 0 ||
+      keys.some((key) => files.stat(`${places.pathOf(bucket)}/${keyToPath(key)}`));
+  }
+
+  /**
+   * Returns undefined if the answer is unknown. Linux refuses a rename across mounts before it
+   * looks for the file, so renaming a missing file detects a bind mount without changing anything.
+   */
+  isMountPoint(bucket: string): boolean | undefined {
+    const { dataDir, files, places } = this.#options;
+    const path = places.pathOf(bucket);
+    try {
+      if (files.stat(path)?.dev !== files.stat(dataDir)?.dev) return true;
+      files.rename(`${dataDir}/${BUCKET_TEMP}.none`, `${path}/${BUCKET_TEMP}.none`);
+      return false;
+    } catch (error) {
+      return isOtherFileSystem(error) || (isMissing(error) ? false : undefined);
+    }
+  }
+
+  /**
+   * Recognizes a disk that has no temp directory, such as a read-only one. Files alone are not
+   * enough, because a mount point may hide stale ones. Neither is a mount, because a container may
+   * have mounted the host's empty mount point.
+   */
+  #showsFiles(bucket: string): boolean {
+    const { files, places, temps, sampleKeys } = this.#options;
+    if (!places.folders.has(bucket) && this.isMountPoint(bucket) === false) return false;
+    const entries = files.readDirectorySync(places.pathOf(bucket));
+    const isEmpty = entries.every(({ name }) => SYSTEM_FOLDERS.has(name));
+    if (!places.isReadOnly(bucket)) return !isEmpty && this.mayHoldFiles(bucket);
+    // The owner of a read-only folder may have renamed all files, and no marker can vouch for it.
+    const isOthers = entries.some(({ name }) => name === BUCKET_TEMP) &&
+      temps.listMarked(bucket).some((other) => temps.mounts.has(other));
+    return !isOthers && (!isEmpty || !sampleKeys?.(bucket).length);
+  }
+}

@@ -1,0 +1,89 @@
+/**
+ * Locates the directories of buckets. A bucket is a subdirectory of the data directory, unless the
+ * configuration names an existing folder for it. The server records those folders in
+ * `.index/folders.json`, so that workers, `check` and `backup` need only the data directory.
+ */
+
+import { type Files, isMissing } from "../../base/disk/files.ts";
+import { replaceFile } from "../../base/disk/replace_file.ts";
+import { readOnlyFiles } from "../../base/disk/read_only_files.ts";
+import { isStoredBucketName } from "../../store/names.ts";
+import type { BucketRoot } from "./tree_walk.ts";
+
+/** A folder outside the data directory that is served as a bucket. */
+export interface ServedFolder {
+  /** The absolute path, without symbolic links. */
+  readonly path: string;
+  readonly isReadOnly: boolean;
+}
+
+export type ServedFolders = ReadonlyMap<string, ServedFolder>;
+
+export class BucketPlaces {
+  /** The served folders, by bucket. */
+  readonly folders: ServedFolders;
+  readonly #dataDir: string;
+  readonly #files: Files;
+
+  constructor(files: Files, dataDir: string) {
+    this.folders = readFolders(dataDir);
+    this.#dataDir = dataDir;
+    this.#files = files;
+  }
+
+  pathOf(bucket: string): string {
+    return this.folders.get(bucket)?.path ?? `${this.#dataDir}/${bucket}`;
+  }
+
+  rootOf(bucket: string): BucketRoot {
+    const isServedFolder = this.folders.has(bucket);
+    return { files: this.#files, bucket, path: this.pathOf(bucket), isServedFolder };
+  }
+
+  isReadOnly(bucket: string): boolean {
+    return this.folders.get(bucket)?.isReadOnly === true;
+  }
+
+  /** Returns the sorted names of the served folders and of the directories that are buckets. */
+  list(): string[] {
+    const inside = this.#files.readDirectorySync(this.#dataDir)
+      .filter(({ name, kind }) => kind === "directory" && isStoredBucketName(name));
+    return [...new Set([...inside.map(({ name }) => name), ...this.folders.keys()])].sort();
+  }
+}
+
+/** Durably replaces the record of the served folders, unless it is up to date. */
+export async function recordFolders(
+  files: Files,
+  dataDir: string,
+  folders: ServedFolders,
+): Promise<void> {
+  const format = (all: ServedFolders): string => JSON.stringify(Object.fromEntries(all));
+  if (format(readFolders(dataDir)) === format(folders)) return;
+  await replaceFile(files, foldersPath(dataDir), `${format(folders)}\n`);
+}
+
+/** Returns a view of the file system that refuses every change in the read-only folders. */
+export function protectFolders(files: Files, folders: ServedFolders): Files {
+  const roots = [...folders.values()].flatMap(({ path, isReadOnly }) => isReadOnly ? path : []);
+  const isProtected = (path: string): boolean =>
+    roots.some((root) => path === root || path.startsWith(`${root}/`));
+  return roots.length === 0 ? files : readOnlyFiles(files, isProtected);
+}
+
+function readFolders(dataDir: string): ServedFolders {
+  const path = foldersPath(dataDir);
+  try {
+    return new Map(Object.entries(JSON.parse(Deno.readTextFileSync(path))));
+  } catch (cause) {
+    if (isMissing(cause)) return new Map();
+    if (!(cause instanceof SyntaxError)) throw cause;
+    throw new Error(`${path} is damaged: remove it, and start the server to recreate it`, {
+      cause,
+    });
+  }
+}
+
+function foldersPath(dataDir: string): string {
+  return `${dataDir}/.index/folders.json`;
+}
