@@ -39,6 +39,7 @@ export function clusterNodes(
       ...(makeVersions && { versions: makeVersions(timers, contact.id) }),
       self: contact,
       content,
+      ledgerDatabase: content.ledgerDatabase,
       transport,
       timers,
       random,

@@ -8,7 +8,8 @@ import { S3Error } from "../../src/base/errors.ts";
 import { BlockBlobs, renewLeases } from "../../src/cluster/blocks/block_blobs.ts";
 import { NodeCore } from "../../src/cluster/blocks/node_core.ts";
 import { placeOfBlock } from "../../src/cluster/blocks/placement.ts";
-import { isGarbage } from "../../src/cluster/blocks/upkeep.ts";
+import { isGarbage } from "../../src/cluster/blocks/block_visit.ts";
+import { ChangeNotices } from "../../src/cluster/blocks/change_notices.ts";
 import { answerPeer, findHandler } from "../../src/cluster/members/answer_peer.ts";
 import { memberKey, nodeOf } from "../../src/cluster/members/member.ts";
 import { writesNeeded } from "../../src/cluster/members/quorum_terms.ts";
@@ -35,7 +36,7 @@ const CONTENTS = 30;
  */
 export async function simulateSharedIndex(seed, lagMs = 0) {
   /** `nodes` is keyed by address, so a node with a new disk replaces its predecessor. */
-  const database = { nodes: new Map(), objects: new Map(), counters: [] };
+  const database = { nodes: new Map(), objects: new Map(), released: [], counters: [] };
   const lag = { ms: lagMs, nowMs: () => cluster.loop.nowMs };
   const openNode = (parts, fail) => Promise.resolve(openSimNode(database, lag, parts, fail));
   const cluster = new SimCluster({ seed, openNode, syncMsMax: 8 });
@@ -122,6 +123,7 @@ function openSimNode(database, lag, { contact, content, transport, timers, rando
     transport,
     onFault: (_, error) => fail(error),
     blocks: content.blocks,
+    ledgerDatabase: content.ledgerDatabase,
     terms: SIM_TERMS,
     rules: { writesNeeded, isGarbage },
     gcGraceMs: GRACE_MS,
@@ -140,19 +142,39 @@ function openSimNode(database, lag, { contact, content, transport, timers, rando
     nodes = await query(() => [...database.nodes.values()]).catch(() => nodes);
   });
   core.startUpkeep(() => true);
+  const notices = new ChangeNotices({
+    membership: { others: registry.others, liveOthers: registry.others },
+    blocks: content.blocks,
+    peers: core.peers,
+    upkeep: core.upkeep,
+  });
+  core.every("requesting scans", HEARTBEAT_MS, () => notices.round());
+  core.every("releasing", HEARTBEAT_MS, async () => {
+    await query(() => {});
+    await notices.notify(database.released.splice(0));
+  });
+  const change = (key, object) => {
+    if (database.objects.has(key)) database.released.push(database.objects.get(key).hash);
+    if (object === undefined) database.objects.delete(key);
+    else database.objects.set(key, object);
+  };
+  const handlers = {
+    ...exchange.local.handlers,
+    "block.changed": ({ data }) => notices.answer(data),
+  };
   const put = async (key, bytes) => {
     const { blob } = await blobs.write({ sizeHint: bytes.length }, ReadableStream.from([bytes]));
     const object = { hash: blob.blocks[0].hash, isAcknowledged: false };
     const held = await renewLeases(blob, 4, intake);
-    await query(() => database.objects.set(key, Object.assign(object, { writtenMs: lag.nowMs() })));
+    await query(() => change(key, Object.assign(object, { writtenMs: lag.nowMs() })));
     await renewLeases(held, 2, intake);
     object.isAcknowledged = true;
   };
   return {
-    store: { put, delete: (key) => query(() => database.objects.delete(key)) },
+    store: { put, delete: (key) => query(() => change(key)) },
     handler: (_, message) =>
       answerPeer(
-        () => findHandler(exchange.local.handlers, message.kind)(message),
+        () => findHandler(handlers, message.kind)(message),
         () => registry.self,
       ),
     isReady: () => true,

@@ -4,6 +4,7 @@ import { Background, type RunInBackground } from "../../base/async/background.ts
 import { Semaphore } from "../../base/async/semaphore.ts";
 import type { Random } from "../../base/async/clock.ts";
 import { sleep, type Timers } from "../../base/async/timers.ts";
+import type { Database } from "../../base/disk/database.ts";
 import type { Md5Thread } from "../../base/hashes/md5_thread.ts";
 import { type MasterKey, MasterKeys } from "../../store/encryption/master_keys.ts";
 import type { KeyIndex } from "../../store/key_index.ts";
@@ -18,7 +19,9 @@ import { type BlockBlob, BlockBlobs, type BlockBlobsOptions } from "./block_blob
 import { BlockExchange, type BlockExchangeOptions } from "./block_exchange.ts";
 import type { BodyIntakeOptions } from "./body_intake.ts";
 import { Leases } from "./leases.ts";
-import { REPAIR_DELAY_MS, Upkeep, type UpkeepOptions } from "./upkeep.ts";
+import { Ledger, openMemoryLedger } from "./ledger.ts";
+import { REPAIR_DELAY_MS } from "./repair_queue.ts";
+import { Upkeep, type UpkeepOptions } from "./upkeep.ts";
 import { BLOCK_MEMORY_BYTES_MAX, RECORD_INLINE_BYTES_MAX } from "./block.ts";
 
 /** The options that peer nodes and PostgreSQL nodes have in common. */
@@ -29,6 +32,8 @@ export interface NodeOptions {
   readonly terms: QuorumTerms;
   readonly gcGraceMs: number;
   readonly goneAfterMs: number;
+  /** The database from `openLedgerFile`. Without it, every start restarts the grace periods. */
+  readonly ledgerDatabase?: Database | undefined;
   /** The master keys, which must be the same on all nodes. The first one encrypts new objects. */
   readonly encryptionKeys?: readonly MasterKey[];
   /** Hashes incoming bodies off the main thread. */
@@ -40,6 +45,7 @@ export interface NodeOptions {
 
 type NodeCoreOptions =
   & NodeOptions
+  & { readonly recheckMsMax?: number }
   & Pick<PeersOptions & BlockExchangeOptions & UpkeepOptions, KindSpecific>;
 
 type KindSpecific =
@@ -58,14 +64,16 @@ export class NodeCore {
   readonly exchange: BlockExchange;
   readonly upkeep: Upkeep;
   readonly intake: BodyIntakeOptions;
-  /** The scan interval: a quarter of the grace period, clamped to between a second and a minute. */
+  /** A quarter of the grace period, clamped to between a second and a minute. */
   readonly upkeepIntervalMs: number;
   readonly #options: NodeCoreOptions;
-  #scanNow = () => {};
+  readonly #ledger: Ledger;
+  #wake = () => {};
 
   constructor(options: NodeCoreOptions) {
     const { timers, gcGraceMs, md5Thread } = options;
-    const parts = { ...options, counters: this.counters, leases: new Leases(timers, gcGraceMs) };
+    const ledger = this.#ledger = new Ledger(options.ledgerDatabase ?? openMemoryLedger(), timers);
+    const parts = { ...options, counters: this.counters, leases: new Leases(ledger, gcGraceMs) };
     this.#options = options;
     this.background = new Background(timers, options.onFault);
     this.peers = new Peers(parts);
@@ -73,10 +81,11 @@ export class NodeCore {
       ...parts,
       peers: this.peers,
       run: this.run,
-      onMissed: (hash, holder) => this.upkeep.noteMissed(hash, holder),
     });
-    this.upkeep = new Upkeep({ ...parts, exchange, signal: this.background.signal });
     this.upkeepIntervalMs = Math.min(Math.max(gcGraceMs / 4, 1_000), 60_000);
+    const recheckMs = Math.min(this.upkeepIntervalMs, options.recheckMsMax ?? Infinity);
+    const { signal } = this.background;
+    this.upkeep = new Upkeep({ ...parts, exchange, ledger, recheckMs, signal });
     const memory = new Semaphore(BLOCK_MEMORY_BYTES_MAX);
     const inlineBytes = RECORD_INLINE_BYTES_MAX;
     this.intake = { exchange, memory, timers, leaseMs: gcGraceMs, inlineBytes, md5Thread };
@@ -104,27 +113,46 @@ export class NodeCore {
     };
   }
 
-  /** Starts scanning and repairing, and returns a function that triggers a scan immediately. */
-  startUpkeep(isReady: () => boolean, scanIntervalMsMax = Infinity): () => void {
+  /** Starts the upkeep, and returns a function that triggers its next round immediately. */
+  startUpkeep(isReady: () => boolean): () => void {
+    const { upkeep, exchange, background: { signal } } = this;
+    const { blocks, references, timers } = this.#options;
     const whenReady = (work: () => Promise<void>) => () => isReady() ? work() : Promise.resolve();
-    const intervalMs = Math.min(this.upkeepIntervalMs, scanIntervalMsMax);
-    this.every("repairing blocks", REPAIR_DELAY_MS, whenReady(() => this.upkeep.repair()));
-    const { exchange, background: { signal } } = this;
+    const roundMs = Math.min(this.upkeepIntervalMs, REPAIR_DELAY_MS);
+    this.run("saving the ledger", async () => {
+      while (!signal.aborted) {
+        await sleep(timers, roundMs, signal);
+        await this.background.attempt(
+          "saving the ledger",
+          () => Promise.resolve(this.#ledger.flush()),
+        );
+      }
+    });
+    this.every("repairing blocks", REPAIR_DELAY_MS, whenReady(() => upkeep.repair()));
     const recheck = () =>
-      exchange.lost.recheck(this.#options.references, (hash) => exchange.fetch({ hash }), signal);
+      exchange.lost.recheck(references, (hash) => exchange.fetch({ hash }), signal);
     this.every("searching for lost blocks", REPAIR_DELAY_MS, whenReady(recheck));
-    this.#scanNow = this.every("scanning blocks", intervalMs, whenReady(() => this.upkeep.scan()));
-    return this.#scanNow;
+    return this.#wake = this.every("scanning blocks", roundMs, async () => {
+      await blocks.reconciled?.();
+      if (isReady()) await upkeep.round();
+    });
   }
 
-  /** Triggers the scan that a change of members requires, and waits briefly for its result. */
-  async awaitScan(): Promise<void> {
+  /**
+   * Waits briefly until the count of missing copies reflects `prepare` and all earlier changes.
+   * Returns false if that takes too long, or if `prepare` resolves to false.
+   */
+  async updateMissing(prepare: () => Promise<boolean>): Promise<boolean> {
     const { timers } = this.#options;
     const waitMs = VIEW_CALL_MS / 2; // A peer that asks for a report gives up after `VIEW_CALL_MS`.
     const endMs = timers.elapsed() + waitMs;
-    while (!this.upkeep.isCurrent && timers.elapsed() < endMs) {
-      this.#scanNow();
-      await sleep(timers, waitMs / 20);
-    }
+    let isUpdated = () => false;
+    this.run("counting missing copies", async () => {
+      if (!await prepare()) return;
+      isUpdated = this.upkeep.requestUpdate();
+      this.#wake();
+    });
+    while (!isUpdated() && timers.elapsed() < endMs) await sleep(timers, waitMs / 100);
+    return isUpdated();
   }
 }

@@ -17,7 +17,12 @@ export interface References {
   readonly list?: (after: string, limit: number) => readonly string[];
 }
 
-const REPAIR_PAGE = 500; // blocks examined per batch
+export const BATCH_BLOCKS = 500; // blocks examined per batch
+
+/** Returns whether the index is a database, which does not report changed references to a node. */
+export function isIndexShared(references: References): boolean {
+  return references.list === undefined;
+}
 
 /** Iterates over an ascending list of hashes in batches, yielding to the event loop. */
 export async function* hashBatches(
@@ -25,11 +30,11 @@ export async function* hashBatches(
   timers: Timers,
 ): AsyncGenerator<readonly string[]> {
   for (let after = "";;) {
-    const batch = list(after, REPAIR_PAGE);
+    const batch = list(after, BATCH_BLOCKS);
     const last = batch.at(-1);
     if (last === undefined) return;
     yield batch;
-    if (batch.length < REPAIR_PAGE) return;
+    if (batch.length < BATCH_BLOCKS) return;
     after = last;
     await sleep(timers, 0);
   }

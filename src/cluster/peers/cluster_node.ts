@@ -49,7 +49,7 @@ import { findReplacedAt, TAKE_OVER_MS, WATCH_INTERVAL_MS } from "./replacement.t
 import { STAGE } from "./stages.ts";
 import { isMemberKey, type MemberKey, nodeOf } from "../members/member.ts";
 import { Sync } from "./consensus/sync.ts";
-import { notReady, removed } from "../members/unavailable.ts";
+import { notReady, removed, succeeds } from "../members/unavailable.ts";
 import { FailureDetector, isQuiet } from "./failure_detector.ts";
 import { UPLOAD_SWEEP_INTERVAL_MS } from "../../jobs/upload_expiry.ts";
 
@@ -57,7 +57,7 @@ const TOMBSTONE_AGE_MS_MIN = 24 * 3_600_000; // the age before a tombstone may b
 const DHT_MAINTAIN_INTERVAL_MS = 60_000;
 const ANNOUNCE_INTERVAL_MS = 8 * 3_600_000;
 const MEET_INTERVAL_MS = 5_000; // the interval for contacting discovered nodes
-const REPAIR_EVERY_ROUNDS = 10; // gossip intervals between full repair passes
+const REPAIR_EVERY_ROUNDS = 10; // gossip intervals between the checks of a surplus block
 
 export interface ClusterNodeOptions extends NodeOptions {
   readonly self: Contact;
@@ -144,12 +144,14 @@ export class ClusterNode implements AsyncDisposable {
       ...options,
       ...{ membership, placement, blocks, rules },
       dht: this.dht,
+      recheckMsMax: options.gossipIntervalMs * REPAIR_EVERY_ROUNDS,
       references: recordReferences(records, () => this.#sync.catchUp()),
       onOutcome: (member, answered) => this.#noteOutcome(member, answered),
     });
     const { run, peers, counters, background, intake, exchange } = this.#core;
     const onRecords = (taken: readonly ClusterRecord[]) => this.#noteRecords(taken);
     const common = { run, membership, placement, peers, records, clock, rules, timers, counters };
+    records.onRelease = blocks.onLoss = (hash) => this.#core.upkeep.noteChange(hash);
     this.#membership = membership;
     this.#placement = placement;
     this.reads = new PeerReads(peers, () => membership.others());
@@ -402,8 +404,9 @@ export class ClusterNode implements AsyncDisposable {
   }
 
   async #report(): Promise<JsonObject> {
-    if (this.isReady) await this.#core.awaitScan();
-    const isScanning = !this.#core.upkeep.isCurrent;
+    // This node cannot miss the blocks of a write until it has the record.
+    const catchUp = () => succeeds(this.#sync.catchUp());
+    const isScanning = !this.isReady || !await this.#core.updateMissing(catchUp);
     const { isReady, underReplicatedBlocks, recordsBehind } = this.status();
     const { describe, content } = this.#options;
     const outage = content.records.findOutage("writes") ?? content.blocks.findOutage();
@@ -427,7 +430,7 @@ export class ClusterNode implements AsyncDisposable {
     );
     this.#wakeUpkeep = [
       every("gossip", gossipIntervalMs, () => this.#gossipRound()),
-      this.#core.startUpkeep(() => this.isReady, gossipIntervalMs * REPAIR_EVERY_ROUNDS),
+      this.#core.startUpkeep(() => this.isReady),
     ];
     every("probing members", WATCH_INTERVAL_MS, whenReady(() => this.#watch.round()));
     every("reaping", gossipIntervalMs, whenReady(() => this.#reaper.round()));
@@ -473,7 +476,7 @@ export class ClusterNode implements AsyncDisposable {
 
   #noteRecords(records: readonly ClusterRecord[]): void {
     for (const { isDeleted, blocks } of records) {
-      if (!isDeleted) blocks.forEach(({ hash }) => this.#core.upkeep.noteReference(hash));
+      if (!isDeleted) blocks.forEach(({ hash }) => this.#core.upkeep.noteChange(hash));
     }
     this.#buckets.note(records);
     this.#reaper.note(records);

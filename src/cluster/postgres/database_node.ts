@@ -10,7 +10,9 @@ import { PeerReads } from "../members/peer_reads.ts";
 import { followingTransport } from "./following_transport.ts";
 import { PostgresReferences } from "./references.ts";
 import { Registry, type RegistryOptions } from "./registry.ts";
-import { isGarbage, type Upkeep } from "../blocks/upkeep.ts";
+import { isGarbage } from "../blocks/block_visit.ts";
+import { ChangeNotices } from "../blocks/change_notices.ts";
+import type { Upkeep } from "../blocks/upkeep.ts";
 import { malformed } from "../transport/message_fields.ts";
 import { isMemberKey, nodeOf } from "../members/member.ts";
 import type { MemberView } from "../members/problems.ts";
@@ -63,8 +65,8 @@ export class DatabaseNode implements AsyncDisposable {
   readonly #handlers: Handlers;
   readonly #buckets: PostgresBuckets;
   readonly #references: PostgresReferences;
+  readonly #notices: ChangeNotices;
   #isReady = false;
-  #scanNow = () => {};
   #announcedAddress: string | undefined;
 
   constructor(options: DatabaseNodeOptions) {
@@ -85,6 +87,7 @@ export class DatabaseNode implements AsyncDisposable {
     const { peers, counters, upkeep, intake, exchange } = this.#core;
     this.counters = counters;
     this.upkeep = upkeep;
+    this.#notices = new ChangeNotices({ ...options, membership: registry, peers, upkeep });
     this.reads = new PeerReads(peers, () => registry.liveOthers());
     this.#handlers = { ...this.#ownHandlers, ...exchange.local.handlers };
     const notifyPeers = (name: string) => this.#notifyBucketChanged(name);
@@ -107,13 +110,15 @@ export class DatabaseNode implements AsyncDisposable {
     this.#isReady = true;
     const { database } = this.#options;
     const { every, upkeepIntervalMs: upkeepMs } = this.#core;
-    every("reporting to the database", HEARTBEAT_MS, async () => {
-      await this.#report();
-      if (!this.upkeep.isCurrent) this.#scanNow();
-    });
+    every("reporting to the database", HEARTBEAT_MS, () => this.#report());
+    every("reporting lost blocks", HEARTBEAT_MS, () => this.#notices.round());
     every("reading buckets", BUCKETS_POLL_MS, () => this.#buckets.refresh());
-    this.#scanNow = this.#core.startUpkeep(() => true);
-    every("releasing block references", upkeepMs, () => this.#references.forget());
+    this.#core.startUpkeep(() => true);
+    every(
+      "releasing block references",
+      upkeepMs,
+      () => this.#references.forget((hashes) => this.#notices.notify(hashes)),
+    );
     every("deleting expired receipts", upkeepMs, () => database.deleteExpiredReceipts());
     every(
       "deleting the records of completed uploads",
@@ -255,18 +260,23 @@ export class DatabaseNode implements AsyncDisposable {
   }
 
   /**
-   * Reports the missing replicas. Refreshes the members first, and briefly waits for the scan that
-   * a membership change triggers.
+   * Reports the missing replicas. Refreshes the members first, and briefly waits for the visits
+   * that recent changes require.
    */
   async #reportMissing(): Promise<JsonObject> {
-    await this.registry.refresh().catch(ignoreUnavailable);
-    await this.#core.awaitScan();
+    const isUpdated = await this.#core.updateMissing(async () => {
+      await this.registry.refresh();
+      // The other nodes may already have answered without the scan that this node requests.
+      if (!this.#notices.isPending) return true;
+      await this.#notices.round();
+      return false;
+    });
     const missing = [...this.upkeep.missingByMember()].map(([member, n]) => [nodeOf(member), n]);
     const outage = findRefusal(this.#options.blocks) ?? null;
     return {
       machine: this.#options.describeMachine?.() ?? {},
       missing: Object.fromEntries(missing),
-      isScanning: !this.upkeep.isCurrent,
+      isScanning: !isUpdated,
       lostBlocks: this.#core.exchange.lost.size,
       damaged: this.#options.listDamaged?.() ?? [],
       outage,
@@ -275,6 +285,7 @@ export class DatabaseNode implements AsyncDisposable {
 
   readonly #ownHandlers: Handlers = {
     "node.missing": () => this.#reportMissing(),
+    "block.changed": ({ data }) => this.#notices.answer(data),
     "bucket.changed": async ({ data }) => {
       await this.#buckets.find(String(data["name"]));
     },

@@ -39,19 +39,29 @@ export class PostgresReferences implements References {
     return new Set(rows.map((row) => (row["hash"] as Buffer).toString("hex")));
   }
 
-  /** Deletes the block references of deleted versions and parts. */
-  async forget(): Promise<void> {
+  /**
+   * Deletes the block references of deleted versions and parts. `onReleased` receives the blocks of
+   * each batch after its commit.
+   */
+  async forget(
+    onReleased: (hashes: readonly string[]) => Promise<void> = () => Promise.resolve(),
+  ): Promise<void> {
     for (let count = Infinity; count >= BODY_PURGE_BATCH;) {
-      count = await retryConflicts(() =>
+      const bodies = await retryConflicts(() =>
         this.#database.transact([bindQuery(FORGOTTEN, BODY_PURGE_BATCH)], ([found]) => {
-          const rows = found?.rows ?? [];
+          const rows = (found?.rows ?? [])
+            .map(({ body, blocks }) => ({ body, blocks: decodeBlocks(blocks) }));
           const writes = rows.flatMap(({ body, blocks }) => [
-            bindQuery(REMOVE_REFS, hashesOf(decodeBlocks(blocks)), body),
+            bindQuery(REMOVE_REFS, hashesOf(blocks), body),
             bindQuery(REMOVE_FORGOTTEN, body),
           ]);
-          return { writes, answer: rows.length };
+          return { writes, answer: rows };
         })
       );
+      count = bodies.length;
+      if (count > 0) {
+        await onReleased(bodies.flatMap(({ blocks }) => blocks.map(({ hash }) => hash)));
+      }
     }
   }
 }

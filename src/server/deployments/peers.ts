@@ -8,6 +8,7 @@ import { Md5Thread } from "../../base/hashes/md5_thread.ts";
 import type { Log } from "../../base/log.ts";
 import type { Exposition } from "../../base/metrics/exposition.ts";
 import { StartError } from "../../base/start_error.ts";
+import { openLedgerFile } from "../../cluster/blocks/ledger.ts";
 import { placeOfBlock } from "../../cluster/blocks/placement.ts";
 import { nodeOf } from "../../cluster/members/member.ts";
 import { findProblems } from "../../cluster/members/problems.ts";
@@ -71,11 +72,13 @@ async function open(config: Config, log: Log): Promise<Deployment> {
   const refused = Promise.withResolvers<never>();
   refused.promise.catch(() => {});
   const damaged = new DamagedObjects(dataDir);
+  const ledgerDatabase = opened.use(openLedgerFile(dataDir));
   const node: ClusterNode = opened.use(
     new ClusterNode({
       ...nodeSettings(config, log),
       self,
       content,
+      ledgerDatabase,
       transport: port.transport,
       bootstrap: cluster.bootstrap,
       discoveryMs: cluster.discovery === "lan" ? DISCOVERY_MS : 0,

@@ -21,6 +21,7 @@ import { Database } from "../../cluster/postgres/index/database.ts";
 import { checkForServing } from "../../cluster/postgres/index/database_check.ts";
 import { findIdentity, prepareSchema } from "../../cluster/postgres/index/schema.ts";
 import { PeerFault } from "../../cluster/transport/transport.ts";
+import { openLedgerFile } from "../../cluster/blocks/ledger.ts";
 import { DamagedObjects, WRONG_HASH } from "../../store/damaged_objects.ts";
 import { createBuckets } from "../buckets.ts";
 import type { Config } from "../config/config.ts";
@@ -65,6 +66,7 @@ async function open(config: Config, log: Log): Promise<Deployment> {
     id,
     database,
     blocks,
+    ledgerDatabase: opened.use(openLedgerFile(dataDir)),
     describe,
     describeMachine: () => describeMachine(dataDir),
     listDamaged: () => damaged.listNames(),
@@ -202,7 +204,13 @@ async function connect(
 interface NodeParts extends
   Pick<
     DatabaseNodeOptions,
-    "id" | "database" | "blocks" | "onDamaged" | "listDamaged" | "describeMachine"
+    | "id"
+    | "database"
+    | "blocks"
+    | "ledgerDatabase"
+    | "onDamaged"
+    | "listDamaged"
+    | "describeMachine"
   > {
   readonly describe: () => Omit<ReturnType<DatabaseNodeOptions["describe"]>, "address">;
 }

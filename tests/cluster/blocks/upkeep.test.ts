@@ -7,7 +7,7 @@ import { blake3Hex } from "../../../src/base/hashes/blake3.ts";
 import { placeOfBlock } from "../../../src/cluster/blocks/placement.ts";
 import { PeerError, PeerFault } from "../../../src/cluster/transport/transport.ts";
 import { Bench, indexOf, keyOf, LEASE_MS } from "../peers/bench.ts";
-import { REPAIR_DELAY_MS } from "../../../src/cluster/blocks/upkeep.ts";
+import { REPAIR_DELAY_MS } from "../../../src/cluster/blocks/repair_queue.ts";
 import { REPAIR_CONCURRENCY } from "../../../src/cluster/blocks/lost_blocks.ts";
 
 class World extends Bench {

@@ -11,6 +11,7 @@ import { Upkeep } from "../../../src/cluster/blocks/upkeep.ts";
 import { recordReferences } from "../../../src/cluster/peers/records/content_store.ts";
 import { Counters } from "../../../src/cluster/members/counters.ts";
 import { HybridClock } from "../../../src/cluster/peers/consensus/hybrid_clock.ts";
+import { Ledger } from "../../../src/cluster/blocks/ledger.ts";
 import { Leases } from "../../../src/cluster/blocks/leases.ts";
 import { Membership } from "../../../src/cluster/peers/membership.ts";
 import { Peers } from "../../../src/cluster/members/peers.ts";
@@ -118,7 +119,9 @@ export class Bench {
       dht: NO_DHT,
       timers: this.timers,
       rules: CLUSTER_RULES,
+      ledger: this.node(index).ledger,
       gcGraceMs: LEASE_MS,
+      recheckMs: LEASE_MS / 4,
       signal: new AbortController().signal,
     });
   }
@@ -188,6 +191,7 @@ export class BenchNode {
   readonly membership: Membership;
   readonly placement: Placement;
   readonly clock: HybridClock;
+  readonly ledger: Ledger;
   readonly leases: Leases;
   readonly counters = new Counters();
   readonly memory = new Semaphore(BLOCK_MEMORY_BYTES_MAX);
@@ -219,7 +223,8 @@ export class BenchNode {
     });
     this.placement = new Placement({ membership: this.membership, terms, rules: CLUSTER_RULES });
     this.clock = new HybridClock(timers, this.contact.id, records);
-    this.leases = new Leases(timers, LEASE_MS);
+    this.ledger = new Ledger(this.content.ledgerDatabase, timers);
+    this.leases = new Leases(this.ledger, LEASE_MS);
     this.peers = new Peers({
       transport: {
         identify: () => Promise.reject(new PeerError("unreachable", "nobody is asked here")),

@@ -78,6 +78,7 @@ export class NodeBench implements AsyncDisposable {
     const opening = ClusterNode.open({
       self,
       content,
+      ledgerDatabase: content.ledgerDatabase,
       transport: this.#transportOf(index, self),
       timers: this.timers,
       random: new SeededRandom(index),

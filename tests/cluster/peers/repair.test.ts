@@ -13,7 +13,7 @@ import {
   uploadName,
 } from "../../../src/cluster/peers/records/record.ts";
 import { Bench, indexOf, keyOf, object, record, version } from "./bench.ts";
-import { REPAIR_DELAY_MS } from "../../../src/cluster/blocks/upkeep.ts";
+import { REPAIR_DELAY_MS } from "../../../src/cluster/blocks/repair_queue.ts";
 
 const BYTES = new Uint8Array(5000).fill(9);
 const HASH = blake3Hex(BYTES);
@@ -87,17 +87,26 @@ Deno.test("repair: a surplus block is deleted only after all its holders have it
   for (const index of own) assert(bench.node(index).blocks.has(HASH));
 });
 
-Deno.test("repair: a leased surplus block is retained", async () => {
+Deno.test("repair: only a lease taken during the visit retains a surplus block", async () => {
   const bench = new Bench(5);
   const { own, others } = shares(bench);
   const [surplus = 0] = others;
   for (const index of [...own, surplus]) {
     await bench.drive(bench.node(index).blocks.write(HASH, BYTES));
   }
-  await bench.drive(bench.node(surplus).records.apply([REFERS]));
-  bench.node(surplus).leases.renew(HASH);
-  await round(bench, [bench.upkeepOf(surplus)]);
-  assert(bench.node(surplus).blocks.has(HASH));
+  const { records, leases, blocks } = bench.node(surplus);
+  await bench.drive(records.apply([REFERS]));
+  // A node with another view relies on this copy while this node relies on the others.
+  let isRelied = true;
+  bench.intercept(() => void (isRelied && leases.renew(HASH)));
+  const upkeeps = [bench.upkeepOf(surplus)];
+  await round(bench, upkeeps);
+  assert(blocks.has(HASH));
+  isRelied = false;
+  assert(leases.isLeased(HASH));
+  await round(bench, upkeeps);
+  assert(!blocks.has(HASH));
+  for (const index of own) assert(bench.node(index).leases.isLeased(HASH));
 });
 
 Deno.test("reaper: only the parts of finished uploads are removed", async () => {

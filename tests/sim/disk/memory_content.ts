@@ -2,6 +2,8 @@
 
 import { Buffer } from "node:buffer";
 import type { Random } from "../../../src/base/async/clock.ts";
+import type { Database } from "../../../src/base/disk/database.ts";
+import { openMemoryLedger } from "../../../src/cluster/blocks/ledger.ts";
 import type { ContentStore } from "../../../src/cluster/peers/records/content_store.ts";
 import { MemoryBlocks } from "./memory_blocks.ts";
 import { MemoryRecords } from "./memory_records.ts";
@@ -15,8 +17,15 @@ export interface MemoryContentOptions extends SyncDelayOptions {
 export class MemoryContent implements ContentStore {
   readonly records: MemoryRecords;
   readonly blocks: MemoryBlocks;
+  /** The ledger's database. A crash loses only the changes that the ledger has buffered. */
+  readonly ledgerDatabase: Database;
 
-  private constructor(records: MemoryRecords, blocks: MemoryBlocks) {
+  private constructor(
+    records: MemoryRecords,
+    blocks: MemoryBlocks,
+    ledgerDatabase = openMemoryLedger(),
+  ) {
+    this.ledgerDatabase = ledgerDatabase;
     this.records = records;
     this.blocks = blocks;
   }
@@ -36,7 +45,7 @@ export class MemoryContent implements ContentStore {
    * promises no longer settle, and later writes to it are lost.
    */
   crash(): MemoryContent {
-    return new MemoryContent(this.records.crash(), this.blocks.crash());
+    return new MemoryContent(this.records.crash(), this.blocks.crash(), this.ledgerDatabase);
   }
 
   /** Silently flips one bit of a block. Throws TypeError if the block is absent. */

@@ -59,6 +59,7 @@ interface Durable {
 }
 
 export class MemoryRecords implements RecordStore {
+  onRelease?: (hash: string) => void;
   readonly feedId: string;
   readonly #options: MemoryRecordsOptions;
   readonly #sync: SyncDelay;
@@ -229,7 +230,7 @@ export class MemoryRecords implements RecordStore {
     const entry = { text, record, stamp, hash: hashOfRecord(text, stamp), seq: ++this.#lastSeq };
     this.#references.add(record);
     if (known === undefined) this.#texts.splice(this.#firstFrom(text), 0, text);
-    else this.#references.release(known.record);
+    else this.#release(known.record);
     this.#entries.set(text, entry);
     this.#sync.write(() => this.#durable.entries.set(text, entry));
     this.#feed.push(entry);
@@ -239,8 +240,13 @@ export class MemoryRecords implements RecordStore {
     }
   }
 
+  #release(record: ClusterRecord): void {
+    this.#references.release(record);
+    for (const { hash } of record.blocks) if (!this.isReferenced(hash)) this.onRelease?.(hash);
+  }
+
   #remove(entry: Entry): void {
-    this.#references.release(entry.record);
+    this.#release(entry.record);
     this.#entries.delete(entry.text);
     this.#texts.splice(this.#firstFrom(entry.text), 1);
     this.#sync.write(() => this.#durable.entries.delete(entry.text));

@@ -5,9 +5,12 @@ import type { Statements } from "../../../base/disk/statements.ts";
 
 export class BlockRefRows {
   readonly #statements: Statements;
+  readonly #onRelease: (hash: string) => void;
 
-  constructor(statements: Statements) {
+  /** `onRelease` receives each block that loses its last reference. */
+  constructor(statements: Statements, onRelease: (hash: string) => void = () => {}) {
     this.#statements = statements;
+    this.#onRelease = onRelease;
   }
 
   has(hash: string): boolean {
@@ -50,6 +53,7 @@ export class BlockRefRows {
       if (row?.count !== 0) continue;
       freeBytes += row.size;
       this.#statements.run("DELETE FROM block_refs WHERE hash = ?", id);
+      this.#onRelease(hash);
     }
     return freeBytes;
   }

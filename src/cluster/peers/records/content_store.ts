@@ -118,6 +118,8 @@ export interface RecordStore extends AsyncDisposable {
   ): readonly Change[];
   /** Removes records without leaving tombstones. Skips any record whose stamp has changed. */
   purge(records: readonly Pick<Change, "name" | "stamp">[]): Promise<void>;
+  /** Receives each block that loses its last reference. */
+  onRelease?: (hash: string) => void;
   /** Returns whether a live record refers to the block. */
   isReferenced(hash: string): boolean;
   /** Returns the referenced blocks with hashes greater than `after`, in ascending order. */

@@ -67,6 +67,7 @@ interface ChangeRow extends MarkRow {
 }
 
 export class DiskRecords implements RecordStore {
+  onRelease?: (hash: string) => void;
   readonly #group: GroupCommit;
   readonly #statements: Statements;
   readonly #feed: RecordFeed;
@@ -85,9 +86,9 @@ export class DiskRecords implements RecordStore {
     this.#statements = group.statements;
     this.#feed = feed;
     this.#known = new RecordCache(group);
-    this.#writer = new RecordWriter(group.statements, feed, this.#known);
+    this.#references = new BlockRefRows(group.statements, (hash) => this.onRelease?.(hash));
+    this.#writer = new RecordWriter(group.statements, feed, this.#known, this.#references);
     this.#pieces = new RecordPieces(group.statements);
-    this.#references = new BlockRefRows(group.statements);
     this.#reserve = reserve;
   }
 

@@ -3,7 +3,7 @@
  * consistent with it.
  */
 
-import { BlockRefRows } from "./block_ref_rows.ts";
+import type { BlockRefRows } from "./block_ref_rows.ts";
 import { nameToText } from "./name_text.ts";
 import type { CachedRecord, RecordCache } from "./record_cache.ts";
 import {
@@ -29,11 +29,16 @@ export class RecordWriter {
   readonly #references: BlockRefRows;
   readonly #pieces: RecordPieces;
 
-  constructor(statements: Statements, feed: RecordFeed, known: RecordCache) {
+  constructor(
+    statements: Statements,
+    feed: RecordFeed,
+    known: RecordCache,
+    references: BlockRefRows,
+  ) {
     this.#statements = statements;
     this.#feed = feed;
     this.#known = known;
-    this.#references = new BlockRefRows(statements);
+    this.#references = references;
     this.#pieces = new RecordPieces(statements);
   }
 

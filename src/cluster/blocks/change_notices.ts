@@ -1,0 +1,100 @@
+/**
+ * Notifies the other nodes of the changes that a shared index does not report to them: the
+ * references that this node has removed, and the blocks that it may have lost, which the others
+ * must push. A member that misses a notice is asked for a scan instead.
+ */
+
+import type { JsonObject } from "../../base/json.ts";
+import type { MemberKey, Members } from "../members/member.ts";
+import { type Peers, WRITE_CALL_MS } from "../members/peers.ts";
+import { ignoreUnavailable } from "../members/unavailable.ts";
+import { decodeHashes } from "../transport/message_fields.ts";
+import { PeerError } from "../transport/transport.ts";
+import type { BlockStore } from "./block.ts";
+import type { Upkeep } from "./upkeep.ts";
+
+const NOTICE_HASHES_MAX = 10_000;
+
+export interface ChangeNoticesOptions {
+  readonly membership: Pick<Members, "others"> & { liveOthers(): readonly MemberKey[] };
+  readonly peers: Pick<Peers, "call">;
+  readonly blocks: Pick<BlockStore, "generation" | "has" | "onLoss">;
+  readonly upkeep: Pick<Upkeep, "noteChange" | "requestScan">;
+}
+
+export class ChangeNotices {
+  readonly #options: ChangeNoticesOptions;
+  /** The generation of this node's blocks for which each member has scheduled a scan. */
+  readonly #notified = new Map<MemberKey, number>();
+  /** The members that have missed a notice. */
+  readonly #behind = new Set<MemberKey>();
+  /** The single blocks that this node has lost since the last round. */
+  readonly #lost = new Set<string>();
+
+  constructor(options: ChangeNoticesOptions) {
+    this.#options = options;
+    options.blocks.onLoss = (hash) => this.#lost.add(hash);
+  }
+
+  /** Whether a running member does not know yet that this node may have lost blocks. */
+  get isPending(): boolean {
+    const { membership, blocks } = this.#options;
+    return this.#lost.size > 0 ||
+      membership.liveOthers().some((other) => this.#notified.get(other) !== blocks.generation);
+  }
+
+  /** Notifies all nodes, including this one, that the blocks have lost a reference or a copy. */
+  async notify(hashes: readonly string[]): Promise<void> {
+    const { membership } = this.#options;
+    this.#noteHeld(hashes);
+    const live = new Set(membership.liveOthers());
+    await Promise.all(
+      membership.others().map(async (member) => {
+        for (let start = 0; start < hashes.length; start += NOTICE_HASHES_MAX) {
+          const data = { hashes: hashes.slice(start, start + NOTICE_HASHES_MAX) };
+          if (live.has(member) && await this.#send(member, data)) continue;
+          return void this.#behind.add(member);
+        }
+      }),
+    );
+  }
+
+  /** Reports the lost blocks, and requests the scans that the running members owe. */
+  async round(): Promise<void> {
+    const { membership, blocks: { generation } } = this.#options;
+    const lost = [...this.#lost];
+    if (lost.length > 0) await this.notify(lost);
+    for (const hash of lost) this.#lost.delete(hash);
+    await Promise.all(
+      membership.liveOthers().map(async (member) => {
+        const isUrgent = this.#notified.get(member) !== generation;
+        if (!this.#behind.delete(member) && !isUrgent) return;
+        const scan = isUrgent ? "urgent" : "routine";
+        if (await this.#send(member, { scan })) this.#notified.set(member, generation);
+        else this.#behind.add(member);
+      }),
+    );
+  }
+
+  /** Answers `block.changed`. */
+  answer({ scan, hashes = [] }: JsonObject): void {
+    if (scan !== undefined) this.#options.upkeep.requestScan(scan === "urgent");
+    this.#noteHeld(decodeHashes(hashes, NOTICE_HASHES_MAX));
+  }
+
+  #noteHeld(hashes: readonly string[]): void {
+    const { blocks, upkeep } = this.#options;
+    for (const hash of hashes) if (blocks.has(hash)) upkeep.noteChange(hash);
+  }
+
+  async #send(member: MemberKey, data: JsonObject): Promise<boolean> {
+    try {
+      await this.#options.peers.call(member, { kind: "block.changed", data }, WRITE_CALL_MS);
+      return true;
+    } catch (error) {
+      ignoreUnavailable(error);
+      // Nodes of 0.3.0 and earlier need no notice, because they scan every minute.
+      return error instanceof PeerError && error.code === "unknownKind";
+    }
+  }
+}
