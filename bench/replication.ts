@@ -4,13 +4,14 @@
  * bench/README.md lists the flags.
  */
 
+import { dirname } from "node:path";
 import { parseArgs } from "@std/cli/parse-args";
 import { eachLimited } from "../src/base/async/concurrency.ts";
 import { printOut as print } from "../src/cli/print.ts";
 import { openFileStore } from "../src/standalone/file_store.ts";
 import { RemoteBucket } from "../src/jobs/remote/remote_bucket.ts";
 import type { TargetReport } from "../src/jobs/replication/target_report.ts";
-import { Program } from "../tests/support/program.ts";
+import { MAIN, Program } from "../tests/support/program.ts";
 import { runInProcess } from "../tests/support/run_in_process.ts";
 import { TempDir } from "../tests/support/temp_dir.ts";
 import { Connection } from "./speed/connection.ts";
@@ -23,7 +24,7 @@ import { type Draft, type Endpoint, signWhole, toPayload } from "./speed/request
 import { cpuMsOf } from "./speed/subject.ts";
 
 const flags = parseArgs(Deno.args, {
-  string: ["only", "objects", "large", "seconds", "rounds"],
+  string: ["only", "objects", "large", "seconds", "rounds", "against"],
   default: {
     only: "down,lag,lag-shared,copy,memory",
     objects: "100000",
@@ -41,8 +42,10 @@ const KEY = "minioadmin";
 const PAYLOAD = toPayload(crypto.getRandomValues(new Uint8Array(1024)));
 const wants = (name: string) => flags.only.split(",").includes(name);
 
-function start(dataDir?: string): Promise<Program> {
-  return Program.start({ ...(dataDir && { dataDir }), flags: ["--buckets=bench", "--log=off"] });
+/** `main` selects the program of another checkout. */
+function start(dataDir?: string, main?: string): Promise<Program> {
+  const flags = ["--buckets=bench", "--log=off"];
+  return Program.start({ ...(dataDir && { dataDir }), main, flags });
 }
 
 function endpointOf({ url }: Program): Endpoint {
@@ -146,18 +149,19 @@ async function putNewKeys(
 /**
  * Writes new keys at half of the source's peak rate for new keys without a rule. The lag starts
  * when a PUT is due, so a source that cannot sustain the rate has a growing lag. Unless `isShared`,
- * the source has one core to itself, as if on its own machine.
+ * the source has one core to itself, as if on its own machine. Returns the rate, which a comparison
+ * passes to its other runs.
  */
-async function measureLag(isShared: boolean): Promise<void> {
+async function measureLag(isShared: boolean, main?: string, rate?: number): Promise<number> {
   await runOn(isShared ? "all" : "one");
-  await using source = await start();
+  await using source = await start(undefined, main);
   await runOn(isShared ? "all" : "others");
   await using target = await start();
   await Promise.all([putRate(source), putRate(target)]);
   // The peak is held as long as the later load, because a short burst defers most file writes.
-  const endMs = performance.now() + SECONDS * 1000;
+  const endMs = performance.now() + (rate === undefined ? SECONDS * 1000 : 0);
   const peakKeys = await putNewKeys(source, LOAD_KEYS, Infinity, () => performance.now() > endMs);
-  const perSecond = peakKeys / SECONDS / 2;
+  const perSecond = rate ?? peakKeys / SECONDS / 2;
   await command(source, "add", "bench", `--to=${target.url}/bench/copy`);
   await putRate(source); // Warms up the code that copies.
   await untilCurrent(source);
@@ -184,6 +188,7 @@ async function measureLag(isShared: boolean): Promise<void> {
     `lag on ${isShared ? "shared" : "separate"} cores at ${perSecond.toFixed(0)} PUT/s: ` +
       `median ${median(lags).toFixed(0)} ms, p99 ${p99} ms (target: under 2000)`,
   );
+  return perSecond;
 }
 
 /** Adds objects to a data directory without HTTP or fsync, which is several times faster. */
@@ -204,20 +209,27 @@ async function fill(dataDir: string, from: number, to: number): Promise<void> {
 }
 
 /** Copies the bucket, and returns the time and the source's peak memory without mapped files. */
-async function firstCopy(dataDir: string, objects: number, target: Pick<Program, "url">) {
-  await using source = await start(dataDir);
+async function firstCopy(
+  dataDir: string,
+  objects: number,
+  target: Pick<Program, "url">,
+  main?: string,
+) {
+  await using source = await start(dataDir, main);
+  const cpuBeforeMs = cpuMsOf(source);
   const startMs = performance.now();
   await addTarget(source, target);
   let peakMb = 0;
   const sample = () => void (peakMb = Math.max(peakMb, memoryMb(source.pid, "RssAnon")));
   const { copiedObjects } = await untilCurrent(source, sample);
   const seconds = (performance.now() - startMs) / 1000;
+  const cpuSeconds = (cpuMsOf(source) - cpuBeforeMs) / 1000;
   if (copiedObjects !== objects) {
     throw new Error(`${copiedObjects} of ${objects} objects were copied`);
   }
   await command(source, "remove", "bench");
   await source.stop();
-  return { seconds, peakMb };
+  return { seconds, cpuSeconds, peakMb };
 }
 
 /** Copies to a target that discards the objects, which more than halves the duration. */
@@ -248,7 +260,45 @@ async function rcloneSync(dataDir: string, options: readonly string[]): Promise<
   await source.stop();
 }
 
+/** Runs this checkout and another one as the source in turn, with the same load and target. */
+async function compareWith(checkout: string): Promise<void> {
+  const sides = [[checkout, `${checkout}/main.ts`], ["this checkout", MAIN]] as const;
+  const objects = Number(flags.objects);
+  let rate: number | undefined;
+  for (let round = 0; round < ROUNDS; round++) {
+    for (const [name, main] of round % 2 === 0 ? sides : sides.toReversed()) {
+      print(`${name}:`);
+      if (wants("lag")) rate = await measureLag(false, main, rate);
+      if (!wants("copy")) continue;
+      // Each program adopts plain files itself, because an earlier one cannot open a newer catalog.
+      await using temp = await TempDir.make();
+      for (let index = 0; index < objects; index++) {
+        const path = `${temp.path}/bench/${keyOf(index)}`;
+        if (index % 1000 === 0) Deno.mkdirSync(dirname(path), { recursive: true });
+        Deno.writeFileSync(path, PAYLOAD.bytes);
+      }
+      {
+        await using source = await start(temp.path, main);
+        const url = `${source.url}/bench`;
+        using bucket = new RemoteBucket({ url, accessKeyId: KEY, secretKey: KEY });
+        await Array.fromAsync(bucket.list(""));
+        await source.stop();
+      }
+      await using target = await start();
+      const { seconds, cpuSeconds } = await firstCopy(temp.path, objects, target, main);
+      print(
+        `first copy of ${objects} objects: ${seconds.toFixed(1)} s, ` +
+          `with ${cpuSeconds.toFixed(1)} s of CPU time on the source`,
+      );
+    }
+  }
+}
+
 if (wants("down") || wants("lag") || wants("lag-shared")) await checkWrk();
+if (flags.against !== undefined) {
+  await compareWith(flags.against);
+  Deno.exit();
+}
 if (wants("down")) await measureDown();
 if (wants("lag")) await measureLag(false);
 if (wants("lag-shared")) await measureLag(true);
