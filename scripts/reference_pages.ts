@@ -23,6 +23,7 @@ export const METRIC_GROUPS: Readonly<Record<string, string>> = {
   "replication_metrics.ts": "Replication",
   "scrub_metrics.ts": "Scrub and repair",
   "cluster_metrics.ts": "Clusters",
+  "disk_metrics.ts": "Disks of a node, with `--block-dirs`",
 };
 
 /** The limits that a user can reach. The others in `LIMITS` tune the implementation. */

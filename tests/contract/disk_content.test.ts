@@ -1,16 +1,21 @@
-/** Runs the ContentStore contract on disk, in both durability modes. */
+/** Runs the ContentStore contract on disk, in both durability modes and on several disks. */
 
+import { existsSync } from "node:fs";
 import { openDiskContent } from "../../src/cluster/peers/records/disk_content.ts";
 import { contentStoreSuite } from "./content_store_suite.ts";
 
-for (const durability of ["strict", "relaxed"] as const) {
-  contentStoreSuite(`DiskContent, ${durability}`, async () => {
+for (const [durability, disks] of [["strict", 1], ["relaxed", 1], ["relaxed", 3]] as const) {
+  contentStoreSuite(`DiskContent, ${durability}, ${disks} disks`, async () => {
     const dataDir = await Deno.makeTempDir({ prefix: "zs3-suite-" });
     const onFault = (what: string, error: unknown) => {
       throw new Error(what, { cause: error });
     };
-    const open = () => openDiskContent({ dataDir, durability, onFault });
-    const pathOf = (hash: string) => `${dataDir}/.cas/${hash.slice(0, 2)}/${hash}.blob`;
+    const added = Array.from({ length: disks - 1 }, () => Deno.makeTempDirSync({ dir: dataDir }));
+    const dirs = [dataDir, ...added];
+    const blockDirs = disks > 1 ? dirs : undefined;
+    const open = () => openDiskContent({ dataDir, durability, blockDirs, onFault });
+    const pathOf = (hash: string) =>
+      dirs.map((dir) => `${dir}/.cas/${hash.slice(0, 2)}/${hash}.blob`).find(existsSync);
     let store = await open();
     return {
       get store() {

@@ -90,7 +90,8 @@ Deno.test({
   for (const { name } of Deno.readDirSync(`${dataDir}/.cas`)) {
     await Deno.remove(`${dataDir}/.cas/${name}`, { recursive: true });
   }
-  const { stdout } = await runProgram(["check", "--repair", `--data-dir=${dataDir}`]);
+  const { code, stdout } = await runProgram(["check", "--repair", `--data-dir=${dataDir}`]);
+  assertEquals([code, stdout.includes("repaired")], [1, false]);
   assertMatch(stdout, /on this node, but not the objects in PostgreSQL/);
   await using node = await Program.start({
     dataDir,

@@ -1,5 +1,6 @@
 /** The document at `/_zs3/status`. Scripts depend on it, so fields are added but never changed. */
 
+import type { DiskStatus } from "../../base/disk/disk_status.ts";
 import type { JsonObject } from "../../base/json.ts";
 import type { JobStatus } from "../../jobs/scheduler.ts";
 import type { ScrubStatus } from "../../jobs/maintenance/integrity.ts";
@@ -66,7 +67,10 @@ export interface NodeStatus {
   readonly silentSeconds: number;
   /** The number of copies that the node lacks, or null until they have been counted. */
   readonly missingCopies: number | null;
+  /** The space that is left for blocks, on all of the node's disks. */
   readonly freeBytes: number | null;
+  /** The node's `--block-dirs`, if it has any. */
+  readonly disks?: readonly DiskStatus[];
   readonly version?: string;
   readonly uptimeSeconds?: number;
   /** Present when the node runs but rejects this one, for example as an incompatible version. */

@@ -14,6 +14,8 @@ export interface OutageLog {
   onRecovery(what: string): void;
 }
 
+export const DISK_FULL = "the disk is full";
+
 export class Outages {
   readonly #log: Partial<OutageLog>;
   /** The reason for each outage, keyed by bucket name or DATA_DIR. */
@@ -66,7 +68,7 @@ export function findDiskOutage(
 ): string | undefined {
   if (!catalog.isInPlace()) return "the data directory is missing";
   if (of === "reads") return undefined;
-  return catalog.findWriteOutage() ?? (reserve?.isFull ? "the disk is full" : undefined);
+  return catalog.findWriteOutage() ?? (reserve?.isFull ? DISK_FULL : undefined);
 }
 
 /**
@@ -87,7 +89,7 @@ export function findDirectoryOutage(
     modifyDirectory(files, `${dataDir}/${name}`);
     return undefined;
   } catch (error) {
-    if (isDiskFull(error)) return "the disk is full";
+    if (isDiskFull(error)) return DISK_FULL;
     return `${name} in the data directory is not writable: ${systemReason(error)}`;
   }
 }

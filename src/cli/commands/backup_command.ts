@@ -11,6 +11,7 @@ import type { BackupSummary, BackupWatch } from "../../jobs/maintenance/backup.t
 import {
   type Checkable,
   type CheckWatch,
+  describeDiskTotals,
   reasonOf,
   watchKeys,
 } from "../../jobs/maintenance/check.ts";
@@ -93,6 +94,9 @@ export async function makeBackup(
   stop.throwIfAborted();
   await steps.finish(summary);
   if (!isJson) bar.erase();
+  if (!isJson && summary.kind === "content") {
+    for (const line of describeDiskTotals(summary.disks)) print(line);
+  }
   print(
     isJson
       ? JSON.stringify({ to, summary, account })

@@ -12,6 +12,7 @@ import {
   type CheckProblem,
   type CheckSummary,
   type CheckWatch,
+  describeDiskTotals,
   enterProblem,
   reasonOf,
   watchKeys,
@@ -226,6 +227,9 @@ class Check {
     };
     const text = JSON.stringify(report, undefined, 2);
     await writeReport?.(`${text}\n`);
+    if (summary?.kind === "content") {
+      for (const line of describeDiskTotals(summary.disks)) this.#printLine(line);
+    }
     print(isJson ? text : this.#outcome(summary));
     return summary === undefined ? 1 : this.#account.exitCode;
   }

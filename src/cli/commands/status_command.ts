@@ -30,6 +30,7 @@ function statusLines(status: Partial<Status>, problems: readonly string[]): stri
     ...usageLines(status),
     ...(status.scrub === undefined ? [] : scrubLines(status.scrub)),
     ...alignColumns(nodeRows),
+    ...alignColumns(nodes?.flatMap(diskRows) ?? []),
     ...alignColumns(jobs.map(jobRow)),
     ...alignColumns(status.replication?.map(targetRow) ?? []),
   ];
@@ -111,6 +112,17 @@ function nodeRow(node: NodeStatus): string[] {
       : `${count(missingCopies, "copy", "copies")} to make`,
     freeBytes === null ? "free space unknown" : `${formatBytes(freeBytes)} left`,
   ];
+}
+
+function diskRows({ address, disks = [] }: NodeStatus): string[][] {
+  return disks.map(({ path, state, blocks, bytes = 0, freeBytes = 0, totalBytes = 0 }) => [
+    `disk ${path} of ${address}`,
+    state,
+    ...(blocks === undefined ? [] : [
+      `${count(blocks, "block")} of ${formatBytes(bytes)}`,
+      `${formatBytes(freeBytes)} of ${formatBytes(totalBytes)} left`,
+    ]),
+  ]);
 }
 
 function targetRow(target: TargetReport): string[] {

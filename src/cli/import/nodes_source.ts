@@ -32,7 +32,10 @@ export async function openNodesSource(
   opened.defer(() => Deno.remove(temporary, { recursive: true }));
   // The merged records are temporary, so they need no fsync.
   const { records } = opened.use(
-    await openContent({ ...config, dataDir: temporary, durability: "relaxed" }, log),
+    await openContent(
+      { ...config, cluster: undefined, dataDir: temporary, durability: "relaxed" },
+      log,
+    ),
   );
   await mergeRecords(views, { records });
   const blocks = {

@@ -6,7 +6,13 @@
 import { Buffer } from "node:buffer";
 import type { Random } from "../../base/async/clock.ts";
 import { LIMITS } from "../../base/limits.ts";
-import { type Files, isMissing, type OpenFile } from "../../base/disk/files.ts";
+import { eachLimited } from "../../base/async/concurrency.ts";
+import {
+  DISCARD_CONCURRENCY,
+  type Files,
+  isMissing,
+  type OpenFile,
+} from "../../base/disk/files.ts";
 import { FolderSyncs } from "../../base/disk/folder_syncs.ts";
 import { findDirectoryOutage, findTempOutage } from "../../base/disk/outages.ts";
 import type { Durability } from "../../base/disk/group_commit.ts";
@@ -181,6 +187,15 @@ export class BlockFiles {
   #path(hash: string): string {
     return `${this.#folder(hash.slice(0, 2))}/${hash}.blob`;
   }
+}
+
+/** Deletes the files that an earlier process left in a `.tmp` directory. */
+export async function emptyTemp(path: string, files: Files): Promise<void> {
+  const names: string[] = [];
+  for await (const { name, kind } of files.readDirectory(path)) {
+    if (kind === "file") names.push(name);
+  }
+  await eachLimited(names, DISCARD_CONCURRENCY, (name) => files.discard(`${path}/${name}`));
 }
 
 /** Reads the file into `bytes` and returns the number of bytes that could be read. */

@@ -3,24 +3,23 @@
  * the database that they belong to.
  */
 
-import { DiskBlocks } from "./disk_blocks.ts";
+import { emptyTemp } from "./block_files.ts";
+import { type DisksOptions, type NodeDisks, openDisks } from "./disks/open_disks.ts";
 import { databaseIdPath, lockDataDir, requireDatabaseNode } from "../../base/disk/data_dir.ts";
 import { DiskReserve } from "../../base/disk/disk_reserve.ts";
-import { eachLimited } from "../../base/async/concurrency.ts";
-import { DISCARD_CONCURRENCY, diskFiles, type Files } from "../../base/disk/files.ts";
+import { diskFiles } from "../../base/disk/files.ts";
 import type { Durability } from "../../base/disk/group_commit.ts";
 
-export interface NodeBlocksOptions {
+export interface NodeBlocksOptions extends DisksOptions {
   /** The absolute path of an existing directory. */
   readonly dataDir: string;
   readonly durability: Durability;
   /** The id of the database. A different database would treat all of these blocks as garbage. */
   readonly databaseId: string;
-  readonly onFault: (what: string, error: unknown) => void;
 }
 
 export interface NodeBlocks extends AsyncDisposable {
-  readonly blocks: DiskBlocks;
+  readonly blocks: NodeDisks;
 }
 
 /**
@@ -36,7 +35,7 @@ export async function openNodeBlocks(options: NodeBlocksOptions): Promise<NodeBl
     await requireDatabase(dataDir, databaseId);
     await emptyTemp(`${dataDir}/.tmp`, diskFiles);
     const reserve = new DiskReserve(diskFiles, dataDir);
-    const blocks = DiskBlocks.open({ ...options, files: diskFiles, reserve });
+    const blocks = await openDisks({ ...options, files: diskFiles, reserve });
     return {
       blocks,
       async [Symbol.asyncDispose]() {
@@ -68,12 +67,4 @@ async function requireDatabase(dataDir: string, databaseId: string): Promise<voi
   }
   diskFiles.rename(temp, path);
   await diskFiles.sync(`${dataDir}/.index`);
-}
-
-export async function emptyTemp(path: string, files: Files): Promise<void> {
-  const names: string[] = [];
-  for await (const { name, kind } of files.readDirectory(path)) {
-    if (kind === "file") names.push(name);
-  }
-  await eachLimited(names, DISCARD_CONCURRENCY, (name) => files.discard(`${path}/${name}`));
 }

@@ -1,5 +1,6 @@
 /** Turns the members' reports into messages for the operator. All functions are pure. */
 
+import { type DiskStatus, findDiskProblems } from "../../base/disk/disk_status.ts";
 import { findSpaceProblem } from "../../base/disk/disk_usage.ts";
 import { count, formatDuration } from "../../base/quantities.ts";
 
@@ -26,6 +27,8 @@ export interface MemberView {
     readonly outage?: string | undefined;
     /** Whether the member's disk has no room for blocks. */
     readonly isFull?: boolean;
+    /** The member's `--block-dirs`, if it has any. */
+    readonly disks?: readonly DiskStatus[];
   } | undefined;
   readonly silentMs: number;
   /** Whether the member still reports to the database, which prevents its eviction. */
@@ -152,6 +155,7 @@ export function findProblems(
           "Run zs3 status on that node for the details",
       );
     }
+    problems.push(...findDiskProblems(address, report.disks ?? [], diskAlertPercent));
     if (outage !== undefined) problems.push(`${address} refuses writes: ${outage}`);
     else if (isFull) {
       problems.push(

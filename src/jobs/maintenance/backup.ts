@@ -7,6 +7,7 @@ import {
   type OpenFile,
   WRITE_BUFFER_BYTES,
 } from "../../base/disk/files.ts";
+import type { DiskTotals } from "./check.ts";
 
 export const BACKUP_CONCURRENCY = 8;
 
@@ -39,7 +40,7 @@ export type BackupSummary =
   & { readonly bytes: number; readonly linked: number; readonly copied: number }
   & (
     | { readonly kind: "files"; readonly buckets: number; readonly objects: number }
-    | { readonly kind: "content"; readonly blocks: number }
+    | { readonly kind: "content"; readonly blocks: number; readonly disks?: readonly DiskTotals[] }
   );
 
 /** A source file cannot be read. Unlike a failure of the target, this does not end a backup. */

@@ -1,5 +1,7 @@
 /** Defines what all integrity checks share: their reports and their resume points. */
 
+import { oneLine } from "../../base/one_line.ts";
+import { count } from "../../base/quantities.ts";
 import { type ObjectIdentity, WRONG_HASH } from "../../store/damaged_objects.ts";
 import type { KeyCheck } from "../../store/encryption/key_file.ts";
 import type { ObjectMeta } from "../../store/object_store.ts";
@@ -97,7 +99,22 @@ export type CheckSummary =
     readonly hasOnlyBlocks?: true;
     /** The number of referenced blocks that this node does not store. */
     readonly blocksElsewhere: number;
+    /** The verified blocks of each disk, if the node has `--block-dirs`. */
+    readonly disks?: readonly DiskTotals[];
   };
+
+export interface DiskTotals {
+  readonly path: string;
+  readonly blocks: number;
+  readonly bytes: number;
+}
+
+/** Returns one line for each disk of a check or a backup. */
+export function describeDiskTotals(disks: readonly DiskTotals[] = []): string[] {
+  return disks.map(({ path, blocks, bytes }) =>
+    oneLine(`disk ${path}: ${count(blocks, "block")} of ${count(bytes, "byte")}`)
+  );
+}
 
 export function reasonOf({ kind, what }: CheckProblem): string {
   return kind === "damaged" ? WRONG_HASH : what;

@@ -2,9 +2,12 @@
 
 import type { NodeStatus, Status } from "../../api/admin/status.ts";
 import type { Aged } from "../../base/async/stale_while_revalidate.ts";
+import { sumFreeBytes } from "../../base/disk/disk_status.ts";
 import { findSpace } from "../../base/disk/disk_usage.ts";
 import type { JsonObject } from "../../base/json.ts";
 import { VERSION } from "../../base/version.ts";
+import type { BlockStore } from "../../cluster/blocks/block.ts";
+import { DiskSet } from "../../cluster/blocks/disks/disk_set.ts";
 import type { MemberView } from "../../cluster/members/problems.ts";
 import { type BucketTotal, sumOf } from "../../store/totals.ts";
 
@@ -19,10 +22,11 @@ export function describeTotals(
 }
 
 /** Returns the facts about this machine that a node includes in its report to other nodes. */
-export function describeMachine(dataDir: string): JsonObject {
+export function describeMachine(dataDir: string, blocks?: BlockStore): JsonObject {
   const space = Object.entries(findSpace(dataDir) ?? {}).filter(([, n]) => Number.isFinite(n));
   const uptimeSeconds = Math.floor(performance.now() / 1000);
-  return { version: VERSION, uptimeSeconds, ...Object.fromEntries(space) };
+  const disks = blocks instanceof DiskSet && { disks: blocks.describeDisks() };
+  return { version: VERSION, uptimeSeconds, ...Object.fromEntries(space), ...disks };
 }
 
 /** Returns a node's entry in the status. A node that did not answer has no current figures. */
@@ -30,12 +34,14 @@ export function describeMember(
   { address, silentMs, report, rejection }: MemberView,
 ): Omit<NodeStatus, "id" | "state"> {
   const { underReplicatedBlocks, isScanning, freeBytes, version, uptimeSeconds } = report ?? {};
+  const disks = report?.disks;
   return {
     address,
     isReachable: report !== undefined,
     silentSeconds: Math.round(silentMs / 1000),
     missingCopies: isScanning ? null : underReplicatedBlocks ?? null,
-    freeBytes: freeBytes ?? null,
+    freeBytes: disks === undefined ? freeBytes ?? null : sumFreeBytes(disks),
+    ...(disks !== undefined && { disks }),
     ...(version !== undefined && { version }),
     ...(uptimeSeconds !== undefined && { uptimeSeconds }),
     ...(rejection !== undefined && { rejection }),

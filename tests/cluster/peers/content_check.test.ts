@@ -159,7 +159,7 @@ Deno.test("blocks of a PostgreSQL node are checked without naming their objects"
   });
 });
 
-Deno.test("repair quarantines damaged blocks and removes them from the index", async () => {
+Deno.test("repair quarantines damaged blocks, and does not report them as repaired", async () => {
   await using temp = await TempDir.make();
   await (await openContent(temp.path))[Symbol.asyncDispose]();
   const [one = "", two = ""] = HASHES;
@@ -167,8 +167,8 @@ Deno.test("repair quarantines damaged blocks and removes them from the index", a
   await Deno.remove(pathOf(temp.path, one));
   const { problems } = await check(temp.path, { isRepair: true });
   assertEquals(problems.map(({ kind, isRepaired }) => [kind, isRepaired]).sort(), [
-    ["damaged", true],
-    ["missing", true],
+    ["damaged", false],
+    ["missing", false],
   ]);
   assertEquals((await check(temp.path)).problems, []);
   assertEquals(Array.from(Deno.readDirSync(`${temp.path}/.damaged`), ({ name }) => name), [

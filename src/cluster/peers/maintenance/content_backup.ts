@@ -13,16 +13,14 @@ import {
   reportUnreadable,
 } from "../../../jobs/maintenance/backup.ts";
 import { FOLDERS } from "../../blocks/block_files.ts";
+import type { DiskView } from "../../blocks/disks/disk_view.ts";
 import type { ContentView } from "../records/content_view.ts";
 import { type Files, FSYNC_CONCURRENCY } from "../../../base/disk/files.ts";
 import { eachLimited } from "../../../base/async/concurrency.ts";
 
 export interface ContentBackupOptions {
   readonly view: ContentView;
-  /**
-   * The absolute paths of the data directory and the backup. The backup has `.index` and `.cas`.
-   */
-  readonly source: string;
+  /** The absolute path of the backup, which has `.index` and one `.cas` for all disks. */
   readonly target: string;
   /** An earlier backup on the same file system as the target. */
   readonly previous?: string | undefined;
@@ -31,22 +29,34 @@ export interface ContentBackupOptions {
   readonly watch: BackupWatch;
 }
 
+/** A disk of the node, and the totals that the backup has taken from it. */
+interface Source {
+  readonly disk: DiskView;
+  blocks: number;
+  bytes: number;
+}
+
 const RECHECK_DELAY_MS = 50;
 
 export class ContentBackup {
   readonly #options: ContentBackupOptions;
   /** The blocks and folders that were reported as unreadable. The second pass skips them. */
   readonly #unreadable = new Set<string>();
-  #blocks = 0;
-  #bytes = 0;
+  readonly #disks: readonly Source[];
 
   constructor(options: ContentBackupOptions) {
     this.#options = options;
+    // Draining disks are listed last. They are read first, so that no moving block is missed.
+    this.#disks = options.view.disks.present.map((disk) => ({ disk, blocks: 0, bytes: 0 }))
+      .reverse();
   }
 
   /** Runs the backup. Writes the records database to `recordsPath`, but does not fsync it. */
   async run(recordsPath: string): Promise<BackupSummary> {
-    const { view, files, target, placing } = this.#options;
+    const { view, files, target, placing, watch } = this.#options;
+    for (const { path, reason } of view.disks.absent) {
+      watch.problem(`disk ${path}`, `not copied, because ${reason}`);
+    }
     await this.#takeBlocks(0);
     await view.copyRecordsTo(recordsPath);
     await this.#takeBlocks(FOLDERS.length);
@@ -57,22 +67,30 @@ export class ContentBackup {
       (path) => files.sync(path),
     );
     const { linked, copied } = placing;
-    return { kind: "content", blocks: this.#blocks, bytes: this.#bytes, linked, copied };
+    const disks = this.#disks.map(({ disk: { path }, ...totals }) => ({ path, ...totals }))
+      .reverse();
+    const sum = (field: "blocks" | "bytes") => disks.reduce((sum, disk) => sum + disk[field], 0);
+    const totals = { blocks: sum("blocks"), bytes: sum("bytes"), linked, copied };
+    return { kind: "content", ...totals, ...(view.disks.isListed && { disks }) };
   }
 
   /** Adds the blocks that are not in the backup yet. */
   async #takeBlocks(done: number): Promise<void> {
     const { view, files, target, watch } = this.#options;
     for (const [index, folder] of FOLDERS.entries()) {
-      await this.#unlessUnreadable(`.cas/${folder}`, async () => {
-        const hashes = readSource(() => view.listFolder(folder));
-        if (hashes.length > 0) files.makeDirectory(`${target}/.cas/${folder}`);
-        await eachLimited(hashes, BACKUP_CONCURRENCY, async (hash) => {
-          watch.progress(done + index, 2 * FOLDERS.length, `block ${hash}`);
-          await watch.pace(0);
-          await this.#unlessUnreadable(`block ${hash}`, () => this.#takeBlock(hash, done > 0));
+      for (const source of this.#disks) {
+        const onDisk = view.disks.isListed ? ` on ${source.disk.path}` : "";
+        await this.#unlessUnreadable(`.cas/${folder}${onDisk}`, async () => {
+          const hashes = readSource(() => source.disk.listFolder(folder));
+          if (hashes.length > 0) files.makeDirectory(`${target}/.cas/${folder}`);
+          await eachLimited(hashes, BACKUP_CONCURRENCY, async (hash) => {
+            watch.progress(done + index, 2 * FOLDERS.length, `block ${hash}`);
+            await watch.pace(0);
+            const take = () => this.#takeBlock(source, hash, done > 0);
+            await this.#unlessUnreadable(`block ${hash}${onDisk}`, take);
+          });
         });
-      });
+      }
     }
   }
 
@@ -94,19 +112,20 @@ export class ContentBackup {
     watch.problem(`block ${hash}`, "not copied, because its file is missing");
   }
 
-  async #takeBlock(hash: string, isLastPass: boolean): Promise<void> {
-    const { files, source, target, previous, placing } = this.#options;
+  async #takeBlock(source: Source, hash: string, isLastPass: boolean): Promise<void> {
+    const { files, target, previous, placing } = this.#options;
     const path = `.cas/${hash.slice(0, 2)}/${hash}.blob`;
+    const from = `${source.disk.path}/${path}`;
     const to = `${target}/${path}`;
-    const stat = readSource(() => files.statExpected(`${source}/${path}`));
+    const stat = readSource(() => files.statExpected(from));
     if (files.stat(to) !== undefined) return;
     if (stat === undefined) return isLastPass ? await this.#reportMissing(hash) : undefined;
     const old = previous === undefined ? undefined : `${previous}/${path}`;
     const isOld = old !== undefined && files.stat(old)?.size === stat.size;
     const isTaken = isOld && await placing.place(old, to, stat.mtimeMs, () => true) ||
-      await placing.place(`${source}/${path}`, to, stat.mtimeMs, () => true);
+      await placing.place(from, to, stat.mtimeMs, () => true);
     if (!isTaken) return;
-    this.#blocks++;
-    this.#bytes += stat.size;
+    source.blocks++;
+    source.bytes += stat.size;
   }
 }

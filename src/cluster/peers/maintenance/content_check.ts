@@ -8,6 +8,7 @@
 import { isUnreadable } from "../../../base/disk/files.ts";
 import { systemReason } from "../../../base/start_error.ts";
 import { FOLDERS } from "../../blocks/block_files.ts";
+import type { DiskView } from "../../blocks/disks/disk_view.ts";
 import type {
   CheckPoint,
   CheckSummary,
@@ -33,11 +34,14 @@ export interface ContentCheckOptions {
 /** The objects that refer to a damaged or missing block. */
 interface Users {
   readonly kind: ProblemKind;
+  /** The words that name the block's disk. A checkpoint does not store them. */
+  readonly onDisk: string;
   first: string | undefined;
   count: number;
 }
 
-type Counts = { blocks: number; bytes: number };
+/** The verified blocks and bytes, in total and as `blocks PATH` and `bytes PATH` for each disk. */
+type Counts = { blocks: number; bytes: number; [name: string]: number };
 
 const RECHECK_DELAY_MS = 50;
 
@@ -67,24 +71,65 @@ export class ContentCheck {
     Object.assign(this.#counts, from?.counts);
     for (const [hash, kind] of Object.entries(from?.untold ?? {})) this.#note(hash, kind);
     await this.#verifyBlocks(from?.place[0] ?? "");
+    for (const { path, reason } of this.#content.disks.absent) {
+      const what = `its blocks cannot be checked, because ${reason}`;
+      const subject = `disk ${path}`;
+      this.#watch.problem({
+        kind: "unreadable",
+        subject,
+        what,
+        isRepaired: false,
+        isTracked: true,
+      });
+    }
     const records = await this.#readRecords();
     for (const [hash, users] of this.#unsound) this.#reportBlock(hash, users);
     const blocksElsewhere = this.#refetch === undefined ? this.#countNotHeld() : 0;
     const scope = this.#content.hasRecords ? {} : { hasOnlyBlocks: true } as const;
-    return { kind: "content", ...this.#counts, records, blocksElsewhere, ...scope };
+    return { kind: "content", ...this.#totals(), records, blocksElsewhere, ...scope };
+  }
+
+  #totals(): Pick<CheckSummary & { kind: "content" }, "blocks" | "bytes" | "disks"> {
+    const { blocks, bytes } = this.#counts;
+    const { isListed, present } = this.#content.disks;
+    const disks = present.map(({ path }) => ({
+      path,
+      blocks: this.#counts[`blocks ${path}`] ?? 0,
+      bytes: this.#counts[`bytes ${path}`] ?? 0,
+    }));
+    return { blocks, bytes, ...(isListed && { disks }) };
+  }
+
+  #countVerified({ path }: DiskView, bytes: number): void {
+    const suffixes = this.#content.disks.isListed ? ["", ` ${path}`] : [""];
+    for (const suffix of suffixes) {
+      this.#counts[`blocks${suffix}`] = (this.#counts[`blocks${suffix}`] ?? 0) + 1;
+      this.#counts[`bytes${suffix}`] = (this.#counts[`bytes${suffix}`] ?? 0) + bytes;
+    }
+    this.#watch.verified();
+  }
+
+  /** Returns the words that name a disk in a message, unless the node has no `--block-dirs`. */
+  #onDisk({ path }: DiskView): string {
+    return this.#content.disks.isListed ? ` on ${path}` : "";
   }
 
   async #verifyBlocks(after: string): Promise<void> {
     for (const [index, folder] of FOLDERS.entries()) {
       if (folder < after.slice(0, 2)) continue;
-      const hashes = this.#listFolder(folder);
+      const copies = this.#content.disks.present
+        .flatMap((disk) => this.#listFolder(disk, folder).map((hash) => ({ hash, disk })));
+      const byHash = Map.groupBy(copies, ({ hash }) => hash);
+      const hashes = [...byHash.keys()].sort();
       for (const [place, hash] of hashes.entries()) {
         if (hash <= after) continue;
         this.#watch.progress(index + place / hashes.length, FOLDERS.length, blockText(hash));
-        await this.#verify(hash).catch(async (error) => {
-          const isRepaired = isUnreadable(error) && await this.#refetch?.(hash);
-          this.#reportUnreadable(blockText(hash), error, isRepaired);
-        });
+        for (const { disk } of byHash.get(hash) ?? []) {
+          await this.#verify(disk, hash).catch(async (error) => {
+            const isRepaired = isUnreadable(error) && await this.#refetch?.(hash);
+            this.#reportUnreadable(blockText(hash) + this.#onDisk(disk), error, isRepaired);
+          });
+        }
         this.#watch.passed({
           place: [hash],
           counts: { ...this.#counts },
@@ -94,11 +139,11 @@ export class ContentCheck {
     }
   }
 
-  #listFolder(folder: string): string[] {
+  #listFolder(disk: DiskView, folder: string): string[] {
     try {
-      return this.#content.listFolder(folder);
+      return disk.listFolder(folder);
     } catch (error) {
-      this.#reportUnreadable(`.cas/${folder}`, error);
+      this.#reportUnreadable(`.cas/${folder}${this.#onDisk(disk)}`, error);
       return [];
     }
   }
@@ -113,43 +158,44 @@ export class ContentCheck {
    * Verifies a block. A problem must be seen twice in a row, because a running node may be
    * replacing or removing the file.
    */
-  async #verify(hash: string): Promise<void> {
+  async #verify(disk: DiskView, hash: string): Promise<void> {
     let last: ProblemKind | undefined;
     for (;;) {
-      const verdict = await this.#content.verify(hash);
-      await this.#watch.pace(verdict?.size ?? 0);
-      if (verdict?.isSound) {
-        this.#counts.blocks++;
-        this.#counts.bytes += verdict.size;
-        return this.#watch.verified();
-      }
-      if (verdict === undefined && !this.#content.isIndexed(hash)) return;
+      const verdict = await disk.verify(hash);
+      await this.#watch.pace(verdict?.bytes.length ?? 0);
+      if (verdict?.isSound) return this.#countVerified(disk, verdict.bytes.length);
+      if (verdict === undefined && !disk.isIndexed(hash)) return;
       const kind = verdict === undefined ? "missing" : "damaged";
-      if (kind === last) return await this.#noteUnsound(hash, kind);
+      if (kind === last) return await this.#noteUnsound(disk, hash, kind);
       last = kind;
       await new Promise((resolve) => setTimeout(resolve, RECHECK_DELAY_MS));
     }
   }
 
-  async #noteUnsound(hash: string, kind: ProblemKind): Promise<void> {
+  async #noteUnsound(disk: DiskView, hash: string, kind: ProblemKind): Promise<void> {
     if (this.#refetch !== undefined) {
       const what = kind === "missing" ? "its file is missing" : "its bytes are damaged";
       const isRepaired = await this.#refetch(hash);
-      const problem = { kind, subject: blockText(hash), what, isRepaired };
+      const problem = {
+        kind,
+        subject: blockText(hash),
+        what: what + this.#onDisk(disk),
+        isRepaired,
+      };
       return this.#watch.problem({ ...problem, isTracked: true });
     }
-    if (this.#isRepair && kind === "damaged") this.#content.quarantine(hash);
-    if (this.#isRepair && kind === "missing") this.#content.forget(hash);
-    if (this.#unsound.size < UNSOUND_BLOCKS_NAMED_MAX) this.#note(hash, kind);
-    else this.#reportBlock(hash, { kind, first: undefined, count: 0 });
+    if (this.#isRepair && kind === "damaged") disk.quarantine(hash);
+    if (this.#isRepair && kind === "missing") disk.forget(hash);
+    if (this.#unsound.size < UNSOUND_BLOCKS_NAMED_MAX) this.#note(hash, kind, this.#onDisk(disk));
+    else this.#reportBlock(hash, { kind, onDisk: this.#onDisk(disk), first: undefined, count: 0 });
   }
 
-  #note(hash: string, kind: ProblemKind): void {
-    this.#unsound.set(hash, { kind, first: undefined, count: 0 });
+  #note(hash: string, kind: ProblemKind, onDisk = ""): void {
+    this.#unsound.set(hash, { kind, onDisk, first: undefined, count: 0 });
     this.#untold = { ...this.#untold, [hash]: kind };
   }
 
-  #reportBlock(hash: string, { kind, first, count }: Users): void {
+  #reportBlock(hash: string, { kind, onDisk, first, count }: Users): void {
     const more = count > 1 ? ` and ${count - 1} more` : "";
     const owner = first === undefined ? "no object" : `${first}${more}`;
     const end = this.#content.hasRecords ? `; it belongs to ${owner}` : "";
@@ -165,8 +211,8 @@ export class ContentCheck {
     this.#watch.problem({
       kind,
       subject: blockText(hash),
-      what: `${what}: ${remedy}${end}`,
-      isRepaired: this.#isRepair,
+      what: `${what}${onDisk}: ${remedy}${end}`,
+      isRepaired: false, // Only another node can supply the bytes.
     });
   }
 

@@ -3,9 +3,7 @@
  * it works whether or not the node is running.
  */
 
-import { blake3Hex } from "../../../base/hashes/blake3.ts";
-import { systemRandom } from "../../../base/async/clock.ts";
-import { BlockFiles } from "../../blocks/block_files.ts";
+import { type DiskViews, openDiskViews } from "../../blocks/disks/disk_view.ts";
 import { BlockRefRows } from "./block_ref_rows.ts";
 import { clusterPath } from "../../../base/disk/data_dir.ts";
 import {
@@ -15,47 +13,31 @@ import {
   openDatabase,
   openDatabaseToRead,
 } from "../../../base/disk/database.ts";
-import { isDamage } from "../../../base/disk/database_failure.ts";
 import { RECORDS_TITLE } from "./disk_records.ts";
 import type { Files } from "../../../base/disk/files.ts";
 import type { ClusterRecord } from "./record.ts";
 import { type BodyRow, type HeadRow, rowToRecord } from "./record_rows.ts";
-import { type BlockRef, hashToBytes } from "../../blocks/block.ts";
+import type { BlockRef } from "../../blocks/block.ts";
 import { RECORDS_MIGRATIONS } from "./records_schema.ts";
 import { Statements } from "../../../base/disk/statements.ts";
 
 /** A record name in its database encoding (name_text.ts). */
 export type RecordText = string;
 
-const BLOCKS_VERSION = 1;
-const QUARANTINE_DIR = ".damaged";
-
 export class ContentView implements Disposable {
   /** Whether the data directory holds the records that refer to its blocks. */
   readonly hasRecords: boolean;
-  readonly #dataDir: string;
-  readonly #files: Files;
+  readonly disks: DiskViews;
   readonly #database: Database;
   readonly #records: Statements;
   readonly #references: BlockRefRows;
-  readonly #index: Database | undefined;
-  readonly #blocks: BlockFiles;
 
-  private constructor(
-    dataDir: string,
-    files: Files,
-    database: Database,
-    index: Database | undefined,
-    hasRecords = true,
-  ) {
+  private constructor(database: Database, disks: DiskViews, hasRecords = true) {
     this.hasRecords = hasRecords;
-    this.#dataDir = dataDir;
-    this.#files = files;
+    this.disks = disks;
     this.#database = database;
     this.#records = new Statements(database);
     this.#references = new BlockRefRows(this.#records);
-    this.#index = index;
-    this.#blocks = new BlockFiles({ dataDir, files, durability: "strict", random: systemRandom });
   }
 
   /**
@@ -71,7 +53,7 @@ export class ContentView implements Disposable {
       RECORDS_MIGRATIONS,
     );
     try {
-      return new ContentView(dataDir, files, database, openIndex(dataDir, files));
+      return new ContentView(database, openDiskViews(dataDir, files));
     } catch (error) {
       database.close();
       throw error;
@@ -82,63 +64,24 @@ export class ContentView implements Disposable {
   static openBlocks(dataDir: string, files: Files): ContentView {
     const database = openDatabase(":memory:");
     migrate(database, RECORDS_MIGRATIONS, RECORDS_TITLE);
-    return new ContentView(dataDir, files, database, openIndex(dataDir, files), false);
-  }
-
-  /**
-   * Returns the sorted hashes of the blocks in one of FOLDERS that are on disk or in the block
-   * index.
-   */
-  listFolder(folder: string): string[] {
-    const sql = "SELECT lower(hex(hash)) AS hash FROM blocks WHERE hash >= ? AND hash <= ?";
-    const bounds = [hashToBytes(folder), hashToBytes(folder + "ff".repeat(31))] as const;
-    const indexed = (this.#index?.prepare(sql).all(...bounds) ?? []) as { hash: string }[];
-    const found = this.#blocks.listFolder(folder);
-    return [...new Set([...found, ...indexed.map(({ hash }) => hash)])].sort();
+    return new ContentView(database, openDiskViews(dataDir, files), false);
   }
 
   isIndexed(hash: string): boolean {
-    const sql = "SELECT 1 FROM blocks WHERE hash = ?";
-    return this.#index?.prepare(sql).get(hashToBytes(hash)) !== undefined;
+    return this.disks.present.some((disk) => disk.isIndexed(hash));
   }
 
   hasFile(hash: string): boolean {
-    return this.#blocks.sizeOf(hash) !== undefined;
+    return this.disks.present.some((disk) => disk.hasFile(hash));
   }
 
   /** Returns a block's bytes, or undefined if the block is missing or damaged. */
   async read(hash: string): Promise<Uint8Array<ArrayBuffer> | undefined> {
-    const bytes = await this.#blocks.read(hash);
-    return bytes !== undefined && blake3Hex(bytes) === hash ? bytes : undefined;
-  }
-
-  /** Verifies a block against its hash. Returns undefined if its file is missing. */
-  async verify(hash: string): Promise<{ isSound: boolean; size: number } | undefined> {
-    const bytes = await this.#blocks.read(hash);
-    return bytes && { isSound: blake3Hex(bytes) === hash, size: bytes.length };
-  }
-
-  /**
-   * Quarantines a block in `.damaged`. The node must be stopped, and fetches a new copy after it
-   * starts.
-   */
-  quarantine(hash: string): void {
-    const folder = `${this.#dataDir}/${QUARANTINE_DIR}`;
-    this.#files.makeDirectory(folder);
-    const path = `${this.#dataDir}/.cas/${hash.slice(0, 2)}/${hash}.blob`;
-    this.#files.rename(path, `${folder}/${hash}.blob`);
-    this.forget(hash);
-  }
-
-  /** Removes a block from the block index. The node must be stopped. */
-  forget(hash: string): void {
-    if (this.#index === undefined) return;
-    const index = openDatabase(indexPath(this.#dataDir));
-    try {
-      index.prepare("DELETE FROM blocks WHERE hash = ?").run(hashToBytes(hash));
-    } finally {
-      index.close();
+    for (const disk of this.disks.present) {
+      const verdict = await disk.verify(hash);
+      if (verdict?.isSound) return verdict.bytes;
     }
+    return undefined;
   }
 
   /** Returns the names of live records or of tombstones after `after`, in ascending order. */
@@ -172,26 +115,7 @@ export class ContentView implements Disposable {
   }
 
   [Symbol.dispose](): void {
-    this.#index?.close();
+    this.disks[Symbol.dispose]();
     this.#database.close();
   }
-}
-
-/**
- * Opens the block index. Returns undefined if it is missing or corrupt, in which case the node
- * rebuilds it from the block files.
- */
-function openIndex(dataDir: string, files: Files): Database | undefined {
-  const path = indexPath(dataDir);
-  if (files.stat(path) === undefined) return undefined;
-  try {
-    return openDatabaseToRead(path, BLOCKS_VERSION, "the index of blocks");
-  } catch (error) {
-    if (isDamage(error)) return undefined;
-    throw error;
-  }
-}
-
-function indexPath(dataDir: string): string {
-  return `${dataDir}/.index/blocks.db`;
 }

@@ -3,20 +3,20 @@
  * blocks in `.cas`.
  */
 
-import { emptyTemp } from "../../blocks/node_blocks.ts";
+import { emptyTemp } from "../../blocks/block_files.ts";
 import type { ContentStore } from "./content_store.ts";
 import { clusterPath, lockDataDir, requireClusterNode } from "../../../base/disk/data_dir.ts";
 import type { Database } from "../../../base/disk/database.ts";
 import { explainDatabaseFailure } from "../../../base/disk/database_failure.ts";
-import { DiskBlocks } from "../../blocks/disk_blocks.ts";
+import { type DisksOptions, type NodeDisks, openDisks } from "../../blocks/disks/open_disks.ts";
 import { DiskRecords, RECORDS_TITLE } from "./disk_records.ts";
 import { diskFiles, type Files } from "../../../base/disk/files.ts";
 import type { Durability } from "../../../base/disk/group_commit.ts";
-import { noteDataDir, type OutageLog, Outages } from "../../../base/disk/outages.ts";
+import { noteDataDir, Outages } from "../../../base/disk/outages.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import { DiskReserve } from "../../../base/disk/disk_reserve.ts";
 
-export interface DiskContentOptions extends Partial<OutageLog> {
+export interface DiskContentOptions extends DisksOptions {
   /** The absolute path of an existing directory. */
   readonly dataDir: string;
   readonly durability: Durability;
@@ -27,11 +27,11 @@ export interface DiskContentOptions extends Partial<OutageLog> {
 
 export class DiskContent implements ContentStore {
   readonly records: DiskRecords;
-  readonly blocks: DiskBlocks;
+  readonly blocks: NodeDisks;
   readonly #lock: Disposable;
 
   /** Takes ownership of all three arguments. */
-  constructor(records: DiskRecords, blocks: DiskBlocks, lock: Disposable) {
+  constructor(records: DiskRecords, blocks: NodeDisks, lock: Disposable) {
     this.records = records;
     this.blocks = blocks;
     this.#lock = lock;
@@ -97,7 +97,8 @@ async function openLocked(
     // Blocks stop earlier than records. Other nodes can take a full node's blocks, but every node
     // must store every record.
     const blockReserve = new DiskReserve(files, dataDir, reserve.bytes + LIMITS.partBytesMin);
-    return new DiskContent(records, DiskBlocks.open({ ...options, reserve: blockReserve }), lock);
+    const blocks = await openDisks({ ...options, reserve: blockReserve });
+    return new DiskContent(records, blocks, lock);
   } catch (error) {
     await records[Symbol.asyncDispose]();
     throw error;

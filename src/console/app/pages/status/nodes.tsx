@@ -2,6 +2,7 @@
 
 import type { NodeStatus } from "../../../../api/admin/status.ts";
 import { formatBytes, formatCount } from "../../parts/format.ts";
+import { Disks } from "./disks.tsx";
 import { formatAge } from "./time.tsx";
 
 const MEANINGS = {
@@ -56,6 +57,7 @@ export function Nodes({ nodes, ownId }: NodesProps) {
           <strong>Missing copies:</strong> The number of blocks that the node still has to copy.
         </li>
       </ul>
+      <Disks nodes={sorted} />
     </section>
   );
 }

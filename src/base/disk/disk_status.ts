@@ -1,0 +1,43 @@
+/** The state of the disks in a node's `--block-dirs`, as the status and the metrics report it. */
+
+import { findSpaceProblem } from "./disk_usage.ts";
+
+// An interface would not be assignable to JSON.
+export type DiskStatus = {
+  readonly path: string;
+  /** A draining disk is no longer listed, and its blocks are moving to the other disks. */
+  readonly state: "online" | "failed" | "draining" | "drained";
+  /** The reason why a failed disk is not in use. */
+  readonly outage?: string;
+  /** The contents and the space of the disk, which are absent while it has failed. */
+  readonly blocks?: number;
+  readonly bytes?: number;
+  readonly freeBytes?: number;
+  readonly totalBytes?: number;
+  readonly reservedBytes?: number;
+  readonly freeFiles?: number;
+  readonly totalFiles?: number;
+  /** The number of corrupt blocks found since the disk was opened. */
+  readonly damagedBlocks?: number;
+};
+
+/** Returns the free space of the disks that accept new blocks. */
+export function sumFreeBytes(disks: readonly DiskStatus[]): number {
+  return disks.filter(({ state }) => state === "online")
+    .reduce((sum, { freeBytes = 0 }) => sum + freeBytes, 0);
+}
+
+/** Returns a sentence for each disk of the node at `address` that needs attention. */
+export function findDiskProblems(
+  address: string,
+  disks: readonly DiskStatus[],
+  alertPercent: number,
+): string[] {
+  return disks.flatMap((disk) => {
+    const name = `the disk ${disk.path} of ${address}`;
+    if (disk.state === "online") return findSpaceProblem(name, disk, alertPercent) ?? [];
+    if (disk.state !== "failed") return [];
+    return `${name} is out of service, because ${disk.outage}. Mount it again, replace it, or ` +
+      "remove it from --block-dirs (see zs3 help disks)";
+  });
+}

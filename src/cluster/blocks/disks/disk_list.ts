@@ -1,0 +1,154 @@
+/**
+ * The identities of a node's disks. `.index/disks.json` in the data directory lists the disks, and
+ * the marker `.disk_id` on each disk names the disk and its node. A directory without the expected
+ * marker is not that disk, and may be an empty mount point.
+ */
+
+import { Buffer } from "node:buffer";
+import { type Files, isUnreadable } from "../../../base/disk/files.ts";
+import { isJsonObject } from "../../../base/json.ts";
+import { StartError, systemReason } from "../../../base/start_error.ts";
+
+export interface DiskEntry {
+  /** 32 hex digits, or `DATA_DIR_ID`. A replacement inherits the id of the disk that it replaces. */
+  readonly id: string;
+  readonly path: string;
+  /** Whether the disk is no longer in `--block-dirs`, and may still hold blocks. */
+  readonly isDraining: boolean;
+  /** The last known size, which keeps the node's capacity constant while the disk has failed. */
+  readonly totalBytes: number;
+}
+
+/** The contents of a marker. The operator creates an empty marker to let zs3 claim a disk. */
+export type Marker =
+  | { readonly kind: "missing" | "empty" }
+  | { readonly kind: "unreadable"; readonly reason: string }
+  | { readonly kind: "claimed"; readonly nodeId: string; readonly id: string };
+
+/** The id of the data directory, which needs no marker and whose path is not stored. */
+export const DATA_DIR_ID = "data";
+export const MARKER = ".disk_id";
+
+const MARKER_TEXT = /^node ([0-9a-f]{40})\ndisk ([0-9a-f]{32})\n$/;
+const MARKER_BYTES_MAX = 128;
+
+/** Returns the node's disks, or undefined if it has never had `--block-dirs`. Throws StartError. */
+export function readDiskList(dataDir: string, files: Files): DiskEntry[] | undefined {
+  const path = listPath(dataDir);
+  const size = files.stat(path)?.size;
+  if (size === undefined) return undefined;
+  const entries = parseList(readText(path, size, files) ?? "");
+  if (entries === undefined) {
+    throw new StartError(`${path} is damaged: delete it, and pass all disks in --block-dirs`);
+  }
+  return entries.map((entry) => entry.id === DATA_DIR_ID ? { ...entry, path: dataDir } : entry);
+}
+
+export async function writeDiskList(
+  dataDir: string,
+  entries: readonly DiskEntry[],
+  files: Files,
+): Promise<void> {
+  const disks = entries.map((entry) => entry.id === DATA_DIR_ID ? { ...entry, path: "." } : entry);
+  await replaceFile(listPath(dataDir), `${JSON.stringify(disks, undefined, 2)}\n`, files);
+  await files.sync(`${dataDir}/.index`);
+}
+
+/**
+ * Returns the path of a disk's block index. All indexes are in the data directory, so that a lookup
+ * never waits for a slow or failing disk, and no open file keeps a disk from being unmounted.
+ */
+export function blockIndexPath(dataDir: string, id = DATA_DIR_ID): string {
+  return `${dataDir}/.index/blocks${id === DATA_DIR_ID ? "" : `-${id}`}.db`;
+}
+
+export function removeBlockIndex(dataDir: string, id: string, files: Files): void {
+  for (const suffix of ["", "-wal", "-shm"]) files.remove(blockIndexPath(dataDir, id) + suffix);
+}
+
+export function readMarker(dir: string, files: Files): Marker {
+  try {
+    const text = readText(`${dir}/${MARKER}`, MARKER_BYTES_MAX, files);
+    if (text === undefined) return { kind: "missing" };
+    if (text === "") return { kind: "empty" };
+    const [, nodeId, id] = MARKER_TEXT.exec(text) ?? [];
+    return nodeId === undefined || id === undefined
+      ? { kind: "unreadable", reason: "its contents are damaged" }
+      : { kind: "claimed", nodeId, id };
+  } catch (error) {
+    if (!isUnreadable(error)) throw error;
+    return { kind: "unreadable", reason: systemReason(error) };
+  }
+}
+
+export async function writeMarker(
+  { path, id }: Pick<DiskEntry, "path" | "id">,
+  nodeId: string,
+  files: Files,
+): Promise<void> {
+  await replaceFile(`${path}/${MARKER}`, `node ${nodeId}\ndisk ${id}\n`, files);
+  await files.sync(path);
+}
+
+/**
+ * Returns the reason why the entry's directory is not the entry's disk, or undefined if it is. The
+ * owner is compared only if `nodeId` is given.
+ */
+export function findMismatch(
+  { path, id }: Pick<DiskEntry, "path" | "id">,
+  nodeId: string | undefined,
+  files: Files,
+): string | undefined {
+  if (id === DATA_DIR_ID) return undefined;
+  const marker = readMarker(path, files);
+  switch (marker.kind) {
+    case "missing":
+      return `it has no ${MARKER} and is probably not mounted`;
+    case "empty":
+      return `its ${MARKER} is empty`;
+    case "unreadable":
+      return `its ${MARKER} cannot be read: ${marker.reason}`;
+    case "claimed":
+      if (nodeId !== undefined && marker.nodeId !== nodeId) {
+        return `a disk of another node (${marker.nodeId.slice(0, 8)}) is mounted there`;
+      }
+      return marker.id === id ? undefined : "a different disk is mounted there";
+  }
+}
+
+function parseList(text: string): DiskEntry[] | undefined {
+  try {
+    const list: unknown = JSON.parse(text);
+    return Array.isArray(list) && list.every(isEntry) ? list : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+function isEntry(entry: unknown): entry is DiskEntry {
+  return isJsonObject(entry) && /^(data|[0-9a-f]{32})$/.test(String(entry["id"])) &&
+    typeof entry["path"] === "string" && typeof entry["isDraining"] === "boolean" &&
+    typeof entry["totalBytes"] === "number";
+}
+
+function readText(path: string, bytesMax: number, files: Files): string | undefined {
+  using file = files.open(path);
+  if (file === undefined) return undefined;
+  const buffer = Buffer.alloc(bytesMax);
+  return buffer.toString("utf8", 0, file.readSync(buffer));
+}
+
+async function replaceFile(path: string, text: string, files: Files): Promise<void> {
+  const temp = `${path}.new`;
+  files.remove(temp);
+  {
+    using file = files.create(temp);
+    file.writeSync(Buffer.from(text));
+    await file.sync();
+  }
+  files.rename(temp, path);
+}
+
+function listPath(dataDir: string): string {
+  return `${dataDir}/.index/disks.json`;
+}
