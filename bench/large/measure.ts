@@ -1,0 +1,114 @@
+/** Measures a large cluster, and leaves its data set as it was. */
+
+import type { Status } from "../../src/api/admin/status.ts";
+import { readMetric } from "../../tests/support/metric.ts";
+import type { Program } from "../../tests/support/program.ts";
+import { delay } from "../speed/delay.ts";
+import { memoryMb } from "../speed/processes.ts";
+import { type LargeCluster, startNodes } from "./cluster.ts";
+import { blockPath, listBlocks, writeBlocks } from "./data_set.ts";
+
+export interface Figure {
+  readonly what: string;
+  readonly seconds: number;
+  /** The CPU time of both nodes, without that of PostgreSQL. */
+  readonly cpuSeconds: number;
+  /** The highest resident memory of either node since its start. */
+  readonly peakMb: number;
+}
+
+export interface MeasureOptions {
+  /** The number of referenced blocks in the data set. */
+  readonly blocks: number;
+  /** The number of blocks to collect, and of blocks to repair. */
+  readonly changed: number;
+  readonly restSeconds: number;
+}
+
+const GRACE_SECONDS = 4;
+const POLL_MS = 250;
+const WAIT_MS_MAX = 900_000;
+const CLOCK_TICKS_PER_SECOND = 100;
+
+/**
+ * Adds unreferenced blocks to the first node and removes referenced ones, starts the nodes, and
+ * waits until they have corrected both.
+ */
+export async function* measureCluster(
+  cluster: LargeCluster,
+  { blocks, changed, restSeconds }: MeasureOptions,
+): AsyncGenerator<Figure> {
+  await using opened = new AsyncDisposableStack();
+  const dataDir = `${cluster.dir}/1`;
+  writeBlocks(dataDir, blocks, blocks + changed);
+  for (const { hash } of listBlocks(0, changed)) {
+    await Deno.remove(blockPath(dataDir, hash)).catch(() => {}); // An aborted run removed it.
+  }
+  const startMs = performance.now();
+  const nodes = await startNodes(cluster, opened, [`--gc-grace=${GRACE_SECONDS}s`]);
+  const sinceStart = (what: string) => describe(what, nodes, startMs, 0);
+  yield sinceStart("start until ready");
+
+  const count = (node: Program, event: string) =>
+    readMetric(node, `zs3_cluster_events_total{event="${event}"}`).then((value) => value || 0);
+  const goals = {
+    [`start until ${changed} blocks are repaired`]: async () =>
+      await count(nodes[0], "blocks_repaired") + await count(nodes[1], "blocks_repaired") >=
+        changed,
+    [`start until ${changed} blocks are collected`]: async () =>
+      await count(nodes[0], "blocks_collected") >= changed,
+    "start until no copy is missing": async () => {
+      const missing = nodes.map((node) => readMetric(node, "zs3_cluster_under_replicated_blocks"));
+      return (await Promise.all(missing)).every((value) => value === 0);
+    },
+  };
+  yield* await Promise.all(
+    Object.entries(goals).map(([what, isDone]) => waitFor(isDone).then(() => sinceStart(what))),
+  );
+  await waitFor(() => isWhole(nodes[0]));
+  yield await measure("status", nodes, () => isWhole(nodes[0]));
+  yield await measure("rest", nodes, () => delay(restSeconds * 1000));
+  await Promise.all(nodes.map((node) => node.stop()));
+}
+
+/** Returns whether the status says that no node lacks a copy. */
+async function isWhole({ url }: Program): Promise<boolean> {
+  const { nodes = [] }: Status = await (await fetch(`${url}/_zs3/status`)).json();
+  return nodes.length > 0 && nodes.every(({ missingCopies }) => missingCopies === 0);
+}
+
+async function waitFor(isDone: () => Promise<boolean>): Promise<void> {
+  const endMs = performance.now() + WAIT_MS_MAX;
+  while (!await isDone()) {
+    if (performance.now() > endMs) throw new Error("the nodes have not finished in time");
+    await delay(POLL_MS);
+  }
+}
+
+async function measure(
+  what: string,
+  nodes: readonly Program[],
+  work: () => Promise<unknown>,
+): Promise<Figure> {
+  const [startMs, startCpu] = [performance.now(), cpuSeconds(nodes)];
+  await work();
+  return describe(what, nodes, startMs, startCpu);
+}
+
+function describe(what: string, nodes: readonly Program[], startMs: number, cpu: number): Figure {
+  const round = (value: number) => Math.round(value * 100) / 100;
+  return {
+    what,
+    seconds: round((performance.now() - startMs) / 1000),
+    cpuSeconds: round(cpuSeconds(nodes) - cpu),
+    peakMb: Math.round(Math.max(...nodes.map(({ pid }) => memoryMb(pid, "VmHWM")))),
+  };
+}
+
+function cpuSeconds(nodes: readonly Program[]): number {
+  return nodes.reduce((sum, { pid }) => {
+    // The fields after the program's name start with the third, and utime is the fourteenth.
+    const fields = Deno.readTextFileSync(`/proc/${pid}/stat`).replace(/^.*\) /s, "").split(" ");
+    return sum + (Number(fields[11]) + Number(fields[12])) / CLOCK_TICKS_PER_SECOND;
+  }, 0);
+}
