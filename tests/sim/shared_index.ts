@@ -14,7 +14,7 @@ import { answerPeer, findHandler } from "../../src/cluster/members/answer_peer.t
 import { memberKey, nodeOf } from "../../src/cluster/members/member.ts";
 import { writesNeeded } from "../../src/cluster/members/quorum_terms.ts";
 import { ignoreUnavailable } from "../../src/cluster/members/unavailable.ts";
-import { chooseNodes } from "../../src/cluster/postgres/placement.ts";
+import { Layout } from "../../src/cluster/blocks/layout.ts";
 import { SIM_TERMS } from "./cluster_nodes.ts";
 import { ConnectionLost } from "./node_connection.ts";
 import { GuaranteeViolation } from "./history.ts";
@@ -25,6 +25,8 @@ import { randomFor } from "./sim_random.ts";
 const GRACE_MS = 8_000;
 const HEARTBEAT_MS = 2_000;
 const WORK_MS = 90_000;
+/** The time at which the cluster switches from the weights of 0.3.0 to fair ones. */
+const SWITCH_MS = 45_000;
 const KEYS = 12;
 /** Few distinct contents, so that blocks are often referenced again while they are garbage. */
 const CONTENTS = 30;
@@ -76,14 +78,15 @@ async function runClient(cluster, random, isOver) {
 
 /** At rest, every acknowledged block is on exactly its homes, and no garbage remains. */
 function findProblem(cluster, database) {
-  const nodes = [...database.nodes.values()];
+  const layout = layoutOf([...database.nodes.values()]);
   const referenced = referencedHashes(database);
   for (const name of cluster.names) {
     const { blocks } = cluster.disk(name);
     const garbage = blocks.list("", 1000).find((hash) => !referenced.has(hash));
     if (garbage !== undefined) return `${name} keeps the unreferenced block ${garbage}`;
     for (const { hash, isAcknowledged } of database.objects.values()) {
-      const isHome = homesOf(hash, nodes).some(({ address }) => address === addressOf(name));
+      const isHome = layout.rank(placeOfBlock(hash)).slice(0, SIM_TERMS.replicas)
+        .includes(database.nodes.get(addressOf(name)).member);
       if (!isAcknowledged || blocks.has(hash) === isHome) continue;
       return `${name} ${isHome ? "lacks" : "keeps a surplus copy of"} the block ${hash}`;
     }
@@ -101,7 +104,8 @@ function openSimNode(database, lag, { contact, content, transport, timers, rando
   };
   const keyOf = ({ id }) => memberKey(id, 1);
   let nodes = [];
-  const homes = (place) => homesOf(place, nodes).map(keyOf);
+  let layout = layoutOf(nodes);
+  const homes = (place) => layout.rank(place).slice(0, SIM_TERMS.replicas);
   const registry = {
     self: keyOf(contact),
     others: () => nodes.filter(({ id }) => id !== contact.id).map(keyOf),
@@ -110,10 +114,10 @@ function openSimNode(database, lag, { contact, content, transport, timers, rando
     expelled: () => {},
     holders: homes,
     homes,
-    spares: () => [],
+    spares: (place) => layout.rank(place).slice(SIM_TERMS.replicas),
     isSettled: true,
     get epoch() {
-      return nodes.map(keyOf).join();
+      return layout.key;
     },
   };
   const core = new NodeCore({
@@ -137,9 +141,13 @@ function openSimNode(database, lag, { contact, content, transport, timers, rando
   const { intake, exchange, background } = core;
   const blobs = new BlockBlobs({ exchange, intake, prepare: () => Promise.resolve() });
   database.counters.push(core.counters);
-  database.nodes.set(contact.address, { ...contact, zone: "", totalBytes: 1 });
+  // Each start draws another capacity, and the nodes learn of it at different times.
+  const row = { ...contact, member: registry.self, zone: "", totalBytes: 2 + random.below(3) };
+  database.nodes.set(contact.address, row);
   background.every("heartbeat", HEARTBEAT_MS, async () => {
     nodes = await query(() => [...database.nodes.values()]).catch(() => nodes);
+    const next = layoutOf(nodes, lag.nowMs() < SWITCH_MS ? "capacity" : "fair");
+    if (next.key !== layout.key) layout = next;
   });
   core.startUpkeep(() => true);
   const notices = new ChangeNotices({
@@ -187,6 +195,6 @@ function referencedHashes(database, untilMs = Infinity) {
   return new Set(visible.map(({ hash }) => hash));
 }
 
-function homesOf(hash, nodes) {
-  return chooseNodes(placeOfBlock(hash), nodes, SIM_TERMS.replicas);
+function layoutOf(nodes, weighting = "fair") {
+  return new Layout(nodes, SIM_TERMS.replicas, weighting);
 }

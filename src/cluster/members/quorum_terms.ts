@@ -1,12 +1,39 @@
 /** The replication settings, and the quorum arithmetic that records and blocks share. */
 
 export interface QuorumTerms {
-  /** The number of replicas that a record should have (`--replicas`). */
+  /** The number of replicas that a block should have (`--replicas`). */
   readonly replicas: number;
   /** The number of nodes that must store a write before it is acknowledged (`--write-quorum`). */
   readonly writeQuorum: number;
   /** The minimum number of nodes that must respond to a read (`--read-quorum`). */
   readonly readQuorum: number;
+}
+
+const RECORD_REPLICAS_MIN = 3;
+
+/**
+ * Returns the number of peers that form a record's quorums. Two of two nodes would allow no failure,
+ * so such a cluster uses two of three. Every peer stores every record anyway.
+ */
+export function recordReplicas({ replicas, writeQuorum }: QuorumTerms): number {
+  return writeQuorum < 2 ? replicas : Math.max(replicas, RECORD_REPLICAS_MIN);
+}
+
+/**
+ * Returns how many of `nodes` may fail at the same time while every request still succeeds. Only
+ * `writeQuorum` copies of the latest writes are certain to exist.
+ */
+export function failuresSurvived(
+  terms: QuorumTerms,
+  nodes: number,
+  metadata: "peers" | "database",
+): number {
+  const written = writesNeeded(terms, nodes);
+  const voters = Math.min(nodes, recordReplicas(terms));
+  const spare = metadata === "peers"
+    ? voters - Math.max(written, terms.readQuorum)
+    : nodes - written;
+  return Math.max(0, Math.min(written - 1, spare));
 }
 
 /** Returns how many acknowledgements make a write durable when `voters` nodes count towards it. */

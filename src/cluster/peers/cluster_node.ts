@@ -22,8 +22,10 @@ import { bucketName, type ClusterRecord, type RecordName } from "./records/recor
 import type { JsonObject } from "../../base/json.ts";
 import type { JobStatus } from "../../jobs/scheduler.ts";
 import type { Store } from "../../store/store.ts";
-import { announceAll } from "./announcing.ts";
+import { announceAll, announcingMisplaced } from "./announcing.ts";
+import type { NodeStorage } from "../blocks/layout.ts";
 import type { BlockBlob } from "../blocks/block_blobs.ts";
+import { placeOfBlock } from "../blocks/placement.ts";
 import { NodeCore, type NodeOptions } from "../blocks/node_core.ts";
 import { HybridClock, type VersionClock } from "./consensus/hybrid_clock.ts";
 import { Joining } from "./joining.ts";
@@ -49,7 +51,7 @@ import { findReplacedAt, TAKE_OVER_MS, WATCH_INTERVAL_MS } from "./replacement.t
 import { STAGE } from "./stages.ts";
 import { isMemberKey, type MemberKey, nodeOf } from "../members/member.ts";
 import { Sync } from "./consensus/sync.ts";
-import { notReady, removed, succeeds } from "../members/unavailable.ts";
+import { ignoreUnavailable, notReady, removed, succeeds } from "../members/unavailable.ts";
 import { FailureDetector, isQuiet } from "./failure_detector.ts";
 import { UPLOAD_SWEEP_INTERVAL_MS } from "../../jobs/upload_expiry.ts";
 
@@ -86,6 +88,8 @@ export interface ClusterNodeOptions extends NodeOptions {
   readonly onNotice?: (text: string) => void;
   /** Returns the details of this machine to include in the node's status report. */
   readonly describe?: () => JsonObject;
+  /** Measures this node's storage. Without it, the node places data as 0.3.0 does. */
+  readonly describeStorage?: () => NodeStorage;
 }
 
 export interface NodeStatus {
@@ -137,14 +141,15 @@ export class ClusterNode implements AsyncDisposable {
       values: records,
       timers,
       goneAfterMs: options.goneAfterMs,
+      describeStorage: options.describeStorage,
     });
     const placement = new Placement({ membership, terms, rules });
     this.dht = new Kademlia({ self, transport, timers, random });
     this.#core = new NodeCore({
       ...options,
       ...{ membership, placement, blocks, rules },
-      dht: this.dht,
       recheckMsMax: options.gossipIntervalMs * REPAIR_EVERY_ROUNDS,
+      dht: announcingMisplaced({ dht: this.dht, membership, placement }),
       references: recordReferences(records, () => this.#sync.catchUp()),
       onOutcome: (member, answered) => this.#noteOutcome(member, answered),
     });
@@ -172,6 +177,7 @@ export class ClusterNode implements AsyncDisposable {
       sync: this.#sync,
       rangeSync: this.#rangeSync,
       background,
+      terms,
       tombstoneAgeMs,
       onChange: () => this.#wakeUpkeep.forEach((wake) => wake()),
     });
@@ -348,6 +354,23 @@ export class ClusterNode implements AsyncDisposable {
     return this.#core.exchange;
   }
 
+  /** Returns the other nodes that have the block: its homes, and the providers in the DHT. */
+  async findProviders(hash: string): Promise<Contact[]> {
+    const place = placeOfBlock(hash);
+    const homes = this.#placement.homes(place).filter((home) => home !== this.#membership.self);
+    const [announced, ...confirmed] = await Promise.all([
+      this.dht.findProviders(place),
+      ...homes.map(async (home) => {
+        const missing = await this.exchange.missingOn(home, [hash], "peek").catch(
+          ignoreUnavailable,
+        );
+        return missing?.length === 0 ? this.#membership.contactOf(home) ?? [] : [];
+      }),
+    ]);
+    const others = announced.filter(({ id }) => !homes.some((home) => nodeOf(home) === id));
+    return [...confirmed.flat(), ...others];
+  }
+
   /** See `Sync.fetchCopies`. */
   fetchCopies(name: RecordName): AsyncIterable<ClusterRecord> {
     return this.#sync.fetchCopies(name);
@@ -355,7 +378,7 @@ export class ClusterNode implements AsyncDisposable {
 
   /** Returns whether this node is responsible for the bucket's background jobs. */
   isNearestTo(bucket: string): boolean {
-    const [nearest] = this.#placement.holders(placeOf(bucketName(bucket)));
+    const [nearest] = this.#placement.owners(placeOf(bucketName(bucket)));
     return this.isReady && nearest === this.#membership.self;
   }
 
@@ -368,7 +391,7 @@ export class ClusterNode implements AsyncDisposable {
     const reachable = this.members().filter(({ heardAgoMs = Infinity }) =>
       heardAgoMs < TAKE_OVER_MS
     ).map(({ member }) => member);
-    const nearest = this.#placement.holders(placeOf(bucketName(bucket)))
+    const nearest = this.#placement.owners(placeOf(bucketName(bucket)))
       .find((member) => member === self || reachable.includes(member));
     return this.isReady && nearest === self;
   }
@@ -453,6 +476,10 @@ export class ClusterNode implements AsyncDisposable {
   }
 
   async #gossipRound(): Promise<void> {
+    await this.#core.background.attempt(
+      "measuring the capacity",
+      () => Promise.try(() => this.#membership.measureStorage()),
+    );
     await this.#discovery.gossip();
     await this.#joining.advance();
     if (!this.isReady) return;
@@ -470,8 +497,8 @@ export class ClusterNode implements AsyncDisposable {
 
   async #announceAll(): Promise<void> {
     const { content: { blocks }, timers } = this.#options;
-    const options = { dht: this.dht, membership: this.#membership, blocks, timers };
-    await announceAll(options, () => this.#core.background.isStopping);
+    const parts = { dht: this.dht, membership: this.#membership, placement: this.#placement };
+    await announceAll({ ...parts, blocks, timers }, () => this.#core.background.isStopping);
   }
 
   #noteRecords(records: readonly ClusterRecord[]): void {

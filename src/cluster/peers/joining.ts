@@ -8,9 +8,12 @@ import type { Membership } from "./membership.ts";
 import { versionAt } from "./consensus/hybrid_clock.ts";
 import type { RangeSync } from "./consensus/range_sync.ts";
 import type { Sync } from "./consensus/sync.ts";
+import type { QuorumTerms } from "../members/quorum_terms.ts";
+import type { RecordStore } from "./records/content_store.ts";
 import { succeeds } from "../members/unavailable.ts";
 
 const JOIN_RETRY_MS = 1_000;
+const QUORUMS = "cluster.quorums";
 
 export interface JoiningOptions {
   readonly membership: Membership;
@@ -19,6 +22,8 @@ export interface JoiningOptions {
   readonly rangeSync: RangeSync;
   readonly background: Background;
   readonly timers: Timers;
+  readonly records: Pick<RecordStore, "getValue" | "setValue">;
+  readonly terms: QuorumTerms;
   readonly tombstoneAgeMs: number;
   /** Called when the membership changes and when this node becomes ready. */
   readonly onChange: () => void;
@@ -106,9 +111,25 @@ export class Joining {
     await discovery.gossip();
     await this.advance();
     if (!membership.isSettled || this.mustCompare || !await succeeds(sync.catchUp())) return;
+    if (!await this.#adoptQuorums()) return;
     this.#isReady = true;
     this.#ready.resolve();
     onChange();
+  }
+
+  /**
+   * Returns whether this node may serve with the configured quorums. If an operator has changed
+   * them, they need not intersect those of earlier writes, so the node first pulls from every
+   * member. Each of its reads then finds those writes in the local copy.
+   */
+  async #adoptQuorums(): Promise<boolean> {
+    const { records, terms, membership, sync } = this.#options;
+    const saved = records.getValue(QUORUMS);
+    const quorums = `${terms.writeQuorum} of ${terms.replicas}`;
+    if (saved === quorums) return true;
+    if (saved !== undefined && !await sync.pullAll(membership.others())) return false;
+    await records.setValue(QUORUMS, quorums);
+    return true;
   }
 
   #pause(ms: number): Promise<void> {

@@ -10,6 +10,8 @@ import type { RecordStore } from "./records/content_store.ts";
 import { isJsonObject, type JsonObject } from "../../base/json.ts";
 import type { Timers } from "../../base/async/timers.ts";
 import { malformed } from "../transport/message_fields.ts";
+import { type NodeStorage, steadyCapacity } from "../blocks/layout.ts";
+import { encodeStorage, MemberStorage, parseStorage } from "./member_storage.ts";
 import { isReplaced } from "./replacement.ts";
 import {
   dueMoves,
@@ -36,11 +38,14 @@ export interface MembershipOptions {
   readonly timers: Timers;
   /** The time after which a member that fails its probes is evicted. */
   readonly goneAfterMs: number;
+  /** Measures this node's storage. Without it, the node places data as 0.3.0 does. */
+  readonly describeStorage?: (() => NodeStorage) | undefined;
 }
 
 const VIEW = "cluster.view";
 
 export class Membership implements Members {
+  readonly storage = new MemberStorage();
   readonly #options: MembershipOptions;
   readonly #stages = new Map<MemberKey, Stage>();
   readonly #peerViews = new Map<MemberKey, Map<MemberKey, Stage>>();
@@ -73,7 +78,19 @@ export class Membership implements Members {
 
   /** Persists the initial view. Must complete before any view is sent. */
   async open(): Promise<void> {
+    this.measureStorage();
     await this.#save();
+  }
+
+  /** Updates the zone and capacity that this node gossips. */
+  measureStorage(): void {
+    const { self: { id }, describeStorage } = this.#options;
+    const measured = describeStorage?.();
+    if (measured === undefined) return void this.storage.set(id, "legacy");
+    const known = this.storage.find(id);
+    const publishedBytes = typeof known === "object" ? known.totalBytes : undefined;
+    const totalBytes = steadyCapacity(publishedBytes, measured.totalBytes);
+    this.storage.set(id, { zone: measured.zone, totalBytes });
   }
 
   get self(): MemberKey {
@@ -215,6 +232,7 @@ export class Membership implements Members {
       as: this.#self,
       stages: this.#savedStages,
       addresses: Object.fromEntries(this.#addresses),
+      storage: encodeStorage(this.storage.find(this.#options.self.id) ?? "legacy"),
       ...(isEvicted && { expelled: to }),
     };
   }
@@ -225,10 +243,12 @@ export class Membership implements Members {
    */
   async take(from: Contact, data: JsonObject): Promise<void> {
     const { as, stages, addresses, expelled } = parseView(data);
+    const storage = parseStorage(data["storage"]);
     if (nodeOf(as) !== from.id) throw malformed("its sender's own view");
     this.recordContact(from);
     let isNew = this.#admit(as, STAGE.known);
     for (const [member, stage] of stages) isNew = this.#admit(member, stage) || isNew;
+    if (this.#stages.has(as)) isNew = this.storage.set(from.id, storage) || isNew;
     this.#learnAddresses(addresses);
     const reported = this.#peerViews.get(as) ?? new Map<MemberKey, Stage>();
     for (const [member, stage] of stages) {
@@ -408,6 +428,7 @@ export class Membership implements Members {
         self: this.#self,
         stages,
         addresses,
+        storage: this.storage.encode(),
         ...(this.#hasForeignRecords && { isOfAnotherLife: true }),
       });
       this.#savedStages = stages;
@@ -422,6 +443,7 @@ export class Membership implements Members {
     if (nodeOf(as) === this.#options.self.id) {
       this.#self = as;
       for (const [member, stage] of stages) this.#setStage(member, stage);
+      this.storage.load(saved["storage"], stages.keys().map(nodeOf));
       this.#hasForeignRecords = saved["isOfAnotherLife"] === true;
     } else {
       this.#hasForeignRecords = addresses.size > 0;

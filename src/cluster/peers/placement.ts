@@ -1,9 +1,13 @@
 /**
- * Placement of records and blocks. Each has a position in the id space of the nodes, and the
- * nearest members form its quorums. A member's stage determines whether it is eligible. stages.ts
- * explains why the quorums of any two nodes intersect.
+ * Placement of records and blocks among peers. A record has a position in the id space of the
+ * nodes, and the nearest members form its quorums. A member's stage determines whether it is
+ * eligible. stages.ts explains why the quorums of any two nodes intersect.
+ *
+ * Blocks follow the `Layout`. While any member runs 0.3.0 or earlier, they go to the nearest members
+ * instead, because that member looks for them there.
  */
 
+import { Layout, type StorageNode } from "../blocks/layout.ts";
 import type { BlockPlacement } from "../blocks/placement.ts";
 import { keyOfHash, nearest } from "../dht/distance.ts";
 import { blake3Hex } from "../../base/hashes/blake3.ts";
@@ -11,7 +15,7 @@ import type { NodeId } from "../transport/transport.ts";
 import type { RecordName } from "./records/record.ts";
 import type { Membership } from "./membership.ts";
 import type { ClusterRules } from "./rules.ts";
-import type { QuorumTerms } from "../members/quorum_terms.ts";
+import { type QuorumTerms, recordReplicas } from "../members/quorum_terms.ts";
 import { isAsked, isVoter, STAGE, type Stage } from "./stages.ts";
 import { incarnationOf, type MemberKey, nodeOf } from "../members/member.ts";
 
@@ -37,7 +41,7 @@ export function placeOf({ bucket, key }: RecordName): string {
 }
 
 export interface PlacementOptions {
-  readonly membership: Pick<Membership, "contact" | "stages" | "epoch" | "isSettled">;
+  readonly membership: Pick<Membership, "contact" | "stages" | "storage" | "epoch" | "isSettled">;
   readonly terms: QuorumTerms;
   readonly rules: Pick<ClusterRules, "readsNeeded" | "writesNeeded">;
 }
@@ -55,6 +59,17 @@ interface RankedMember {
   readonly member: MemberKey;
 }
 
+/** The part of the placement that depends on what the members have reported about themselves. */
+interface Arrangement {
+  /** The sum of the membership's epoch and the storage's revision, both of which only increase. */
+  readonly revision: number;
+  /** The layout, or undefined while a member has yet to be upgraded. */
+  readonly layout: Layout | undefined;
+  readonly epoch: string;
+  /** The number of nearest voters whose acknowledgements count for a write. */
+  readonly writers: number;
+}
+
 export class Placement implements BlockPlacement {
   readonly #options: PlacementOptions;
   /**
@@ -63,6 +78,7 @@ export class Placement implements BlockPlacement {
    */
   readonly #ranks = new Map<StageTest, readonly RankedMember[]>();
   #epoch = -1;
+  #arrangement: Arrangement | undefined;
 
   constructor(options: PlacementOptions) {
     this.#options = options;
@@ -71,7 +87,7 @@ export class Placement implements BlockPlacement {
   /** Returns the members whose acknowledgements count for a write at `place`, nearest first. */
   writers(place: string): CountedMembers {
     const { terms, rules } = this.#options;
-    const members = this.#nearest(place, isVoter, terms.replicas);
+    const members = this.#nearest(place, isVoter, this.#arrange().writers);
     return { members, needed: rules.writesNeeded(terms, members.length) };
   }
 
@@ -84,7 +100,7 @@ export class Placement implements BlockPlacement {
     const members: MemberKey[] = [];
     let settled = 0;
     for (const member of this.#nearest(place, isAsked, Infinity)) {
-      if (settled === terms.replicas) break;
+      if (settled === recordReplicas(terms)) break;
       members.push(member);
       if (membership.stages.get(member) === STAGE.settled) settled++;
     }
@@ -109,25 +125,60 @@ export class Placement implements BlockPlacement {
     return { members, needed: Math.max(needed, members.length - Math.min(...spare)) };
   }
 
-  /** Returns the members that should hold a block, nearest first. */
+  /** Returns the members that may run the jobs of the record at `place`, nearest first. */
+  owners(place: string): MemberKey[] {
+    return this.#nearest(place, isHolder, recordReplicas(this.#options.terms));
+  }
+
   holders(place: string): MemberKey[] {
-    return this.#nearest(place, isHolder, this.#options.terms.replicas);
+    return this.homes(place);
   }
 
   homes(place: string): MemberKey[] {
-    return this.holders(place);
+    return this.#rankForBlock(place).slice(0, this.#options.terms.replicas);
   }
 
   spares(place: string): MemberKey[] {
-    return this.#nearest(place, isHolder, Infinity).slice(this.#options.terms.replicas);
+    return this.#rankForBlock(place).slice(this.#options.terms.replicas);
   }
 
-  get epoch(): number {
-    return this.#options.membership.epoch;
+  get epoch(): string {
+    return this.#arrange().epoch;
   }
 
   get isSettled(): boolean {
     return this.#options.membership.isSettled;
+  }
+
+  #rankForBlock(place: string): MemberKey[] {
+    return this.#arrange().layout?.rank(place) ?? this.#nearest(place, isHolder, Infinity);
+  }
+
+  #arrange(): Arrangement {
+    const { membership: { epoch, storage, isSettled }, terms } = this.#options;
+    const revision = epoch + storage.revision;
+    const previous = this.#arrangement;
+    if (previous?.revision === revision) return previous;
+    const next = this.#findLayout();
+    const layout = next?.key === previous?.layout?.key ? previous?.layout : next;
+    const key = layout?.key ?? this.#rank(isHolder).map(({ member }) => member).sort().join();
+    // A legacy node reads from the `replicas` nearest members only, so writes must stay among those.
+    // Such a write is also a quorum of the wider set, from which this node always reads.
+    const isUpgraded = this.#rank(isVoter).every(({ id }) => typeof storage.find(id) === "object");
+    const writers = isUpgraded ? recordReplicas(terms) : terms.replicas;
+    return this.#arrangement = { revision, layout, writers, epoch: `${isSettled} ${key}` };
+  }
+
+  /** A joining member receives no blocks until its own view has arrived. */
+  #findLayout(): Layout | undefined {
+    const { membership, terms } = this.#options;
+    const nodes: StorageNode[] = [];
+    for (const { id, member } of this.#rank(isHolder)) {
+      const reported = membership.storage.find(id);
+      if (reported === "legacy") return undefined;
+      if (reported !== undefined) nodes.push({ ...reported, member });
+    }
+    return new Layout(nodes, terms.replicas);
   }
 
   #readsNeeded(asked: number): number {

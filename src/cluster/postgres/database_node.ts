@@ -35,6 +35,7 @@ import { answerPeer, findHandler, type PeerAnswer } from "../members/answer_peer
 import { UPLOAD_SWEEP_INTERVAL_MS } from "../../jobs/upload_expiry.ts";
 
 const HEARTBEAT_MS = 5_000;
+const REPLACED_AFTER_MS = 1.5 * HEARTBEAT_MS; // the silence after which an empty node takes over
 
 export interface DatabaseNodeOptions extends Omit<NodeOptions, "md5Thread"> {
   readonly database: Database;
@@ -67,6 +68,8 @@ export class DatabaseNode implements AsyncDisposable {
   readonly #references: PostgresReferences;
   readonly #notices: ChangeNotices;
   #isReady = false;
+  /** Whether this node started with an empty disk, and so replaces any node at its address. */
+  #isReplacement = false;
   #announcedAddress: string | undefined;
 
   constructor(options: DatabaseNodeOptions) {
@@ -105,6 +108,8 @@ export class DatabaseNode implements AsyncDisposable {
 
   /** Registers the node, notifies its peers of its address, and starts the background jobs. */
   async start(): Promise<void> {
+    // A node with blocks may only have been given the address of another one that is restarting.
+    this.#isReplacement = this.#options.blocks.stats().blocks === 0;
     await this.#report();
     await this.#buckets.refresh();
     this.#isReady = true;
@@ -219,6 +224,7 @@ export class DatabaseNode implements AsyncDisposable {
    */
   async #report(): Promise<void> {
     const address = await this.registry.report();
+    if (this.#isReplacement) await this.registry.forgetPredecessors(address, REPLACED_AFTER_MS);
     if (address === this.#announcedAddress) return;
     await this.#askOthers("node.moved");
     this.#announcedAddress = address;
@@ -246,10 +252,8 @@ export class DatabaseNode implements AsyncDisposable {
           : this.#core.peers.ask(member, "block.renew", { hashes: [], isProbe: true }),
     );
     if (working >= needed) return undefined;
-    const quorum = writesNeeded(this.#options.terms, members.length);
-    const shown = working < quorum ? quorum : needed;
-    if (working < responded) return tooFewWritable(working, members.length, shown);
-    return `${responded} of ${members.length} nodes responded, but ${shown} are needed`;
+    if (working < responded) return tooFewWritable(working, members.length, needed);
+    return `${responded} of ${members.length} nodes responded, but ${needed} are needed`;
   }
 
   /** Returns the replies of all running nodes, with undefined for each that does not answer. */

@@ -11,12 +11,19 @@ import { bindQuery, type Row, statement } from "./index/statement.ts";
 import { type QuorumTerms, writesNeeded } from "../members/quorum_terms.ts";
 import { type MemberKey, memberKey, type Members, nodeOf } from "../members/member.ts";
 import type { BlockPlacement } from "../blocks/placement.ts";
-import { chooseNodes, type StorageNode } from "./placement.ts";
+import { Layout, type NodeStorage, steadyCapacity } from "../blocks/layout.ts";
 
 const NODE_FULL_SHARE = 0.05; // a node is full when only this fraction of its disk is free
+/**
+ * The suffix of `nodes.version` by which a node declares that it knows fair weights. A new column
+ * would need a schema version that 0.2.0 cannot share.
+ */
+const FAIR_SUFFIX = " (layout 2)";
 
-export interface RegisteredNode extends StorageNode, Contact {
+export interface RegisteredNode extends NodeStorage, Contact {
   readonly version: string;
+  /** Whether the node runs 0.3.0 or an earlier release. */
+  readonly isLegacy: boolean;
   readonly freeBytes: number;
   /** The age of the node's heartbeat at the last refresh, by the database's clock. */
   readonly silentMs: number;
@@ -31,7 +38,7 @@ export interface RegistryOptions {
   readonly terms: QuorumTerms;
   readonly goneAfterMs: number;
   /** Returns the contents of this node's heartbeat. */
-  readonly describe: () => Omit<RegisteredNode, "id" | "silentMs" | "isRemoved">;
+  readonly describe: () => Omit<RegisteredNode, "id" | "silentMs" | "isRemoved" | "isLegacy">;
 }
 
 const NOW = "(extract(epoch FROM clock_timestamp()) * 1000)::bigint";
@@ -44,6 +51,9 @@ const LIST = statement(
   `SELECT id, address, zone, version, total_bytes, free_bytes, is_removed, ${NOW} - seen AS silent FROM nodes ORDER BY id`,
 );
 const REMOVE = statement("UPDATE nodes SET is_removed = true WHERE id = $1");
+const FORGET = statement(
+  `DELETE FROM nodes WHERE id = $1 AND address = $2 AND NOT is_removed AND seen < ${NOW} - $3`,
+);
 
 export class Registry implements Members, BlockPlacement {
   readonly self: MemberKey;
@@ -51,12 +61,14 @@ export class Registry implements Members, BlockPlacement {
   readonly isSettled = true;
   readonly #options: RegistryOptions;
   #nodes: readonly RegisteredNode[] = [];
-  /** The ids and zones of the nodes that store blocks. It changes whenever blocks must move. */
-  #epoch = "";
+  /** The layout of the nodes that are neither removed nor silent for `goneAfterMs`. */
+  #layout: Layout;
+  #writable: ReadonlySet<MemberKey> = new Set();
 
   constructor(options: RegistryOptions) {
     this.#options = options;
     this.self = memberKey(options.id, 1);
+    this.#layout = new Layout([], options.terms.replicas);
   }
 
   get nodes(): readonly RegisteredNode[] {
@@ -64,7 +76,7 @@ export class Registry implements Members, BlockPlacement {
   }
 
   get epoch(): string {
-    return this.#epoch;
+    return this.#layout.key;
   }
 
   get isRemoved(): boolean {
@@ -78,14 +90,40 @@ export class Registry implements Members, BlockPlacement {
   async report(): Promise<string> {
     const { database, id, describe } = this.#options;
     const { address, zone, version, totalBytes, freeBytes } = describe();
-    await database.read(bindQuery(REPORT, id, address, zone, version, totalBytes, freeBytes));
+    const publishedBytes = this.#nodes.find((node) => node.id === id)?.totalBytes;
+    const capacity = steadyCapacity(publishedBytes, totalBytes);
+    await database.read(
+      bindQuery(REPORT, id, address, zone, version + FAIR_SUFFIX, capacity, freeBytes),
+    );
     await this.refresh();
     return address;
   }
 
   async refresh(): Promise<void> {
-    this.#nodes = (await this.#options.database.read(bindQuery(LIST))).map(registeredNode);
-    this.#epoch = this.#staying().map(({ id, zone }) => `${id} ${zone}`).join();
+    const { database, terms, goneAfterMs } = this.#options;
+    this.#nodes = (await database.read(bindQuery(LIST))).map(registeredNode);
+    const staying = this.#nodes.filter((node) => !node.isRemoved && node.silentMs < goneAfterMs);
+    const layout = new Layout(
+      staying.map((node) => ({ ...node, member: memberOf(node) })),
+      terms.replicas,
+      staying.some(({ isLegacy }) => isLegacy) ? "capacity" : "fair",
+    );
+    if (layout.key !== this.#layout.key) this.#layout = layout;
+    this.#writable = new Set(staying.filter(isWritable).map(memberOf));
+  }
+
+  /**
+   * Forgets the nodes that were at this node's address, and that have been silent for `silentMs`.
+   * The others then re-replicate their blocks. Such a node can still return, with its old disk.
+   */
+  async forgetPredecessors(address: string, silentMs: number): Promise<void> {
+    const { database, id } = this.#options;
+    for (const node of this.#nodes) {
+      if (node.id === id || node.address !== address || node.isRemoved) continue;
+      if (node.silentMs < silentMs) continue;
+      await database.read(bindQuery(FORGET, node.id, address, silentMs));
+      await this.refresh();
+    }
   }
 
   async remove(id: NodeId): Promise<void> {
@@ -100,34 +138,28 @@ export class Registry implements Members, BlockPlacement {
   holders(hash: string): MemberKey[] {
     const { replicas, writeQuorum } = this.#options.terms;
     const registered = this.#nodes.filter(({ isRemoved }) => !isRemoved);
-    const chosen = chooseNodes(hash, registered.filter(isWritable), replicas);
+    const chosen = this.#rankWritable(hash).slice(0, replicas);
     const missing = Math.min(writeQuorum, registered.length) - chosen.length;
-    const unwritable = registered.filter((node) => !isWritable(node));
-    return [...chosen, ...chooseNodes(hash, unwritable, Math.max(0, missing))].map(memberOf);
+    if (missing <= 0) return chosen;
+    const others = new Set([...this.#layout.rank(hash), ...registered.map(memberOf)]);
+    return [...chosen, ...[...others.difference(this.#writable)].slice(0, missing)];
   }
 
-  /**
-   * Returns the members that `holders` chooses from, and how many of them must accept a block for
-   * every possible choice to include a write quorum.
-   */
+  /** Returns the members that may receive a block, and how many of them must accept it. */
   writeCandidates(): { readonly members: MemberKey[]; readonly needed: number } {
-    const { terms } = this.#options;
-    const registered = this.#nodes.filter(({ isRemoved }) => !isRemoved);
-    const writable = registered.filter(isWritable);
-    const quorum = writesNeeded(terms, registered.length);
-    const members = (writable.length < quorum ? registered : writable).map(memberOf);
-    const spare = Math.max(0, Math.min(terms.replicas, writable.length) - quorum);
-    return { members, needed: members.length - spare };
+    const registered = this.#nodes.filter(({ isRemoved }) => !isRemoved).map(memberOf);
+    const needed = writesNeeded(this.#options.terms, registered.length);
+    return { members: this.#writable.size < needed ? registered : [...this.#writable], needed };
   }
 
   /** Returns the nodes that should store the block in the long term, including restarting ones. */
   homes(hash: string): MemberKey[] {
-    return chooseNodes(hash, this.#staying(), this.#options.terms.replicas).map(memberOf);
+    return this.#layout.rank(hash).slice(0, this.#options.terms.replicas);
   }
 
-  /** Returns no nodes, because `holders` already skips the full ones. */
-  spares(): MemberKey[] {
-    return [];
+  /** Returns the other writable nodes, for a holder that has failed since its last heartbeat. */
+  spares(hash: string): MemberKey[] {
+    return this.#rankWritable(hash).slice(this.#options.terms.replicas);
   }
 
   /** Returns all other nodes, including removed ones, because any of them may have a block. */
@@ -150,10 +182,8 @@ export class Registry implements Members, BlockPlacement {
   recordContact(): void {}
   expelled(): void {}
 
-  #staying(): RegisteredNode[] {
-    return this.#nodes.filter(({ isRemoved, silentMs }) =>
-      !isRemoved && silentMs < this.#options.goneAfterMs
-    );
+  #rankWritable(hash: string): MemberKey[] {
+    return this.#layout.rank(hash, (member) => this.#writable.has(member));
   }
 }
 
@@ -162,11 +192,13 @@ function isWritable({ silentMs, freeBytes, totalBytes }: RegisteredNode): boolea
 }
 
 function registeredNode(row: Row): RegisteredNode {
+  const version = String(row["version"]);
   return {
     id: String(row["id"]),
     address: String(row["address"]),
     zone: String(row["zone"]),
-    version: String(row["version"]),
+    version: version.replace(FAIR_SUFFIX, ""),
+    isLegacy: !version.endsWith(FAIR_SUFFIX),
     totalBytes: Number(row["total_bytes"]),
     freeBytes: Number(row["free_bytes"]),
     silentMs: Number(row["silent"]),
@@ -174,6 +206,6 @@ function registeredNode(row: Row): RegisteredNode {
   };
 }
 
-function memberOf({ id }: StorageNode): MemberKey {
+function memberOf({ id }: RegisteredNode): MemberKey {
   return memberKey(id, 1);
 }

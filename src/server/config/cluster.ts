@@ -69,7 +69,7 @@ export function parseCluster(
   const root = keyPairs.find((pair) => pair.role === "admin");
   const isSecretKnown = clusterSecret === undefined && root !== undefined && isWellKnown(root);
   const index = settings.value("index");
-  rejectIndexConflicts(settings, index !== undefined);
+  if (index !== undefined) rejectIndexConflicts(settings);
   return {
     index,
     zone: settings.value("zone") ?? "",
@@ -100,15 +100,15 @@ function rejectClusterFlags(settings: Settings): void {
 
 /**
  * Rejects the settings that do not apply. With --index the database holds the membership and the
- * metadata, and without --index zones are not supported.
+ * metadata.
  */
-function rejectIndexConflicts(settings: Settings, hasIndex: boolean): void {
-  const names: FlagName[] = hasIndex ? ["bootstrap", "read-quorum"] : ["zone"];
+function rejectIndexConflicts(settings: Settings): void {
+  const names: FlagName[] = ["bootstrap", "read-quorum"];
   const origin = names.map((name) => settings.findOrigin(name)).find((found) =>
     found !== undefined
   );
   if (origin === undefined) return;
-  throw new UsageError(`${origin} ${hasIndex ? "cannot be used with" : "needs"} --index`);
+  throw new UsageError(`${origin} cannot be used with --index`);
 }
 
 /**

@@ -3,13 +3,13 @@
 import type { Status } from "../../api/admin/status.ts";
 import { systemClock } from "../../base/async/clock.ts";
 import { systemTimers } from "../../base/async/timers.ts";
+import { diskFiles } from "../../base/disk/files.ts";
 import { openNodeId } from "../../base/disk/node_id.ts";
 import { Md5Thread } from "../../base/hashes/md5_thread.ts";
 import type { Log } from "../../base/log.ts";
 import type { Exposition } from "../../base/metrics/exposition.ts";
 import { StartError } from "../../base/start_error.ts";
 import { openLedgerFile } from "../../cluster/blocks/ledger.ts";
-import { placeOfBlock } from "../../cluster/blocks/placement.ts";
 import { nodeOf } from "../../cluster/members/member.ts";
 import { findProblems } from "../../cluster/members/problems.ts";
 import { ClusterNode } from "../../cluster/peers/cluster_node.ts";
@@ -87,6 +87,10 @@ async function open(config: Config, log: Log): Promise<Deployment> {
       onDamaged: (info) => damaged.add(info, WRONG_HASH),
       onNotice: (text) => log.notice(text),
       describe: () => ({ ...describeMachine(dataDir), damagedObjects: damaged.listNames() }),
+      describeStorage: () => ({
+        zone: cluster.zone,
+        totalBytes: diskFiles.space(dataDir).totalBytes,
+      }),
       onRefused: (address, error) => {
         const message = error.code === "duplicateId"
           ? duplicateIdMessage(error)
@@ -134,7 +138,7 @@ async function open(config: Config, log: Log): Promise<Deployment> {
         })),
       providers: async (hash) => [
         ...(content.blocks.has(hash) ? [{ id, address: port.address }] : []),
-        ...await node.dht.findProviders(placeOfBlock(hash)),
+        ...await node.findProviders(hash),
       ],
       remove: (name, isForced) => node.remove(name, isForced),
     },

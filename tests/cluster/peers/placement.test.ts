@@ -2,19 +2,35 @@
 
 import { assert, assertEquals } from "@std/assert";
 import { type MemberKey, memberKey, nodeOf } from "../../../src/cluster/members/member.ts";
+import { MemberStorage } from "../../../src/cluster/peers/member_storage.ts";
+import { Layout } from "../../../src/cluster/blocks/layout.ts";
+import { failuresSurvived } from "../../../src/cluster/members/quorum_terms.ts";
 import { Placement } from "../../../src/cluster/peers/placement.ts";
 import { CLUSTER_RULES } from "../../../src/cluster/peers/rules.ts";
 import { STAGE, type Stage } from "../../../src/cluster/peers/stages.ts";
 import { SeededRandom, withSeed } from "../../support/seed.ts";
 import { contactOf, keyOf, TERMS } from "./bench.ts";
 
-function placementOf(stages: readonly Stage[], terms = TERMS): Placement {
-  return placementAmong(new Map(stages.map((stage, index) => [keyOf(index), stage])), terms);
+const DISK = { zone: "", totalBytes: 1e12 };
+
+function placementOf(stages: readonly Stage[], terms = TERMS, storage = new MemberStorage()) {
+  const byMember = new Map(stages.map((stage, index) => [keyOf(index), stage]));
+  return placementAmong(byMember, terms, storage);
 }
 
-function placementAmong(stages: Map<MemberKey, Stage>, terms = TERMS): Placement {
-  const membership = { contact: contactOf(0), stages, epoch: 0, isSettled: true };
+function placementAmong(stages: Map<MemberKey, Stage>, terms, storage: MemberStorage): Placement {
+  const membership = { contact: contactOf(0), stages, storage, epoch: 0, isSettled: true };
   return new Placement({ membership, terms, rules: CLUSTER_RULES });
+}
+
+function storageOf(members: readonly MemberKey[], report): MemberStorage {
+  const storage = new MemberStorage();
+  members.forEach((member, index) => storage.set(nodeOf(member), report(index)));
+  return storage;
+}
+
+function keysOf(count: number): MemberKey[] {
+  return Array.from({ length: count }, (_, index) => keyOf(index));
 }
 
 Deno.test("placement: every read quorum intersects the write quorum of any compatible view", async () => {
@@ -45,7 +61,9 @@ Deno.test("placement: every read quorum intersects the write quorum of any compa
       }
       const place = random.bytes(20).toHex();
       const readers = placementOf(reader, terms).readers(place);
-      const writers = placementOf(writer, terms).writers(place);
+      const isUpgraded = random.oneIn(2);
+      const storage = storageOf(keysOf(count), () => isUpgraded ? DISK : "legacy");
+      const writers = placementOf(writer, terms, storage).writers(place);
       const what = JSON.stringify({ terms, reader, writer, readers, writers });
       for (const member of writers.members) assert(readers.members.includes(member), what);
       assert(writers.needed + readers.needed > readers.members.length, what);
@@ -56,7 +74,7 @@ Deno.test("placement: every read quorum intersects the write quorum of any compa
   });
 });
 
-Deno.test("placement: blocks and records are placed on the nearest eligible members", async () => {
+Deno.test("placement: records and legacy blocks are on the nearest eligible members", async () => {
   await withSeed(import.meta.url, (random) => {
     for (let round = 0; round < 500; round++) {
       const members = membersOf(random, 1 + random.below(12));
@@ -66,7 +84,7 @@ Deno.test("placement: blocks and records are placed on the nearest eligible memb
       const nearestIn = (...wanted: Stage[]) =>
         members.filter((key) => wanted.includes(stages.get(key)))
           .sort((a, b) => distanceOf(a) < distanceOf(b) ? -1 : 1);
-      const placement = placementAmong(stages);
+      const placement = placementAmong(stages, TERMS, storageOf(members, () => "legacy"));
       const staying = [STAGE.voting, STAGE.synced, STAGE.settled];
       assertEquals(placement.holders(place), nearestIn(...staying).slice(0, 3));
       assertEquals(placement.spares(place), nearestIn(...staying).slice(3));
@@ -77,31 +95,68 @@ Deno.test("placement: blocks and records are placed on the nearest eligible memb
   });
 });
 
-// Each node has one random position, so the shares are uneven. These bounds describe that known
-// limit for fixed seeds, and fail if a change makes it worse.
-Deno.test("placement: the imbalance between nodes stays within its known bounds", () => {
-  const bounds = [
-    { nodes: 3, min: 1, max: 1 },
-    { nodes: 5, min: 0.8, max: 1.25 },
-    { nodes: 10, min: 0.4, max: 1.7 },
-    { nodes: 16, min: 0.3, max: 2.4 },
-  ];
-  for (const { nodes, min, max } of bounds) {
-    const shares = Array.from({ length: 21 }, (_, seed) => sharesOf(nodes, seed + 1)).flat();
-    assertEquals(shares.filter((share) => share < min || share > max), [], `${nodes} nodes`);
+Deno.test("placement: blocks follow the layout once the last member is upgraded", () => {
+  const members = membersOf(new SeededRandom(1), 6);
+  const storage = storageOf(members, (index) => index === 5 ? "legacy" : DISK);
+  const stages = new Map(members.map((key) => [key, STAGE.settled]));
+  const placement = placementAmong(stages, TERMS, storage);
+  const places = membersOf(new SeededRandom(2), 50).map(nodeOf);
+  const epochs = [placement.epoch];
+  for (const place of places) assertEquals(placement.homes(place), placement.owners(place));
+  const owners = places.map((place) => placement.owners(place));
+
+  for (const last of [DISK, { ...DISK, totalBytes: 2e12 }, { zone: "a", totalBytes: 2e12 }]) {
+    storage.set(nodeOf(members[5]), last);
+    const nodes = members.map((member, index) => ({ ...index === 5 ? last : DISK, member }));
+    const layout = new Layout(nodes, 3);
+    for (const place of places) {
+      assertEquals([...placement.homes(place), ...placement.spares(place)], layout.rank(place));
+    }
+    epochs.push(placement.epoch);
   }
+  assertEquals(new Set(epochs).size, 4);
+  assertEquals(places.map((place) => placement.owners(place)), owners);
 });
 
-/** Returns how many blocks each node of a random cluster holds, relative to the average. */
-function sharesOf(nodes: number, seed: number): number[] {
-  const members = membersOf(new SeededRandom(seed), nodes);
-  const placement = placementAmong(new Map(members.map((key) => [key, STAGE.settled])));
-  // Evenly spaced positions stand for uniform hashes, and add no noise of their own.
-  const holders = Array.from({ length: 256 }, (_, n) => n.toString(16).padStart(2, "0"))
-    .flatMap((prefix) => placement.holders(prefix.repeat(20)));
-  const average = holders.length / nodes;
-  return members.map((key) => holders.filter((each) => each === key).length / average);
-}
+Deno.test("placement: a joining member that has not reported does not undo the switch", () => {
+  const settled = Array(4).fill(STAGE.settled);
+  const storage = storageOf(keysOf(4), () => DISK);
+  assertEquals(
+    placementOf([...settled, STAGE.voting], TERMS, storage).epoch,
+    placementOf(settled, TERMS, storage).epoch,
+  );
+});
+
+Deno.test("placement: two replicas use two of three nodes for records, after the upgrade", () => {
+  const terms = { replicas: 2, writeQuorum: 2, readQuorum: 1 };
+  const storage = storageOf(keysOf(4), (index) => index === 3 ? "legacy" : DISK);
+  const placement = placementOf(Array(4).fill(STAGE.settled), terms, storage);
+  const place = "5".repeat(40);
+  const nearest = placement.owners(place);
+  // A legacy node reads from either of the two nearest members.
+  assertEquals(placement.writers(place), { members: nearest.slice(0, 2), needed: 2 });
+  assertEquals(placement.readers(place), { members: nearest, needed: 2 });
+  storage.set(nodeOf(keyOf(3)), DISK);
+  assertEquals(placement.writers(place), { members: nearest, needed: 2 });
+  assertEquals([nearest.length, placement.homes(place).length], [3, 2]);
+});
+
+Deno.test("placement: the number of failures survived is what the quorums allow", () => {
+  for (let nodes = 1; nodes <= 6; nodes++) {
+    const storage = storageOf(keysOf(nodes), () => DISK);
+    for (let replicas = 1; replicas <= 5; replicas++) {
+      for (let writeQuorum = 1; writeQuorum <= replicas; writeQuorum++) {
+        for (let readQuorum = replicas - writeQuorum + 1; readQuorum <= replicas; readQuorum++) {
+          const terms = { replicas, writeQuorum, readQuorum };
+          const { needed } = placementOf(Array(nodes).fill(STAGE.settled), terms, storage)
+            .quorum("writes");
+          const what = JSON.stringify({ nodes, terms });
+          assertEquals(failuresSurvived(terms, nodes, "peers"), nodes - needed, what);
+        }
+      }
+    }
+  }
+});
 
 function membersOf(random: SeededRandom, count: number): MemberKey[] {
   return Array.from({ length: count }, () => memberKey(random.bytes(20).toHex(), 1));

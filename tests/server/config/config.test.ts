@@ -539,7 +539,6 @@ const REFUSED: readonly (readonly [words: readonly string[], message: string])[]
     [[word], `${word.replace(/=.*/, "")} needs --distributed`] as const
   ),
   [["--distributed=off", "--bootstrap=a:1"], "--bootstrap needs --distributed"],
-  [["-d", "--zone=a"], "--zone needs --index"],
   [["-d", "--index=postgres://db", "--bootstrap=a:1"], "--bootstrap cannot be used with --index"],
   [
     ["-d", "--index=mysql://hush@db"],

@@ -30,8 +30,7 @@ export const CLUSTER_FLAGS = {
   },
   "zone": {
     group: "Cluster",
-    help:
-      "Failure domain of this node, such as a rack. Replicas are placed in different zones. Requires --index.",
+    help: "Failure domain of this node, such as a rack. Replicas are placed in different zones.",
     placeholder: "NAME",
     parse: parseText,
   },
