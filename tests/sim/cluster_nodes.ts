@@ -4,6 +4,7 @@ import { ClusterNode } from "../../src/cluster/peers/cluster_node.ts";
 import { CLUSTER_RULES, type ClusterRules } from "../../src/cluster/peers/rules.ts";
 import type { QuorumTerms } from "../../src/cluster/members/quorum_terms.ts";
 import type { VersionClock } from "../../src/cluster/peers/consensus/hybrid_clock.ts";
+import type { NodeStorage } from "../../src/cluster/blocks/layout.ts";
 import { S3Error } from "../../src/base/errors.ts";
 import { type NodeId, PeerError, PeerFault } from "../../src/cluster/transport/transport.ts";
 import type { Timers } from "../../src/base/async/timers.ts";
@@ -23,6 +24,9 @@ export type SimTimes = { readonly [Name in keyof typeof SIM_TIMES]: number };
 
 export interface ClusterNodesOptions {
   readonly times?: Partial<SimTimes>;
+  readonly terms?: QuorumTerms;
+  /** Whether each machine places data as 0.3.0 does until its first restart. */
+  readonly startsLegacy?: boolean;
   /** Overrides for the node's rules, for mutation tests. */
   readonly rules?: Partial<ClusterRules>;
   /** An override for the version clock, for mutation tests. */
@@ -30,9 +34,12 @@ export interface ClusterNodesOptions {
 }
 
 export function clusterNodes(
-  { times, rules, makeVersions }: ClusterNodesOptions = {},
+  { times, terms = SIM_TERMS, startsLegacy, rules, makeVersions }: ClusterNodesOptions = {},
 ): OpenNode {
+  const started = new Set<string>();
   return async ({ contact, content, transport, timers, random, bootstrap }, fail) => {
+    const isLegacy = startsLegacy === true && !started.has(contact.address);
+    started.add(contact.address);
     const node = await ClusterNode.open({
       ...SIM_TIMES,
       ...times,
@@ -44,7 +51,8 @@ export function clusterNodes(
       timers,
       random,
       bootstrap,
-      terms: SIM_TERMS,
+      terms,
+      ...(!isLegacy && { describeStorage: () => storageOf(contact.id) }),
       rules: { ...CLUSTER_RULES, ...rules },
       onFault: (_what, error) => {
         if (!isOthersFault(error)) fail(error);
@@ -57,6 +65,12 @@ export function clusterNodes(
       describe: () => JSON.stringify(node.status()),
     };
   };
+}
+
+/** Derives a capacity from a node's id, and for half of the nodes one of two zones. */
+export function storageOf(id: NodeId): NodeStorage {
+  const digit = parseInt(id.slice(-1), 16);
+  return { zone: ["", "", "a", "b"][digit % 4] ?? "", totalBytes: (2 + (digit >> 2)) * 1e12 };
 }
 
 /**

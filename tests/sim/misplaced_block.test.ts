@@ -1,10 +1,10 @@
 /** In a cluster of 30 nodes, the DHT finds a block that none of its expected holders has. */
 
 import { assert, assertEquals } from "@std/assert";
-import { placeOfBlock } from "../../src/cluster/blocks/placement.ts";
-import { nearest } from "../../src/cluster/dht/distance.ts";
+import { Layout } from "../../src/cluster/blocks/layout.ts";
+import { memberKey } from "../../src/cluster/members/member.ts";
 import { SeededRandom } from "../support/seed.ts";
-import { clusterNodes, SIM_TERMS } from "./cluster_nodes.ts";
+import { clusterNodes, SIM_TERMS, storageOf } from "./cluster_nodes.ts";
 import { Contents } from "./contents.ts";
 import { putContent, readContent } from "./object_steps.ts";
 import { addressOf, SimCluster } from "./sim_cluster.ts";
@@ -15,12 +15,10 @@ const TARGET = { bucket: "main", key: "key" };
 const GOSSIP_MS = 30_000;
 
 Deno.test("simulator: 30 nodes find a misplaced block without a broadcast", async () => {
-  const contacts = [];
   const open = clusterNodes({ times: { gossipIntervalMs: GOSSIP_MS, gcGraceMs: 600_000 } });
   // The block stays misplaced, because no node accepts it from another.
   let isRepairBlocked = false;
   const openNode = async (parts, fail) => {
-    contacts.push(parts.contact);
     const { blocks } = parts.content;
     const write = blocks.write.bind(blocks);
     blocks.write = (...args) => isRepairBlocked ? Promise.resolve() : write(...args);
@@ -41,10 +39,14 @@ Deno.test("simulator: 30 nodes find a misplaced block without a broadcast", asyn
     const content = contents.make();
     await ask("n1", (store) => putContent(store, TARGET, content));
 
-    // Move the only copy to the node that is farthest from the block, and let its scan announce it.
+    // Move the only copy to the node that ranks last for the block, and let its scan announce it.
     const [hash] = NAMES.flatMap((name) => cluster.disk(name).blocks.list("", 1));
-    const ranked = nearest(placeOfBlock(hash), contacts, NAMES.length)
-      .map(({ address }) => NAMES.find((name) => addressOf(name) === address));
+    const nodes = NAMES.map((name) => {
+      const id = cluster.idOf(name);
+      return { name, member: memberKey(id, 1), ...storageOf(id) };
+    });
+    const ranked = new Layout(nodes, SIM_TERMS.replicas).rank(hash)
+      .map((member) => nodes.find((node) => node.member === member).name);
     const holders = ranked.slice(0, SIM_TERMS.replicas);
     await cluster.disk(ranked.at(-1)).blocks.write(hash, content.bytes);
     isRepairBlocked = true;

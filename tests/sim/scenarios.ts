@@ -4,7 +4,9 @@
  */
 
 import type { SeededRandom } from "../support/seed.ts";
-import { clusterNodes, type ClusterNodesOptions, type SimTimes } from "./cluster_nodes.ts";
+import { Layout } from "../../src/cluster/blocks/layout.ts";
+import { memberKey } from "../../src/cluster/members/member.ts";
+import { clusterNodes, type ClusterNodesOptions, SIM_TERMS, storageOf } from "./cluster_nodes.ts";
 import { simulate, type SimulationOptions, type SimulationReport } from "./cluster_sim.ts";
 import { GuaranteeViolation } from "./history.ts";
 import { ALL_FAULTS, type FaultKind } from "./nemesis.ts";
@@ -12,11 +14,12 @@ import { addressOf, type SimCluster } from "./sim_cluster.ts";
 import { expectEvents, NOTIFICATION } from "./event_check.ts";
 import type { WorkloadOptions } from "./workload.ts";
 
-export interface Scenario extends Omit<SimulationOptions, "seed" | "openNode" | "replicas"> {
-  readonly times?: Partial<SimTimes>;
-}
+export interface Scenario
+  extends
+    Omit<SimulationOptions, "seed" | "openNode" | "replicas">,
+    Pick<ClusterNodesOptions, "times" | "terms" | "startsLegacy"> {}
 
-const REPLICAS = 3;
+const TWO_REPLICAS = { replicas: 2, writeQuorum: 2, readQuorum: 1 };
 const MINUTE_MS = 60_000;
 const MiB = 1024 * 1024;
 
@@ -28,6 +31,15 @@ const DISKS_KEPT: readonly FaultKind[] = ALL_FAULTS.filter((kind) =>
 const MANY_DELETIONS: Partial<WorkloadOptions> = {
   keySteps: ["put", "put", "delete", "delete", "get", "list"],
   bodySizes: [10, 20 * 1024],
+};
+
+const MANY_BLOCKS: Partial<WorkloadOptions> = {
+  keys: [..."abcdefghijklmnop"],
+  keySteps: ["put", "put", "get", "get", "list"],
+  bodySizes: [20 * 1024],
+  bodyVariants: "unlimited",
+  thinkMsMax: 2_000,
+  stepsEach: 50,
 };
 
 export const SCENARIOS = {
@@ -79,6 +91,22 @@ export const SCENARIOS = {
   "seven nodes": { nodes: 7 },
   "sixteen nodes": { nodes: 16, workload: { stepsEach: 20 } },
   "full disks": { nodes: 6, ordeal: fillDisks },
+  "two replicas": { nodes: 3, terms: TWO_REPLICAS },
+  upgrade: {
+    nodes: 6,
+    startsLegacy: true,
+    workload: MANY_BLOCKS,
+    ordeal: upgradeEach,
+    aftermath: expectLayout(SIM_TERMS.replicas),
+  },
+  "upgrade with two replicas": {
+    nodes: 4,
+    terms: TWO_REPLICAS,
+    startsLegacy: true,
+    workload: { ...MANY_BLOCKS, keys: ["a", "b", "c", "d"] },
+    ordeal: upgradeEach,
+    aftermath: expectLayout(TWO_REPLICAS.replicas),
+  },
   "late joins": { nodes: 3, faults: ["join", "join", "crash", "partition", "slowNetwork"] },
   "power cut": { nodes: 3, ordeal: cutPower },
   "parts over nodes": {
@@ -152,9 +180,51 @@ export function runScenario(
   changes: Partial<Pick<Scenario, "nodes" | "faults">> = {},
   broken: ClusterNodesOptions = {},
 ): Promise<SimulationReport> {
-  const { times, ...scenario }: Scenario = { ...SCENARIOS[name], ...changes };
-  const openNode = clusterNodes({ ...broken, ...(times && { times }) });
-  return simulate({ ...scenario, seed, openNode, replicas: REPLICAS });
+  const scenario: Scenario = { ...SCENARIOS[name], ...changes };
+  const { times = {}, terms = SIM_TERMS, startsLegacy = false } = scenario;
+  const openNode = clusterNodes({ ...broken, times, terms, startsLegacy });
+  return simulate({ ...scenario, seed, openNode, replicas: terms.replicas });
+}
+
+/**
+ * Restarts each machine, which upgrades it. The last one cannot exchange views with one other
+ * machine for a while, so that the nodes disagree about the placement while blocks move.
+ */
+async function upgradeEach(cluster: SimCluster, random: SeededRandom): Promise<void> {
+  const { names, network, loop } = cluster;
+  for (const name of names) {
+    await loop.sleep(random.below(4_000));
+    cluster.crash(name, random.pick(["reset", "silent"]));
+    await loop.sleep(random.below(2_000));
+    if (name === names.at(-1)) {
+      const other = addressOf(random.pick(names.slice(0, -1)));
+      network.cut(addressOf(name), other);
+      network.cut(other, addressOf(name));
+    }
+    cluster.start(name);
+  }
+  await loop.sleep(45_000);
+  network.healAll();
+}
+
+/** Returns a check that every block ends up on exactly its homes in the layout. */
+function expectLayout(replicas: number): (cluster: SimCluster) => Promise<void> {
+  return async (cluster) => {
+    const memberOf = (name: string) => memberKey(cluster.idOf(name), 1);
+    const layout = new Layout(
+      cluster.names.map((name) => ({ member: memberOf(name), ...storageOf(cluster.idOf(name)) })),
+      replicas,
+    );
+    const findMisplaced = () =>
+      cluster.names.flatMap((name) => cluster.disk(name).blocks.list("", 1000)).find((hash) => {
+        const homes = layout.rank(hash).slice(0, replicas);
+        return cluster.names.some((name) =>
+          cluster.disk(name).blocks.has(hash) !== homes.includes(memberOf(name))
+        );
+      });
+    const late = () => new GuaranteeViolation(`${findMisplaced()} is not on exactly its homes`);
+    await cluster.until(() => findMisplaced() === undefined, 5 * MINUTE_MS, late, 5_000);
+  };
 }
 
 /** Cuts the power of all machines together, several times. Each restarts after its own delay. */

@@ -248,6 +248,10 @@ export class SimCluster {
     ).join("\n");
   }
 
+  idOf(name: string): string {
+    return this.#machine(name).id;
+  }
+
   disk(name: string): MemoryContent {
     return this.#machine(name).disk;
   }

@@ -45,6 +45,7 @@ async function openNode(
     timers: systemTimers,
     random: systemRandom,
     terms,
+    describeStorage: () => ({ zone: "", totalBytes: 1e12 }),
     bootstrap: index === 0 ? [] : ["127.0.0.1:9000"],
     discoveryMs: 0,
     gossipIntervalMs: 60_000,

@@ -22,6 +22,7 @@ export type NodeOptions = Partial<
   Pick<
     ClusterNodeOptions,
     | "terms"
+    | "describeStorage"
     | "gossipIntervalMs"
     | "gcGraceMs"
     | "goneAfterMs"
