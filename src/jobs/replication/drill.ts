@@ -3,17 +3,12 @@
 import { yieldToEventLoop } from "../../base/async/concurrency.ts";
 import { LIMITS } from "../../base/limits.ts";
 import { count, formatBytes } from "../../base/quantities.ts";
-import { allObjects } from "../../store/all_versions.ts";
-import {
-  commonPrefix,
-  findRule,
-  type ReplicationTarget,
-} from "../../store/rules/replication_targets.ts";
+import type { ReplicationTarget } from "../../store/rules/replication_targets.ts";
 import type { Store } from "../../store/store.ts";
 import type { Destination } from "./destination.ts";
 import { loadProgress } from "./progress.ts";
 import type { UnrestorableCopy } from "./proof.ts";
-import { proveCopies } from "./prove_copies.ts";
+import { listCopiedKeys, proveCopies } from "./prove_copies.ts";
 import { isProgressComplete } from "./target_report.ts";
 
 /** Each object costs about four requests. */
@@ -91,13 +86,11 @@ async function drawSample(
     if (!isComplete) continue;
     const failed = new Set(progress.failures.map(({ key }) => key));
     const suspected = new Set(suspects.filter((it) => it.bucket === bucket).map(({ key }) => key));
-    for await (const info of allObjects(store, bucket, { prefix: commonPrefix(target) })) {
+    for await (const { key, size, modifiedMs } of listCopiedKeys({ store, bucket, target })) {
       signal.throwIfAborted();
       if (++seen % LIMITS.listKeysMax === 0) await yieldToEventLoop();
-      const { key, size } = info;
       const isSuspect = suspected.has(key);
-      if (findRule(target, key) === undefined || (failed.has(key) && !isSuspect)) continue;
-      if (info.modifiedMs > progress.syncedMs) continue;
+      if (modifiedMs > progress.syncedMs || (failed.has(key) && !isSuspect)) continue;
       const rank = Math.random() - Number(isSuspect);
       if (size > bytesMax) tooLarge++;
       else if (rank < (sample[DRILL_OBJECTS_MAX - 1]?.rank ?? Infinity)) {

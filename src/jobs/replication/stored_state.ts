@@ -2,8 +2,8 @@
 
 import { S3Error } from "../../base/errors.ts";
 import { ObjectDamaged } from "../../store/damaged_objects.ts";
-import { SYSTEM_BUCKET } from "../../store/names.ts";
 import type { ObjectStore, Target } from "../../store/object_store.ts";
+import { findSystemRecord, writeSystemRecord } from "./server/system_record.ts";
 
 const CONFLICT_ATTEMPTS_MAX = 5;
 
@@ -13,11 +13,10 @@ export async function findStored<State>(
   place: Target,
 ): Promise<State | undefined> {
   try {
-    using object = await store.open(place);
-    return JSON.parse(await new Response(object.body()).text());
+    return (await findSystemRecord<State>(store, place.key))?.value;
   } catch (error) {
     const isDamaged = error instanceof SyntaxError || error instanceof ObjectDamaged;
-    if (!isDamaged) ignore(error, "NoSuchBucket", "NoSuchKey");
+    if (!isDamaged) throw error;
     return undefined;
   }
 }
@@ -33,19 +32,9 @@ export async function putStored(
 ): Promise<string | undefined> {
   const current = await store.head(place)
     .catch((error) => ignore(error, "NoSuchBucket", "NoSuchKey"));
-  if (current === undefined) await createSystemBucket(store);
   const text = await prepare(current?.etag);
   if (text === undefined) return undefined;
-  const bytes = new TextEncoder().encode(text);
-  const headers = { "content-type": "application/json" };
-  const { etag } = await store.put({
-    ...place,
-    body: ReadableStream.from([bytes]),
-    sizeHint: bytes.length,
-    seal: () => ({ headers, user: {}, tags: {}, acl: "private" }),
-    condition: current === undefined ? { ifAbsent: true } : { ifMatch: current.etag },
-  });
-  return etag;
+  return (await writeSystemRecord(store, place.key, JSON.parse(text), current?.etag)).etag;
 }
 
 export async function deleteStored(store: ObjectStore, place: Target): Promise<void> {
@@ -62,12 +51,6 @@ export async function retryConflicts(work: () => Promise<unknown>): Promise<void
       ignore(error, "PreconditionFailed");
     }
   }
-}
-
-async function createSystemBucket(store: ObjectStore): Promise<void> {
-  if (await store.findBucket(SYSTEM_BUCKET) !== undefined) return;
-  await store.createBucket(SYSTEM_BUCKET, { owner: undefined, acl: "private" })
-    .catch((error) => ignore(error, "BucketAlreadyExists"));
 }
 
 function ignore(error: unknown, ...codes: readonly S3Error["code"][]): undefined {
