@@ -77,6 +77,7 @@ const SOAK = [
   "e2e/object_store_http.test.ts",
   "e2e/package.test.ts",
   "e2e/postgres_http.test.ts",
+  "e2e/providers.test.ts",
   "e2e/replication_evidence.test.ts",
   "e2e/replication_upgrade.test.ts",
   "e2e/thread_workload.test.ts",

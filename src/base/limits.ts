@@ -128,6 +128,7 @@ export const LIMITS = {
   /** The entries in a queue, beyond which only deletions are added. Peers index them in memory. */
   replicationQueueMax: 100_000,
   replicationFailuresMax: 100, // failed objects that are named and retried individually
+  replicationEscapedKeysMax: 100_000, // per bucket and target; each client holds them in memory
   replicationLagMsMax: 300_000, // the lag beyond which `zs3 status` reports a problem
 
   // Process.

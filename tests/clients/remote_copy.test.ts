@@ -1,6 +1,6 @@
 /** Tests copying, comparing and reading back against real zs3, MinIO and Garage servers. */
 
-import { assert, assertEquals, assertRejects } from "@std/assert";
+import { assert, assertEquals, assertObjectMatch, assertRejects } from "@std/assert";
 import { checksumOf } from "../../src/base/hashes/checksum.ts";
 import { toHeaderText } from "../../src/base/http/header_text.ts";
 import { compareBucket } from "../../src/jobs/remote/compare_bucket.ts";
@@ -64,7 +64,12 @@ for (const name of ["zs3", "MinIO", "Garage"] as const) {
 
     await step("discovers the region and the features, and leaves nothing behind", async () => {
       const expected = { hasTags: isFull, hasLock: isFull, hasEncryption: isFull };
-      assertEquals(await remote.check(), { ...expected, isLockDenied: false });
+      const found = await remote.check();
+      assertObjectMatch(found, { ...expected, isLockDenied: false });
+      assertObjectMatch(found, { hasSlashKeys: !isMinio, hasNestedKeys: !isMinio });
+      const query = { "list-type": "2" };
+      const { text } = await remote.client.call({ method: "GET", bucket: "offsite", query });
+      assert(!text.includes("<Key>"), text);
       assertEquals(await Array.fromAsync(remote.list("")), []);
     });
 
@@ -82,7 +87,7 @@ for (const name of ["zs3", "MinIO", "Garage"] as const) {
         checksum: { algorithm: "SHA256", value: checksumOf("SHA256", bytes), type: "FULL_OBJECT" },
       } as const;
       const keys = ["a b+c%20&?#'(é)😀", "dir/file", "dir-x", "\uff5e", "😀"];
-      if (name !== "MinIO") keys.push("a/./b//c", "line\nbreak\x01");
+      keys.push("a/./b//c", "line\nbreak\x01", "/dir/file", "x".repeat(300), "u__XLDIR__", "u/");
       for (const key of keys) {
         await local.put(key, bytes, meta);
         assertEquals([await copy(key), await copy(key)], ["copied", "unchanged"], key);
@@ -117,21 +122,24 @@ for (const name of ["zs3", "MinIO", "Garage"] as const) {
       );
     });
 
-    await step("names a copy that the target's listing omits", async () => {
-      for (const key of ["nest/a", "nest/a/b"]) {
+    await step("lists a key together with the keys below it", async () => {
+      for (const key of ["nest/a", "nest/a/b", "nest/c/d", "nest/c"]) {
         await local.put(key, key);
         await copy(key);
       }
-      assertEquals(await differences("nest/"), isMinio ? ["unlisted nest/a/b"] : []);
+      assertEquals(await differences("nest/"), []);
+      using reader = openRemote(server, "offsite/my site");
+      const listed = await Array.fromAsync(reader.list("nest/"), ({ key }) => key);
+      assertEquals(listed, ["nest/a", "nest/a/b", "nest/c", "nest/c/d"]);
       await store.delete({ bucket, key: "nest/a/b" });
       await deleteCopy(store, { bucket, key: "nest/a/b" }, remote);
     });
 
-    await step("sends a change of tags without the bytes", async () => {
+    await step("sends a change of tags, if possible without the bytes", async () => {
       for (const tags of [{ x: "1" }, {}]) {
         await store.update({ bucket, key: "dir/file" }, { tags });
-        assertEquals(await differences(), isFull ? ["different dir/file"] : []);
-        assertEquals(await copy("dir/file"), isFull ? "updated" : "unchanged");
+        assertEquals(await differences(), ["different dir/file"]);
+        assertEquals(await copy("dir/file"), isFull ? "updated" : "copied");
         assertEquals(await remote.findTags("dir/file"), isFull ? tags : undefined);
       }
     });

@@ -1,5 +1,6 @@
 /** The endpoints under `/_zs3/replication`, for administrators. Replies and errors are JSON. */
 
+import { describeFallbacks } from "../../jobs/remote/capabilities.ts";
 import { S3Error } from "../../base/errors.ts";
 import { openIncomingRequest } from "../../base/http/incoming_request.ts";
 import { LIMITS } from "../../base/limits.ts";
@@ -82,7 +83,7 @@ async function answer(services: Services, request: AdminRequest): Promise<unknow
       const spec = parseSpec(await readBody(request), await replication.targets.list(bucket));
       const { id, capabilities } = await addTarget(services, bucket, spec);
       const target = (await replication.report(bucket)).find((report) => report.id === id);
-      return { target, capabilities };
+      return { target, capabilities, fallbacks: describeFallbacks(capabilities) };
     }
     case "remove": {
       const removed = await replication.targets.remove(bucket, id);
@@ -112,7 +113,11 @@ async function addForAll(services: Services, fields: Fields): Promise<unknown> {
     throw invalidArgument("A target for all buckets cannot have a prefix rule.");
   }
   const { id, capabilities } = await addServerTarget(services, spec);
-  return { target: { id, url: normalizeUrl(spec.url) }, capabilities };
+  return {
+    target: { id, url: normalizeUrl(spec.url) },
+    capabilities,
+    fallbacks: describeFallbacks(capabilities),
+  };
 }
 
 function parseBucketNames(fields: Fields, name: string): string[] {
@@ -158,6 +163,7 @@ function parseSpec(fields: Fields, known: readonly ReplicationTarget[]): TargetS
     url,
     accessKeyId: fields.string("accessKeyId") ?? "",
     secretKey: fields.string("secretKey") ?? "",
+    sessionToken: fields.string("sessionToken"),
     region: fields.string("region"),
     bytesPerSecond: fields.integer("bytesPerSecond", LIMITS.replicationBytesPerSecondMin) ??
       (isNewPrefix ? old?.bytesPerSecond : undefined),

@@ -8,8 +8,7 @@ import type { Config } from "../../server/config/config.ts";
 import type { RemoteConfig } from "../../server/config/remote.ts";
 import { Account } from "../../jobs/account.ts";
 import type { VerifiedBatch } from "../../jobs/replication/verify_batch.ts";
-import { LOCK_PERMISSION } from "../../jobs/remote/permissions.ts";
-import type { Capabilities } from "../../jobs/remote/remote_bucket.ts";
+import { type Capabilities, describeFallbacks } from "../../jobs/remote/capabilities.ts";
 import { describeProof, type TargetReport } from "../../jobs/replication/target_report.ts";
 import type { Transfer } from "../print.ts";
 import { callAdminEndpoint } from "./admin_client.ts";
@@ -23,14 +22,6 @@ type NewFields = "verified" | "unverified";
 const VERIFY_TIMEOUT_MS = 6 * 3_600_000;
 const OLD_SERVER = "the server is older than this command, and compared only ETags and " +
   "metadata: upgrade it to verify the content";
-
-const MISSING_CAPABILITIES = {
-  hasTags: "the target does not support tags, so objects are copied without them",
-  hasLock: "the target has no Object Lock, so retention and legal holds are not copied",
-  hasEncryption: "the target does not support SSE-S3, so encrypted objects are not copied",
-};
-const LOCK_DENIED = `the credentials lack the permission ${LOCK_PERMISSION}, so objects with ` +
-  "retention or a legal hold are not copied";
 
 /** Runs the action that `config.operands` names, and returns the exit code. */
 export async function runReplicationCommand(transfer: Transfer): Promise<number> {
@@ -78,12 +69,9 @@ async function add(config: Config, { target, ...rule }: RemoteConfig, print: Pri
       ? "deletions are copied, so evicted and expired objects are deleted on the target too"
       : "deletions are not copied: add --deletions to copy them",
   );
-  const warnings = {
-    ...MISSING_CAPABILITIES,
-    ...(added.capabilities.isLockDenied && { hasLock: LOCK_DENIED }),
-  };
-  for (const [name, warning] of Object.entries(warnings)) {
-    if (!added.capabilities[name as keyof Capabilities]) print(warning);
+  for (const line of describeFallbacks(added.capabilities)) print(line);
+  if (target.sessionToken !== undefined) {
+    print("the credentials are temporary: run this command with new ones before they expire");
   }
   return 0;
 }

@@ -49,7 +49,7 @@ export class RemoteAttributes {
     const isMinio = isFromMinio(headers);
     const { hasTags } = await read(() => place.remote.features());
     const [tagging, retention, hold, acl] = await Promise.all([
-      this.#find(place, "tagging", object.hasTags || (hasTags && !isMinio)),
+      this.#find(place, "tagging", !object.savedTags && (object.hasTags || (hasTags && !isMinio))),
       this.#find(place, "retention", shown.retention === undefined),
       this.#find(place, "legal-hold", shown.isHeld === undefined),
       this.#find(place, "acl", !isMinio),
@@ -64,7 +64,7 @@ export class RemoteAttributes {
       ...shown,
     };
     return {
-      tags: tagging === "denied" ? copy?.tags ?? {} : parseTags(tagging),
+      tags: object.savedTags ?? (tagging === "denied" ? copy?.tags ?? {} : parseTags(tagging)),
       ...(Object.keys(lock).length > 0 && { lock }),
     };
   }

@@ -5,6 +5,7 @@
 
 import { hash } from "node:crypto";
 import { compareUtf8 } from "../../store/names.ts";
+import { readListPage } from "../remote/list_page.ts";
 import type { RemoteBucket } from "../remote/remote_bucket.ts";
 import { RemoteError, unlessStatus } from "../remote/remote_error.ts";
 import { childrenOf, listedKey, textOf, type XmlElement } from "../remote/response_xml.ts";
@@ -33,12 +34,6 @@ export interface RemoteVersion {
 
 /** The requests that list a bucket, with the parameters that each response's markers go into. */
 const LISTINGS = {
-  current: {
-    query: { "list-type": "2" },
-    root: "ListBucketResult",
-    entries: ["Contents"],
-    markers: { "continuation-token": "NextContinuationToken" },
-  },
   versions: {
     query: { versions: "" },
     root: "ListVersionsResult",
@@ -53,25 +48,28 @@ const LISTINGS = {
   },
 };
 
-/** Yields the entries of a listing in the server's order. Keys are relative to the URL's prefix. */
+/**
+ * Yields the entries of a listing in the server's order. Keys are relative to the URL's prefix. With
+ * `onlyKey`, the listing covers the names that start like that key's.
+ */
 export async function* listEntries(
   remote: RemoteBucket,
   kind: keyof typeof LISTINGS,
-  keyPrefix = "",
+  onlyKey?: string,
 ): AsyncGenerator<{ readonly key: string; readonly entry: XmlElement }> {
   const { client, bucket } = remote;
   const { query: fixed, root, entries, markers } = LISTINGS[kind];
-  const prefix = remote.prefix + keyPrefix;
+  await read(() => remote.features());
+  const prefix = onlyKey === undefined ? remote.prefix : remote.locate(onlyKey).key;
   const visited = new Set<string>();
   for (let position: Record<string, string | undefined> = {};;) {
     const query = { ...fixed, "encoding-type": "url", prefix, ...position };
     const page = await read(() => client.callXml({ method: "GET", bucket, query }, root));
     const decode = listedKey(page);
     for (const entry of childrenOf(page, ...entries)) {
-      const key = decode(textOf(entry, "Key"));
-      if (key.startsWith(prefix) && key !== remote.prefix) {
-        yield { key: key.slice(remote.prefix.length), entry };
-      }
+      const name = decode(textOf(entry, "Key"));
+      const key = name.startsWith(prefix) ? remote.findKey(name) : undefined;
+      if (key !== undefined) yield { key, entry };
     }
     if (textOf(page, "IsTruncated") !== "true") return;
     position = Object.fromEntries(
@@ -90,9 +88,24 @@ export async function* listEntries(
 
 /** Lists an unversioned bucket. Some servers do not implement ListObjectVersions. */
 export async function* listCurrent(remote: RemoteBucket): AsyncGenerator<RemoteVersion[]> {
-  for await (const { key, entry } of listEntries(remote, "current")) {
-    yield [{ ...versionOf(key, entry), isLatest: true, remoteId: undefined }];
-  }
+  const { client, bucket, prefix } = remote;
+  await read(() => remote.features());
+  const visited = new Set<string | undefined>();
+  let token: string | undefined;
+  do {
+    if (visited.has(token)) {
+      throw new RemoteError("NotS3", `the listing of ${client.origin} does not advance`);
+    }
+    visited.add(token);
+    const page = await read(() => readListPage(client, { bucket, prefix, token }));
+    for (const { name, entry } of page.entries) {
+      const key = remote.findKey(name);
+      if (key !== undefined) {
+        yield [{ ...versionOf(key, entry), isLatest: true, remoteId: undefined }];
+      }
+    }
+    token = page.token;
+  } while (token !== undefined);
 }
 
 /** Returns whether the server lists the versions of the bucket in key order. */
@@ -112,7 +125,7 @@ export async function listsInOrder(remote: RemoteBucket): Promise<boolean> {
 export async function* listVersioned(
   remote: RemoteBucket,
   isOrdered: boolean,
-  keyPrefix = "",
+  onlyKey?: string,
 ): AsyncGenerator<RemoteVersion[]> {
   /** The versions by key and id. */
   const keys = new Map<string, Map<string | undefined, RemoteVersion>>();
@@ -121,7 +134,7 @@ export async function* listVersioned(
       withLocalIds([...ids.values()])
     );
   let last = "";
-  for await (const { key, entry } of listEntries(remote, "versions", keyPrefix)) {
+  for await (const { key, entry } of listEntries(remote, "versions", onlyKey)) {
     if (isOrdered && key !== last) {
       if (compareUtf8(key, last) < 0) {
         throw new ImportStopped(`${remote.client.origin} changed the order of its listing`);

@@ -26,7 +26,8 @@ import {
   sourceDamaged,
   type SourceStore,
 } from "./source_bytes.ts";
-import { uploadObject } from "./upload_object.ts";
+import { isProbeKey } from "./round_trip.ts";
+import { acceptsParts, uploadObject } from "./upload_object.ts";
 
 /** Up to this size, a wasted PUT costs no more than a HEAD. */
 export const REMOTE_OPTIMISTIC_BYTES_MAX = 64 * KiB;
@@ -36,7 +37,7 @@ export interface CopyResult {
   /**
    * - "updated": only the tags or the lock were sent.
    * - "newer": the target has a newer object from another writer, which was left in place.
-   * - "replica": the object came from this target.
+   * - "replica": the object came from this target, or is another server's probe.
    * - "gone": the source has no current object.
    */
   readonly outcome: "copied" | "updated" | "unchanged" | "newer" | "replica" | "gone";
@@ -61,7 +62,6 @@ export async function copyObject(
     } catch (error) {
       if (error instanceof S3Error && error.code === "NoSuchKey") return result("gone");
       if (!isConflict(error)) throw error;
-      if (error.status === 412) remote.conditions = "enforced";
       if (attempt < REMOTE_CONFLICT_ATTEMPTS_MAX) continue;
       const message = "the object keeps changing during the copy";
       throw new RemoteError("Conflict", message, { isRetryable: true, cause: error });
@@ -94,7 +94,10 @@ export async function deleteCopy(
     [404, 412],
     remote.call(key, { method: "DELETE", headers }),
   );
-  return response === undefined ? "kept" : "deleted";
+  if (response === undefined) return "kept";
+  // The escaped object may have superseded an earlier copy under the plain key.
+  if (remote.forget(key)) await deleteCopy(store, { bucket, key }, remote, isOthers);
+  return "deleted";
 }
 
 /** Returns the permanent error that forbids copying the object to this target, if there is one. */
@@ -139,15 +142,16 @@ async function attemptCopy(
   isRetry: boolean,
   isResend: boolean,
 ): Promise<CopyResult> {
-  const features = await remote.features();
+  await remote.features();
   const origin = await findOrigin(store, target.bucket);
   const first = await store.head(target);
-  if (await cameFrom(remote, first)) return result("replica");
+  if (isProbeKey(target.key) || await cameFrom(remote, first)) return result("replica");
   const obstacle = await findObstacle(first, remote);
   if (obstacle !== undefined) throw obstacle;
+  await remote.place(target.key);
   using _stream = isBuffered(first) ? undefined : await remote.streams.acquire(1, remote.signal);
   // Most small objects are new, so a conditional PUT without a HEAD halves the requests.
-  const isEnforced = remote.conditions === "enforced" || features.origin !== undefined;
+  const isEnforced = await remote.can("hasConditions");
   const skipsHead = first.size <= REMOTE_OPTIMISTIC_BYTES_MAX && isEnforced && !isRetry;
   const copy = skipsHead ? undefined : await remote.head(target.key);
   using object = await store.open(target).catch((error) => {
@@ -168,7 +172,12 @@ async function attemptCopy(
       return result("updated");
     }
   }
-  const bytes = await readSource(store, object, remote.signal);
+  const bytes = await readSource(
+    store,
+    object,
+    remote.signal,
+    (sizes) => acceptsParts(remote, sizes),
+  );
   const marker = markerOf(info, origin, bytes);
   // A file that had no hash yet may have been damaged since its first copy recorded one.
   const earlier = copy?.marker?.etag === marker.etag ? copy.marker.hash : undefined;

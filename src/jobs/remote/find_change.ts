@@ -33,7 +33,7 @@ export async function findChange(
   remote: RemoteBucket,
 ): Promise<Change | undefined> {
   const original = originalOf(info, origin);
-  const reason = findUploadReason(info, original.etag, copy);
+  const reason = await findUploadReason(info, original.etag, copy, remote);
   if (reason === undefined && copy.isDamaged) {
     return { kind: "upload", reason: "the copy is damaged on the target" };
   }
@@ -54,7 +54,11 @@ export async function findChange(
     return { kind: "newer", reason: `${reason}, and the target's object is a newer write` };
   }
   const parts = (await remote.features()).hasLock ? lockChanges(info.meta.lock, copy) : [];
-  if (copy.hasTags || Object.keys(info.meta.tags).length > 0) {
+  const isTagged = Object.keys(info.meta.tags).length > 0;
+  if (copy.savedTags !== undefined || (isTagged && !await remote.can("hasTags"))) {
+    const isSame = isDeepStrictEqual(copy.savedTags, { ...info.meta.tags });
+    if (!isSame) return { kind: "upload", reason: "the target has different tags" };
+  } else if (copy.hasTags || isTagged) {
     const tags = await remote.findTags(info.key);
     if (tags !== undefined && !isDeepStrictEqual(tags, { ...info.meta.tags })) parts.push("tags");
   }
@@ -62,11 +66,12 @@ export async function findChange(
   return { kind: "update", reason: `the target has different ${parts.join(" and ")}`, parts };
 }
 
-function findUploadReason(
+async function findUploadReason(
   info: ObjectInfo,
   originalEtag: string,
   copy: RemoteObject,
-): string | undefined {
+  remote: RemoteBucket,
+): Promise<string | undefined> {
   if (copy.size !== info.size) {
     return `the size is ${info.size} here and ${copy.size} on the target`;
   }
@@ -76,6 +81,8 @@ function findUploadReason(
   const [ours, theirs] = [metadataHeaders(info.meta), metadataHeaders(copy.meta)];
   // Servers add a content type to an object that has none.
   if (ours["content-type"] === undefined) delete theirs["content-type"];
+  const isAdded = ours["cache-control"] === undefined && "cache-control" in theirs;
+  if (isAdded && !await remote.can("hasExactHeaders")) delete theirs["cache-control"];
   const name = Object.keys({ ...ours, ...theirs }).find((name) =>
     (name.startsWith(USER_PREFIX) || VERBATIM_HEADERS.includes(name)) &&
     escapeNonAscii(ours[name]) !== escapeNonAscii(theirs[name])

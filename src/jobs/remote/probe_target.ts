@@ -1,6 +1,6 @@
 /**
- * Finds out what another server supports. Some servers ignore the headers of a feature that they
- * lack, so a successful write proves nothing.
+ * Finds out the features of a bucket on another server that can change at any time. Unlike those
+ * of round_trip.ts, these probes store no object, and their results are not recorded.
  */
 
 import type { Target } from "../../store/object_store.ts";

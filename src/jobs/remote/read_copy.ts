@@ -18,6 +18,7 @@ export async function openCopy(
   remote: RemoteBucket,
   key: string,
 ): Promise<OpenCopy | undefined> {
+  await remote.features();
   const target = remote.locate(key);
   // Without this header, a proxy could compress or decompress the body.
   const headers = { ...DESCRIBE_HEADERS, "accept-encoding": "identity" };

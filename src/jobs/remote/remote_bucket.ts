@@ -4,18 +4,24 @@ import { ReadRateLimiter } from "../../base/async/read_rate_limiter.ts";
 import { Semaphore } from "../../base/async/semaphore.ts";
 import { sleep, systemTimers, type Timers } from "../../base/async/timers.ts";
 import { KiB } from "../../base/limits.ts";
+import { compareUtf8 } from "../../store/names.ts";
 import type { Body, Tags, Target } from "../../store/object_store.ts";
+import type { Capabilities } from "./capabilities.ts";
+import { type ListPage, type PageQuery, readListPage } from "./list_page.ts";
 import { REPLICATION_HEADER } from "./marker.ts";
-import { type Features, probeEncryption, probeFeatures } from "./probe_target.ts";
+import { ESCAPED_FOLDER, needsOf, ObjectNames } from "./object_names.ts";
+import type { Features } from "./probe_target.ts";
 import { RemoteError, unlessStatus } from "./remote_error.ts";
 import { parseRemoteObject, type RemoteObject, unquote } from "./remote_object.ts";
-import { childrenOf, listedKey, textOf, type XmlElement } from "./response_xml.ts";
+import { childrenOf, textOf, type XmlElement } from "./response_xml.ts";
 import { type RemoteResponse, S3Client } from "./s3_client.ts";
 import type { RemoteRequest } from "./permissions.ts";
 import type { Credentials } from "./sign_request.ts";
+import type { ProbedCapability } from "./round_trip.ts";
+import { TargetKnowledge } from "./target_knowledge.ts";
 import { findTargetParts, type TargetParts } from "./target_url.ts";
 
-const REMOTE_FEATURES_MS = 60_000; // how long a target's probed features are cached
+const REMOTE_NAMES_MS = 60_000; // how long the list of escaped names is cached
 const REMOTE_STREAM_CONCURRENCY = 4; // objects per target that are too large to buffer
 const REMOTE_SLICE_BYTES = 16 * KiB; // the unit in which a bandwidth limit is applied
 
@@ -23,6 +29,8 @@ export interface RemoteTarget extends Credentials {
   /** `https://host/bucket`, optionally followed by `/prefix`. */
   readonly url: string;
   readonly region?: string | undefined;
+  /** The recorded result of `check`. A capability that it lacks is probed when it is needed. */
+  readonly capabilities?: Capabilities | undefined;
 }
 
 export interface RemoteOptions {
@@ -32,16 +40,19 @@ export interface RemoteOptions {
   readonly timers?: Timers;
   /** A signal that has the same effect as disposing. */
   readonly signal?: AbortSignal | undefined;
-}
-
-export interface Capabilities extends Omit<Features, "origin" | "isMinio"> {
-  readonly hasEncryption: boolean;
+  /** Another prefix of the same bucket, whose limits and probe results this one shares. */
+  readonly sharesWith?: RemoteBucket | undefined;
 }
 
 export interface ListedObject {
   readonly key: string;
   readonly size: number;
   readonly etag: string;
+}
+
+export interface ObjectPage {
+  readonly objects: readonly ListedObject[];
+  readonly token?: string;
 }
 
 /** The request headers that make a HEAD or GET return everything in a `RemoteObject`. */
@@ -64,25 +75,42 @@ export class RemoteBucket implements Disposable {
   readonly bucket: string;
   readonly prefix: string;
   /** Limits the objects that are streamed concurrently, and with them the memory in use. */
-  readonly streams = new Semaphore(REMOTE_STREAM_CONCURRENCY);
-  /** The observed support for If-Match and If-None-Match on writes. Some servers ignore them. */
-  conditions: "unknown" | "enforced" | "refused" = "unknown";
+  readonly streams: Semaphore;
+  readonly knowledge: TargetKnowledge;
   readonly #stop = new AbortController();
   readonly #throttle: { readonly rate: ReadRateLimiter; readonly slots: Semaphore } | undefined;
-  #features: { readonly value: Promise<Features>; readonly expiresMs: number } | undefined;
-  #hasEncryption = false;
+  readonly #names = new ObjectNames({
+    can: (capability) => this.can(capability),
+    exists: async (name) => {
+      const request = { method: "HEAD", bucket: this.bucket, key: this.prefix + name } as const;
+      return await unlessStatus([400, 404], this.client.call(request)) !== undefined;
+    },
+    hasChildren: async (name) => {
+      const prefix = `${this.prefix}${name}/`;
+      return (await this.#list({ prefix, keysMax: 2 })).entries.some((each) =>
+        each.name !== prefix
+      );
+    },
+  });
+  #escaped: { readonly value: Promise<ListedObject[]>; readonly expiresMs: number } | undefined;
 
   constructor(target: RemoteTarget, options: RemoteOptions = {}) {
-    const { bytesPerSecond, timers = systemTimers, signal } = options;
+    const { bytesPerSecond, timers = systemTimers, signal, sharesWith: other } = options;
     const { origin, bucket, prefix } = parseTargetUrl(target.url);
-    this.client = new S3Client({ ...target, origin });
+    this.client = new S3Client({ ...target, origin }, undefined, other?.client.dialect);
     this.bucket = bucket;
     this.prefix = prefix;
-    this.#throttle = bytesPerSecond === undefined ? undefined : {
-      rate: new ReadRateLimiter(bytesPerSecond, timers, (ms, stop) => sleep(timers, ms, stop)),
-      // Each running upload sends a slice per second, so that the server does not time it out.
-      slots: new Semaphore(Math.ceil(bytesPerSecond / REMOTE_SLICE_BYTES)),
-    };
+    this.streams = other?.streams ?? new Semaphore(REMOTE_STREAM_CONCURRENCY);
+    this.knowledge = other?.knowledge ?? new TargetKnowledge(target.capabilities);
+    this.#throttle = other !== undefined
+      ? other.#throttle
+      : bytesPerSecond === undefined
+      ? undefined
+      : {
+        rate: new ReadRateLimiter(bytesPerSecond, timers, (ms, stop) => sleep(timers, ms, stop)),
+        // Each running upload sends a slice per second, so that the server does not time it out.
+        slots: new Semaphore(Math.ceil(bytesPerSecond / REMOTE_SLICE_BYTES)),
+      };
     signal?.addEventListener("abort", () => this[Symbol.dispose](), { signal: this.signal });
     if (signal?.aborted) this[Symbol.dispose]();
   }
@@ -111,34 +139,51 @@ export class RemoteBucket implements Disposable {
     }
   }
 
-  /** Returns the bucket and the full key on the server. */
+  /** Returns the bucket and the object's full name on the server. Call `features` first. */
   locate(key: string): Target {
-    return { bucket: this.bucket, key: this.prefix + key };
+    return { bucket: this.bucket, key: this.prefix + this.#names.nameOf(key) };
+  }
+
+  /** Returns the key of a listed object, or undefined if it is not a copy of any key. */
+  findKey(fullName: string): string | undefined {
+    const isInside = fullName.startsWith(this.prefix) && fullName !== this.prefix;
+    return isInside ? this.#names.findKey(fullName.slice(this.prefix.length)) : undefined;
+  }
+
+  /** Prepares a write of the key, and escapes its name if the target cannot hold the key. */
+  async place(key: string): Promise<void> {
+    if ((await this.features()).origin === undefined) await this.#names.place(key);
+  }
+
+  /** Records that the key's object was deleted. Returns whether its name was escaped. */
+  forget(key: string): boolean {
+    return this.#names.forget(key);
   }
 
   /** Checks that the bucket can be listed. Any failure concerns all objects, so it is retryable. */
   async ping(): Promise<void> {
-    await this.#list({ prefix: this.prefix, "max-keys": "1" });
+    await this.#list({ prefix: this.prefix, keysMax: 1 });
   }
 
-  /** Checks that the bucket is writable, and returns what it supports. It leaves no object. */
-  async check(): Promise<Capabilities> {
-    const { hasTags, hasLock, isLockDenied } = await this.features();
-    return { hasTags, hasLock, isLockDenied, hasEncryption: await this.hasEncryption() };
+  /** Proves that objects can be written and read back, and returns what the target supports. */
+  check(): Promise<Capabilities> {
+    return this.knowledge.check(this);
   }
 
-  /** Returns the cached features. The first call also discovers the region. */
-  features(): Promise<Features> {
-    if (this.#features === undefined || performance.now() > this.#features.expiresMs) {
-      const value = this.ping().then(() => probeFeatures(this.client, this.locate("")));
-      this.#features = { value, expiresMs: performance.now() + REMOTE_FEATURES_MS };
-      value.catch(() => this.#features = undefined);
-    }
-    return this.#features.value;
+  /** Returns the cached features. The first call also discovers the region and the escaped keys. */
+  async features(): Promise<Features> {
+    const features = await this.knowledge.features(this);
+    if (features.origin === undefined) await this.#listEscaped(false);
+    return features;
   }
 
-  async hasEncryption(): Promise<boolean> {
-    return this.#hasEncryption ||= await probeEncryption(this.client, this.locate(""));
+  /** Returns whether the target has a capability. Finding that out may write a probe object. */
+  can(capability: ProbedCapability): Promise<boolean> {
+    return this.knowledge.can(this, capability);
+  }
+
+  hasEncryption(): Promise<boolean> {
+    return this.knowledge.hasEncryption(this);
   }
 
   /** Sends a request for an object. Bytes in its body count towards the bandwidth limit. */
@@ -165,6 +210,11 @@ export class RemoteBucket implements Disposable {
   }
 
   async head(key: string): Promise<RemoteObject | undefined> {
+    await this.features();
+    // The target would refuse such a name, or answer for another key.
+    const isImpossible = this.#names.nameOf(key) === key &&
+      needsOf(key).some((need) => this.knowledge.lacks(need));
+    if (isImpossible) return undefined;
     const request = this.call(key, { method: "HEAD", headers: DESCRIBE_HEADERS });
     const response = await unlessStatus([404], request);
     return response && parseRemoteObject(this.locate(key), response.headers);
@@ -183,41 +233,92 @@ export class RemoteBucket implements Disposable {
    * another order than S3, or omit keys, so confirm any conclusion with `head`.
    */
   async *list(prefix: string, after?: string): AsyncGenerator<ListedObject> {
-    const start = after ? this.prefix + after : undefined;
-    for (let page = await this.listPage(prefix, { "start-after": start });;) {
-      yield* page.objects;
-      if (page.token === undefined) return;
-      page = await this.listPage(prefix, { "continuation-token": page.token });
+    const escaped = (await this.#findEscaped(prefix, after))
+      .sort((a, b) => compareUtf8(b.key, a.key));
+    for (
+      let page = await this.#plainPage(prefix, { after: after ? this.prefix + after : undefined });;
+    ) {
+      for (const object of page.objects) {
+        yield* escaped.splice(
+          escaped.findLastIndex(({ key }) => compareUtf8(key, object.key) > 0) + 1,
+        ).reverse();
+        if (!after || compareUtf8(object.key, after) > 0) yield object;
+      }
+      if (page.token === undefined) return yield* escaped.reverse();
+      page = await this.#plainPage(prefix, { token: page.token });
     }
   }
 
-  /** Returns one page of `list`, and the continuation token unless it is the last one. */
+  /**
+   * Returns one page of objects, and the continuation token unless it is the last one. The first
+   * page also has all escaped keys.
+   */
   async listPage(
     prefix: string,
-    position: Readonly<Partial<Record<"start-after" | "continuation-token", string | undefined>>>,
-  ): Promise<{ objects: ListedObject[]; token?: string }> {
-    const page = await this.#list({ prefix: this.prefix + prefix, ...position });
-    const decode = listedKey(page);
-    const objects = childrenOf(page, "Contents").flatMap((entry) => {
-      const name = decode(textOf(entry, "Key"));
-      const key = name.slice(this.prefix.length);
-      if (key === "" || !name.startsWith(this.prefix + prefix)) return [];
-      return { key, size: Number(textOf(entry, "Size")), etag: unquote(textOf(entry, "ETag")) };
-    });
-    if (textOf(page, "IsTruncated") !== "true") return { objects };
-    const token = textOf(page, "NextContinuationToken");
-    if (token && token !== position["continuation-token"]) return { objects, token };
-    const message = `the listing of ${this.client.origin} does not advance`;
-    throw new RemoteError("NotS3", message, { isRetryable: true });
+    { "continuation-token": token }: { readonly "continuation-token"?: string | undefined },
+  ): Promise<ObjectPage> {
+    const escaped = token === undefined ? await this.#findEscaped(prefix) : [];
+    if (token !== undefined) await this.features();
+    const page = await this.#plainPage(prefix, { token });
+    return { ...page, objects: [...escaped, ...page.objects] };
   }
 
-  async #list(parameters: RemoteRequest["query"]): Promise<XmlElement> {
-    const query = { "list-type": "2", "encoding-type": "url", ...parameters };
+  async #plainPage(
+    prefix: string,
+    position: Pick<PageQuery, "after" | "token">,
+  ): Promise<ObjectPage> {
+    const { entries, token } = await this.#list({ prefix: this.prefix + prefix, ...position });
+    const objects = entries.flatMap(({ name, entry }) => {
+      const key = this.findKey(name);
+      return key !== undefined && this.prefix + key === name ? listedObject(key, entry) : [];
+    });
+    return { objects, ...(token !== undefined && { token }) };
+  }
+
+  async #findEscaped(prefix: string, after = ""): Promise<ListedObject[]> {
+    if ((await this.knowledge.features(this)).origin !== undefined) return [];
+    return (await this.#listEscaped(true))
+      .filter(({ key }) => key.startsWith(prefix) && compareUtf8(key, after) > 0);
+  }
+
+  #listEscaped(isFresh: boolean): Promise<ListedObject[]> {
+    if (isFresh || this.#escaped === undefined || performance.now() > this.#escaped.expiresMs) {
+      const value = this.#readEscaped();
+      this.#escaped = { value, expiresMs: performance.now() + REMOTE_NAMES_MS };
+      value.catch(() => this.#escaped = undefined);
+    }
+    return this.#escaped.value;
+  }
+
+  async #readEscaped(): Promise<ListedObject[]> {
+    const objects: ListedObject[] = [];
+    let token: string | undefined;
+    do {
+      const page = await this.#list({ prefix: this.prefix + ESCAPED_FOLDER, token });
+      for (const { name, entry } of page.entries) {
+        const key = this.#names.learn(name.slice(this.prefix.length));
+        if (key !== undefined) objects.push(listedObject(key, entry));
+      }
+      token = page.token;
+    } while (token !== undefined);
+    return objects;
+  }
+
+  async #list(query: Omit<PageQuery, "bucket">): Promise<ListPage> {
+    const { client, bucket } = this;
+    const { isListed, route } = client.dialect;
     try {
-      const request = { method: "GET", bucket: this.bucket, query } as const;
-      return await this.client.callXml(request, "ListBucketResult");
+      const page = await readListPage(client, { ...query, bucket });
+      client.dialect.isListed = true;
+      return page;
     } catch (cause) {
-      if (!(cause instanceof RemoteError) || cause.isRetryable) throw cause;
+      if (!(cause instanceof RemoteError)) throw cause;
+      // Servers refuse path-style addressing with many different errors.
+      const isRefused = !isListed && !route.isVirtualHost && (cause.status ?? 500) < 500;
+      if (isRefused && await client.tryVirtualHost(bucket, query.prefix)) {
+        return await this.#list(query);
+      }
+      if (cause.isRetryable) throw cause;
       throw new RemoteError(cause.code, cause.message, { isRetryable: true, cause });
     }
   }
@@ -232,6 +333,10 @@ export class RemoteBucket implements Disposable {
       }
     }
   }
+}
+
+function listedObject(key: string, entry: XmlElement): ListedObject {
+  return { key, size: Number(textOf(entry, "Size")), etag: unquote(textOf(entry, "ETag")) };
 }
 
 /** Parses a Tagging document. */

@@ -33,6 +33,7 @@ const RETRYABLE_CODES = new Set([
   "ExpiredToken",
   "IncompleteBody",
   "InvalidAccessKeyId",
+  "InvalidToken",
   "NoSuchBucket",
   "NoSuchUpload",
   "OperationAborted",
@@ -44,7 +45,7 @@ const RETRYABLE_CODES = new Set([
 /** Returns the value of `RemoteError.isRetryable` for an error response. */
 export function isRetryableResponse(status: number, code: string): boolean {
   if (status === 501) return false;
-  return status < 400 || status >= 500 || status === 408 || status === 429 ||
+  return status < 400 || status >= 500 || status === 401 || status === 408 || status === 429 ||
     RETRYABLE_CODES.has(code);
 }
 

@@ -3,7 +3,7 @@
 import { CHECKSUM_ALGORITHMS, checksumHeaderName } from "../../base/hashes/checksum.ts";
 import { decodeWord, encodeWord } from "../../base/http/encoded_words.ts";
 import { isHeaderName, isHeaderValue } from "../../base/http/header_text.ts";
-import type { Checksum, ObjectLock, ObjectMeta, Target } from "../../store/object_store.ts";
+import type { Checksum, ObjectLock, ObjectMeta, Tags, Target } from "../../store/object_store.ts";
 import {
   DAMAGED_HEADER,
   findMarker,
@@ -11,7 +11,9 @@ import {
   MODIFIED_HEADER,
   withoutMarker,
 } from "./marker.ts";
+import { RemoteError } from "./remote_error.ts";
 import type { ResponseHeaders } from "./s3_client.ts";
+import { parseSaved, SAVED_NAME } from "./saved_metadata.ts";
 
 /** An object on another server, as the response to a HEAD or GET describes it. */
 export interface RemoteObject {
@@ -23,6 +25,8 @@ export interface RemoteObject {
   /** The metadata, without the marker. */
   readonly meta: Pick<ObjectMeta, "headers" | "user" | "lock" | "checksum">;
   readonly hasTags: boolean;
+  /** The original's tags, if they are saved in the metadata because the server has no tags. */
+  readonly savedTags?: Tags | undefined;
   readonly isEncrypted: boolean;
   /** Whether the server knows that the bytes are damaged. Only zs3 reports that. */
   readonly isDamaged: boolean;
@@ -33,6 +37,8 @@ export interface RemoteObject {
 
 export const USER_PREFIX = "x-amz-meta-";
 export const ENCRYPTION_HEADER = "x-amz-server-side-encryption";
+export const REDIRECT_HEADER = "x-amz-website-redirect-location";
+const EMPTY_MD5 = "d41d8cd98f00b204e9800998ecf8427e";
 
 /** The stored headers that every server returns as it received them. */
 export const VERBATIM_HEADERS = [
@@ -43,33 +49,37 @@ export const VERBATIM_HEADERS = [
   "cache-control",
 ];
 /** The storage class is not copied, because each server has its own classes. */
-const COPIED_HEADERS = [...VERBATIM_HEADERS, "expires", "x-amz-website-redirect-location"];
+const COPIED_HEADERS = [...VERBATIM_HEADERS, "expires", REDIRECT_HEADER];
 
 /** Parses the response for the object at `target`, which names the remote bucket and key. */
 export function parseRemoteObject(target: Target, headers: ResponseHeaders): RemoteObject {
-  const size = Number(headers["content-length"]);
   const etag = unquote(headers.etag);
-  const user = Object.fromEntries(
+  const size = parseSize(headers, etag);
+  const { [SAVED_NAME]: savedText, ...user } = Object.fromEntries(
     Object.entries(headers).filter(([name]) => name.startsWith(USER_PREFIX))
       .map(([name, value = ""]) => [name.slice(USER_PREFIX.length), decodeWord(value)]),
   );
-  const hasOpaqueEtag = headers[ENCRYPTION_HEADER]?.startsWith("aws:kms") === true ||
+  const claimed = parseSaved(savedText);
+  const hasOpaqueEtag = claimed.hasOpaqueEtag ||
+    headers[ENCRYPTION_HEADER]?.startsWith("aws:kms") ||
     !/^[0-9a-f]{32}(?:-\d+)?$/.test(etag);
   const lock = findLock(headers);
   const marker = findMarker({ ...target, size, etag, meta: { user } }, hasOpaqueEtag);
-  const checksum = findChecksum(headers, marker);
+  const saved = marker && claimed;
+  const checksum = saved?.checksum ?? findChecksum(headers, marker);
   return {
     size,
     etag,
     hasOpaqueEtag,
     modifiedMs: Number(headers[MODIFIED_HEADER] ?? Date.parse(headers["last-modified"] ?? "")),
     meta: {
-      headers: copiedHeaders(headers),
+      headers: copiedHeaders({ ...headers, ...saved?.headers }),
       user: withoutMarker(user),
       ...(lock && { lock }),
       ...(checksum && { checksum }),
     },
     hasTags: Number(headers["x-amz-tagging-count"] ?? 0) > 0,
+    ...(saved?.tags && { savedTags: saved.tags }),
     isEncrypted: headers[ENCRYPTION_HEADER] !== undefined,
     isDamaged: headers[DAMAGED_HEADER] !== undefined,
     isArchived: isArchived(headers),
@@ -81,8 +91,12 @@ export function isFromMinio(headers: ResponseHeaders): boolean {
   return headers.server?.startsWith("MinIO") === true;
 }
 
+/** Removes the quotes of an ETag. A digest is converted to lowercase. */
 export function unquote(etag = ""): string {
-  return etag.replace(/^(?:W\/)?"|"$/g, "");
+  return etag.replace(/^(?:W\/)?"|"$/g, "").replace(
+    /^[0-9A-F]{32}(?=-\d+$|$)/,
+    (digest) => digest.toLowerCase(),
+  );
 }
 
 /**
@@ -94,6 +108,7 @@ export function metadataHeaders(
 ): Record<string, string> {
   const headers = copiedHeaders(meta.headers);
   for (const [name, value] of Object.entries(withoutMarker(meta.user))) {
+    if (name === SAVED_NAME) continue;
     const header = USER_PREFIX + name;
     if (isHeaderName(header) && isHeaderValue(value)) headers[header] = encodeWord(value);
   }
@@ -122,6 +137,14 @@ export function lockHeaders({ retention, isHeld }: ObjectLock): Record<string, s
     }),
     ...(isHeld && { "x-amz-object-lock-legal-hold": "ON" }),
   };
+}
+
+function parseSize(headers: ResponseHeaders, etag: string): number {
+  // Ceph behind Apache omits a length of 0.
+  const size = Number(headers["content-length"] ?? (etag === EMPTY_MD5 ? 0 : undefined));
+  if (Number.isSafeInteger(size)) return size;
+  const message = "the server does not state the object's size, as happens if it decompresses it";
+  throw new RemoteError("NoLength", message);
 }
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_HeadObject.html */

@@ -1,6 +1,6 @@
 /**
- * A small client for any S3 server, with path-style addressing. It uses `node:http`, because Deno's
- * `fetch` cannot send a stream with a Content-Length, which S3 requires.
+ * A small client for any S3 server. It uses `node:http`, because Deno's `fetch` cannot send a stream
+ * with a Content-Length, which S3 requires.
  */
 
 import { Buffer } from "node:buffer";
@@ -8,16 +8,17 @@ import { hash } from "node:crypto";
 import http from "node:http";
 import https from "node:https";
 import { pipeline } from "node:stream/promises";
-import { urlToHttpOptions } from "node:url";
 import { checkPublicServer, listPublicRoots } from "../../base/http/certificate_chain.ts";
+import { hostOf } from "../../base/http/this_machine.ts";
 import { MiB } from "../../base/limits.ts";
 import { systemReason } from "../../base/start_error.ts";
 import type { Body } from "../../store/object_store.ts";
 import { permissionsOf, type RemoteRequest } from "./permissions.ts";
-import { isRetryableResponse, RemoteError } from "./remote_error.ts";
+import { findProxyEnv } from "./proxy_variables.ts";
+import { isRetryableResponse, RemoteError, unlessStatus } from "./remote_error.ts";
 import { findRoot, textOf, type XmlElement } from "./response_xml.ts";
-import { type Credentials, encodeComponent, encodeQuery, RequestSigner } from "./sign_request.ts";
-import { isRemoteRegion } from "./target_url.ts";
+import { addressOf, findRegionalRoute, findVirtualRoute, firstRoute, type Route } from "./route.ts";
+import { type Credentials, encodeQuery, RequestSigner } from "./sign_request.ts";
 
 const REMOTE_IDLE_MS = 60_000; // a connection without any traffic for this long has failed
 /** The largest XML response. A list page of 1,000 percent-encoded keys takes up to 4 MiB. */
@@ -29,6 +30,17 @@ export interface Endpoint extends Credentials {
   readonly origin: string;
   /** The region to try first. The server's error response corrects it. */
   readonly region?: string | undefined;
+}
+
+/** The deviations of a server that a client has learned from its responses. */
+export interface Dialect {
+  route: Route;
+  /** Whether a listing has succeeded, which settles the style of addressing. */
+  isListed?: boolean;
+  /** Whether If-Match takes a quoted ETag. Ceph refuses the quotes in a write. */
+  quotesEtags?: boolean;
+  /** Whether the server's ETags are in uppercase. This client presents them in lowercase. */
+  hasUppercaseEtags?: boolean;
 }
 
 export type ResponseHeaders = Readonly<Record<string, string | undefined>>;
@@ -52,35 +64,28 @@ export interface StreamedResponse extends Disposable {
 export class S3Client implements Disposable {
   readonly origin: string;
   readonly #signer: RequestSigner;
-  readonly #agent: http.Agent;
-  /** The request options that never change. Parsing a URL for each request would cost more. */
-  readonly #common: http.RequestOptions;
+  readonly dialect: Dialect;
+  readonly #url: URL;
+  readonly #idleMs: number;
+  #agent: http.Agent | undefined;
   /** Aborts each running request. In Deno 2.9, destroying the agent misses reused connections. */
   readonly #running = new Set<(reason: Error) => void>();
-  #region: string;
   #isClosed = false;
 
-  constructor(endpoint: Endpoint, idleMs: number = REMOTE_IDLE_MS) {
+  /** Clients of one bucket may share a `dialect`. */
+  constructor(endpoint: Endpoint, idleMs: number = REMOTE_IDLE_MS, dialect?: Dialect) {
     this.origin = endpoint.origin;
     this.#signer = new RequestSigner(endpoint);
-    this.#region = endpoint.region ?? "us-east-1";
-    this.#agent = this.origin.startsWith("https:")
-      ? new https.Agent({
-        keepAlive: true,
-        ca: listPublicRoots().map(String),
-        rejectUnauthorized: true,
-        checkServerIdentity: checkPublicServer,
-      })
-      : new http.Agent({ keepAlive: true });
-    const { protocol, hostname, port } = urlToHttpOptions(new URL(this.origin));
-    this.#common = { protocol, hostname, port, agent: this.#agent, timeout: idleMs };
+    this.#url = new URL(this.origin);
+    this.#idleMs = idleMs;
+    this.dialect = dialect ?? { route: firstRoute(this.#url.host, endpoint.region) };
   }
 
   /** Aborts the running requests and refuses further ones. */
   [Symbol.dispose](): void {
     this.#isClosed = true;
     for (const abort of this.#running) abort(new Error("the client was closed"));
-    this.#agent.destroy();
+    this.#agent?.destroy();
   }
 
   async call(request: RemoteRequest): Promise<RemoteResponse> {
@@ -98,28 +103,86 @@ export class S3Client implements Disposable {
     throw new RemoteError("NotS3", message, { isRetryable: true });
   }
 
-  /** Returns a successful response. Redirects are not followed. */
+  /** Adopts virtual-host addressing if the bucket can be listed that way. Returns whether it did. */
+  async tryVirtualHost(bucket: string, prefix: string): Promise<boolean> {
+    const route = findVirtualRoute(this.dialect.route, bucket);
+    if (route === undefined) return false;
+    const trial = { route };
+    try {
+      const query = { prefix, "max-keys": "1" };
+      using response = await this.#route({ method: "GET", bucket, query }, trial);
+      // A server that ignores the host answers with its list of buckets.
+      if (findRoot(await readText(response))?.name !== "ListBucketResult") return false;
+    } catch (error) {
+      if (error instanceof RemoteError) return false;
+      throw error;
+    }
+    this.dialect.route = trial.route;
+    return true;
+  }
+
+  /** Returns a successful response. The body of an object is never decompressed. */
   async open(request: RemoteRequest): Promise<StreamedResponse> {
-    for (let isRetry = false;; isRetry = true) {
-      const signedFor = this.#region;
-      const response = await this.#send(request);
-      if (response.status < 300) return response;
-      using failed = response;
-      const error = findRoot(await readText(failed));
-      const region = textOf(error, "Region") ?? failed.headers["x-amz-bucket-region"] ?? "";
-      const isWrongRegion = region !== signedFor && isRemoteRegion(region) &&
-        [301, 400, 403].includes(failed.status);
-      if (isRetry || !isWrongRegion) {
-        throw this.#errorOf(failed.status, error, hintOf(request, failed.status, error, region));
-      }
-      this.#region = region;
+    const response = await this.#openConditional(request);
+    const { etag = "", "content-length": length } = response.headers;
+    if (/^"?[0-9A-F]{32}\b/.test(etag) && /[A-F]/.test(etag)) this.dialect.hasUppercaseEtags = true;
+    const isRead = request.method === "GET" || request.method === "HEAD";
+    if (!isRead || etag === "" || length !== undefined) return response;
+    // Google and R2 decompress a gzip object and omit its length, unless gzip is accepted. It is not
+    // accepted from the start, because proxies would compress other objects, with a weak ETag.
+    using unused = new DisposableStack();
+    unused.use(response);
+    const headers = { ...request.headers, "accept-encoding": "gzip" };
+    const second = await this.#openConditional({ ...request, headers });
+    if ("content-length" in second.headers && !second.headers.etag?.startsWith("W/")) return second;
+    second[Symbol.dispose]();
+    unused.move();
+    return response;
+  }
+
+  /** Sends If-Match in the form that the server accepts. */
+  async #openConditional(request: RemoteRequest): Promise<StreamedResponse> {
+    const { dialect } = this;
+    const quoted = request.headers?.["if-match"];
+    if (quoted === undefined) return await this.#route(request, dialect);
+    const send = async (quotesEtags: boolean) => {
+      const etag = quotesEtags ? quoted : quoted.replaceAll('"', "");
+      const condition = { "if-match": dialect.hasUppercaseEtags ? etag.toUpperCase() : etag };
+      const headers = { ...request.headers, ...condition };
+      const response = await this.#route({ ...request, headers }, dialect);
+      if (!quotesEtags || request.method !== "GET") dialect.quotesEtags = quotesEtags;
+      return response;
+    };
+    if (dialect.quotesEtags !== undefined) return await send(dialect.quotesEtags);
+    try {
+      return await send(true);
+    } catch (error) {
+      if (!(error instanceof RemoteError && error.status === 412)) throw error;
+      return await unlessStatus([400], send(false)) ?? Promise.reject(error);
     }
   }
 
-  async #send(request: RemoteRequest): Promise<StreamedResponse> {
-    const { method, bucket = "", key } = request;
-    const path = (key === undefined ? `/${bucket}` : `/${bucket}/${key}`)
-      .split("/").map(encodeComponent).join("/");
+  /** Sends the request, and repeats it once if the server names another region. */
+  async #route(request: RemoteRequest, dialect: Dialect): Promise<StreamedResponse> {
+    for (let isRetry = false;; isRetry = true) {
+      const { route } = dialect;
+      const response = await this.#send(request, route);
+      if (response.status < 300) return response;
+      using failed = response;
+      const error = findRoot(await readText(failed));
+      const region = textOf(error, "Region") ?? failed.headers["x-amz-bucket-region"] ??
+        /expecting '([^']+)'/.exec(textOf(error, "Message") ?? "")?.[1] ?? "";
+      const next = isRetry ? undefined : findRegionalRoute(route, failed.status, region);
+      if (next === undefined) {
+        throw this.#errorOf(failed.status, error, hintOf(request, failed.status, error, region));
+      }
+      dialect.route = next;
+    }
+  }
+
+  async #send(request: RemoteRequest, route: Route): Promise<StreamedResponse> {
+    const { method } = request;
+    const { host, path } = addressOf(route, request);
     const query = encodeQuery(request.query ?? {});
     const search = query === "" ? "" : `?${query}`;
     const body = typeof request.body === "string" ? Buffer.from(request.body) : request.body;
@@ -132,10 +195,12 @@ export class S3Client implements Disposable {
         body instanceof Uint8Array ? body.length : body?.size ?? 0,
       );
     }
-    const { origin } = this;
-    const toSign = { method, origin, path, search, headers: unsigned };
-    const headers = await this.#signer.sign(toSign, this.#region);
-    const options = { method, path: path + search, headers };
+    const { protocol, port } = this.#url;
+    const toSign = { method, origin: `${protocol}//${host}`, path, search, headers: unsigned };
+    const headers = { ...await this.#signer.sign(toSign, route.region), host };
+    // Not every resolver knows the names below localhost (RFC 6761, section 6.3).
+    const hostname = hostOf(host).replace(/^\[|\]$|^.*\.(?=localhost$)/g, "");
+    const options = { method, protocol, hostname, port, path: path + search, headers };
     for (;;) {
       const response = await this.#exchange(options, body);
       if (response !== "stale") return response;
@@ -149,8 +214,9 @@ export class S3Client implements Disposable {
   ): Promise<StreamedResponse | "stale"> {
     if (this.#isClosed) throw this.#unreachable(new Error("the client was closed"));
     const { promise, resolve, reject } = Promise.withResolvers<StreamedResponse | "stale">();
-    const { request: send } = this.#agent instanceof https.Agent ? https : http;
-    const request = send({ ...this.#common, ...options });
+    const agent = this.#agent ??= openAgent(this.#url);
+    const { request: send } = agent instanceof https.Agent ? https : http;
+    const request = send({ ...options, agent, timeout: this.#idleMs });
     const abort = (reason: Error) => {
       reject(this.#unreachable(reason));
       request.destroy(reason);
@@ -207,6 +273,16 @@ export class S3Client implements Disposable {
       status,
     });
   }
+}
+
+function openAgent(server: URL): http.Agent {
+  const options = { keepAlive: true, proxyEnv: findProxyEnv(server) };
+  return server.protocol === "http:" ? new http.Agent(options) : new https.Agent({
+    ...options,
+    ca: listPublicRoots().map(String),
+    rejectUnauthorized: true,
+    checkServerIdentity: checkPublicServer,
+  });
 }
 
 async function* emptyBody(): Body {}

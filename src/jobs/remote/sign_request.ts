@@ -11,6 +11,8 @@ import {
 export interface Credentials {
   readonly accessKeyId: string;
   readonly secretKey: string;
+  /** The token that belongs to temporary credentials. */
+  readonly sessionToken?: string | undefined;
 }
 
 export interface UnsignedRequest {
@@ -37,12 +39,14 @@ export class RequestSigner {
 
   /** Returns the headers to send. The payload is unsigned, so protect it with Content-MD5. */
   async sign(request: UnsignedRequest, region: string): Promise<Record<string, string>> {
-    const { accessKeyId, secretKey: secretAccessKey } = this.#credentials;
+    const { accessKeyId, secretKey: secretAccessKey, sessionToken } = this.#credentials;
+    const token = sessionToken && { "x-amz-security-token": sessionToken };
+    const headers = { ...request.headers, ...token };
     const cache = new Map<string, ArrayBuffer>();
     const signer = new AwsV4Signer({
       method: request.method,
       url: `${request.origin}/${request.search}`,
-      headers: Object.entries(request.headers).filter(([name]) => SIGNED.test(name)),
+      headers: Object.entries(headers).filter(([name]) => SIGNED.test(name)),
       service: "s3",
       accessKeyId,
       secretAccessKey,
@@ -62,7 +66,7 @@ export class RequestSigner {
     const digest = shortSha256Hex(await signer.canonicalString());
     const signature = shortHmacHex(key.hmac, `AWS4-HMAC-SHA256\n${datetime}\n${scope}\n${digest}`);
     return {
-      ...request.headers,
+      ...headers,
       "x-amz-content-sha256": "UNSIGNED-PAYLOAD",
       "x-amz-date": datetime,
       authorization: `AWS4-HMAC-SHA256 Credential=${accessKeyId}/${scope}, ` +

@@ -6,7 +6,7 @@
 
 import { createHash, hash } from "node:crypto";
 import { isChecksumTypeAllowed, openDigest } from "../../base/hashes/checksum.ts";
-import { LIMITS, MiB } from "../../base/limits.ts";
+import { MiB } from "../../base/limits.ts";
 import { EtagHash, findContentHash } from "../../store/etag_hash.ts";
 import type {
   Body,
@@ -18,6 +18,7 @@ import type {
 import { multipartEtag } from "../../store/rules/multipart.ts";
 import { canRecordParts } from "./marker.ts";
 import { RemoteError } from "./remote_error.ts";
+import { FEW_PARTS_MAX } from "./round_trip.ts";
 
 /** Larger objects are read twice instead of held in memory. */
 const REMOTE_BUFFERED_BYTES_MAX = 1 * MiB;
@@ -36,6 +37,8 @@ export interface SourcePart {
 
 export interface SourceBytes {
   readonly isMultipart: boolean;
+  /** Whether a multipart object is sent in other parts than its own. */
+  readonly isRedivided?: boolean;
   readonly parts: readonly SourcePart[];
   /** The hash of the plaintext: an ETag over `partSizes`, or else an MD5. */
   readonly hash: string;
@@ -52,12 +55,13 @@ export function isBuffered({ size, partCount }: ObjectInfo): boolean {
 
 /**
  * Verifies the object and divides it into parts. A multipart object keeps its parts, and with them
- * its ETag and composite checksum. Throws RemoteError with the code SourceDamaged.
+ * its ETag and composite checksum, if the target `accepts` their sizes. Throws RemoteError with the code SourceDamaged.
  */
 export async function readSource(
   store: SourceStore,
   object: OpenObject,
   signal: AbortSignal,
+  accepts: (sizes: readonly number[]) => Promise<boolean> = () => Promise.resolve(true),
 ): Promise<SourceBytes> {
   const { info } = object;
   if (isBuffered(info)) return await readBuffered(object);
@@ -66,27 +70,31 @@ export async function readSource(
   if (stored !== undefined || info.partCount !== undefined) {
     requireUnchanged(info, await store.head(target));
   }
-  const sizes = stored?.map(({ size }) => size) ?? splitSizes(info);
-  const isSplit = stored === undefined && sizes.length > 1;
-  const expected = findPlainHash(info);
-  const partSizes = stored !== undefined && canRecordParts(sizes) ? sizes : undefined;
-  const isMultipart = stored !== undefined || isSplit;
+  const ownSizes = stored?.map(({ size }) => size);
+  const isKept = ownSizes !== undefined && await accepts(ownSizes);
+  const sizes = isKept ? ownSizes : ownSizes ? evenSizes(info.size) : splitSizes(info);
+  const isMultipart = ownSizes !== undefined || sizes.length > 1;
+  const partSizes = ownSizes !== undefined && canRecordParts(ownSizes) ? ownSizes : undefined;
   const whole = isMultipart && partSizes === undefined ? new EtagHash(undefined) : undefined;
+  const own = ownSizes === undefined ? whole : isKept ? undefined : new EtagHash(ownSizes);
   const hashes = await hashParts(chunksOf(object.body()), sizes, info.meta.checksum, (chunk) => {
     signal.throwIfAborted();
     whole?.update(chunk);
+    if (own !== whole) own?.update(chunk);
   });
   if (hashes === undefined) throw sourceDamaged();
   const digests = hashes.map(({ md5 }) => Uint8Array.fromBase64(md5).toHex());
   const etag = isMultipart ? multipartEtag(digests) : digests[0] ?? "";
-  const actual = whole?.digest() ?? etag;
-  if (expected !== undefined && (isSplit ? actual : etag) !== expected) throw sourceDamaged();
+  const ownHash = own?.digest() ?? etag;
+  const actual = whole === undefined || whole === own ? ownHash : whole.digest();
+  if (ownHash !== (findPlainHash(info) ?? ownHash)) throw sourceDamaged();
   let end = 0;
   const parts = hashes.map(({ size, ...hashes }) => {
     const start = (end += size) - size;
     return { ...hashes, body: { size, open: () => readRange(store, info, start, size) } };
   });
-  return { isMultipart, parts, hash: actual, partSizes, etag };
+  const isRedivided = ownSizes !== undefined && !isKept;
+  return { isMultipart, isRedivided, parts, hash: actual, partSizes, etag };
 }
 
 async function readBuffered(object: OpenObject): Promise<SourceBytes> {
@@ -111,8 +119,14 @@ function splitSizes({ size, meta: { checksum } }: ObjectInfo): number[] {
   // Only a CRC of the whole object survives a multipart upload.
   const needsOnePart = checksum !== undefined && size <= REMOTE_PUT_BYTES_MAX &&
     !isChecksumTypeAllowed(checksum.algorithm, "FULL_OBJECT");
-  if (needsOnePart || size <= REMOTE_PART_BYTES) return [size];
-  const partSize = Math.max(REMOTE_PART_BYTES, Math.ceil(size / LIMITS.partNumberMax));
+  return needsOnePart ? [size] : evenSizes(size);
+}
+
+/** Returns part sizes that every target accepts. */
+function evenSizes(size: number): number[] {
+  if (size <= REMOTE_PART_BYTES) return [size];
+  const fewest = Math.min(REMOTE_PUT_BYTES_MAX, Math.ceil(size / FEW_PARTS_MAX));
+  const partSize = Math.max(REMOTE_PART_BYTES, fewest);
   const length = Math.ceil(size / partSize);
   return Array.from({ length }, (_, index) => Math.min(partSize, size - index * partSize));
 }

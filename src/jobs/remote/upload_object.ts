@@ -12,9 +12,12 @@ import {
   escapeNonAscii,
   lockHeaders,
   metadataHeaders,
+  REDIRECT_HEADER,
   USER_PREFIX,
 } from "./remote_object.ts";
 import { findRoot, textElement, textOf } from "./response_xml.ts";
+import { FEW_PARTS_MAX } from "./round_trip.ts";
+import { formatSaved, SAVED_NAME, type SavedMetadata } from "./saved_metadata.ts";
 import { encodeQuery } from "./sign_request.ts";
 import type { SourceBytes, SourcePart } from "./source_bytes.ts";
 import { REMOTE_PART_ATTEMPTS_MAX, withRetries } from "./with_retries.ts";
@@ -29,19 +32,73 @@ export interface Upload {
 
 type Headers = Record<string, string>;
 
-/** Uploads the object. If the target refuses an optional feature, retries without that feature. */
+/** An upload whose metadata is divided into what the target stores itself and what is saved. */
+interface AdaptedUpload extends Upload {
+  readonly saved: SavedMetadata;
+}
+
+/** Uploads the object. What the target cannot store is saved in the copy's metadata. */
 export async function uploadObject(remote: RemoteBucket, upload: Upload): Promise<void> {
-  const isConditional = remote.conditions !== "refused";
+  await sendSimplifying(remote, await adapt(remote, upload));
+}
+
+/** Returns whether the target accepts a multipart upload with these part sizes. */
+export async function acceptsParts(
+  remote: RemoteBucket,
+  sizes: readonly number[],
+): Promise<boolean> {
+  const [first = 0] = sizes;
+  const isEven = sizes.every((size, at) =>
+    at === sizes.length - 1 ? size <= first : size === first
+  );
+  return (isEven || await remote.can("hasUnevenParts")) &&
+    (sizes.length <= FEW_PARTS_MAX || await remote.can("hasManyParts"));
+}
+
+/** Asks only for the capabilities that this object needs, because each may take a probe. */
+async function adapt(remote: RemoteBucket, upload: Upload): Promise<AdaptedUpload> {
+  const { info, bytes } = upload;
+  const { checksum, tags, ...meta } = info.meta;
+  const headers: Headers = { ...meta.headers };
+  const moved: Headers = {};
+  const move = (name: string) => {
+    moved[name] = headers[name] ?? "";
+    delete headers[name];
+  };
+  const isGzip = /gzip/i.test(headers["content-encoding"] ?? "");
+  if (isGzip && !await remote.can("hasExactGzip")) move("content-encoding");
+  if (headers[REDIRECT_HEADER] && !await remote.can("hasRedirects")) move(REDIRECT_HEADER);
+  if (!headers["cache-control"] && !await remote.can("hasExactHeaders")) move("cache-control");
+  const savesTags = Object.keys(tags).length > 0 && !await remote.can("hasTags");
+  const savesChecksum = checksum !== undefined &&
+    ((bytes.isRedivided && checksum.type === "COMPOSITE") || !await remote.can("hasChecksums"));
+  const kept = {
+    headers,
+    tags: savesTags ? {} : tags,
+    ...(checksum && !savesChecksum && { checksum }),
+  };
+  const saved = {
+    headers: moved,
+    ...(savesTags && { tags }),
+    ...(savesChecksum && { checksum }),
+    hasOpaqueEtag: !await remote.can("hasMd5Etags"),
+  };
+  return { ...upload, info: { ...info, meta: { ...meta, ...kept } }, saved };
+}
+
+/** If the target refuses an optional feature after all, retries without that feature. */
+async function sendSimplifying(remote: RemoteBucket, upload: AdaptedUpload): Promise<void> {
+  const isConditional = await remote.can("hasConditions");
   try {
     await send(remote, upload, isConditional);
   } catch (error) {
     if (!(error instanceof RemoteError) || error.isRetryable) throw error;
     if (error.code === "MetadataTooLarge") throw metadataTooLarge(error);
     const simpler = findSimpler(upload, error);
-    if (simpler !== undefined) return await uploadObject(remote, simpler);
+    if (simpler !== undefined) return await sendSimplifying(remote, simpler);
     if (error.status !== 501 || !isConditional) throw error;
     await send(remote, upload, false);
-    remote.conditions = "refused";
+    remote.knowledge.noteRefusal("hasConditions");
   }
 }
 
@@ -56,11 +113,14 @@ function metadataTooLarge(cause: RemoteError): RemoteError {
 }
 
 /** Returns the upload without the feature that the target refused, if it can do without it. */
-function findSimpler(upload: Upload, { code, message }: RemoteError): Upload | undefined {
+function findSimpler(
+  upload: AdaptedUpload,
+  { code, message }: RemoteError,
+): AdaptedUpload | undefined {
   const { info } = upload;
   const { checksum, ...unchecked } = info.meta;
   if (checksum !== undefined && code !== "BadDigest" && /checksum/i.test(message)) {
-    return { ...upload, info: { ...info, meta: unchecked } };
+    return { ...upload, info: { ...info, meta: unchecked }, saved: { ...upload.saved, checksum } };
   }
   if (code !== "AccessDenied" && code !== "InvalidHeaderValue") return undefined;
   // Garage refuses header bytes outside ASCII, and does not fold whitespace for the signature.
@@ -76,7 +136,11 @@ function findSimpler(upload: Upload, { code, message }: RemoteError): Upload | u
   return isSame ? undefined : { ...upload, info: { ...info, meta } };
 }
 
-async function send(remote: RemoteBucket, upload: Upload, isConditional: boolean): Promise<void> {
+async function send(
+  remote: RemoteBucket,
+  upload: AdaptedUpload,
+  isConditional: boolean,
+): Promise<void> {
   const { info: { key, meta: { checksum } }, bytes: { isMultipart, parts }, replaces } = upload;
   const headers = await objectHeaders(remote, upload);
   const wanted: Headers = replaces === undefined
@@ -94,13 +158,18 @@ async function send(remote: RemoteBucket, upload: Upload, isConditional: boolean
   });
 }
 
-async function objectHeaders(remote: RemoteBucket, { info, marker }: Upload): Promise<Headers> {
-  const { hasTags, hasLock } = await remote.features();
-  const tags = hasTags ? encodeQuery(info.meta.tags) : "";
+async function objectHeaders(
+  remote: RemoteBucket,
+  { info, marker, saved }: AdaptedUpload,
+): Promise<Headers> {
+  const { hasLock } = await remote.features();
+  const tags = encodeQuery(info.meta.tags);
+  const savedText = formatSaved(saved);
   const place = { ...remote.locate(info.key), size: info.size };
   return {
     ...metadataHeaders(info.meta),
     [USER_PREFIX + MARKER_NAME]: formatMarker(marker, place),
+    ...(savedText !== "" && { [USER_PREFIX + SAVED_NAME]: savedText }),
     ...(tags !== "" && { "x-amz-tagging": tags }),
     ...(hasLock && lockHeaders(activeLock(info.meta.lock))),
     ...(info.meta.encryption && { [ENCRYPTION_HEADER]: "AES256" }),

@@ -71,7 +71,7 @@ export class TargetStore {
 
   /** Adds a target or replaces the one with the same URL, and returns its id. */
   async add(bucket: string, spec: TargetSpec, isDeclared = false): Promise<string> {
-    const { region, bytesPerSecond } = spec;
+    const { region, bytesPerSecond, capabilities } = spec;
     const url = normalizeUrl(spec.url);
     const id = targetIdOf(url);
     const sealed = await this.#cipher.encrypt(credentialsText(spec));
@@ -84,7 +84,8 @@ export class TargetStore {
       const rules = withRules(kept, spec.rules, id, others.flatMap(({ rules }) => rules));
       const addedMs = Math.max(nowMs, (old?.changedMs ?? 0) + 1);
       const times = { addedMs, changedMs: addedMs };
-      return [...others, { id, url, region, bytesPerSecond, sealed, isDeclared, rules, ...times }];
+      const access = { url, region, bytesPerSecond, sealed, capabilities };
+      return [...others, { id, ...access, isDeclared, rules, ...times }];
     });
     return id;
   }
@@ -185,14 +186,20 @@ export class TargetStore {
 
   /** Opens a client that the caller must dispose of. Throws if the credentials are unreadable. */
   async openRemote(
-    target: Pick<ReplicationTarget, "url" | "region" | "bytesPerSecond" | "sealed">,
+    target: Pick<
+      ReplicationTarget,
+      "url" | "region" | "bytesPerSecond" | "sealed" | "capabilities"
+    >,
     signal?: AbortSignal,
   ): Promise<RemoteBucket> {
-    const { url, region, bytesPerSecond, sealed } = target;
+    const { url, region, bytesPerSecond, sealed, capabilities } = target;
     const opened = await this.#cipher.decrypt(sealed);
     if (opened === undefined) throw new S3Error("InvalidRequest", { message: UNREADABLE });
-    const [accessKeyId, secretKey] = JSON.parse(opened.text);
-    return new RemoteBucket({ url, accessKeyId, secretKey, region }, { bytesPerSecond, signal });
+    const [accessKeyId, secretKey, sessionToken] = JSON.parse(opened.text);
+    return new RemoteBucket({ url, accessKeyId, secretKey, sessionToken, region, capabilities }, {
+      bytesPerSecond,
+      signal,
+    });
   }
 
   /** Opens the usable targets that may have a copy of the object. The caller disposes of them. */
@@ -265,8 +272,8 @@ export function idOfName(idOrUrl: string): string {
   return idOrUrl.includes("/") ? targetIdOf(normalizeUrl(idOrUrl)) : idOrUrl;
 }
 
-export function credentialsText({ accessKeyId, secretKey }: RemoteTarget): string {
-  return JSON.stringify([accessKeyId, secretKey]);
+export function credentialsText({ accessKeyId, secretKey, sessionToken }: RemoteTarget): string {
+  return JSON.stringify([accessKeyId, secretKey, ...(sessionToken ? [sessionToken] : [])]);
 }
 
 /** Adds rules to those of one target. A new rule outranks all rules of the bucket. */

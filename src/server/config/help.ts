@@ -38,7 +38,12 @@ const DATA: readonly FlagName[] = ["data-dir", "encryption-keys", "distributed",
 /** The flags with which a command fetches blocks from the running nodes of a database cluster. */
 const PEERS: readonly FlagName[] = ["access-key", "secret-key", "cluster-secret", "tls-ca"];
 /** The flags with which a command signs its requests to another S3 server. */
-const REMOTE: readonly FlagName[] = ["remote-access-key", "remote-secret-key", "remote-region"];
+const REMOTE: readonly FlagName[] = [
+  "remote-access-key",
+  "remote-secret-key",
+  "remote-session-token",
+  "remote-region",
+];
 
 export const COMMAND_HELP: Readonly<Record<Command, CommandHelp>> = {
   serve: {

@@ -126,8 +126,9 @@ export function parseRemote(
       "set the credentials for the other server in ZS3_REMOTE_ACCESS_KEY and ZS3_REMOTE_SECRET_KEY",
     );
   }
+  const sessionToken = settings.value("remote-session-token");
   return {
-    target: { url, accessKeyId, secretKey, region: settings.value("remote-region") },
+    target: { url, accessKeyId, secretKey, sessionToken, region: settings.value("remote-region") },
     prefix: settings.value("prefix"),
     copiesDeletions: settings.value("deletions") ?? false,
     bytesPerSecond: settings.value("bandwidth"),

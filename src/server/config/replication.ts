@@ -10,7 +10,7 @@ import { ValueError } from "./usage_error.ts";
 /** A secret key may contain `/` and `@` without escaping, so the last `@` ends it. */
 const ENTRY = /^([^=]+)=(https?:\/\/)([^:;]+):([^;]+)@([^;@]+)((?:;[^;]*)*)$/;
 const FORM = "must be BUCKET=https://ACCESS_KEY:SECRET_KEY@HOST/BUCKET, optionally followed by " +
-  ";prefix=PREFIX, ;deletions, ;bandwidth=10M and ;region=NAME";
+  ";prefix=PREFIX, ;deletions, ;bandwidth=10M, ;region=NAME and ;token=SESSION_TOKEN";
 
 export const parseReplicate: Parser<readonly DeclaredTarget[]> = Object.assign((text: string) => {
   const targets: DeclaredTarget[] = [];
@@ -57,7 +57,7 @@ function parseEntry(entry: string): DeclaredTarget {
     return [value.length === 0 ? name : `${name}=`, value.join("=")];
   }));
   const isKnown = options.size === words.length && options.keys()
-    .every((name) => ["prefix=", "deletions", "bandwidth=", "region="].includes(name));
+    .every((name) => ["prefix=", "deletions", "bandwidth=", "region=", "token="].includes(name));
   const names = isAll ? [...excluded, ...included] : [bucket];
   if (!names.every((name) => isOperatorBucketName(name)) || !isKnown) throw new ValueError(FORM);
   if (isAll && options.has("prefix=")) {
@@ -67,6 +67,7 @@ function parseEntry(entry: string): DeclaredTarget {
     throw new ValueError("both excludes and includes a bucket");
   }
   const [region, bandwidth] = [options.get("region="), options.get("bandwidth=")];
+  const token = options.get("token=");
   try {
     const prefix = decodeURIComponent(options.get("prefix=") ?? "");
     return {
@@ -74,6 +75,7 @@ function parseEntry(entry: string): DeclaredTarget {
       url: normalizeUrl(`${scheme}${address}`),
       accessKeyId: decodeURIComponent(accessKey),
       secretKey: decodeURIComponent(secretKey),
+      ...(token && { sessionToken: decodeURIComponent(token) }),
       ...(region !== undefined && { region: parseRemoteRegion(region) }),
       bytesPerSecond: bandwidth === undefined ? undefined : parseBandwidth(bandwidth),
       rules: [{ prefix, copiesDeletions: options.has("deletions") }],

@@ -16,6 +16,8 @@ export interface ReplicationTarget {
   readonly bytesPerSecond?: number | undefined;
   /** The credentials, as encrypted by a `CredentialCipher`. */
   readonly sealed: string;
+  /** The results of the round trip when the target was added, by the name of the capability. */
+  readonly capabilities?: Readonly<Partial<Record<string, boolean>>> | undefined;
   /** Whether the target comes from the server's configuration. */
   readonly isDeclared: boolean;
   /** The rules, by descending priority. A target without rules is unused. */

@@ -28,7 +28,8 @@ function fakeBucket(advances = true): RemoteBucket {
         `<IsTruncated>${start + 2 < VERSIONS.length}</IsTruncated></ListVersionsResult>`,
     ));
   };
-  return { bucket: "b", prefix: "", client: { callXml } } as unknown as RemoteBucket;
+  const names = { features: () => Promise.resolve({}), findKey: (name: string) => name };
+  return { bucket: "b", prefix: "", client: { callXml }, ...names } as unknown as RemoteBucket;
 }
 
 Deno.test("keys span pages, and their local ids sort in the order of the versions", async () => {

@@ -2,8 +2,9 @@
 
 import { S3Error } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
+import type { Capabilities } from "../../../jobs/remote/capabilities.ts";
 import { originOf } from "../../../jobs/remote/marker.ts";
-import { type Capabilities, RemoteBucket } from "../../../jobs/remote/remote_bucket.ts";
+import { RemoteBucket } from "../../../jobs/remote/remote_bucket.ts";
 import { RemoteError } from "../../../jobs/remote/remote_error.ts";
 import { isRemoteRegion } from "../../../jobs/remote/target_url.ts";
 import type { Replication } from "../../../jobs/replication/replication.ts";
@@ -28,11 +29,11 @@ export async function addTarget(
   const replication = requireReplication(services);
   const source = await requireBucket(services.store, bucket);
   using remote = new RemoteBucket(spec);
-  const capabilities = await explainRemoteError(remote.check());
   if ((await explainRemoteError(remote.features())).origin === originOf(source)) {
     throw invalidArgument("A bucket cannot be replicated to itself.");
   }
-  const id = await replication.targets.add(bucket, spec);
+  const capabilities = await explainRemoteError(remote.check());
+  const id = await replication.targets.add(bucket, { ...spec, capabilities });
   await replication.refresh();
   return { id, capabilities };
 }
@@ -45,12 +46,12 @@ export async function addServerTarget(
   requireValid(spec);
   const replication = requireReplication(services);
   using remote = new RemoteBucket(spec);
-  const capabilities = await explainRemoteError(remote.check());
   const { origin } = await explainRemoteError(remote.features());
   if ((await services.store.listBuckets()).some((bucket) => originOf(bucket) === origin)) {
     throw invalidArgument("A server cannot be replicated to one of its own buckets.");
   }
-  const id = await replication.serverTargets.add(spec);
+  const capabilities = await explainRemoteError(remote.check());
+  const id = await replication.serverTargets.add({ ...spec, capabilities });
   await replication.refresh();
   return { id, capabilities };
 }
@@ -76,12 +77,16 @@ export function requirePrefix(prefix: string): string {
   throw invalidArgument(`The prefix must be valid Unicode of at most ${LIMITS.keyBytesMax} bytes.`);
 }
 
-function requireValid({ url, accessKeyId, secretKey, region, bytesPerSecond, rules }: TargetSpec) {
+function requireValid(spec: TargetSpec): void {
+  const { url, accessKeyId, secretKey, sessionToken, region, bytesPerSecond, rules } = spec;
   normalizeUrl(url);
   if (!/^[!-~]{1,256}$/.test(accessKeyId) || secretKey === "" || secretKey.length > 256) {
     throw invalidArgument(
       "The target needs an access key and a secret key of up to 256 characters each.",
     );
+  }
+  if (sessionToken !== undefined && !/^[!-~]{1,8192}$/.test(sessionToken)) {
+    throw invalidArgument("The session token must have up to 8192 visible ASCII characters.");
   }
   if (region !== undefined && !isRemoteRegion(region)) {
     throw invalidArgument("The region must be a name such as us-east-1.");

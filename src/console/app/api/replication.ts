@@ -1,6 +1,5 @@
 /** Manages replication targets and their rules. No response contains a target's credentials. */
 
-import type { Capabilities } from "../../../jobs/remote/remote_bucket.ts";
 import type { TargetReport } from "../../../jobs/replication/target_report.ts";
 import type { ReplicationRule } from "../../../store/rules/replication_targets.ts";
 import { readSetting, writeSetting } from "./bucket_settings.ts";
@@ -30,14 +29,14 @@ export async function listTargets(client: Client, signal: AbortSignal): Promise<
   return await (await client.send({ path: PATH, signal })).json();
 }
 
-/** Adds a rule, and its target if that is new. The server tests the target first. */
+/** Adds a rule, and its target if that is new. Returns what the target cannot do. */
 export async function addRule(
   client: Client,
   bucket: string,
   rule: NewRule,
-): Promise<Capabilities> {
+): Promise<string[]> {
   const response = await command(client, "add", { bucket }, JSON.stringify(rule));
-  return (await response.json()).capabilities;
+  return (await response.json()).fallbacks;
 }
 
 export async function removeTarget(client: Client, { bucket, id }: TargetReport): Promise<void> {

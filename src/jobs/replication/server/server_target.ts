@@ -26,7 +26,14 @@ export interface ServerTarget extends
   BucketChoice,
   Pick<
     ReplicationTarget,
-    "id" | "url" | "region" | "bytesPerSecond" | "sealed" | "isDeclared" | "addedMs"
+    | "id"
+    | "url"
+    | "region"
+    | "bytesPerSecond"
+    | "sealed"
+    | "capabilities"
+    | "isDeclared"
+    | "addedMs"
   > {
   readonly copiesDeletions: boolean;
 }
@@ -100,12 +107,13 @@ export function deriveTarget(
   bucket: string,
   addedMs: number,
 ): ReplicationTarget {
-  const { region, bytesPerSecond, sealed, copiesDeletions } = server;
+  const { region, bytesPerSecond, sealed, capabilities, copiesDeletions } = server;
   const url = bucketUrlOf(server, bucket);
   const id = targetIdOf(url);
   return {
     ...{ id, url, region, bytesPerSecond, sealed, isDeclared: false, addedMs, changedMs: addedMs },
     rules: [{ id: `${id}-all`, priority: 0, prefix: "", copiesDeletions, isEnabled: true }],
+    ...(capabilities && { capabilities }),
     serverTargetId: server.id,
     serverAddedMs: server.addedMs,
   };

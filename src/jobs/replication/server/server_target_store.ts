@@ -111,7 +111,7 @@ export class ServerTargetStore {
 }
 
 function optionsOf(
-  { region, bytesPerSecond, rules, excluded = [], included = [] }: ServerTargetSpec,
+  { region, bytesPerSecond, capabilities, rules, excluded = [], included = [] }: ServerTargetSpec,
   old?: BucketChoice,
 ): Omit<ServerTarget, "id" | "url" | "sealed" | "isDeclared" | "addedMs"> {
   const merge = (kept: readonly string[] = [], added = excluded, dropped = included): string[] =>
@@ -119,6 +119,7 @@ function optionsOf(
   return {
     region,
     bytesPerSecond,
+    ...(capabilities && { capabilities }),
     copiesDeletions: rules.some(({ copiesDeletions }) => copiesDeletions),
     excluded: merge(old?.excluded, excluded, included),
     included: merge(old?.included, included, excluded),

@@ -158,6 +158,13 @@ export const COMMAND_FLAGS = {
     placeholder: "KEY",
     parse: parseText,
   },
+  "remote-session-token": {
+    group: "Replication",
+    help: "Session token for the other server, if its credentials are temporary.",
+    placeholder: "TOKEN",
+    parse: parseText,
+    isSecret: true,
+  },
   "remote-secret-key": {
     group: "Replication",
     help:

@@ -1,7 +1,6 @@
 /** The dialog that adds a replication rule, together with its target. */
 
 import { useState } from "preact/hooks";
-import type { Capabilities } from "../../../../jobs/remote/remote_bucket.ts";
 import { listBuckets } from "../../api/buckets.ts";
 import { addRule } from "../../api/replication.ts";
 import { useClient } from "../../parts/client_context.ts";
@@ -9,15 +8,6 @@ import { Dialog } from "../../parts/dialog.tsx";
 import { Field, Switch } from "../../parts/field.tsx";
 import { notify } from "../../parts/notices.tsx";
 import { useLoad } from "../../parts/use_load.ts";
-
-const LIMITATIONS: readonly (readonly [keyof Capabilities, string])[] = [
-  ["hasTags", "The target does not support tags, so objects are copied without them."],
-  ["hasLock", "The target has no Object Lock, so retention and legal holds are not copied."],
-  ["hasEncryption", "The target does not support SSE-S3, so encrypted objects are not copied."],
-];
-
-const LOCK_DENIED = "The credentials lack the permission s3:GetBucketObjectLockConfiguration, so " +
-  "objects with retention or a legal hold are not copied.";
 
 const EMPTY = {
   bucket: "",
@@ -45,7 +35,7 @@ export function AddRuleDialog({ onClose, onAdded }: AddRuleDialogProps) {
   });
   const submit = async () => {
     if (form.bucket.trim() === "") throw new Error("Choose the bucket to copy.");
-    const capabilities = await addRule(client, form.bucket.trim(), {
+    const fallbacks = await addRule(client, form.bucket.trim(), {
       url: form.url.trim(),
       accessKeyId: form.accessKeyId.trim(),
       secretKey: form.secretKey,
@@ -54,9 +44,7 @@ export function AddRuleDialog({ onClose, onAdded }: AddRuleDialogProps) {
       prefix: form.prefix || undefined,
       copiesDeletions,
     });
-    const notes = LIMITATIONS.filter(([name]) => !capabilities[name]).map(([name, text]) =>
-      name === "hasLock" && capabilities.isLockDenied ? LOCK_DENIED : text
-    );
+    const notes = fallbacks.map((text) => `${text.charAt(0).toUpperCase()}${text.slice(1)}.`);
     notify(["Added the rule.", ...notes].join(" "));
     onAdded();
   };

@@ -1,0 +1,44 @@
+/** Names what a target can do, and describes the fallback for each thing that it cannot. */
+
+import { LOCK_PERMISSION } from "./permissions.ts";
+
+const ESCAPED = "so such objects are stored under an escaped name in .zs3-keys/";
+const SAVED = "saved in each copy's metadata";
+
+const FALLBACKS = {
+  hasTags: `the target does not support tags, so they are ${SAVED}, and changing them uploads ` +
+    "the object again",
+  hasLock: "the target has no Object Lock, so retention and legal holds are not copied",
+  hasEncryption: "the target does not support SSE-S3, so encrypted objects are not copied",
+  hasConditions: "the target has no conditional writes, so each upload is preceded by a HEAD " +
+    "request, and nothing else should write to these keys",
+  hasChecksums: `the target does not store checksums, so they are ${SAVED}`,
+  hasRedirects: `the target does not store website redirects, so they are ${SAVED}`,
+  hasExactGzip: `the target decompresses gzip objects, so their Content-Encoding is ${SAVED}`,
+  hasExactHeaders: "the target adds a default Cache-Control, which a restore removes again",
+  hasMd5Etags: "the target's ETags are not MD5s, so only verify --read can check the content",
+  hasManyParts: "the target accepts only 1,000 parts, so objects with more are divided again",
+  hasUnevenParts: "the target requires parts of equal size, so other objects are divided again",
+  hasSlashKeys: "the target cannot hold keys with a leading or double slash or a dot segment, " +
+    ESCAPED,
+  hasControlKeys: `the target cannot hold keys with control characters or backslashes, ${ESCAPED}`,
+  hasLongKeys: `the target cannot hold keys with long segments, ${ESCAPED}`,
+  hasUnicodeKeys: `the target cannot hold keys that are not in Unicode form NFC, ${ESCAPED}`,
+  hasNestedKeys: "the target cannot list both a key a and a key a/b, so the later one is stored " +
+    "under an escaped name in .zs3-keys/",
+};
+
+const LOCK_DENIED = `the credentials lack the permission ${LOCK_PERMISSION}, so objects with ` +
+  "retention or a legal hold are not copied";
+
+export type Capability = keyof typeof FALLBACKS;
+
+/** The results of a target's probes. A capability that is absent has not been probed. */
+export type Capabilities = Readonly<Partial<Record<Capability | "isLockDenied", boolean>>>;
+
+/** Returns one sentence, in lowercase and without a period, for each missing capability. */
+export function describeFallbacks(capabilities: Capabilities): string[] {
+  const texts = { ...FALLBACKS, ...(capabilities.isLockDenied && { hasLock: LOCK_DENIED }) };
+  return Object.entries(texts)
+    .flatMap(([name, text]) => capabilities[name as Capability] === false ? text : []);
+}

@@ -1,0 +1,55 @@
+/** Lists the current objects of another server with ListObjectsV2, or else with ListObjects. */
+
+import { RemoteError, unlessStatus } from "./remote_error.ts";
+import { childrenOf, listedKey, textOf, type XmlElement } from "./response_xml.ts";
+import type { S3Client } from "./s3_client.ts";
+
+export interface PageQuery {
+  readonly bucket: string;
+  readonly prefix: string;
+  /** The name after which the listing starts. A server with only ListObjects ignores it. */
+  readonly after?: string | undefined;
+  /** The token of the previous page. */
+  readonly token?: string | undefined;
+  readonly keysMax?: number;
+}
+
+export interface ListPage {
+  /** The objects by their full names on the server. */
+  readonly entries: readonly { readonly name: string; readonly entry: XmlElement }[];
+  /** The token for the next page, unless this is the last one. */
+  readonly token: string | undefined;
+}
+
+/** Starts a token that holds the marker of ListObjects. */
+const MARKER = "marker:";
+
+/** Throws RemoteError. */
+export async function readListPage(client: S3Client, query: PageQuery): Promise<ListPage> {
+  const page = await requestPage(client, query);
+  const decode = listedKey(page);
+  const all = childrenOf(page, "Contents")
+    .map((entry) => ({ name: decode(textOf(entry, "Key")), entry }));
+  const entries = all.filter(({ name }) => name.startsWith(query.prefix));
+  if (textOf(page, "IsTruncated") !== "true") return { entries, token: undefined };
+  // Ceph does not percent-encode NextMarker. Without a delimiter, the last key is equivalent.
+  const last = all.at(-1)?.name ?? textOf(page, "NextMarker");
+  const token = textOf(page, "NextContinuationToken") || (last && MARKER + last);
+  if (token && token !== query.token) return { entries, token };
+  const message = `the listing of ${client.origin} does not advance`;
+  throw new RemoteError("NotS3", message, { isRetryable: true });
+}
+
+async function requestPage(
+  client: S3Client,
+  { bucket, prefix, after, token, keysMax }: PageQuery,
+): Promise<XmlElement> {
+  const list = (position: Record<string, string | undefined>) => {
+    const query = { ...position, "encoding-type": "url", prefix, "max-keys": keysMax?.toString() };
+    return client.callXml({ method: "GET", bucket, query }, "ListBucketResult");
+  };
+  if (token?.startsWith(MARKER)) return await list({ marker: token.slice(MARKER.length) });
+  if (token !== undefined) return await list({ "list-type": "2", "continuation-token": token });
+  return await unlessStatus([501], list({ "list-type": "2", "start-after": after })) ??
+    await list({ marker: after });
+}

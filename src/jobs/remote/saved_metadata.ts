@@ -1,0 +1,52 @@
+/**
+ * Defines the user metadata entry that holds what a target cannot store in its proper place. The
+ * entry describes itself, so a restore needs no knowledge of the target. Its value is a query
+ * string, such as `tag.color=red&content-encoding=gzip&cache-control=`.
+ */
+
+import { CHECKSUM_ALGORITHMS } from "../../base/hashes/checksum.ts";
+import type { Checksum, Tags } from "../../store/object_store.ts";
+import { encodeQuery } from "./sign_request.ts";
+
+/** The name of the entry, without `x-amz-meta-`. It counts only next to a valid marker. */
+export const SAVED_NAME = "zs3-saved";
+
+export interface SavedMetadata {
+  /** The original's headers, which replace the target's. An empty value means "absent". */
+  readonly headers: Readonly<Record<string, string>>;
+  readonly tags?: Tags | undefined;
+  readonly checksum?: Checksum | undefined;
+  /** Whether the target's ETags look like MD5s, but are not. */
+  readonly hasOpaqueEtag?: boolean | undefined;
+}
+
+const TAG_PREFIX = "tag.";
+
+/** Returns "" if there is nothing to save. */
+export function formatSaved(
+  { headers, tags = {}, checksum, hasOpaqueEtag }: SavedMetadata,
+): string {
+  return encodeQuery({
+    ...Object.fromEntries(Object.entries(tags).map(([key, value]) => [TAG_PREFIX + key, value])),
+    ...headers,
+    checksum: checksum && `${checksum.algorithm}.${checksum.type}.${checksum.value}`,
+    etag: hasOpaqueEtag ? "opaque" : undefined,
+  });
+}
+
+/** Parses the entry. The caller selects the headers that it accepts. */
+export function parseSaved(text = ""): SavedMetadata {
+  const pairs = [...new URLSearchParams(text)];
+  const { checksum = "", etag, ...headers } = Object.fromEntries(pairs);
+  const tags = pairs.filter(([name]) => name.startsWith(TAG_PREFIX))
+    .map(([name, value]) => [name.slice(TAG_PREFIX.length), value]);
+  const [name, type, value] = checksum.split(".");
+  const algorithm = CHECKSUM_ALGORITHMS.find((each) => each === name);
+  const isType = type === "COMPOSITE" || type === "FULL_OBJECT";
+  return {
+    headers,
+    tags: tags.length === 0 ? undefined : Object.fromEntries(tags),
+    checksum: algorithm && isType && value ? { algorithm, type, value } : undefined,
+    hasOpaqueEtag: etag === "opaque",
+  };
+}

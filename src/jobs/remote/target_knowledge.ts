@@ -1,0 +1,109 @@
+/** Caches what has been recorded or probed about a target's bucket. */
+
+import type { Target } from "../../store/object_store.ts";
+import type { Capabilities } from "./capabilities.ts";
+import { type Features, probeEncryption, probeFeatures } from "./probe_target.ts";
+import {
+  probeCapability,
+  PROBED_CAPABILITIES,
+  type ProbedCapability,
+  proveRoundTrip,
+} from "./round_trip.ts";
+import type { S3Client } from "./s3_client.ts";
+
+const REMOTE_FEATURES_MS = 60_000; // how long a target's probed features are cached
+
+/** The client that sends a probe, and the prefix that it may use. */
+export interface Prober {
+  readonly client: S3Client;
+  readonly bucket: string;
+  readonly prefix: string;
+  ping(): Promise<void>;
+}
+
+/** The limits of MinIO, which apply even if the credentials may not probe them. */
+const MINIO: Capabilities = { hasSlashKeys: false, hasNestedKeys: false };
+
+/** Every method that takes a `Prober` throws RemoteError. */
+export class TargetKnowledge {
+  #known: Capabilities;
+  readonly #probes = new Map<ProbedCapability, Promise<boolean>>();
+  #features: { readonly value: Promise<Features>; readonly expiresMs: number } | undefined;
+  #hasEncryption = false;
+
+  constructor(recorded: Capabilities = {}) {
+    this.#known = recorded;
+  }
+
+  features(prober: Prober): Promise<Features> {
+    if (this.#features === undefined || performance.now() > this.#features.expiresMs) {
+      const value = this.#probeFeatures(prober);
+      this.#features = { value, expiresMs: performance.now() + REMOTE_FEATURES_MS };
+      value.catch(() => this.#features = undefined);
+    }
+    return this.#features.value;
+  }
+
+  async hasEncryption(prober: Prober): Promise<boolean> {
+    return this.#hasEncryption ||= await probeEncryption(prober.client, rootOf(prober));
+  }
+
+  /** Returns whether the target has the capability, and probes it once if that is not known. */
+  async can(prober: Prober, name: ProbedCapability): Promise<boolean> {
+    const { origin, hasTags } = await this.features(prober);
+    if (origin !== undefined) return true;
+    if (name === "hasTags" && !hasTags) return false;
+    return this.#known[name] ?? await this.#probe(prober, name);
+  }
+
+  /** Returns whether the target is known to lack the capability. */
+  lacks(name: ProbedCapability): boolean {
+    return this.#known[name] === false;
+  }
+
+  /** Records that the target has refused a request that needs the capability. */
+  noteRefusal(name: ProbedCapability): void {
+    this.#known = { ...this.#known, [name]: false };
+  }
+
+  /** Proves a round trip, and probes every capability that needs only small objects. */
+  async check(prober: Prober): Promise<Capabilities> {
+    const { hasLock, isLockDenied } = await this.features(prober);
+    const hasEncryption = await this.hasEncryption(prober);
+    await proveRoundTrip(prober.client, rootOf(prober));
+    const names = PROBED_CAPABILITIES.filter((name) => name !== "hasUnevenParts");
+    const probes = names.map(async (name) => [name, await this.can(prober, name)] as const);
+    // Each probe must have deleted its objects before the caller closes the client.
+    await Promise.allSettled(probes);
+    return {
+      ...Object.fromEntries(await Promise.all(probes)),
+      hasLock,
+      isLockDenied,
+      hasEncryption,
+    };
+  }
+
+  async #probeFeatures(prober: Prober): Promise<Features> {
+    await prober.ping();
+    const features = await probeFeatures(prober.client, rootOf(prober));
+    if (features.isMinio) this.#known = { ...MINIO, ...this.#known };
+    return features;
+  }
+
+  #probe(prober: Prober, name: ProbedCapability): Promise<boolean> {
+    const running = this.#probes.get(name) ??
+      probeCapability(prober.client, rootOf(prober), name).then((found) => {
+        // If a probe is denied, the object's own request names the missing permission. Conditions
+        // are not assumed, because an upload that relies on them skips its HEAD request.
+        const isCapable = found ?? name !== "hasConditions";
+        this.#known = { ...this.#known, [name]: isCapable };
+        return isCapable;
+      }).finally(() => this.#probes.delete(name));
+    this.#probes.set(name, running);
+    return running;
+  }
+}
+
+function rootOf({ bucket, prefix }: Prober): Target {
+  return { bucket, key: prefix };
+}
