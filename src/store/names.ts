@@ -45,6 +45,9 @@ export const isOperatorBucketName = memoizeLast((name: string): boolean =>
  */
 export const SYSTEM_BUCKET = ".zs3";
 
+/** The key of the users and their policies in the system bucket. */
+export const IDENTITIES_KEY = "identities.json";
+
 /** Returns whether a store can contain a bucket with this name. */
 export function isStoredBucketName(name: string): boolean {
   return isOperatorBucketName(name) || name === SYSTEM_BUCKET;

@@ -3,7 +3,14 @@
 import { BlobGone } from "./blobs.ts";
 import { identify } from "./damaged_objects.ts";
 import { encryptedSize } from "./encryption/chunk_format.ts";
-import { EtagHash, storedBytesOf, UNPROVEN, verifiedCopy, withHashState } from "./etag_hash.ts";
+import {
+  EtagHash,
+  findContentHash,
+  storedBytesOf,
+  UNPROVEN,
+  verifiedCopy,
+  withHashState,
+} from "./etag_hash.ts";
 import type { NewObject } from "./model.ts";
 import type { Body, ObjectInfo, ObjectPart } from "./object_store.ts";
 import { withMeta } from "./rules/changes.ts";
@@ -13,13 +20,22 @@ import type { StoreCore } from "./store_core.ts";
 
 type Parts = readonly ObjectPart[] | undefined;
 
+/** The bytes did not have the expected hash, and nothing was stored. */
+export class WrongHash extends Error {
+  constructor() {
+    super("it does not have the recorded hash");
+  }
+}
+
 export async function restore<Blob>(
   core: StoreCore<Blob>,
   info: ObjectInfo,
   parts: Parts,
   body: Body,
+  expectedHash: string | undefined,
 ): Promise<void> {
-  const object = await write(core, info, parts, body, info.meta.encryption?.bytes !== undefined);
+  const isCiphertext = info.meta.encryption?.bytes !== undefined;
+  const object = await write(core, info, parts, body, isCiphertext, expectedHash);
   const commit = (add: NewObject<Blob>) => {
     const rule = withReplication<Blob, void>(
       () => ({ change: { add }, answer: undefined }),
@@ -36,10 +52,14 @@ export async function replaceBytes<Blob>(
   damaged: ObjectInfo,
   copy: Body,
   beforeCommit: () => Promise<void>,
+  isStored: boolean,
 ): Promise<void> {
   const { bucket, key } = damaged;
   const parts = await core.index.findParts({ bucket, key });
-  const object = await write(core, damaged, parts, verifiedCopy(copy, damaged, parts), false);
+  const isEncrypted = damaged.meta.encryption !== undefined;
+  const object = isStored
+    ? await write(core, damaged, parts, copy, isEncrypted, findContentHash(damaged) ?? "")
+    : await write(core, damaged, parts, verifiedCopy(copy, damaged, parts), false);
   const { encryption, contentHash } = object.info.meta;
   await core.orDiscard(object.blob, async () => {
     await beforeCommit();
@@ -67,6 +87,7 @@ async function write<Blob>(
   parts: Parts,
   body: Body,
   isCiphertext: boolean,
+  expectedHash?: string,
 ): Promise<NewObject<Blob>> {
   const { bucket, key, size: sizeHint, meta } = given;
   const describe = (info: ObjectInfo, hash: string): ObjectInfo =>
@@ -87,7 +108,12 @@ async function write<Blob>(
     { bucket, key, sizeHint },
     hash ? digested(body, hash) : body,
   );
-  const info = describe(given, hash?.digest() ?? written.digest.md5);
+  const actualHash = hash?.digest() ?? written.digest.md5;
+  if (actualHash !== (expectedHash ?? actualHash)) {
+    await core.blobs.discard(written.blob);
+    throw new WrongHash();
+  }
+  const info = describe(given, actualHash);
   const isEtagEnough = info.meta.contentHash === undefined && parts === undefined;
   const blob = isEtagEnough
     ? written.blob

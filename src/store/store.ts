@@ -132,14 +132,15 @@ export class Store<Blob, Index extends KeyIndex<Blob> = KeyIndex<Blob>> implemen
   /**
    * Replaces the bytes of a current version with `copy`, which must have the recorded hash. The
    * version keeps its id, time and metadata, and no event is sent. Throws BlobGone if the version
-   * is no longer current.
+   * is no longer current. `copy` is the plaintext, or with `isStored` what `openStored` returns.
    */
   replaceBytes(
     damaged: api.ObjectInfo,
     copy: api.Body,
     beforeCommit: () => Promise<void>,
+    isStored = false,
   ): Promise<void> {
-    return replaceBytes(this.#core, damaged, copy, beforeCommit);
+    return replaceBytes(this.#core, damaged, copy, beforeCommit, isStored);
   }
 
   async findParts(target: api.VersionTarget): Promise<readonly api.ObjectPart[] | undefined> {
@@ -176,7 +177,8 @@ export class Store<Blob, Index extends KeyIndex<Blob> = KeyIndex<Blob>> implemen
 
   /**
    * Stores an object from another store, preserving its ETag, time and version id, and records the
-   * hash of the stored bytes. The caller must verify the body, because any ETag is accepted.
+   * hash of the stored bytes. Any ETag is accepted, so the caller must verify the body or pass
+   * the `expectedHash` of the stored bytes. Throws WrongHash if that differs.
    *
    * The body of an encrypted object must be its ciphertext, as `openStored` returns it. If the
    * encryption has no `bytes`, the body is plaintext instead, and is encrypted with a new key.
@@ -185,8 +187,9 @@ export class Store<Blob, Index extends KeyIndex<Blob> = KeyIndex<Blob>> implemen
     info: api.ObjectInfo,
     parts: readonly api.ObjectPart[] | undefined,
     body: api.Body,
+    expectedHash?: string,
   ): Promise<void> {
-    return restore(this.#core, info, parts, body);
+    return restore(this.#core, info, parts, body, expectedHash);
   }
 
   /** Stores a delete marker from another store, preserving its time and version id. */

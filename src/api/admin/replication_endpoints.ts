@@ -5,7 +5,7 @@ import { S3Error } from "../../base/errors.ts";
 import { openIncomingRequest } from "../../base/http/incoming_request.ts";
 import { LIMITS } from "../../base/limits.ts";
 import { isOperatorBucketName } from "../../store/names.ts";
-import { type VerifiedBatch, verifyBatch } from "../../jobs/replication/verify_batch.ts";
+import type { VerifiedBatch } from "../../jobs/replication/verify_batch.ts";
 import {
   normalizeUrl,
   requireTarget,
@@ -188,5 +188,5 @@ async function verifyTarget(
   if (read) {
     return await requireReplication(services).verifyRead({ bucket, target, destination }, after);
   }
-  return await verifyBatch(bucket, target, destination, after);
+  return await requireReplication(services).verify({ bucket, target, destination }, after);
 }

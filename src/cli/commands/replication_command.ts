@@ -10,6 +10,7 @@ import { Account } from "../../jobs/account.ts";
 import type { VerifiedBatch } from "../../jobs/replication/verify_batch.ts";
 import { type Capabilities, describeFallbacks } from "../../jobs/remote/capabilities.ts";
 import { describeProof, type TargetReport } from "../../jobs/replication/target_report.ts";
+import { isDirectory } from "../../store/rules/replication_targets.ts";
 import type { Transfer } from "../print.ts";
 import { callAdminEndpoint } from "./admin_client.ts";
 import { ProgressBar } from "../../base/progress_bar.ts";
@@ -28,6 +29,12 @@ export async function runReplicationCommand(transfer: Transfer): Promise<number>
   const { config } = transfer;
   const { operands: [action, bucket], remote } = config;
   const print: Print = (line) => transfer.print(config.check.isJson ? line : oneLine(line));
+  if (remote !== undefined && isDirectory(remote.target)) {
+    const { openMirrorRequest, restoreMirror } = await import("./mirror_command.ts");
+    if (action === "restore") return await restoreMirror(transfer, remote.target.url, bucket);
+    using _request = openMirrorRequest(remote.target.url);
+    return await add(config, remote, print);
+  }
   if (remote !== undefined && action === "restore") {
     return await (await import("../import/remote/import_remote.ts"))
       .importRemote(transfer, remote, bucket);

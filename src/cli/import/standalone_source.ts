@@ -9,19 +9,23 @@ import type { ImportSource } from "../../jobs/import/import_contract.ts";
 import { storeSource } from "../../jobs/import/store_sink.ts";
 import { BucketPlaces } from "../../standalone/files/bucket_places.ts";
 
-/** Enters the entries that the store does not list in the account, as left out. */
+/** Enters the entries that the store does not list in the account, as left out. `only` selects one bucket. */
 export async function openStandaloneSource(
   store: Store<unknown>,
   dataDir: string,
   account: Account,
+  only?: string,
 ): Promise<ImportSource> {
   const report = ({ subject, what }: { subject: string; what: string }) =>
     account.add("leftOut", subject, `not imported, because ${what}`);
-  listNonBuckets(diskFiles, dataDir, { includesFiles: true }).forEach(report);
+  if (only === undefined) {
+    listNonBuckets(diskFiles, dataDir, { includesFiles: true }).forEach(report);
+  }
+  const buckets = (await store.listBuckets()).filter(({ name }) => name === (only ?? name));
   // `--delete` must not mistake the objects in an unreadable directory for deleted objects.
   const unreadablePrefixes: string[] = [];
   const places = new BucketPlaces(diskFiles, dataDir);
-  for (const { name: bucket } of await store.listBuckets()) {
+  for (const { name: bucket } of buckets) {
     for await (const entry of walkBucket(places.rootOf(bucket))) {
       if (entry.kind === "file") continue;
       report(entry);
@@ -32,6 +36,7 @@ export async function openStandaloneSource(
   }
   return {
     ...storeSource(store),
+    listBuckets: () => Promise.resolve(buckets),
     isUnreadable: ({ bucket, key }) =>
       unreadablePrefixes.some((prefix) => `${bucket}/${key}`.startsWith(prefix)),
   };

@@ -171,12 +171,20 @@ export class Repair {
     const abort = () => cleanup.dispose();
     signal.addEventListener("abort", abort);
     cleanup.defer(() => signal.removeEventListener("abort", abort));
-    await this.#requireRepairable(info);
+    await this.#requireCurrent(info);
     const keepAside = () => integrity.keepAside(object, () => this.#createAsidePath(info));
     const failures: string[] = [];
     for (const remote of remotes) {
-      const name = `${remote.client.origin}/${remote.bucket}`;
+      const isMirror = "readStored" in remote;
+      const name = isMirror ? remote.path : `${remote.client.origin}/${remote.bucket}`;
       try {
+        if (isMirror) {
+          await remote.readStored(info, (body) => store.replaceBytes(info, body, keepAside, true));
+          return name;
+        }
+        if ((info.meta.encryption?.kind ?? "AES256") !== "AES256") {
+          throw new Error("no hash of the plaintext is recorded for SSE-KMS and SSE-C objects");
+        }
         const insecure = info.meta.encryption && findTransportError(remote.client.origin);
         if (insecure) throw insecure;
         using opened = await openCopy(remote, info.key);
@@ -191,11 +199,8 @@ export class Repair {
     throw new Error(failures.join(", and "));
   }
 
-  async #requireRepairable(info: ObjectInfo): Promise<void> {
-    const { bucket, key, meta: { encryption } } = info;
-    if (encryption !== undefined && encryption.kind !== "AES256") {
-      throw new Error("no hash of the plaintext is recorded for SSE-KMS and SSE-C objects");
-    }
+  async #requireCurrent(info: ObjectInfo): Promise<void> {
+    const { bucket, key } = info;
     const current = await this.#options.store.index.find({ bucket, key });
     if (current?.kind !== "object" || identify(current.info) !== identify(info)) {
       throw new Error("only the current version is read from a replication target");

@@ -15,7 +15,7 @@ import { RemoteError } from "../remote/remote_error.ts";
 import type { Store } from "../../store/store.ts";
 import type { Destination } from "./destination.ts";
 import type { Progress } from "./progress.ts";
-import type { ChangeKind } from "../../store/rules/replication_queue.ts";
+import { type ChangeKind, mergeKinds } from "../../store/rules/replication_queue.ts";
 import { findRule, type ReplicationTarget } from "../../store/rules/replication_targets.ts";
 
 export const REPLICATION_CONCURRENCY = 32; // objects copied at the same time
@@ -69,13 +69,15 @@ export class KeyCopier {
    * false if it did neither, and the caller must try again. Never rejects.
    */
   sync(dirty: DirtyKey): Promise<boolean> {
-    const { progress, signal } = this.#context;
+    const { progress, target, signal } = this.#context;
     return this.#keys.run(dirty.key, async () => {
       await this.#pausing;
       if (signal.aborted) return false;
       const failed = progress.failures.find(({ key }) => key === dirty.key);
       // An update must not cancel a deletion that is still waiting for its retry.
-      const { kind } = dirty.kind === "update" && failed?.kind === "delete" ? failed : dirty;
+      const kind = failed?.kind === "delete"
+        ? mergeKinds(target, "delete", dirty.kind)
+        : dirty.kind;
       const work = { key: dirty.key, kind, isDamaged: failed?.isDamaged };
       try {
         await this.#transfer(work);

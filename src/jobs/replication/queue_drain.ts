@@ -9,7 +9,7 @@ import { sleep } from "../../base/async/timers.ts";
 import { MiB } from "../../base/limits.ts";
 import type { EventQueue, QueuedEvent } from "../../store/model.ts";
 import { type KeyCopier, REPLICATION_CONCURRENCY, type TargetContext } from "./key_copier.ts";
-import { parseEntry, queueOf } from "../../store/rules/replication_queue.ts";
+import { mergeKinds, parseEntry, queueOf } from "../../store/rules/replication_queue.ts";
 import { REMOTE_OPTIMISTIC_BYTES_MAX } from "../remote/copy_object.ts";
 
 /** Collects changes into bursts, which share commits on both sides. */
@@ -85,9 +85,9 @@ export class QueueDrain {
 
   /** Waits for a free slot, and then copies the key in the background. */
   async #start(key: string, events: readonly QueuedEvent[]): Promise<void> {
-    const { copier, background, progress, signal } = this.#options;
+    const { copier, background, progress, target, signal } = this.#options;
     const entries = events.map(parseEntry);
-    const kind = entries.findLast(({ kind }) => kind !== "update")?.kind ?? "update";
+    const kind = entries.map(({ kind }) => kind).reduce((a, b) => mergeKinds(target, a, b));
     if (entries.some(({ kind }) => kind === "found")) progress.hasFoundFiles = true;
     const isLarge = entries.some(({ size }) => size > REPLICATION_LARGE_BYTES_MIN);
     const isSmall = kind === "write" &&

@@ -14,9 +14,11 @@ import type { BucketInfo } from "../../store/object_store.ts";
 import { CopyGuard } from "./copy_guard.ts";
 import { Drills, type DrillSettings } from "./drills.ts";
 import type { ProvedTarget } from "./prove_copies.ts";
-import type { VerifiedBatch } from "./verify_batch.ts";
 import { verifyReadBatch } from "./verify_read.ts";
+import type { Destination } from "./destination.ts";
 import { reasonOf } from "./key_copier.ts";
+import { recordLostBucket, recordLostCopies } from "./lost_copies.ts";
+import { Mirrors, type MirrorsOptions } from "./mirror/mirrors.ts";
 import { deleteProgress, listProgress, loadProgress } from "./progress.ts";
 import { isReplicationQueue, parseEntry, queueOf } from "../../store/rules/replication_queue.ts";
 import { Replicator, type ReplicatorOptions } from "./replicator.ts";
@@ -34,6 +36,7 @@ import {
   reportTarget,
   type TargetReport,
 } from "./target_report.ts";
+import { type VerifiedBatch, verifyBatch } from "./verify_batch.ts";
 import { TargetProbes } from "./target_probes.ts";
 import {
   type CredentialCipher,
@@ -43,6 +46,7 @@ import {
 } from "./target_store.ts";
 import {
   isActive,
+  isDirectory,
   ownTargets,
   type ReplicationTarget,
   targetsOf,
@@ -69,6 +73,8 @@ export interface ReplicationOptions
   readonly declared: readonly DeclaredTarget[];
   /** Selects the buckets that this node is responsible for. */
   readonly isOwn: (bucket: string) => boolean;
+  /** What mirrors need from a standalone server. Absent in a cluster. */
+  readonly mirroring?: Pick<MirrorsOptions, "dataDir" | "folders" | "openStore">;
   readonly drill?: DrillSettings;
   /** The length at which a queue overflows, by default LIMITS.replicationQueueMax. */
   readonly queueMax?: number;
@@ -85,6 +91,7 @@ export class Replication implements AsyncDisposable {
   readonly copies: CopyGuard;
   readonly #options: ReplicationOptions;
   readonly #probes: TargetProbes;
+  readonly #mirrors: Mirrors | undefined;
   readonly #drills: Drills;
   /** The running replicators, by the name of their queue. */
   readonly #running = new Map<string, BucketTarget & { readonly replicator: Replicator }>();
@@ -106,7 +113,13 @@ export class Replication implements AsyncDisposable {
 
   constructor(options: ReplicationOptions) {
     this.#options = options;
-    this.targets = new TargetStore(options.store, options.cipher);
+    this.#mirrors = options.mirroring && new Mirrors({
+      ...options,
+      ...options.mirroring,
+      configured: options.declared.filter(isDirectory).map(({ url }) => url),
+      onEmpty: (bucket, path) => recordLostBucket(options.store, this.targets, bucket, path),
+    });
+    this.targets = new TargetStore(options.store, options.cipher, this.#mirrors);
     this.serverTargets = new ServerTargetStore(options.store, options.cipher);
     this.copies = new CopyGuard({ ...options, targets: this.targets });
     this.#drills = new Drills({ ...options, targets: this.targets });
@@ -147,11 +160,16 @@ export class Replication implements AsyncDisposable {
     return this.#updates.run("", async () => {
       if (this.#isDisposed) return;
       const { isOwn } = this.#options;
-      const active = listTargets(await this.#applyServerTargets())
-        .filter(({ target }) => isActive(target));
-      this.#probes.update(active.map(({ target }) => target));
+      const buckets = await this.#applyServerTargets();
+      const active = listTargets(buckets).filter(({ target }) => isActive(target));
+      for (const { bucket, target } of active) {
+        if (!this.#probes.isLost(target) || !isOwn(bucket)) continue;
+        await recordLostBucket(this.#options.store, this.targets, bucket, target.url);
+      }
+      this.#probes.update(active.map(({ target }) => target).filter((it) => !isDirectory(it)));
       const own = active.filter(({ bucket }) => isOwn(bucket));
       await this.#stopOutdated(own, active);
+      await this.#mirrors?.update(buckets);
       this.#startErrors.clear();
       for (const each of own) await this.#start(each);
       await this.#limitQueues(own);
@@ -174,7 +192,7 @@ export class Replication implements AsyncDisposable {
       const progress = running?.target.changedMs === target.changedMs
         ? { ...running.replicator.progress, hasBacklog: false }
         : await loadProgress(store, bucket, target);
-      const probe = this.#probes.find(target);
+      const probe = this.#mirrors?.find(target.url, bucket) ?? this.#probes.find(target);
       const outage = this.#startErrors.get(nameOf(each)) ?? progress.outage ?? probe?.outage;
       const isScanned = !this.#options.isAlone || running?.replicator.hasScanned;
       const doubt = probe === undefined ? NOT_PROBED : isScanned ? undefined : NOT_SCANNED;
@@ -192,6 +210,18 @@ export class Replication implements AsyncDisposable {
   /** Runs one step of `verify --read`. */
   verifyRead(proved: Omit<ProvedTarget, "store">, after?: string): Promise<VerifiedBatch> {
     return verifyReadBatch({ ...proved, store: this.#options.store }, after);
+  }
+
+  /** Runs one step of `zs3 replication verify`, and has the lost copies sent again. */
+  async verify(
+    { bucket, target, destination }: BucketTarget & { readonly destination: Destination },
+    after: string | undefined,
+  ): Promise<VerifiedBatch> {
+    const batch = await verifyBatch(bucket, target, destination, after);
+    await recordLostCopies(this.#options.store, bucket, target, batch.differences);
+    // Saving adopts the failures, so that the next report has them.
+    await this.#running.get(nameOf({ bucket, target }))?.replicator.save();
+    return batch;
   }
 
   /** Returns the fields for `zs3 status`, also while the store is unavailable. */
@@ -224,6 +254,7 @@ export class Replication implements AsyncDisposable {
       const running = [...this.#running.values()];
       const tasks = [this.#probes, this.#drills, ...running.map(({ replicator }) => replicator)];
       await Promise.all(tasks.map((task) => task[Symbol.asyncDispose]()));
+      await this.#mirrors?.[Symbol.asyncDispose]();
     });
   }
 

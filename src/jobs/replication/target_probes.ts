@@ -8,7 +8,7 @@ import { type Background, storeBackground } from "../../base/async/background.ts
 import type { Timers } from "../../base/async/timers.ts";
 import { S3Error } from "../../base/errors.ts";
 import type { Log } from "../../base/log.ts";
-import type { ReplicationTarget } from "../../store/rules/replication_targets.ts";
+import { isDirectory, type ReplicationTarget } from "../../store/rules/replication_targets.ts";
 import { isServerDown, RemoteError } from "../remote/remote_error.ts";
 import { reasonOf } from "./key_copier.ts";
 import type { TargetStore } from "./target_store.ts";
@@ -41,6 +41,8 @@ interface ProbedTarget {
   readonly target: ReplicationTarget;
   /** The failure that concerns only this target, such as a missing bucket. */
   readonly outage?: string | undefined;
+  /** Whether the target's bucket does not exist, so that its copies are gone. */
+  readonly isLost?: boolean;
 }
 
 export class TargetProbes implements AsyncDisposable {
@@ -87,6 +89,11 @@ export class TargetProbes implements AsyncDisposable {
     return { outage: server.outage ?? server.targets.get(idOf(target))?.outage };
   }
 
+  /** Returns whether the last probe has found that the target's bucket does not exist. */
+  isLost(target: ReplicationTarget): boolean {
+    return this.#servers.get(originOf(target))?.targets.get(idOf(target))?.isLost === true;
+  }
+
   async [Symbol.asyncDispose](): Promise<void> {
     await this.#background[Symbol.asyncDispose]();
   }
@@ -99,9 +106,10 @@ export class TargetProbes implements AsyncDisposable {
     server.probedMs = this.#options.timers.elapsed();
     for (const [index, target] of chosen.entries()) {
       const error = server.outage === undefined ? errors[index] : undefined;
+      const isLost = error instanceof RemoteError && error.code === "NoSuchBucket";
       // Deleting the entry first moves it to the end of the line.
       if (!server.targets.delete(idOf(target))) continue;
-      server.targets.set(idOf(target), { target, outage: error && reasonOf(error) });
+      server.targets.set(idOf(target), { target, outage: error && reasonOf(error), isLost });
     }
   }
 
@@ -121,7 +129,7 @@ export class TargetProbes implements AsyncDisposable {
 }
 
 function originOf({ url }: ReplicationTarget): string {
-  return new URL(url).origin;
+  return isDirectory({ url }) ? url : new URL(url).origin;
 }
 
 /** Identifies a target with its credentials, whose ciphertext is new each time that it is added. */

@@ -1,5 +1,6 @@
 /** Reads and changes the replication targets in the settings of buckets. */
 
+import { isAbsolute, resolve } from "node:path";
 import { S3Error } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
 import type { BucketInfo, Target } from "../../store/object_store.ts";
@@ -9,6 +10,8 @@ import { updateBucket } from "../../store/rules/changes.ts";
 import type { Store } from "../../store/store.ts";
 import { BucketDestination } from "./bucket_destination.ts";
 import type { Destination } from "./destination.ts";
+import type { MirrorDestination } from "./mirror/mirror_destination.ts";
+import { type Mirrors, NO_MIRRORS } from "./mirror/mirrors.ts";
 import {
   type BucketChoice,
   type ServerTarget,
@@ -18,9 +21,11 @@ import {
 import { deleteProgress, findProgress, listProgress, type StoredTarget } from "./progress.ts";
 import {
   findRule,
+  isDirectory,
   ownTargets,
   type ReplicationRule,
   type ReplicationTarget,
+  ruleTargets,
   targetsOf,
 } from "../../store/rules/replication_targets.ts";
 
@@ -56,10 +61,18 @@ type Targets = readonly ReplicationTarget[];
 export class TargetStore {
   readonly #store: Store<unknown>;
   readonly #cipher: CredentialCipher;
+  readonly #mirrors: Mirrors | undefined;
 
-  constructor(store: Store<unknown>, cipher: CredentialCipher) {
+  constructor(store: Store<unknown>, cipher: CredentialCipher, mirrors?: Mirrors) {
+    this.#mirrors = mirrors;
     this.#store = store;
     this.#cipher = cipher;
+  }
+
+  /** Throws InvalidArgument in a cluster. */
+  get mirrors(): Mirrors {
+    if (this.#mirrors !== undefined) return this.#mirrors;
+    throw new S3Error("InvalidArgument", { message: NO_MIRRORS });
   }
 
   /** Throws NoSuchBucket. */
@@ -130,9 +143,9 @@ export class TargetStore {
     assign: (targets: Targets) => ReadonlyMap<string, readonly ReplicationRule[]>,
   ): Promise<void> {
     await this.change(bucket, (targets, nowMs) => {
-      const assigned = assign(ownTargets(targets));
+      const assigned = assign(ruleTargets(targets));
       return targets.map((target) => {
-        if (target.serverTargetId !== undefined) return target;
+        if (ruleTargets([target]).length === 0) return target;
         const rules = byPriority(assigned.get(target.id) ?? []);
         if (rulesText(rules) === rulesText(target.rules)) return { ...target, rules };
         if (target.isDeclared) throw declaredError(target);
@@ -181,6 +194,7 @@ export class TargetStore {
 
   /** Opens a destination that the caller must dispose of. Throws like `openRemote`. */
   async openDestination(target: ReplicationTarget, signal?: AbortSignal): Promise<Destination> {
+    if (isDirectory(target)) return this.mirrors.openDestination(target, signal);
     return new BucketDestination(this.#store, target.id, await this.openRemote(target, signal));
   }
 
@@ -203,9 +217,13 @@ export class TargetStore {
   }
 
   /** Opens the usable targets that may have a copy of the object. The caller disposes of them. */
-  async openRemotes({ bucket, key }: Target): Promise<RemoteBucket[]> {
+  async openRemotes({ bucket, key }: Target): Promise<(RemoteBucket | MirrorDestination)[]> {
     const targets = (await this.list(bucket)).filter((target) => findRule(target, key));
-    const opened = await Promise.allSettled(targets.map((target) => this.openRemote(target)));
+    const open = async (target: ReplicationTarget): Promise<RemoteBucket | MirrorDestination> =>
+      isDirectory(target) ? this.mirrors.openDestination(target) : await this.openRemote(target);
+    // A mirror comes first, because reading it costs nothing.
+    targets.sort((a, b) => Number(isDirectory(b)) - Number(isDirectory(a)));
+    const opened = await Promise.allSettled(targets.map(open));
     return opened.flatMap((result) => result.status === "fulfilled" ? [result.value] : []);
   }
 
@@ -258,6 +276,7 @@ export function requireTarget(targets: Targets, name: string | undefined): Repli
 
 /** Returns the canonical form of a target's URL. Throws InvalidArgument. */
 export function normalizeUrl(url: string): string {
+  if (isAbsolute(url)) return resolve(url);
   try {
     const { origin, bucket, prefix } = parseTargetUrl(url);
     const path = prefix.split("/").map(encodeURIComponent).join("/");
@@ -269,7 +288,7 @@ export function normalizeUrl(url: string): string {
 }
 
 export function idOfName(idOrUrl: string): string {
-  return idOrUrl.includes("/") ? targetIdOf(normalizeUrl(idOrUrl)) : idOrUrl;
+  return /[/\\]/.test(idOrUrl) ? targetIdOf(normalizeUrl(idOrUrl)) : idOrUrl;
 }
 
 export function credentialsText({ accessKeyId, secretKey, sessionToken }: RemoteTarget): string {

@@ -14,6 +14,7 @@ import { expireUploads, UPLOAD_SWEEP_INTERVAL_MS } from "../../jobs/upload_expir
 import { type Config, DEFAULT_REGION } from "../config/config.ts";
 import type { Deployment } from "../deployments/deployment.ts";
 import { createIntegrityJobs, type IntegrityJobs } from "./integrity_jobs.ts";
+import { mirrorSettings } from "./mirror_settings.ts";
 import { exposeEvents, exposeEvictions, exposeRemovals } from "../metrics/store_metrics.ts";
 import { SecretCipher } from "../../api/access/identities/secret_cipher.ts";
 import type { KeyPair } from "../../api/auth/keyring.ts";
@@ -50,6 +51,7 @@ export function openJobs(
   const { store, cooperation: { ownsLifecycle, ownsEvents, reads } } = deployment;
   const { index, listeners } = store;
   const common = { store, clock, timers: systemTimers, log, region };
+  const mirroring = mirrorSettings(config, log);
   const opened = new AsyncDisposableStack();
 
   const events = opened.use(
@@ -61,7 +63,7 @@ export function openJobs(
     new Replication({
       ...common,
       cipher,
-      declared: config.replicate,
+      ...mirroring,
       drill: config.drill,
       isOwn: ownsEvents,
       isAlone: deployment.cluster === undefined,

@@ -1,5 +1,6 @@
 /** Parses the settings of the commands that name another S3 server: `replication` and `import`. */
 
+import { resolve } from "node:path";
 import { isOperatorBucketName } from "../../store/names.ts";
 import type { RemoteTarget } from "../../jobs/remote/remote_bucket.ts";
 import { findTargetParts } from "../../jobs/remote/target_url.ts";
@@ -85,6 +86,22 @@ export function parseWholeServer(
   };
 }
 
+/** Describes a target that is a directory, which has no credentials. */
+function parseMirror(path: string, settings: Settings): RemoteConfig {
+  if (settings.find("remote-region") !== undefined) {
+    throw new UsageError("a directory has no --remote-region");
+  }
+  if (settings.value("deletions") === false) {
+    throw new UsageError("a mirror always copies deletions: use zs3 backup to keep old states");
+  }
+  return {
+    target: { url: resolve(path), accessKeyId: "", secretKey: "" },
+    prefix: settings.value("prefix"),
+    copiesDeletions: true,
+    bytesPerSecond: settings.value("bandwidth"),
+  };
+}
+
 export function isUrl(text: string | undefined): boolean {
   return /^\w+:\/\//.test(text ?? "");
 }
@@ -113,11 +130,18 @@ export function parseRemote(
   if (!isRemoteImport && use !== "replication add" && use !== "replication restore") {
     return undefined;
   }
+  if (isReplication && /^(?:[/\\~]|\.\.?[/\\]|[a-z]:[/\\])/i.test(url ?? "")) {
+    return parseMirror(settings.value(flag) ?? "", settings);
+  }
   const isServer = isRemoteImport && /^https?:\/\/[^/?#@]+\/?$/.test(url ?? "") &&
     URL.canParse(url ?? "");
   if (url === undefined || !(isServer || findTargetParts(url) !== undefined)) {
     const form = isRemoteImport ? "https://HOST[/BUCKET[/PREFIX]]" : "https://HOST/BUCKET[/PREFIX]";
-    throw new UsageError(`${use} needs --${flag}=${form}, without credentials in the URL`);
+    throw new UsageError(
+      `${use} needs --${flag}=${form}, without credentials in the URL${
+        isReplication ? ", or the path of a directory" : ""
+      }`,
+    );
   }
   const accessKeyId = settings.value("remote-access-key");
   const secretKey = settings.value("remote-secret-key");

@@ -9,8 +9,11 @@ import { ValueError } from "./usage_error.ts";
 
 /** A secret key may contain `/` and `@` without escaping, so the last `@` ends it. */
 const ENTRY = /^([^=]+)=(https?:\/\/)([^:;]+):([^;]+)@([^;@]+)((?:;[^;]*)*)$/;
-const FORM = "must be BUCKET=https://ACCESS_KEY:SECRET_KEY@HOST/BUCKET, optionally followed by " +
-  ";prefix=PREFIX, ;deletions, ;bandwidth=10M, ;region=NAME and ;token=SESSION_TOKEN";
+/** A mirror, with the same groups as ENTRY. It always copies deletions. */
+const DIRECTORY_ENTRY = /^([^=]+)=()()()((?:\/|[a-z]:[/\\])[^;]*)((?:;[^;]*)*)$/i;
+const FORM = "must be BUCKET=https://ACCESS_KEY:SECRET_KEY@HOST/BUCKET or BUCKET=/DIRECTORY, " +
+  "optionally followed by ;prefix=PREFIX, ;deletions, ;bandwidth=10M, ;region=NAME and " +
+  ";token=SESSION_TOKEN";
 
 export const parseReplicate: Parser<readonly DeclaredTarget[]> = Object.assign((text: string) => {
   const targets: DeclaredTarget[] = [];
@@ -45,7 +48,7 @@ function addEntry(targets: DeclaredTarget[], entry: DeclaredTarget): void {
 
 function parseEntry(entry: string): DeclaredTarget {
   const [, bucket = "", scheme, accessKey = "", secretKey = "", address, rest = ""] =
-    ENTRY.exec(entry) ?? [];
+    ENTRY.exec(entry) ?? DIRECTORY_ENTRY.exec(entry) ?? [];
   const all = rest.split(";").slice(1);
   const isAll = bucket === ALL_BUCKETS;
   const words = all.filter((word) => !isAll || !/^(ex|in)clude=/.test(word));
@@ -68,6 +71,9 @@ function parseEntry(entry: string): DeclaredTarget {
   }
   const [region, bandwidth] = [options.get("region="), options.get("bandwidth=")];
   const token = options.get("token=");
+  if (scheme === "" && (region ?? token) !== undefined) {
+    throw new ValueError("is a directory, so it has no region or token");
+  }
   try {
     const prefix = decodeURIComponent(options.get("prefix=") ?? "");
     return {
@@ -78,7 +84,7 @@ function parseEntry(entry: string): DeclaredTarget {
       ...(token && { sessionToken: decodeURIComponent(token) }),
       ...(region !== undefined && { region: parseRemoteRegion(region) }),
       bytesPerSecond: bandwidth === undefined ? undefined : parseBandwidth(bandwidth),
-      rules: [{ prefix, copiesDeletions: options.has("deletions") }],
+      rules: [{ prefix, copiesDeletions: options.has("deletions") || scheme === "" }],
       ...(isAll && { excluded, included }),
     };
   } catch (error) {

@@ -30,6 +30,7 @@ import {
 import { countThreads } from "../workers/thread_count.ts";
 import type { Deployment, DeploymentKind, OfflineStore } from "./deployment.ts";
 import { describeTotals } from "./status_parts.ts";
+import { endMirror } from "../../jobs/replication/mirror/mirror_identity.ts";
 import { UPLOAD_SWEEP_INTERVAL_MS } from "../../jobs/upload_expiry.ts";
 import { resolveFolders } from "./served_folders.ts";
 
@@ -170,7 +171,15 @@ async function openStore(
     ...options,
     ...outageLog(log),
   });
-  return await requireTimes(store, store, config);
+  await requireTimes(store, store, config);
+  try {
+    // The store holds the lock, so the mirror's source cannot be writing.
+    if (await endMirror(dataDir)) log.notice(`${dataDir} was a mirror, and is no longer updated`);
+    return store;
+  } catch (error) {
+    await store[Symbol.asyncDispose]();
+    throw error;
+  }
 }
 
 /** Opens an existing data directory for a command that must not change it. Throws StartError. */

@@ -4,7 +4,9 @@
  * is outside `.index`, so that it survives the loss of the index.
  */
 
+import { isDeepStrictEqual } from "node:util";
 import type { Files } from "../../base/disk/files.ts";
+import { readSmallFile, replaceSmallFile } from "../../base/disk/small_files.ts";
 import { type MasterKey, MasterKeys, parseMasterKeys } from "./master_keys.ts";
 import { decodeText } from "../../base/text.ts";
 import type { ObjectMeta } from "../object_store.ts";
@@ -14,9 +16,6 @@ import { openObjectKey } from "./object_key.ts";
 export type KeyCheck = (meta: ObjectMeta) => Promise<string | undefined>;
 
 const KEY_BYTES = 32;
-const FILE_BYTES_MAX = 64 * 1024;
-/** Only the server's user may read the key file. */
-const MODE = 0o600;
 
 export function keyFilePath(dataDir: string): string {
   return `${dataDir}/.encryption-keys`;
@@ -61,8 +60,26 @@ export function createKeyCheck(
 /** Returns the keys in a data directory's key file, or none if it has no such file. */
 export function readKeyFile(dataDir: string, files: Files): MasterKey[] {
   const path = keyFilePath(dataDir);
-  const bytes = readBytes(path, files);
+  const bytes = readSmallFile(files, path);
   return bytes === undefined ? [] : parseFile(path, bytes);
+}
+
+/**
+ * Adds keys to a data directory's key file, and never removes one. Throws if the file has a
+ * different key with the same name.
+ */
+export async function addToKeyFile(
+  dataDir: string,
+  keys: readonly MasterKey[],
+  files: Files,
+): Promise<void> {
+  const old = readKeyFile(dataDir, files);
+  const added = keys.filter((key) => !old.some((other) => isDeepStrictEqual(key, other)));
+  const clash = added.find((key) => old.some(({ name }) => name === key.name));
+  if (clash !== undefined) {
+    throw new Error(`${keyFilePath(dataDir)} has a different master key named ${clash.name}`);
+  }
+  if (added.length > 0) await writeKeyFile(dataDir, [...added, ...old], files);
 }
 
 function parseFile(path: string, bytes: Uint8Array): MasterKey[] {
@@ -76,24 +93,13 @@ function parseFile(path: string, bytes: Uint8Array): MasterKey[] {
 
 /** Generates a master key, and resolves when it is durable. */
 async function makeKey(dataDir: string, files: Files): Promise<MasterKey> {
-  const path = keyFilePath(dataDir);
   const bytes = crypto.getRandomValues(new Uint8Array(KEY_BYTES));
   const key = { name: `made-${new Date().toISOString().slice(0, 10)}`, bytes };
-  const temp = `${path}.new`;
-  files.remove(temp);
-  {
-    using file = files.create(temp, MODE);
-    file.writeSync(new TextEncoder().encode(`${key.name}:${bytes.toBase64()}\n`));
-    await file.sync();
-  }
-  files.rename(temp, path);
-  await files.sync(dataDir);
+  await writeKeyFile(dataDir, [key], files);
   return key;
 }
 
-function readBytes(path: string, files: Files): Uint8Array | undefined {
-  using file = files.open(path);
-  if (file === undefined) return undefined;
-  const buffer = new Uint8Array(FILE_BYTES_MAX);
-  return buffer.subarray(0, file.readSync(buffer));
+function writeKeyFile(dataDir: string, keys: readonly MasterKey[], files: Files): Promise<void> {
+  const text = keys.map(({ name, bytes }) => `${name}:${bytes.toBase64()}\n`).join("");
+  return replaceSmallFile(files, keyFilePath(dataDir), text);
 }

@@ -6,7 +6,7 @@
 import type { Change, EventQueue, KeyState, NewEvent, Rule } from "../model.ts";
 import type { BucketSettings } from "../object_store.ts";
 import { versionIdOf } from "../version_id.ts";
-import { findRule, targetsOf } from "./replication_targets.ts";
+import { findRule, isDirectory, type ReplicationTarget, targetsOf } from "./replication_targets.ts";
 
 /**
  * - `write`: a request stored a new object.
@@ -51,15 +51,22 @@ export function withReplication<Blob, Answer>(
       return decision;
     }
     const entry = { kind: kind ?? "update", timeMs: stamp.timeMs, size };
-    const entries = newEntries(settings, key, entry, mayPromote, kind === undefined);
+    const entries = newEntries(
+      settings,
+      key,
+      entry,
+      mayPromote,
+      kind === undefined,
+      change.remove !== undefined,
+    );
     if (entries.length === 0) return decision;
     return { answer, change: { ...change, events: change.events?.concat(entries) ?? entries } };
   };
 }
 
 /**
- * Returns one event for each target that needs the change. A server-wide target records the whole
- * history of a key, so it also needs deletions that it does not copy, and `isNoncurrent` changes.
+ * Returns one event for each target that needs the change. Mirrors and server-wide targets record
+ * the whole history of a key, so they also need all deletions, and `isNoncurrent` changes.
  */
 export function newEntries(
   settings: BucketSettings | undefined,
@@ -67,18 +74,33 @@ export function newEntries(
   { kind, timeMs, size }: QueueEntry,
   mayPromote = false,
   isNoncurrent = false,
+  removesVersion = false,
 ): NewEvent[] {
   const events: NewEvent[] = [];
   for (const target of targetsOf(settings)) {
     const rule = findRule(target, key);
-    const hasHistory = target.serverTargetId !== undefined;
+    const hasHistory = target.serverTargetId !== undefined || isDirectory(target);
     if (rule === undefined || (isNoncurrent && !hasHistory)) continue;
     const takesDeletions = rule.copiesDeletions || hasHistory;
-    const queued = kind === "delete" && mayPromote && !takesDeletions ? "update" : kind;
+    // A mirror deletes a version only on an entry that says so.
+    const own = removesVersion && isDirectory(target) ? "delete" : kind;
+    const queued = own === "delete" && mayPromote && !takesDeletions ? "update" : own;
     if (queued === "delete" ? !takesDeletions : target.isOverflowed) continue;
     events.push({ target: QUEUE_PREFIX + target.id, text: `${queued} ${timeMs} ${size}` });
   }
   return events;
+}
+
+/**
+ * Returns the kind that stands for two changes of a key. A write ends a deletion, except in a
+ * mirror, where the deletion may concern another version.
+ */
+export function mergeKinds(
+  target: ReplicationTarget,
+  earlier: ChangeKind,
+  later: ChangeKind,
+): ChangeKind {
+  return later === "update" || (earlier === "delete" && isDirectory(target)) ? earlier : later;
 }
 
 export function parseEntry({ text }: NewEvent): QueueEntry {

@@ -10,7 +10,7 @@ export const REPLICATION_CACHED_MAX = 1000;
 export interface ReplicationTarget {
   /** A hash of `url`, so that a bucket has at most one target for each URL. */
   readonly id: string;
-  /** The address as `https://host/bucket[/prefix]`, without credentials. */
+  /** The address as `https://host/bucket[/prefix]`, without credentials, or an absolute path. */
   readonly url: string;
   readonly region?: string | undefined;
   readonly bytesPerSecond?: number | undefined;
@@ -69,6 +69,16 @@ export function targetsOf(settings: BucketSettings | undefined): readonly Replic
 /** Returns the targets that were added to this bucket, rather than to the whole server. */
 export function ownTargets(targets: readonly ReplicationTarget[]): ReplicationTarget[] {
   return targets.filter(({ serverTargetId }) => serverTargetId === undefined);
+}
+
+/** Returns whether the target is a mirror in a directory, rather than a bucket of an S3 server. */
+export function isDirectory({ url }: Pick<ReplicationTarget, "url">): boolean {
+  return /^(?:[/\\]|[a-z]:[/\\])/i.test(url);
+}
+
+/** Returns the own targets that S3's and MinIO's replication APIs can describe and change. */
+export function ruleTargets(targets: readonly ReplicationTarget[]): ReplicationTarget[] {
+  return ownTargets(targets).filter((target) => !isDirectory(target));
 }
 
 /** Returns the rule that applies to the key, or undefined if the key is not replicated. */

@@ -9,14 +9,14 @@ import { S3Error } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import type { Log } from "../../../base/log.ts";
 import { HashedChunks } from "../../../store/hashed_body.ts";
-import { SYSTEM_BUCKET } from "../../../store/names.ts";
+import { IDENTITIES_KEY, SYSTEM_BUCKET } from "../../../store/names.ts";
 import type { ObjectStore, OpenObject } from "../../../store/object_store.ts";
 import { type AccessKey, type Identities, noIdentities } from "./identities.ts";
 import { ResumedMd5 } from "./resumed_md5.ts";
 import { newDataKey, seal, unseal, unwrapKey, wrapKey, type WrappedKey } from "./secret_box.ts";
 import { WorkingCopy } from "./working_copy.ts";
 
-const TARGET = { bucket: SYSTEM_BUCKET, key: "identities.json" };
+const TARGET = { bucket: SYSTEM_BUCKET, key: IDENTITIES_KEY };
 
 /** The identities at one point in time. Callers must not modify a snapshot. */
 export interface Snapshot {

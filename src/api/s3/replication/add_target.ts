@@ -10,6 +10,7 @@ import { isRemoteRegion } from "../../../jobs/remote/target_url.ts";
 import type { Replication } from "../../../jobs/replication/replication.ts";
 import type { ServerTargetSpec } from "../../../jobs/replication/server/server_target_store.ts";
 import { normalizeUrl, type TargetSpec } from "../../../jobs/replication/target_store.ts";
+import { isDirectory } from "../../../store/rules/replication_targets.ts";
 import { invalidArgument } from "../../protocol/invalid_argument.ts";
 import { requireBucket } from "../buckets/bucket.ts";
 import type { Services } from "../call.ts";
@@ -28,6 +29,9 @@ export async function addTarget(
   requireValid(spec);
   const replication = requireReplication(services);
   const source = await requireBucket(services.store, bucket);
+  if (isDirectory(spec)) {
+    return await addMirror(replication, spec, (all) => replication.targets.add(bucket, all));
+  }
   using remote = new RemoteBucket(spec);
   if ((await explainRemoteError(remote.features())).origin === originOf(source)) {
     throw invalidArgument("A bucket cannot be replicated to itself.");
@@ -45,6 +49,9 @@ export async function addServerTarget(
 ): Promise<AddedTarget> {
   requireValid(spec);
   const replication = requireReplication(services);
+  if (isDirectory(spec)) {
+    return await addMirror(replication, spec, (all) => replication.serverTargets.add(all));
+  }
   using remote = new RemoteBucket(spec);
   const { origin } = await explainRemoteError(remote.features());
   if ((await services.store.listBuckets()).some((bucket) => originOf(bucket) === origin)) {
@@ -54,6 +61,22 @@ export async function addServerTarget(
   const id = await replication.serverTargets.add({ ...spec, capabilities });
   await replication.refresh();
   return { id, capabilities };
+}
+
+/** Prepares the directory, and stores the target with `add`. A mirror always copies deletions. */
+async function addMirror<Spec extends TargetSpec>(
+  replication: Replication,
+  spec: Spec,
+  add: (spec: Spec) => Promise<string>,
+): Promise<AddedTarget> {
+  await explainRemoteError(replication.targets.mirrors.accept(normalizeUrl(spec.url)));
+  const rules = spec.rules.map((rule) => ({ ...rule, copiesDeletions: true }));
+  const id = await add({ ...spec, rules });
+  await replication.refresh();
+  return {
+    id,
+    capabilities: { hasTags: true, hasLock: true, hasEncryption: true, isLockDenied: false },
+  };
 }
 
 export function requireReplication({ replication }: Pick<Services, "replication">): Replication {
@@ -80,7 +103,11 @@ export function requirePrefix(prefix: string): string {
 function requireValid(spec: TargetSpec): void {
   const { url, accessKeyId, secretKey, sessionToken, region, bytesPerSecond, rules } = spec;
   normalizeUrl(url);
-  if (!/^[!-~]{1,256}$/.test(accessKeyId) || secretKey === "" || secretKey.length > 256) {
+  if (isDirectory({ url })) {
+    if (accessKeyId || secretKey || region) {
+      throw invalidArgument("The target must be an http or https URL if it has credentials.");
+    }
+  } else if (!/^[!-~]{1,256}$/.test(accessKeyId) || secretKey === "" || secretKey.length > 256) {
     throw invalidArgument(
       "The target needs an access key and a secret key of up to 256 characters each.",
     );

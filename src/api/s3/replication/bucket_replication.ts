@@ -8,7 +8,7 @@ import { S3Error } from "../../../base/errors.ts";
 import { findQuery } from "../../../base/http/incoming_request.ts";
 import type { TargetReport } from "../../../jobs/replication/target_report.ts";
 import { LIMITS } from "../../../base/limits.ts";
-import { ownTargets, targetsOf } from "../../../store/rules/replication_targets.ts";
+import { isDirectory, ruleTargets, targetsOf } from "../../../store/rules/replication_targets.ts";
 import { readSmallBody } from "../../auth/body/payload.ts";
 import { requireAction } from "../../access/authorize_admin.ts";
 import { requireBucket } from "../buckets/bucket.ts";
@@ -28,7 +28,7 @@ import {
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_GetBucketReplication.html */
 export const getBucketReplication: Handler<BucketOperation> = async ({ operation, services }) => {
   const { settings } = await requireBucket(services.store, operation.bucket);
-  const targets = ownTargets(targetsOf(settings));
+  const targets = ruleTargets(targetsOf(settings));
   if (targets.some(({ rules }) => rules.length > 0)) return xmlReply(replicationDocument(targets));
   const details = { BucketName: operation.bucket };
   throw new S3Error("ReplicationConfigurationNotFoundError", { details });
@@ -74,7 +74,8 @@ async function setRules(
  * https://pkg.go.dev/github.com/minio/minio-go/v7/pkg/replication#MetricsV2
  */
 export const getReplicationMetrics: Handler<BucketOperation> = async (call) => {
-  const reports = await requireReplication(call.services).report(call.operation.bucket);
+  const reports = (await requireReplication(call.services).report(call.operation.bucket))
+    .filter((report) => !isDirectory(report));
   const stats = {
     ...statsOf(reports),
     Stats: Object.fromEntries(reports.map((report) => [

@@ -169,7 +169,7 @@ function keepingSink(
 }
 
 /** Protects what is already in the store: settings, metadata, and objects that are newer. */
-function restoreSink(
+export function restoreSink(
   sink: ImportSink,
   store: ObjectStore,
 ): ImportSink {

@@ -7,7 +7,11 @@ import { hash } from "node:crypto";
 import { SYSTEM_BUCKET } from "../../../store/names.ts";
 import type { BucketInfo, ObjectStore } from "../../../store/object_store.ts";
 import { parseQuota } from "../../../store/quota.ts";
-import { type ReplicationTarget, targetsOf } from "../../../store/rules/replication_targets.ts";
+import {
+  isDirectory,
+  type ReplicationTarget,
+  targetsOf,
+} from "../../../store/rules/replication_targets.ts";
 import { findSystemRecord } from "./system_record.ts";
 
 /** The bucket name that stands for the whole server in the setting `replicate`. */
@@ -57,7 +61,7 @@ export function targetIdOf(normalizedUrl: string): string {
 
 /** Returns the address to which a server-wide target copies the objects of one bucket. */
 export function bucketUrlOf({ url }: Pick<ServerTarget, "url">, bucket: string): string {
-  return url.startsWith("/") ? url : `${url}/${bucket}`;
+  return isDirectory({ url }) ? url : `${url}/${bucket}`;
 }
 
 /** Returns the server-wide targets that cover the bucket, but have not reached its settings yet. */

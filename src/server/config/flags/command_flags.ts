@@ -57,7 +57,7 @@ export const COMMAND_FLAGS = {
   "to": {
     group: "Backup",
     help:
-      "With backup, the directory for the backup, in which an earlier backup is replaced. With replication, the URL of the target, as https://HOST/BUCKET[/PREFIX].",
+      "With backup, the directory for the backup, in which an earlier backup is replaced. With replication, the URL of the target, as https://HOST/BUCKET[/PREFIX], or the directory of a mirror.",
     placeholder: "DIR|URL",
     parse: parseText,
     path: "one",
@@ -66,7 +66,7 @@ export const COMMAND_FLAGS = {
   "from": {
     group: "Import",
     help:
-      "Data directory to copy into --data-dir: that of MinIO or of a standalone server, or those of a cluster's remaining nodes. Or the URL of a running S3 server, as https://HOST[/BUCKET]. With replication restore, the URL of the target.",
+      "Data directory to copy into --data-dir: that of MinIO or of a standalone server, or those of a cluster's remaining nodes. Or the URL of a running S3 server, as https://HOST[/BUCKET]. With replication restore, the URL or directory of the target.",
     placeholder: "DIR,…",
     parse: parseText,
     path: "list",

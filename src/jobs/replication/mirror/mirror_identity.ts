@@ -1,0 +1,163 @@
+/**
+ * Decides whether a directory is this server's mirror. Two files must hold the same random id: the
+ * mark in the mirror, and the grant in the data directory. A bucket's settings only name the path,
+ * so a setting that was imported, restored or sent through S3 cannot make zs3 write anywhere.
+ */
+
+import { hash } from "node:crypto";
+import { dirname, sep } from "node:path";
+import { catalogPath } from "../../../base/disk/data_dir.ts";
+import { PRIVATE_FOLDER } from "../../../base/disk/file_access.ts";
+import { diskFiles, type FileStat } from "../../../base/disk/files.ts";
+import { readSmallFile, replaceSmallFile } from "../../../base/disk/small_files.ts";
+import { RemoteError } from "../../remote/remote_error.ts";
+
+/**
+ * The file that `zs3 replication add` creates in the directory, to prove access to the machine. No
+ * object key maps to this name.
+ */
+export const MIRROR_REQUEST = "%~mirror-request";
+/** The entries that do not count as contents of a new mirror. */
+const IGNORED = [MIRROR_REQUEST, ".index", "lost+found"];
+
+export interface SourcePaths {
+  readonly dataDir: string;
+  /** The directories outside the data directory that are served as buckets. */
+  readonly folders: readonly string[];
+}
+
+interface Grant {
+  /** The mirror's path, for the operator. */
+  readonly path: string;
+  readonly id: string;
+  /** The id that the mirror had when this data directory was restored from it. */
+  readonly inherited?: string;
+}
+
+export function grantPath(dataDir: string, path: string): string {
+  return `${dataDir}/.index/mirror-${hash("sha256", path).slice(0, 12)}.json`;
+}
+
+export function hasGrant(dataDir: string, path: string): boolean {
+  return diskFiles.stat(grantPath(dataDir, path)) !== undefined;
+}
+
+/** Returns the status of the mark. The kernel answers from its cache, so the disk may sleep. */
+export function statMark(path: string): FileStat | undefined {
+  return diskFiles.statExpected(markPath(path));
+}
+
+/** Returns whether a server has been started on the mirror. */
+export function wasServed(path: string): boolean {
+  return diskFiles.stat(servedPath(path)) !== undefined;
+}
+
+/**
+ * Turns a mirror into an ordinary data directory, which its source no longer writes to. Returns
+ * false if the directory is not a mirror.
+ */
+export async function endMirror(path: string): Promise<boolean> {
+  if (statMark(path) === undefined) return false;
+  diskFiles.rename(markPath(path), servedPath(path));
+  await diskFiles.sync(`${path}/.index`);
+  return true;
+}
+
+/** Throws RemoteError unless the directory is the mirror of this data directory. */
+export async function requireOwnMirror(dataDir: string, path: string): Promise<void> {
+  const grant = readJson<Grant>(grantPath(dataDir, path));
+  if (grant === undefined) {
+    throw refusal(`${path} was not set up as a mirror on this machine: run zs3 replication add`);
+  }
+  const id = readId(path);
+  if (id === undefined && wasServed(path)) {
+    throw refusal(`a server has been started on ${path}, so it is no longer a mirror`);
+  }
+  if (id === undefined) {
+    const message = `${path} does not hold the mirror: mount its disk, or delete ` +
+      `${grantPath(dataDir, path)} to allow a new mirror there`;
+    throw new RemoteError("Unreachable", message, { isRetryable: true });
+  }
+  // Taking the mirror over locks out the server that the restore has replaced.
+  if (id === grant.inherited) await writeJson(markPath(path), { id: grant.id });
+  else if (id !== grant.id) throw refusal(`${path} holds a different mirror: mount the right disk`);
+}
+
+/** Creates a mirror in an empty or missing directory. Throws RemoteError if it has contents. */
+export async function createMirror(source: SourcePaths, path: string): Promise<void> {
+  refuseNesting(source, path);
+  const isEmpty = diskFiles.readDirectorySync(path).every(({ name }) => IGNORED.includes(name)) &&
+    diskFiles.readDirectorySync(`${path}/.index`).every(({ name }) => name.startsWith("mirror."));
+  if (!isEmpty) {
+    throw refusal(
+      `${path} is not empty and is not this server's mirror, so it is not overwritten: ` +
+        "choose an empty directory, or restore from this one",
+    );
+  }
+  // The mirror does not have the permissions of the source's folders, so it starts out private.
+  if (diskFiles.realPath(path) === undefined) diskFiles.makeDirectory(path, PRIVATE_FOLDER);
+  diskFiles.makeDirectory(`${path}/.index`, PRIVATE_FOLDER);
+  const id = crypto.randomUUID();
+  await writeJson(markPath(path), { id });
+  for (const folder of [path, dirname(path)]) await diskFiles.sync(folder);
+  await writeJson(grantPath(source.dataDir, path), { path, id } satisfies Grant);
+}
+
+/** Lets a data directory that was restored from the mirror continue it. The mirror is unchanged. */
+export async function inheritMirror(dataDir: string, path: string): Promise<void> {
+  const inherited = readId(path);
+  if (inherited === undefined) return;
+  const grant: Grant = { path, id: crypto.randomUUID(), inherited };
+  await writeJson(grantPath(dataDir, path), grant);
+}
+
+/** Returns whether one directory contains the other, after resolving symbolic links. */
+export function overlaps(first: string, second: string): boolean {
+  const [a = "", b = ""] = [first, second].map((path) => resolveLinks(path).replace(/\/?$/, sep));
+  return a.startsWith(b) || b.startsWith(a);
+}
+
+/** Throws if requests to this or another server could reach the files of a mirror at `path`. */
+function refuseNesting({ dataDir, folders }: SourcePaths, path: string): void {
+  const links = diskFiles.readDirectorySync(dataDir).filter(({ kind }) => kind === "symlink");
+  const own = [dataDir, ...folders, ...links.map(({ name }) => `${dataDir}/${name}`)];
+  if (own.some((folder) => overlaps(folder, path))) {
+    throw refusal(`${path} overlaps the data directory or a bucket: choose a separate directory`);
+  }
+  for (let at = resolveLinks(path); at !== dirname(at); at = dirname(at)) {
+    if (diskFiles.stat(catalogPath(dirname(at))) === undefined) continue;
+    throw refusal(`${path} is inside the data directory ${dirname(at)}: choose a separate one`);
+  }
+}
+
+/** Resolves the part of the path that exists. */
+function resolveLinks(path: string): string {
+  const parent = dirname(path);
+  return diskFiles.realPath(path) ??
+    (parent === path ? path : resolveLinks(parent) + path.slice(parent.length));
+}
+
+function refusal(message: string): RemoteError {
+  return new RemoteError("NotMirror", message, { isRetryable: true });
+}
+
+function readId(path: string): string | undefined {
+  return readJson<Pick<Grant, "id">>(markPath(path))?.id;
+}
+
+function readJson<T>(path: string): T | undefined {
+  const bytes = readSmallFile(diskFiles, path);
+  return bytes && JSON.parse(new TextDecoder().decode(bytes));
+}
+
+function writeJson(path: string, value: unknown): Promise<void> {
+  return replaceSmallFile(diskFiles, path, `${JSON.stringify(value)}\n`);
+}
+
+function markPath(path: string): string {
+  return `${path}/.index/mirror.json`;
+}
+
+function servedPath(path: string): string {
+  return `${path}/.index/former-mirror.json`;
+}

@@ -1,0 +1,179 @@
+/**
+ * Makes all versions of one key in a mirror match the source. Objects are transferred as an import
+ * transfers them: as stored, with their ids and times, and checked against their recorded hashes.
+ */
+
+import { S3Error } from "../../../base/errors.ts";
+import { isUnreadable } from "../../../base/disk/files.ts";
+import { findContentHash } from "../../../store/etag_hash.ts";
+import type { Change, Version } from "../../../store/model.ts";
+import type { Body, ObjectInfo, OpenObject, Target } from "../../../store/object_store.ts";
+import { WrongHash } from "../../../store/restore.ts";
+import { withMeta } from "../../../store/rules/changes.ts";
+import type { Store } from "../../../store/store.ts";
+import { NULL_VERSION, versionIdOf } from "../../../store/version_id.ts";
+import type { CopyResult } from "../../remote/copy_object.ts";
+import { sourceChanged, sourceDamaged } from "../../remote/source_bytes.ts";
+import {
+  compareVersion,
+  currentId,
+  readVersions,
+  targetOf,
+  type Versions,
+} from "./key_versions.ts";
+
+export interface KeyMirroring {
+  readonly source: Store<unknown>;
+  readonly mirror: Store<unknown>;
+  readonly isVersioned: boolean;
+  /** Whether versions that the source does not have are deleted. Delete markers always are. */
+  readonly mayDelete: boolean;
+  /** Whether the copies are read, and replaced if they are damaged. */
+  readonly isResend?: boolean;
+  /** Waits until the object may be copied. The result is disposed of afterwards. */
+  readonly admit?: (info: ObjectInfo) => Promise<Disposable | undefined>;
+  /** Returns the body of an object. Nothing is read until the body is iterated. */
+  readonly read: (object: OpenObject) => Body;
+}
+
+/** Throws the first failure, but only after it has copied the versions that it can. */
+export async function mirrorKey(target: Target, options: KeyMirroring): Promise<CopyResult> {
+  const { source, mirror, isVersioned, mayDelete, isResend } = options;
+  const versions = await readVersions(source, target, isVersioned);
+  const copies = await readVersions(mirror, target, isVersioned);
+  const missing: Version[] = [];
+  for (const [id, version] of versions) {
+    const copy = copies.get(id);
+    const state = compareVersion(version, copy);
+    if (state === "missing" || (isResend && !await isIntact(mirror, version))) {
+      missing.unshift(version);
+    } else if (state === "changed") await updateMetadata(mirror, version, copy);
+  }
+  const failures: unknown[] = [];
+  let bytes = 0;
+  for (const version of await planAdditions(missing, versions, failures, options)) {
+    await addVersion(version, options).then((size) => bytes += size, (e) => failures.push(e));
+  }
+  if (failures.length > 0) throw failures[0];
+  // Deletions come last, so that a failed copy never leaves the mirror without the key.
+  for (const [id, copy] of [...copies].toReversed()) {
+    if (versions.has(id) || !(mayDelete || copy.kind === "marker")) continue;
+    if (await source.index.find(targetOf(copy)) === undefined) await remove(mirror, copy);
+  }
+  const [current] = versions.values();
+  if (current === undefined) return { outcome: "gone", bytes };
+  const shown = isVersioned ? await mirror.index.find(target) : current;
+  const isHidden = shown === undefined || versionIdOf(shown.info) !== currentId(versions);
+  // The version on top may not be deleted, or was left there by an interrupted repair.
+  if (isHidden) bytes += await addVersion(current, options);
+  return { outcome: missing.length > 0 || isHidden ? "copied" : "unchanged", bytes };
+}
+
+/** Deletes all versions of a key. */
+export async function removeKey(mirror: Store<unknown>, target: Target): Promise<void> {
+  const copies = await readVersions(mirror, target, true);
+  for (const copy of [...copies.values()].toReversed()) await remove(mirror, copy);
+}
+
+/** Yields the object's bytes. `pace` is called with the size of each chunk. */
+export async function* bodyOf(object: OpenObject, pace?: (bytes: number) => Promise<void>): Body {
+  const body = object.body();
+  for await (const chunk of body instanceof Uint8Array ? [body] : body) {
+    await pace?.(chunk.length);
+    yield chunk;
+  }
+}
+
+/** Reads a version, and returns whether it has its recorded hash. */
+export async function isIntact(store: Store<unknown>, version: Version): Promise<boolean> {
+  if (version.kind === "marker") return true;
+  try {
+    await store.verify(targetOf(version));
+    return true;
+  } catch (error) {
+    if (error instanceof S3Error || isUnreadable(error)) return false;
+    throw error;
+  }
+}
+
+/**
+ * Returns the versions to add, oldest first. Each becomes current when it is added, so a gap in the
+ * history is followed by the current version. A gap that the source cannot fill is a failure.
+ */
+async function planAdditions(
+  missing: readonly Version[],
+  versions: Versions,
+  failures: unknown[],
+  { source, mirror }: KeyMirroring,
+): Promise<readonly Version[]> {
+  const wanted = new Set(missing);
+  const all = [...versions.values()].toReversed();
+  const end = all.findLastIndex((version) => !wanted.has(version)) + 1;
+  const gaps = all.slice(0, end).filter((version) => wanted.has(version));
+  for (const gap of gaps) {
+    // Other versions sort by their ids, but the null version is placed above all existing ones.
+    const isNull = versionIdOf(gap.info) === NULL_VERSION;
+    const displaced = isNull ? all.slice(all.indexOf(gap) + 1, end) : [];
+    const following = [...displaced, ...all.slice(-1)].filter((version) => !wanted.has(version));
+    if (!await areIntact(source, [gap, ...following])) {
+      wanted.delete(gap);
+      failures.push(sourceDamaged());
+      continue;
+    }
+    for (const version of following) wanted.add(version);
+    for (const version of displaced) await remove(mirror, version);
+  }
+  return all.filter((version) => wanted.has(version));
+}
+
+async function areIntact(store: Store<unknown>, versions: readonly Version[]): Promise<boolean> {
+  for (const version of versions) if (!await isIntact(store, version)) return false;
+  return true;
+}
+
+/** Returns the number of bytes copied. */
+async function addVersion(version: Version, options: KeyMirroring): Promise<number> {
+  const { source, mirror, admit, read } = options;
+  if (version.kind === "marker") return await mirror.restoreMarker(version.info).then(() => 0);
+  try {
+    using _admitted = await admit?.(version.info);
+    const target = targetOf(version);
+    const isMultipart = version.info.partCount !== undefined;
+    const parts = isMultipart ? await source.findParts(target) : undefined;
+    using object = await source.openStored(target);
+    const { info } = object;
+    const isReplaced = compareVersion(version, { kind: "object", info }) === "missing";
+    // A key that is overwritten constantly must still be copied, so a plain object may be newer.
+    const isPlain = !options.isVersioned && !isMultipart && info.partCount === undefined &&
+      info.meta.encryption?.keyId === version.info.meta.encryption?.keyId;
+    if (isReplaced && !isPlain) throw sourceChanged();
+    await mirror.restore(info, parts, read(object), findContentHash(info));
+    return info.size;
+  } catch (error) {
+    if (error instanceof WrongHash) throw sourceDamaged();
+    const isGone = error instanceof S3Error &&
+      ["NoSuchKey", "NoSuchVersion", "MethodNotAllowed"].includes(error.code);
+    throw isGone ? sourceChanged() : error;
+  }
+}
+
+async function updateMetadata(
+  mirror: Store<unknown>,
+  version: Version,
+  copy: Version | undefined,
+): Promise<void> {
+  if (version.kind !== "object" || copy?.kind !== "object") return;
+  const { contentHash: _, ...meta } = version.info.meta;
+  const { contentHash } = copy.info.meta;
+  const update = withMeta(copy.info, { ...meta, ...(contentHash && { contentHash }) });
+  await apply(mirror, copy, { update });
+}
+
+function remove(mirror: Store<unknown>, copy: Version): Promise<void> {
+  return apply(mirror, copy, { remove: versionIdOf(copy.info) });
+}
+
+/** Bypasses the rules of S3, such as Object Lock, which the source has already enforced. */
+function apply(mirror: Store<unknown>, copy: Version, change: Change<unknown>): Promise<void> {
+  return mirror.index.change(targetOf(copy), () => ({ change, answer: undefined }));
+}

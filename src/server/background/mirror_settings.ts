@@ -1,0 +1,46 @@
+/** Checks the configured mirrors, and gives the replication job the standalone engine for them. */
+
+import { resolve } from "node:path";
+import type { Log } from "../../base/log.ts";
+import { StartError } from "../../base/start_error.ts";
+import { overlaps, wasServed } from "../../jobs/replication/mirror/mirror_identity.ts";
+import { NO_MIRRORS } from "../../jobs/replication/mirror/mirrors.ts";
+import type { ReplicationOptions } from "../../jobs/replication/replication.ts";
+import { openFileStore } from "../../standalone/file_store.ts";
+import { isDirectory } from "../../store/rules/replication_targets.ts";
+import type { Config } from "../config/config.ts";
+
+/** Throws StartError if a configured directory cannot be a mirror of this server. */
+export function mirrorSettings(
+  { dataDir, buckets, replicate, cluster, encryptionKeys }: Config,
+  log: Log,
+): Pick<ReplicationOptions, "declared" | "mirroring"> {
+  if (cluster !== undefined) {
+    if (replicate.some(isDirectory)) throw new StartError(`--replicate: ${NO_MIRRORS}`);
+    return { declared: replicate };
+  }
+  const folders = buckets.flatMap(({ folder }) => folder?.path ?? []);
+  const declared = replicate.filter(({ url }) => {
+    if (!isDirectory({ url }) || ![dataDir, ...folders].some((own) => overlaps(own, url))) {
+      return true;
+    }
+    if (!wasServed(url)) {
+      throw new StartError(
+        `the mirror ${url} overlaps the data directory or a bucket: change --replicate`,
+      );
+    }
+    // After a failover, the server must start with its usual configuration.
+    log.notice(`this server runs on its former mirror ${url}: set a new one in --replicate`);
+    return false;
+  });
+  return {
+    declared,
+    mirroring: {
+      dataDir: resolve(dataDir),
+      folders,
+      // A change leaves the queue only when it is durable, whatever the server's own durability.
+      openStore: (path, files) =>
+        openFileStore({ dataDir: path, files, durability: "strict", encryptionKeys }),
+    },
+  };
+}

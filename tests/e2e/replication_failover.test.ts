@@ -1,0 +1,128 @@
+/** Tests a mirror as its operator uses it: add, repair, restore, and starting on the mirror. */
+
+import * as s3 from "@aws-sdk/client-s3";
+import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
+import { callAdminEndpoint, callIamAction } from "../../src/cli/commands/admin_client.ts";
+import { parseConfig } from "../../src/server/config/config.ts";
+import { patternBytes } from "../support/bytes.ts";
+import { describeServer } from "../support/describe_server.ts";
+import { flipByte } from "../support/flip_byte.ts";
+import { ObjectClient } from "../support/object_client.ts";
+import { Program, runProgram } from "../support/program.ts";
+import { runInProcess } from "../support/run_in_process.ts";
+import { TempDir } from "../support/temp_dir.ts";
+import { until } from "../support/until.ts";
+
+const Bucket = "photos";
+const portOf = ({ url }: Program) => `--port=${new URL(url).port}`;
+const configOf = (server: Program) => parseConfig([portOf(server)], {});
+const replication = (server: Program, ...words: string[]) =>
+  runInProcess(["replication", ...words, portOf(server)]);
+const exists = (path: string) => Deno.stat(path).then(Boolean, () => false);
+
+async function awaitStatus(server: Program, isWanted: (report) => boolean): Promise<void> {
+  let output = "";
+  await until(async () => {
+    ({ output } = await replication(server, "status", "--json"));
+    const parsed = JSON.parse(output);
+    const reports = parsed.targets ?? parsed;
+    return reports.length > 0 && reports.every(isWanted);
+  }, () => `another status than ${output}`);
+}
+
+const settle = (server: Program) =>
+  awaitStatus(server, ({ state, failedObjects }) => state === "current" && failedObjects === 0);
+
+async function describe(server: Program) {
+  using client = new ObjectClient(server);
+  const users = (await callIamAction(configOf(server), "ListUsers", {})).match(/<Users>.*Users>/s);
+  return { buckets: await describeServer(client), users: users[0] };
+}
+
+Deno.test("a mirror replaces a server that was killed", async ({ step }) => {
+  await using temp = await TempDir.make();
+  const [dataDir, mirror] = [`${temp.path}/data`, `${temp.path}/mirror`];
+  const flags = [`--replicate=*=${mirror}`];
+  await using source = await Program.start({ dataDir, flags: [`--buckets=${Bucket}`] });
+  using client = new ObjectClient(source);
+  let expected;
+
+  await step("credentials alone cannot add a directory", async () => {
+    await Deno.mkdir(mirror);
+    for (const query of [`bucket=${Bucket}`, "all=true"]) {
+      const path = `/_zs3/replication/add?${query}`;
+      const body = JSON.stringify({ url: mirror });
+      const adding = callAdminEndpoint(configOf(source), "POST", path, body);
+      await assertRejects(() => adding, Error, "on the server's machine");
+    }
+    assertEquals(await Array.fromAsync(Deno.readDir(mirror)), []);
+  });
+
+  await step("it receives later buckets, settings, users and the master key", async () => {
+    assertEquals((await replication(source, "add", "--all", `--to=${mirror}`)).code, 0);
+    await client.send(
+      new s3.CreateBucketCommand({ Bucket: "vault", ObjectLockEnabledForBucket: true }),
+    );
+    const held = { Bucket: "vault", Key: "k", ObjectLockLegalHoldStatus: "ON" };
+    for (const Body of ["one", "two"]) {
+      await client.send(new s3.PutObjectCommand({ ...held, Body }));
+    }
+    const secret = { Bucket, Key: "secret", ServerSideEncryption: "aws:kms" };
+    await client.send(new s3.PutObjectCommand({ ...secret, Body: patternBytes(200_000) }));
+    await client.put(Bucket, "a/plain.txt", "text");
+    const Tagging = { TagSet: [{ Key: "team", Value: "a" }] };
+    await client.send(new s3.PutBucketTaggingCommand({ Bucket, Tagging }));
+    await callIamAction(configOf(source), "CreateUser", { UserName: "alice" });
+    await until(() => exists(`${mirror}/.zs3/identities.json`), "the users");
+    await settle(source);
+    assertEquals(await Deno.readTextFile(`${mirror}/${Bucket}/a/plain.txt`), "text");
+    assertMatch((await replication(source, "verify", Bucket, "--read")).output, /\(2 verified, 0/);
+    expected = await describe(source);
+  });
+
+  await step("damage on either side is repaired from the other", async () => {
+    const [ours, theirs] = [dataDir, mirror].map((root) => `${root}/${Bucket}/secret`);
+    const intact = await Deno.readFile(ours);
+    const isIntact = async (path: string) => intact.toHex() === (await Deno.readFile(path)).toHex();
+    await flipByte(theirs, 100);
+    assertEquals((await replication(source, "verify", Bucket, "--read")).code, 1);
+    await until(() => isIntact(theirs), "the repair of the mirror");
+    await flipByte(ours, 100);
+    assertEquals((await runProgram(["check", `--data-dir=${dataDir}`])).code, 1);
+    await until(() => isIntact(ours), "the repair of the source");
+    await settle(source);
+    await source.stop("SIGKILL");
+  });
+
+  await using restored = await (async () => {
+    const restoredDir = `${temp.path}/restored`;
+    const words = ["restore", "--all", `--from=${mirror}`, `--data-dir=${restoredDir}`];
+    assertMatch((await runInProcess(["replication", ...words])).output, /: no problems/);
+    return await Program.start({ dataDir: restoredDir, flags });
+  })();
+
+  await step("a restored server gives the same answers, and continues the mirror", async () => {
+    assertEquals(await describe(restored), expected);
+    await settle(restored);
+    await restored.stop("SIGKILL");
+  });
+
+  await step("zs3 starts on the mirror, which no source overwrites afterwards", async () => {
+    {
+      await using promoted = await Program.start({ dataDir: mirror, flags });
+      assertEquals(await describe(promoted), expected);
+      assertMatch((await replication(promoted, "list")).output, /no replication target/);
+    }
+    await using old = await Program.start({ dataDir: restored.dataDir, flags });
+    using oldClient = new ObjectClient(old);
+    await oldClient.delete(Bucket, "a/plain.txt");
+    await awaitStatus(old, ({ reason }) => /a server has been started on/.test(reason));
+    assert(await exists(`${mirror}/${Bucket}/a/plain.txt`));
+  });
+});
+
+Deno.test("a server refuses to start with a mirror that it cannot have", async () => {
+  await using temp = await TempDir.make();
+  const start = (...flags: string[]) => Program.start({ dataDir: `${temp.path}/data`, flags });
+  await assertRejects(() => start(`--replicate=*=${temp.path}/data/m`), Error, "overlaps the data");
+});
