@@ -66,16 +66,17 @@ async function answer(services: Services, request: AdminRequest): Promise<unknow
     throw invalidArgument(`There is no parameter ${JSON.stringify(unknown)}.`);
   }
   if (all !== undefined) {
-    if (all !== "true" || bucket !== undefined || (command !== "add" && command !== "remove")) {
-      throw invalidArgument("all=true replaces the bucket, and only in add and remove.");
+    if (all !== "true" || bucket !== undefined || command === undefined) {
+      throw invalidArgument("all=true takes the place of the bucket in add, remove and verify.");
     }
+    if (command === "verify") return { states: await replication.verifyStates(id) };
     if (command === "add") return await addForAll(services, await readBody(request));
     const removed = await replication.serverTargets.remove(id);
     await replication.refresh();
     return { removed };
   }
   if (command === undefined && bucket === undefined) {
-    return { targets: await replication.report(), canChange: isAdmin(request) };
+    return { ...await replication.describe(), canChange: isAdmin(request) };
   }
   if (bucket === undefined || !isOperatorBucketName(bucket)) throw new S3Error("InvalidBucketName");
   switch (command) {
@@ -108,16 +109,21 @@ async function addForAll(services: Services, fields: Fields): Promise<unknown> {
   const included = parseBucketNames(fields, "included");
   const both = excluded.find((name) => included.includes(name));
   if (both !== undefined) throw invalidArgument(`${both} cannot be both excluded and included.`);
+  const takesOver = fields.take("takesOver") ?? false;
+  if (typeof takesOver !== "boolean") throw invalidArgument("takesOver must be true or false.");
   const spec = { ...parseSpec(fields, []), excluded, included };
   if (spec.rules.some(({ prefix }) => prefix !== "")) {
     throw invalidArgument("A target for all buckets cannot have a prefix rule.");
   }
-  const { id, capabilities } = await addServerTarget(services, spec);
-  return {
-    target: { id, url: normalizeUrl(spec.url) },
-    capabilities,
-    fallbacks: describeFallbacks(capabilities),
-  };
+  const { id, capabilities } = await addServerTarget(services, spec, takesOver);
+  const { serverTargets, targets } = await requireReplication(services).describe();
+  const copied = new Set(targets.filter((it) => it.serverTargetId === id).map((it) => it.bucket));
+  const skipped = (await services.store.listBuckets()).map(({ name }) => name)
+    .filter((name) => isOperatorBucketName(name) && !copied.has(name));
+  const target = serverTargets.find((report) => report.id === id);
+  // Histories record the locks, and hold the objects that the target cannot encrypt.
+  const fallbacks = describeFallbacks({ ...capabilities, hasLock: true, hasEncryption: true });
+  return { target, capabilities, fallbacks, skipped, usesDefaultKeys: services.usesDefaultKeys };
 }
 
 function parseBucketNames(fields: Fields, name: string): string[] {

@@ -5,6 +5,7 @@ import type { JsonObject } from "../../base/json.ts";
 import type { JobStatus } from "../../jobs/scheduler.ts";
 import type { ScrubStatus } from "../../jobs/maintenance/integrity.ts";
 import type { BucketTotal } from "../../store/totals.ts";
+import type { ServerTargetReport } from "../../jobs/replication/server/server_report.ts";
 import type { TargetReport } from "../../jobs/replication/target_report.ts";
 
 /**
@@ -24,6 +25,10 @@ export interface Status extends Partial<Readonly<BucketTotal>> {
   readonly jobs?: readonly JobStatus[];
   /** The replication targets of all buckets. Absent if there are none. */
   readonly replication?: readonly TargetReport[];
+  /** The targets of `replication add --all`. Absent if there are none. */
+  readonly serverTargets?: readonly ServerTargetReport[];
+  /** The buckets that nothing copies. Absent if there are none, or if no target exists. */
+  readonly bucketsWithoutTarget?: readonly string[];
   readonly scrub?: ScrubStatus;
 
   // Standalone servers only.

@@ -2,17 +2,22 @@
  * `zs3 replication`: manages the replication targets of a running server, and restores from one.
  */
 
-import { count, formatBytes, formatDuration } from "../../base/quantities.ts";
-import { alignColumns, oneLine } from "../../base/one_line.ts";
+import { count } from "../../base/quantities.ts";
+import { oneLine } from "../../base/one_line.ts";
 import type { Config } from "../../server/config/config.ts";
-import type { RemoteConfig } from "../../server/config/remote.ts";
+import type { RemoteConfig, WholeServerConfig } from "../../server/config/remote.ts";
+import { StartError } from "../../base/start_error.ts";
+import { idOfName } from "../../jobs/replication/target_store.ts";
 import { Account } from "../../jobs/account.ts";
 import type { VerifiedBatch } from "../../jobs/replication/verify_batch.ts";
 import { type Capabilities, describeFallbacks } from "../../jobs/remote/capabilities.ts";
-import { describeProof, type TargetReport } from "../../jobs/replication/target_report.ts";
+import type { ReplicationOverview } from "../../jobs/replication/replication.ts";
+import type { ServerTargetReport } from "../../jobs/replication/server/server_report.ts";
+import type { TargetReport } from "../../jobs/replication/target_report.ts";
 import { isDirectory } from "../../store/rules/replication_targets.ts";
 import type { Transfer } from "../print.ts";
 import { callAdminEndpoint } from "./admin_client.ts";
+import { listLines, statusLines } from "./replication_lines.ts";
 import { ProgressBar } from "../../base/progress_bar.ts";
 
 type Print = (line: string) => void;
@@ -24,10 +29,30 @@ const VERIFY_TIMEOUT_MS = 6 * 3_600_000;
 const OLD_SERVER = "the server is older than this command, and compared only ETags and " +
   "metadata: upgrade it to verify the content";
 
+const TEMPORARY = "the credentials are temporary: run this command with new ones before they expire";
+const KEEP_ELSEWHERE = [
+  "a restore needs the following, so keep it somewhere other than this server:",
+  "  1. the target's URL, access key and secret key",
+  "  2. the administrator's access key and secret key, which encrypt the users and settings",
+  "  3. if any object is encrypted, the master key: ZS3_ENCRYPTION_KEYS, or else the file " +
+  ".encryption-keys in the data directory",
+];
+const DEFAULT_KEYS = "this server has the default credentials, so anyone who can read the target " +
+  "can decrypt its users and settings: set ZS3_ACCESS_KEY and ZS3_SECRET_KEY";
+
+interface AddedServerTarget {
+  readonly target: ServerTargetReport;
+  readonly capabilities: Capabilities;
+  readonly fallbacks: readonly string[];
+  /** The buckets whose objects this target does not receive. */
+  readonly skipped: readonly string[];
+  readonly usesDefaultKeys: boolean;
+}
+
 /** Runs the action that `config.operands` names, and returns the exit code. */
 export async function runReplicationCommand(transfer: Transfer): Promise<number> {
   const { config } = transfer;
-  const { operands: [action, bucket], remote } = config;
+  const { operands: [action, bucket], remote, wholeServer } = config;
   const print: Print = (line) => transfer.print(config.check.isJson ? line : oneLine(line));
   if (remote !== undefined && isDirectory(remote.target)) {
     const { openMirrorRequest, restoreMirror } = await import("./mirror_command.ts");
@@ -35,52 +60,79 @@ export async function runReplicationCommand(transfer: Transfer): Promise<number>
     using _request = openMirrorRequest(remote.target.url);
     return await add(config, remote, print);
   }
+  if (remote !== undefined && action === "restore" && wholeServer !== undefined) {
+    return await (await import("../import/remote/restore_server.ts"))
+      .restoreServer(transfer, remote.target, wholeServer);
+  }
   if (remote !== undefined && action === "restore") {
     return await (await import("../import/remote/import_remote.ts"))
       .importRemote(transfer, remote, bucket);
   }
+  if (remote !== undefined && wholeServer !== undefined) {
+    return await addAll(config, remote, wholeServer, print);
+  }
   if (remote !== undefined) return await add(config, remote, print);
   if (action === "verify") return await verify(config, print);
   if (action === "remove") return await remove(config, print);
-  const targets = await listTargets(config);
+  const overview = await readOverview(config);
+  const { targets, serverTargets, problems } = overview;
   if (config.check.isJson) print(JSON.stringify(targets));
-  else if (targets.length === 0) print("there is no replication target");
-  else {for (const line of action === "list" ? listLines(targets) : statusLines(targets)) {
-      print(line);
-    }}
-  return action === "status" && targets.some(({ problems }) => problems.length > 0) ? 1 : 0;
+  else if (targets.length + serverTargets.length === 0) print("there is no replication target");
+  else (action === "list" ? listLines : statusLines)(overview).forEach((line) => print(line));
+  return action === "status" && problems.length > 0 ? 1 : 0;
 }
 
 async function add(config: Config, { target, ...rule }: RemoteConfig, print: Print) {
-  const { wholeServer } = config;
-  const { excluded, included } = wholeServer ?? {};
   const added = await call<{ target: TargetReport; capabilities: Capabilities }>(
     config,
     "POST",
     "/add",
     {},
-    JSON.stringify({ ...target, ...rule, ...(wholeServer && { excluded, included }) }),
+    JSON.stringify({ ...target, ...rule }),
   );
   if (config.check.isJson) {
     print(JSON.stringify(added));
     return 0;
   }
   const { bucket, url } = added.target;
-  print(
-    `${
-      wholeServer ? "the server" : bucket
-    } is being copied to ${url}: zs3 replication status shows the progress`,
-  );
+  print(`${bucket} is being copied to ${url}: zs3 replication status shows the progress`);
   print(
     rule.copiesDeletions
       ? "deletions are copied, so evicted and expired objects are deleted on the target too"
       : "deletions are not copied: add --deletions to copy them",
   );
   for (const line of describeFallbacks(added.capabilities)) print(line);
-  if (target.sessionToken !== undefined) {
-    print("the credentials are temporary: run this command with new ones before they expire");
-  }
+  if (target.sessionToken !== undefined) print(TEMPORARY);
   return 0;
+}
+
+async function addAll(
+  config: Config,
+  { target, ...rule }: RemoteConfig,
+  { excluded, included, takesOver }: WholeServerConfig,
+  print: Print,
+): Promise<number> {
+  const body = JSON.stringify({ ...target, ...rule, excluded, included, takesOver });
+  const added = await call<AddedServerTarget>(config, "POST", "/add", {}, body);
+  const { url, state, problems, copiesDeletions } = added.target;
+  const lines = [
+    `the server is being copied to ${url}: zs3 replication status shows the progress`,
+    added.skipped.length > 0 &&
+    `the objects of these buckets are not copied: ${added.skipped.join(", ")}. --include adds one`,
+    copiesDeletions
+      ? "deletions are copied, so an object that is deleted here cannot be restored"
+      : "deleted objects stay on the target, and a restore with --before brings them back",
+    !added.capabilities.hasEncryption &&
+    "the target does not support SSE-S3, so only zs3 can read the copies of encrypted objects",
+    ...added.fallbacks,
+    target.sessionToken !== undefined && TEMPORARY,
+    ...KEEP_ELSEWHERE,
+    added.usesDefaultKeys && DEFAULT_KEYS,
+    ...(state === "down" ? problems.map((problem) => `! ${problem}`) : []),
+  ];
+  if (config.check.isJson) print(JSON.stringify(added));
+  else for (const line of lines) if (line) print(line);
+  return state === "down" ? 1 : 0;
 }
 
 async function remove(config: Config, print: Print): Promise<number> {
@@ -91,26 +143,54 @@ async function remove(config: Config, print: Print): Promise<number> {
   return 0;
 }
 
-/** Compares every target of the bucket, or the one that --to names. Prints as it goes. */
-async function verify(config: Config, print: Print): Promise<number> {
-  const { replicationTarget: named, operands: [, bucket], check: { isJson } } = config;
-  const known = named === undefined ? (await listTargets(config)).map(({ url }) => url) : [named];
+/** Returns the targets that `verify` compares. */
+async function listVerified(
+  config: Config,
+): Promise<{ bucket: string | undefined; url: string | undefined }[]> {
+  const { replicationTarget: named, operands: [, bucket], wholeServer } = config;
+  if (wholeServer === undefined && named !== undefined) return [{ bucket, url: named }];
+  const { targets, serverTargets } = await readOverview(config);
   // Without any target, the server's refusal is the message for the operator.
-  const urls = known.length === 0 ? [undefined] : known;
+  if (wholeServer === undefined) {
+    return targets.length === 0 ? [{ bucket, url: undefined }] : [...targets];
+  }
+  const ids = serverTargets.map(({ id }) => id).filter((id) => id === idOfName(named ?? id));
+  if (ids.length === 0) throw new StartError("the server has no such target for --all");
+  return targets.filter(({ serverTargetId = "" }) => ids.includes(serverTargetId));
+}
+
+/** Enters the result of reading the users and settings back from the server-wide targets. */
+async function verifyState(config: Config, account: Account): Promise<void> {
+  type Result = { url: string; problem?: string };
+  const query = { all: "true", id: config.replicationTarget };
+  const { states } = await call<{ states: Result[] }>(config, "GET", "/verify", query);
+  for (const { url, problem } of states) {
+    if (problem === undefined) account.addVerified();
+    else account.add("failed", `the users and settings at ${url}`, problem);
+  }
+}
+
+/** Compares every target of the bucket or the server, or the one that --to names. */
+async function verify(config: Config, print: Print): Promise<number> {
+  const { wholeServer, check: { isJson } } = config;
+  const places = await listVerified(config);
   /** The kind of the difference that is being entered, which precedes its line. */
   let label = "";
   const account = new Account((line) => isJson || print(label + line));
   const read = config.readsCopies ? "true" : undefined;
   let total = 0;
-  for (const url of urls) {
+  if (wholeServer !== undefined) await verifyState(config, account);
+  if (isJson && places.length === 0) print(JSON.stringify({ account }));
+  for (const place of places) {
+    const { bucket, url } = place;
     using bar = new ProgressBar(isJson ? Deno.stderr : Deno.stdout);
-    const subjectOf = (key: string): string => urls.length === 1 ? key : `${key} at ${url}`;
+    const subjectOf = (key: string): string => places.length === 1 ? key : `${key} at ${url}`;
     let compared = 0;
     let differences = 0;
     let batch: Omit<VerifiedBatch, NewFields> & Partial<Pick<VerifiedBatch, NewFields>>;
     let after: string | undefined;
     do {
-      batch = await call(config, "GET", "/verify", { id: url, after, read });
+      batch = await call(config, "GET", "/verify", { bucket, id: url, after, read });
       bar.erase();
       for (const difference of batch.differences) {
         if (isJson) print(JSON.stringify({ url, ...difference }));
@@ -130,64 +210,22 @@ async function verify(config: Config, print: Print): Promise<number> {
     bar.erase();
     if (batch.verified === undefined) account.add("leftOut", subjectOf(bucket ?? ""), OLD_SERVER);
     total += compared;
-    const isLast = url === urls.at(-1);
+    const isLast = place === places.at(-1);
     if (isJson) print(JSON.stringify({ url, compared, differences, ...(isLast && { account }) }));
   }
-  const where = urls.length === 1 ? urls[0] : count(urls.length, "target");
+  const where = places.length === 1 ? places[0]?.url : count(places.length, "target");
   const what = read ? "content" : "recorded hashes";
   const work = `compared the ${what} and metadata of ${count(total, "key")} with ${where}`;
   if (!isJson) print(account.summarize(work));
   return account.exitCode;
 }
 
-function listLines(targets: readonly TargetReport[]): string[] {
-  const rows = targets.flatMap(({ bucket, url, rules, bytesPerSecond, isDeclared }) =>
-    rules.map(({ prefix, copiesDeletions, isEnabled }) => [
-      bucket,
-      url,
-      prefix || "(all)",
-      copiesDeletions ? "copied" : "not copied",
-      bytesPerSecond ? `${formatBytes(bytesPerSecond)}/s` : "unlimited",
-      [isDeclared && "from the configuration", !isEnabled && "disabled"].filter(Boolean).join(", "),
-    ])
-  );
-  return alignColumns([["bucket", "target", "prefix", "deletions", "bandwidth", ""], ...rows]);
-}
-
-function statusLines(targets: readonly TargetReport[]): string[] {
-  const rows = targets.map((target) => [
-    target.bucket,
-    target.url,
-    target.state,
-    String(target.backlog),
-    formatDuration(target.lagSeconds * 1000),
-    `${count(target.copiedObjects, "object")} of ${formatBytes(target.copiedBytes)}`,
-    String(target.failedObjects),
-    describeProof(target),
-  ]);
-  const problems = targets.flatMap(({ bucket, problems, failures }) => [
-    ...problems.map((problem) => `! ${problem}`),
-    ...failures.map(({ key, reason }) => `  ${bucket}/${key}: ${reason}`),
-  ]);
-  const notes = new Set(targets.flatMap(({ drillNote }) => drillNote ?? []));
-  return [
-    ...alignColumns([[
-      "bucket",
-      "target",
-      "state",
-      "waiting",
-      "lag",
-      "copied",
-      "failed",
-      "proved restorable",
-    ], ...rows]),
-    ...Array.from(notes, (note) => `last restore drill: ${note}`),
-    ...(problems.length === 0 ? ["nothing needs attention"] : problems),
-  ];
-}
-
-async function listTargets(config: Config): Promise<readonly TargetReport[]> {
-  return (await call<{ targets: TargetReport[] }>(config, "GET", "", {})).targets;
+/** Fills in the fields that the report of one bucket, or of release 0.3.0, lacks. */
+async function readOverview(config: Config): Promise<ReplicationOverview> {
+  type Response = Pick<ReplicationOverview, "targets"> & Partial<ReplicationOverview>;
+  const response = await call<Response>(config, "GET", "", {});
+  const problems = response.targets.flatMap(({ problems }) => problems);
+  return { serverTargets: [], bucketsWithoutTarget: [], problems, ...response };
 }
 
 /** Calls an endpoint for the bucket that the command names, if it names one. */

@@ -7,6 +7,7 @@ import type { JobStatus } from "../../jobs/scheduler.ts";
 import { describeCounts } from "../../jobs/account.ts";
 import type { PassStatus, ScrubStatus } from "../../jobs/maintenance/integrity.ts";
 import { describeProof, type TargetReport } from "../../jobs/replication/target_report.ts";
+import { describeServerTarget, isNotable, uncopiedLines } from "./replication_lines.ts";
 
 /** The first release's nodes report neither a version nor problems, so their health is unknown. */
 const NO_REPORT = "this node is too old to report its problems: upgrade it, or ask a newer node";
@@ -25,6 +26,7 @@ export function showStatus(
 
 function statusLines(status: Partial<Status>, problems: readonly string[]): string[] {
   const { version = "of an unknown version", nodes, members = [], jobs = [] } = status;
+  const { replication = [], serverTargets = [] } = status;
   const nodeRows = nodes?.map(nodeRow) ?? members.map(({ address, state }) => [address, state]);
   const details = [
     ...usageLines(status),
@@ -32,7 +34,9 @@ function statusLines(status: Partial<Status>, problems: readonly string[]): stri
     ...alignColumns(nodeRows),
     ...alignColumns(nodes?.flatMap(diskRows) ?? []),
     ...alignColumns(jobs.map(jobRow)),
-    ...alignColumns(status.replication?.map(targetRow) ?? []),
+    ...serverTargets.map(describeServerTarget),
+    ...alignColumns(replication.filter(isNotable).map(targetRow)),
+    ...uncopiedLines(status.bucketsWithoutTarget ?? []),
   ];
   return [
     `zs3 ${version}${nodes === undefined ? "" : `, a cluster of ${count(nodes.length, "node")}`}`,

@@ -1,13 +1,11 @@
 /**
  * Finds the changes that the queue does not contain. A comparison with the target covers new rules
- * and overflows, and a listing of the bucket discovers files that were changed by hand. Neither
- * ever deletes anything on the target.
+ * and overflows. It never deletes anything on the target.
  */
 
 import { backoffMs } from "../../base/async/backoff.ts";
-import { eachLimited, yieldToEventLoop } from "../../base/async/concurrency.ts";
+import { eachLimited } from "../../base/async/concurrency.ts";
 import { sleep } from "../../base/async/timers.ts";
-import type { ListPosition } from "../../store/object_store.ts";
 import {
   type KeyCopier,
   reasonOf,
@@ -19,13 +17,9 @@ import {
 import type { Comparison } from "./progress.ts";
 import { commonPrefix, findRule } from "../../store/rules/replication_targets.ts";
 
-const SCAN_BATCH = 1000;
 const REPLICATION_COMPARE_RETRY_MS_MAX = 86_400_000;
 /** The interval of routine comparisons. Each costs one request per object on the target. */
-const REPLICATION_COMPARE_INTERVAL_MS = 30 * 86_400_000;
-const REPLICATION_SCAN_MS_MIN = 60_000; // the shortest interval between searches for changed files
-const REPLICATION_SCAN_SHARE = 100; // the interval as a multiple of a search's duration
-const REPLICATION_RESCAN_SHARE = 10; // the corresponding multiple after a changed file was found
+export const REPLICATION_COMPARE_INTERVAL_MS = 30 * 86_400_000;
 
 export interface CatchUpOptions extends TargetContext {
   readonly copier: KeyCopier;
@@ -37,15 +31,9 @@ export class CatchUp {
   readonly #options: CatchUpOptions;
   /** The number of consecutive comparisons that were interrupted or left unlisted failures. */
   #retries = 0;
-  #lastScan = { endedMs: -Infinity, tookMs: 0 };
 
   constructor(options: CatchUpOptions) {
     this.#options = options;
-  }
-
-  /** Whether `scanFiles` has completed, and so found the files that changed before the start. */
-  get hasScanned(): boolean {
-    return this.#lastScan.endedMs > -Infinity;
   }
 
   /** Resumes an interrupted comparison, or runs a new one if it is due. */
@@ -74,28 +62,6 @@ export class CatchUp {
     progress.comparedMs = timers.now();
     progress.syncedMs = Math.max(progress.syncedMs, comparison.startedMs);
     this.#retries = progress.unlistedFailures > 0 ? this.#retries + 1 : 0;
-  }
-
-  /**
-   * Lists the bucket if that is due. Listing makes the store compare its catalog with the files,
-   * and the store queues every file that is new or changed.
-   */
-  async scanFiles(): Promise<void> {
-    const { store, bucket, target, progress, timers, signal } = this.#options;
-    const { endedMs, tookMs } = this.#lastScan;
-    const restMs = progress.hasFoundFiles
-      ? tookMs * REPLICATION_RESCAN_SHARE
-      : Math.max(REPLICATION_SCAN_MS_MIN, tookMs * REPLICATION_SCAN_SHARE);
-    const startedMs = timers.elapsed();
-    if (startedMs < endedMs + restMs) return;
-    const query = { prefix: commonPrefix(target), delimiter: "", limit: SCAN_BATCH };
-    for (let after: ListPosition | undefined = { kind: "start" }; after !== undefined;) {
-      signal.throwIfAborted();
-      after = (await store.list(bucket, { ...query, after })).next;
-      await yieldToEventLoop();
-    }
-    progress.hasFoundFiles = false;
-    this.#lastScan = { endedMs: timers.elapsed(), tookMs: timers.elapsed() - startedMs };
   }
 
   #isComparisonDue(): boolean {

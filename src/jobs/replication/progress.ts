@@ -162,12 +162,17 @@ export async function deleteProgress(
 }
 
 /** Returns the targets that have a stored progress. On one server, it outlives the catalog. */
-export async function listProgress(store: ObjectStore): Promise<StoredTarget[]> {
-  const found: StoredTarget[] = [];
+export async function listProgress(
+  store: ObjectStore,
+  only?: string,
+): Promise<(StoredTarget & { readonly etag: string })[]> {
+  const found = [];
   if (await store.findBucket(SYSTEM_BUCKET) === undefined) return found;
-  for await (const { key } of allObjects(store, SYSTEM_BUCKET, { prefix: FOLDER })) {
+  for await (
+    const { key, etag } of allObjects(store, SYSTEM_BUCKET, { prefix: FOLDER + (only ?? "") })
+  ) {
     const [, bucket, id] = PROGRESS_KEY.exec(key) ?? [];
-    if (bucket !== undefined && id !== undefined) found.push({ bucket, id });
+    if (bucket !== undefined && id !== undefined) found.push({ bucket, id, etag });
   }
   return found;
 }

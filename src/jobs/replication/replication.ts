@@ -1,6 +1,6 @@
 /**
- * The replication job, and the operations that administrators use. The job runs one `Replicator`
- * for each active target of the buckets that this node is responsible for.
+ * The replication job, and the operations that administrators use. The job applies the
+ * configuration and the server-wide targets, and passes this node's targets to `Replicators`.
  */
 
 import { eachLimited } from "../../base/async/concurrency.ts";
@@ -19,9 +19,13 @@ import type { Destination } from "./destination.ts";
 import { reasonOf } from "./key_copier.ts";
 import { recordLostBucket, recordLostCopies } from "./lost_copies.ts";
 import { Mirrors, type MirrorsOptions } from "./mirror/mirrors.ts";
-import { deleteProgress, listProgress, loadProgress } from "./progress.ts";
+import { listProgress, loadProgress } from "./progress.ts";
 import { isReplicationQueue, parseEntry, queueOf } from "../../store/rules/replication_queue.ts";
-import { Replicator, type ReplicatorOptions } from "./replicator.ts";
+import type { ReplicatorOptions } from "./replicator.ts";
+import { type BucketTarget, nameOf, nameOfQueue, queueNameOf, Replicators } from "./replicators.ts";
+import { ServerCopies, type ServerHealth } from "./server/server_copies.ts";
+import { reportServerTarget, type ServerTargetReport } from "./server/server_report.ts";
+import type { StateSecrets } from "./server/server_state.ts";
 import {
   ALL_BUCKETS,
   deriveTarget,
@@ -41,6 +45,7 @@ import { TargetProbes } from "./target_probes.ts";
 import {
   type CredentialCipher,
   type DeclaredTarget,
+  idOfName,
   markChanged,
   TargetStore,
 } from "./target_store.ts";
@@ -70,6 +75,7 @@ const NOT_SCANNED = "the bucket has not been searched for files that were change
 export interface ReplicationOptions
   extends Pick<ReplicatorOptions, "store" | "timers" | "log" | "isAlone"> {
   readonly cipher: CredentialCipher;
+  readonly secrets: StateSecrets;
   readonly declared: readonly DeclaredTarget[];
   /** Selects the buckets that this node is responsible for. */
   readonly isOwn: (bucket: string) => boolean;
@@ -80,26 +86,33 @@ export interface ReplicationOptions
   readonly queueMax?: number;
 }
 
-interface BucketTarget {
-  readonly bucket: string;
-  readonly target: ReplicationTarget;
+/** The fields of `zs3 status` and of `GET /_zs3/replication`. */
+export interface ReplicationOverview {
+  readonly targets: readonly TargetReport[];
+  readonly serverTargets: readonly ServerTargetReport[];
+  /** The buckets that nothing copies. The list is empty unless some target exists. */
+  readonly bucketsWithoutTarget: readonly string[];
+  readonly problems: readonly string[];
+}
+
+export interface ReplicationStatus extends Partial<Omit<ReplicationOverview, "targets">> {
+  readonly replication?: readonly TargetReport[];
+  readonly problems: readonly string[];
 }
 
 export class Replication implements AsyncDisposable {
   readonly targets: TargetStore;
   readonly serverTargets: ServerTargetStore;
+  readonly serverCopies: ServerCopies;
   readonly copies: CopyGuard;
   readonly #options: ReplicationOptions;
   readonly #probes: TargetProbes;
   readonly #mirrors: Mirrors | undefined;
   readonly #drills: Drills;
-  /** The running replicators, by the name of their queue. */
-  readonly #running = new Map<string, BucketTarget & { readonly replicator: Replicator }>();
-  /** The reasons why replicators could not start, by the name of their queue. */
-  readonly #startErrors = new Map<string, string>();
+  readonly #replicators: Replicators;
   /** The buckets whose declared targets have been applied, with their creation times. */
   readonly #declared = new Map<string, number>();
-  /** Serializes the changes to `#running`. */
+  /** Serializes the calls of `refresh`. */
   readonly #updates = new KeyedQueue();
   /** Whether any bucket may have a target. It is undefined until the job has listed them. */
   #isUsed: boolean | undefined;
@@ -121,6 +134,10 @@ export class Replication implements AsyncDisposable {
     });
     this.targets = new TargetStore(options.store, options.cipher, this.#mirrors);
     this.serverTargets = new ServerTargetStore(options.store, options.cipher);
+    const { targets, serverTargets } = this;
+    const onClaim = () => this.refresh();
+    this.serverCopies = new ServerCopies({ ...options, targets, serverTargets, onClaim });
+    this.#replicators = new Replicators({ ...options, targets });
     this.copies = new CopyGuard({ ...options, targets: this.targets });
     this.#drills = new Drills({ ...options, targets: this.targets });
     this.#probes = new TargetProbes({ ...options, targets: this.targets });
@@ -140,7 +157,7 @@ export class Replication implements AsyncDisposable {
     const buckets = await pass.listBuckets();
     this.#runsToSkip = Math.floor(buckets.length / REPLICATION_POLLED_BUCKETS);
     const servers = await this.#maintainServerTargets();
-    this.#isUsed = this.#running.size + declared.length + servers.length > 0 ||
+    this.#isUsed = this.#replicators.size + declared.length + servers.length > 0 ||
       this.#refreshes > refreshes ||
       listTargets(buckets).length > 0 || (isAlone && (await listProgress(store)).length > 0);
     await pass.eachBucket(async (bucket) => {
@@ -160,18 +177,22 @@ export class Replication implements AsyncDisposable {
     return this.#updates.run("", async () => {
       if (this.#isDisposed) return;
       const { isOwn } = this.#options;
-      const buckets = await this.#applyServerTargets();
+      const { buckets, servers } = await this.#applyServerTargets();
       const active = listTargets(buckets).filter(({ target }) => isActive(target));
       for (const { bucket, target } of active) {
         if (!this.#probes.isLost(target) || !isOwn(bucket)) continue;
         await recordLostBucket(this.#options.store, this.targets, bucket, target.url);
       }
-      this.#probes.update(active.map(({ target }) => target).filter((it) => !isDirectory(it)));
+      const remote = servers.filter(isRemote);
+      this.#probes.update(ownTargets(active.map(({ target }) => target)).filter(isRemote));
+      this.serverCopies.update(remote, buckets);
+      const writable = new Set<string>();
+      for (const server of servers) {
+        if ((await this.#findHealth(server)).mayWrite) writable.add(server.id);
+      }
       const own = active.filter(({ bucket }) => isOwn(bucket));
-      await this.#stopOutdated(own, active);
+      await this.#replicators.update(own, active, writable);
       await this.#mirrors?.update(buckets);
-      this.#startErrors.clear();
-      for (const each of own) await this.#start(each);
       await this.#limitQueues(own);
       void this.#drills.update(active);
     });
@@ -181,30 +202,51 @@ export class Replication implements AsyncDisposable {
   async report(bucket?: string): Promise<TargetReport[]> {
     const { store } = this.#options;
     const buckets = bucket === undefined ? await store.listBuckets() : [await this.#find(bucket)];
+    return await this.#report(buckets, await this.serverTargets.list(), bucket);
+  }
+
+  /** Reports all targets. Any node can answer. */
+  async describe(): Promise<ReplicationOverview> {
+    const buckets = await this.#options.store.listBuckets();
     const servers = await this.serverTargets.list();
-    const all = listExpectedTargets(buckets, servers);
-    const queues = all.length === 0 ? [] : await store.index.listEventQueues();
-    const reports: TargetReport[] = [];
-    const withProof = this.#drills.reporter();
-    for (const each of all) {
-      const { bucket, target } = each;
-      const running = this.#running.get(nameOf(each));
-      const progress = running?.target.changedMs === target.changedMs
-        ? { ...running.replicator.progress, hasBacklog: false }
-        : await loadProgress(store, bucket, target);
-      const probe = this.#mirrors?.find(target.url, bucket) ?? this.#probes.find(target);
-      const outage = this.#startErrors.get(nameOf(each)) ?? progress.outage ?? probe?.outage;
-      const isScanned = !this.#options.isAlone || running?.replicator.hasScanned;
-      const doubt = probe === undefined ? NOT_PROBED : isScanned ? undefined : NOT_SCANNED;
-      const backlog = await this.#measure(queues.find((queue) => isQueueOf(queue, each)));
-      const report = reportTarget(bucket, target, { ...progress, outage }, { ...backlog, doubt });
-      reports.push(await withProof(each, report));
+    const targets = await this.#report(buckets, servers, undefined);
+    const serverTargets: ServerTargetReport[] = [];
+    for (const server of servers) {
+      const health = await this.#findHealth(server, buckets);
+      serverTargets.push(reportServerTarget(server, health, targets));
     }
-    if (!this.#options.isAlone) return reports;
-    // A replicator stores its progress until the job notices that its target was removed.
-    const lost = (await this.targets.listLost(bucket))
-      .filter(({ bucket, id }) => !this.#running.has(nameOf({ bucket, target: { id } })));
-    return [...reports, ...lost.map(reportLostTarget)];
+    const copied = new Set(targets.filter((it) => it.state !== "off").map(({ bucket }) => bucket));
+    const names = targets.length + servers.length === 0 ? [] : buckets.map(({ name }) => name);
+    const isApplied = ({ bucket, url }: DeclaredTarget): boolean =>
+      bucket === ALL_BUCKETS
+        ? servers.some((server) => server.url === url)
+        : targets.some((target) => target.bucket === bucket && target.url === url);
+    const unapplied = this.#options.declared.filter((one) => !isApplied(one)).map((one) =>
+      `replication of ${one.bucket} to ${one.url} is configured but has not started` +
+      (one.bucket === ALL_BUCKETS ? "" : ": check that the bucket exists")
+    );
+    const reporters = [
+      ...serverTargets,
+      ...targets.filter((it) => it.serverTargetId === undefined),
+    ];
+    return {
+      targets,
+      serverTargets,
+      bucketsWithoutTarget: names.filter((name) => name !== SYSTEM_BUCKET && !copied.has(name)),
+      problems: [...reporters.flatMap(({ problems }) => problems), ...unapplied],
+    };
+  }
+
+  /** Reads the users and settings back from all server-wide targets, or from the named one. */
+  async verifyStates(name: string | undefined): Promise<{ url: string; problem?: string }[]> {
+    const servers = (await this.serverTargets.list())
+      .filter((server) => isRemote(server) && server.id === idOfName(name ?? server.id));
+    const states = [];
+    for (const server of servers) {
+      const problem = await this.serverCopies.verify(server);
+      states.push({ url: server.url, ...(problem !== undefined && { problem }) });
+    }
+    return states;
   }
 
   /** Runs one step of `verify --read`. */
@@ -219,29 +261,25 @@ export class Replication implements AsyncDisposable {
   ): Promise<VerifiedBatch> {
     const batch = await verifyBatch(bucket, target, destination, after);
     await recordLostCopies(this.#options.store, bucket, target, batch.differences);
-    // Saving adopts the failures, so that the next report has them.
-    await this.#running.get(nameOf({ bucket, target }))?.replicator.save();
+    await this.#replicators.adoptFailures({ bucket, target });
     return batch;
   }
 
   /** Returns the fields for `zs3 status`, also while the store is unavailable. */
-  async status(): Promise<{ replication?: TargetReport[]; problems: string[] }> {
+  async status(): Promise<ReplicationStatus> {
     const { store, isAlone } = this.#options;
     if (this.#isUsed === false) return { problems: [] };
     // A node that has never reached its cluster reports that, and listing would only time out.
     const isStarting = this.#isUsed === undefined && !isAlone;
     if (isStarting && await store.findOutage("reads") !== undefined) return { problems: [] };
     try {
-      const replication = await this.report();
-      const unapplied = this.#options.declared
-        .filter((one) => one.bucket !== ALL_BUCKETS)
-        .filter((one) => !replication.some((it) => it.bucket === one.bucket && it.url === one.url))
-        .map(({ bucket, url }) =>
-          `replication of ${bucket} to ${url} is configured but has not started: ` +
-          "check that the bucket exists"
-        );
-      const problems = [...replication.flatMap(({ problems }) => problems), ...unapplied];
-      return { ...(replication.length > 0 && { replication }), problems };
+      const { targets, serverTargets, bucketsWithoutTarget, problems } = await this.describe();
+      return {
+        ...(targets.length > 0 && { replication: targets }),
+        ...(serverTargets.length > 0 && { serverTargets }),
+        ...(bucketsWithoutTarget.length > 0 && { bucketsWithoutTarget }),
+        problems,
+      };
     } catch (error) {
       if (!(error instanceof S3Error)) throw error;
       return { problems: [`the state of replication is unknown: ${reasonOf(error)}`] };
@@ -250,12 +288,61 @@ export class Replication implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     this.#isDisposed = true;
+    // A check that has just succeeded calls `refresh`, so it must end outside the queue.
+    await this.serverCopies[Symbol.asyncDispose]();
     await this.#updates.run("", async () => {
-      const running = [...this.#running.values()];
-      const tasks = [this.#probes, this.#drills, ...running.map(({ replicator }) => replicator)];
+      const tasks = [this.#probes, this.#drills, this.#replicators];
       await Promise.all(tasks.map((task) => task[Symbol.asyncDispose]()));
       await this.#mirrors?.[Symbol.asyncDispose]();
     });
+  }
+
+  async #report(
+    buckets: readonly BucketInfo[],
+    servers: readonly ServerTarget[],
+    only: string | undefined,
+  ): Promise<TargetReport[]> {
+    const { store, isAlone } = this.#options;
+    const all = listExpectedTargets(buckets, servers);
+    const listed = all.length === 0 ? [] : await store.index.listEventQueues();
+    const queues = new Map(listed.map((queue) => [nameOfQueue(queue), queue]));
+    const checks = new Map<string | undefined, ServerHealth>();
+    for (const server of servers.filter(isRemote)) {
+      checks.set(server.id, await this.#findHealth(server));
+    }
+    const reports: TargetReport[] = [];
+    const withProof = this.#drills.reporter();
+    for (const each of all) {
+      const { bucket, target } = each;
+      const replica = this.#replicators.find(each);
+      const running = replica?.target.changedMs === target.changedMs && replica.replicator;
+      const progress = running
+        ? { ...running.progress, hasBacklog: false }
+        : await loadProgress(store, bucket, target);
+      const check = checks.get(target.serverTargetId);
+      const probe = check ?? this.#mirrors?.find(target.url, bucket) ?? this.#probes.find(target);
+      const outage = replica?.startError ?? check?.outage ?? progress.outage ?? probe?.outage;
+      const isProbed = probe !== undefined && check?.mayWrite !== false;
+      const isScanned = !isAlone || replica?.scan.hasScanned;
+      const doubt = !isProbed ? NOT_PROBED : isScanned ? undefined : NOT_SCANNED;
+      const backlog = await this.#measure(queues.get(queueNameOf(each)));
+      const report = reportTarget(bucket, target, { ...progress, outage }, { ...backlog, doubt });
+      reports.push(await withProof(each, report));
+    }
+    if (!isAlone) return reports;
+    // A replicator stores its progress until the job notices that its target was removed.
+    const expected = new Set(all.map(nameOf));
+    const lost = (await this.targets.listLost(only)).filter(({ bucket, id }) => {
+      const each = { bucket, target: { id } };
+      return !expected.has(nameOf(each)) && this.#replicators.find(each) === undefined;
+    });
+    return [...reports, ...lost.map(reportLostTarget)];
+  }
+
+  /** A directory has no owner record and no stored state. Its destination checks it. */
+  async #findHealth(server: ServerTarget, buckets?: readonly BucketInfo[]): Promise<ServerHealth> {
+    if (isRemote(server)) return await this.serverCopies.findHealth(server, buckets);
+    return { mayWrite: true, outage: undefined, savedMs: undefined, isSaved: true };
   }
 
   async #find(bucket: string): Promise<BucketInfo> {
@@ -282,8 +369,10 @@ export class Replication implements AsyncDisposable {
     return servers;
   }
 
-  /** Gives this node's buckets the targets that the server-wide ones imply. Returns all buckets. */
-  async #applyServerTargets(): Promise<readonly BucketInfo[]> {
+  /** Gives this node's buckets the targets that the server-wide ones imply. */
+  async #applyServerTargets(): Promise<
+    { buckets: readonly BucketInfo[]; servers: readonly ServerTarget[] }
+  > {
     const { store, isOwn } = this.#options;
     // In this order, a target that another node has just added never looks like a removed one.
     const buckets = await store.listBuckets();
@@ -295,7 +384,7 @@ export class Replication implements AsyncDisposable {
         if (!(error instanceof S3Error)) throw error;
       });
     });
-    return outdated.length === 0 ? buckets : await store.listBuckets();
+    return { servers, buckets: outdated.length === 0 ? buckets : await store.listBuckets() };
   }
 
   /**
@@ -314,43 +403,6 @@ export class Replication implements AsyncDisposable {
     this.#declared.set(name, createdMs);
   }
 
-  async #stopOutdated(
-    own: readonly BucketTarget[],
-    active: readonly BucketTarget[],
-  ): Promise<void> {
-    for (const [name, { bucket, target, replicator }] of this.#running) {
-      const wanted = own.find((each) => nameOf(each) === name);
-      if (wanted?.target.changedMs === target.changedMs) continue;
-      await replicator[Symbol.asyncDispose]();
-      this.#running.delete(name);
-      if (wanted !== undefined) await replicator.save();
-      else if (!active.some((each) => nameOf(each) === name)) {
-        this.#options.log.notice(`replication of ${bucket} to ${target.url} has ended`);
-        await deleteProgress(this.#options.store, bucket, target.id);
-      }
-    }
-  }
-
-  async #start(each: BucketTarget): Promise<void> {
-    const { bucket, target } = each;
-    if (this.#running.has(nameOf(each))) return;
-    try {
-      const progress = await loadProgress(this.#options.store, bucket, target);
-      const destination = await this.targets.openDestination(target);
-      const replicator = new Replicator({
-        ...this.#options,
-        bucket,
-        target,
-        progress,
-        destination,
-      });
-      this.#running.set(nameOf(each), { ...each, replicator });
-    } catch (error) {
-      if (!(error instanceof S3Error)) throw error;
-      this.#startErrors.set(nameOf(each), reasonOf(error));
-    }
-  }
-
   /**
    * Keeps the queues bounded. A full queue takes only deletions. When it has drained, it takes all
    * changes again, and a comparison finds those that it missed.
@@ -360,9 +412,11 @@ export class Replication implements AsyncDisposable {
     const queues = (await index.listEventQueues())
       .filter((queue) => isReplicationQueue(queue) && isOwn(queue.bucket));
     this.#backlog = queues.reduce((sum, { waiting }) => sum + waiting, 0);
+    const unused = new Map(queues.map((queue) => [nameOfQueue(queue), queue]));
     for (const each of own) {
       const { bucket, target: { id, isOverflowed = false } } = each;
-      const waiting = queues.find((queue) => isQueueOf(queue, each))?.waiting ?? 0;
+      const waiting = unused.get(queueNameOf(each))?.waiting ?? 0;
+      unused.delete(queueNameOf(each));
       if (isOverflowed ? waiting <= queueMax / 10 : waiting > queueMax) {
         await this.targets.change(bucket, (targets, nowMs) =>
           targets.map((target) => {
@@ -372,11 +426,9 @@ export class Replication implements AsyncDisposable {
       }
       // The comparison that follows an overflow covers the writes among the dropped entries.
       const excess = waiting - queueMax * REPLICATION_QUEUE_STRETCH;
-      if (excess > 0) await this.#running.get(nameOf(each))?.replicator.dropEntries(excess);
+      if (excess > 0) await this.#replicators.dropEntries(each, excess);
     }
-    for (const queue of queues) {
-      if (!own.some((each) => isQueueOf(queue, each))) await this.#discardIfUnused(queue);
-    }
+    for (const queue of unused.values()) await this.#discardIfUnused(queue);
   }
 
   /** Empties the queue of a target that was removed or disabled. */
@@ -422,8 +474,8 @@ function listExpectedTargets(
   });
 }
 
-function nameOf({ bucket, target }: { bucket: string; target: { id: string } }): string {
-  return `${bucket}/${target.id}`;
+function isRemote(target: { readonly url: string }): boolean {
+  return !isDirectory(target);
 }
 
 function isQueueOf(queue: EventQueue, { bucket, target }: BucketTarget): boolean {

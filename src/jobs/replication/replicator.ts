@@ -2,26 +2,27 @@
 
 import { type Background, storeBackground } from "../../base/async/background.ts";
 import { CatchUp } from "./catch_up.ts";
+import type { FileScan } from "./file_scan.ts";
 import { KeyCopier, type TargetContext } from "./key_copier.ts";
 import { type Progress, ProgressWriter } from "./progress.ts";
-import { QueueDrain, REPLICATION_BATCH_MAX } from "./queue_drain.ts";
-import { parseEntry, queueOf } from "../../store/rules/replication_queue.ts";
+import { QueueDrain } from "./queue_drain.ts";
 import { REPLICATION_SAVE_MS } from "./object_status.ts";
 
 /** The polling interval of an idle queue, which bounds the usual lag. */
-const REPLICATION_POLL_MS = 250;
+export const REPLICATION_POLL_MS = 250;
 /** The time for writes in a cluster to see a changed rule. */
 export const REPLICATION_SETTLE_MS = 3_000;
 
 export interface ReplicatorOptions extends Omit<TargetContext, "signal"> {
   /** Whether this is a single server, whose objects are files that other programs can change. */
   readonly isAlone: boolean;
+  readonly scan: FileScan;
 }
 
 export class Replicator implements AsyncDisposable {
   readonly #options: ReplicatorOptions;
   readonly #background: Background;
-  readonly #catchUp: CatchUp;
+  readonly #drain: QueueDrain;
   /** Stores the progress now. It also works after disposal. */
   readonly save: () => Promise<void>;
 
@@ -33,16 +34,16 @@ export class Replicator implements AsyncDisposable {
     const background = this.#background = storeBackground(options.timers, options.log);
     const context = { ...options, signal: background.signal };
     const copier = new KeyCopier(context);
-    const drain = new QueueDrain({ ...context, copier, background, save: this.save });
+    const drain = this.#drain = new QueueDrain({ ...context, copier, background, save: this.save });
     const settleMs = options.isAlone ? 0 : REPLICATION_SETTLE_MS;
-    const catchUp = this.#catchUp = new CatchUp({ ...context, copier, settleMs });
+    const catchUp = new CatchUp({ ...context, copier, settleMs });
     const every = (ms: number, work: () => Promise<void>) =>
       background.every("replication", ms, work);
     options.progress.outage = undefined;
     every(REPLICATION_POLL_MS, () => drain.run());
     every(REPLICATION_POLL_MS, () => copier.retryFailures());
     every(REPLICATION_POLL_MS, () => catchUp.compare());
-    if (options.isAlone) every(REPLICATION_SAVE_MS, () => catchUp.scanFiles());
+    if (options.isAlone) every(REPLICATION_SAVE_MS, () => options.scan.runIfDue(context));
     every(REPLICATION_SAVE_MS, () => drain.updateSyncedTime().then(this.save));
   }
 
@@ -50,22 +51,11 @@ export class Replicator implements AsyncDisposable {
     return this.#options.progress;
   }
 
-  get hasScanned(): boolean {
-    return this.#catchUp.hasScanned;
-  }
-
-  /** Drops the oldest entries of the queue, and counts the deletions among them. */
-  async dropEntries(count: number): Promise<void> {
-    const { store: { index }, bucket, target, progress } = this.#options;
-    const queue = queueOf(bucket, target.id);
-    for (let left = count; left > 0 && !this.#background.isStopping;) {
-      const events = await index.listEvents(queue, Math.min(left, REPLICATION_BATCH_MAX));
-      if (events.length === 0) return;
-      progress.lostDeletions += events.filter((each) => parseEntry(each).kind === "delete").length;
-      await this.save();
-      await index.removeEvents(events);
-      left -= events.length;
-    }
+  /** Stops the work, and stores the final progress. */
+  async finish(): Promise<void> {
+    await this[Symbol.asyncDispose]();
+    await this.#drain.updateSyncedTime();
+    await this.save();
   }
 
   /** Aborts the requests in flight. Their entries stay in the queue. */

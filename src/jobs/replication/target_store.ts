@@ -12,9 +12,11 @@ import { BucketDestination } from "./bucket_destination.ts";
 import type { Destination } from "./destination.ts";
 import type { MirrorDestination } from "./mirror/mirror_destination.ts";
 import { type Mirrors, NO_MIRRORS } from "./mirror/mirrors.ts";
+import { HistoryDestination } from "./server/history_destination.ts";
 import {
   type BucketChoice,
   type ServerTarget,
+  serverUrlOf,
   targetIdOf,
   withServerTargets,
 } from "./server/server_target.ts";
@@ -125,14 +127,16 @@ export class TargetStore {
   /** Returns the targets of existing buckets that have no settings, but were never removed. */
   async listLost(only?: string): Promise<LostTarget[]> {
     const lost: LostTarget[] = [];
-    for (const stored of await listProgress(this.#store)) {
+    for (const stored of await listProgress(this.#store, only)) {
       if (only !== undefined && stored.bucket !== only) continue;
       const bucket = await this.#store.findBucket(stored.bucket);
       if (bucket === undefined || targetsOf(bucket.settings).some(({ id }) => id === stored.id)) {
         continue;
       }
       const progress = await findProgress(this.#store, stored);
-      if (progress !== undefined) lost.push({ ...stored, url: progress.url });
+      if (progress !== undefined) {
+        lost.push({ bucket: stored.bucket, id: stored.id, url: progress.url });
+      }
     }
     return lost;
   }
@@ -195,7 +199,12 @@ export class TargetStore {
   /** Opens a destination that the caller must dispose of. Throws like `openRemote`. */
   async openDestination(target: ReplicationTarget, signal?: AbortSignal): Promise<Destination> {
     if (isDirectory(target)) return this.mirrors.openDestination(target, signal);
-    return new BucketDestination(this.#store, target.id, await this.openRemote(target, signal));
+    const store = this.#store;
+    const ordinary = new BucketDestination(store, target.id, await this.openRemote(target, signal));
+    if (target.serverTargetId === undefined) return ordinary;
+    const root = await this.openRemote({ ...target, url: serverUrlOf(target) }, signal);
+    const copiesDeletions = target.rules.some((rule) => rule.copiesDeletions);
+    return new HistoryDestination({ store, ordinary, root, copiesDeletions });
   }
 
   /** Opens a client that the caller must dispose of. Throws if the credentials are unreadable. */

@@ -16,6 +16,7 @@ import type { Deployment } from "../deployments/deployment.ts";
 import { createIntegrityJobs, type IntegrityJobs } from "./integrity_jobs.ts";
 import { mirrorSettings } from "./mirror_settings.ts";
 import { exposeEvents, exposeEvictions, exposeRemovals } from "../metrics/store_metrics.ts";
+import { ConfiguredSecrets } from "../../api/access/identities/configured_secrets.ts";
 import { SecretCipher } from "../../api/access/identities/secret_cipher.ts";
 import type { KeyPair } from "../../api/auth/keyring.ts";
 import { Replication } from "../../jobs/replication/replication.ts";
@@ -59,10 +60,12 @@ export function openJobs(
   );
   const accessLogs = opened.use(new AccessLogs({ ...common, random: systemRandom }));
   const cipher = new SecretCipher(config.keyPairs, config.cluster?.clusterSecret);
+  const secrets = new ConfiguredSecrets(config.keyPairs, config.cluster?.clusterSecret);
   const replication = opened.use(
     new Replication({
       ...common,
       cipher,
+      secrets,
       ...mirroring,
       drill: config.drill,
       isOwn: ownsEvents,
@@ -126,6 +129,7 @@ export function openJobs(
     quotas,
     replaceKeys(pairs) {
       cipher.replace(pairs);
+      secrets.replace(pairs);
     },
     integrity,
     exposeMetrics(metrics) {

@@ -8,6 +8,7 @@ import { RemoteBucket } from "../../../jobs/remote/remote_bucket.ts";
 import { RemoteError } from "../../../jobs/remote/remote_error.ts";
 import { isRemoteRegion } from "../../../jobs/remote/target_url.ts";
 import type { Replication } from "../../../jobs/replication/replication.ts";
+import { targetIdOf } from "../../../jobs/replication/server/server_target.ts";
 import type { ServerTargetSpec } from "../../../jobs/replication/server/server_target_store.ts";
 import { normalizeUrl, type TargetSpec } from "../../../jobs/replication/target_store.ts";
 import { isDirectory } from "../../../store/rules/replication_targets.ts";
@@ -46,6 +47,7 @@ export async function addTarget(
 export async function addServerTarget(
   services: Pick<Services, "replication" | "store">,
   spec: ServerTargetSpec,
+  takesOver: boolean,
 ): Promise<AddedTarget> {
   requireValid(spec);
   const replication = requireReplication(services);
@@ -57,8 +59,15 @@ export async function addServerTarget(
   if ((await services.store.listBuckets()).some((bucket) => originOf(bucket) === origin)) {
     throw invalidArgument("A server cannot be replicated to one of its own buckets.");
   }
+  const { serverTargets, serverCopies } = replication;
+  const id = targetIdOf(normalizeUrl(spec.url));
+  await explainRemoteError(serverCopies.requireClaimable(id, remote, takesOver));
   const capabilities = await explainRemoteError(remote.check());
-  const id = await replication.serverTargets.add({ ...spec, capabilities });
+  const find = async () => (await serverTargets.list()).find((server) => server.id === id);
+  // A target from the configuration can be taken over, but not changed.
+  if (!(takesOver && (await find())?.isDeclared)) await serverTargets.add({ ...spec, capabilities });
+  const server = await find();
+  if (server !== undefined) await serverCopies.start(server);
   await replication.refresh();
   return { id, capabilities };
 }

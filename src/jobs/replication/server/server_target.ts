@@ -64,6 +64,11 @@ export function bucketUrlOf({ url }: Pick<ServerTarget, "url">, bucket: string):
   return isDirectory({ url }) ? url : `${url}/${bucket}`;
 }
 
+/** Returns the address of the server-wide target on an S3 server that a target is derived from. */
+export function serverUrlOf({ url }: ReplicationTarget): string {
+  return url.slice(0, url.lastIndexOf("/"));
+}
+
 /** Returns the server-wide targets that cover the bucket, but have not reached its settings yet. */
 export function listUnapplied(
   servers: readonly ServerTarget[],

@@ -95,6 +95,15 @@ export class ServerTargetStore {
     return removed.map(({ url }) => url);
   }
 
+  /** Has the effect of adding the target again, which compares all buckets with their copies. */
+  async restart(id: string): Promise<void> {
+    const restarted = (target: ServerTarget): ServerTarget => ({
+      ...target,
+      addedMs: Math.max(Date.now(), target.addedMs + 1),
+    });
+    await this.#change((all) => all.map((each) => each.id === id ? restarted(each) : each));
+  }
+
   /** Encrypts the credentials again if the server's secret has changed. */
   async renewCredentials({ sealed: old }: ServerTarget): Promise<void> {
     const opened = await this.#cipher.decrypt(old);

@@ -1,0 +1,89 @@
+/** Formats the reports of replication for `zs3 replication list` and the two status commands. */
+
+import { alignColumns } from "../../base/one_line.ts";
+import { count, formatBytes, formatDuration } from "../../base/quantities.ts";
+import type { ReplicationOverview } from "../../jobs/replication/replication.ts";
+import type { ServerTargetReport } from "../../jobs/replication/server/server_report.ts";
+import { describeProof, type TargetReport } from "../../jobs/replication/target_report.ts";
+
+/** The number of buckets without a target that are named. `zs3 status --json` names all. */
+const UNCOPIED_NAMED_MAX = 50;
+
+export function listLines(overview: ReplicationOverview): string[] {
+  const { targets, serverTargets, bucketsWithoutTarget } = overview;
+  const serverRows = serverTargets.map((server) =>
+    listRow("(all)", server, { ...server, prefix: "", isEnabled: true }, [
+      server.excluded.length > 0 && `excludes ${server.excluded.join(" ")}`,
+      server.included.length > 0 && `includes ${server.included.join(" ")}`,
+    ])
+  );
+  const rows = targets.filter((it) => !serverTargets.some(({ id }) => id === it.serverTargetId))
+    .flatMap((target) => target.rules.map((rule) => listRow(target.bucket, target, rule, [])));
+  const heading = ["bucket", "target", "prefix", "deletions", "bandwidth", ""];
+  return [
+    ...alignColumns([heading, ...serverRows, ...rows]),
+    ...uncopiedLines(bucketsWithoutTarget),
+  ];
+}
+
+export function statusLines(overview: ReplicationOverview): string[] {
+  const { targets, serverTargets, bucketsWithoutTarget, problems } = overview;
+  const heading = ["bucket", "target", "state", "waiting", "lag", "copied", "failed"];
+  const rows = targets.map((target) => [
+    target.bucket,
+    target.url,
+    target.state,
+    String(target.backlog),
+    formatDuration(target.lagSeconds * 1000),
+    `${count(target.copiedObjects, "object")} of ${formatBytes(target.copiedBytes)}`,
+    String(target.failedObjects),
+    describeProof(target),
+  ]);
+  const notes = new Set(targets.flatMap(({ drillNote }) => drillNote ?? []));
+  return [
+    ...alignColumns([[...heading, "proved restorable"], ...rows]),
+    ...serverTargets.map(describeServerTarget),
+    ...uncopiedLines(bucketsWithoutTarget),
+    ...Array.from(notes, (note) => `last restore drill: ${note}`),
+    ...(problems.length === 0 ? ["nothing needs attention"] : problems.map((it) => `! ${it}`)),
+    ...targets.flatMap(({ bucket, failures }) =>
+      failures.map(({ key, reason }) => `  ${bucket}/${key}: ${reason}`)
+    ),
+  ];
+}
+
+export function describeServerTarget(server: ServerTargetReport): string {
+  const { url, state, buckets, savedAt } = server;
+  return `replication of the server to ${url}: ${state}, ${count(buckets, "bucket")}, ` +
+    `users and settings ${savedAt === null ? "not copied yet" : `as of ${savedAt}`}, ` +
+    `proved restorable: ${describeProof(server)}`;
+}
+
+/** Returns whether `zs3 status` gives a target a line besides that of its server-wide target. */
+export function isNotable({ serverTargetId, backlog, failedObjects }: TargetReport): boolean {
+  return serverTargetId === undefined || backlog + failedObjects > 0;
+}
+
+export function uncopiedLines(buckets: readonly string[]): string[] {
+  if (buckets.length === 0) return [];
+  const more = buckets.length - UNCOPIED_NAMED_MAX;
+  const names = buckets.slice(0, UNCOPIED_NAMED_MAX).join(", ");
+  return [`buckets without a replication target: ${names}${more > 0 ? ` and ${more} more` : ""}`];
+}
+
+function listRow(
+  bucket: string,
+  { url, bytesPerSecond, isDeclared }: TargetReport | ServerTargetReport,
+  { prefix, copiesDeletions, isEnabled }: Omit<TargetReport["rules"][number], "id" | "priority">,
+  remarks: readonly (string | false)[],
+): string[] {
+  return [
+    bucket,
+    url,
+    prefix || "(all)",
+    copiesDeletions ? "copied" : "not copied",
+    bytesPerSecond ? `${formatBytes(bytesPerSecond)}/s` : "unlimited",
+    [isDeclared && "from the configuration", !isEnabled && "disabled", ...remarks].filter(Boolean)
+      .join(", "),
+  ];
+}

@@ -1,0 +1,296 @@
+/**
+ * Starts and stops the replicators of this node. A bucket's own target always has one. A target
+ * that is derived from a server-wide one has one only while there is work, and one shared loop
+ * watches all the others, so that a thousand idle buckets cost about as much as one.
+ */
+
+import { type Background, storeBackground } from "../../base/async/background.ts";
+import { KeyedQueue } from "../../base/async/keyed_queue.ts";
+import { sleep } from "../../base/async/timers.ts";
+import { S3Error } from "../../base/errors.ts";
+import type { EventQueue } from "../../store/model.ts";
+import { parseEntry, queueOf } from "../../store/rules/replication_queue.ts";
+import type { ReplicationTarget } from "../../store/rules/replication_targets.ts";
+import { REPLICATION_COMPARE_INTERVAL_MS } from "./catch_up.ts";
+import { FileScan, REPLICATION_SCAN_MS_MIN } from "./file_scan.ts";
+import { reasonOf } from "./key_copier.ts";
+import {
+  deleteProgress,
+  listProgress,
+  loadProgress,
+  type Progress,
+  ProgressWriter,
+} from "./progress.ts";
+import { REPLICATION_BATCH_MAX } from "./queue_drain.ts";
+import { REPLICATION_POLL_MS, Replicator, type ReplicatorOptions } from "./replicator.ts";
+import type { TargetStore } from "./target_store.ts";
+
+/** The number of derived targets that run at once. One more starts each second if others wait. */
+const AWAKE_MAX = 16;
+const OVERFLOW_MS = 1_000;
+/** The hard limit on that number, which bounds the memory. */
+const AWAKE_OVERFLOW_MAX = 64;
+/** The idle time after which a replicator stops, unless others wait for its place. */
+const IDLE_MS = 10_000;
+/** The interval for reading failures that a guard, a drill or another node has stored. */
+const RELOAD_MS = 15_000;
+/** The pause after each shared loop, as a multiple of the time that it took. */
+const POLL_SHARE = 20;
+const SCAN_SHARE = 200;
+
+export interface ReplicatorsOptions
+  extends Pick<ReplicatorOptions, "store" | "timers" | "log" | "isAlone"> {
+  readonly targets: Pick<TargetStore, "openDestination">;
+}
+
+export interface BucketTarget {
+  readonly bucket: string;
+  readonly target: ReplicationTarget;
+}
+
+/** The state of a target that this node is responsible for. */
+export interface Replica extends BucketTarget {
+  target: ReplicationTarget;
+  readonly scan: FileScan;
+  replicator?: Replicator | undefined;
+  /** The reason why the replicator could not start. */
+  startError?: string | undefined;
+  /** The last known progress, and the ETag of the stored one. */
+  progress?: Progress | undefined;
+  progressEtag?: string | undefined;
+  /** The elapsed time at which the target last had work. */
+  busyMs: number;
+}
+
+export class Replicators implements AsyncDisposable {
+  readonly #options: ReplicatorsOptions;
+  readonly #background: Background;
+  /** The replicas by `nameOf`, least recently started first. */
+  readonly #replicas = new Map<string, Replica>();
+  /** Serializes starts and stops. */
+  readonly #updates = new KeyedQueue();
+  /** The ids of the server-wide targets that may be written to. */
+  #writable: ReadonlySet<string> = new Set();
+  #isWatching = false;
+  /** The elapsed times of the shared loops' last actions, and of the next complete search. */
+  readonly #times = { reloadedMs: -Infinity, overflowedMs: -Infinity, scanDueMs: -Infinity };
+
+  constructor(options: ReplicatorsOptions) {
+    this.#options = options;
+    this.#background = storeBackground(options.timers, options.log);
+  }
+
+  get size(): number {
+    return this.#replicas.size;
+  }
+
+  find(each: { bucket: string; target: { id: string } }): Readonly<Replica> | undefined {
+    return this.#replicas.get(nameOf(each));
+  }
+
+  /** Makes the replicas match `own`, which is this node's part of `active`. */
+  update(
+    own: readonly BucketTarget[],
+    active: readonly BucketTarget[],
+    writable: ReadonlySet<string>,
+  ): Promise<void> {
+    return this.#updates.run("", async () => {
+      if (this.#background.isStopping) return;
+      this.#writable = writable;
+      const wanted = new Map(own.map((each) => [nameOf(each), each]));
+      await this.#dropOutdated(wanted, active);
+      for (const [name, { bucket, target }] of wanted) {
+        const replica = this.#replicas.get(name) ??
+          { bucket, target, scan: new FileScan(), busyMs: -Infinity };
+        this.#replicas.set(name, Object.assign(replica, { target, startError: undefined }));
+        if (target.serverTargetId === undefined) await this.#start(replica);
+        else if (!writable.has(target.serverTargetId)) await this.#stop(replica);
+      }
+      if (writable.size > 0) this.#watch();
+    });
+  }
+
+  /** Starts the retries of the failures that were just added to the stored progress. */
+  adoptFailures(each: BucketTarget): Promise<void> {
+    return this.#updates.run("", async () => {
+      const replica = this.#replicas.get(nameOf(each));
+      if (replica?.replicator !== undefined) await replica.replicator.save();
+      else if (replica !== undefined) replica.progress = undefined;
+    });
+  }
+
+  /** Drops the oldest entries of a queue, and counts the deletions among them. */
+  dropEntries({ bucket, target }: BucketTarget, count: number): Promise<void> {
+    return this.#updates.run("", async () => {
+      const { store } = this.#options;
+      const { replicator, progress: known } = this.#replicas.get(nameOf({ bucket, target })) ?? {};
+      const progress = (replicator && known) ?? await loadProgress(store, bucket, target);
+      const writer = new ProgressWriter(store, bucket, target.id);
+      for (let left = count; left > 0 && !this.#background.isStopping;) {
+        const limit = Math.min(left, REPLICATION_BATCH_MAX);
+        const events = await store.index.listEvents(queueOf(bucket, target.id), limit);
+        if (events.length === 0) return;
+        progress.lostDeletions += events.filter((it) => parseEntry(it).kind === "delete").length;
+        await (replicator?.save() ?? writer.save(progress));
+        await store.index.removeEvents(events);
+        left -= events.length;
+      }
+    });
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.#background[Symbol.asyncDispose]();
+    await this.#updates.run("", async () => {
+      const running = [...this.#replicas.values()].flatMap(({ replicator }) => replicator ?? []);
+      await Promise.all(running.map((replicator) => replicator[Symbol.asyncDispose]()));
+    });
+  }
+
+  async #dropOutdated(
+    wanted: ReadonlyMap<string, BucketTarget>,
+    active: readonly BucketTarget[],
+  ): Promise<void> {
+    const { store, log } = this.#options;
+    let remaining: ReadonlySet<string> | undefined;
+    for (const [name, { bucket, target, replicator }] of this.#replicas) {
+      if (wanted.get(name)?.target.changedMs === target.changedMs) continue;
+      await replicator?.[Symbol.asyncDispose]();
+      this.#replicas.delete(name);
+      if (wanted.has(name)) await replicator?.save();
+      else if (!(remaining ??= new Set(active.map(nameOf))).has(name)) {
+        const isOwn = target.serverTargetId === undefined;
+        if (isOwn) log.notice(`replication of ${bucket} to ${target.url} has ended`);
+        await deleteProgress(store, bucket, target.id);
+      }
+    }
+  }
+
+  async #start(replica: Replica): Promise<void> {
+    if (replica.replicator !== undefined) return;
+    const { bucket, target, scan } = replica;
+    try {
+      const progress = await loadProgress(this.#options.store, bucket, target);
+      const destination = await this.#options.targets.openDestination(target);
+      const context = { ...this.#options, bucket, target, progress, destination, scan };
+      Object.assign(replica, { progress, replicator: new Replicator(context) });
+    } catch (error) {
+      if (!(error instanceof S3Error)) throw error;
+      replica.startError = reasonOf(error);
+    }
+  }
+
+  async #stop(replica: Replica): Promise<void> {
+    try {
+      await replica.replicator?.finish();
+    } finally {
+      replica.replicator = undefined;
+    }
+  }
+
+  #watch(): void {
+    if (this.#isWatching) return;
+    this.#isWatching = true;
+    this.#background.every("replication", REPLICATION_POLL_MS, () => this.#poll());
+    if (this.#options.isAlone) this.#background.every("replication", 1000, () => this.#scan());
+  }
+
+  async #poll(): Promise<void> {
+    if (this.#writable.size === 0) return;
+    const { store, timers } = this.#options;
+    const startedMs = timers.elapsed();
+    const queued = new Set((await store.index.listEventQueues()).map(nameOfQueue));
+    const restMs = (timers.elapsed() - startedMs) * POLL_SHARE - REPLICATION_POLL_MS;
+    await this.#updates.run("", async () => {
+      await this.#reloadProgress();
+      await this.#wakeAndStop(queued);
+    });
+    if (restMs > 0) await sleep(timers, Math.min(restMs, 1000), this.#background.signal);
+  }
+
+  async #reloadProgress(): Promise<void> {
+    const { store, timers } = this.#options;
+    if (timers.elapsed() - this.#times.reloadedMs >= RELOAD_MS) {
+      this.#times.reloadedMs = timers.elapsed();
+      for (const { bucket, id, etag } of await listProgress(store)) {
+        const replica = this.#replicas.get(nameOf({ bucket, target: { id } }));
+        if (replica === undefined || replica.replicator || replica.progressEtag === etag) continue;
+        Object.assign(replica, { progress: undefined, progressEtag: etag });
+      }
+    }
+    for (const replica of this.#replicas.values()) {
+      if (replica.progress !== undefined) continue;
+      replica.progress = await loadProgress(store, replica.bucket, replica.target);
+    }
+  }
+
+  async #wakeAndStop(queued: ReadonlySet<string>): Promise<void> {
+    const { timers } = this.#options;
+    const [elapsedMs, nowMs] = [timers.elapsed(), timers.now()];
+    const awake: Replica[] = [];
+    const waiting: Replica[] = [];
+    const isQueued = (replica: Replica): boolean =>
+      queued.size > 0 && queued.has(queueNameOf(replica));
+    for (const replica of this.#replicas.values()) {
+      if (!this.#writable.has(replica.target.serverTargetId ?? "")) continue;
+      const isBusy = isQueued(replica) || hasWork(replica.progress, nowMs);
+      if (isBusy) replica.busyMs = elapsedMs;
+      if (replica.replicator !== undefined) awake.push(replica);
+      else if (isBusy && replica.startError === undefined) waiting.push(replica);
+    }
+    const idleMs = awake.length + waiting.length > AWAKE_MAX ? 0 : IDLE_MS;
+    const idle = awake.filter(({ busyMs }) => elapsedMs - busyMs > idleMs);
+    await Promise.all(idle.map((replica) => this.#stop(replica)));
+    const running = awake.length - idle.length;
+    let room = Math.max(0, AWAKE_MAX - running);
+    if (room === 0 && running < AWAKE_OVERFLOW_MAX && waiting.some(isQueued)) {
+      // Long copies and comparisons must not hold up the changes of other buckets.
+      room = elapsedMs - this.#times.overflowedMs >= OVERFLOW_MS ? 1 : 0;
+      if (room > 0) this.#times.overflowedMs = elapsedMs;
+    }
+    waiting.sort((a, b) => Number(isQueued(b)) - Number(isQueued(a)));
+    for (const replica of waiting.slice(0, room)) {
+      this.#replicas.delete(nameOf(replica));
+      this.#replicas.set(nameOf(replica), replica);
+      await this.#start(replica);
+    }
+  }
+
+  /** Searches the buckets that have no replicator. Between the rounds, it takes only new ones. */
+  async #scan(): Promise<void> {
+    const { timers } = this.#options;
+    const { signal } = this.#background;
+    const startedMs = timers.elapsed();
+    const isRound = startedMs >= this.#times.scanDueMs;
+    const due = [...this.#replicas.values()].filter(({ scan }) => isRound || !scan.hasScanned);
+    for (const { bucket, target, scan, replicator, progress } of due) {
+      if (replicator !== undefined || progress === undefined || signal.aborted) continue;
+      const context = { ...this.#options, bucket, target, progress, signal };
+      await this.#background.attempt("replication", () => scan.runIfDue(context));
+    }
+    const restMs = Math.max(REPLICATION_SCAN_MS_MIN, (timers.elapsed() - startedMs) * SCAN_SHARE);
+    if (isRound) this.#times.scanDueMs = timers.elapsed() + restMs;
+  }
+}
+
+export function nameOf({ bucket, target }: { bucket: string; target: { id: string } }): string {
+  return `${bucket}/${target.id}`;
+}
+
+export function nameOfQueue({ bucket, target }: EventQueue): string {
+  return `${bucket}/${target}`;
+}
+
+/** Returns the `nameOfQueue` of a target's queue. */
+export function queueNameOf({ bucket, target }: BucketTarget): string {
+  return nameOfQueue(queueOf(bucket, target.id));
+}
+
+/** Returns whether a replicator has anything to do besides draining its queue. */
+function hasWork(progress: Progress | undefined, nowMs: number): boolean {
+  if (progress === undefined) return false;
+  const { isBehind, hasFoundFiles, hasBacklog, comparison, unlistedFailures, outage } = progress;
+  return isBehind || hasFoundFiles || hasBacklog === true || unlistedFailures > 0 ||
+    comparison !== undefined || outage !== undefined ||
+    Math.abs(nowMs - progress.comparedMs) >= REPLICATION_COMPARE_INTERVAL_MS ||
+    progress.failures.some(({ retryAtMs }) => retryAtMs <= nowMs);
+}

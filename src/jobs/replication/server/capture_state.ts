@@ -1,0 +1,57 @@
+/** Collects the state that a server-wide target stores besides objects. */
+
+import { hash } from "node:crypto";
+import { SYSTEM_BUCKET } from "../../../store/names.ts";
+import type { BucketInfo, ObjectStore } from "../../../store/object_store.ts";
+import { ownTargets, targetsOf } from "../../../store/rules/replication_targets.ts";
+import { findObject } from "../../../store/find_object.ts";
+import type { CredentialCipher } from "../target_store.ts";
+import { IDENTITIES_KEY, type ServerState, type StateSecrets } from "./server_state.ts";
+import { covers, type ServerTarget } from "./server_target.ts";
+import { findSystemRecord } from "./system_record.ts";
+
+export interface CaptureOptions {
+  readonly store: ObjectStore;
+  readonly cipher: CredentialCipher;
+  readonly secrets: StateSecrets;
+}
+
+export interface CapturedState {
+  /** A hash that changes with the state. It covers no plaintext secret. */
+  readonly hash: string;
+  /** Reads the rest of the state and decrypts its secrets, which is slow. */
+  complete(): Promise<ServerState>;
+}
+
+export async function captureState(
+  { store, cipher, secrets }: CaptureOptions,
+  server: ServerTarget,
+  all: readonly BucketInfo[],
+): Promise<CapturedState> {
+  const { bytesPerSecond, copiesDeletions, excluded, included } = server;
+  const options = { bytesPerSecond, copiesDeletions, excluded, included };
+  const buckets = all.filter(({ name }) => name !== SYSTEM_BUCKET)
+    .map((info) => ({ info: withOwnTargets(info), hasObjects: covers(server, info) }));
+  const users = await store.findBucket(SYSTEM_BUCKET) &&
+    await findObject(store, { bucket: SYSTEM_BUCKET, key: IDENTITIES_KEY });
+  return {
+    hash: hash("sha256", JSON.stringify([options, buckets, users?.etag, server.addedMs])),
+    async complete() {
+      const record = await findSystemRecord(store, IDENTITIES_KEY);
+      const identities = record && await secrets.exportIdentities(JSON.stringify(record.value));
+      const credentials: Record<string, string> = {};
+      for (const { sealed } of buckets.flatMap(({ info }) => targetsOf(info.settings))) {
+        const opened = await cipher.decrypt(sealed);
+        if (opened !== undefined) credentials[sealed] = opened.text;
+      }
+      return { buckets, identities, credentials, options };
+    },
+  };
+}
+
+function withOwnTargets({ isMissing: _, ...info }: BucketInfo): BucketInfo {
+  const { replication: _all, ...settings } = info.settings ?? {};
+  const own = ownTargets(targetsOf(info.settings));
+  const replication = own.length > 0 && { replication: JSON.stringify(own) };
+  return { ...info, settings: { ...settings, ...replication } };
+}

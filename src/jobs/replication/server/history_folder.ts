@@ -1,0 +1,162 @@
+/**
+ * The folder of one bucket under the reserved prefix. It holds the histories of keys, and the
+ * stored bytes of the versions that are not ordinary copies. The bytes of an encrypted version are
+ * its ciphertext. They are saved in chunks, which need nothing but PUT and GET from a provider.
+ */
+
+import { MiB } from "../../../base/limits.ts";
+import { encryptedSize } from "../../../store/encryption/chunk_format.ts";
+import { EtagHash, findContentHash, storedBytesOf } from "../../../store/etag_hash.ts";
+import type { Body } from "../../../store/object_store.ts";
+import type { RemoteBucket } from "../../remote/remote_bucket.ts";
+import { sourceDamaged } from "../../remote/source_bytes.ts";
+import { REMOTE_READ_ATTEMPTS_MAX, withRetries } from "../../remote/with_retries.ts";
+import {
+  bucketFolderOf,
+  COMPLETE,
+  HISTORIES,
+  historyNameOf,
+  type KeyHistory,
+  recordedIdOf,
+  type RecordedObject,
+} from "./key_history.ts";
+import {
+  damaged,
+  decodeDocument,
+  deleteBytes,
+  encodeDocument,
+  findBytes,
+  putBytes,
+} from "./reserved_objects.ts";
+
+/** This size is part of the stored format. */
+const CHUNK_BYTES = 4 * MiB;
+/** Smaller versions do not wait for one of the target's few streams. */
+const SMALL_BYTES_MAX = 1 * MiB;
+
+/** Every method throws RemoteError. */
+export class HistoryFolder {
+  readonly #root: RemoteBucket;
+  readonly #path: string;
+
+  /** `root` is the server-wide target. */
+  constructor(root: RemoteBucket, bucket: string, origin: string) {
+    this.#root = root;
+    this.#path = bucketFolderOf(bucket, origin);
+  }
+
+  find(key: string): Promise<KeyHistory | "damaged" | undefined> {
+    return this.findByName(historyNameOf(key));
+  }
+
+  async findByName(name: string): Promise<KeyHistory | "damaged" | undefined> {
+    const bytes = await findBytes(this.#root, this.#path + name);
+    if (bytes === undefined) return undefined;
+    const history = decodeDocument<KeyHistory>(bytes);
+    return typeof history?.key === "string" && historyNameOf(history.key) === name
+      ? history
+      : "damaged";
+  }
+
+  /** Returns one page of the names of the histories. */
+  async listNames(token?: string): Promise<{ names: string[]; token: string | undefined }> {
+    const page = await this.#root.listPage(this.#path + HISTORIES, { "continuation-token": token });
+    return {
+      names: page.objects.map(({ key }) => key.slice(this.#path.length)),
+      token: page.token,
+    };
+  }
+
+  put(history: KeyHistory): Promise<void> {
+    return putBytes(this.#root, this.#path + historyNameOf(history.key), encodeDocument(history));
+  }
+
+  delete(key: string): Promise<void> {
+    return deleteBytes(this.#root, this.#path + historyNameOf(key));
+  }
+
+  markComplete(): Promise<void> {
+    return putBytes(this.#root, this.#path + COMPLETE, new Uint8Array());
+  }
+
+  async isComplete(): Promise<boolean> {
+    return await findBytes(this.#root, this.#path + COMPLETE) !== undefined;
+  }
+
+  /**
+   * Saves the bytes of a version, and returns their hash. `open` is called once a stream is free.
+   * Throws SourceDamaged before the last chunk is sent, unless the bytes have the recorded hash.
+   */
+  async saveContent(version: RecordedObject, open: () => Body): Promise<string> {
+    const { streams, signal } = this.#root;
+    const { size } = storedBytesOf(version.info);
+    using _stream = size > SMALL_BYTES_MAX ? await streams.acquire(1, signal) : undefined;
+    const hash = hashOf(version);
+    const keys = this.#chunksOf(version).map(({ key }) => key);
+    const buffer = new Uint8Array(Math.min(size, CHUNK_BYTES));
+    let [filled, total, sent] = [0, 0, 0];
+    for await (let bytes of open()) {
+      hash.update(bytes);
+      if ((total += bytes.length) > size) throw sourceDamaged();
+      while (bytes.length > 0) {
+        if (filled === buffer.length) {
+          await putBytes(this.#root, keys[sent++] ?? "", buffer);
+          filled = 0;
+        }
+        const piece = bytes.subarray(0, buffer.length - filled);
+        buffer.set(piece, filled);
+        filled += piece.length;
+        bytes = bytes.subarray(piece.length);
+      }
+    }
+    const digest = hash.digest();
+    if (total < size || digest !== (findContentHash(version.info) ?? digest)) throw sourceDamaged();
+    if (size > 0) await putBytes(this.#root, keys[sent] ?? "", buffer.subarray(0, filled));
+    return digest;
+  }
+
+  /** Yields the saved bytes. The caller verifies them. */
+  async *readContent(version: RecordedObject): Body {
+    for (const { key } of this.#chunksOf(version)) {
+      const read = () => findBytes(this.#root, key);
+      const bytes = await withRetries(REMOTE_READ_ATTEMPTS_MAX, read, this.#root.signal);
+      if (bytes === undefined) throw damaged(key);
+      yield bytes;
+    }
+  }
+
+  /** Returns whether every chunk exists, has the right size and can be read. */
+  async hasContent(version: RecordedObject): Promise<boolean> {
+    for (const { key, size } of this.#chunksOf(version)) {
+      const chunk = await this.#root.head(key);
+      if (chunk?.size !== size || chunk.isArchived || chunk.isDamaged) return false;
+    }
+    return true;
+  }
+
+  /** Reads the saved bytes, and returns whether they have their hash. */
+  async isContentIntact(version: RecordedObject): Promise<boolean> {
+    if (!await this.hasContent(version)) return false;
+    const hash = hashOf(version);
+    for await (const bytes of this.readContent(version)) hash.update(bytes);
+    return hash.digest() === version.savedHash;
+  }
+
+  async deleteContent(version: RecordedObject): Promise<void> {
+    for (const { key } of this.#chunksOf(version)) await deleteBytes(this.#root, key);
+  }
+
+  #chunksOf(version: RecordedObject): { key: string; size: number }[] {
+    const { size } = storedBytesOf(version.info);
+    const name = `${this.#path}versions/${recordedIdOf(version)}`;
+    return Array.from({ length: Math.ceil(size / CHUNK_BYTES) }, (_, index) => ({
+      key: `${name}.${index}`,
+      size: Math.min(CHUNK_BYTES, size - index * CHUNK_BYTES),
+    }));
+  }
+}
+
+function hashOf({ info, parts }: RecordedObject): EtagHash {
+  const isCiphertext = info.meta.encryption?.bytes !== undefined;
+  return new EtagHash(parts?.map(({ size }) => isCiphertext ? encryptedSize(size) : size));
+}

@@ -1,0 +1,276 @@
+/** Presents a server-wide target as the source of an import. */
+
+import { DatabaseSync } from "node:sqlite";
+import { eachLimited } from "../../../base/async/concurrency.ts";
+import { findContentHash } from "../../../store/etag_hash.ts";
+import type * as api from "../../../store/object_store.ts";
+import { idAfter, NULL_VERSION, versionIdOf } from "../../../store/version_id.ts";
+import type { Account } from "../../account.ts";
+import {
+  type Evidence,
+  IMPORT_CONCURRENCY,
+  type ImportSource,
+  type SourceObject,
+} from "../../import/import_contract.ts";
+import { RemoteAttributes } from "../../import/remote_attributes.ts";
+import { read } from "../../import/remote_read.ts";
+import { describeRemote, NO_META } from "../../import/remote_source.ts";
+import { listCurrent } from "../../import/remote_versions.ts";
+import { originOf } from "../../remote/marker.ts";
+import type { RemoteBucket } from "../../remote/remote_bucket.ts";
+import type { RemoteObject } from "../../remote/remote_object.ts";
+import { HistoryFolder } from "./history_folder.ts";
+import { findCopy } from "./history_writer.ts";
+import { identityOf, isInCopy, type KeyHistory, type RecordedObject } from "./key_history.ts";
+import type { SavedBucket } from "./server_state.ts";
+
+export interface HistorySourceOptions {
+  readonly root: RemoteBucket;
+  /** Opens the place of one bucket's ordinary copies. The source disposes of it. */
+  readonly openBucket: (bucket: string) => RemoteBucket;
+  readonly buckets: readonly SavedBucket[];
+  /** The time since which deletions are undone, or Infinity. */
+  readonly sinceMs: number;
+  readonly account: Account;
+  /** Returns whether the master key of an encrypted object is available. */
+  readonly hasKey: (meta: api.ObjectMeta) => Promise<boolean>;
+}
+
+/** A version to restore, with the place of its content. */
+type PlannedVersion =
+  | { readonly kind: "marker"; readonly info: api.DeleteMarker }
+  | (RecordedObject & { readonly isInCopy: boolean })
+  /** An ordinary copy that no history describes. */
+  | { readonly kind: "copy"; readonly info: api.ObjectInfo };
+
+const PLAN_BATCH = 100;
+
+export class HistorySource implements ImportSource, Disposable {
+  readonly #options: HistorySourceOptions;
+  readonly #buckets: ReadonlyMap<string, SavedBucket>;
+  /** The plans of the keys that have a history. An import lists each bucket three times. */
+  readonly #plans = new DatabaseSync("");
+  readonly #planned = new Set<string>();
+  readonly #versions = new WeakMap<api.VersionTarget, PlannedVersion>();
+  readonly #described = new WeakMap<api.VersionTarget, SourceObject>();
+  readonly #attributes = new RemoteAttributes({ hasLock: false, hasAcls: false });
+  #open: { readonly bucket: string; readonly remote: RemoteBucket } | undefined;
+
+  constructor(options: HistorySourceOptions) {
+    this.#options = options;
+    this.#buckets = new Map(options.buckets.map((bucket) => [bucket.info.name, bucket]));
+    // An empty name creates a temporary file, so the plans of a large bucket need no memory.
+    this.#plans.exec("CREATE TABLE plans (bucket, key, versions, PRIMARY KEY (bucket, key))");
+  }
+
+  [Symbol.dispose](): void {
+    this.#open?.remote[Symbol.dispose]();
+    this.#plans.close();
+  }
+
+  listBuckets(): Promise<readonly api.BucketInfo[]> {
+    return Promise.resolve(this.#options.buckets.map(({ info }) => info));
+  }
+
+  async *listKeys(name: string): AsyncGenerator<readonly api.ListedVersionEntry[]> {
+    const { info: bucket, hasObjects } = required(this.#buckets.get(name));
+    if (!hasObjects) return;
+    if (!this.#planned.has(name)) await this.#planBucket(bucket);
+    const list = this.#plans.prepare(
+      "SELECT key, versions FROM plans WHERE bucket = ? AND key > ? ORDER BY key LIMIT ?",
+    );
+    for (let after = "";;) {
+      const rows = list.all(name, after, PLAN_BATCH);
+      if (rows.length === 0) break;
+      for (const row of rows) {
+        const versions: PlannedVersion[] = JSON.parse(String(row.versions));
+        if (versions.length > 0) {
+          yield versions.map((it, at) => this.#entryOf(bucket, it, at === 0));
+        }
+        after = String(row.key);
+      }
+    }
+    const find = this.#plans.prepare("SELECT 1 FROM plans WHERE bucket = ? AND key = ?");
+    for await (const [copy] of listCurrent(this.#remoteOf(name))) {
+      if (copy === undefined || find.get(name, JSON.stringify(copy.key))) continue;
+      yield [this.#entryOf(bucket, planCopy(name, copy.key, copy, NULL_VERSION), true)];
+    }
+  }
+
+  /** A restore deletes nothing, so it never needs to deny a version. */
+  has(): Promise<boolean> {
+    return Promise.resolve(true);
+  }
+
+  async describe(listed: api.ObjectInfo): Promise<api.ObjectInfo> {
+    const version = required(this.#versions.get(listed));
+    const object = version.kind !== "object"
+      ? await this.#describeCopy(listed)
+      : version.isInCopy
+      ? await this.#describeRecordedCopy(listed, version)
+      : this.#describeSaved(listed, version);
+    this.#described.set(object.info, object);
+    return object.info;
+  }
+
+  open(target: api.VersionTarget): Promise<SourceObject> {
+    return Promise.resolve(required(this.#described.get(target)));
+  }
+
+  async #planBucket(bucket: api.BucketInfo): Promise<void> {
+    const { account, sinceMs } = this.#options;
+    const { name } = bucket;
+    const folder = this.#folderOf(name);
+    if (!await read(() => folder.isComplete())) {
+      account.add(
+        "notVerified",
+        name,
+        "its first copy had not finished, so objects may be missing",
+      );
+    }
+    const insert = this.#plans.prepare("INSERT OR REPLACE INTO plans VALUES (?, ?, ?)");
+    let token: string | undefined;
+    do {
+      const page = await read(() => folder.listNames(token));
+      await eachLimited(page.names, IMPORT_CONCURRENCY, async (historyName) => {
+        const history = await read(() => folder.findByName(historyName));
+        if (history === undefined) return;
+        if (history === "damaged") {
+          const reason = "the history of a key is damaged, so only its ordinary copy is restored";
+          return account.add("failed", `${name} (${historyName})`, reason);
+        }
+        const copy = await read(() => findCopy(this.#remoteOf(name), history.key));
+        const versions = planKey(bucket, history, copy, sinceMs);
+        // JSON escapes a NUL, at which node:sqlite would end the key.
+        insert.run(name, JSON.stringify(history.key), JSON.stringify(versions));
+      });
+      token = page.token;
+    } while (token !== undefined);
+    this.#planned.add(name);
+  }
+
+  #entryOf(
+    { versioning }: api.BucketInfo,
+    version: PlannedVersion,
+    isLatest: boolean,
+  ): api.ListedVersionEntry {
+    if (version.kind === "marker") return { kind: "marker", marker: version.info, isLatest };
+    const id = versionIdOf(version.info);
+    const versionId = versioning === undefined && id === NULL_VERSION ? undefined : id;
+    const object = { ...version.info, partCount: version.info.partCount, versionId };
+    this.#versions.set(object, version);
+    return { kind: "object", object, isLatest };
+  }
+
+  #describeCopy(listed: api.ObjectInfo): Promise<SourceObject> {
+    const place = { remote: this.#remoteOf(listed.bucket), key: listed.key, versionId: undefined };
+    return describeRemote(place, listed, this.#attributes, () => Promise.resolve(undefined));
+  }
+
+  /** Combines the recorded metadata with the content of the ordinary copy, which is plaintext. */
+  async #describeRecordedCopy(
+    listed: api.ObjectInfo,
+    { parts }: RecordedObject,
+  ): Promise<SourceObject> {
+    const copy = await this.#describeCopy(listed);
+    const { encryption, contentHash: _, ...meta } = listed.meta;
+    if (encryption === undefined) {
+      const hash = findContentHash(listed);
+      const evidence: Evidence = hash === undefined ? withOwnParts(copy) : { kind: "hash", hash };
+      return { ...copy, info: listed, parts, evidence };
+    }
+    // Without `bytes`, the store encrypts the plaintext again, with the same master key if it can.
+    const { bytes: _bytes, ...request } = encryption;
+    const keyId = await this.#options.hasKey(listed.meta) ? request.keyId : "";
+    const info = { ...listed, meta: { ...meta, encryption: { ...request, keyId } } };
+    return { ...copy, info, parts, evidence: withOwnParts(copy) };
+  }
+
+  #describeSaved(info: api.ObjectInfo, version: RecordedObject): SourceObject {
+    // If the server was lost before it updated the history, the content is saved without a hash.
+    const hash = version.savedHash ?? findContentHash(info);
+    return {
+      info,
+      parts: version.parts,
+      evidence: hash === undefined
+        ? { kind: "none", reason: "the source recorded no hash" }
+        : { kind: "hash", hash },
+      body: () => this.#folderOf(info.bucket).readContent(version),
+      [Symbol.dispose]() {},
+    };
+  }
+
+  #folderOf(name: string): HistoryFolder {
+    const { info } = required(this.#buckets.get(name));
+    return new HistoryFolder(this.#options.root, name, originOf(info));
+  }
+
+  /** An import works on one bucket at a time, so only one client is open. */
+  #remoteOf(bucket: string): RemoteBucket {
+    if (this.#open?.bucket !== bucket) {
+      this.#open?.remote[Symbol.dispose]();
+      this.#open = { bucket, remote: this.#options.openBucket(bucket) };
+    }
+    return this.#open.remote;
+  }
+}
+
+/** Returns the versions to restore, newest first. */
+function planKey(
+  { name, versioning }: api.BucketInfo,
+  history: KeyHistory,
+  copy: RemoteObject | undefined,
+  sinceMs: number,
+): PlannedVersion[] {
+  const kept = history.versions.filter(({ removedMs = Infinity }) => removedMs >= sinceMs);
+  if (kept.some(({ removedMs }) => removedMs !== undefined)) {
+    kept.sort((a, b) => b.info.modifiedMs - a.info.modifiedMs);
+  }
+  const versions = kept.map((version): PlannedVersion =>
+    version.kind === "marker"
+      ? version
+      : { ...version, isInCopy: version.savedHash === undefined && isInCopy(version.info, copy) }
+  );
+  if (copy === undefined) return versions;
+  const isLater = identityOf(copy) !== history.copy;
+  if (!isLater && (versions.length > 0 || (history.deletedMs ?? -Infinity) < sinceMs)) {
+    return versions;
+  }
+  const { modifiedMs } = copy.marker ?? copy;
+  const isRecorded = kept.some((version) =>
+    version.kind === "object" && version.info.modifiedMs === modifiedMs &&
+    isInCopy(version.info, copy)
+  );
+  if (isRecorded && versioning !== undefined) return versions;
+  // The version id of a write that the history missed is unknown, so it gets a repeatable one.
+  const ids = versions.map(({ info }) => versionIdOf(info));
+  const last = ids.find((id) => id !== NULL_VERSION);
+  const id = versioning === "Enabled" && ids.length > 0
+    ? idAfter(modifiedMs, last, "0".repeat(12))
+    : NULL_VERSION;
+  return [planCopy(name, history.key, copy, id), ...versions.filter((_, at) => ids[at] !== id)];
+}
+
+function planCopy(
+  bucket: string,
+  key: string,
+  { size, modifiedMs }: Pick<RemoteObject, "size" | "modifiedMs">,
+  versionId: string,
+): PlannedVersion {
+  const info = { bucket, key, size, modifiedMs, versionId, etag: "", partCount: undefined };
+  return { kind: "copy", info: { ...info, meta: NO_META } };
+}
+
+/** Returns the evidence of a copy in a form that does not depend on the parts that are restored. */
+function withOwnParts({ evidence, parts = [] }: SourceObject): Evidence {
+  const partSizes = parts.map(({ size }) => size);
+  if (evidence.kind === "hash") return { ...evidence, partSizes: evidence.partSizes ?? partSizes };
+  const candidate = evidence.candidate &&
+    { candidate: { ...evidence.candidate, partSizes: evidence.candidate.partSizes ?? partSizes } };
+  return { ...evidence, ...candidate };
+}
+
+function required<T>(found: T | undefined): T {
+  if (found === undefined) throw new TypeError("the item is not from this source");
+  return found;
+}

@@ -1,0 +1,202 @@
+/**
+ * Brings the history of one key up to date. The order of the writes keeps the target restorable if
+ * the server is lost in between: noncurrent content, the ordinary copy, the history, and deletions.
+ */
+
+import { isDeepStrictEqual } from "node:util";
+import { S3Error } from "../../../base/errors.ts";
+import { allVersions, infoOf } from "../../../store/all_versions.ts";
+import type { Body, Target } from "../../../store/object_store.ts";
+import type { Store } from "../../../store/store.ts";
+import { NULL_VERSION, versionIdOf } from "../../../store/version_id.ts";
+import type { RemoteBucket } from "../../remote/remote_bucket.ts";
+import { unlessStatus } from "../../remote/remote_error.ts";
+import type { RemoteObject } from "../../remote/remote_object.ts";
+import { ImportStopped } from "../../import/import_contract.ts";
+import { download } from "../../import/remote_read.ts";
+import type { HistoryFolder } from "./history_folder.ts";
+import {
+  identityOf,
+  isInCopy,
+  isPlain,
+  keepRemoved,
+  type KeyHistory,
+  recordedIdOf,
+  type RecordedObject,
+  type RecordedVersion,
+  toRecorded,
+} from "./key_history.ts";
+
+export interface HistoryWriterOptions {
+  readonly store: Store<unknown>;
+  readonly target: Target;
+  /** The place of the ordinary copies. */
+  readonly remote: RemoteBucket;
+  readonly folder: HistoryFolder;
+  readonly copiesDeletions: boolean;
+  /** Whether content that the history records as saved must be sent again. */
+  readonly isResend: boolean;
+}
+
+/** A version was removed or replaced while it was read. The queue has an entry for that change. */
+class VersionGone extends Error {}
+
+/** Returns the versions of a key, newest first. */
+export async function readVersions(
+  store: Store<unknown>,
+  { bucket, key }: Target,
+): Promise<RecordedVersion[]> {
+  const query = { prefix: key, delimiter: "", after: undefined, limit: 2 };
+  const first = (await store.listVersions(bucket, query)).entries
+    .filter((entry) => entry.kind !== "prefix").filter((entry) => infoOf(entry).key === key);
+  if (first.length < query.limit) return first.map(toRecorded);
+  const { value = [] } = await allVersions(store, bucket, { prefix: key }).next();
+  return value.filter((entry: typeof first[0]) => infoOf(entry).key === key).map(toRecorded);
+}
+
+/** Returns the ordinary copy. A key that is too long for the target has none. */
+export function findCopy(remote: RemoteBucket, key: string): Promise<RemoteObject | undefined> {
+  return unlessStatus([400], remote.head(key));
+}
+
+/** An instance performs one update. */
+export class HistoryWriter {
+  readonly #options: HistoryWriterOptions;
+  readonly #old: KeyHistory | undefined;
+  readonly #isDamaged: boolean;
+  /** The objects whose parts or saved content are known, by `recordedIdOf`. */
+  readonly #known = new Map<string, RecordedObject>();
+  /** The ids of the versions whose content this update has sent. */
+  readonly #sent = new Set<string>();
+  sentBytes = 0;
+
+  static async open(options: HistoryWriterOptions): Promise<HistoryWriter> {
+    return new HistoryWriter(options, await options.folder.find(options.target.key));
+  }
+
+  private constructor(options: HistoryWriterOptions, old: KeyHistory | "damaged" | undefined) {
+    this.#options = options;
+    this.#isDamaged = old === "damaged";
+    this.#old = old === "damaged" ? undefined : old;
+    for (const version of this.#old?.versions ?? []) {
+      if (version.kind === "object") this.#known.set(recordedIdOf(version), version);
+    }
+  }
+
+  /** Saves the content that would be lost when the ordinary copy is replaced or deleted. */
+  async prepare(): Promise<void> {
+    const [current, ...noncurrent] = await readVersions(this.#options.store, this.#options.target);
+    try {
+      for (const version of noncurrent) await this.#complete(version, true);
+    } catch (error) {
+      if (!isGone(error)) throw error;
+    }
+    if (current?.kind === "object") await this.#saveRemoved([current, ...noncurrent]);
+  }
+
+  /** Writes the history, after the ordinary copy has been updated. */
+  async finish(): Promise<void> {
+    const { store, target, remote, folder, copiesDeletions } = this.#options;
+    const { key } = target;
+    const copy = await findCopy(remote, key);
+    const existing: RecordedVersion[] = [];
+    try {
+      for (const [index, version] of (await readVersions(store, target)).entries()) {
+        const isCopied = index === 0 && version.kind === "object" && isInCopy(version.info, copy);
+        existing.push(await this.#complete(version, !isCopied));
+      }
+    } catch (error) {
+      if (isGone(error)) return;
+      throw error;
+    }
+    const old = this.#old?.versions.map((it) => ({ ...it, ...this.#contentOf(it) })) ?? [];
+    const removed = copiesDeletions ? [] : keepRemoved(old, existing, copy, Date.now());
+    const versions = [...existing, ...removed];
+    const identity = copy && identityOf(copy);
+    const earlierMs = identity === this.#old?.copy ? this.#old?.deletedMs : undefined;
+    const deletedMs = existing.length === 0 ? earlierMs ?? Date.now() : undefined;
+    const history = JSON.parse(JSON.stringify({ key, copy: identity, deletedMs, versions }));
+    if (needsHistory(history, copy)) {
+      if (!isDeepStrictEqual(history, this.#old)) await folder.put(history);
+    } else if (this.#old !== undefined || this.#isDamaged) await folder.delete(key);
+    const kept = new Set(versions.map(recordedIdOf));
+    for (const [id, version] of this.#known) {
+      if (version.savedHash !== undefined && !kept.has(id)) await folder.deleteContent(version);
+    }
+  }
+
+  #contentOf(version: RecordedVersion): Pick<RecordedObject, "parts" | "savedHash"> {
+    const { parts, savedHash } = this.#known.get(recordedIdOf(version)) ?? {};
+    return { parts, savedHash };
+  }
+
+  /** Adds the parts and the saved hash to an existing version. */
+  async #complete(listed: RecordedVersion, mustSave: boolean): Promise<RecordedVersion> {
+    if (listed.kind === "marker") return listed;
+    const { store, folder, isResend } = this.#options;
+    const id = recordedIdOf(listed);
+    let version = { ...listed, ...this.#contentOf(listed) };
+    if (listed.info.partCount !== undefined && version.parts === undefined) {
+      const parts = await store.findParts({ ...listed.info, isBackground: true });
+      if (parts?.length !== listed.info.partCount) throw new VersionGone();
+      version = { ...version, parts };
+    }
+    if (version.savedHash === undefined ? mustSave : isResend && !this.#sent.has(id)) {
+      const savedHash = await folder.saveContent(version, () => readStored(store, listed));
+      version = { ...version, savedHash };
+      this.#sent.add(id);
+      this.sentBytes += listed.info.size;
+    }
+    this.#known.set(id, version);
+    return version;
+  }
+
+  /**
+   * Saves a removed version whose only content is the ordinary copy. Emptying a bucket removes the
+   * current version first, and the version that then becomes current would overwrite that copy.
+   */
+  async #saveRemoved(existing: readonly RecordedVersion[]): Promise<void> {
+    const { target: { key }, remote, folder, copiesDeletions } = this.#options;
+    const ids = new Set(existing.map(({ info }) => versionIdOf(info)));
+    const version = this.#known.values().find(({ info, savedHash }) =>
+      savedHash === undefined && !ids.has(versionIdOf(info)) && info.meta.encryption === undefined
+    );
+    if (copiesDeletions || version === undefined) return;
+    const copy = await findCopy(remote, key);
+    if (copy === undefined || !isInCopy(version.info, copy) || copy.isArchived) return;
+    const open = () => download({ remote, key, versionId: undefined }, copy);
+    try {
+      const savedHash = await folder.saveContent(version, open);
+      this.#known.set(recordedIdOf(version), { ...version, savedHash });
+    } catch (error) {
+      if (error instanceof ImportStopped) throw error.cause;
+      // A damaged copy of a deleted version must not hold up the versions that exist.
+      if (remote.signal.aborted || (error as { isRetryable?: boolean }).isRetryable) throw error;
+    }
+  }
+}
+
+/** Returns whether a restore needs the history, given the ordinary copy. */
+function needsHistory({ versions }: KeyHistory, copy: RemoteObject | undefined): boolean {
+  const [first] = versions;
+  if (first === undefined) return copy !== undefined;
+  const isExact = first.kind === "object" && first.removedMs === undefined &&
+    first.savedHash === undefined && copy?.marker?.modifiedMs === first.info.modifiedMs;
+  return !(isExact && isPlain(versions));
+}
+
+async function* readStored(store: Store<unknown>, version: RecordedObject): Body {
+  const { bucket, key, versionId = NULL_VERSION } = version.info;
+  using object = await store.openStored({ bucket, key, versionId, isBackground: true });
+  if (recordedIdOf({ kind: "object", info: object.info }) !== recordedIdOf(version)) {
+    throw new VersionGone();
+  }
+  const body = object.body();
+  if (body instanceof Uint8Array) yield body;
+  else yield* body;
+}
+
+function isGone(error: unknown): boolean {
+  return error instanceof VersionGone || (error instanceof S3Error &&
+    ["NoSuchKey", "NoSuchVersion", "MethodNotAllowed"].includes(error.code));
+}

@@ -1,0 +1,85 @@
+/**
+ * Keeps two servers from writing to one server-wide target. The target holds the token of its
+ * owner, and the owner replaces that token at every start. Two servers with the same data, such as
+ * the original and a restored or cloned one, therefore diverge as soon as the second one starts.
+ */
+
+import type { ObjectStore } from "../../../store/object_store.ts";
+import type { RemoteBucket } from "../../remote/remote_bucket.ts";
+import { findBytes, putBytes, RESERVED } from "./reserved_objects.ts";
+import { findSystemRecord, type SystemRecord, writeSystemRecord } from "./system_record.ts";
+
+/** The server's record of a server-wide target. It outlives the target, which may be added again. */
+export interface ServerProgress {
+  /** The tokens that this server wrote, was about to write or may replace, newest first. */
+  readonly tokens: readonly string[];
+  /** The `addedMs` of the target, once this server has written its token there. */
+  readonly claimedFor?: number | undefined;
+  /** Whether the target has another server's token. */
+  readonly isTaken?: boolean | undefined;
+  /** The time of the last check that found this server's token. */
+  readonly checkedMs?: number | undefined;
+  /** The reason why the last check or the last write of the state failed. */
+  readonly outage?: string | undefined;
+  /** The hash of the last state that was saved, the time of that, and the state's wrapped keys. */
+  readonly stateHash?: string | undefined;
+  readonly savedMs?: number | undefined;
+  readonly stateKeys?: readonly string[] | undefined;
+}
+
+/** A late write by a node that has lost its responsibility can bring back a recent token. */
+const TOKENS_KEPT = 8;
+const OWNER_KEY = `${RESERVED}owner`;
+
+export const TAKEN = "the target holds the copy of another server, so nothing is written to it. " +
+  "Restore that copy with zs3 replication restore --all, or use another prefix. If the other " +
+  "server is gone or was a trial, run zs3 replication add --all --take-over";
+
+/** Returns the key of a target's `ServerProgress` in the system bucket. */
+export function serverProgressKeyOf(targetId: string): string {
+  return `server_progress/${targetId}.json`;
+}
+
+export async function findOwner(root: RemoteBucket): Promise<string | undefined> {
+  return (await findBytes(root, OWNER_KEY))?.toString();
+}
+
+export function putOwner(root: RemoteBucket, token: string): Promise<void> {
+  return putBytes(root, OWNER_KEY, new TextEncoder().encode(token));
+}
+
+/** Adds tokens. The one that is on the target is always among them, so that it is never dropped. */
+export function withTokens(progress: ServerProgress, ...added: readonly string[]): ServerProgress {
+  return {
+    ...progress,
+    tokens: [...new Set([...added, ...progress.tokens])].slice(0, TOKENS_KEPT),
+  };
+}
+
+/** The stored progress of a target. A write fails if another node has changed it meanwhile. */
+export class ProgressRecord {
+  readonly #store: ObjectStore;
+  readonly #key: string;
+  #record: SystemRecord<ServerProgress> | undefined;
+
+  static async open(store: ObjectStore, targetId: string): Promise<ProgressRecord> {
+    const opened = new ProgressRecord(store, serverProgressKeyOf(targetId));
+    opened.#record = await findSystemRecord(store, opened.#key);
+    return opened;
+  }
+
+  private constructor(store: ObjectStore, key: string) {
+    this.#store = store;
+    this.#key = key;
+  }
+
+  get value(): ServerProgress {
+    return this.#record?.value ?? { tokens: [] };
+  }
+
+  async patch(fields: Partial<ServerProgress>): Promise<void> {
+    const value = { ...this.value, ...fields };
+    if (JSON.stringify(value) === JSON.stringify(this.value)) return;
+    this.#record = await writeSystemRecord(this.#store, this.#key, value, this.#record?.etag);
+  }
+}

@@ -1,0 +1,231 @@
+/**
+ * Maintains the part of each server-wide target that belongs to no bucket: its owner and the
+ * server's state. One node does that and stores the result, which all nodes read. The check of the
+ * owner is also the only probe of the target, however many buckets it receives.
+ */
+
+import { isDeepStrictEqual } from "node:util";
+import { type Background, storeBackground } from "../../../base/async/background.ts";
+import { backoffMs } from "../../../base/async/backoff.ts";
+import { KeyedQueue } from "../../../base/async/keyed_queue.ts";
+import type { Timers } from "../../../base/async/timers.ts";
+import { S3Error } from "../../../base/errors.ts";
+import type { Log } from "../../../base/log.ts";
+import { SYSTEM_BUCKET } from "../../../store/names.ts";
+import type { BucketInfo } from "../../../store/object_store.ts";
+import type { RemoteBucket } from "../../remote/remote_bucket.ts";
+import { RemoteError } from "../../remote/remote_error.ts";
+import { reasonOf } from "../key_copier.ts";
+import type { TargetStore } from "../target_store.ts";
+import { type CaptureOptions, captureState } from "./capture_state.ts";
+import {
+  findOwner,
+  ProgressRecord,
+  putOwner,
+  type ServerProgress,
+  serverProgressKeyOf,
+  TAKEN,
+  withTokens,
+} from "./ownership.ts";
+import { listGenerations, readState, saveState } from "./server_state.ts";
+import type { ServerTarget } from "./server_target.ts";
+import type { ServerTargetStore } from "./server_target_store.ts";
+import { changeSystemRecord, findSystemRecord } from "./system_record.ts";
+
+/** The interval of the check, which makes 60 requests an hour. */
+export const OWNER_CHECK_MS = 60_000;
+/** The age at which a check no longer allows writes to the target. */
+const OWNER_STALE_MS = 3 * OWNER_CHECK_MS;
+const RETRY_MS = 1_000;
+const RETRY_MS_MAX = 40_000;
+const UPDATE_TIMEOUT_MS = 30_000;
+
+export interface ServerCopiesOptions extends CaptureOptions {
+  readonly targets: Pick<TargetStore, "openRemote">;
+  readonly serverTargets: Pick<ServerTargetStore, "list" | "restart">;
+  readonly timers: Timers;
+  readonly log: Log;
+  readonly isOwn: (bucket: string) => boolean;
+  /** Called when this node has become able to write to a target. */
+  readonly onClaim: () => Promise<void>;
+}
+
+export interface ServerHealth {
+  /** Whether this server is known to own the target. */
+  readonly mayWrite: boolean;
+  readonly outage: string | undefined;
+  readonly savedMs: number | undefined;
+  /** Whether the target has the present settings and users. */
+  readonly isSaved: boolean;
+}
+
+/** The work of this process for one target. */
+interface Schedule {
+  /** Whether this process has replaced the token. */
+  hasClaimed: boolean;
+  isRunning: boolean;
+  failures: number;
+  /** The elapsed time of the next check. */
+  dueMs: number;
+}
+
+export class ServerCopies implements AsyncDisposable {
+  readonly #options: ServerCopiesOptions;
+  readonly #background: Background;
+  readonly #schedules = new Map<string, Schedule>();
+  readonly #updates = new KeyedQueue();
+
+  constructor(options: ServerCopiesOptions) {
+    this.#options = options;
+    this.#background = storeBackground(options.timers, options.log);
+  }
+
+  /** Starts the checks and the writes of the state that are due, in the background. */
+  update(servers: readonly ServerTarget[], buckets: readonly BucketInfo[]): void {
+    if (!this.#options.isOwn(SYSTEM_BUCKET)) return;
+    for (const server of servers) {
+      const schedule = this.#scheduleOf(server);
+      if (schedule.isRunning) continue;
+      schedule.isRunning = true;
+      const run = () => this.#maintain(server, buckets).finally(() => schedule.isRunning = false);
+      this.#background.run("replication", run);
+    }
+  }
+
+  /** Claims a target that was just added, and saves the state. Any node may call this. */
+  async start(server: ServerTarget): Promise<void> {
+    Object.assign(this.#scheduleOf(server), { failures: 0, dueMs: -Infinity });
+    await this.#maintain(server, await this.#options.store.listBuckets());
+  }
+
+  /** Throws InvalidRequest if another server owns the target, unless it `takesOver`. */
+  async requireClaimable(targetId: string, root: RemoteBucket, takesOver: boolean): Promise<void> {
+    const { store } = this.#options;
+    const key = serverProgressKeyOf(targetId);
+    await this.#updates.run(targetId, async () => {
+      const owner = await findOwner(root);
+      const progress = (await findSystemRecord<ServerProgress>(store, key))?.value;
+      if (owner === undefined || progress?.tokens.includes(owner)) return;
+      if (!takesOver) throw new S3Error("InvalidRequest", { message: `Refused: ${TAKEN}.` });
+      await changeSystemRecord<ServerProgress>(store, key, () => ({ tokens: [owner] }));
+    });
+  }
+
+  /**
+   * Reads the newest state back as a restore does, and returns why it is not the present one. A
+   * state that fails is saved again.
+   */
+  verify(server: ServerTarget): Promise<string | undefined> {
+    const { store, targets, secrets } = this.#options;
+    return this.#updates.run(server.id, async () => {
+      try {
+        const state = await captureState(this.#options, server, await store.listBuckets());
+        using root = await targets.openRemote(server, this.#background.signal);
+        await root.features();
+        const newest = (await listGenerations(root)).at(-1);
+        const saved = newest && await readState(root, newest, secrets);
+        if (isDeepStrictEqual(saved, JSON.parse(JSON.stringify(await state.complete())))) return;
+        throw new RemoteError("Outdated", "the target does not have the present ones yet");
+      } catch (error) {
+        if (!(error instanceof RemoteError)) throw error;
+        await (await ProgressRecord.open(store, server.id)).patch({ stateHash: undefined });
+        return reasonOf(error);
+      }
+    });
+  }
+
+  /** `buckets` is needed only for `isSaved`. */
+  async findHealth(server: ServerTarget, buckets?: readonly BucketInfo[]): Promise<ServerHealth> {
+    const { store, timers, isOwn } = this.#options;
+    const record = await findSystemRecord<ServerProgress>(store, serverProgressKeyOf(server.id));
+    const { claimedFor, isTaken, checkedMs = -Infinity, outage, savedMs, stateHash, stateKeys } =
+      record?.value ?? {};
+    const mayWrite = claimedFor === server.addedMs && !isTaken &&
+      Math.abs(timers.now() - checkedMs) < OWNER_STALE_MS &&
+      (this.#scheduleOf(server).hasClaimed || !isOwn(SYSTEM_BUCKET));
+    const state = buckets && await captureState(this.#options, server, buckets);
+    const key = state && stateKeys && await this.#options.secrets.requireStateKey(stateKeys);
+    const isSaved = state?.hash === stateHash && key?.wrapped.join() === stateKeys?.join();
+    return { mayWrite, outage: isTaken ? TAKEN : outage, savedMs, isSaved };
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.#background[Symbol.asyncDispose]();
+  }
+
+  #scheduleOf({ id }: ServerTarget): Schedule {
+    const schedule = this.#schedules.get(id) ??
+      { hasClaimed: false, isRunning: false, failures: 0, dueMs: -Infinity };
+    this.#schedules.set(id, schedule);
+    return schedule;
+  }
+
+  async #maintain(server: ServerTarget, buckets: readonly BucketInfo[]): Promise<void> {
+    const before = await this.findHealth(server);
+    await this.#updates.run(server.id, () => this.#updateIfDue(server, buckets));
+    if (!before.mayWrite && (await this.findHealth(server)).mayWrite) await this.#options.onClaim();
+  }
+
+  async #updateIfDue(server: ServerTarget, buckets: readonly BucketInfo[]): Promise<void> {
+    const { store, targets, serverTargets, secrets, timers, log } = this.#options;
+    const schedule = this.#scheduleOf(server);
+    const isDue = timers.elapsed() >= schedule.dueMs;
+    if (!isDue && schedule.failures > 0) return;
+    const progress = await ProgressRecord.open(store, server.id);
+    const { stateHash, stateKeys, outage } = progress.value;
+    const state = await captureState(this.#options, server, buckets);
+    const key = await secrets.requireStateKey(stateKeys);
+    const isChanged = state.hash !== stateHash || key.wrapped.join() !== stateKeys?.join();
+    if (!isDue && !isChanged) return;
+    const isCurrent = (await serverTargets.list())
+      .some(({ id, addedMs }) => id === server.id && addedMs === server.addedMs);
+    if (!isCurrent) return;
+    try {
+      using root = await targets.openRemote(server, this.#background.signal);
+      await root.within(UPDATE_TIMEOUT_MS, this.#check(server, root, progress));
+      if (isChanged) {
+        const saving = saveState(root, await state.complete(), key, timers.now());
+        const { savedMs } = await root.within(UPDATE_TIMEOUT_MS, saving);
+        await progress.patch({ stateHash: state.hash, stateKeys: key.wrapped, savedMs });
+      }
+      await progress.patch({ outage: undefined });
+      Object.assign(schedule, { failures: 0, dueMs: timers.elapsed() + OWNER_CHECK_MS });
+      if (outage !== undefined) log.notice(`replication to ${server.url} has resumed`);
+    } catch (error) {
+      if (this.#background.isStopping) return;
+      if (!(error instanceof RemoteError || error instanceof S3Error)) throw error;
+      schedule.dueMs = timers.elapsed() + backoffMs(schedule.failures++, RETRY_MS, RETRY_MS_MAX);
+      const reason = progress.value.isTaken ? TAKEN : reasonOf(error);
+      await progress.patch({ outage: reason });
+      if (outage === undefined) {
+        log.notice(`replication to ${server.url} is interrupted: ${reason}`);
+      }
+    }
+  }
+
+  /** Throws RemoteError unless this server owns the target. */
+  async #check(server: ServerTarget, root: RemoteBucket, progress: ProgressRecord): Promise<void> {
+    const schedule = this.#scheduleOf(server);
+    let owner = await findOwner(root);
+    const wasClaimed = progress.value.claimedFor === server.addedMs;
+    if (owner === undefined && wasClaimed) {
+      // The target was emptied, so its objects must be compared and sent again.
+      await this.#options.serverTargets.restart(server.id);
+    }
+    const isOurs = (): boolean => owner !== undefined && progress.value.tokens.includes(owner);
+    if (owner === undefined || (isOurs() && !(schedule.hasClaimed && wasClaimed))) {
+      const token = crypto.randomUUID();
+      // The token is stored here first, so that a crash cannot leave an unknown one on the target.
+      await progress.patch(withTokens(progress.value, token, ...owner ? [owner] : []));
+      await putOwner(root, token);
+      owner = await findOwner(root) ?? token;
+    }
+    if (!isOurs()) {
+      await progress.patch({ isTaken: true });
+      throw new RemoteError("Taken", TAKEN);
+    }
+    const checkedMs = this.#options.timers.now();
+    await progress.patch({ isTaken: undefined, claimedFor: server.addedMs, checkedMs });
+    schedule.hasClaimed = true;
+  }
+}

@@ -1,0 +1,81 @@
+/** Describes the server-wide targets, and the buckets that have no target, for the operator. */
+
+import { count } from "../../../base/quantities.ts";
+import type { TargetReport } from "../target_report.ts";
+import type { ServerHealth } from "./server_copies.ts";
+import type { ServerTarget } from "./server_target.ts";
+
+/** Scripts depend on this type, so fields are added but never changed. */
+export interface ServerTargetReport extends
+  Pick<
+    ServerTarget,
+    | "id"
+    | "url"
+    | "region"
+    | "bytesPerSecond"
+    | "isDeclared"
+    | "copiesDeletions"
+    | "excluded"
+    | "included"
+  > {
+  /** The worst state among the buckets, the settings and the users. */
+  readonly state: TargetReport["state"];
+  /** The number of buckets whose objects are copied. */
+  readonly buckets: number;
+  /** The time at which a change of the settings or users was last copied, in ISO 8601. */
+  readonly savedAt: string | null;
+  /** The time at which a restore drill last succeeded, in ISO 8601. */
+  readonly provedAt: string | null;
+  readonly hasFailedDrill: boolean;
+  /** The problems of the whole target. They replace those of its buckets. */
+  readonly problems: readonly string[];
+}
+
+const WORST_FIRST = ["down", "behind", "unknown", "copying"] as const;
+/** The number of buckets in the same state that are named individually. */
+const NAMED_MAX = 5;
+
+export function reportServerTarget(
+  server: ServerTarget,
+  { mayWrite, outage, savedMs, isSaved }: ServerHealth,
+  reports: readonly TargetReport[],
+): ServerTargetReport {
+  const { id, url, region, bytesPerSecond, isDeclared, copiesDeletions, excluded, included } =
+    server;
+  const buckets = reports.filter(({ serverTargetId }) => serverTargetId === id);
+  const own = outage !== undefined
+    ? "down"
+    : !mayWrite
+    ? "unknown"
+    : isSaved
+    ? "current"
+    : "copying";
+  const states = new Set([own, ...buckets.map(({ state }) => state)]);
+  const name = `replication of the server to ${url}`;
+  const waiting = count(buckets.reduce((sum, { backlog }) => sum + backlog, 0), "change");
+  const problems = own === "down"
+    ? [`${name} is interrupted, with ${waiting} waiting: ${outage}`]
+    : own === "unknown"
+    ? [`the state of ${name} is unknown: the target has not been checked recently`]
+    : summarize(name, buckets);
+  return {
+    ...{ id, url, region, bytesPerSecond, isDeclared, copiesDeletions, excluded, included },
+    state: WORST_FIRST.find((state) => states.has(state)) ?? "current",
+    buckets: buckets.length,
+    savedAt: savedMs === undefined ? null : new Date(savedMs).toISOString(),
+    provedAt: buckets[0]?.provedAt ?? null,
+    hasFailedDrill: buckets.some(({ hasFailedDrill }) => hasFailedDrill),
+    problems,
+  };
+}
+
+/** Returns the problems of the buckets, with one line for many buckets in the same state. */
+function summarize(name: string, buckets: readonly TargetReport[]): string[] {
+  const troubled = buckets.filter(({ problems }) => problems.length > 0);
+  return [...Map.groupBy(troubled, ({ state }) => state).values()].flatMap((group) => {
+    const named = group.slice(0, NAMED_MAX).flatMap(({ problems }) => problems);
+    if (group.length <= NAMED_MAX) return named;
+    const others = count(group.length - NAMED_MAX, "more bucket");
+    return [...named, `${name} needs attention for ${others}: see zs3 replication status`];
+  });
+}
