@@ -166,7 +166,7 @@ export async function listProgress(
   store: ObjectStore,
   only?: string,
 ): Promise<(StoredTarget & { readonly etag: string })[]> {
-  const found = [];
+  const found: (StoredTarget & { readonly etag: string })[] = [];
   if (await store.findBucket(SYSTEM_BUCKET) === undefined) return found;
   for await (
     const { key, etag } of allObjects(store, SYSTEM_BUCKET, { prefix: FOLDER + (only ?? "") })

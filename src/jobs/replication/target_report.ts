@@ -89,7 +89,7 @@ export function reportLostTarget({ bucket, id, url }: LostTarget): TargetReport 
 }
 
 /** Says how long ago the copy was last proved restorable. */
-export function describeProof({ provedAt }: TargetReport): string {
+export function describeProof({ provedAt }: Pick<TargetReport, "provedAt">): string {
   if (!provedAt) return "not yet";
   return `${formatDuration(Math.max(0, Date.now() - Date.parse(provedAt)))} ago`;
 }

@@ -182,9 +182,9 @@ export class HistoryDestination implements Destination {
       }
     }
     const [current] = versions;
-    return current !== undefined && isSaved(current)
-      ? { kind: "verified" }
-      : await this.#ordinary.readBack(target);
+    if (current?.kind === "marker" || (current && isSaved(current))) return { kind: "verified" };
+    const [local] = await readVersions(this.#options.store, target);
+    return local?.kind === "marker" ? undefined : await this.#ordinary.readBack(target);
   }
 
   async #isPlain(target: Target): Promise<boolean> {
