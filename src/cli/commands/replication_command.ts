@@ -29,7 +29,8 @@ const VERIFY_TIMEOUT_MS = 6 * 3_600_000;
 const OLD_SERVER = "the server is older than this command, and compared only ETags and " +
   "metadata: upgrade it to verify the content";
 
-const TEMPORARY = "the credentials are temporary: run this command with new ones before they expire";
+const TEMPORARY =
+  "the credentials are temporary: run this command with new ones before they expire";
 const KEEP_ELSEWHERE = [
   "a restore needs the following, so keep it somewhere other than this server:",
   "  1. the target's URL, access key and secret key",

@@ -1,6 +1,7 @@
 /** Reads and changes the replication targets in the settings of buckets. */
 
 import { isAbsolute, resolve } from "node:path";
+import { LRUCache } from "lru-cache";
 import { S3Error } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
 import type { BucketInfo, Target } from "../../store/object_store.ts";
@@ -58,12 +59,23 @@ export interface LostTarget extends StoredTarget {
   readonly url: string;
 }
 
+type TargetAccess = Pick<
+  ReplicationTarget,
+  "url" | "region" | "bytesPerSecond" | "sealed" | "capabilities"
+>;
 type Targets = readonly ReplicationTarget[];
 
 export class TargetStore {
   readonly #store: Store<unknown>;
   readonly #cipher: CredentialCipher;
   readonly #mirrors: Mirrors | undefined;
+  /**
+   * The holders of the bandwidth limit and the probe results of each server-wide target. They send
+   * no request. The key is `sealed`, which is new each time that a target is added.
+   */
+  readonly #shared = new LRUCache<string, RemoteBucket>({
+    max: 2 * LIMITS.replicationServerTargetsMax,
+  });
 
   constructor(store: Store<unknown>, cipher: CredentialCipher, mirrors?: Mirrors) {
     this.#mirrors = mirrors;
@@ -202,27 +214,20 @@ export class TargetStore {
     const store = this.#store;
     const ordinary = new BucketDestination(store, target.id, await this.openRemote(target, signal));
     if (target.serverTargetId === undefined) return ordinary;
-    const root = await this.openRemote({ ...target, url: serverUrlOf(target) }, signal);
+    const root = await this.openRoot({ ...target, url: serverUrlOf(target) }, signal);
     const copiesDeletions = target.rules.some((rule) => rule.copiesDeletions);
     return new HistoryDestination({ store, ordinary, root, copiesDeletions });
   }
 
   /** Opens a client that the caller must dispose of. Throws if the credentials are unreadable. */
-  async openRemote(
-    target: Pick<
-      ReplicationTarget,
-      "url" | "region" | "bytesPerSecond" | "sealed" | "capabilities"
-    >,
-    signal?: AbortSignal,
-  ): Promise<RemoteBucket> {
-    const { url, region, bytesPerSecond, sealed, capabilities } = target;
-    const opened = await this.#cipher.decrypt(sealed);
-    if (opened === undefined) throw new S3Error("InvalidRequest", { message: UNREADABLE });
-    const [accessKeyId, secretKey, sessionToken] = JSON.parse(opened.text);
-    return new RemoteBucket({ url, accessKeyId, secretKey, sessionToken, region, capabilities }, {
-      bytesPerSecond,
-      signal,
-    });
+  async openRemote(target: ReplicationTarget, signal?: AbortSignal): Promise<RemoteBucket> {
+    const serverUrl = target.serverTargetId && serverUrlOf(target);
+    return await this.#open(target, serverUrl, signal);
+  }
+
+  /** Works like `openRemote`, for the address of a server-wide target. */
+  openRoot(server: TargetAccess, signal?: AbortSignal): Promise<RemoteBucket> {
+    return this.#open(server, server.url, signal);
   }
 
   /** Opens the usable targets that may have a copy of the object. The caller disposes of them. */
@@ -250,6 +255,22 @@ export class TargetStore {
   /** Returns whether the target's stored credentials are readable and equal to those of `other`. */
   async hasCredentials({ sealed }: ReplicationTarget, other: RemoteTarget): Promise<boolean> {
     return (await this.#cipher.decrypt(sealed))?.text === credentialsText(other);
+  }
+
+  async #open(
+    { url, region, bytesPerSecond, sealed, capabilities }: TargetAccess,
+    serverUrl: string | undefined,
+    signal: AbortSignal | undefined,
+  ): Promise<RemoteBucket> {
+    const opened = await this.#cipher.decrypt(sealed);
+    if (opened === undefined) throw new S3Error("InvalidRequest", { message: UNREADABLE });
+    const [accessKeyId, secretKey, sessionToken] = JSON.parse(opened.text);
+    const access = { url, accessKeyId, secretKey, sessionToken, region, capabilities };
+    if (serverUrl === undefined) return new RemoteBucket(access, { bytesPerSecond, signal });
+    const sharesWith = this.#shared.get(sealed) ??
+      new RemoteBucket({ ...access, url: serverUrl }, { bytesPerSecond });
+    this.#shared.set(sealed, sharesWith);
+    return new RemoteBucket(access, { signal, sharesWith });
   }
 
   async #matches(old: ReplicationTarget, spec: TargetSpec): Promise<boolean> {

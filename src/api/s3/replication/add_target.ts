@@ -65,7 +65,9 @@ export async function addServerTarget(
   const capabilities = await explainRemoteError(remote.check());
   const find = async () => (await serverTargets.list()).find((server) => server.id === id);
   // A target from the configuration can be taken over, but not changed.
-  if (!(takesOver && (await find())?.isDeclared)) await serverTargets.add({ ...spec, capabilities });
+  if (!(takesOver && (await find())?.isDeclared)) {
+    await serverTargets.add({ ...spec, capabilities });
+  }
   const server = await find();
   if (server !== undefined) await serverCopies.start(server);
   await replication.refresh();

@@ -85,7 +85,8 @@ async function restore(
   const checkKey = createKeyCheck(config.dataDir, config.encryptionKeys, diskFiles);
   using source = new HistorySource({
     root,
-    openBucket: (name) => new RemoteBucket({ ...target, url: bucketUrlOf(target, name) }),
+    openBucket: (name) =>
+      new RemoteBucket({ ...target, url: bucketUrlOf(target, name) }, { sharesWith: root }),
     buckets: buckets.map((bucket) => ({
       ...bucket,
       info: withReplication(bucket.info, undefined),

@@ -50,6 +50,7 @@ export class HistoryFolder {
   }
 
   async findByName(name: string): Promise<KeyHistory | "damaged" | undefined> {
+    await this.#root.features();
     const bytes = await findBytes(this.#root, this.#path + name);
     if (bytes === undefined) return undefined;
     const history = decodeDocument<KeyHistory>(bytes);

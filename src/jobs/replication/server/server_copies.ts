@@ -41,7 +41,7 @@ const RETRY_MS_MAX = 40_000;
 const UPDATE_TIMEOUT_MS = 30_000;
 
 export interface ServerCopiesOptions extends CaptureOptions {
-  readonly targets: Pick<TargetStore, "openRemote">;
+  readonly targets: Pick<TargetStore, "openRoot">;
   readonly serverTargets: Pick<ServerTargetStore, "list" | "restart">;
   readonly timers: Timers;
   readonly log: Log;
@@ -120,7 +120,7 @@ export class ServerCopies implements AsyncDisposable {
     return this.#updates.run(server.id, async () => {
       try {
         const state = await captureState(this.#options, server, await store.listBuckets());
-        using root = await targets.openRemote(server, this.#background.signal);
+        using root = await targets.openRoot(server, this.#background.signal);
         await root.features();
         const newest = (await listGenerations(root)).at(-1);
         const saved = newest && await readState(root, newest, secrets);
@@ -181,7 +181,7 @@ export class ServerCopies implements AsyncDisposable {
       .some(({ id, addedMs }) => id === server.id && addedMs === server.addedMs);
     if (!isCurrent) return;
     try {
-      using root = await targets.openRemote(server, this.#background.signal);
+      using root = await targets.openRoot(server, this.#background.signal);
       await root.within(UPDATE_TIMEOUT_MS, this.#check(server, root, progress));
       if (isChanged) {
         const saving = saveState(root, await state.complete(), key, timers.now());
@@ -206,6 +206,8 @@ export class ServerCopies implements AsyncDisposable {
   /** Throws RemoteError unless this server owns the target. */
   async #check(server: ServerTarget, root: RemoteBucket, progress: ProgressRecord): Promise<void> {
     const schedule = this.#scheduleOf(server);
+    // The first request to a server discovers its region and its style of addressing.
+    if (!schedule.hasClaimed) await root.features();
     let owner = await findOwner(root);
     const wasClaimed = progress.value.claimedFor === server.addedMs;
     if (owner === undefined && wasClaimed) {
