@@ -27,7 +27,10 @@ const BUCKET_SETTINGS = [
 ];
 const OBJECT_SETTINGS = ["acl", "tagging", "retention", "legal-hold"];
 /** The headers that describe the request, the connection or the progress of replication. */
-const VOLATILE = /^(date|vary|connection|keep-alive|x-amz-(request-id|id-2|replication-status))$/;
+const VOLATILE = new RegExp(
+  "^(date|vary|connection|keep-alive|content-length|transfer-encoding|" +
+    "x-amz-(request-id|id-2|replication-status))$",
+);
 
 /** Returns the response to each request, by the request. Without credentials, it is anonymous. */
 export async function readAnswers(

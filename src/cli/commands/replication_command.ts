@@ -84,18 +84,19 @@ export async function runReplicationCommand(transfer: Transfer): Promise<number>
 }
 
 async function add(config: Config, { target, ...rule }: RemoteConfig, print: Print) {
+  const { excluded, included } = config.wholeServer ?? {};
   const added = await call<{ target: TargetReport; capabilities: Capabilities }>(
     config,
     "POST",
     "/add",
     {},
-    JSON.stringify({ ...target, ...rule }),
+    JSON.stringify({ ...target, ...rule, excluded, included }),
   );
   if (config.check.isJson) {
     print(JSON.stringify(added));
     return 0;
   }
-  const { bucket, url } = added.target;
+  const { bucket = "the server", url } = added.target;
   print(`${bucket} is being copied to ${url}: zs3 replication status shows the progress`);
   print(
     rule.copiesDeletions

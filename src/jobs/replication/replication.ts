@@ -53,7 +53,6 @@ import {
   isActive,
   isDirectory,
   ownTargets,
-  type ReplicationTarget,
   targetsOf,
 } from "../../store/rules/replication_targets.ts";
 import { REPLICATION_BATCH_MAX } from "./queue_drain.ts";
