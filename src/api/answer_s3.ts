@@ -1,10 +1,15 @@
 /** The steps that every S3, IAM and STS request takes before and after its handler. */
 
+import { BODY_BYTES_IN_MEMORY } from "./admission/body_memory.ts";
 import type { Caller } from "./auth/keyring.ts";
 import { openPayload } from "./auth/body/payload.ts";
 import { authenticate, type Authentication, withKeyringRefresh } from "./auth/authenticate.ts";
 import { nextSharedTurn } from "../base/async/concurrency.ts";
-import { type IncomingRequest, openIncomingRequest } from "../base/http/incoming_request.ts";
+import {
+  findQuery,
+  type IncomingRequest,
+  openIncomingRequest,
+} from "../base/http/incoming_request.ts";
 import { LIMITS } from "../base/limits.ts";
 import { needMainThread } from "../base/main_thread_needed.ts";
 import { withStoredKey } from "../store/minio_origin.ts";
@@ -70,18 +75,24 @@ export async function answerS3(
     // The bucket's owner can change while the body is being received.
     confirm: checkAccess,
   });
+  const streamedBytesMax = (): number =>
+    BODY_BYTES_IN_MEMORY +
+    (state.storeBufferBytes?.(payload.length, Number(findQuery(request, "partNumber")) || 1) ?? 0);
   const admit = async (sender: Caller, name = operation.name) => {
     progress.caller = sender;
     progress.operation = name;
     form?.[Symbol.dispose]();
     users.admit(sender, info.completed);
-    return payload.present ? await memory.take(payload.length, sender) : undefined;
+    return payload.present
+      ? await memory.take(payload.length, sender, streamedBytesMax())
+      : undefined;
   };
   if (!isForm) users.admit(caller, info.completed);
-  const bufferedBytesMax = STREAMED.includes(operation.name) ? undefined : LIMITS.xmlBytesMax;
-  using bodyReservation = isForm || !payload.present
-    ? undefined
-    : await memory.take(payload.length, caller, bufferedBytesMax);
+  using bodyReservation = isForm || !payload.present ? undefined : await memory.take(
+    payload.length,
+    caller,
+    STREAMED.includes(operation.name) ? streamedBytesMax() : LIMITS.xmlBytesMax,
+  );
   // Handling concurrent uploads together saves about 6% of their CPU time. Only authorized requests
   // wait here, so that a burst of refused requests cannot occupy the request slots.
   if (operation.name === "PutObject") await nextSharedTurn();

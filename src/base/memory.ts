@@ -33,6 +33,29 @@ export function memoryBudget(bodyBytesMax: number, memoryBytes: number): number 
   return Math.min(memoryBytes, USUAL_BUDGET_BYTES * bodyBytesMax / LIMITS.bodyMemoryBytesMax);
 }
 
+/** The parts into which a cluster node divides `--max-body-memory`. */
+export interface BodyMemoryParts {
+  /** The memory for the bodies that clients are sending. */
+  readonly requestBytes: number;
+  /** The memory for complete blocks, until all their holders have answered. */
+  readonly outgoingBytes: number;
+  /** The memory for the messages that peers are sending. */
+  readonly incomingBytes: number;
+}
+
+/**
+ * Divides a cluster node's `--max-body-memory`. With one pool, nodes that had all filled it with
+ * outgoing blocks could not receive each other's blocks, and would deadlock.
+ */
+export function splitBodyMemory(totalBytes: number = LIMITS.bodyMemoryBytesMax): BodyMemoryParts {
+  const partBytes = Math.min(Math.ceil(totalBytes / 8), GiB); // A semaphore counts in 32 bits.
+  return {
+    requestBytes: totalBytes - 2 * partBytes,
+    outgoingBytes: partBytes,
+    incomingBytes: partBytes,
+  };
+}
+
 /** Sets the calling thread's budget. Call it before a store is opened. */
 export function setMemoryBudget(bytes: number): void {
   budgetBytes = bytes;

@@ -3,6 +3,8 @@
  */
 
 import { type Clock, systemClock, systemRandom } from "../base/async/clock.ts";
+import { splitBodyMemory } from "../base/memory.ts";
+import { blockBytesFor } from "../cluster/blocks/block_sizes.ts";
 import type { ReplaceableKeyring } from "../api/auth/keyring.ts";
 import { type Config, DEFAULT_REGION } from "./config/config.ts";
 import type { Handler } from "../base/http/http_port.ts";
@@ -78,12 +80,23 @@ export function createConfiguredServer(
     domains: config.domains,
     websiteDomains: config.websiteDomains,
     requestsMax: config.requestsMax,
-    bodyMemoryBytesMax: config.bodyMemoryBytesMax,
+    ...bodyMemoryOptions(config),
     bodyIdleMsMax: config.bodyIdleMsMax,
     trustedProxies: config.trustedProxies,
     isTls: config.tls !== undefined,
   });
   return { handle, keyring: identity.keyring, identities: identity.identities, findDocuments };
+}
+
+/** In a cluster, an upload also fills a block, and a part of the memory is set aside for peers. */
+function bodyMemoryOptions(
+  { cluster, bodyMemoryBytesMax }: Config,
+): Pick<ServerOptions, "bodyMemoryBytesMax" | "storeBufferBytes"> {
+  if (cluster === undefined) return { bodyMemoryBytesMax };
+  return {
+    bodyMemoryBytesMax: splitBodyMemory(bodyMemoryBytesMax).requestBytes,
+    storeBufferBytes: blockBytesFor,
+  };
 }
 
 function sharesConsoleOrigin({ openId, console }: Config): boolean {

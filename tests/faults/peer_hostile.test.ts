@@ -13,7 +13,6 @@ import { LONG_TIMEOUT_MS, PeerNode, testKey, TestTimers } from "../support/peer_
 import { exchange } from "../support/raw_http.ts";
 import { type SeededRandom, withSeed } from "../support/seed.ts";
 import { PEER_READ_WHOLE_BYTES_MAX } from "../../src/cluster/transport/receive.ts";
-import { PEER_RECEIVE_MEMORY_BYTES_MAX } from "../../src/cluster/transport/peer_endpoint.ts";
 
 const SHA256 = "0".repeat(64);
 const PATHS = [HELLO_PATH, CALL_PATH];
@@ -138,8 +137,7 @@ Deno.test("stalled large requests never block small ones, and delay large ones o
   await using a = new PeerNode({ name: "a" });
   const token = await askToken(node);
   const url = `http://${node.address}`;
-  const count = Math.ceil(PEER_RECEIVE_MEMORY_BYTES_MAX / FRAME_BYTES_MAX) + 2;
-  const greedy = Array.from({ length: count }, (_, at) => {
+  const greedy = Array.from({ length: 3 }, (_, at) => {
     const head = headOf(CALL_PATH, [node.self.id, token, String(at + 1)], FRAME_BYTES_MAX);
     return exchange({ url }, rawPost(CALL_PATH, head, FRAME_BYTES_MAX), /^HTTP/);
   });

@@ -26,6 +26,7 @@ export interface PeerNodeOptions {
   readonly hostname?: string;
   readonly advertise?: string;
   readonly tls?: TestCertificate;
+  readonly bodyMemoryBytesMax?: number;
 }
 
 export const SECRET = "correct horse battery staple";
@@ -93,9 +94,12 @@ export class PeerNode implements AsyncDisposable {
       ...common,
       self: this.self,
       handler: (from, message) => {
-        this.received.push({ from, message });
+        // The endpoint frees a long body when the handler has answered.
+        const copy = message.body === undefined ? {} : { body: message.body.slice() };
+        this.received.push({ from, message: { ...message, ...copy } });
         return handler(from, message);
       },
+      bodyMemoryBytesMax: options.bodyMemoryBytesMax,
       checkCaller: options.checkCaller,
       onFault: (cause) => this.faults.push(cause),
     });

@@ -23,6 +23,10 @@ export class Semaphore {
     this.#taken = taken;
   }
 
+  get total(): number {
+    return this.#total;
+  }
+
   get isIdle(): boolean {
     return Atomics.load(this.#taken, 0) === 0 && this.#queue.size === 0;
   }

@@ -2,10 +2,9 @@
 
 import { Buffer } from "node:buffer";
 import { blake3Hex } from "../../base/hashes/blake3.ts";
-import { KiB, LIMITS, MiB } from "../../base/limits.ts";
+import { KiB, LIMITS } from "../../base/limits.ts";
 
 export const RECORD_INLINE_BYTES_MAX = 4 * KiB; // an object up to this size is stored in its record
-export const BLOCK_MEMORY_BYTES_MAX = 64 * MiB; // per thread: the blocks that are in memory
 
 /** A piece of an object's bytes, stored under the hex BLAKE3-256 of its content. */
 export interface BlockRef {

@@ -42,7 +42,7 @@ export class BlockBlobs implements Blobs<BlockBlob> {
     await prepare(target);
     // A part is never inline, because a multipart object is a list of blocks.
     const options = target.part === undefined ? intake : { ...intake, inlineBytes: 0 };
-    const blockBytes = blockBytesFor(target);
+    const blockBytes = blockBytesFor(target.sizeHint, target.part?.number);
     const { content, digest, heldSince } = await storeBody(
       body,
       target.sizeHint,

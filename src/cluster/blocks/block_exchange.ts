@@ -38,8 +38,8 @@ export class BlockExchange {
   }
 
   /** Stores the block on a write quorum of nodes. See `BlockPushes.store`. */
-  store(hash: string, bytes: Uint8Array<ArrayBuffer>): Promise<void> {
-    return this.#pushes.store(hash, bytes);
+  store(hash: string, bytes: Uint8Array<ArrayBuffer>, release?: () => void): Promise<void> {
+    return this.#pushes.store(hash, bytes, release);
   }
 
   /**

@@ -2,6 +2,7 @@
 
 import type { RunInBackground } from "../../base/async/background.ts";
 import type { Timers } from "../../base/async/timers.ts";
+import { splitBodyMemory } from "../../base/memory.ts";
 import type { Counters } from "../members/counters.ts";
 import type { MemberKey, Members } from "../members/member.ts";
 import type { Peers } from "../members/peers.ts";
@@ -12,9 +13,13 @@ import type { BlockStore } from "./block.ts";
 import { BLOCK_CALL_MS } from "./block_search.ts";
 import type { LocalBlocks } from "./local_blocks.ts";
 import { type BlockPlacement, placeOfBlock } from "./placement.ts";
+import { PushWindow } from "./push_window.ts";
 
 export const BLOCK_LAG_MS = 1_000; // how long a write waits for holders beyond the quorum
-const BLOCK_PUSH_CONCURRENCY = 8; // per member
+// The share of the memory for outgoing blocks that one member may occupy. It leaves room for
+// writes while two members hang.
+const WINDOW_SHARE = 1 / 3;
+const WRITE_ENDED = new PeerError("unreachable", "the write ended before the block was sent");
 
 export interface BlockPushesOptions {
   readonly membership: Pick<Members, "self">;
@@ -25,10 +30,10 @@ export interface BlockPushesOptions {
   readonly counters: Counters;
   readonly rules: { readonly writesNeeded: typeof writesNeeded };
   readonly terms: QuorumTerms;
+  /** The value of `--max-body-memory`. */
+  readonly bodyMemoryBytesMax?: number | undefined;
   /** Runs work in the background. */
   readonly run: RunInBackground;
-  /** Receives each holder that did not store a block which a write quorum has stored. */
-  readonly onMissed?: (hash: string, holder: MemberKey) => void;
 }
 
 /** The transfer of a block to one node. */
@@ -46,16 +51,23 @@ interface Shipment {
   /** The `block.put` message, which all recipients share so that it is encoded only once. */
   readonly put: Message;
   readonly isNew: boolean;
+  readonly holders: readonly MemberKey[];
+  /** All transfers that have been started or queued. They use `bytes` until they settle. */
+  readonly transfers: Promise<void>[];
   /** The holders that have refused the block for lack of space. */
   readonly full: MemberKey[];
-  /** The spares that have not been tried. They are looked up when the first holder is full. */
+  /** The number of holders that may still fail before a spare is needed for the quorum. */
+  failuresLeft: number;
+  /** The controller that cancels the pushes that are still queued. */
+  readonly queued: AbortController;
+  /** The spares that have not been tried. They are looked up when the first one is needed. */
   spares?: MemberKey[];
 }
 
 export class BlockPushes {
   readonly #options: BlockPushesOptions;
   readonly #local: LocalBlocks;
-  readonly #pushing = new Map<MemberKey, number>();
+  readonly #windows = new Map<MemberKey, PushWindow>();
 
   constructor(options: BlockPushesOptions, local: LocalBlocks) {
     this.#options = options;
@@ -63,15 +75,21 @@ export class BlockPushes {
   }
 
   /**
-   * Stores the block on its holders, or on spares in place of the full ones. Waits until a write
-   * quorum has it on disk, and then up to `BLOCK_LAG_MS` for the other holders. `hash` must be
-   * the hash of `bytes`, and is not recomputed. Throws ServiceUnavailable or StorageFull.
+   * Stores the block on its holders, or on spares in their place. Waits until a write quorum has it
+   * on disk, and then up to `BLOCK_LAG_MS` for the other holders. `hash` must be the hash of
+   * `bytes`, and is not recomputed. Throws ServiceUnavailable or StorageFull.
+   *
+   * Calls `release` when no push uses `bytes` any more, which can be after the result has settled.
    */
-  async store(hash: string, bytes: Uint8Array<ArrayBuffer>): Promise<void> {
-    const { placement, rules, terms, timers, peers, run } = this.#options;
+  async store(
+    hash: string,
+    bytes: Uint8Array<ArrayBuffer>,
+    release: () => void = () => {},
+  ): Promise<void> {
+    const { placement, rules, terms, peers } = this.#options;
     const holders = placement.holders(placeOfBlock(hash));
     const needed = rules.writesNeeded(terms, holders.length);
-    const shipment = this.#shipment(holders, hash, bytes);
+    const shipment = this.#shipment(holders, needed, hash, bytes);
     const pushes = this.#storeOnAll(holders, needed, shipment);
     const missed = (stored: number) =>
       missedWriteQuorum(
@@ -80,21 +98,33 @@ export class BlockPushes {
         holders.length,
         needed,
       );
-    await countedQuorum(pushes.map(({ done }) => done), needed, missed)
-      .finally(() => pushes.forEach(({ skip }) => skip()));
-    // Waiting briefly for the other holders applies backpressure. A holder that lags further is
-    // marked as suspect, and repair delivers its replica later.
-    const open = new Set<MemberKey>(holders);
+    try {
+      await countedQuorum(pushes.map(({ done }) => done), needed, missed)
+        .finally(() => pushes.forEach(({ skip }) => skip()));
+      await this.#awaitRest(pushes);
+    } finally {
+      // No transfer starts after this, so the list is complete.
+      shipment.queued.abort(WRITE_ENDED);
+      Promise.allSettled(shipment.transfers).then(release);
+    }
+  }
+
+  /**
+   * Waits briefly for the holders beyond the quorum, which applies backpressure. A holder that lags
+   * further is marked as suspect, and repair delivers its replica later.
+   */
+  #awaitRest(pushes: readonly Push[]): Promise<void> {
+    const { timers, peers, run } = this.#options;
+    const open = new Set(pushes);
     // The quorum has the block, so a failure of this node's own disk is only logged.
-    const all = pushes.map(({ member, done }) =>
-      done.catch(() => {
-        this.#options.onMissed?.(hash, member);
-        run("storing a block", () => done);
-      }).finally(() => open.delete(member))
+    const all = pushes.map((push) =>
+      push.done.catch(() => run("storing a block", () => push.done)).finally(() =>
+        open.delete(push)
+      )
     );
-    await new Promise<void>((resolve) => {
+    return new Promise<void>((resolve) => {
       const cancel = timers.after(BLOCK_LAG_MS, () => {
-        for (const member of open) peers.suspect(member);
+        for (const { member } of open) peers.suspect(member);
         resolve();
       });
       Promise.all(all).then(() => resolve()).finally(cancel);
@@ -103,7 +133,7 @@ export class BlockPushes {
 
   /** Stores the block on one member, which may be this node. Throws PeerError. */
   async storeOn(member: MemberKey, hash: string, bytes: Uint8Array<ArrayBuffer>): Promise<void> {
-    await this.#storeOn(member, this.#shipment([], hash, bytes));
+    await this.#storeOn(member, this.#shipment([], 0, hash, bytes));
   }
 
   /**
@@ -142,29 +172,77 @@ export class BlockPushes {
   }
 
   #isBusy(member: MemberKey): boolean {
-    return this.#options.peers.isSuspect(member) ||
-      (this.#pushing.get(member) ?? 0) >= BLOCK_PUSH_CONCURRENCY;
+    return this.#options.peers.isSuspect(member) || this.#windows.get(member)?.isStalled === true;
   }
 
-  /** Stores the block on the holder or, if the holder is full, on the next spare that takes it. */
-  async #storeOnOrPass(holder: MemberKey, shipment: Shipment): Promise<void> {
-    try {
-      return await this.#storeOn(holder, shipment);
-    } catch (error) {
-      if (!isStorageFull(error)) throw error;
-    }
-    shipment.full.push(holder);
-    const spares = shipment.spares ??= this.#options.placement.spares(placeOfBlock(shipment.hash));
+  /**
+   * Stores the block on the holder. Passes it to the next spare that takes it if the holder is
+   * full, or if the holder fails and the others are too few for a quorum. If the quorum needs every
+   * holder, a slow one also counts as failed, and the first success of the two is used.
+   */
+  #storeOnOrPass(holder: MemberKey, shipment: Shipment): Promise<void> {
+    const { timers, membership, peers } = this.#options;
+    let onSpare: Promise<boolean> | undefined;
+    const pass = (): Promise<boolean> => onSpare ??= this.#storeOnSpare(shipment);
+    const done = this.#storeOn(holder, shipment).catch(async (error) => {
+      if (isStorageFull(error)) {
+        shipment.full.push(holder);
+        if (await pass()) return;
+        throw new PeerError("refused", "no spare has room for the block", "StorageFull");
+      }
+      const isNeeded = --shipment.failuresLeft < 0 && error instanceof PeerError;
+      if (!(isNeeded && await pass())) throw error;
+    });
+    if (shipment.failuresLeft > 0 || holder === membership.self) return done;
+    const isBusy = this.#isBusy(holder);
+    return new Promise((resolve, reject) => {
+      const cancel = timers.after(isBusy ? 0 : BLOCK_LAG_MS, () => {
+        if (!isBusy) peers.suspect(holder);
+        pass().then((isStored) => isStored && resolve(), reject);
+      });
+      done.then(resolve, reject).finally(cancel);
+    });
+  }
+
+  /** Returns whether one of the spares that have not been tried has stored the block. */
+  async #storeOnSpare(shipment: Shipment): Promise<boolean> {
+    // The placement may have changed since the holders were chosen, and no node may count twice.
+    const spares = shipment.spares ??= this.#options.placement.spares(placeOfBlock(shipment.hash))
+      .filter((spare) => !shipment.holders.includes(spare));
     for (let spare = spares.shift(); spare !== undefined; spare = spares.shift()) {
-      if (await succeeds(this.#storeOn(spare, shipment))) return;
+      if (await succeeds(this.#storeOn(spare, shipment))) return true;
     }
-    throw new PeerError("refused", "no spare has room for the block", "StorageFull");
+    return false;
   }
 
-  async #storeOn(member: MemberKey, shipment: Shipment): Promise<void> {
-    const { hash, bytes } = shipment;
-    if (member === this.#options.membership.self) await this.#local.store(hash, bytes, true);
-    else await this.#push(member, shipment);
+  #storeOn(member: MemberKey, shipment: Shipment): Promise<void> {
+    const { hash, bytes, queued, transfers } = shipment;
+    if (queued.signal.aborted) return Promise.reject(WRITE_ENDED);
+    const transfer = member === this.#options.membership.self
+      ? this.#local.store(hash, bytes, true)
+      : this.#windowOf(member).send(
+        bytes.length,
+        queued.signal,
+        () => this.#push(member, shipment),
+      );
+    transfers.push(transfer);
+    return transfer;
+  }
+
+  #windowOf(member: MemberKey): PushWindow {
+    let window = this.#windows.get(member);
+    if (window === undefined) {
+      const { outgoingBytes } = splitBodyMemory(this.#options.bodyMemoryBytesMax);
+      this.#windows.set(
+        member,
+        window = new PushWindow(
+          Math.ceil(outgoingBytes * WINDOW_SHARE),
+          this.#options.timers,
+          BLOCK_LAG_MS,
+        ),
+      );
+    }
+    return window;
   }
 
   /**
@@ -173,12 +251,23 @@ export class BlockPushes {
    */
   #shipment(
     holders: readonly MemberKey[],
+    needed: number,
     hash: string,
     bytes: Uint8Array<ArrayBuffer>,
   ): Shipment {
     const { membership, blocks } = this.#options;
     const isNew = holders.includes(membership.self) && !blocks.has(hash);
-    return { hash, bytes, put: putMessage(hash, bytes), isNew, full: [] };
+    return {
+      hash,
+      bytes,
+      put: putMessage(hash, bytes),
+      isNew,
+      holders,
+      transfers: [],
+      full: [],
+      failuresLeft: holders.length - needed,
+      queued: new AbortController(),
+    };
   }
 
   /**
@@ -187,17 +276,12 @@ export class BlockPushes {
    */
   async #push(member: MemberKey, { hash, put, isNew }: Shipment): Promise<void> {
     const { peers, counters } = this.#options;
-    this.#pushing.set(member, (this.#pushing.get(member) ?? 0) + 1);
-    try {
-      if (!isNew && await this.#isHeldBy(member, hash)) {
-        counters.add("blocks_deduplicated");
-        return;
-      }
-      await peers.call(member, put, BLOCK_CALL_MS);
-      counters.add("blocks_pushed");
-    } finally {
-      this.#pushing.set(member, (this.#pushing.get(member) ?? 1) - 1);
+    if (!isNew && await this.#isHeldBy(member, hash)) {
+      counters.add("blocks_deduplicated");
+      return;
     }
+    await peers.call(member, put, BLOCK_CALL_MS);
+    counters.add("blocks_pushed");
   }
 
   async #isHeldBy(member: MemberKey, hash: string): Promise<boolean> {

@@ -5,7 +5,6 @@
  */
 
 import { LIMITS } from "../../base/limits.ts";
-import type { BlobTarget } from "../../store/blobs.ts";
 import type { BlockRef } from "./block.ts";
 
 /**
@@ -13,8 +12,8 @@ import type { BlockRef } from "./block.ts";
  * record lists at most `LIMITS.objectBlocksMax` of them. The offset of a part is known only at
  * completion, so it is estimated as if all earlier parts had the same size.
  */
-export function blockBytesFor({ sizeHint, part }: Pick<BlobTarget, "sizeHint" | "part">): number {
-  const offset = ((part?.number ?? 1) - 1) * (sizeHint ?? 0);
+export function blockBytesFor(sizeHint: number | undefined, partNumber = 1): number {
+  const offset = (partNumber - 1) * (sizeHint ?? 0);
   return offset < LIMITS.smallBlocksBytesMax ? LIMITS.blockBytes : LIMITS.blockBytesMax;
 }
 

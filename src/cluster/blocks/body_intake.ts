@@ -3,6 +3,7 @@
  * are sent to their holders while the rest of the body arrives.
  */
 
+import { freeBytes } from "../../base/bytes.ts";
 import { blake3Hex } from "../../base/hashes/blake3.ts";
 import { type BodyMd5, openBodyMd5 } from "../../base/hashes/body_md5.ts";
 import type { Md5Thread } from "../../base/hashes/md5_thread.ts";
@@ -33,6 +34,7 @@ export interface Intake {
 
 export interface BodyIntakeOptions {
   readonly exchange: Pick<BlockExchange, "store" | "renew">;
+  /** The budget for complete blocks that are on their way to their holders. */
   readonly memory: Semaphore;
   readonly timers: Timers;
   /** The minimum time for which an unreferenced block is retained. */
@@ -120,7 +122,7 @@ class BodyIntake {
     return { md5: await this.#md5.digest(), size: this.#size };
   }
 
-  /** Waits for the transfers in flight, so that no memory is released while it is in use. */
+  /** Waits for the writes in flight, so that none outlives its request. */
   async close(): Promise<void> {
     this.#md5[Symbol.dispose]();
     await Promise.allSettled([...this.#storing, this.#renewing]);
@@ -128,23 +130,27 @@ class BodyIntake {
 
   async #storeBlock(): Promise<void> {
     if (this.#blocks.length >= LIMITS.objectBlocksMax) throw new S3Error("EntityTooLarge");
-    // A block is buffered several times on its way to the peers, so the bytes in flight are
-    // limited. The next block is received concurrently.
+    // The bytes in flight are limited, so that one upload leaves memory for others. The next block
+    // is received concurrently.
     const concurrency = BLOCK_BYTES_IN_FLIGHT_PER_UPLOAD / this.#blockBytes;
     while (this.#storing.size >= concurrency) await Promise.race(this.#storing);
-    // Only complete blocks count against the memory budget, so a slow client cannot starve others.
-    const grant = await this.#options.memory.acquire(this.#bufferedBytes);
+    // The request's own reservation covers a block while it is being filled. Only complete blocks
+    // count against this budget, so a slow client cannot starve others.
+    const { memory, exchange } = this.#options;
+    const grant = await memory.acquire(Math.min(this.#bufferedBytes, memory.total));
+    if (this.#fault !== undefined) grant[Symbol.dispose]();
+    this.#throwFault();
     const bytes = this.#takeBuffer();
     const hash = blake3Hex(bytes);
     this.#blocks.push({ hash, size: bytes.length });
-    const storing: Promise<void> = this.#options.exchange.store(hash, bytes).catch((error) => {
-      this.#fault ??= { error };
-    }).finally(() => {
+    const release = (): void => {
+      freeBytes(bytes);
       grant[Symbol.dispose]();
-      this.#storing.delete(storing);
-    });
+    };
+    const storing: Promise<void> = exchange.store(hash, bytes, release).catch((error) => {
+      this.#fault ??= { error };
+    }).finally(() => this.#storing.delete(storing));
     this.#storing.add(storing);
-    this.#throwFault();
   }
 
   /** Allocates a buffer for the rest of the declared size, or otherwise for a full block. */
@@ -160,6 +166,7 @@ class BodyIntake {
   #takeBuffer(): Uint8Array<ArrayBuffer> {
     const isWhole = this.#bufferedBytes === this.#buffer.length;
     const bytes = isWhole ? this.#buffer : this.#buffer.slice(0, this.#bufferedBytes);
+    if (!isWhole) freeBytes(this.#buffer);
     this.#buffer = new Uint8Array(0);
     this.#bufferedBytes = 0;
     return bytes;

@@ -6,6 +6,7 @@ import type { Random } from "../../base/async/clock.ts";
 import { sleep, type Timers } from "../../base/async/timers.ts";
 import type { Database } from "../../base/disk/database.ts";
 import type { Md5Thread } from "../../base/hashes/md5_thread.ts";
+import { splitBodyMemory } from "../../base/memory.ts";
 import { type MasterKey, MasterKeys } from "../../store/encryption/master_keys.ts";
 import type { KeyIndex } from "../../store/key_index.ts";
 import { Store } from "../../store/store.ts";
@@ -22,7 +23,7 @@ import { Leases } from "./leases.ts";
 import { Ledger, openMemoryLedger } from "./ledger.ts";
 import { REPAIR_DELAY_MS } from "./repair_queue.ts";
 import { Upkeep, type UpkeepOptions } from "./upkeep.ts";
-import { BLOCK_MEMORY_BYTES_MAX, RECORD_INLINE_BYTES_MAX } from "./block.ts";
+import { RECORD_INLINE_BYTES_MAX } from "./block.ts";
 
 /** The options that peer nodes and PostgreSQL nodes have in common. */
 export interface NodeOptions {
@@ -34,6 +35,8 @@ export interface NodeOptions {
   readonly goneAfterMs: number;
   /** The database from `openLedgerFile`. Without it, every start restarts the grace periods. */
   readonly ledgerDatabase?: Database | undefined;
+  /** The value of `--max-body-memory`. */
+  readonly bodyMemoryBytesMax?: number | undefined;
   /** The master keys, which must be the same on all nodes. The first one encrypts new objects. */
   readonly encryptionKeys?: readonly MasterKey[];
   /** Hashes incoming bodies off the main thread. */
@@ -86,7 +89,7 @@ export class NodeCore {
     const recheckMs = Math.min(this.upkeepIntervalMs, options.recheckMsMax ?? Infinity);
     const { signal } = this.background;
     this.upkeep = new Upkeep({ ...parts, exchange, ledger, recheckMs, signal });
-    const memory = new Semaphore(BLOCK_MEMORY_BYTES_MAX);
+    const memory = new Semaphore(splitBodyMemory(options.bodyMemoryBytesMax).outgoingBytes);
     const inlineBytes = RECORD_INLINE_BYTES_MAX;
     this.intake = { exchange, memory, timers, leaseMs: gcGraceMs, inlineBytes, md5Thread };
   }

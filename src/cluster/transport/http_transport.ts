@@ -13,6 +13,7 @@
 
 import { Semaphore } from "../../base/async/semaphore.ts";
 import type { Random } from "../../base/async/clock.ts";
+import { freeBytes } from "../../base/bytes.ts";
 import type { JsonObject } from "../../base/json.ts";
 import type { Timers } from "../../base/async/timers.ts";
 import { CALL_PATH, HELLO_PATH, isAddress } from "./address.ts";
@@ -27,9 +28,15 @@ import {
   PEER_HELLO_BYTES_MAX,
   type SelfNode,
 } from "./hello.ts";
-import { decodeAnswer, encodeMessage, errorOfOutcome, readReply } from "./message_bytes.ts";
+import {
+  decodeAnswer,
+  encodeMessage,
+  encodeOwnMessage,
+  errorOfOutcome,
+  readReply,
+} from "./message_bytes.ts";
 import type { ProofKey } from "./proof_key.ts";
-import { findBytes } from "./receive.ts";
+import { findBytes, PEER_READ_WHOLE_BYTES_MAX } from "./receive.ts";
 import { incompatiblePeer, PROTOCOL_2_ROUTE } from "./rejection.ts";
 import { findSeal, openSealed, seal, SEAL_HEADER } from "./seal.ts";
 import {
@@ -132,7 +139,10 @@ export class HttpTransport implements Transport, AsyncDisposable {
    */
   async call(to: Contact, message: Message, timeoutMs: number): Promise<Reply> {
     const { address } = to;
-    const body = encodeMessage(message);
+    // The frame of a block is not cached, so that it can be freed when the call ends.
+    const isLong = (message.body?.length ?? 0) > PEER_READ_WHOLE_BYTES_MAX;
+    const body = isLong ? encodeOwnMessage(message) : encodeMessage(message);
+    using _frame = isLong ? { [Symbol.dispose]: () => freeBytes(body) } : undefined;
     return await this.#within(address, timeoutMs, async (signal) => {
       using _slot = await this.#acquireSlot(address, signal);
       for (let tries = 1;; tries++) {

@@ -12,12 +12,13 @@ const encoded = new WeakMap<Message, Uint8Array<ArrayBuffer>>();
  * Throws PeerError "refused" with the code "tooLarge".
  */
 export function encodeMessage(message: Message): Uint8Array<ArrayBuffer> {
-  const bytes = encoded.get(message) ?? encode(message);
+  const bytes = encoded.get(message) ?? encodeOwnMessage(message);
   encoded.set(message, bytes);
   return bytes;
 }
 
-function encode({ kind, data, body }: Message): Uint8Array<ArrayBuffer> {
+/** Works like `encodeMessage`, but returns a copy that the caller owns. */
+export function encodeOwnMessage({ kind, data, body }: Message): Uint8Array<ArrayBuffer> {
   try {
     return encodeFrame({ kind, data }, body);
   } catch (cause) {

@@ -9,10 +9,11 @@
  * window before its body is read.
  */
 
-import { Semaphore } from "../../base/async/semaphore.ts";
 import type { Random } from "../../base/async/clock.ts";
+import { freeBytes } from "../../base/bytes.ts";
 import { splitUrl } from "../../base/http/incoming_request.ts";
-import { KiB, MiB } from "../../base/limits.ts";
+import { KiB } from "../../base/limits.ts";
+import { splitBodyMemory } from "../../base/memory.ts";
 import type { JsonObject } from "../../base/json.ts";
 import type { Timers } from "../../base/async/timers.ts";
 import { CALL_PATH, HELLO_PATH, isPeerPath, joinAddress } from "./address.ts";
@@ -31,12 +32,11 @@ import {
 import { refusal } from "./outcome.ts";
 import type { ProofKey } from "./proof_key.ts";
 import { findBytes, type Incoming, PEER_READ_WHOLE_BYTES_MAX } from "./receive.ts";
+import { ReceiveMemory } from "./receive_memory.ts";
 import { findSeal, openSealed, type Seal, seal, SEAL_HEADER } from "./seal.ts";
 import { PEER_SESSION_MS_MAX, SessionTable } from "./link/session_table.ts";
 import { type Contact, type MessageHandler, PeerFault } from "./transport.ts";
 
-export const PEER_RECEIVE_MEMORY_BYTES_MAX = 256 * MiB;
-const PEER_RECEIVES_WAITING_MAX = 1024;
 const PEER_RECEIVE_GRACE_MS = 15_000; // the base timeout, extended according to the message size
 const PEER_RECEIVE_BYTES_PER_SECOND_MIN = 256 * KiB;
 
@@ -48,6 +48,8 @@ export interface PeerEndpointOptions {
   /** The settings that must be equal on all nodes of the cluster. */
   readonly config: JsonObject;
   readonly handler: MessageHandler;
+  /** The value of `--max-body-memory`. */
+  readonly bodyMemoryBytesMax?: number | undefined;
   /**
    * An additional check for each hello, which throws PeerFault to refuse the caller. It must have
    * no side effects, because the hello may be a replay.
@@ -72,14 +74,12 @@ export class PeerEndpoint {
   readonly #options: PeerEndpointOptions;
   readonly #sessions: SessionTable;
   /** The memory budget for call bodies, held from before a body is read until it is answered. */
-  readonly #memory = new Semaphore(
-    PEER_RECEIVE_MEMORY_BYTES_MAX,
-    PEER_RECEIVES_WAITING_MAX,
-  );
+  readonly #memory: ReceiveMemory;
 
   constructor(options: PeerEndpointOptions) {
     this.#options = options;
     this.#sessions = new SessionTable(options.timers, options.random);
+    this.#memory = new ReceiveMemory(splitBodyMemory(options.bodyMemoryBytesMax).incomingBytes);
   }
 
   /** The number of sessions in memory, which is at most `PEER_SESSIONS_MAX`. */
@@ -173,7 +173,7 @@ export class PeerEndpoint {
   async #receive(head: Seal, request: PeerRequest, from: Contact): Promise<Answer> {
     if (head.bodyBytes > FRAME_BYTES_MAX) return encodeOutcome({ outcome: "broken" });
     using deadline = receiveDeadline(this.#options.timers, head.bodyBytes);
-    const reservation = await this.#reserveMemory(head.bodyBytes, deadline.signal).catch(() =>
+    const reservation = await this.#reserveMemory(from, head.bodyBytes, deadline.signal).catch(() =>
       undefined
     );
     if (reservation === undefined) {
@@ -183,16 +183,18 @@ export class PeerEndpoint {
     const bytes = await findBytes(request, head.bodyBytes, deadline.signal);
     const opened = bytes && openSealed(bytes, head);
     if (bytes === undefined || opened === undefined) return encodeOutcome({ outcome: "broken" });
-    return await deliver(this.#options, from, bytes, opened.bodyHash);
+    const answer = await deliver(this.#options, from, bytes, opened.bodyHash);
+    if (bytes.length > PEER_READ_WHOLE_BYTES_MAX) freeBytes(bytes);
+    return answer;
   }
 
   /**
    * Reserves memory for a call's body. Short calls are exempt, so that slow senders of large bodies
    * cannot stall the cluster.
    */
-  async #reserveMemory(bytes: number, signal: AbortSignal): Promise<Disposable> {
+  async #reserveMemory({ id }: Contact, bytes: number, signal: AbortSignal): Promise<Disposable> {
     if (bytes <= PEER_READ_WHOLE_BYTES_MAX) return NO_RESERVATION;
-    return await this.#memory.acquire(bytes, signal);
+    return await this.#memory.reserve(id, bytes, signal);
   }
 }
 

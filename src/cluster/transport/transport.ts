@@ -38,7 +38,8 @@ export type Reply = Omit<Message, "kind">;
 
 /**
  * Answers a message from an authenticated peer. The caller receives a thrown PeerFault as PeerError
- * "refused", and any other error as PeerError "failed".
+ * "refused", and any other error as PeerError "failed". The message's body may be freed as soon as
+ * the result has settled.
  */
 export type MessageHandler = (from: Contact, message: Message) => Promise<Reply>;
 

@@ -22,6 +22,7 @@ export function nodeSettings(config: Config, log: Log) {
     terms: { replicas, writeQuorum, readQuorum },
     gcGraceMs,
     goneAfterMs,
+    bodyMemoryBytesMax: config.bodyMemoryBytesMax,
     encryptionKeys: config.encryptionKeys,
     onFault: (what: string, cause: unknown) => logFault(log, what, cause),
   };

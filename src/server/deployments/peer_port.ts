@@ -87,6 +87,7 @@ export class PeerPort implements AsyncDisposable {
     this.#endpoint = new PeerEndpoint({
       ...common,
       handler: this.#linkEndpoint.handler,
+      bodyMemoryBytesMax: config.bodyMemoryBytesMax,
       checkCaller: (caller) => this.rejectDuplicateId(caller),
       onFault,
     });

@@ -1,5 +1,5 @@
 /**
- * Keeps a single server's resident memory near a target by shrinking V8's heap.
+ * Keeps a server's resident memory near a target by shrinking V8's heap.
  *
  * Under sustained load, V8 lets 64 MB of dead buffers accumulate in each thread. Unless the
  * launcher limits it, the young generation grows by as much. A full collection releases both, but

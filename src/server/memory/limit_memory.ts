@@ -16,19 +16,18 @@ import { countThreads } from "../workers/thread_count.ts";
 const TARGET_BASE_BYTES = 52 * MiB;
 const TARGET_THREAD_BYTES = 50 * MiB;
 const TARGET_BUDGET_SHARE = 1 / 32;
+// A cluster node's target is higher by the blocks that it sends and receives.
+const TARGET_BLOCKS_SHARE = 1 / 32;
 // The lowest target for the usual budget. One thread that serves small requests needs about this
 // much, and trimming it further would cost a tenth of its CPU time.
 const USUAL_TARGET_BYTES_MIN = 158 * MiB;
 
-/**
- * Sizes the caches and buffers, and trims the heap until the result is disposed. The heap of a
- * cluster node is left to V8, because a pause would delay the other nodes too.
- */
-export function limitMemory(config: Config): Disposable | undefined {
+/** Sizes the caches and buffers, and trims the heap until the result is disposed. */
+export function limitMemory(config: Config): Disposable {
   const budgetBytes = memoryBudget(config.bodyMemoryBytesMax, memoryLimit());
   setMemoryBudget(budgetBytes);
-  if (config.cluster !== undefined) return undefined;
-  return startHeapTrimmer(memoryTarget(countThreads(config), budgetBytes));
+  const blocksBytes = config.cluster === undefined ? 0 : budgetBytes * TARGET_BLOCKS_SHARE;
+  return startHeapTrimmer(memoryTarget(countThreads(config), budgetBytes) + blocksBytes);
 }
 
 /** Returns the resident memory above which the threads trim their heaps. */

@@ -19,7 +19,7 @@ import { workerStore } from "../../store/worker_store.ts";
 import { needMainThread } from "../../base/main_thread_needed.ts";
 import type * as api from "../../store/object_store.ts";
 import { Store } from "../../store/store.ts";
-import { BLOCK_MEMORY_BYTES_MAX, RECORD_INLINE_BYTES_MAX } from "../../cluster/blocks/block.ts";
+import { RECORD_INLINE_BYTES_MAX } from "../../cluster/blocks/block.ts";
 
 /** An upper bound on the bytes that encryption adds to a small object. */
 const TRAILER_BYTES_MAX = 1024;
@@ -40,7 +40,7 @@ export async function openPostgresWorkerStore(
   setInterval(refresh, BUCKETS_POLL_MS);
   const intake = {
     exchange: { store: needMainThread, renew: needMainThread },
-    memory: new Semaphore(BLOCK_MEMORY_BYTES_MAX),
+    memory: new Semaphore(0), // A worker stores no blocks.
     timers: systemTimers,
     leaseMs: Infinity,
     inlineBytes: RECORD_INLINE_BYTES_MAX,

@@ -16,7 +16,11 @@ const TARGET = { bucket: "bucket", key: "key" };
 
 function openBlobs(stored = new Map<string, Uint8Array<ArrayBuffer>>()): BlockBlobs {
   const exchange = {
-    store: (hash, bytes) => Promise.resolve(void stored.set(hash, bytes.slice())),
+    store: (hash, bytes, release) => {
+      stored.set(hash, bytes.slice());
+      release();
+      return Promise.resolve();
+    },
     fetch: ({ hash }) => Promise.resolve(stored.get(hash)),
     renew: () => Promise.resolve([]),
     requireStored: () => Promise.resolve(),
@@ -35,7 +39,7 @@ function blocksOfUpload(objectBytes: number, partBytes: number): BlockRef[] {
   const blocks: BlockRef[] = [];
   for (let number = 1, left = objectBytes; left > 0; number++, left -= partBytes) {
     const sizeHint = Math.min(left, partBytes);
-    const size = blockBytesFor({ sizeHint, part: { uploadId: "id", number } });
+    const size = blockBytesFor(sizeHint, number);
     for (let rest = sizeHint; rest > 0; rest -= size) {
       blocks.push({ hash: "", size: Math.min(size, rest) });
     }

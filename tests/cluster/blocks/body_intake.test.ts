@@ -29,7 +29,7 @@ class World {
   missing: readonly string[] = [];
   readonly options: BodyIntakeOptions = {
     exchange: {
-      store: async (hash, bytes) => {
+      store: async (hash, bytes, release) => {
         this.openMax = Math.max(this.openMax, ++this.open);
         try {
           assertEquals(blake3Hex(bytes), hash);
@@ -37,6 +37,7 @@ class World {
           this.stored.set(hash, bytes.length);
         } finally {
           this.open--;
+          release();
         }
       },
       renew: (hashes) => {

@@ -4,7 +4,6 @@
  */
 
 import { ignoreUnavailable } from "../../../src/cluster/members/unavailable.ts";
-import { Semaphore } from "../../../src/base/async/semaphore.ts";
 import { BlockExchange } from "../../../src/cluster/blocks/block_exchange.ts";
 import type { References } from "../../../src/cluster/blocks/references.ts";
 import { Upkeep } from "../../../src/cluster/blocks/upkeep.ts";
@@ -43,12 +42,12 @@ import type { JsonObject } from "../../../src/base/json.ts";
 import { EventLoop } from "../../sim/event_loop.ts";
 import { VirtualTimers } from "../../sim/virtual_time.ts";
 import { SeededRandom } from "../../support/seed.ts";
-import { BLOCK_MEMORY_BYTES_MAX } from "../../../src/cluster/blocks/block.ts";
 
 export const TERMS: QuorumTerms = { replicas: 3, writeQuorum: 2, readQuorum: 2 };
 export const LEASE_MS = 600_000;
 
 export interface BenchOptions {
+  readonly bodyMemoryBytesMax?: number;
   readonly terms?: QuorumTerms;
   /** The stage of each member in every node's view. The default is `settled`. */
   readonly stages?: readonly Stage[];
@@ -194,7 +193,6 @@ export class BenchNode {
   readonly ledger: Ledger;
   readonly leases: Leases;
   readonly counters = new Counters();
-  readonly memory = new Semaphore(BLOCK_MEMORY_BYTES_MAX);
   readonly peers: Peers;
   readonly replica: Replica;
   readonly quorum: Quorum;
@@ -206,7 +204,7 @@ export class BenchNode {
 
   constructor(bench: Bench, index: number, stages: JsonObject, options: BenchOptions) {
     const { timers } = bench;
-    const { terms = TERMS, dht = {} } = options;
+    const { terms = TERMS, dht = {}, bodyMemoryBytesMax } = options;
     this.contact = contactOf(index);
     this.member = keyOf(index);
     this.content = MemoryContent.make({
@@ -258,7 +256,11 @@ export class BenchNode {
     const renew = (name: RecordName) => this.quorum.renew(name);
     this.sync = new Sync({ ...common, replica: this.replica, renew });
     this.rangeSync = new RangeSync({ ...common, sync: this.sync });
-    this.exchange = new BlockExchange({ ...common, dht: { ...NO_DHT, ...dht } });
+    this.exchange = new BlockExchange({
+      ...common,
+      bodyMemoryBytesMax,
+      dht: { ...NO_DHT, ...dht },
+    });
   }
 
   get records() {
