@@ -50,4 +50,6 @@ export type Confirmation =
   | { readonly kind: "unlisted" }
   | { readonly kind: "lost"; readonly reason: string };
 
+/** The reason for a difference that neither a queued change nor a comparison would repair. */
+export const DAMAGED_COPY = "a file in the mirror is missing or damaged";
 export const COPY_GONE = "the target no longer has the copy";

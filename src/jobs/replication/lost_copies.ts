@@ -12,6 +12,7 @@ import {
 import type { Store } from "../../store/store.ts";
 import type { Difference } from "../remote/compare_bucket.ts";
 import { listQueuedKeys } from "./copy_guard.ts";
+import { DAMAGED_COPY } from "./destination.ts";
 import { addFailures, type Failure, loadProgress } from "./progress.ts";
 import { markChanged, type TargetStore } from "./target_store.ts";
 
@@ -35,7 +36,7 @@ export async function recordLostCopies(
     attempts: 0,
     retryAtMs: 0,
   } as const;
-  const failures = lost.filter(({ key }) => isSent(key))
+  const failures = lost.filter(({ key, reason }) => reason === DAMAGED_COPY || isSent(key))
     .map(({ key, reason }): Failure => ({ ...retry, key, reason }));
   await addFailures(store, bucket, target, failures);
 }

@@ -328,6 +328,11 @@ class Attempt implements KeyState, Stamp, VersionChain<VersionRow> {
     const { catalog, journal, versions } = this.#context;
     const id = row.version ?? placeOfNull(row, catalog.read.findLastVersion(bucket, key)?.id);
     await catalog.transact(() => {}); // Waits until the version itself is durable.
+    // A version that was stored again may await the removal of its earlier file, also in a replay.
+    const isDropping = (): boolean =>
+      catalog.read.findJournal(bucket, versionPlace(key, id)) !== undefined;
+    if (isDropping()) await journal.flush();
+    if (isDropping()) throw new S3Error("ServiceUnavailable");
     journal.materializeKey(bucket, key);
     await journal.syncFile(bucket, key);
     await versions.keep(bucket, key, id, () => {

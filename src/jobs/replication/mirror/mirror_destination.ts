@@ -19,6 +19,7 @@ import { RemoteError } from "../../remote/remote_error.ts";
 import {
   type Confirmation,
   COPY_GONE,
+  DAMAGED_COPY,
   type Destination,
   type ExtrasPage,
   type ExtrasQuery,
@@ -35,7 +36,6 @@ import type { Mirror } from "./mirror.ts";
 import { bodyOf, isIntact, mirrorKey } from "./mirror_key.ts";
 
 const CHANGE_ATTEMPTS_MAX = 4; // attempts to copy a key that changes concurrently
-const DAMAGED_COPY = "a file in the mirror is missing or damaged";
 const NO_VERSIONS: Versions = new Map();
 
 export interface MirrorDestinationOptions {

@@ -64,7 +64,8 @@ export async function endMirror(path: string): Promise<boolean> {
 }
 
 /** Throws RemoteError unless the directory is the mirror of this data directory. */
-export async function requireOwnMirror(dataDir: string, path: string): Promise<void> {
+export async function requireOwnMirror(source: SourcePaths, path: string): Promise<void> {
+  const { dataDir } = source;
   const grant = readJson<Grant>(grantPath(dataDir, path));
   if (grant === undefined) {
     throw refusal(`${path} was not set up as a mirror on this machine: run zs3 replication add`);
@@ -78,6 +79,7 @@ export async function requireOwnMirror(dataDir: string, path: string): Promise<v
       `${grantPath(dataDir, path)} to allow a new mirror there`;
     throw new RemoteError("Unreachable", message, { isRetryable: true });
   }
+  refuseNesting(source, path);
   // Taking the mirror over locks out the server that the restore has replaced.
   if (id === grant.inherited) await writeJson(markPath(path), { id: grant.id });
   else if (id !== grant.id) throw refusal(`${path} holds a different mirror: mount the right disk`);

@@ -113,7 +113,7 @@ async function planAdditions(
   for (const gap of gaps) {
     // Other versions sort by their ids, but the null version is placed above all existing ones.
     const isNull = versionIdOf(gap.info) === NULL_VERSION;
-    const displaced = isNull ? all.slice(all.indexOf(gap) + 1, end) : [];
+    const displaced = isNull ? all.slice(all.indexOf(gap), end) : [];
     const following = [...displaced, ...all.slice(-1)].filter((version) => !wanted.has(version));
     if (!await areIntact(source, [gap, ...following])) {
       wanted.delete(gap);

@@ -103,7 +103,7 @@ export class MirrorStore implements AsyncDisposable {
     this.#mark = undefined;
     await this.#close();
     if (isConfigured && !hasGrant(dataDir, path)) await createMirror(this.#options, path);
-    await requireOwnMirror(dataDir, path);
+    await requireOwnMirror(this.#options, path);
     this.#mark = statMark(path);
   }
 
