@@ -45,6 +45,8 @@ const ONLY_SOAK = [
   "network/clocks.test.ts",
   "network/kill.test.ts",
   "network/read_your_writes.test.ts",
+  // Adding a node to full disks: cluster/peers/full_disk, in virtual time.
+  "faults/full_cluster.test.ts",
   // A takeover on real nodes: e2e/replication_job, on clusters in one process.
   "faults/replication_takeover.test.ts",
   // Memory under very large transfers: the tests of body memory and of block intake.
@@ -71,6 +73,7 @@ const SOAK = [
   "clients/restic.test.ts",
   "clients/s3cmd.test.ts",
   "clients/sessions.test.ts",
+  "cluster/blocks/ledger.test.ts",
   "contract/postgres_store.test.ts",
   "e2e/build.test.ts",
   "e2e/console_files.test.ts",

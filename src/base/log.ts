@@ -20,7 +20,7 @@ export const POLLED_ENDPOINTS: readonly (string | undefined)[] = [
   "RecentLog",
   "History",
 ] satisfies EndpointName[];
-export type ClusterEndpointName = "Ping" | "Peers" | "Providers" | "RemoveNode";
+export type ClusterEndpointName = "Ping" | "Peers" | "Providers" | "RemoveNode" | "SafeToStop";
 
 /** The log record of one request. It omits query and header values, which may be secret. */
 export interface RequestRecord {

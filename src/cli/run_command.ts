@@ -62,15 +62,8 @@ export async function runCommand(
       await checkHealth(config.operands[0] ?? "", print);
       return 0;
     }
-    case "nodes": {
-      const { operands: [, node = ""], isForced } = config;
-      const query = new URLSearchParams({ node, ...(isForced && { force: "1" }) });
-      const { removed } = await callAdminEndpoint(config, "POST", `/_zs3/nodes/remove?${query}`);
-      print(
-        `${removed} is being removed: zs3 status shows when its data has been re-replicated`,
-      );
-      return 0;
-    }
+    case "nodes":
+      return await (await import("./commands/nodes_command.ts")).runNodesCommand(config, print);
     case "user":
     case "key":
     case "policy":

@@ -39,6 +39,16 @@ for (const [name, flags] of Object.entries({ "a single server": [], "a peer": NO
   });
 }
 
+Deno.test("a peer counts an object as soon as it is written", async () => {
+  await using program = await Program.start({ flags: [...NODE, "--buckets=bkt"] });
+  for (let count = 1; count <= 5; count++) {
+    await new TestUser(endpointOf(program), ROOT).s3("PUT", `/bkt/${count}`, "hello");
+    const { objects, countedAgeSeconds } = await readStatus(program);
+    // A starved process may take so long to count that it caches the result, and says so.
+    assert(objects === count || countedAgeSeconds >= 1, `${objects} of ${count} objects`);
+  }
+});
+
 Deno.test("a peer that has not joined reports no totals and no missing copies", async () => {
   await using temp = await TempDir.make();
   const port = findFreePorts(2);

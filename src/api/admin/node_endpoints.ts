@@ -32,6 +32,8 @@ export interface ClusterView {
   providers(hash: string): Promise<readonly Pick<Peer, "id" | "address">[]>;
   /** Removes the node with this address or id, and returns its id. A live node needs `isForced`. */
   remove(name: string, isForced: boolean): Promise<string>;
+  /** Returns the reasons not to stop the node with this address or id. */
+  findStopObstacles(name: string): Promise<readonly string[]>;
 }
 
 interface Peer {
@@ -48,6 +50,7 @@ const ENDPOINTS: ReadonlyMap<string, ClusterEndpointName> = new Map([
   ["/_zs3/ping", "Ping"],
   ["/_zs3/peers", "Peers"],
   ["/_zs3/nodes/remove", "RemoveNode"],
+  ["/_zs3/nodes/safe-to-stop", "SafeToStop"],
 ]);
 
 /** Answers a request for a cluster admin endpoint. Never rejects. */
@@ -92,6 +95,13 @@ async function answer(view: ClusterView, request: AdminRequest): Promise<unknown
         const lastSeen = silentMs === undefined ? null : new Date(auth.clock.now() - silentMs);
         return { id, address, lastSeen, state };
       });
+    case "SafeToStop": {
+      view.requireReady();
+      const obstacles = await view.findStopObstacles(
+        new URL(raw.url).searchParams.get("node") ?? "",
+      );
+      return { isSafe: obstacles.length === 0, obstacles };
+    }
     case "Providers":
       return await findProviders(view, rawPath.slice(PROVIDERS_PREFIX.length).toLowerCase());
   }

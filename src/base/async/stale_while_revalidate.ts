@@ -7,6 +7,8 @@ import { systemTimers } from "./timers.ts";
 
 const REFRESH_SHARE = 100; // the lifetime of a value, as a multiple of the time to compute it
 const REFRESH_WAIT_MS = 2_000; // how long a reader waits for a refresh
+const CHEAP_MS = 100; // the cost up to which a value is refreshed after every change of its source
+const STALE_AGE_MS_MIN = 1_000; // An outdated value must not be rounded to an age of 0 seconds.
 
 interface Computed<T> {
   readonly value: T;
@@ -23,10 +25,19 @@ export interface Aged<T> {
 export class StaleWhileRevalidate<T> {
   readonly #compute: () => Promise<Computed<T>>;
   readonly #onFault: (error: unknown) => void;
-  #last: (Computed<T> & { readonly startMs: number }) | undefined;
+  readonly #findRevision: (() => string) | undefined;
+  #last:
+    | (Computed<T> & { readonly startMs: number; readonly revision: string | undefined })
+    | undefined;
   #refreshing: Promise<void> | undefined;
 
-  constructor(compute: () => Promise<Computed<T>>, onFault: (error: unknown) => void) {
+  /** `findRevision` returns a string that changes with the source, if the source has one. */
+  constructor(
+    compute: () => Promise<Computed<T>>,
+    onFault: (error: unknown) => void,
+    findRevision?: () => string,
+  ) {
+    this.#findRevision = findRevision;
     this.#compute = compute;
     this.#onFault = onFault;
   }
@@ -35,14 +46,23 @@ export class StaleWhileRevalidate<T> {
    * Returns the newest value with its age, or undefined if none has been computed. Never rejects.
    */
   async latest(): Promise<Aged<T> | undefined> {
+    const revision = this.#findRevision?.();
+    if (this.#last && revision !== undefined && revision === this.#last.revision) {
+      return { value: this.#last.value, ageMs: 0 };
+    }
+    const calledMs = performance.now();
     const { startMs = -Infinity, tookMs = 0 } = this.#last ?? {};
-    if (performance.now() - startMs >= tookMs * REFRESH_SHARE) {
+    const isCheap = revision !== undefined && tookMs < CHEAP_MS;
+    if (isCheap || calledMs - startMs >= tookMs * REFRESH_SHARE) {
       this.#refreshing ??= this.#refresh().catch(this.#onFault)
         .finally(() => this.#refreshing = undefined);
       if (tookMs < REFRESH_WAIT_MS) await this.#awaitRefresh();
     }
     const last = this.#last;
-    return last && { value: last.value, ageMs: performance.now() - last.startMs };
+    if (last === undefined) return undefined;
+    const isOutdated = revision !== last.revision && last.startMs < calledMs;
+    const ageMs = performance.now() - last.startMs;
+    return { value: last.value, ageMs: Math.max(ageMs, isOutdated ? STALE_AGE_MS_MIN : 0) };
   }
 
   /** Resolves when the refresh in progress, if any, has finished. */
@@ -52,7 +72,8 @@ export class StaleWhileRevalidate<T> {
 
   async #refresh(): Promise<void> {
     const startMs = performance.now();
-    this.#last = { ...await this.#compute(), startMs };
+    const revision = this.#findRevision?.();
+    this.#last = { ...await this.#compute(), startMs, revision };
   }
 
   async #awaitRefresh(): Promise<void> {

@@ -59,9 +59,12 @@ export interface BlockStoreStats {
   readonly damaged: number;
 }
 
+/** The refusal of a full disk. It is part of the peer protocol. */
+export const DISK_FULL = "the disk is full";
+
 /** Returns the reason why new blocks cannot be stored, or undefined if they can. */
 export function findRefusal(blocks: BlockStore): string | undefined {
-  return blocks.findOutage() ?? (blocks.isFull ? "the disk is full" : undefined);
+  return blocks.findOutage() ?? (blocks.isFull ? DISK_FULL : undefined);
 }
 
 /** Throws TypeError if the bytes do not match the hash, and RangeError if they are too long. */

@@ -22,6 +22,8 @@ import type { BodyIntakeOptions } from "./body_intake.ts";
 import { Leases } from "./leases.ts";
 import { Ledger, openMemoryLedger } from "./ledger.ts";
 import { REPAIR_DELAY_MS } from "./repair_queue.ts";
+import { withRoomGate } from "./room_gate.ts";
+import { findStopObstacles, type StopQuestion } from "./stop_check.ts";
 import { Upkeep, type UpkeepOptions } from "./upkeep.ts";
 import { RECORD_INLINE_BYTES_MAX } from "./block.ts";
 
@@ -91,7 +93,8 @@ export class NodeCore {
     this.upkeep = new Upkeep({ ...parts, exchange, ledger, recheckMs, signal });
     const memory = new Semaphore(splitBodyMemory(options.bodyMemoryBytesMax).outgoingBytes);
     const inlineBytes = RECORD_INLINE_BYTES_MAX;
-    this.intake = { exchange, memory, timers, leaseMs: gcGraceMs, inlineBytes, md5Thread };
+    const gated = withRoomGate(exchange, { ...options, peers: this.peers });
+    this.intake = { exchange: gated, memory, timers, leaseMs: gcGraceMs, inlineBytes, md5Thread };
   }
 
   /** Runs work once in the background. An unreachable peer or index is not reported as a fault. */
@@ -114,6 +117,12 @@ export class NodeCore {
       store,
       listening: new EventSubscriptions({ ...this.#options, peers, run, local: store.listeners }),
     };
+  }
+
+  /** Returns the reasons not to stop a member. */
+  findStopObstacles(question: StopQuestion): Promise<string[]> {
+    const { exchange, background: { signal } } = this;
+    return findStopObstacles({ ...this.#options, exchange, signal }, question);
   }
 
   /** Starts the upkeep, and returns a function that triggers its next round immediately. */

@@ -1,4 +1,4 @@
-/** Resolves the name of the node that an operator wants to remove. */
+/** Resolves the name of the node that an operator wants to remove or stop. */
 
 import { S3Error } from "../../base/errors.ts";
 

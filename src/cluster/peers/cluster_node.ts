@@ -48,7 +48,7 @@ import { Replica } from "./consensus/replica.ts";
 import { CLUSTER_RULES, type ClusterRules } from "./rules.ts";
 import { Placement, placeOf } from "./placement.ts";
 import { findReplacedAt, TAKE_OVER_MS, WATCH_INTERVAL_MS } from "./replacement.ts";
-import { STAGE } from "./stages.ts";
+import { isStaying, STAGE } from "./stages.ts";
 import { isMemberKey, type MemberKey, nodeOf } from "../members/member.ts";
 import { Sync } from "./consensus/sync.ts";
 import { ignoreUnavailable, notReady, removed, succeeds } from "../members/unavailable.ts";
@@ -314,11 +314,10 @@ export class ClusterNode implements AsyncDisposable {
     const { self } = this.#membership;
     const members = this.members().filter(({ stage }) => stage < STAGE.gone);
     return await Promise.all(members.map(async (info) => {
-      const isSelf = info.member === self;
-      const report = isSelf
-        ? await this.#report()
-        : (await this.#core.peers.ask(info.member, "node.report"))?.data;
-      return { ...info, isSelf, report };
+      const report = await this.#reportOf(info.member);
+      // A member that has not settled has not counted the copies of its final share.
+      const pending = info.stage !== STAGE.settled && { isScanning: true };
+      return { ...info, isSelf: info.member === self, report: report && { ...report, ...pending } };
     }));
   }
 
@@ -348,6 +347,22 @@ export class ClusterNode implements AsyncDisposable {
     await this.#core.peers.ask(member, "node.retire");
     await this.#joining.advance();
     return id;
+  }
+
+  /** Returns the reasons not to stop the member. */
+  findStopObstacles(stopping: MemberKey): Promise<string[]> {
+    const { records } = this.#options.content;
+    return this.#core.findStopObstacles({
+      stopping,
+      others: this.members().filter(({ member, stage }) => member !== stopping && isStaying(stage)),
+      runningNeeded: this.#placement.quorum("writes").needed,
+      inspect: async (member) => {
+        const report = await this.#reportOf(member);
+        const isSettled = this.#membership.stageOf(member) === STAGE.settled;
+        return report && { ...report, isReady: report["isReady"] === true && isSettled };
+      },
+      list: (after, limit) => records.references(after, limit).map(({ hash }) => hash),
+    });
   }
 
   get exchange(): NodeCore["exchange"] {
@@ -424,6 +439,11 @@ export class ClusterNode implements AsyncDisposable {
     await stopping;
     await this.dht.stop();
     await this.#sync.save();
+  }
+
+  async #reportOf(member: MemberKey): Promise<JsonObject | undefined> {
+    if (member === this.#membership.self) return await this.#report();
+    return (await this.#core.peers.ask(member, "node.report"))?.data;
   }
 
   async #report(): Promise<JsonObject> {

@@ -24,6 +24,8 @@ import type { Quorum } from "./consensus/quorum.ts";
 import type { ClusterRules } from "./rules.ts";
 import type { Sync } from "./consensus/sync.ts";
 
+const PURGES_PER_AGE = 24; // Each purge reads all tombstones, including the recent ones.
+
 export interface ReaperOptions {
   readonly records: RecordStore;
   readonly quorum: Quorum;
@@ -38,6 +40,7 @@ export interface ReaperOptions {
 export class Reaper {
   readonly #options: ReaperOptions;
   #ended: ClusterRecord[] = [];
+  #nextPurgeMs = -Infinity;
 
   constructor(options: ReaperOptions) {
     this.#options = options;
@@ -59,7 +62,10 @@ export class Reaper {
     this.#ended = [];
     for (const upload of ended) await this.#removeParts(upload);
     await this.#options.buckets.reopen();
+    const { timers, tombstoneAgeMs } = this.#options;
+    if (timers.elapsed() < this.#nextPurgeMs) return;
     await this.#purgeTombstones();
+    this.#nextPurgeMs = timers.elapsed() + tombstoneAgeMs / PURGES_PER_AGE;
   }
 
   /** Scans all uploads and parts for orphans left by a restart or a late record. */

@@ -14,7 +14,7 @@ import { isGarbage } from "../blocks/block_visit.ts";
 import { ChangeNotices } from "../blocks/change_notices.ts";
 import type { Upkeep } from "../blocks/upkeep.ts";
 import { malformed } from "../transport/message_fields.ts";
-import { isMemberKey, nodeOf } from "../members/member.ts";
+import { isMemberKey, memberKey, nodeOf } from "../members/member.ts";
 import type { MemberView } from "../members/problems.ts";
 import { probeQuorum, tooFewWritable } from "../members/quorum_probe.ts";
 import { writesNeeded } from "../members/quorum_terms.ts";
@@ -171,6 +171,26 @@ export class DatabaseNode implements AsyncDisposable {
       });
     }
     return reports;
+  }
+
+  /** Returns the reasons not to stop the node. The caller must have refreshed the registry. */
+  findStopObstacles(id: NodeId): Promise<string[]> {
+    const { registry } = this;
+    const others = registry.nodes.filter((node) => node.id !== id && !node.isRemoved)
+      .map(({ id, address }) => ({ member: memberKey(id, 1), address }));
+    const probe = { hashes: [], isProbe: true };
+    return this.#core.findStopObstacles({
+      stopping: memberKey(id, 1),
+      others,
+      runningNeeded: 1,
+      inspect: async (member) => {
+        if (member === registry.self) return this.exchange.local.answerRenew(probe);
+        const reply = await this.#core.peers.ask(member, "block.renew", probe);
+        // A node without a recent heartbeat cannot reach the database.
+        return reply && { ...reply.data, isReady: registry.liveOthers().includes(member) };
+      },
+      list: (after, limit) => this.#references.read(after, limit),
+    });
   }
 
   get exchange(): NodeCore["exchange"] {

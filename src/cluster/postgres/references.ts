@@ -12,6 +12,7 @@ const BODY_PURGE_BATCH = 100; // rows of unreferenced bodies deleted per stateme
 const FIND = statement(
   `SELECT hash FROM unnest($1::bytea[]) AS hash WHERE EXISTS(SELECT 1 FROM refs WHERE refs.hash = hash.hash)`,
 );
+const LIST = statement("SELECT DISTINCT hash FROM refs WHERE hash > $1 ORDER BY hash LIMIT $2");
 /** Claims a batch of deleted bodies. Concurrent nodes skip each other's rows. */
 const FORGOTTEN = statement(
   "SELECT body, blocks FROM forgotten ORDER BY body LIMIT $1 FOR UPDATE SKIP LOCKED",
@@ -37,6 +38,12 @@ export class PostgresReferences implements References {
     const bytes = hashes.map((hash) => Buffer.from(hash, "hex"));
     const rows = await this.#database.read(bindQuery(FIND, bytes));
     return new Set(rows.map((row) => (row["hash"] as Buffer).toString("hex")));
+  }
+
+  /** Lists the referenced hashes above `after` in ascending order. */
+  async read(after: string, limit: number): Promise<string[]> {
+    const rows = await this.#database.read(bindQuery(LIST, Buffer.from(after, "hex"), limit));
+    return rows.map((row) => (row["hash"] as Buffer).toString("hex"));
   }
 
   /**

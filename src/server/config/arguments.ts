@@ -94,10 +94,13 @@ export function parseArguments(given: readonly string[], environment: Environmen
   if (command === "health" && rest.length <= 1) return { command, operands: rest, flags };
   if (command === "nodes") {
     const [action, operand, ...others] = rest;
-    if (action === "remove" && operand !== undefined && others.length === 0) {
+    const isKnown = action === "remove" || action === "safe-to-stop";
+    if (isKnown && operand !== undefined && others.length === 0) {
       return { command, operands: rest, flags };
     }
-    throw new UsageError("usage: zs3 nodes remove ADDRESS (`zs3 status` lists the nodes)");
+    throw new UsageError(
+      "usage: zs3 nodes remove|safe-to-stop ADDRESS (`zs3 status` lists the nodes)",
+    );
   }
   if (
     command === "user" || command === "key" || command === "policy" || command === "replication"

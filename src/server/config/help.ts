@@ -113,8 +113,8 @@ export const COMMAND_HELP: Readonly<Record<Command, CommandHelp>> = {
     flags: [],
   },
   nodes: {
-    summary: "Evict a node from its cluster immediately, through any other node.",
-    forms: ["remove ADDRESS"],
+    summary: "Evict a node from its cluster, or check that it can be stopped.",
+    forms: ["remove ADDRESS", "safe-to-stop ADDRESS"],
     example: "zs3 nodes remove 10.0.0.7:9000",
     flags: [...CLIENT, "force"],
   },

@@ -11,6 +11,7 @@ import type { Exposition } from "../../base/metrics/exposition.ts";
 import { StartError } from "../../base/start_error.ts";
 import { openLedgerFile } from "../../cluster/blocks/ledger.ts";
 import { nodeOf } from "../../cluster/members/member.ts";
+import { requireNamed } from "../../cluster/members/named_node.ts";
 import { findProblems } from "../../cluster/members/problems.ts";
 import { ClusterNode } from "../../cluster/peers/cluster_node.ts";
 import { repairInline } from "../../cluster/peers/maintenance/inline_repair.ts";
@@ -141,6 +142,15 @@ async function open(config: Config, log: Log): Promise<Deployment> {
         ...await node.findProviders(hash),
       ],
       remove: (name, isForced) => node.remove(name, isForced),
+      findStopObstacles(name) {
+        const members = node.members().filter(({ stage }) => isStaying(stage)).map((info) => ({
+          member: info.member,
+          id: nodeOf(info.member),
+          address: nodeOf(info.member) === id ? port.address : info.address,
+          isSilent: false,
+        }));
+        return node.findStopObstacles(requireNamed(members, name).member);
+      },
     },
     async start(portNumber) {
       port.self.port = portNumber;
@@ -158,11 +168,9 @@ async function open(config: Config, log: Log): Promise<Deployment> {
     },
     async status() {
       if (!isStarted) return { isReady: false, problems: ["this node is starting"] };
-      const [status, totals] = await Promise.all([
-        describeNode(node, port.address, config),
-        findTotals(),
-      ]);
-      return { ...status, ...describeTotals(totals) };
+      // The totals come last, because the reports make this node catch up.
+      const status = await describeNode(node, port.address, config);
+      return { ...status, ...describeTotals(await findTotals()) };
     },
     async exposeMetrics(metrics) {
       exposeMembers(metrics, node, content);

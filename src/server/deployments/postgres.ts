@@ -107,6 +107,10 @@ async function open(config: Config, log: Log): Promise<Deployment> {
         await registry.remove(member.id);
         return member.id;
       },
+      async findStopObstacles(name) {
+        await registry.refresh();
+        return await node.findStopObstacles(requireNamed(members(), name).id);
+      },
     },
     sharing: { listeners: store.listeners.count },
     async start(portNumber) {

@@ -49,6 +49,10 @@ class FakeView implements ClusterView {
     return this.findProviders();
   }
 
+  findStopObstacles(name: string): Promise<string[]> {
+    return Promise.resolve(name === OTHER.address ? [] : ["a reason"]);
+  }
+
   remove(name: string): Promise<string> {
     this.asked.push(name);
     return Promise.resolve(OTHER.id);
@@ -199,6 +203,17 @@ Deno.test("a node is removed by an administrator's command, not by a web page", 
   const response = await send("POST", target, "admin", { headers });
   assertEquals(await response.json(), { removed: OTHER.id });
   assertEquals(view.asked, [OTHER.address]);
+});
+
+Deno.test("safe-to-stop answers an administrator, once the node has joined", async () => {
+  const { view, send } = await openNode("203.0.113.1");
+  const ask = (node, who) => send("GET", `/_zs3/nodes/safe-to-stop?node=${node}`, who);
+  assertEquals((await ask("a", "writer")).status, 403);
+  assertEquals(await (await ask("a", "admin")).json(), { isSafe: false, obstacles: ["a reason"] });
+  const safe = await ask(encodeURIComponent(OTHER.address), "admin");
+  assertEquals(await safe.json(), { isSafe: true, obstacles: [] });
+  view.hasJoined = false;
+  assertEquals((await ask("a", "admin")).status, 503);
 });
 
 Deno.test("a request for the node list is rejected if its signature is wrong or expired", async () => {

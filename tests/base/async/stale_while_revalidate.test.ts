@@ -26,3 +26,17 @@ Deno.test("a failed computation leaves the value unknown, or old and with its tr
   assertEquals([second?.value, faults], [1, ["failed", "failed"]]);
   assert(second.ageMs >= first.ageMs);
 });
+
+Deno.test("a value with a revision is computed only after a change, or else marked as old", async () => {
+  for (const [tookMs, expected] of [[50, 2], [60_000, 1]]) {
+    let [count, revision] = [0, "a"];
+    const compute = () => Promise.resolve({ value: ++count, tookMs });
+    const cache = new StaleWhileRevalidate(compute, () => {}, () => revision);
+    await cache.latest();
+    assertEquals(await cache.latest(), { value: 1, ageMs: 0 });
+    revision = "b";
+    const { value, ageMs } = await cache.latest();
+    assertEquals(value, expected);
+    if (value === 1) assert(ageMs >= 1_000);
+  }
+});

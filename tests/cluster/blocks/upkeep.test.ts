@@ -4,6 +4,7 @@
 
 import { assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { blake3Hex } from "../../../src/base/hashes/blake3.ts";
+import { ChangeNotices } from "../../../src/cluster/blocks/change_notices.ts";
 import { placeOfBlock } from "../../../src/cluster/blocks/placement.ts";
 import { PeerError, PeerFault } from "../../../src/cluster/transport/transport.ts";
 import { Bench, indexOf, keyOf, LEASE_MS } from "../peers/bench.ts";
@@ -12,8 +13,13 @@ import { REPAIR_CONCURRENCY } from "../../../src/cluster/blocks/lost_blocks.ts";
 
 class World extends Bench {
   referenced = new Set();
+  /** The number of hashes that were looked up in the index. */
+  queried = 0;
   references = {
-    find: (hashes) => Promise.resolve(new Set(hashes).intersection(this.referenced)),
+    find: (hashes) => {
+      this.queried += hashes.length;
+      return Promise.resolve(new Set(hashes).intersection(this.referenced));
+    },
     catchUp: () => Promise.resolve(),
     list: undefined,
   };
@@ -39,6 +45,14 @@ class World extends Bench {
 
   async scan() {
     for (const upkeep of this.upkeeps) await this.drive(upkeep.scan());
+  }
+
+  /** Runs the periodic work as a node does, without requesting a scan. */
+  async rounds(count) {
+    for (let round = 0; round < count; round++) {
+      for (const upkeep of this.upkeeps) await this.drive(upkeep.round());
+      await this.repair();
+    }
   }
 
   async repair() {
@@ -174,4 +188,69 @@ Deno.test("upkeep: the scan and the repair report their last run, backlog and la
     ["block repair", true, 1],
   ]);
   assertMatch(repair[3], /the disk is full/);
+});
+
+Deno.test("upkeep: idle nodes query neither the index nor each other", async () => {
+  const world = new World(3);
+  for (let number = 0; number < 20; number++) await world.add(`${number}`, [0, 1, 2]);
+  await world.rounds(1);
+  const [queried, probes] = [world.queried, world.received(0, "block.renew").length];
+  assertEquals(queried, 3 * 20);
+  await world.rounds(200);
+  assertEquals([world.queried, world.received(0, "block.renew").length], [queried, probes]);
+});
+
+Deno.test("upkeep: a copy that a long upload has missed is made before its reference", async () => {
+  const world = new World(3);
+  await world.rounds(1);
+  const hash = await world.add("x", [0, 1], false);
+  for (const index of [0, 1]) world.node(index).leases.renew(hash);
+  await world.rounds(3);
+  assertEquals(world.holding(hash), [0, 1, 2]);
+});
+
+Deno.test("upkeep: notices report releases and losses, and a missed one causes a scan", async () => {
+  const world = new World(2);
+  const [released, missed, lost] = [
+    await world.add("released", [0, 1]),
+    await world.add("missed", [0, 1]),
+    await world.add("lost", [0, 1]),
+  ];
+  let isDown = false;
+  const noticesOf = (index) => {
+    const { blocks } = world.node(index);
+    const others = () => [keyOf(1 - index)];
+    const call = (_, { data }) =>
+      isDown
+        ? Promise.reject(new PeerError("unreachable", "it is down"))
+        : Promise.resolve(notices[1 - index].answer(data));
+    const [membership, upkeep] = [{ others, liveOthers: others }, world.upkeeps[index]];
+    return new ChangeNotices({ membership, peers: { call }, blocks, upkeep });
+  };
+  const notices = [noticesOf(0), noticesOf(1)];
+  const settle = async () => {
+    for (const each of notices) await each.round();
+    await world.rounds(2);
+    return world.upkeeps[1].waiting;
+  };
+  await settle();
+  world.referenced.delete(released);
+  await notices[0].notify([released]);
+  assertEquals(await settle(), 1);
+  world.referenced.delete(missed);
+  isDown = true;
+  await notices[0].notify([missed]);
+  assertEquals(await settle(), 1);
+  isDown = false;
+  assertEquals(await settle(), 2);
+
+  const { blocks } = world.node(1);
+  const failDisk = () => blocks.remove(lost).then(() => blocks.generation++);
+  const damage = () => (blocks.damageBlock(lost), blocks.read(lost));
+  for (const lose of [damage, failDisk]) {
+    await world.drive(lose());
+    assertEquals([world.holding(lost), notices[1].isPending], [[0], true]);
+    await settle();
+    assertEquals([world.holding(lost), notices[1].isPending], [[0, 1], false]);
+  }
 });

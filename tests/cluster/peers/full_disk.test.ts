@@ -1,6 +1,6 @@
 /** Tests that full nodes pass their blocks to nodes that have room. */
 
-import { assertEquals, assertMatch, assertRejects } from "@std/assert";
+import { assertEquals, assertLess, assertMatch, assertRejects } from "@std/assert";
 import { S3Error } from "../../../src/base/errors.ts";
 import { blake3Hex } from "../../../src/base/hashes/blake3.ts";
 import { findProblems } from "../../../src/cluster/members/problems.ts";
@@ -84,4 +84,25 @@ Deno.test("full disks: a write of records names the nodes that refuse it", async
   const error = await assertRejects(() => bench.put(0, "key", "small"), S3Error);
   assertEquals(error.code, "StorageFull");
   assertMatch(error.message, /^The disk is full on 127.0.0.1:900[12], 127.0.0.1:900[12]\./);
+});
+
+Deno.test("full disks: writes resume within 30 seconds after a node is added", async () => {
+  await using bench = await openWithFull(3, [], { gossipIntervalMs: 30_000 });
+  await putAll(bench);
+  const limit = ({ blocks }) =>
+    Object.defineProperty(blocks, "isFull", { get: () => blocks.stats().blocks >= TEXTS.length });
+  bench.contents.forEach(limit);
+  await bench.start(3);
+  limit(bench.content(3));
+  const startMs = bench.loop.nowMs;
+  const refused = [];
+  for (let isStored = false; !isStored; await bench.sleep(100)) {
+    const text = `new ${refused.length}`.padEnd(5000);
+    await bench.put(0, "key", text).then(() => isStored = true, () => refused.push(text));
+    assertLess(bench.loop.nowMs - startMs, 30_000);
+  }
+  const leftovers = refused.filter((text) => bench.content(3).blocks.has(blake3Hex(text)));
+  assertLess(TEXTS.length, refused.length);
+  assertLess(leftovers.length, 2);
+  for (const [key, text] of TEXTS.entries()) assertEquals(await bench.get(1, `${key}`), text);
 });

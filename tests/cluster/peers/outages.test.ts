@@ -88,7 +88,9 @@ Deno.test("lost blocks: status reports a block until it returns or is no longer 
     () => bench.drive(bench.node(0).store.delete({ bucket: "bucket", key: "source" })),
   ];
   for (const remedy of remedies) {
-    for (const { blocks } of bench.contents) await bench.drive(blocks.remove(HASH));
+    for (const { blocks } of bench.contents) blocks.loseBlock(HASH);
+    // A node notices that a file is missing when a request or the scrub reads it.
+    await bench.drive(bench.content(0).blocks.read(HASH));
     await bench.sleep(20_000);
     assertMatch(await problems(), /1 block of object data cannot be found on any reachable node/);
     assertNotMatch(await problems(), /are creating them/);

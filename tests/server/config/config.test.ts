@@ -480,7 +480,7 @@ const REFUSED: readonly (readonly [words: readonly string[], message: string])[]
     ["/data"],
     'unknown command "/data": the commands are serve, check, backup, index, import, rm-minio, config, doctor, status, health, scrub, nodes, user, key, policy, replication, help, version',
   ],
-  [["nodes"], "usage: zs3 nodes remove ADDRESS (`zs3 status` lists the nodes)"],
+  [["nodes"], "usage: zs3 nodes remove|safe-to-stop ADDRESS (`zs3 status` lists the nodes)"],
   [["server", "/data1", "/data2"], "server takes one directory: zs3 uses one data directory"],
   [["server", "/data{1...4}"], "server takes one directory: zs3 uses one data directory"],
   [["server", "http://node1/data"], "server takes one directory: zs3 uses one data directory"],

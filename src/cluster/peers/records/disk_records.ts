@@ -76,6 +76,9 @@ export class DiskRecords implements RecordStore {
   readonly #pieces: RecordPieces;
   readonly #references: BlockRefRows;
   readonly #reserve: DiskRecordsOptions["reserve"];
+  #purges = 0;
+  /** The digest of all records, which anti-entropy requests periodically. */
+  #wholeDigest: { readonly revision: string; readonly digest: RangeDigest } | undefined;
 
   private constructor(
     group: GroupCommit,
@@ -121,6 +124,11 @@ export class DiskRecords implements RecordStore {
 
   get lastSeq(): number {
     return this.#feed.lastSeq;
+  }
+
+  /** A value that changes whenever the records do. */
+  get revision(): string {
+    return `${this.lastSeq} ${this.#purges} ${this.#group.abandoned}`;
   }
 
   find(name: RecordName): ClusterRecord | undefined {
@@ -178,7 +186,13 @@ export class DiskRecords implements RecordStore {
 
   digest(after: NameBound, until: NameBound): RangeDigest {
     const { low, high, isEmpty } = toTexts(after, until);
-    return isEmpty ? EMPTY_DIGEST : this.#pieces.digest(low, high);
+    if (isEmpty) return EMPTY_DIGEST;
+    if (after !== undefined || until !== undefined) return this.#pieces.digest(low, high);
+    const { revision } = this;
+    if (this.#wholeDigest?.revision !== revision) {
+      this.#wholeDigest = { revision, digest: this.#pieces.digest(low, high) };
+    }
+    return this.#wholeDigest.digest;
   }
 
   split(after: NameBound, until: NameBound, parts: number): readonly RecordName[] {
@@ -204,7 +218,10 @@ export class DiskRecords implements RecordStore {
   }
 
   async purge(records: readonly Pick<Change, "name" | "stamp">[]): Promise<void> {
-    await this.#group.transact(() => this.#writer.purge(records));
+    await this.#group.transact(() => {
+      if (records.length > 0) this.#purges++;
+      this.#writer.purge(records);
+    });
   }
 
   /** Replaces the inline bytes of a record, unless a newer version has replaced the record. */

@@ -1,0 +1,50 @@
+/** `zs3 nodes`: removes a node from its cluster, or checks whether it may be stopped. */
+
+import { oneLine } from "../../base/one_line.ts";
+import { StartError } from "../../base/start_error.ts";
+import type { Config } from "../../server/config/config.ts";
+import { callAdminEndpoint } from "./admin_client.ts";
+
+const STOP_CHECK_TIMEOUT_MS = 3_600_000; // The check asks for the copies of every block.
+
+/** Returns the exit code, which is 1 if the node must not be stopped. */
+export async function runNodesCommand(
+  config: Config,
+  print: (line: string) => void,
+): Promise<number> {
+  const { operands: [action, node = ""], isForced } = config;
+  if (action === "safe-to-stop") return await checkStop(config, node, print);
+  const query = new URLSearchParams({ node, ...(isForced && { force: "1" }) });
+  const { removed } = await callAdminEndpoint(config, "POST", `/_zs3/nodes/remove?${query}`);
+  print(`${removed} is being removed: zs3 status shows when its data has been re-replicated`);
+  return 0;
+}
+
+async function checkStop(
+  config: Config,
+  node: string,
+  print: (line: string) => void,
+): Promise<number> {
+  const path = `/_zs3/nodes/safe-to-stop?${new URLSearchParams({ node })}`;
+  const { isSafe, obstacles } = await callAdminEndpoint(
+    config,
+    "GET",
+    path,
+    undefined,
+    STOP_CHECK_TIMEOUT_MS,
+  ).catch(explain);
+  print(oneLine(`it is ${isSafe === true ? "safe" : "not safe"} to stop ${node}`));
+  if (Array.isArray(obstacles)) obstacles.forEach((text) => print(oneLine(`! ${text}`)));
+  return isSafe === true ? 0 : 1;
+}
+
+/** Adds advice to the refusal of a server that does not have the endpoint. */
+function explain(cause: unknown): never {
+  if (!(cause instanceof StartError && cause.message.includes("no such admin endpoint"))) {
+    throw cause;
+  }
+  throw new StartError(
+    `${cause.message} Pass the --host and --port of a cluster node that is newer than 0.3.0`,
+    { cause },
+  );
+}
