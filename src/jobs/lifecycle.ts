@@ -18,9 +18,13 @@ import type { BucketInfo, ListedVersionEntry, ObjectStore } from "../store/objec
 import { versionIdOf } from "../store/version_id.ts";
 import { COPY_CHECK_BATCH, type CopyCheck, type CopyGuard } from "./replication/copy_guard.ts";
 import type { Pass } from "./scheduler.ts";
+import type { FileChanges } from "../store/key_index.ts";
+import { admits, type DailyWindow } from "./daily_window.ts";
 
 const LIFECYCLE_BATCH = 32; // the deletions between two checks that the rules are unchanged
 const LIFECYCLE_CONCURRENCY = 4;
+/** The longest time for which an unchanged bucket is skipped because nothing in it can be due. */
+const LOOKAHEAD_DAYS = 7;
 
 export interface LifecycleOptions {
   readonly store: ObjectStore;
@@ -31,6 +35,9 @@ export interface LifecycleOptions {
   readonly copies?: Pick<CopyGuard, "open">;
   /** Selects the buckets that this server is responsible for. In a cluster, one node is enough. */
   readonly isOwn?: (bucket: string) => boolean;
+  /** Limits the runs over a bucket to one a day, apart from the first after a start or a new rule. */
+  readonly window?: DailyWindow | undefined;
+  readonly fileChanges?: FileChanges | undefined;
 }
 
 /** One run over a bucket. `text` is the stored configuration that `rules` was parsed from. */
@@ -41,6 +48,14 @@ interface BucketRun {
   readonly signal: AbortSignal;
   /** The number of expired objects that were kept until they are replicated. */
   held: number;
+  /** Whether anything will be due within `LOOKAHEAD_DAYS`. */
+  isDueSoon: boolean;
+}
+
+/** The last complete run over a bucket. */
+interface LastRun extends Pick<BucketRun, "text" | "isDueSoon"> {
+  readonly startedMs: number;
+  readonly revision: number | undefined;
 }
 
 /** The number of objects, versions and uploads that rules have removed since startup, by bucket. */
@@ -49,6 +64,7 @@ export type RemovalCounts = ReadonlyMap<string, number>;
 export class Lifecycle {
   readonly #options: LifecycleOptions;
   readonly #removed = new Map<string, number>();
+  readonly #lastRuns = new Map<string, LastRun>();
 
   constructor(options: LifecycleOptions) {
     this.#options = options;
@@ -64,17 +80,20 @@ export class Lifecycle {
   }
 
   async #runOver({ name, settings }: BucketInfo, signal: AbortSignal): Promise<void> {
-    const { log, isOwn = () => true } = this.#options;
+    const { clock, fileChanges, log, isOwn = () => true } = this.#options;
     const text = settings?.lifecycle;
     const rules = text === undefined ? [] : parseStoredLifecycle(text);
     if (text === undefined || !rules.some(({ isEnabled }) => isEnabled) || !isOwn(name)) return;
-    const run = { bucket: name, rules, text, signal, held: 0 };
+    const start = { text, startedMs: clock.now(), revision: fileChanges?.revisionOf(name) };
+    const isDue = this.#isDue(name, start);
+    const run = { bucket: name, rules, text, signal, held: 0, isDueSoon: false };
     const counts = new Map<string, number>();
     const count = (rule: string) => counts.set(rule, (counts.get(rule) ?? 0) + 1);
     try {
-      for (const prefix of listRulePrefixes(rules)) {
+      for (const prefix of isDue ? listRulePrefixes(rules) : []) {
         if (!signal.aborted) await this.#removeVersions(run, prefix, count);
       }
+      if (isDue && run.held === 0) this.#lastRuns.set(name, { ...start, isDueSoon: run.isDueSoon });
       await this.#abortUploads(run, count);
     } finally {
       if (run.held > 0) log.notice(`lifecycle: ${run.held} kept in ${name} until replicated`);
@@ -83,6 +102,14 @@ export class Lifecycle {
         log.notice(`lifecycle: ${number} removed from ${name} by the rule ${JSON.stringify(rule)}`);
       }
     }
+  }
+
+  #isDue(bucket: string, { text, startedMs, revision }: Omit<LastRun, "isDueSoon">): boolean {
+    const { window, dayMs } = this.#options;
+    const last = this.#lastRuns.get(bucket);
+    if (window === undefined || last?.text !== text || startedMs < last.startedMs) return true;
+    const isQuiet = !last.isDueSoon && revision !== undefined && revision === last.revision;
+    return admits(window, last.startedMs + (isQuiet ? (LOOKAHEAD_DAYS - 1) * dayMs : 1), startedMs);
   }
 
   async #removeVersions(
@@ -117,7 +144,10 @@ export class Lifecycle {
     };
     for await (const versions of allVersions(store, bucket, { prefix, skipsHashing: true })) {
       if (run.signal.aborted) return;
-      due.push(...findRemovals(versions, rules, { nowMs: clock.now(), dayMs }));
+      const nowMs = clock.now();
+      due.push(...findRemovals(versions, rules, { nowMs, dayMs }));
+      run.isDueSoon ||=
+        findRemovals(versions, rules, { nowMs: nowMs + LOOKAHEAD_DAYS * dayMs, dayMs }).length > 0;
       if (due.length >= COPY_CHECK_BATCH) await removeDue();
       if (turn.isOver) await turn.rest();
     }

@@ -39,6 +39,10 @@ import {
   recordFolders,
   type ServedFolders,
 } from "./files/bucket_places.ts";
+import { DirectoryProbe } from "../base/disk/directory_probe.ts";
+import type { DailyWindow } from "../jobs/daily_window.ts";
+import { FolderWatches } from "./catalog/folder_watches.ts";
+import { DiskWaker } from "./files/disk_waker.ts";
 
 export interface FileStoreOptions extends Partial<OutageLog> {
   /** The absolute path of an existing directory. */
@@ -46,6 +50,8 @@ export interface FileStoreOptions extends Partial<OutageLog> {
   readonly durability: Durability;
   /** The folders to serve from now on. By default they stay as they are recorded. */
   readonly folders?: ServedFolders | undefined;
+  /** See `FolderWatches`. */
+  readonly window?: DailyWindow | undefined;
   /** See `FileStoreContext.verifiesReads`. */
   readonly verifiesReads?: boolean;
   readonly clock?: Clock;
@@ -145,12 +151,15 @@ async function openContext(
     await journal.replay();
     const md5Thread = new Md5Thread();
     const partFiles = new PartFiles(catalog, temps);
-    const shared = { ...parts, journal, partFiles, reserve };
+    const watches = new FolderWatches(tree, catalog, options.window);
+    const shared = { ...parts, journal, partFiles, reserve, watches };
     const folders = new BucketFolders({ ...shared, outages });
     const context = {
       ...shared,
       folders,
       md5Thread,
+      waker: new DiskWaker(tree),
+      probe: new DirectoryProbe(files, dataDir, ".tmp"),
       damaged: new DamagedObjects(dataDir, { files }),
       verifiesReads: options.verifiesReads ?? false,
       clock,

@@ -28,11 +28,23 @@ import type {
   VersionTarget,
 } from "./object_store.ts";
 
+/** Runs a search of a bucket's files, unless they are as the previous search found them. */
+export type FileSearch = (search: () => Promise<void>) => Promise<void>;
+
+/** Lets jobs leave a disk asleep while its files are unchanged. */
+export interface FileChanges {
+  /** Returns a number that differs after every change of the bucket that is known. */
+  revisionOf(bucket: string): number;
+  openSearch(bucket: string): FileSearch;
+}
+
 /**
  * Methods that take a bucket throw NoSuchBucket if it does not exist, and ServiceUnavailable while
  * its contents cannot be determined.
  */
 export interface KeyIndex<Blob> extends AsyncDisposable, Pick<ObjectStore, "findOutage"> {
+  /** Present if the objects are files that other programs can change. */
+  readonly fileChanges?: FileChanges;
   /** Lists the buckets, sorted by name. */
   listBuckets(): Promise<readonly BucketInfo[]>;
   findBucket(name: string): Promise<BucketInfo | undefined>;

@@ -19,6 +19,7 @@ import {
 } from "./check.ts";
 import { CHECK_FORMAT, CHECK_SAVE_INTERVAL_MS, CheckStateFile } from "./check_state.ts";
 import type { Integrity, PassStatus, ScrubStatus } from "./integrity.ts";
+import { admits, type DailyWindow, isOpen, lastOpeningMs, nextOpeningMs } from "../daily_window.ts";
 
 const SCRUB_RETRY_MS = 60_000; // the wait before a failed pass resumes
 const SCRUB_ITEMS_SHOWN_MAX = 20; // items of a pass that its state and status name
@@ -29,6 +30,8 @@ export interface ScrubOptions {
   readonly checkKey?: KeyCheck;
   /** The time between the starts of two passes, or Infinity to run only on request. */
   readonly intervalMs: number;
+  /** The time of day at which a scheduled pass starts, and outside which it pauses. */
+  readonly window?: DailyWindow | undefined;
   readonly createPace: (signal: AbortSignal) => CheckWatch["pace"];
   readonly timers: Timers;
   readonly log: Log;
@@ -45,7 +48,12 @@ interface PassState {
   /** The account up to `point`. Release 0.3.0 kept none. */
   account?: AccountReport;
   percent: number;
+  /** Whether the schedule started the pass. A requested pass ignores the window. */
+  isScheduled?: boolean;
 }
+
+/** Interrupts a pass between two objects. */
+class WindowClosed extends Error {}
 
 interface ScrubState {
   readonly format: typeof CHECK_FORMAT;
@@ -76,20 +84,25 @@ export class Scrub {
   /** Makes a pass due now. Returns false if one is already in progress. */
   start(): boolean {
     this.#retryMs = -Infinity;
-    if (this.#state.running !== undefined) return false;
+    if (this.#state.running !== undefined) {
+      this.#state.running.isScheduled = false;
+      return false;
+    }
     this.#state.running = newPass(this.#options.timers.now());
     return true;
   }
 
   /** Starts or resumes a pass if one is due, and resolves when it has ended. */
   async run({ signal, listBuckets, report }: Pass): Promise<void> {
-    const { integrity, timers } = this.#options;
+    const { integrity, timers, window } = this.#options;
     if (timers.elapsed() < this.#retryMs) return;
     this.#firstDataMs ??= (await listBuckets())
       .reduce((first, { createdMs }) => Math.min(first, createdMs), timers.now());
-    if (timers.now() >= this.#dueMs) this.start();
+    if (admits(window, this.#dueMs, timers.now())) {
+      this.#state.running ??= { ...newPass(timers.now()), isScheduled: true };
+    }
     const { running } = this.#state;
-    if (running === undefined) return;
+    if (running === undefined || this.#isPaused(running)) return;
     const account = new Account(undefined, running.account);
     try {
       await integrity.check(this.#watch(running, account, signal, report), running.point);
@@ -102,6 +115,7 @@ export class Scrub {
       this.#failure = undefined;
       this.#state.running = undefined;
     } catch (error) {
+      if (error instanceof WindowClosed) return;
       this.#retryMs = timers.elapsed() + SCRUB_RETRY_MS;
       this.#failure = `the scrub was interrupted by an error and will be retried: ${error}`;
       throw error;
@@ -112,11 +126,14 @@ export class Scrub {
 
   status(): Pick<ScrubStatus, "running" | "lastPass" | "nextPass"> {
     const { running, last } = this.#state;
+    const { window } = this.#options;
     const isScheduled = running === undefined && Number.isFinite(this.#dueMs);
     return {
       running: running ? { ...passStatus(running), percent: running.percent } : null,
       lastPass: last ? { ...passStatus(last), ended: new Date(last.endedMs).toISOString() } : null,
-      nextPass: isScheduled ? new Date(this.#dueMs).toISOString() : null,
+      nextPass: isScheduled
+        ? new Date(window ? nextOpeningMs(window, this.#dueMs) : this.#dueMs).toISOString()
+        : null,
     };
   }
 
@@ -135,8 +152,19 @@ export class Scrub {
     ];
   }
 
+  #isPaused({ isScheduled }: PassState): boolean {
+    const { window, timers } = this.#options;
+    return isScheduled === true && window !== undefined && !isOpen(window, timers.now());
+  }
+
   get #dueMs(): number {
-    const fromMs = this.#state.last?.startedMs ?? this.#firstDataMs ?? this.#options.timers.now();
+    const { window, timers } = this.#options;
+    const { last } = this.#state;
+    // A pass starts a moment after its window opens, which must not delay the next one by a day.
+    const lastMs = last?.isScheduled && window
+      ? lastOpeningMs(window, last.startedMs)
+      : last?.startedMs;
+    const fromMs = lastMs ?? this.#firstDataMs ?? timers.now();
     return fromMs + this.#options.intervalMs;
   }
 
@@ -176,6 +204,7 @@ export class Scrub {
         pass.account = shortened(account);
         this.#failure = undefined;
         if (timers.elapsed() - this.#savedMs >= CHECK_SAVE_INTERVAL_MS) this.#save(report);
+        if (this.#isPaused(pass)) throw new WindowClosed();
       },
     };
   }

@@ -19,6 +19,7 @@ import { parseQuota, type Quota, type QuotaTracker, type Reservation } from "../
 import type { Pass } from "../scheduler.ts";
 import { evict, type Evicted, type EvictionOptions, sizeOf } from "./eviction.ts";
 import { ReadTimes } from "./read_times.ts";
+import type { FileChanges, FileSearch } from "../../store/key_index.ts";
 
 const QUOTA_FILLED_AFTER_EVICTION = 0.9; // eviction frees space down to this fraction
 /** The minimum interval between counts, as a multiple of their duration. */
@@ -32,6 +33,7 @@ export interface QuotasOptions extends Pick<EvictionOptions, "store" | "copies">
   readonly clock: Clock;
   readonly timers: Timers;
   readonly log: Log;
+  readonly fileChanges?: FileChanges | undefined;
   /** The directory in which read times are saved. It is created on demand. */
   readonly folder: string;
   /** Fetches the read times that the other cluster nodes have recorded. */
@@ -54,6 +56,8 @@ interface Usage {
   refused: { readonly bytes: number; readonly reason: string } | undefined;
   /** The count or eviction in progress. Other writers that need space wait for it. */
   working: Promise<unknown> | undefined;
+  /** Skips a background count while the files are unchanged. */
+  readonly search: FileSearch;
 }
 
 export class Quotas implements QuotaTracker, AsyncDisposable {
@@ -101,7 +105,9 @@ export class Quotas implements QuotaTracker, AsyncDisposable {
       }
       const dueAt = usage.countedAt + usage.tookMs * QUOTA_IDLE_SHARE;
       const isDue = dueAt < this.#options.timers.elapsed();
-      if (usage.working === undefined && isDue) await this.#recount(name, usage);
+      if (usage.working === undefined && isDue) {
+        await usage.search(() => this.#recount(name, usage));
+      }
     });
     await this.#saveReads();
   }
@@ -241,6 +247,7 @@ export class Quotas implements QuotaTracker, AsyncDisposable {
       stuckUntil: -Infinity,
       refused: undefined,
       working: undefined,
+      search: this.#options.fileChanges?.openSearch(bucket) ?? ((count) => count()),
     };
     this.#usages.set(bucket, usage);
     return usage;

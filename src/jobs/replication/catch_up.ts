@@ -16,6 +16,7 @@ import {
 } from "./key_copier.ts";
 import type { Comparison } from "./progress.ts";
 import { commonPrefix, findRule } from "../../store/rules/replication_targets.ts";
+import { admits, type DailyWindow, windowFor } from "../daily_window.ts";
 
 const REPLICATION_COMPARE_RETRY_MS_MAX = 86_400_000;
 /** The interval of routine comparisons. Each costs one request per object on the target. */
@@ -25,6 +26,8 @@ export interface CatchUpOptions extends TargetContext {
   readonly copier: KeyCopier;
   /** The time for which writes that started under the previous rules may still commit. */
   readonly settleMs: number;
+  /** The time of day for routine comparisons. */
+  readonly window?: DailyWindow | undefined;
 }
 
 export class CatchUp {
@@ -65,12 +68,14 @@ export class CatchUp {
   }
 
   #isComparisonDue(): boolean {
-    const { progress, target, timers, settleMs } = this.#options;
+    const { progress, target, timers, settleMs, window } = this.#options;
     if (progress.isBehind) return Math.abs(timers.now() - target.changedMs) >= settleMs;
+    const sinceMs = Math.abs(timers.now() - progress.comparedMs);
     const intervalMs = progress.unlistedFailures > 0
       ? backoffMs(this.#retries, REPLICATION_RETRY_MS, REPLICATION_COMPARE_RETRY_MS_MAX)
       : REPLICATION_COMPARE_INTERVAL_MS;
-    return Math.abs(timers.now() - progress.comparedMs) >= intervalMs;
+    const daily = window && windowFor(window, intervalMs);
+    return admits(daily, timers.now() - sinceMs + intervalMs, timers.now());
   }
 
   async #copyDifferences(comparison: Comparison): Promise<void> {

@@ -17,6 +17,7 @@ import {
 } from "./proof.ts";
 import type { TargetReport } from "./target_report.ts";
 import type { TargetStore } from "./target_store.ts";
+import { admits, type DailyWindow, nextOpeningMs, windowFor } from "../daily_window.ts";
 
 /** The delay of a target's first drill, and of the retry of one that reached no result. */
 export const DRILL_RETRY_MS = 3_600_000;
@@ -35,6 +36,8 @@ export interface DrillsOptions {
   /** Selects the buckets and the server-wide targets that this node is responsible for. */
   readonly isOwn: (name: string) => boolean;
   readonly drill?: DrillSettings | undefined;
+  /** The time of day for every drill of a target but its first. */
+  readonly window?: DailyWindow | undefined;
 }
 
 const OFF: DrillSettings = { intervalMs: Infinity, bytesMax: 0 };
@@ -100,8 +103,17 @@ export class Drills implements AsyncDisposable {
       const proof = await loadProof(store, name);
       const addedMs = places.reduce((ms, { target }) => Math.min(ms, target.addedMs), Infinity);
       const dueMs = this.#dueMsOf(proof, addedMs);
-      this.#dueMs.set(name, dueMs);
-      if (timers.now() >= dueMs) await this.#drill(name, places, proof.failures ?? []);
+      const { window } = this.#options;
+      const daily = window && proof.startedMs !== undefined
+        ? windowFor(window, this.#settings.intervalMs)
+        : undefined;
+      const isDue = admits(daily, dueMs, timers.now());
+      const isWaiting = daily !== undefined && !isDue && dueMs < Infinity;
+      this.#dueMs.set(
+        name,
+        isWaiting ? nextOpeningMs(daily, Math.max(dueMs, timers.now())) : dueMs,
+      );
+      if (isDue) await this.#drill(name, places, proof.failures ?? []);
     }
   }
 

@@ -56,6 +56,7 @@ import {
   targetsOf,
 } from "../../store/rules/replication_targets.ts";
 import { REPLICATION_BATCH_MAX } from "./queue_drain.ts";
+import type { DailyWindow } from "../daily_window.ts";
 
 /**
  * A cluster without targets looks for new ones one interval later for each this many buckets,
@@ -81,6 +82,8 @@ export interface ReplicationOptions
   /** What mirrors need from a standalone server. Absent in a cluster. */
   readonly mirroring?: Pick<MirrorsOptions, "dataDir" | "folders" | "openStore">;
   readonly drill?: DrillSettings;
+  /** The time of day for drills and routine comparisons. */
+  readonly window?: DailyWindow | undefined;
   /** The length at which a queue overflows, by default LIMITS.replicationQueueMax. */
   readonly queueMax?: number;
 }

@@ -20,8 +20,10 @@ import { ConfiguredSecrets } from "../../api/access/identities/configured_secret
 import { SecretCipher } from "../../api/access/identities/secret_cipher.ts";
 import type { KeyPair } from "../../api/auth/keyring.ts";
 import { Replication } from "../../jobs/replication/replication.ts";
+import { windowFor } from "../../jobs/daily_window.ts";
 
 const LIFECYCLE_INTERVAL_MS_MAX = 3_600_000;
+const WINDOW_POLL_MS = 60_000; // how soon a job notices that the maintenance window has opened
 const ACCESS_LOG_INTERVAL_MS = 60_000;
 const EVENTS_POLL_MS = 500; // the polling interval of the event queues
 const READ_NOTIFICATIONS_MS = 30_000; // the interval for reloading notification rules
@@ -51,6 +53,7 @@ export function openJobs(
   const { webhooks, region = DEFAULT_REGION, lifecycleDayMs: dayMs } = config;
   const { store, cooperation: { ownsLifecycle, ownsEvents, reads } } = deployment;
   const { index, listeners } = store;
+  const { fileChanges } = index;
   const common = { store, clock, timers: systemTimers, log, region };
   const mirroring = mirrorSettings(config, log);
   const opened = new AsyncDisposableStack();
@@ -68,6 +71,7 @@ export function openJobs(
       secrets,
       ...mirroring,
       drill: config.drill,
+      window: config.maintenanceWindow,
       isOwn: ownsEvents,
       isAlone: deployment.cluster === undefined,
     }),
@@ -75,17 +79,28 @@ export function openJobs(
   const { targets, copies } = replication;
   const folder = `${config.dataDir}/.index/reads`;
   const quotas = opened.use(
-    new Quotas({ ...common, copies, folder, fetchPeerReads: reads?.ask.bind(reads) }),
+    new Quotas({ ...common, copies, fileChanges, folder, fetchPeerReads: reads?.ask.bind(reads) }),
   );
   store.quotas = quotas;
   if (reads !== undefined) reads.own = (bucket) => quotas.readsOf(bucket);
-  const lifecycle = new Lifecycle({ ...common, copies, dayMs, isOwn: ownsLifecycle });
+  // A test expects expiry as soon as it has advanced the clock.
+  const window = config.isTesting ? undefined : windowFor(config.maintenanceWindow, dayMs);
+  const lifecycle = new Lifecycle({
+    ...common,
+    copies,
+    dayMs,
+    window,
+    fileChanges,
+    isOwn: ownsLifecycle,
+  });
   const integrity = createIntegrityJobs({ config, deployment, load, log, targets });
 
   const jobs: Job[] = [
     {
       name: "lifecycle",
-      intervalMs: Math.min(Math.max(dayMs / 10, 1000), LIFECYCLE_INTERVAL_MS_MAX),
+      intervalMs: window
+        ? WINDOW_POLL_MS
+        : Math.min(Math.max(dayMs / 10, 1000), LIFECYCLE_INTERVAL_MS_MAX),
       run: (pass) => lifecycle.run(pass),
     },
     {

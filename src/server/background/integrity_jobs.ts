@@ -14,6 +14,7 @@ import { createPace } from "../../jobs/maintenance/scrub_pace.ts";
 import type { Config } from "../config/config.ts";
 import type { Deployment } from "../deployments/deployment.ts";
 import { exposeScrub } from "../metrics/scrub_metrics.ts";
+import { windowFor } from "../../jobs/daily_window.ts";
 
 const SCRUB_POLL_MS = 1_000; // how soon a requested pass or a repair starts
 
@@ -41,7 +42,12 @@ export function createIntegrityJobs(
   const pacing = { timers, bytesPerSecondMax, wasBusy: () => takeActivity(load) };
   const common = { integrity, dataDir, timers, log, createPace: createPace.bind(null, pacing) };
   const checkKey = createKeyCheck(dataDir, config.encryptionKeys, diskFiles);
-  const scrub = new Scrub({ ...common, intervalMs, checkKey });
+  const scrub = new Scrub({
+    ...common,
+    intervalMs,
+    checkKey,
+    window: windowFor(config.maintenanceWindow, intervalMs),
+  });
   const repair = new Repair({ ...common, store, targets });
   const status = () => ({ ...scrub.status(), ...repair.status() });
   const { hashing } = integrity;

@@ -36,6 +36,7 @@ import { parseDefaultBuckets } from "./minio/default_buckets.ts";
 import { refuseMinioVariables } from "./minio/variables.ts";
 import { findWarnings } from "./warnings.ts";
 import type { DeclaredTarget } from "../../jobs/replication/target_store.ts";
+import type { DailyWindow } from "../../jobs/daily_window.ts";
 
 /** The region that the server reports if none is configured. Clients assume the same default. */
 export const DEFAULT_REGION = "us-east-1";
@@ -100,6 +101,7 @@ export interface Config {
   readonly trustedProxies: readonly string[];
   readonly uploadAgeMsMax: number;
   readonly lifecycleDayMs: number;
+  readonly maintenanceWindow: DailyWindow;
   /** The interval is Infinity if passes run only on request. */
   readonly drill: { readonly intervalMs: number; readonly bytesMax: number };
   readonly scrub: { readonly intervalMs: number; readonly bytesPerSecondMax: number };
@@ -209,6 +211,7 @@ export function parseConfig(
     trustedProxies: settings.value("trusted-proxy") ?? [],
     uploadAgeMsMax: settings.value("upload-max-age"),
     lifecycleDayMs: settings.value("lifecycle-day"),
+    maintenanceWindow: settings.value("maintenance-window"),
     drill: { intervalMs: settings.value("drill-interval"), bytesMax: settings.value("drill-size") },
     scrub: {
       intervalMs: settings.value("scrub-interval"),

@@ -57,7 +57,8 @@ export interface Deployment extends AsyncDisposable {
   findObstacle?(): string | undefined;
   /** Ends the requests that would never finish by themselves, such as event streams. */
   endStreams(): void;
-  status(): Promise<Omit<Status, "version">>;
+  /** A routine call comes from the server itself, and must leave idle disks alone. */
+  status(isRoutine?: boolean): Promise<Omit<Status, "version">>;
   exposeMetrics(metrics: Exposition): Promise<void> | void;
 }
 

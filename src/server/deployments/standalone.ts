@@ -61,7 +61,9 @@ const loadMaintenance = () => import("./standalone_maintenance.ts");
 async function open(config: Config, log: Log, objectClock?: Clock): Promise<Deployment> {
   await using opened = new AsyncDisposableStack();
   const changes = countThreads(config) > 1 ? new Changes() : undefined;
-  const store = opened.use(await openStore(config, log, { changes, objectClock }));
+  const store = opened.use(
+    await openStore(config, log, { changes, objectClock, window: config.maintenanceWindow }),
+  );
   await createBuckets(store, config);
   const { index, listeners } = store;
   const { integrity } = index;
@@ -85,7 +87,7 @@ async function open(config: Config, log: Log, objectClock?: Clock): Promise<Depl
     writer: storeWriter(store, store.blobs),
     start: () => Promise.resolve(),
     endStreams: () => listeners.endAll(),
-    status: () => readStatus(store, config),
+    status: (isRoutine) => readStatus(store, config, isRoutine),
     async exposeMetrics(metrics) {
       exposeCommits(metrics, index.commits);
       exposeJournal(metrics, index.journalLoad);
@@ -101,6 +103,7 @@ async function open(config: Config, log: Log, objectClock?: Clock): Promise<Depl
 async function readStatus(
   store: FileStore,
   { dataDir, diskAlertPercent }: Config,
+  isRoutine = false,
 ): Promise<Omit<Status, "version">> {
   const { index } = store;
   const survey = await index.survey();
@@ -110,7 +113,7 @@ async function readStatus(
   const [space, mounts] = [findSpace(dataDir), await measureDisks(store, dataDir)];
   const problems = new Set([
     ...outages,
-    ...await index.listProblems(),
+    ...await index.listProblems(isRoutine),
     findSpaceProblem("the disk", space, diskAlertPercent),
     ...Array.from(
       mounts,
@@ -157,7 +160,7 @@ function toBucketDisks(mounts: ReadonlyMap<string, DiskSpace | undefined>): Buck
 async function openStore(
   config: Config,
   log: Log,
-  options: Pick<FileStoreOptions, "changes" | "objectClock"> = {},
+  options: Pick<FileStoreOptions, "changes" | "objectClock" | "window"> = {},
 ): Promise<FileStore> {
   const dataDir = await prepareDataDir(config.dataDir);
   const folders = resolveFolders(config.buckets, dataDir);

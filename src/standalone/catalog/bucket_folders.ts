@@ -13,6 +13,7 @@ import { missingBucket } from "../../store/find_object.ts";
 import type { Outages } from "../../base/disk/outages.ts";
 import { DiskReserve } from "../../base/disk/disk_reserve.ts";
 import type { WriteFaults } from "../files/write_faults.ts";
+import type { FolderWatches } from "./folder_watches.ts";
 
 export interface BucketFoldersOptions {
   readonly catalog: Catalog;
@@ -23,6 +24,7 @@ export interface BucketFoldersOptions {
   /** The free-space reserve of the data directory's disk. */
   readonly reserve: DiskReserve;
   readonly outages: Outages;
+  readonly watches: FolderWatches;
   /** Whether this is a worker, which learns from the catalog which buckets are mount points. */
   readonly isWorker?: boolean;
 }
@@ -75,6 +77,7 @@ export class BucketFolders {
   noteMissing(bucket: string): void {
     const { catalog, outages } = this.#options;
     catalog.requireWriter();
+    this.#options.watches.noteChange(bucket);
     outages.begin(bucket, `the directory of the bucket ${bucket} ${this.#explainMissing(bucket)}`);
   }
 
@@ -227,6 +230,7 @@ export class BucketFolders {
     this.#found.set(bucket, stat);
     this.#reserves.delete(bucket);
     this.#options.faults.recheck(bucket);
+    if (before !== undefined) this.#options.watches.noteChange(bucket);
     return true;
   }
 }

@@ -555,6 +555,11 @@ export class CatalogSession {
     return this.#rows.get<{ count: number }>(sql)?.count ?? 0;
   }
 
+  countDirectories(bucket: string): number {
+    const sql = "SELECT count(*) AS count FROM directories WHERE bucket = ?";
+    return this.#rows.get<{ count: number }>(sql, bucket)?.count ?? 0;
+  }
+
   /** Works like `scanDirectories`, but returns only the first directory of each common prefix. */
   skipScanDirectories(bucket: string, range: TextRange, fold: Fold, limit: number): DirectoryRow[] {
     return this.#directories(

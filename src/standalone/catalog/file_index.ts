@@ -24,7 +24,7 @@ import {
   findUploadState,
   versionFileMissing,
 } from "./key_changes.ts";
-import type { KeyIndex } from "../../store/key_index.ts";
+import type { FileChanges, KeyIndex } from "../../store/key_index.ts";
 import { listUploads, type ScanRange, type UploadPlace } from "../../store/listing.ts";
 import type {
   EventQueue,
@@ -48,7 +48,7 @@ import {
 import type * as api from "../../store/object_store.ts";
 import { FileReconciler } from "./file_reconciler.ts";
 import type { DiskNames } from "../../base/disk/disk_names.ts";
-import { findDiskOutage, findTempOutage } from "../../base/disk/outages.ts";
+import { findDiskOutage } from "../../base/disk/outages.ts";
 import type { Integrity } from "../../jobs/maintenance/integrity.ts";
 import { FileHasher } from "../maintenance/file_hasher.ts";
 import { fileIntegrity } from "../maintenance/file_integrity.ts";
@@ -83,6 +83,8 @@ export class FileIndex implements KeyIndex<FileBlob> {
   readonly #hasher: FileHasher;
   readonly #listing: FileListing;
   readonly #survey: StoreSurvey;
+  /** The last walk of `listProblems` through each bucket. */
+  readonly #walks = new Map<string, { readonly ms: number; readonly revision: number }>();
 
   constructor(options: FileIndexOptions) {
     const { context, buckets } = options;
@@ -99,6 +101,7 @@ export class FileIndex implements KeyIndex<FileBlob> {
 
   /** Waits for background work, flushes the journal, and closes the catalog. */
   async [Symbol.asyncDispose](): Promise<void> {
+    this.#context.watches[Symbol.dispose]();
     await this.#survey.idle();
     try {
       await this.#context.journal.close();
@@ -111,21 +114,37 @@ export class FileIndex implements KeyIndex<FileBlob> {
 
   // deno-lint-ignore require-await -- the interface requires a promise
   async findOutage(of: "reads" | "writes" | "buckets"): Promise<string | undefined> {
-    const { catalog, files, folders, journal, reserve, tree } = this.#context;
+    const { catalog, folders, journal, probe, reserve } = this.#context;
     if (of === "buckets") return folders.findOutage() ?? journal.findOutage();
     const outage = findDiskOutage(of, catalog, reserve);
     if (outage !== undefined || of === "reads") return outage;
-    return findTempOutage(files, tree.dataDir) ??
+    return probe.findOutage() ??
       (journal.isFull ? journal.findOutage() : undefined);
   }
 
   /**
    * Returns a sentence for each condition that needs the operator's attention, with the names of
    * the affected buckets and files. `findOutage` omits names because health checks are anonymous.
+   * It does not wake a bucket's disk, and a routine call walks no bucket that is unchanged.
    */
-  async listProblems(): Promise<string[]> {
-    const { folders, tree } = this.#context;
-    return [...folders.listProblems(), ...await tree.skipped.list(STATUS_WALK_ENTRIES_MAX)];
+  async listProblems(isRoutine = false): Promise<string[]> {
+    const { folders, tree, waker, watches } = this.#context;
+    const isWalked = (bucket: string): boolean => {
+      const [last, revision] = [this.#walks.get(bucket), watches.revisionOf(bucket)];
+      if (!waker.mayLook(bucket, last?.ms) || (isRoutine && last?.revision === revision)) {
+        return false;
+      }
+      this.#walks.set(bucket, { ms: performance.now(), revision });
+      return true;
+    };
+    return [
+      ...folders.listProblems(),
+      ...await tree.skipped.list(STATUS_WALK_ENTRIES_MAX, isWalked),
+    ];
+  }
+
+  get fileChanges(): FileChanges {
+    return this.#context.watches;
   }
 
   listBuckets(): Promise<readonly api.BucketInfo[]> {
@@ -182,7 +201,9 @@ export class FileIndex implements KeyIndex<FileBlob> {
 
   async find(target: api.VersionTarget): Promise<StoredVersion<FileBlob> | undefined> {
     const { bucket, key, versionId } = target;
-    const { read } = this.#context.catalog;
+    const { catalog: { read }, waker } = this.#context;
+    const waking = waker.forRead(bucket, key);
+    if (waking !== undefined) await waking;
     const revision = read.revisionOf(bucket, key);
     let located = this.#reconciler.locate(bucket, key);
     if (located.kind === "stale") located = await this.#reconciler.find(bucket, key, true);
@@ -225,7 +246,10 @@ export class FileIndex implements KeyIndex<FileBlob> {
   }
 
   change<Answer>(target: ChangeTarget, rule: Rule<FileBlob, Answer>): Promise<Answer> {
-    return changeKey(this.#context, this.#reconciler, this.#buckets, target, rule);
+    const { waker, watches } = this.#context;
+    watches.noteChange(target.bucket);
+    const change = () => changeKey(this.#context, this.#reconciler, this.#buckets, target, rule);
+    return waker.forWrite(target.bucket)?.then(change) ?? change();
   }
 
   // deno-lint-ignore require-await -- as above
@@ -251,11 +275,13 @@ export class FileIndex implements KeyIndex<FileBlob> {
   }
 
   async list(bucket: string, query: api.ListQuery): Promise<api.ListPage> {
+    await this.#context.waker.forListing(bucket, query.prefix);
     await this.#buckets.get(bucket);
     return await this.#listing.list(bucket, query);
   }
 
   async listVersions(bucket: string, query: api.VersionQuery): Promise<api.VersionPage> {
+    await this.#context.waker.forListing(bucket, query.prefix);
     const { versioning } = await this.#buckets.get(bucket);
     return await this.#listing.listVersions(bucket, query, versioning ?? null);
   }
@@ -263,6 +289,7 @@ export class FileIndex implements KeyIndex<FileBlob> {
   async createUpload(init: api.UploadInit): Promise<api.UploadInfo> {
     const { catalog, objectClock, folders, random, reserve } = this.#context;
     await this.#buckets.get(init.bucket);
+    await this.#context.waker.forWrite(init.bucket);
     await folders.prepareWrite(init.bucket, init.key);
     reserve.require(0);
     const initiatedMs = objectClock.now();

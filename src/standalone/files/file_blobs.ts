@@ -77,6 +77,11 @@ export class FileBlobs implements Blobs<FileBlob> {
   readonly #context: FileStoreContext;
   readonly #buckets: FileBuckets;
 
+  readonly #noteFailure = (error: unknown): never => {
+    this.#context.probe.noteFailure();
+    throw error;
+  };
+
   constructor(context: FileStoreContext, buckets: FileBuckets) {
     this.#context = context;
     this.#buckets = buckets;
@@ -90,7 +95,8 @@ export class FileBlobs implements Blobs<FileBlob> {
     await this.#prepare(target);
     if (target.part !== undefined) return await this.#writePart(target, target.part, body);
     const options = this.#receiveOptions(target);
-    const received = await receiveBody(body, { ...options, bytesMax: INLINE_BODY_BYTES_MAX });
+    const received = await receiveBody(body, { ...options, bytesMax: INLINE_BODY_BYTES_MAX })
+      .catch(this.#noteFailure);
     const blob: FileBlob = received.kind === "bytes"
       ? received
       : { kind: "temp", temp: received.temp, mtime: options.mtime };
@@ -177,9 +183,10 @@ export class FileBlobs implements Blobs<FileBlob> {
   async open(info: ObjectInfo, blob: FileBlob, mustVerify = false): Promise<OpenObject> {
     if (blob.kind === "bytes") return openBytes(info, blob.bytes);
     if (info.size > READ_WHOLE_BYTES_MAX) {
+      const maySleep = this.#context.waker.maySleep(info.bucket);
       const isVerified = (mustVerify || this.#context.verifiesReads) && blob.kind === "file";
       const verify = isVerified ? findVerifier(this.#context, blob) : undefined;
-      return openFileObject(info, this.#open(blob, info), verify);
+      return openFileObject(info, this.#open(blob, info), { verify, maySleep });
     }
     const bytes = this.#readSmall(info, blob, this.#open(blob, info));
     if (blob.kind === "file" && blob.hot) {
@@ -217,8 +224,10 @@ export class FileBlobs implements Blobs<FileBlob> {
    * space is low.
    */
   async #prepare({ bucket, key, part }: BlobTarget): Promise<void> {
-    const { folders, journal, reserve, tree } = this.#context;
+    const { folders, journal, reserve, tree, waker } = this.#context;
     await this.#buckets.get(bucket);
+    const waking = waker.forWrite(bucket);
+    if (waking !== undefined) await waking;
     await folders.prepareWrite(bucket, key);
     if (tree.isBehindLink(bucket, key)) {
       const message =
@@ -244,7 +253,7 @@ export class FileBlobs implements Blobs<FileBlob> {
       return { blob: { kind: "part", row, held: { name, place } }, digest };
     } catch (error) {
       await partFiles.release(name, place);
-      throw error;
+      return this.#noteFailure(error);
     }
   }
 
@@ -287,7 +296,7 @@ export class FileBlobs implements Blobs<FileBlob> {
       return { kind: "temp", temp, mtime };
     } catch (error) {
       await temps.discard([temp]);
-      throw error;
+      return this.#noteFailure(error);
     }
   }
 

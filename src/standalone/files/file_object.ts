@@ -18,9 +18,15 @@ export function openBytes(info: ObjectInfo, bytes: Uint8Array<ArrayBuffer>): Ope
 /** Inspects the chunks of a whole object before they are sent. An error fails the stream. */
 export type Verifier = (chunk: Uint8Array, isLast: boolean) => void;
 
+export interface FileReading {
+  readonly verify?: Verifier | undefined;
+  /** Whether the disk may be asleep, so that no read may be synchronous. */
+  readonly maySleep?: boolean;
+}
+
 /** Opens an object that is backed by `file`, and takes ownership of the file. */
-export function openFileObject(info: ObjectInfo, file: OpenFile, verify?: Verifier): OpenObject {
-  return new FileObject(info, file, verify);
+export function openFileObject(info: ObjectInfo, file: OpenFile, reading: FileReading): OpenObject {
+  return new FileObject(info, file, reading);
 }
 
 /**
@@ -44,22 +50,25 @@ class BytesObject implements OpenObject {
 class FileObject implements OpenObject {
   readonly info: ObjectInfo;
   readonly #file: OpenFile;
-  readonly #verify: Verifier | undefined;
+  readonly #reading: FileReading;
   #isHandedOver = false;
 
-  constructor(info: ObjectInfo, file: OpenFile, verify: Verifier | undefined) {
+  constructor(info: ObjectInfo, file: OpenFile, reading: FileReading) {
     this.info = info;
     this.#file = file;
-    this.#verify = verify;
+    this.#reading = reading;
   }
 
   body(range?: ByteRange): ReadableStream<Uint8Array<ArrayBuffer>> | Uint8Array<ArrayBuffer> {
     const start = range?.start ?? 0;
     const size = (range?.end ?? this.info.size - 1) - start + 1;
-    if (size <= READ_WHOLE_BYTES_MAX) return readSlice(this.info, this.#file, start, size);
+    const { maySleep = false } = this.#reading;
+    if (size <= READ_WHOLE_BYTES_MAX && !maySleep) {
+      return readSlice(this.info, this.#file, start, size);
+    }
     if (start > 0) this.#file.seekSync(start);
-    const verify = size === this.info.size ? this.#verify : undefined;
-    const stream = readStream(this.#file, size, verify);
+    const verify = size === this.info.size ? this.#reading.verify : undefined;
+    const stream = readStream(this.#file, size, { verify, maySleep });
     this.#isHandedOver = true;
     return stream;
   }
@@ -104,13 +113,14 @@ function readSlice(
 function readStream(
   file: OpenFile,
   size: number,
-  verify: Verifier | undefined,
+  { verify, maySleep }: FileReading,
 ): ReadableStream<Uint8Array<ArrayBuffer>> {
   let left = size;
   return openChunkStream({
     size,
     async read(buffer, isPaced) {
-      const count = await (isPaced ? cachedReads.read(file, buffer) : file.read(buffer));
+      const count =
+        await (isPaced && !maySleep ? cachedReads.read(file, buffer) : file.read(buffer));
       if (count === 0) throw new Error("the file was truncated while it was being read");
       left -= count;
       verify?.(buffer.subarray(0, count), left === 0);

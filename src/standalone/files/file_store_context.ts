@@ -13,6 +13,9 @@ import type { PartFiles } from "./part_files.ts";
 import type { TempFiles } from "./temp_files.ts";
 import type { VersionFiles } from "./version_files.ts";
 import type { WriteFaults } from "./write_faults.ts";
+import type { DirectoryProbe } from "../../base/disk/directory_probe.ts";
+import type { FolderWatches } from "../catalog/folder_watches.ts";
+import type { DiskWaker } from "./disk_waker.ts";
 
 export interface FileStoreContext {
   readonly catalog: Catalog;
@@ -22,6 +25,10 @@ export interface FileStoreContext {
   readonly tree: FileTree;
   /** A shortcut for `tree.temps`. */
   readonly temps: TempFiles;
+  readonly waker: DiskWaker;
+  readonly watches: FolderWatches;
+  /** The probe of the main temp directory. */
+  readonly probe: DirectoryProbe;
   readonly files: Files;
   readonly versions: VersionFiles;
   readonly partFiles: PartFiles;

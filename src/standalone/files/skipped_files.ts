@@ -45,10 +45,13 @@ export class SkippedFiles {
     this.#noted.set(`${bucket}/${path}`, { bucket, path });
   }
 
-  /** Returns one sentence for each entry. Walks at most `entriesMax` files. */
-  async list(entriesMax: number): Promise<string[]> {
+  /** Returns one sentence for each entry. Walks at most `entriesMax` files of the buckets for which `isWalked` holds. */
+  async list(
+    entriesMax: number,
+    isWalked: (bucket: string) => boolean = () => true,
+  ): Promise<string[]> {
     const sentences = new Set<string>();
-    for await (const { subject, what } of this.#find(entriesMax)) {
+    for await (const { subject, what } of this.#find(entriesMax, isWalked)) {
       sentences.add(`${subject} is not served: ${what}`);
       if (sentences.size < SKIPPED_ENTRIES_NAMED_MAX) continue;
       return [...sentences, "more files may be affected; run zs3 check for the complete list"];
@@ -56,7 +59,10 @@ export class SkippedFiles {
     return [...sentences];
   }
 
-  async *#find(entriesMax: number): AsyncGenerator<SkippedEntry> {
+  async *#find(
+    entriesMax: number,
+    isWalked: (bucket: string) => boolean,
+  ): AsyncGenerator<SkippedEntry> {
     yield* listNonBuckets(this.#files, this.#dataDir);
     for (const [id, { bucket, path }] of this.#noted) {
       const entry = await inspect(this.#places.rootOf(bucket), path);
@@ -64,12 +70,15 @@ export class SkippedFiles {
       else yield entry;
     }
     const buckets = this.#places.list().slice(0, Math.ceil(entriesMax / FILES_PER_BUCKET));
-    for (const bucket of buckets) {
+    for (const bucket of buckets.filter(isWalked)) {
       const root = this.#places.rootOf(bucket);
       let remaining = entriesMax / buckets.length;
       for await (const entry of walkBucket(root)) {
         const skipped = entry.kind === "file" ? findUnreadable(root, entry.path) : entry;
-        if (skipped !== undefined) yield skipped;
+        if (skipped !== undefined) {
+          this.note(bucket, entry.path);
+          yield skipped;
+        }
         if (--remaining <= 0) break;
       }
     }

@@ -84,16 +84,15 @@ export class TempFiles {
     return bucket !== undefined && this.mounts.has(bucket) ? `${bucket}/${name}` : name;
   }
 
-  /** Returns the names of all temp files. */
-  async list(): Promise<string[]> {
+  /** Returns the buckets that have temp directories, and undefined for the main one. */
+  listOwners(): (string | undefined)[] {
+    return [undefined, ...[...this.mounts].filter((one) => !this.#options.places.isReadOnly(one))];
+  }
+
+  /** Returns the names of the temp files of some results of `listOwners`. */
+  async list(owners = this.listOwners()): Promise<string[]> {
     const names: string[] = [];
-    const { places } = this.#options;
-    for (
-      const bucket of [
-        undefined,
-        ...[...this.mounts].filter((one) => !places.isReadOnly(one)),
-      ]
-    ) {
+    for (const bucket of owners) {
       try {
         for await (const { name, kind } of this.#options.files.readDirectory(this.folder(bucket))) {
           if (kind === "file") names.push(bucket === undefined ? name : `${bucket}/${name}`);

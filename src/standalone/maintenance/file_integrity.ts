@@ -7,7 +7,7 @@ import type { FileHasher } from "./file_hasher.ts";
 import { StoreCheck } from "./store_check.ts";
 
 export function fileIntegrity(
-  { catalog, tree, files, damaged }: FileStoreContext,
+  { catalog, tree, files, damaged, waker }: FileStoreContext,
   hasher: FileHasher,
 ): Integrity<FileBlob> {
   const inSnapshot = <T>(read: () => T) => catalog.inSnapshot(read);
@@ -19,6 +19,7 @@ export function fileIntegrity(
     repair: undefined,
     hasher,
     isScrub: true,
+    wake: (bucket: string) => waker.forWrite(bucket) ?? waker.forListing(bucket, ""),
   };
   return {
     damaged,

@@ -55,6 +55,8 @@ export interface CheckedStore {
   readonly hasher?: FileHasher;
   /** Whether changes by other programs are only counted, instead of being reported as problems. */
   readonly isScrub?: boolean;
+  /** Waits for the bucket's disk to spin up. */
+  readonly wake?: (bucket: string) => Promise<void> | undefined;
 }
 
 /** The repair operations, which require exclusive use of the store. */
@@ -121,6 +123,7 @@ export class StoreCheck {
       if (bucket < fromBucket || (bucket === fromBucket && stage === "done")) continue;
       const isBegun = bucket === fromBucket;
       if (await this.#isThere(bucket)) {
+        await this.#store.wake?.(bucket);
         if (!isBegun || stage === "rows") await this.#checkRows(bucket, isBegun ? fromKey : "");
         await this.#checkVersions(bucket, isBegun && stage === "files" ? fromKey : "");
         for (const upload of read.uploads.listOfBucket(bucket)) await this.#checkUpload(upload);

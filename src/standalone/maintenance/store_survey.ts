@@ -23,6 +23,8 @@ export interface Survey {
 export class StoreSurvey {
   readonly #context: FileStoreContext;
   readonly #cached: StaleWhileRevalidate<Survey>;
+  /** The last count of each temp directory, which stands while its disk may be asleep. */
+  readonly #tempCounts = new Map<string | undefined, { ms: number; sizes: number[] }>();
 
   constructor(context: FileStoreContext) {
     this.#context = context;
@@ -73,10 +75,18 @@ export class StoreSurvey {
   }
 
   async #countTemp(): Promise<Pick<Survey, "tempFiles" | "tempBytes">> {
-    const { files, temps } = this.#context;
-    const names = await temps.list();
-    const sizes = names.map((name) => files.stat(temps.path(name))?.size ?? 0);
-    return { tempFiles: names.length, tempBytes: sizes.reduce((sum, size) => sum + size, 0) };
+    const { files, temps, waker } = this.#context;
+    const sizes: number[] = [];
+    for (const bucket of temps.listOwners()) {
+      let count = this.#tempCounts.get(bucket);
+      if (count === undefined || bucket === undefined || waker.mayLook(bucket, count.ms)) {
+        const [ms, names] = [performance.now(), await temps.list([bucket])];
+        count = { ms, sizes: names.map((name) => files.stat(temps.path(name))?.size ?? 0) };
+        this.#tempCounts.set(bucket, count);
+      }
+      for (const size of count.sizes) sizes.push(size);
+    }
+    return { tempFiles: sizes.length, tempBytes: sizes.reduce((sum, size) => sum + size, 0) };
   }
 }
 

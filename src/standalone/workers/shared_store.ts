@@ -24,6 +24,9 @@ import { ChangedKeys } from "../catalog/changed_keys.ts";
 import { DamagedObjects } from "../../store/damaged_objects.ts";
 import { objectId } from "../../store/names.ts";
 import { needMainThread, onlyListed } from "../../base/main_thread_needed.ts";
+import { DirectoryProbe } from "../../base/disk/directory_probe.ts";
+import { FolderWatches } from "../catalog/folder_watches.ts";
+import { DiskWaker } from "../files/disk_waker.ts";
 
 /** The information that a worker needs to read the store concurrently with the main thread. */
 export interface SharedStore {
@@ -82,7 +85,8 @@ export function openSharedContext(shared: SharedStore): FileStoreContext {
   const versions = new VersionFiles(tree, files, true);
   const writer = new TreeWriter(tree, files);
   const { temps } = tree;
-  const parts = { catalog, tree, temps, writer, files, versions, faults };
+  const watches = new FolderWatches(tree, catalog);
+  const parts = { catalog, tree, temps, writer, files, versions, faults, watches };
   const onFault = needMainThread;
   const journal = viewJournal(catalog, new ChangedKeys(moving));
   const reserve = new DiskReserve(files, dataDir);
@@ -97,6 +101,8 @@ export function openSharedContext(shared: SharedStore): FileStoreContext {
     partFiles,
     reserve,
     md5Thread: new Md5Thread(),
+    waker: new DiskWaker(tree),
+    probe: new DirectoryProbe(files, dataDir, ".tmp"),
     damaged: new DamagedObjects(dataDir, { memory: shared.damaged }),
     verifiesReads: shared.verifiesReads,
     isStrict,

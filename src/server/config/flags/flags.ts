@@ -15,6 +15,7 @@ import {
   parseConsoleUrl,
   parseCorsOrigins,
   parseCount,
+  parseDailyWindow,
   parseDirectory,
   parseDomains,
   parseDurationMs,
@@ -385,6 +386,14 @@ export const FLAGS = {
     placeholder: "DURATION",
     parse: parseDurationMs,
     fallback: "1d",
+  },
+  "maintenance-window": {
+    group: "Storage",
+    help:
+      "Local time at which the daily work on the disks starts: lifecycle rules, the scrub, the restore drill and the search for changed files. With an end, as in 01:00-06:00, the scrub pauses then.",
+    placeholder: "HH:MM[-HH:MM]",
+    parse: parseDailyWindow,
+    fallback: "03:00",
   },
   "scrub-interval": {
     group: "Storage",

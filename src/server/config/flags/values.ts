@@ -8,6 +8,7 @@ import type { KeyPair, Role } from "../../../api/auth/keyring.ts";
 import { type MasterKey, parseMasterKeys } from "../../../store/encryption/master_keys.ts";
 import { isRemoteRegion } from "../../../jobs/remote/target_url.ts";
 import { ValueError } from "../usage_error.ts";
+import type { DailyWindow } from "../../../jobs/daily_window.ts";
 
 /** A user of the operating system. */
 export interface SystemUser {
@@ -303,6 +304,17 @@ function parseAclEntry(entry: string, number: number): KeyPair {
     accessKeyId,
     secretKey: field("the secret key", parseSecretKey, secretTexts.join(":")),
   };
+}
+
+/** Parses `HH:MM` or `HH:MM-HH:MM`. */
+export function parseDailyWindow(text: string): DailyWindow {
+  const [startMinute = NaN, endMinute, ...rest] = text.split("-").map((time) => {
+    const [, hour, minute] = /^\s*([01]?\d|2[0-3]):([0-5]\d)\s*$/.exec(time) ?? [];
+    return Number(hour) * 60 + Number(minute);
+  });
+  const isValid = !Number.isNaN(startMinute + (endMinute ?? 0)) && startMinute !== endMinute;
+  if (isValid && rest.length === 0) return { startMinute, endMinute };
+  throw new ValueError("must be a time such as 03:00, or two different times such as 01:00-06:00");
 }
 
 /** Allows only characters that are safe in an ARN and in the name of an environment variable. */

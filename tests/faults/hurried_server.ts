@@ -1,0 +1,17 @@
+/** A server whose timers and monotonic clock run `SPEED` times as fast after SIGUSR2. */
+
+import { parseConfig } from "../../src/server/config/config.ts";
+import { startServer } from "../../src/server/start_server.ts";
+
+export const SPEED = 60;
+
+if (import.meta.main) {
+  const [now, later] = [performance.now.bind(performance), setTimeout];
+  let hurriedMs = Infinity;
+  Deno.addSignalListener("SIGUSR2", () => hurriedMs = now());
+  performance.now = () => now() + Math.max(0, now() - hurriedMs) * (SPEED - 1);
+  globalThis.setTimeout = (run, ms = 0, ...rest) =>
+    later(run, hurriedMs === Infinity ? ms : ms / SPEED, ...rest);
+  const { url } = await startServer(parseConfig(Deno.args, {}));
+  console.log(`zs3 ready ${url}`);
+}
