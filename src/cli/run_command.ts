@@ -57,6 +57,9 @@ export async function runCommand(
       );
       return 0;
     }
+    case "alert":
+      await (await import("./commands/alert_command.ts")).sendTestAlert(config, print);
+      return 0;
     case "health": {
       const { checkHealth } = await import("./commands/health_command.ts");
       await checkHealth(config.operands[0] ?? "", print);

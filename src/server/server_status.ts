@@ -1,6 +1,6 @@
 /** Assembles the status document from the deployment, the background jobs and the certificate. */
 
-import type { Status } from "../api/admin/status.ts";
+import type { NodeStatus, Status } from "../api/admin/status.ts";
 import { VERSION } from "../base/version.ts";
 import { findUnrepairedProblems } from "../jobs/maintenance/check_state.ts";
 import type { BackgroundJobs } from "./background/background_jobs.ts";
@@ -10,6 +10,7 @@ import {
   listCertificateProblems,
   type Validity,
 } from "./ports/certificate_expiry.ts";
+import type { Observation } from "../jobs/alerts/alerts.ts";
 
 export interface StatusSources {
   readonly dataDir: string;
@@ -19,11 +20,16 @@ export interface StatusSources {
   readonly chain: readonly Validity[];
   readonly keyringProblem: string | undefined;
   readonly reloadProblem: string | undefined;
+  readonly listAlertProblems: () => readonly string[];
 }
 
+/** A node that has run this long has tracked the problems that were announced before its start. */
+const SPEAKER_UPTIME_SECONDS_MIN = 300;
+
 export async function readStatus(
-  { dataDir, deployment, jobs, chain, keyringProblem, reloadProblem }: StatusSources,
+  sources: StatusSources,
 ): Promise<Status> {
+  const { deployment, jobs, chain } = sources;
   const status = await deployment.status();
   const replication = await jobs.replication.status();
   const expiryMs = findExpiryMs(chain);
@@ -37,15 +43,43 @@ export async function readStatus(
     scrub: jobs.integrity.status(),
     problems: [
       ...status.problems,
-      ...listCertificateProblems(chain, Date.now()),
       ...replication.problems,
-      ...jobs.quotas.listProblems(),
-      keyringProblem,
-      reloadProblem,
-      ...jobs.integrity.listProblems(),
-      findUnrepairedProblems(dataDir),
-      ...jobs.events.listProblems(),
-      ...jobs.scheduler.listProblems(),
-    ].filter((problem) => problem !== undefined),
+      ...listOwnProblems(sources),
+      ...sources.listAlertProblems(),
+    ],
   };
+}
+
+/** Finds the problems for alerts and metrics, without waking an idle disk. */
+export async function observeProblems(sources: StatusSources): Promise<Observation> {
+  const { deployment, jobs } = sources;
+  const { problems, nodes = [] } = await deployment.status(true);
+  const shared = [...problems, ...(await jobs.replication.status()).problems];
+  const speaker = findSpeaker(nodes);
+  const isSpeaker = speaker === undefined || speaker === deployment.cluster?.id;
+  return { own: listOwnProblems(sources), shared, isSpeaker };
+}
+
+/** Returns the id of the node that sends the alerts of the cluster. All nodes choose alike. */
+function findSpeaker(nodes: readonly NodeStatus[]): string | undefined {
+  const reachable = nodes.filter(({ isReachable }) => isReachable);
+  const informed = reachable.filter((node) =>
+    (node.uptimeSeconds ?? 0) >= SPEAKER_UPTIME_SECONDS_MIN
+  );
+  return (informed.length > 0 ? informed : reachable).map(({ id }) => id).sort()[0];
+}
+
+function listOwnProblems(
+  { dataDir, jobs, chain, keyringProblem, reloadProblem }: StatusSources,
+): string[] {
+  return [
+    ...listCertificateProblems(chain, Date.now()),
+    ...jobs.quotas.listProblems(),
+    keyringProblem,
+    reloadProblem,
+    ...jobs.integrity.listProblems(),
+    findUnrepairedProblems(dataDir),
+    ...jobs.events.listProblems(),
+    ...jobs.scheduler.listProblems(),
+  ].filter((problem) => problem !== undefined);
 }

@@ -28,13 +28,14 @@ import { exposeConnections } from "./metrics/connection_metrics.ts";
 import { exposeCertificate } from "./metrics/process_metrics.ts";
 import { exposeDisk } from "./metrics/store_metrics.ts";
 import type { Reloadable } from "./reload.ts";
-import { readStatus } from "./server_status.ts";
+import { readStatus, type StatusSources } from "./server_status.ts";
 import { createServerLog, type ServerLog } from "./log/server_log.ts";
 import { countThreads } from "./workers/thread_count.ts";
 import { keepBlockingThread } from "./workers/keep_blocking_thread.ts";
 import { Workers } from "./workers/workers.ts";
 import { exposeReplication } from "./metrics/replication_metrics.ts";
 import { LEAVE_PORT_MS } from "../base/http/http_port.ts";
+import { openMonitoring } from "./background/monitoring.ts";
 
 export interface StartOptions {
   /** Defaults to `Deno.serve`. */
@@ -97,18 +98,19 @@ export async function openServer(
 
   const { store, cooperation: { listening }, cluster, sharing, writer } = deployment;
   const readChain = (): Validity[] => readValidities(main.tls?.cert ?? "");
+  const findSources = (): StatusSources => ({
+    dataDir: config.dataDir,
+    deployment,
+    jobs,
+    chain: readChain(),
+    keyringProblem: api.keyring.findProblem?.(),
+    reloadProblem: options.findReloadProblem?.(),
+    listAlertProblems: () => monitoring.listProblems(),
+  });
   const operator: OperatorView = {
     areMetricsPublic: config.metrics === "public",
     metricsToken: config.metricsToken,
-    status: () =>
-      readStatus({
-        dataDir: config.dataDir,
-        deployment,
-        jobs,
-        chain: readChain(),
-        keyringProblem: api.keyring.findProblem?.(),
-        reloadProblem: options.findReloadProblem?.(),
-      }),
+    status: () => readStatus(findSources()),
     startScrub: jobs.integrity.startScrub,
     reload,
     findRecent: () => activity.findRecent(),
@@ -121,6 +123,7 @@ export async function openServer(
       jobs.exposeMetrics(metrics);
       exposeReplication(metrics, (await jobs.replication.status()).replication ?? []);
       await deployment.exposeMetrics(metrics);
+      await monitoring.exposeMetrics(metrics);
     },
   };
   const keyring = createKeyring(config.keyPairs);
@@ -163,6 +166,7 @@ export async function openServer(
   const onFault = (error: unknown) => log.fault("-", error);
   const main = await listen(config, serve, gate.handle, onFault, load.connections);
   const { port } = main.http.addr;
+  const monitoring = opened.use(openMonitoring(config, port, findSources, log));
   const workers = opened.use(
     new Workers({
       count: countThreads(config) - 1,

@@ -9,7 +9,7 @@ import { startZs3 } from "../support/remote_targets.ts";
 import { TempDir } from "../support/temp_dir.ts";
 import { findTool, runTool } from "../support/tools.ts";
 import { until } from "../support/until.ts";
-import { SPEED } from "./hurried_server.ts";
+import { SPEED } from "../support/hurried_server.ts";
 
 const [strace, mergerfs] = [findTool("strace"), findTool("mergerfs")];
 const isPrivileged = await mayMount();
@@ -55,11 +55,14 @@ Deno.test({
     await Deno.writeTextFile(`${disk}/2019/old.jpg`, "old");
     const remote = target.url.replace("//", `//${target.accessKey}:${target.secretKey}@`);
     await using program = await Program.start({
-      main: import.meta.resolve("./hurried_server.ts"),
+      main: import.meta.resolve("../support/hurried_server.ts"),
       dataDir: `${temp.path}/data`,
       flags: [
         `--buckets=photos:dir=${disk}:size=1G,other`,
         `--replicate=photos=${remote}/copy`,
+        ...["alert", "heartbeat"].map((kind) =>
+          `--${kind}-url=http://127.0.0.1:${monitor.addr.port}/`
+        ),
         "--metrics=public",
         "--disk-alert=100",
         "--threads=1",

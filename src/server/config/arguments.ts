@@ -21,6 +21,7 @@ export const COMMANDS = [
   "doctor",
   "status",
   "health",
+  "alert",
   "scrub",
   "nodes",
   "user",
@@ -92,6 +93,10 @@ export function parseArguments(given: readonly string[], environment: Environmen
     return { command: "serve", ...translateMinioCommand(rest, flags, minioFlags, environment) };
   }
   if (command === "health" && rest.length <= 1) return { command, operands: rest, flags };
+  if (command === "alert") {
+    if (rest.join(" ") === "test") return { command, operands: rest, flags };
+    throw new UsageError("usage: zs3 alert test");
+  }
   if (command === "nodes") {
     const [action, operand, ...others] = rest;
     const isKnown = action === "remove" || action === "safe-to-stop";

@@ -102,6 +102,9 @@ export interface Config {
   readonly uploadAgeMsMax: number;
   readonly lifecycleDayMs: number;
   readonly maintenanceWindow: DailyWindow;
+  /** Both URLs may contain secrets, and must never be printed. */
+  readonly alertUrl: string | undefined;
+  readonly heartbeatUrl: string | undefined;
   /** The interval is Infinity if passes run only on request. */
   readonly drill: { readonly intervalMs: number; readonly bytesMax: number };
   readonly scrub: { readonly intervalMs: number; readonly bytesPerSecondMax: number };
@@ -218,6 +221,8 @@ export function parseConfig(
       bytesPerSecondMax: settings.value("scrub-rate") * 1_000_000,
     },
     diskAlertPercent: settings.value("disk-alert"),
+    alertUrl: settings.value("alert-url"),
+    heartbeatUrl: settings.value("heartbeat-url"),
     verifiesReads: settings.value("verify-reads") ?? false,
     isTesting: parseTesting(settings),
     encryptionKeys: settings.value("encryption-keys") ?? [],

@@ -106,6 +106,12 @@ export const COMMAND_HELP: Readonly<Record<Command, CommandHelp>> = {
     example: "zs3 scrub --port=9000",
     flags: CLIENT,
   },
+  alert: {
+    summary: "Send a test message to the alert URL.",
+    forms: ["test"],
+    example: "zs3 alert test --config=/etc/zs3/zs3.json",
+    flags: ["alert-url", "config"],
+  },
   health: {
     summary: "Request a health check, and exit with status 1 if it fails.",
     forms: ["URL"],

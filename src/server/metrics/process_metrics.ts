@@ -35,3 +35,11 @@ export function exposeCertificate(metrics: Exposition, expiryMs: number | undefi
     known(expiryMs && expiryMs / 1000),
   );
 }
+
+export function exposeProblems(metrics: Exposition, count: number | undefined): void {
+  metrics.gauge(
+    "zs3_problems",
+    "Number of problems that zs3 status reports. Absent if the status cannot be determined.",
+    known(count),
+  );
+}

@@ -32,6 +32,7 @@ import {
   parseText,
   parseThreads,
   parseWebhookTokens,
+  parseWebhookUrl,
   parseWebhookUrls,
 } from "./values.ts";
 import { parseReplicate } from "../replication.ts";
@@ -408,6 +409,22 @@ export const FLAGS = {
     placeholder: "MB",
     parse: integer(1, 1_000_000),
     fallback: "50",
+  },
+  "alert-url": {
+    group: "Storage",
+    help:
+      "An ntfy topic or a Slack-style webhook that gets a message when a problem appears in zs3 status, and when it is resolved.",
+    placeholder: "URL",
+    parse: parseWebhookUrl,
+    isSecret: true,
+  },
+  "heartbeat-url": {
+    group: "Storage",
+    help:
+      "A URL that is requested every two minutes while nothing needs attention, for a service such as Healthchecks or Uptime Kuma.",
+    placeholder: "URL",
+    parse: parseWebhookUrl,
+    isSecret: true,
   },
   "disk-alert": {
     group: "Storage",

@@ -2,6 +2,7 @@
 
 import { parseConfig } from "../../src/server/config/config.ts";
 import { startServer } from "../../src/server/start_server.ts";
+import { printOut } from "../../src/cli/print.ts";
 
 export const SPEED = 60;
 
@@ -13,5 +14,5 @@ if (import.meta.main) {
   globalThis.setTimeout = (run, ms = 0, ...rest) =>
     later(run, hurriedMs === Infinity ? ms : ms / SPEED, ...rest);
   const { url } = await startServer(parseConfig(Deno.args, {}));
-  console.log(`zs3 ready ${url}`);
+  printOut(`zs3 ready ${url}`);
 }

@@ -1,0 +1,154 @@
+/**
+ * Sends a message when the problems of `zs3 status` change, and a heartbeat while there are none.
+ *
+ * Every node of a cluster tracks the problems that the nodes share, but only one sends them. That
+ * needs no shared state, which would be unavailable just when an alert matters most.
+ */
+
+import { type Background, storeBackground } from "../../base/async/background.ts";
+import type { Timers } from "../../base/async/timers.ts";
+import type { Log } from "../../base/log.ts";
+import { count } from "../../base/quantities.ts";
+import { CHECK_FORMAT, CheckStateFile } from "../maintenance/check_state.ts";
+import { sendAlert, sendHeartbeat } from "./monitor_client.ts";
+import { type ProblemChanges, type TrackedProblem, trackProblems } from "./problem_tracker.ts";
+
+export const ALERT_CHECK_MS = 30_000;
+export const HEARTBEAT_MS = 120_000;
+/** The undelivered messages that are retained. The oldest are dropped first. */
+const WAITING_MESSAGES_MAX = 100;
+
+/** The problems of one moment. */
+export interface Observation {
+  /** The problems that only this server knows. */
+  readonly own: readonly string[];
+  /** The problems that every node of the cluster reports. */
+  readonly shared: readonly string[];
+  /** Whether this node sends the messages about `shared`. */
+  readonly isSpeaker: boolean;
+}
+
+export interface AlertsOptions {
+  readonly alertUrl: string | undefined;
+  readonly heartbeatUrl: string | undefined;
+  /** The name of this server in messages. */
+  readonly name: string;
+  readonly dataDir: string;
+  readonly observe: () => Promise<Observation>;
+  readonly timers: Timers;
+  readonly log: Log;
+}
+
+interface AlertState {
+  readonly format: typeof CHECK_FORMAT;
+  readonly own: TrackedProblem[];
+  readonly shared: TrackedProblem[];
+  readonly waiting: string[];
+}
+
+export class Alerts implements AsyncDisposable {
+  readonly #options: AlertsOptions;
+  readonly #background: Background;
+  /** The state survives a restart, so that no problem is announced twice or left unresolved. */
+  readonly #file: CheckStateFile<AlertState>;
+  readonly #state: AlertState;
+  #savedText: string;
+  #beatMs = -Infinity;
+  #alertFailure: string | undefined;
+  #heartbeatFailure: string | undefined;
+
+  constructor(options: AlertsOptions) {
+    this.#options = options;
+    this.#background = storeBackground(options.timers, options.log);
+    this.#file = new CheckStateFile(`${options.dataDir}/.index/alerts.json`);
+    this.#state = this.#file.find() ?? { format: CHECK_FORMAT, own: [], shared: [], waiting: [] };
+    this.#savedText = JSON.stringify(this.#state);
+  }
+
+  start(): void {
+    const { alertUrl, heartbeatUrl } = this.#options;
+    if (alertUrl === undefined && heartbeatUrl === undefined) return;
+    this.#background.every("alerts", ALERT_CHECK_MS, () => this.check());
+  }
+
+  /** Looks for problems once, and sends what is due. */
+  async check(): Promise<void> {
+    const { alertUrl, heartbeatUrl, observe, timers } = this.#options;
+    const { own, shared } = this.#state;
+    const now = await observe().catch((error): Observation => {
+      // The known problems cannot be taken for resolved.
+      const known = (all: TrackedProblem[]) => all.flatMap((one) => one.isPresent ? one.text : []);
+      const failure = `the status cannot be determined: ${error}`;
+      return { own: [...known(own), failure], shared: known(shared), isSpeaker: false };
+    });
+    if (this.#background.isStopping) return;
+    if (alertUrl !== undefined) {
+      const sharedChanges = trackProblems(shared, now.shared, timers.now());
+      this.#enqueue([
+        trackProblems(own, now.own, timers.now()),
+        ...now.isSpeaker ? [sharedChanges] : [],
+      ]);
+      await this.#deliver(alertUrl);
+    }
+    const isWell = now.own.length + now.shared.length === 0 && this.#alertFailure === undefined;
+    if (heartbeatUrl === undefined || !isWell || timers.elapsed() - this.#beatMs < HEARTBEAT_MS) {
+      return;
+    }
+    this.#heartbeatFailure = await sendHeartbeat(heartbeatUrl, this.#background.signal);
+    if (this.#heartbeatFailure === undefined) this.#beatMs = timers.elapsed();
+  }
+
+  /** Names the failed deliveries. They are not part of an `Observation`. */
+  listProblems(): string[] {
+    const waiting = count(this.#state.waiting.length, "alert");
+    return [
+      this.#alertFailure &&
+      `${waiting} cannot be delivered to --alert-url, because ${this.#alertFailure}. Check it with zs3 alert test`,
+      this.#heartbeatFailure &&
+      `--heartbeat-url cannot be requested, because ${this.#heartbeatFailure}`,
+    ].filter((problem) => problem !== undefined);
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.#background[Symbol.asyncDispose]();
+  }
+
+  #enqueue(changes: readonly ProblemChanges[]): void {
+    const { name, timers } = this.#options;
+    const { waiting } = this.#state;
+    const time = new Date(timers.now()).toISOString().slice(0, 16).replace("T", " ");
+    for (
+      const [kind, title] of [["resolved", "resolved"], ["appeared", "needs attention"]] as const
+    ) {
+      const lines = changes.flatMap((change) => change[kind]).map((text) => `- ${text}`);
+      if (lines.length > 0) {
+        waiting.push([`zs3 on ${name}: ${title} (${time} UTC)`, ...lines].join("\n"));
+      }
+    }
+    waiting.splice(0, waiting.length - WAITING_MESSAGES_MAX);
+  }
+
+  async #deliver(url: string): Promise<void> {
+    const { waiting } = this.#state;
+    for (this.#save(); waiting[0] !== undefined; this.#save()) {
+      const failure = await sendAlert(url, waiting[0], this.#background.signal);
+      if (failure !== undefined && this.#alertFailure === undefined) {
+        this.#options.log.notice(`an alert was not delivered and will be retried: ${failure}`);
+      }
+      this.#alertFailure = failure;
+      if (failure !== undefined) return;
+      waiting.shift();
+    }
+  }
+
+  #save(): void {
+    const text = JSON.stringify(this.#state);
+    if (text === this.#savedText) return;
+    try {
+      this.#file.save(this.#state);
+      this.#savedText = text;
+    } catch {
+      // The alert may be about this very disk, so it must be sent regardless.
+    }
+  }
+}

@@ -1,0 +1,57 @@
+/** Sends alerts and heartbeats. Their URLs are secrets, so no result or error contains them. */
+
+import { openTrustingClient } from "../../base/http/trusting_client.ts";
+
+const REQUEST_MS_MAX = 15_000;
+/** ntfy accepts 4,096 bytes, and Slack truncates after 4,000 characters. */
+const MESSAGE_BYTES_MAX = 3_500;
+
+/**
+ * Posts a message as `{"text": …}`, which is the format of Slack's webhooks. The headers make ntfy
+ * 2.10 and later show that field. Returns the reason if the message was not accepted.
+ */
+export function sendAlert(
+  url: string,
+  message: string,
+  signal?: AbortSignal,
+): Promise<string | undefined> {
+  // Problems name files and keys, which Slack must not read as mentions or links.
+  const inert = message.replaceAll("<", "‹").replaceAll(">", "›").replaceAll("@", "@\u200b");
+  const { read } = new TextEncoder().encodeInto(inert, new Uint8Array(MESSAGE_BYTES_MAX));
+  const text = read < inert.length ? `${inert.slice(0, read)}… (see zs3 status)` : inert;
+  const headers = {
+    "content-type": "application/json",
+    "x-template": "yes",
+    "x-message": "{{.text}}",
+  };
+  return request(url, { method: "POST", headers, body: JSON.stringify({ text }) }, signal);
+}
+
+/** Returns the reason if the heartbeat was not accepted. */
+export function sendHeartbeat(url: string, signal: AbortSignal): Promise<string | undefined> {
+  return request(url, { method: "GET" }, signal);
+}
+
+async function request(
+  url: string,
+  init: RequestInit,
+  stop: AbortSignal | undefined,
+): Promise<string | undefined> {
+  using client = /^https:/i.test(url) ? openTrustingClient() : undefined;
+  const timeout = AbortSignal.timeout(REQUEST_MS_MAX);
+  try {
+    const signal = stop === undefined ? timeout : AbortSignal.any([stop, timeout]);
+    const response = await fetch(url, {
+      ...init,
+      ...(client && { client }),
+      redirect: "manual",
+      signal,
+    });
+    await response.body?.cancel();
+    return response.ok ? undefined : `it answered with the status ${response.status}`;
+  } catch (error) {
+    if (timeout.aborted) return "it does not answer";
+    const isUntrusted = /certificate/i.test(`${error} ${Object(error).cause}`);
+    return isUntrusted ? "its certificate is not trusted" : "no connection could be made";
+  }
+}

@@ -1,0 +1,48 @@
+/** Reports the problems of `zs3 status` to the outside: as alerts, a heartbeat and a metric. */
+
+import { StaleWhileRevalidate } from "../../base/async/stale_while_revalidate.ts";
+import { systemTimers as timers } from "../../base/async/timers.ts";
+import type { Log } from "../../base/log.ts";
+import type { Exposition } from "../../base/metrics/exposition.ts";
+import { Alerts } from "../../jobs/alerts/alerts.ts";
+import type { Config } from "../config/config.ts";
+import { observeProblems, type StatusSources } from "../server_status.ts";
+import { exposeProblems } from "../metrics/process_metrics.ts";
+
+/** The cost that is assumed for a count of the problems, which is then reused for five seconds. */
+const COUNT_MS = 50;
+/** An older count has no sample, because its refresh is failing. */
+const COUNT_AGE_MS_MAX = 600_000;
+
+export interface Monitoring extends AsyncDisposable {
+  listProblems(): string[];
+  exposeMetrics(metrics: Exposition): Promise<void>;
+}
+
+/** Starts immediately, because a node that cannot join its cluster needs attention too. */
+export function openMonitoring(
+  { alertUrl, heartbeatUrl, dataDir }: Config,
+  port: number,
+  findSources: () => StatusSources,
+  log: Log,
+): Monitoring {
+  const observe = async () => await observeProblems(findSources());
+  const name = `${Deno.hostname()}:${port}`;
+  const alerts = new Alerts({ alertUrl, heartbeatUrl, dataDir, name, observe, timers, log });
+  const counted = new StaleWhileRevalidate(async () => {
+    const { own, shared } = await observe();
+    return { value: own.length + shared.length + alerts.listProblems().length, tookMs: COUNT_MS };
+  }, () => {});
+  alerts.start();
+  return {
+    listProblems: () => alerts.listProblems(),
+    async exposeMetrics(metrics) {
+      const count = await counted.latest();
+      exposeProblems(metrics, count && count.ageMs < COUNT_AGE_MS_MAX ? count.value : undefined);
+},
+async [Symbol.asyncDispose]() {
+      await alerts[Symbol.asyncDispose]();
+      await counted.idle();
+    },
+  };
+}
