@@ -14,13 +14,13 @@ import {
   REPLICATION_RETRY_MS,
   type TargetContext,
 } from "./key_copier.ts";
-import type { Comparison } from "./progress.ts";
+import type { Comparison, Progress } from "./progress.ts";
 import { commonPrefix, findRule } from "../../store/rules/replication_targets.ts";
-import { admits, type DailyWindow, windowFor } from "../daily_window.ts";
+import { admits, type DailyWindow } from "../daily_window.ts";
 
 const REPLICATION_COMPARE_RETRY_MS_MAX = 86_400_000;
 /** The interval of routine comparisons. Each costs one request per object on the target. */
-export const REPLICATION_COMPARE_INTERVAL_MS = 30 * 86_400_000;
+const REPLICATION_COMPARE_INTERVAL_MS = 30 * 86_400_000;
 
 export interface CatchUpOptions extends TargetContext {
   readonly copier: KeyCopier;
@@ -28,6 +28,16 @@ export interface CatchUpOptions extends TargetContext {
   readonly settleMs: number;
   /** The time of day for routine comparisons. */
   readonly window?: DailyWindow | undefined;
+}
+
+/** Returns whether the routine comparison is due. A time in the future counts as one in the past. */
+export function isRoutineDue(
+  { comparedMs }: Progress,
+  window: DailyWindow | undefined,
+  nowMs: number,
+): boolean {
+  const sinceMs = Math.abs(nowMs - comparedMs);
+  return admits(window, nowMs - sinceMs + REPLICATION_COMPARE_INTERVAL_MS, nowMs);
 }
 
 export class CatchUp {
@@ -70,12 +80,13 @@ export class CatchUp {
   #isComparisonDue(): boolean {
     const { progress, target, timers, settleMs, window } = this.#options;
     if (progress.isBehind) return Math.abs(timers.now() - target.changedMs) >= settleMs;
-    const sinceMs = Math.abs(timers.now() - progress.comparedMs);
-    const intervalMs = progress.unlistedFailures > 0
-      ? backoffMs(this.#retries, REPLICATION_RETRY_MS, REPLICATION_COMPARE_RETRY_MS_MAX)
-      : REPLICATION_COMPARE_INTERVAL_MS;
-    const daily = window && windowFor(window, intervalMs);
-    return admits(daily, timers.now() - sinceMs + intervalMs, timers.now());
+    if (progress.unlistedFailures === 0) return isRoutineDue(progress, window, timers.now());
+    const retryMs = backoffMs(
+      this.#retries,
+      REPLICATION_RETRY_MS,
+      REPLICATION_COMPARE_RETRY_MS_MAX,
+    );
+    return Math.abs(timers.now() - progress.comparedMs) >= retryMs;
   }
 
   async #copyDifferences(comparison: Comparison): Promise<void> {

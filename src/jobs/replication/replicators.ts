@@ -11,7 +11,7 @@ import { S3Error } from "../../base/errors.ts";
 import type { EventQueue } from "../../store/model.ts";
 import { parseEntry, queueOf } from "../../store/rules/replication_queue.ts";
 import type { ReplicationTarget } from "../../store/rules/replication_targets.ts";
-import { REPLICATION_COMPARE_INTERVAL_MS } from "./catch_up.ts";
+import { isRoutineDue } from "./catch_up.ts";
 import { FileScan, REPLICATION_SCAN_MS_MIN } from "./file_scan.ts";
 import { reasonOf } from "./key_copier.ts";
 import {
@@ -24,6 +24,7 @@ import {
 import { REPLICATION_BATCH_MAX } from "./queue_drain.ts";
 import { REPLICATION_POLL_MS, Replicator, type ReplicatorOptions } from "./replicator.ts";
 import type { TargetStore } from "./target_store.ts";
+import type { DailyWindow } from "../daily_window.ts";
 
 /** The number of derived targets that run at once. One more starts each second if others wait. */
 const AWAKE_MAX = 16;
@@ -41,6 +42,7 @@ const SCAN_SHARE = 200;
 export interface ReplicatorsOptions
   extends Pick<ReplicatorOptions, "store" | "timers" | "log" | "isAlone"> {
   readonly targets: Pick<TargetStore, "openDestination">;
+  readonly window?: DailyWindow | undefined;
 }
 
 export interface BucketTarget {
@@ -232,7 +234,7 @@ export class Replicators implements AsyncDisposable {
       queued.size > 0 && queued.has(queueNameOf(replica));
     for (const replica of this.#replicas.values()) {
       if (!this.#writable.has(replica.target.serverTargetId ?? "")) continue;
-      const isBusy = isQueued(replica) || hasWork(replica.progress, nowMs);
+      const isBusy = isQueued(replica) || hasWork(replica.progress, this.#options.window, nowMs);
       if (isBusy) replica.busyMs = elapsedMs;
       if (replica.replicator !== undefined) awake.push(replica);
       else if (isBusy && replica.startError === undefined) waiting.push(replica);
@@ -286,11 +288,15 @@ export function queueNameOf({ bucket, target }: BucketTarget): string {
 }
 
 /** Returns whether a replicator has anything to do besides draining its queue. */
-function hasWork(progress: Progress | undefined, nowMs: number): boolean {
+function hasWork(
+  progress: Progress | undefined,
+  window: DailyWindow | undefined,
+  nowMs: number,
+): boolean {
   if (progress === undefined) return false;
   const { isBehind, hasFoundFiles, hasBacklog, comparison, unlistedFailures, outage } = progress;
   return isBehind || hasFoundFiles || hasBacklog === true || unlistedFailures > 0 ||
     comparison !== undefined || outage !== undefined ||
-    Math.abs(nowMs - progress.comparedMs) >= REPLICATION_COMPARE_INTERVAL_MS ||
+    isRoutineDue(progress, window, nowMs) ||
     progress.failures.some(({ retryAtMs }) => retryAtMs <= nowMs);
 }
