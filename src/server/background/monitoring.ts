@@ -39,8 +39,8 @@ export function openMonitoring(
     async exposeMetrics(metrics) {
       const count = await counted.latest();
       exposeProblems(metrics, count && count.ageMs < COUNT_AGE_MS_MAX ? count.value : undefined);
-},
-async [Symbol.asyncDispose]() {
+    },
+    async [Symbol.asyncDispose]() {
       await alerts[Symbol.asyncDispose]();
       await counted.idle();
     },
