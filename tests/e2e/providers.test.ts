@@ -1,6 +1,8 @@
 /** Copies awkward objects to the provider mock, and restores them without any recorded state. */
 
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
+import { once } from "node:events";
+import http from "node:http";
 import { gzipSync } from "node:zlib";
 import { checksumOf } from "../../src/base/hashes/checksum.ts";
 import { MiB } from "../../src/base/limits.ts";
@@ -8,7 +10,9 @@ import type { Capability } from "../../src/jobs/remote/capabilities.ts";
 import { compareBucket } from "../../src/jobs/remote/compare_bucket.ts";
 import { copyObject, deleteCopy } from "../../src/jobs/remote/copy_object.ts";
 import { readListPage } from "../../src/jobs/remote/list_page.ts";
+import { findProxyEnv } from "../../src/jobs/remote/proxy_variables.ts";
 import { RemoteError } from "../../src/jobs/remote/remote_error.ts";
+import { findTargetParts } from "../../src/jobs/remote/target_url.ts";
 import { withRetries } from "../../src/jobs/remote/with_retries.ts";
 import { openFileStore } from "../../src/standalone/file_store.ts";
 import { allObjects } from "../../src/store/all_versions.ts";
@@ -204,6 +208,92 @@ Deno.test("an import follows each bucket to its region", async () => {
   await using temp = await TempDir.make();
   const words = ["import", `--from=${mock.url}`, `--data-dir=${temp.path}`];
   assertMatch((await runInProcess(words, remoteCredentials(mock))).output, /^imported 2 objects/m);
+});
+
+Deno.test("a versioned target restores an escaped key, and not one that was deleted", async () => {
+  await using mock = await startMock(PROVIDERS["Backblaze B2"]);
+  await using local = await openLocalBucket();
+  const { store, bucket } = local;
+  using remote = openRemote(mock, "offsite");
+  const body = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>";
+  await remote.client.call({ method: "PUT", bucket: "offsite", query: { versioning: "" }, body });
+  await remote.check();
+  const query = { versions: "" };
+  const { text } = await remote.client.call({ method: "GET", bucket: "offsite", query });
+  assert(!text.includes("<Key>"), text);
+  for (const [index, key] of ["z//z", "a", "z//z", "/gone"].entries()) {
+    await local.put(key, `write ${index}`);
+    await copyObject(store, { bucket, key }, remote);
+  }
+  await store.delete({ bucket, key: "/gone" });
+  await deleteCopy(store, { bucket, key: "/gone" }, remote);
+  await assertRestores(mock, local);
+});
+
+Deno.test("a provider's virtual-hosted URL names the same target as its path-style URL", () => {
+  const account = "0".repeat(32);
+  for (
+    const host of [
+      "s3.amazonaws.com",
+      "s3.dualstack.eu-west-1.amazonaws.com",
+      "s3.us-west-004.backblazeb2.com",
+      `${account}.eu.r2.cloudflarestorage.com`,
+      "storage.googleapis.com",
+      "fra1.digitaloceanspaces.com",
+      "oss-cn-shanghai.aliyuncs.com",
+    ]
+  ) {
+    const parts = { origin: `https://${host}`, bucket: "my.s3", prefix: "a b/" };
+    assertEquals(findTargetParts(`https://${host}/my.s3/a%20b`), parts);
+    assertEquals(findTargetParts(`https://my.s3.${host}/a%20b`), parts);
+    assertEquals(findTargetParts(`https://my.s3.${host}`), { ...parts, prefix: "" });
+  }
+  assertEquals(findTargetParts("https://backup.s3.example.test/backup")?.prefix, "");
+});
+
+Deno.test("the proxy variables apply to every server but this machine", async () => {
+  await using mock = await startMock([]);
+  const hosts: string[] = [];
+  const proxy = http.createServer((request, response) => {
+    const { host, pathname, search } = new URL(request.url);
+    hosts.push(`${request.headers["proxy-authorization"]} ${host}`);
+    const options = { method: request.method, headers: request.headers, agent: false };
+    request.pipe(http.request(mock.url + pathname + search, options, (reply) => {
+      reply.pipe(response.writeHead(reply.statusCode, reply.headers));
+    }));
+  }).on("connect", (request, socket) => {
+    hosts.push(`CONNECT ${request.url}`);
+    socket.end("HTTP/1.1 403 Forbidden\r\n\r\n");
+  });
+  await once(proxy.listen(0, "127.0.0.1"), "listening");
+  using cleanup = new DisposableStack();
+  for (const name of ["http_proxy", "https_proxy", "no_proxy"]) {
+    const old = Deno.env.get(name);
+    cleanup.defer(() => old === undefined ? Deno.env.delete(name) : Deno.env.set(name, old));
+    Deno.env.set(
+      name,
+      name === "no_proxy" ? "other.test" : `me:hush@127.0.0.1:${proxy.address().port}`,
+    );
+  }
+  const ping = async (url: string) => {
+    using remote = openRemote({ ...mock, url }, "offsite");
+    await remote.ping();
+  };
+  try {
+    await ping(mock.url);
+    await ping("http://s3.example.test");
+    const { message } = await assertRejects(() => ping("https://s3.example.test"), RemoteError);
+    assert(!message.includes("hush"), message);
+    assertEquals(hosts, [
+      `Basic ${btoa("me:hush")} s3.example.test`,
+      "CONNECT s3.example.test:443",
+    ]);
+    assertEquals(findProxyEnv(new URL("https://other.test"))?.no_proxy, "other.test");
+    Deno.env.set("http_proxy", "socks5://me:hush@127.0.0.1:1");
+    await assertRejects(() => ping("http://s3.example.test"), RemoteError, "HTTP_PROXY must have");
+  } finally {
+    await once(proxy.close(), "close");
+  }
 });
 
 async function startMock(quirks: readonly QuirkName[]): Promise<ProviderMock> {

@@ -82,7 +82,7 @@ export type Verdict =
 
 /** MinIO stores each object as a directory, and its listings do not descend into one. */
 const UNLISTED = "the target has this object but does not list it, so a restore would miss it. " +
-  "MinIO hides a/b if it also has a key a: rename one of them, or use another target";
+  "MinIO hides a/b if it also has a key a: add the target again, which copies a/b to another name";
 
 /**
  * Yields the differences in batches. Each local key costs a HEAD request, because listings show

@@ -13,6 +13,7 @@ import { findObject } from "../../store/find_object.ts";
 import type { ObjectInfo, Target, VersionTarget } from "../../store/object_store.ts";
 import { findChange, findNewRetention, type Updatable } from "./find_change.ts";
 import { findMarker, isReplica, type Marker, originalOf, originOf } from "./marker.ts";
+import { needsOf } from "./object_names.ts";
 import { BYPASS_HEADER, LOCK_PERMISSION } from "./permissions.ts";
 import { findTransportError, RemoteError, unlessStatus } from "./remote_error.ts";
 import type { RemoteBucket } from "./remote_bucket.ts";
@@ -81,6 +82,8 @@ export async function deleteCopy(
   isOthers: (origin: string) => Promise<boolean> = () => Promise.resolve(false),
 ): Promise<"deleted" | "absent" | "kept"> {
   const { origin } = await remote.features();
+  // With these answers, `head` does not send a name that the target would refuse.
+  for (const need of needsOf(key)) await remote.can(need);
   const copy = await remote.head(key);
   if (copy === undefined) {
     // A response to HEAD does not tell a missing key from a missing bucket.

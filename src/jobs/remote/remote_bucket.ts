@@ -4,15 +4,14 @@ import { ReadRateLimiter } from "../../base/async/read_rate_limiter.ts";
 import { Semaphore } from "../../base/async/semaphore.ts";
 import { sleep, systemTimers, type Timers } from "../../base/async/timers.ts";
 import { KiB } from "../../base/limits.ts";
-import { compareUtf8 } from "../../store/names.ts";
 import type { Body, Tags, Target } from "../../store/object_store.ts";
 import type { Capabilities } from "./capabilities.ts";
-import { type ListPage, type PageQuery, readListPage } from "./list_page.ts";
+import { KeyListing, type ListedObject, type ObjectPage } from "./key_listing.ts";
 import { REPLICATION_HEADER } from "./marker.ts";
-import { ESCAPED_FOLDER, needsOf, ObjectNames } from "./object_names.ts";
+import { needsOf, ObjectNames } from "./object_names.ts";
 import type { Features } from "./probe_target.ts";
 import { RemoteError, unlessStatus } from "./remote_error.ts";
-import { parseRemoteObject, type RemoteObject, unquote } from "./remote_object.ts";
+import { parseRemoteObject, type RemoteObject } from "./remote_object.ts";
 import { childrenOf, textOf, type XmlElement } from "./response_xml.ts";
 import { type RemoteResponse, S3Client } from "./s3_client.ts";
 import type { RemoteRequest } from "./permissions.ts";
@@ -21,7 +20,6 @@ import type { ProbedCapability } from "./round_trip.ts";
 import { TargetKnowledge } from "./target_knowledge.ts";
 import { findTargetParts, type TargetParts } from "./target_url.ts";
 
-const REMOTE_NAMES_MS = 60_000; // how long the list of escaped names is cached
 const REMOTE_STREAM_CONCURRENCY = 4; // objects per target that are too large to buffer
 const REMOTE_SLICE_BYTES = 16 * KiB; // the unit in which a bandwidth limit is applied
 
@@ -44,15 +42,9 @@ export interface RemoteOptions {
   readonly sharesWith?: RemoteBucket | undefined;
 }
 
-export interface ListedObject {
-  readonly key: string;
-  readonly size: number;
-  readonly etag: string;
-}
-
-export interface ObjectPage {
-  readonly objects: readonly ListedObject[];
-  readonly token?: string;
+interface Throttle {
+  readonly rate: ReadRateLimiter;
+  readonly slots: Semaphore;
 }
 
 /** The request headers that make a HEAD or GET return everything in a `RemoteObject`. */
@@ -78,21 +70,19 @@ export class RemoteBucket implements Disposable {
   readonly streams: Semaphore;
   readonly knowledge: TargetKnowledge;
   readonly #stop = new AbortController();
-  readonly #throttle: { readonly rate: ReadRateLimiter; readonly slots: Semaphore } | undefined;
-  readonly #names = new ObjectNames({
+  readonly #throttle: Throttle | undefined;
+  readonly #names: ObjectNames = new ObjectNames({
     can: (capability) => this.can(capability),
     exists: async (name) => {
       const request = { method: "HEAD", bucket: this.bucket, key: this.prefix + name } as const;
       return await unlessStatus([400, 404], this.client.call(request)) !== undefined;
     },
     hasChildren: async (name) => {
-      const prefix = `${this.prefix}${name}/`;
-      return (await this.#list({ prefix, keysMax: 2 })).entries.some((each) =>
-        each.name !== prefix
-      );
+      const { entries } = await this.#listing.readNames({ prefix: `${name}/`, keysMax: 2 });
+      return entries.some((each) => each.name !== `${name}/`);
     },
   });
-  #escaped: { readonly value: Promise<ListedObject[]>; readonly expiresMs: number } | undefined;
+  readonly #listing: KeyListing;
 
   constructor(target: RemoteTarget, options: RemoteOptions = {}) {
     const { bytesPerSecond, timers = systemTimers, signal, sharesWith: other } = options;
@@ -102,15 +92,8 @@ export class RemoteBucket implements Disposable {
     this.prefix = prefix;
     this.streams = other?.streams ?? new Semaphore(REMOTE_STREAM_CONCURRENCY);
     this.knowledge = other?.knowledge ?? new TargetKnowledge(target.capabilities);
-    this.#throttle = other !== undefined
-      ? other.#throttle
-      : bytesPerSecond === undefined
-      ? undefined
-      : {
-        rate: new ReadRateLimiter(bytesPerSecond, timers, (ms, stop) => sleep(timers, ms, stop)),
-        // Each running upload sends a slice per second, so that the server does not time it out.
-        slots: new Semaphore(Math.ceil(bytesPerSecond / REMOTE_SLICE_BYTES)),
-      };
+    this.#listing = new KeyListing(this.client, { bucket, key: prefix }, this.#names);
+    this.#throttle = other === undefined ? throttleOf(bytesPerSecond, timers) : other.#throttle;
     signal?.addEventListener("abort", () => this[Symbol.dispose](), { signal: this.signal });
     if (signal?.aborted) this[Symbol.dispose]();
   }
@@ -162,7 +145,7 @@ export class RemoteBucket implements Disposable {
 
   /** Checks that the bucket can be listed. Any failure concerns all objects, so it is retryable. */
   async ping(): Promise<void> {
-    await this.#list({ prefix: this.prefix, keysMax: 1 });
+    await this.#listing.readNames({ prefix: "", keysMax: 1 });
   }
 
   /** Proves that objects can be written and read back, and returns what the target supports. */
@@ -173,7 +156,7 @@ export class RemoteBucket implements Disposable {
   /** Returns the cached features. The first call also discovers the region and the escaped keys. */
   async features(): Promise<Features> {
     const features = await this.knowledge.features(this);
-    if (features.origin === undefined) await this.#listEscaped(false);
+    if (features.origin === undefined) await this.#listing.readEscaped(false);
     return features;
   }
 
@@ -233,20 +216,7 @@ export class RemoteBucket implements Disposable {
    * another order than S3, or omit keys, so confirm any conclusion with `head`.
    */
   async *list(prefix: string, after?: string): AsyncGenerator<ListedObject> {
-    const escaped = (await this.#findEscaped(prefix, after))
-      .sort((a, b) => compareUtf8(b.key, a.key));
-    for (
-      let page = await this.#plainPage(prefix, { after: after ? this.prefix + after : undefined });;
-    ) {
-      for (const object of page.objects) {
-        yield* escaped.splice(
-          escaped.findLastIndex(({ key }) => compareUtf8(key, object.key) > 0) + 1,
-        ).reverse();
-        if (!after || compareUtf8(object.key, after) > 0) yield object;
-      }
-      if (page.token === undefined) return yield* escaped.reverse();
-      page = await this.#plainPage(prefix, { token: page.token });
-    }
+    yield* this.#listing.merge(prefix, after, await this.#findEscaped(prefix));
   }
 
   /**
@@ -259,68 +229,13 @@ export class RemoteBucket implements Disposable {
   ): Promise<ObjectPage> {
     const escaped = token === undefined ? await this.#findEscaped(prefix) : [];
     if (token !== undefined) await this.features();
-    const page = await this.#plainPage(prefix, { token });
+    const page = await this.#listing.readPlain({ prefix, token });
     return { ...page, objects: [...escaped, ...page.objects] };
   }
 
-  async #plainPage(
-    prefix: string,
-    position: Pick<PageQuery, "after" | "token">,
-  ): Promise<ObjectPage> {
-    const { entries, token } = await this.#list({ prefix: this.prefix + prefix, ...position });
-    const objects = entries.flatMap(({ name, entry }) => {
-      const key = this.findKey(name);
-      return key !== undefined && this.prefix + key === name ? listedObject(key, entry) : [];
-    });
-    return { objects, ...(token !== undefined && { token }) };
-  }
-
-  async #findEscaped(prefix: string, after = ""): Promise<ListedObject[]> {
+  async #findEscaped(prefix: string): Promise<ListedObject[]> {
     if ((await this.knowledge.features(this)).origin !== undefined) return [];
-    return (await this.#listEscaped(true))
-      .filter(({ key }) => key.startsWith(prefix) && compareUtf8(key, after) > 0);
-  }
-
-  #listEscaped(isFresh: boolean): Promise<ListedObject[]> {
-    if (isFresh || this.#escaped === undefined || performance.now() > this.#escaped.expiresMs) {
-      const value = this.#readEscaped();
-      this.#escaped = { value, expiresMs: performance.now() + REMOTE_NAMES_MS };
-      value.catch(() => this.#escaped = undefined);
-    }
-    return this.#escaped.value;
-  }
-
-  async #readEscaped(): Promise<ListedObject[]> {
-    const objects: ListedObject[] = [];
-    let token: string | undefined;
-    do {
-      const page = await this.#list({ prefix: this.prefix + ESCAPED_FOLDER, token });
-      for (const { name, entry } of page.entries) {
-        const key = this.#names.learn(name.slice(this.prefix.length));
-        if (key !== undefined) objects.push(listedObject(key, entry));
-      }
-      token = page.token;
-    } while (token !== undefined);
-    return objects;
-  }
-
-  async #list(query: Omit<PageQuery, "bucket">): Promise<ListPage> {
-    const { client, bucket } = this;
-    const { isListed, route } = client.dialect;
-    try {
-      const page = await readListPage(client, { ...query, bucket });
-      client.dialect.isListed = true;
-      return page;
-    } catch (cause) {
-      if (!(cause instanceof RemoteError)) throw cause;
-      // Servers refuse path-style addressing with many different errors.
-      const isRefused = !isListed && !route.isVirtualHost && (cause.status ?? 500) < 500;
-      if (isRefused && await client.tryVirtualHost(bucket, query.prefix)) {
-        return await this.#list(query);
-      }
-      if (cause.isRetryable) throw cause;
-      throw new RemoteError(cause.code, cause.message, { isRetryable: true, cause });
-    }
+    return (await this.#listing.readEscaped(true)).filter(({ key }) => key.startsWith(prefix));
   }
 
   async *#throttled(body: Body | Iterable<Uint8Array>): Body {
@@ -335,8 +250,12 @@ export class RemoteBucket implements Disposable {
   }
 }
 
-function listedObject(key: string, entry: XmlElement): ListedObject {
-  return { key, size: Number(textOf(entry, "Size")), etag: unquote(textOf(entry, "ETag")) };
+function throttleOf(bytesPerSecond: number | undefined, timers: Timers): Throttle | undefined {
+  return bytesPerSecond === undefined ? undefined : {
+    rate: new ReadRateLimiter(bytesPerSecond, timers, (ms, stop) => sleep(timers, ms, stop)),
+    // Each running upload sends a slice per second, so that the server does not time it out.
+    slots: new Semaphore(Math.ceil(bytesPerSecond / REMOTE_SLICE_BYTES)),
+  };
 }
 
 /** Parses a Tagging document. */

@@ -23,6 +23,7 @@ import { type Credentials, encodeQuery, RequestSigner } from "./sign_request.ts"
 const REMOTE_IDLE_MS = 60_000; // a connection without any traffic for this long has failed
 /** The largest XML response. A list page of 1,000 percent-encoded keys takes up to 4 MiB. */
 const REMOTE_RESPONSE_BYTES_MAX = 16 * MiB;
+const REMOTE_ROUTE_ATTEMPTS_MAX = 3; // AWS may correct the region, and then redirect
 const REMOTE_MESSAGE_CHARS_MAX = 300; // the part of a server's error message that is reported
 
 export interface Endpoint extends Credentials {
@@ -162,9 +163,9 @@ export class S3Client implements Disposable {
     }
   }
 
-  /** Sends the request, and repeats it once if the server names another region. */
+  /** Sends the request, and repeats it if the server corrects the region or redirects to it. */
   async #route(request: RemoteRequest, dialect: Dialect): Promise<StreamedResponse> {
-    for (let isRetry = false;; isRetry = true) {
+    for (let attempt = 1;; attempt++) {
       const { route } = dialect;
       const response = await this.#send(request, route);
       if (response.status < 300) return response;
@@ -172,8 +173,8 @@ export class S3Client implements Disposable {
       const error = findRoot(await readText(failed));
       const region = textOf(error, "Region") ?? failed.headers["x-amz-bucket-region"] ??
         /expecting '([^']+)'/.exec(textOf(error, "Message") ?? "")?.[1] ?? "";
-      const next = isRetry ? undefined : findRegionalRoute(route, failed.status, region);
-      if (next === undefined) {
+      const next = findRegionalRoute(route, failed.status, region);
+      if (next === undefined || attempt === REMOTE_ROUTE_ATTEMPTS_MAX) {
         throw this.#errorOf(failed.status, error, hintOf(request, failed.status, error, region));
       }
       dialect.route = next;

@@ -5,11 +5,27 @@ export interface TargetParts {
   readonly prefix: string;
 }
 
-/** Splits `https://host/bucket[/prefix]`. Returns undefined for any other URL. */
+/** The endpoints that are known to take a bucket's name in front of them. */
+const ENDPOINTS = [
+  /s3(?:[.-][\w-]+){0,2}\.amazonaws\.com(?:\.cn)?/,
+  /s3(?:\.[\w-]+)?\.(?:backblazeb2\.com|wasabisys\.com|scw\.cloud)/,
+  /[0-9a-f]{32}(?:\.\w+)?\.r2\.cloudflarestorage\.com/,
+  /storage\.googleapis\.com|\w+\.digitaloceanspaces\.com/,
+  /oss-[\w-]+\.aliyuncs\.com|cos\.[\w-]+\.myqcloud\.com/,
+].map(({ source }) => source).join("|");
+/** The bucket's name is as long as possible, because it may itself contain ".s3". */
+const VIRTUAL_HOST = new RegExp(`^(?!s3\\.oss-)([a-z0-9.-]+)\\.(${ENDPOINTS})$`);
+
+/**
+ * Splits `https://host/bucket[/prefix]`, or `https://bucket.host[/prefix]` of a known provider.
+ * Returns undefined for any other URL.
+ */
 export function findTargetParts(text: string): TargetParts | undefined {
   const url = URL.parse(text);
   if (url === null || !/^https?:$/.test(url.protocol)) return undefined;
   if (url.username + url.password + url.search + url.hash !== "") return undefined;
+  const [, hosted, endpoint = ""] = VIRTUAL_HOST.exec(url.hostname) ?? [];
+  if (hosted !== undefined) [url.hostname, url.pathname] = [endpoint, hosted + url.pathname];
   const [, bucket, rest = ""] = /^\/([\w.-]+)(?:\/(.*?)\/*)?$/.exec(url.pathname) ?? [];
   if (bucket === undefined) return undefined;
   try {

@@ -11,6 +11,7 @@ import type { ObjectMeta, ObjectStore } from "../../../store/object_store.ts";
 import { RemoteBucket, type RemoteTarget } from "../../../jobs/remote/remote_bucket.ts";
 import { childrenOf, textOf } from "../../../jobs/remote/response_xml.ts";
 import { S3Client } from "../../../jobs/remote/s3_client.ts";
+import { findTargetParts } from "../../../jobs/remote/target_url.ts";
 import { REMOTE_PART_ATTEMPTS_MAX, withRetries } from "../../../jobs/remote/with_retries.ts";
 import {
   describeImport,
@@ -31,6 +32,9 @@ import { RemoteSource, type SourceBucket } from "../../../jobs/import/remote_sou
 
 const HIDDEN_KEYS = "MinIO does not list a key a/b if it also has a key a, so such objects are " +
   "neither copied nor counted: if you have any, copy them by name";
+const HIDDEN_COPIES =
+  "if zs3 0.3.0 copied both a key a and a key a/b to this MinIO, and no later " +
+  "release has compared the copy, a/b is not listed and not restored: copy it by name";
 
 /**
  * Imports the bucket that the URL names, or all buckets if it names none. With `restoredBucket`,
@@ -103,12 +107,12 @@ async function copyBuckets(
   const sink = restoredBucket === undefined
     ? keepingSink(storeSink(store), store, deniedSettings)
     : restoreSink(storeSink(store), store);
-  if (new URL(target.url).pathname === "/") {
+  if (findTargetParts(target.url) === undefined) {
     run.print(
       "users, their policies, quotas, and buckets that are hidden from this access key are not imported",
     );
   }
-  if (isMinio) run.print(HIDDEN_KEYS);
+  if (isMinio) run.print(restoredBucket === undefined ? HIDDEN_KEYS : HIDDEN_COPIES);
   const totals = await importStore(source, sink, run);
   for (const { info, attributes } of buckets) attributes.enterOmissions(run.account, info.name);
   return totals;
@@ -133,8 +137,8 @@ async function isEmpty(remote: RemoteBucket): Promise<boolean> {
 }
 
 async function listBucketUrls(target: RemoteTarget): Promise<string[]> {
-  const { origin, pathname } = new URL(target.url);
-  if (pathname !== "/") return [target.url];
+  if (findTargetParts(target.url) !== undefined) return [target.url];
+  const { origin } = new URL(target.url);
   using client = new S3Client({ ...target, origin });
   const list = () => client.callXml({ method: "GET" }, "ListAllMyBucketsResult");
   const [buckets] = childrenOf(await withRetries(REMOTE_PART_ATTEMPTS_MAX, list), "Buckets");
