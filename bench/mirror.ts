@@ -91,7 +91,9 @@ for (const name of flags.only.split(",")) {
   print(
     `${name}, ${set.objects} objects of ${formatBytes(set.bytes * (set.parts ?? 1))}: ` +
       `${seconds.toFixed(1)} s against ${rsync.toFixed(1)} s for rsync, a ratio of ` +
-      `${(seconds / rsync).toFixed(2)} (target: at most 1.5), with ${(cpuMs / 1000).toFixed(1)} s ` +
+      `${(seconds / rsync).toFixed(2)} (target: at most 1.5), with ${
+        (cpuMs / 1000).toFixed(1)
+      } s ` +
       `of CPU time and ${peakMb.toFixed(0)} MB (target: under 250)`,
   );
 }

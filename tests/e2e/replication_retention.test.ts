@@ -269,6 +269,41 @@ test("a copy that the target has lost is sent again before the object expires", 
   assertEquals(await listCopies(), ["b"]);
 });
 
+test("a copy that verify has found missing is not evicted during a later outage", async () => {
+  await using local = await openLocalBucket();
+  await using jobs = await openJobs(local.store);
+  await jobs.job.targets.add(bucket, specOf());
+  for (const key of ["kept", "lost"]) await jobs.put(key);
+  await jobs.settle();
+  using remote = openRemote(target, `copy/${prefix}/one`);
+  await remote.call("lost", { method: "DELETE" });
+  await target.inject({ operation: "PutObject", fault: "BadDigest" });
+  const [stored] = await jobs.job.targets.list(bucket);
+  using destination = await jobs.job.targets.openDestination(stored);
+  await jobs.job.verify({ bucket, target: stored, destination }, undefined);
+  assertMatch((await jobs.job.report())[0].problems.join(), /could not copy 1 object/);
+  await target.inject({ fault: "ServiceUnavailable" });
+  await jobs.expire();
+  assertEquals(await jobs.keys(), ["lost"]);
+});
+
+test("nothing is evicted during an outage after the target's bucket was deleted", async () => {
+  await using local = await openLocalBucket();
+  await using jobs = await openJobs(local.store, {
+    timers: { ...FAST, elapsed: () => 100 * performance.now() },
+  });
+  await createRemoteBucket(target, "gone");
+  await jobs.job.targets.add(bucket, { ...specOf(), url: `${target.url}/gone` });
+  await jobs.put("a");
+  await jobs.settle();
+  using remote = openRemote(target, "gone");
+  for (const key of ["a", ""]) await remote.call(key, { method: "DELETE" });
+  await jobs.awaitReports(({ isBehind }) => isBehind);
+  await target.inject({ fault: "ServiceUnavailable" });
+  await jobs.expire();
+  assertEquals(await jobs.keys(), ["a"]);
+});
+
 test("a copy that the target knows to be damaged is replaced before the object expires", async () => {
   await using copy = await Program.start({ flags: ["--buckets=copy"] });
   await using local = await openLocalBucket();

@@ -14,6 +14,7 @@ import { type Capabilities, describeFallbacks } from "../../jobs/remote/capabili
 import type { ReplicationOverview } from "../../jobs/replication/replication.ts";
 import type { ServerTargetReport } from "../../jobs/replication/server/server_report.ts";
 import type { TargetReport } from "../../jobs/replication/target_report.ts";
+import { diskFiles } from "../../base/disk/files.ts";
 import { isDirectory } from "../../store/rules/replication_targets.ts";
 import type { Transfer } from "../print.ts";
 import { callAdminEndpoint } from "./admin_client.ts";
@@ -59,7 +60,7 @@ export async function runReplicationCommand(transfer: Transfer): Promise<number>
     const { openMirrorRequest, restoreMirror } = await import("./mirror_command.ts");
     if (action === "restore") return await restoreMirror(transfer, remote.target.url, bucket);
     using _request = openMirrorRequest(remote.target.url);
-    return await add(config, remote, print);
+    return await addMirror(config, remote, print);
   }
   if (remote !== undefined && action === "restore" && wholeServer !== undefined) {
     return await (await import("../import/remote/restore_server.ts"))
@@ -83,20 +84,41 @@ export async function runReplicationCommand(transfer: Transfer): Promise<number>
   return action === "status" && problems.length > 0 ? 1 : 0;
 }
 
+async function addMirror(config: Config, { target, ...rule }: RemoteConfig, print: Print) {
+  const { operands: [, bucket = "the server"], wholeServer, dataDir } = config;
+  const { excluded, included } = wholeServer ?? {};
+  const body = JSON.stringify({ url: target.url, ...rule, excluded, included });
+  const added = await call<Partial<AddedServerTarget>>(config, "POST", "/add", {}, body);
+  const { url } = target;
+  const { skipped = [] } = added;
+  const lines = [
+    `${bucket} is being mirrored to ${url}: zs3 replication status shows the progress`,
+    skipped.length > 0 &&
+    `these buckets are not mirrored: ${skipped.join(", ")}. --include adds one`,
+    "deletions are copied too, so a mirror does not replace a backup",
+    diskFiles.stat(url)?.dev === diskFiles.stat(`${dataDir}/.index`)?.dev &&
+    `${url} is on the same file system as ${dataDir}: check that its disk is mounted`,
+    `if the data directory is lost, start zs3 with --data-dir=${url} and the same credentials ` +
+    "and ZS3_ENCRYPTION_KEYS",
+  ];
+  if (config.check.isJson) print(JSON.stringify(added));
+  else for (const line of lines) if (line) print(line);
+  return 0;
+}
+
 async function add(config: Config, { target, ...rule }: RemoteConfig, print: Print) {
-  const { excluded, included } = config.wholeServer ?? {};
   const added = await call<{ target: TargetReport; capabilities: Capabilities }>(
     config,
     "POST",
     "/add",
     {},
-    JSON.stringify({ ...target, ...rule, excluded, included }),
+    JSON.stringify({ ...target, ...rule }),
   );
   if (config.check.isJson) {
     print(JSON.stringify(added));
     return 0;
   }
-  const { bucket = "the server", url } = added.target;
+  const { bucket, url } = added.target;
   print(`${bucket} is being copied to ${url}: zs3 replication status shows the progress`);
   print(
     rule.copiesDeletions

@@ -133,6 +133,8 @@ export class Replication implements AsyncDisposable {
       ...options.mirroring,
       configured: options.declared.filter(isDirectory).map(({ url }) => url),
       onEmpty: (bucket, path) => recordLostBucket(options.store, this.targets, bucket, path),
+      // The next run of the job repeats a refresh that fails, and reports its error.
+      onBuckets: () => void this.refresh().catch(() => {}),
     });
     this.targets = new TargetStore(options.store, options.cipher, this.#mirrors);
     this.serverTargets = new ServerTargetStore(options.store, options.cipher);
@@ -344,7 +346,8 @@ export class Replication implements AsyncDisposable {
   /** A directory has no owner record and no stored state. Its destination checks it. */
   async #findHealth(server: ServerTarget, buckets?: readonly BucketInfo[]): Promise<ServerHealth> {
     if (isRemote(server)) return await this.serverCopies.findHealth(server, buckets);
-    return { mayWrite: true, outage: undefined, savedMs: undefined, isSaved: true };
+    const outage = this.#mirrors?.find(server.url)?.outage;
+    return { mayWrite: true, outage, savedMs: undefined, isSaved: true };
   }
 
   async #find(bucket: string): Promise<BucketInfo> {

@@ -88,8 +88,8 @@ export function parseWholeServer(
 
 /** Describes a target that is a directory, which has no credentials. */
 function parseMirror(path: string, settings: Settings): RemoteConfig {
-  if (settings.find("remote-region") !== undefined) {
-    throw new UsageError("a directory has no --remote-region");
+  for (const name of ["remote-region", "take-over", "detached", "before"] as const) {
+    if (settings.find(name) !== undefined) throw new UsageError(`a directory has no --${name}`);
   }
   if (settings.value("deletions") === false) {
     throw new UsageError("a mirror always copies deletions: use zs3 backup to keep old states");

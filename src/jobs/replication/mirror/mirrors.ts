@@ -29,6 +29,8 @@ export interface MirrorsOptions
   readonly configured: readonly string[];
   /** Called when a mirror lacks a whole bucket. */
   readonly onEmpty: (bucket: string, path: string) => Promise<void>;
+  /** Called when a bucket was created or deleted, so that the mirrors follow without delay. */
+  readonly onBuckets: () => void;
 }
 
 export class Mirrors implements AsyncDisposable {
@@ -39,6 +41,7 @@ export class Mirrors implements AsyncDisposable {
   #wanted = new Map<string, string[]>();
   /** The result of the last check of each bucket, by path. The system bucket has the mirror's. */
   #outages = new Map<string, ReadonlyMap<string, string | undefined>>();
+  #bucketCount: number | undefined;
   #wake: (() => void) | undefined;
 
   constructor(options: MirrorsOptions) {
@@ -119,6 +122,10 @@ export class Mirrors implements AsyncDisposable {
   }
 
   async #checkAll(): Promise<void> {
+    const { store, onBuckets } = this.#options;
+    const count = store.knownBucketCount();
+    if (count !== (this.#bucketCount ?? count) && this.#wanted.size > 0) onBuckets();
+    this.#bucketCount = count;
     const outages = new Map<string, ReadonlyMap<string, string | undefined>>();
     for (const [path, buckets] of this.#wanted) {
       outages.set(path, await checkMirror(this.#get(path), buckets));

@@ -196,6 +196,9 @@ export class ServerCopies implements AsyncDisposable {
       if (!(error instanceof RemoteError || error instanceof S3Error)) throw error;
       schedule.dueMs = timers.elapsed() + backoffMs(schedule.failures++, RETRY_MS, RETRY_MS_MAX);
       const reason = progress.value.isTaken ? TAKEN : reasonOf(error);
+      // The copies must not count as sent if the target's server fails next.
+      const isLost = error.code === "NoSuchBucket" && reason !== outage;
+      if (isLost) await serverTargets.restart(server.id);
       await progress.patch({ outage: reason });
       if (outage === undefined) {
         log.notice(`replication to ${server.url} is interrupted: ${reason}`);
