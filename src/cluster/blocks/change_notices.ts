@@ -5,10 +5,10 @@
  */
 
 import type { JsonObject } from "../../base/json.ts";
-import type { MemberKey, Members } from "../members/member.ts";
+import { isMemberKey, type MemberKey, type Members } from "../members/member.ts";
 import { type Peers, WRITE_CALL_MS } from "../members/peers.ts";
 import { ignoreUnavailable } from "../members/unavailable.ts";
-import { decodeHashes } from "../transport/message_fields.ts";
+import { decodeHashes, malformed } from "../transport/message_fields.ts";
 import { PeerError } from "../transport/transport.ts";
 import type { BlockStore } from "./block.ts";
 import type { Upkeep } from "./upkeep.ts";
@@ -19,7 +19,7 @@ export interface ChangeNoticesOptions {
   readonly membership: Pick<Members, "others"> & { liveOthers(): readonly MemberKey[] };
   readonly peers: Pick<Peers, "call">;
   readonly blocks: Pick<BlockStore, "generation" | "has" | "onLoss">;
-  readonly upkeep: Pick<Upkeep, "noteChange" | "requestScan">;
+  readonly upkeep: Pick<Upkeep, "noteChange" | "requestScanFor" | "requestRoutineScan">;
 }
 
 export class ChangeNotices {
@@ -77,8 +77,11 @@ export class ChangeNotices {
   }
 
   /** Answers `block.changed`. */
-  answer({ scan, hashes = [] }: JsonObject): void {
-    if (scan !== undefined) this.#options.upkeep.requestScan(scan === "urgent");
+  answer({ as, scan, hashes = [] }: JsonObject): void {
+    const { upkeep } = this.#options;
+    if (!isMemberKey(as)) throw malformed("the sender's member key");
+    if (scan === "lost") upkeep.requestScanFor(as);
+    else if (scan !== undefined) upkeep.requestRoutineScan();
     this.#noteHeld(decodeHashes(hashes, NOTICE_HASHES_MAX));
   }
 

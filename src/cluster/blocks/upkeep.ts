@@ -24,7 +24,10 @@ export type UpkeepOptions = VisitOptions;
 
 /** A scan in progress. A local index first lists its references, to find the absent blocks. */
 interface Scan {
-  readonly basis: string;
+  readonly layout: string;
+  readonly requests: number;
+  /** Whether the scan skips the blocks that no suspect should hold. */
+  readonly isPartial: boolean;
   readonly phase: "references" | "blocks";
   readonly after: string;
 }
@@ -36,8 +39,10 @@ export class Upkeep {
   readonly #queue: RepairQueue;
   readonly #unreachable = new Set<MemberKey>();
   #scan: Scan | undefined;
-  #scannedBasis: string | undefined;
+  #scannedLayout: string | undefined;
   #scanRequests = 0;
+  /** The members that have requested a scan which has not completed yet. */
+  readonly #suspects = new Set<MemberKey>();
   #routineScanMs = Infinity;
   /** The number of calls of `requestUpdate`, and how many of them have been served. */
   readonly #updates = { requested: 0, served: 0 };
@@ -66,7 +71,7 @@ export class Upkeep {
 
   /** Whether a scan has completed since the last event that requires one. */
   get isCurrent(): boolean {
-    return this.#scannedBasis === this.#basis;
+    return this.#scannedLayout === this.#layout && this.#suspects.size === 0;
   }
 
   /** Breaks `missing` down by the member that lacks the copies. */
@@ -86,10 +91,14 @@ export class Upkeep {
     this.#options.ledger.noteChange(hash);
   }
 
-  /** Schedules a scan. The missing copies are unknown until an urgent one has completed. */
-  requestScan(isUrgent: boolean): void {
-    if (isUrgent) this.#scanRequests++;
-    else this.#routineScanMs = 0;
+  /** Schedules an urgent scan of the blocks that the member should hold, and may have lost. */
+  requestScanFor(member: MemberKey): void {
+    this.#suspects.add(member);
+    this.#scanRequests++;
+  }
+
+  requestRoutineScan(): void {
+    this.#routineScanMs = 0;
   }
 
   /** Returns a function that tells whether `missing` reflects every change before this call. */
@@ -100,7 +109,8 @@ export class Upkeep {
 
   /** Runs a round that includes a complete scan. */
   scan(): Promise<void> {
-    this.requestScan(true);
+    this.#scannedLayout = undefined;
+    this.#scanRequests++;
     return this.round();
   }
 
@@ -116,9 +126,9 @@ export class Upkeep {
   }
 
   /** A value that changes whenever the result of earlier scans becomes invalid. */
-  get #basis(): string {
+  get #layout(): string {
     const { placement, blocks } = this.#options;
-    return `${this.#scanRequests} ${blocks.generation} ${placement.epoch}`;
+    return `${blocks.generation} ${placement.epoch}`;
   }
 
   async #round(): Promise<void> {
@@ -154,26 +164,41 @@ export class Upkeep {
 
   /** Visits the next batch of the scan, if one is in progress or due. */
   async #advanceScan(): Promise<void> {
-    const { membership, placement, references, blocks, timers } = this.#options;
-    const basis = this.#basis;
-    if (this.#scan?.basis !== basis) {
-      this.#scan = undefined;
-      if (this.isCurrent && timers.elapsed() < this.#routineScanMs) return;
-      this.#routineScanMs = timers.elapsed() + ROUTINE_SCAN_MS;
-      this.#scannedBasis = this.isCurrent ? basis : undefined;
-      this.#scan = { basis, phase: references.list ? "references" : "blocks", after: "" };
-    }
-    const { phase, after } = this.#scan;
-    const isAbsentHere = (hash: string) =>
-      !blocks.has(hash) && placement.homes(placeOfBlock(hash)).includes(membership.self);
+    const { membership, placement, references, blocks } = this.#options;
+    const scan = this.#scan = this.#findScan();
+    if (scan === undefined) return;
+    const { phase, after, isPartial } = scan;
+    const homes = (hash: string) => placement.homes(placeOfBlock(hash));
+    const isWanted = (hash: string) =>
+      phase === "references"
+        ? !blocks.has(hash) && homes(hash).includes(membership.self)
+        : !isPartial || homes(hash).some((home) => this.#suspects.has(home));
     const hashes = phase === "blocks"
       ? blocks.list(after, BATCH_BLOCKS)
       : references.list?.(after, BATCH_BLOCKS) ?? [];
-    await this.#visit(phase === "blocks" ? hashes : hashes.filter(isAbsentHere));
+    await this.#visit(hashes.filter(isWanted));
     const last = hashes[BATCH_BLOCKS - 1];
-    if (last !== undefined) this.#scan = { basis, phase, after: last };
-    else if (phase === "references") this.#scan = { basis, phase: "blocks", after: "" };
-    else [this.#scan, this.#scannedBasis] = [undefined, basis];
+    if (last !== undefined) this.#scan = { ...scan, after: last };
+    else if (phase === "references") this.#scan = { ...scan, phase: "blocks", after: "" };
+    else if (scan.requests === this.#scanRequests) {
+      this.#scan = undefined;
+      this.#scannedLayout = scan.layout;
+      this.#suspects.clear();
+    }
+  }
+
+  /** Returns the scan in progress, or a new one if that is outdated or another is due. */
+  #findScan(): Scan | undefined {
+    const { references, timers } = this.#options;
+    const [scan, layout, requests] = [this.#scan, this.#layout, this.#scanRequests];
+    if (scan?.layout === layout && scan.requests === requests) return scan;
+    if (this.#scannedLayout !== layout) this.#scannedLayout = undefined;
+    if (scan?.isPartial === false) this.requestRoutineScan(); // A routine scan was interrupted.
+    if (this.isCurrent && timers.elapsed() < this.#routineScanMs) return undefined;
+    const isPartial = this.#scannedLayout === layout && this.#suspects.size > 0;
+    if (!isPartial) this.#routineScanMs = timers.elapsed() + ROUTINE_SCAN_MS;
+    const phase = references.list ? "references" : "blocks";
+    return { layout, requests, isPartial, phase, after: "" };
   }
 
   async #visit(hashes: readonly string[]): Promise<void> {
