@@ -76,6 +76,21 @@ Deno.test("with --index the banner shows the database address but not the passwo
   assertEquals(text.includes("hush"), false);
 });
 
+Deno.test("a node's banner says how many failures the cluster survives", () => {
+  const cases = {
+    "--replicas=2": /survives the failure of 1 node out of 3 or more/,
+    "--replicas=3": /survives the failure of 1 node out of 3 or more/,
+    "--replicas=5": /survives the failure of 2 nodes out of 5 or more/,
+    "--replicas=1": /the failure of any node interrupts requests/,
+    "--write-quorum=3": /the failure of any node interrupts requests/,
+    "--write-quorum=3 --index=postgres://db.example/zs3": /failure of 2 nodes out of 5 or more/,
+  };
+  for (const [words, expected] of Object.entries(cases)) {
+    const config = parseConfig(["-d", "--cluster-secret=hush-hush", ...words.split(" ")], {});
+    assertMatch(bannerLines(config, "http://127.0.0.1:9000").join("\n"), expected);
+  }
+});
+
 const ONE_MACHINE: readonly (readonly [words: readonly string[], remedy: RegExp])[] = [
   [["-d"], /start every node with --access-key=admin --secret-key=[0-9a-f]{32}$/m],
   [["-d", "--host=0.0.0.0"], /start every node with --cluster-secret=[0-9a-f]{32}$/m],

@@ -30,10 +30,17 @@ export interface ClusterView {
   peers(): readonly Peer[];
   /** Looks up the nodes that hold the block with this BLAKE3 hash. */
   providers(hash: string): Promise<readonly Pick<Peer, "id" | "address">[]>;
-  /** Removes the node with this address or id, and returns its id. A live node needs `isForced`. */
-  remove(name: string, isForced: boolean): Promise<string>;
+  /** Removes the node with this address or id. A live node needs `isForced`. */
+  remove(name: string, isForced: boolean): Promise<Removal>;
   /** Returns the reasons not to stop the node with this address or id. */
   findStopObstacles(name: string): Promise<readonly string[]>;
+}
+
+interface Removal {
+  /** The id of the removed node. */
+  readonly removed: string;
+  /** A risk to the data that the operator must know about. */
+  readonly warning?: string | undefined;
 }
 
 interface Peer {
@@ -77,7 +84,7 @@ async function answer(view: ClusterView, request: AdminRequest): Promise<unknown
     throw new S3Error("NoSuchKey", { message: "There is no such admin endpoint." });
   }
   progress.operation = name;
-  if (name === "RemoveNode") return { removed: await removeNode(view, request) };
+  if (name === "RemoveNode") return await removeNode(view, request);
   requireGetOrHead(raw);
   requireLocalOrAdmin(request);
   switch (name) {
@@ -107,7 +114,7 @@ async function answer(view: ClusterView, request: AdminRequest): Promise<unknown
   }
 }
 
-function removeNode(view: ClusterView, request: AdminRequest): Promise<string> {
+function removeNode(view: ClusterView, request: AdminRequest): Promise<Removal> {
   const { method, headers, url } = request.raw;
   if (method !== "POST") throw onlyPost();
   // A page on another site can make a browser send a POST, but cannot add a custom header.

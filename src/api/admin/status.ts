@@ -45,6 +45,8 @@ export interface Status extends Partial<Readonly<BucketTotal>> {
   readonly isReady?: boolean;
   readonly nodes?: readonly NodeStatus[];
   readonly underReplicatedBlocks?: number;
+  /** The number of further nodes that may fail at once while every request still succeeds. */
+  readonly failuresSurvived?: number;
 
   // Peer clusters only.
   readonly members?: readonly MemberStatus[];

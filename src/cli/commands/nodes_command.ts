@@ -15,8 +15,13 @@ export async function runNodesCommand(
   const { operands: [action, node = ""], isForced } = config;
   if (action === "safe-to-stop") return await checkStop(config, node, print);
   const query = new URLSearchParams({ node, ...(isForced && { force: "1" }) });
-  const { removed } = await callAdminEndpoint(config, "POST", `/_zs3/nodes/remove?${query}`);
+  const { removed, warning } = await callAdminEndpoint(
+    config,
+    "POST",
+    `/_zs3/nodes/remove?${query}`,
+  );
   print(`${removed} is being removed: zs3 status shows when its data has been re-replicated`);
+  if (typeof warning === "string") print(`! ${warning}`);
   return 0;
 }
 

@@ -27,10 +27,12 @@ export function showStatus(
 function statusLines(status: Partial<Status>, problems: readonly string[]): string[] {
   const { version = "of an unknown version", nodes, members = [], jobs = [] } = status;
   const { replication = [], serverTargets = [] } = status;
+  const { failuresSurvived } = status;
   const nodeRows = nodes?.map(nodeRow) ?? members.map(({ address, state }) => [address, state]);
   const details = [
     ...usageLines(status),
     ...(status.scrub === undefined ? [] : scrubLines(status.scrub)),
+    ...(failuresSurvived === undefined ? [] : [describeSurvival(failuresSurvived)]),
     ...alignColumns(nodeRows),
     ...alignColumns(nodes?.flatMap(diskRows) ?? []),
     ...alignColumns(jobs.map(jobRow)),
@@ -43,6 +45,12 @@ function statusLines(status: Partial<Status>, problems: readonly string[]): stri
     ...details.map((line) => `  ${line}`),
     ...(problems.length === 0 ? ["nothing needs attention"] : problems.map((text) => `! ${text}`)),
   ];
+}
+
+function describeSurvival(failures: number): string {
+  return failures === 0
+    ? "the failure of any node would interrupt requests"
+    : `the cluster survives the failure of any ${count(failures, "node")}`;
 }
 
 function* usageLines(status: Partial<Status>): Generator<string> {

@@ -287,9 +287,21 @@ export class ClusterNode implements AsyncDisposable {
     return this.#membership.addressOf(id);
   }
 
+  /** Returns a node's zone, or "" if it has none or has not reported one. */
+  zoneOf(id: NodeId): string {
+    const reported = this.#membership.storage.find(id);
+    return typeof reported === "object" ? reported.zone : "";
+  }
+
   /** See `Upkeep.knownMissing`. */
   get knownMissing(): number | undefined {
     return this.#core.upkeep.knownMissing;
+  }
+
+  /** The number of members that may be unreachable while every request still succeeds. */
+  get failuresSurvived(): number {
+    const { members, needed } = this.#placement.quorum("writes");
+    return members.length - needed;
   }
 
   jobs(): JobStatus[] {

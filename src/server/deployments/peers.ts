@@ -141,7 +141,7 @@ async function open(config: Config, log: Log): Promise<Deployment> {
         ...(content.blocks.has(hash) ? [{ id, address: port.address }] : []),
         ...await node.findProviders(hash),
       ],
-      remove: (name, isForced) => node.remove(name, isForced),
+      remove: async (name, isForced) => ({ removed: await node.remove(name, isForced) }),
       findStopObstacles(name) {
         const members = node.members().filter(({ stage }) => isStaying(stage)).map((info) => ({
           member: info.member,
@@ -213,13 +213,15 @@ async function describeNode(
   const port = Number(/\d+$/.exec(ownAddress)?.[0]);
   const { diskAlertPercent } = config;
   const terms = { replicas, goneAfterMs, nowMs: systemClock.now(), port, diskAlertPercent };
+  const failed = all.filter(({ report }) => report?.isReady !== true || report.outage).length;
   // An outage of this node's own disk is already in its report.
   const isReported = all.some(({ isSelf, report }) => isSelf && report?.outage === outage);
   const refusal = outage === undefined || isReported ? [] : [`this node refuses writes: ${outage}`];
   return {
     ...status,
     ...(node.knownMissing !== undefined && { underReplicatedBlocks }),
-    ...(node.isReady && { recordsBehind }),
+    ...(node.isReady &&
+      { recordsBehind, failuresSurvived: Math.max(0, node.failuresSurvived - failed) }),
     members: members.map(({ member, address, stage, heardAgoMs }) => ({
       member,
       address,
@@ -230,6 +232,7 @@ async function describeNode(
     jobs: node.jobs(),
     nodes: reports.map((view) => ({
       id: nodeOf(view.member),
+      zone: node.zoneOf(nodeOf(view.member)),
       state: stageName(view.stage),
       ...describeMember(view),
     })),

@@ -13,8 +13,9 @@ import { VERSION } from "../../base/version.ts";
 import { NO_BLOCKS } from "../../cluster/blocks/block.ts";
 import { openNodeBlocks } from "../../cluster/blocks/node_blocks.ts";
 import { checkSharedObjects } from "../../cluster/blocks/object_search.ts";
-import { requireNamed, stillReachable } from "../../cluster/members/named_node.ts";
+import { checkLastCopies, requireNamed, stillReachable } from "../../cluster/members/named_node.ts";
 import { findProblems } from "../../cluster/members/problems.ts";
+import { failuresSurvived } from "../../cluster/members/quorum_terms.ts";
 import { DatabaseNode, type DatabaseNodeOptions } from "../../cluster/postgres/database_node.ts";
 import type { PostgresAddress } from "../../cluster/postgres/index/address.ts";
 import { Database } from "../../cluster/postgres/index/database.ts";
@@ -49,7 +50,8 @@ export const POSTGRES: DeploymentKind = {
 };
 
 async function open(config: Config, log: Log): Promise<Deployment> {
-  const { zone, replicas, goneAfterMs } = requireCluster(config);
+  const cluster = requireCluster(config);
+  const { zone, replicas, goneAfterMs } = cluster;
   const dataDir = await prepareDataDir(config.dataDir);
   await using opened = new AsyncDisposableStack();
   const { database, databaseId } = await connect(config, opened);
@@ -104,8 +106,17 @@ async function open(config: Config, log: Log): Promise<Deployment> {
           const period = formatDuration(LIMITS.nodeUnreachableMs);
           throw stillReachable(`has reported to the database in the last ${period}`);
         }
+        const reports = await node.reports();
+        const others = members().filter(({ id }) => id !== member.id);
+        const warning = checkLastCopies({
+          copiesMin: cluster.writeQuorum,
+          unreachable: others.filter(({ id }) => !reports.has(id)).map(({ address }) => address),
+          lostBlocks: Math.max(...reports.values().map(({ lostBlocks = 0 }) => lostBlocks)),
+          isRepairing: others.map(({ id }) => reports.get(id))
+            .some((report) => report?.isScanning || report?.underReplicatedBlocks),
+        }, isForced);
         await registry.remove(member.id);
-        return member.id;
+        return { removed: member.id, warning };
       },
       async findStopObstacles(name) {
         await registry.refresh();
@@ -142,8 +153,13 @@ async function open(config: Config, log: Log): Promise<Deployment> {
       const terms = { replicas, goneAfterMs, nowMs, port: port.self.port, diskAlertPercent };
       const outage = await store.findOutage("writes");
       const { knownMissing: underReplicatedBlocks } = upkeep;
+      const failed =
+        views.filter((view) =>
+          view.report === undefined || (view.id === id ? blocks.findOutage() : view.report.outage)
+        ).length;
       return {
         isReady: node.isReady,
+        failuresSurvived: Math.max(0, failuresSurvived(cluster, views.length, "database") - failed),
         ...(underReplicatedBlocks !== undefined && { underReplicatedBlocks }),
         jobs: upkeep.jobs(),
         nodes: views.map((view) => ({

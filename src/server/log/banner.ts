@@ -5,6 +5,8 @@ import type { Config } from "../config/config.ts";
 import type { ClusterConfig } from "../config/cluster.ts";
 import { isWellKnown } from "../../api/auth/keyring.ts";
 import { joinAddress } from "../../cluster/transport/address.ts";
+import { failuresSurvived } from "../../cluster/members/quorum_terms.ts";
+import { count } from "../../base/quantities.ts";
 import { isLoopback } from "../../base/http/this_machine.ts";
 import { VERSION } from "../../base/version.ts";
 import { diskFiles } from "../../base/disk/files.ts";
@@ -152,13 +154,24 @@ function clusterText(cluster: ClusterConfig): string {
   if (index !== undefined) {
     const hosts = index.hosts.map(({ host, port }) => joinAddress(host, port)).join(" or ");
     const copies = `replicas ${replicas}, write quorum ${writeQuorum}`;
-    return `${copies}; metadata and membership in PostgreSQL at ${hosts}`;
+    return `${copies}; metadata and membership in PostgreSQL at ${hosts}; ${survivalText(cluster)}`;
   }
   return [
     `replicas ${replicas}, write quorum ${writeQuorum}, read quorum ${readQuorum}`,
     ...(bootstrap.length === 0 ? [] : [`bootstrap nodes ${bootstrap.join(", ")}`]),
     ...(discovery === "lan" ? ["LAN discovery enabled"] : []),
+    survivalText(cluster),
   ].join("; ");
+}
+
+/** Says how many failures the settings allow, and how many nodes that takes. */
+function survivalText(cluster: ClusterConfig): string {
+  const metadata = cluster.index === undefined ? "peers" : "database";
+  const failures = failuresSurvived(cluster, Infinity, metadata);
+  if (failures === 0) return "with these settings, the failure of any node interrupts requests";
+  let nodes = 1;
+  while (failuresSurvived(cluster, nodes, metadata) < failures) nodes++;
+  return `survives the failure of ${count(failures, "node")} out of ${nodes} or more`;
 }
 
 function bucketList(config: Config): string {

@@ -53,9 +53,9 @@ class FakeView implements ClusterView {
     return Promise.resolve(name === OTHER.address ? [] : ["a reason"]);
   }
 
-  remove(name: string): Promise<string> {
+  remove(name: string) {
     this.asked.push(name);
-    return Promise.resolve(OTHER.id);
+    return Promise.resolve({ removed: OTHER.id });
   }
 }
 

@@ -64,7 +64,7 @@ Deno.test("layout: a restarted node knows the capacity of a member that is down"
   assertEquals(countBlocks(bench), [20, 20, 0, 0]);
 });
 
-Deno.test.ignore(
+Deno.test(
   "replicas: two replicas on three nodes serve every request with any node down",
   async () => {
     const terms = { replicas: 2, writeQuorum: 2, readQuorum: 1 };
