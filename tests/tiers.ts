@@ -79,6 +79,7 @@ const SOAK = [
   "e2e/console_files.test.ts",
   "e2e/object_store_http.test.ts",
   "e2e/package.test.ts",
+  "e2e/placement_upgrade.test.ts",
   "e2e/postgres_http.test.ts",
   "e2e/providers.test.ts",
   "e2e/replication_evidence.test.ts",
