@@ -67,11 +67,13 @@ export class ChangeNotices {
     for (const hash of lost) this.#lost.delete(hash);
     await Promise.all(
       membership.liveOthers().map(async (member) => {
-        const isUrgent = this.#notified.get(member) !== generation;
-        if (!this.#behind.delete(member) && !isUrgent) return;
-        const scan = isUrgent ? "urgent" : "routine";
-        if (await this.#send(member, { scan })) this.#notified.set(member, generation);
-        else this.#behind.add(member);
+        const isUnaware = this.#notified.get(member) !== generation;
+        if (isUnaware && await this.#send(member, { scan: "lost" })) {
+          this.#notified.set(member, generation);
+        }
+        if (this.#behind.delete(member) && !await this.#send(member, { scan: "routine" })) {
+          this.#behind.add(member);
+        }
       }),
     );
   }

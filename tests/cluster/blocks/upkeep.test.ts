@@ -223,7 +223,7 @@ Deno.test("upkeep: notices report releases and losses, and a missed one causes a
     const call = (_, { data }) =>
       isDown
         ? Promise.reject(new PeerError("unreachable", "it is down"))
-        : Promise.resolve(notices[1 - index].answer(data));
+        : Promise.resolve(notices[1 - index].answer({ ...data, as: keyOf(index) }));
     const [membership, upkeep] = [{ others, liveOthers: others }, world.upkeeps[index]];
     return new ChangeNotices({ membership, peers: { call }, blocks, upkeep });
   };
@@ -253,4 +253,19 @@ Deno.test("upkeep: notices report releases and losses, and a missed one causes a
     await settle();
     assertEquals([world.holding(lost), notices[1].isPending], [[0, 1], false]);
   }
+});
+
+Deno.test("upkeep: a restarted member's request visits only that member's share", async () => {
+  const world = new World(6);
+  const hashes = [];
+  for (let number = 0; number < 40; number++) hashes.push(await world.add(`${number}`, [], true));
+  const homesOf = (hash) => world.node(0).placement.homes(placeOfBlock(hash)).map(indexOf);
+  for (const [number, hash] of hashes.entries()) await world.add(`${number}`, homesOf(hash));
+  await world.rounds(1);
+  world.queried = 0;
+  world.upkeeps[0].requestScanFor(keyOf(1));
+  assertEquals(world.upkeeps[0].isCurrent, false);
+  await world.rounds(2);
+  const shared = hashes.filter((hash) => [0, 1].every((index) => homesOf(hash).includes(index)));
+  assertEquals([world.queried, world.upkeeps[0].isCurrent], [shared.length, true]);
 });
