@@ -2,8 +2,8 @@
  * The HTTP client for peers. It bypasses proxies, and carries one call at a time per connection.
  */
 
-const PEER_IDLE_CONNECTIONS_MAX = 64;
-const PEER_IDLE_CONNECTION_MS = 10_000;
+export const PEER_IDLE_CONNECTIONS_MAX = 64;
+export const PEER_IDLE_CONNECTION_MS = 10_000;
 
 export interface DirectClientOptions {
   /** The PEM certificates to trust in addition to the default roots. */

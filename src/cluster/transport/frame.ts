@@ -17,6 +17,15 @@ export interface Frame {
   readonly body: Uint8Array<ArrayBuffer> | undefined;
 }
 
+/** An encoded frame whose long body has not been copied behind the JSON. */
+export interface SplitFrame {
+  /** The length and the JSON. */
+  readonly head: Uint8Array<ArrayBuffer>;
+  readonly body: Uint8Array<ArrayBuffer>;
+  /** The hex BLAKE3 hash of the body. */
+  readonly bodyHash: string;
+}
+
 const LENGTH_BYTES = 4;
 const encoder = new TextEncoder();
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });

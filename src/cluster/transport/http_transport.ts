@@ -1,5 +1,5 @@
 /**
- * The client side of the peer protocol, over `fetch`.
+ * The client side of the peer protocol, over HTTP/1.1.
  *
  * It requests fixed paths and follows no redirects, so a response cannot send it elsewhere. It uses
  * a response body only after the MAC in the header has shown that a holder of the cluster key
@@ -13,14 +13,14 @@
 
 import { Semaphore } from "../../base/async/semaphore.ts";
 import type { Random } from "../../base/async/clock.ts";
-import { freeBytes } from "../../base/bytes.ts";
 import type { JsonObject } from "../../base/json.ts";
 import type { Timers } from "../../base/async/timers.ts";
 import { CALL_PATH, HELLO_PATH, isAddress } from "./address.ts";
 import { abortable } from "@std/async/abortable";
+import { BlockClient } from "./block_client.ts";
 import { Deadline } from "./deadline.ts";
 import { openDirectClient } from "./direct_client.ts";
-import { decodeFrame, decodeJson, FRAME_BYTES_MAX } from "./frame.ts";
+import { decodeFrame, decodeJson, FRAME_BYTES_MAX, type SplitFrame } from "./frame.ts";
 import {
   checkProtocols,
   createHello,
@@ -28,15 +28,9 @@ import {
   PEER_HELLO_BYTES_MAX,
   type SelfNode,
 } from "./hello.ts";
-import {
-  decodeAnswer,
-  encodeMessage,
-  encodeOwnMessage,
-  errorOfOutcome,
-  readReply,
-} from "./message_bytes.ts";
+import { decodeAnswer, encodeRequest, errorOfOutcome, readReply } from "./message_bytes.ts";
 import type { ProofKey } from "./proof_key.ts";
-import { findBytes, PEER_READ_WHOLE_BYTES_MAX } from "./receive.ts";
+import { findBytes } from "./receive.ts";
 import { incompatiblePeer, PROTOCOL_2_ROUTE } from "./rejection.ts";
 import { findSeal, openSealed, seal, SEAL_HEADER } from "./seal.ts";
 import {
@@ -82,8 +76,7 @@ interface Post {
   readonly purpose: "hello" | "call";
   readonly answerPurpose: "welcome" | "reply";
   readonly words: readonly string[];
-  readonly body: Uint8Array<ArrayBuffer>;
-  readonly bodyHash?: string | undefined;
+  readonly body: Uint8Array<ArrayBuffer> | SplitFrame;
   readonly answerBytesMax: number;
 }
 
@@ -97,6 +90,8 @@ const TRIES = 2;
 export class HttpTransport implements Transport, AsyncDisposable {
   readonly #options: HttpTransportOptions;
   readonly #client: Deno.HttpClient;
+  /** The client for blocks, which is opened on first use. */
+  #blockClient: BlockClient | undefined;
   /** The sessions by address, oldest first. */
   readonly #sessions = new Map<string, Session>();
   readonly #hellos = new Map<string, Promise<Session>>();
@@ -139,15 +134,12 @@ export class HttpTransport implements Transport, AsyncDisposable {
    */
   async call(to: Contact, message: Message, timeoutMs: number): Promise<Reply> {
     const { address } = to;
-    // The frame of a block is not cached, so that it can be freed when the call ends.
-    const isLong = (message.body?.length ?? 0) > PEER_READ_WHOLE_BYTES_MAX;
-    const body = isLong ? encodeOwnMessage(message) : encodeMessage(message);
-    using _frame = isLong ? { [Symbol.dispose]: () => freeBytes(body) } : undefined;
+    const body = encodeRequest(message);
     return await this.#within(address, timeoutMs, async (signal) => {
       using _slot = await this.#acquireSlot(address, signal);
       for (let tries = 1;; tries++) {
         const session = await this.#findSession(to, signal);
-        const post = callPost(session, body, message.bodyHash);
+        const post = callPost(session, body);
         const { bytes, bodyHash } = await this.#post(address, post, signal);
         const reply = readReply(address, decodeAnswer(address, () => decodeFrame(bytes)));
         if (reply !== "unknownSession") {
@@ -185,6 +177,7 @@ export class HttpTransport implements Transport, AsyncDisposable {
     for (const deadline of this.#running.keys()) deadline.abort(closed());
     await Promise.allSettled(this.#running.values());
     this.#client.close();
+    this.#blockClient?.[Symbol.dispose]();
   }
 
   /** Runs `work` with a signal that is aborted on timeout or when the transport is disposed. */
@@ -283,9 +276,14 @@ export class HttpTransport implements Transport, AsyncDisposable {
   /** Sends a request and returns the authenticated response body. Throws PeerError. */
   async #post(address: string, post: Post, signal: AbortSignal): Promise<Answer> {
     const { key } = this.#options;
-    const { purpose, path, words, body, bodyHash } = post;
-    const request = seal(key, purpose, [path], words, body, bodyHash);
-    const response = await this.#fetch(address, post, request.text, signal);
+    const { purpose, path, words, body } = post;
+    const request = seal(key, purpose, [path], words, body);
+    const response = await this.#fetch(
+      address,
+      post,
+      request.text,
+      signal,
+    );
     const head = response.status === 200 ? response.headers.get(SEAL_HEADER) : null;
     const answer = findSeal(key, post.answerPurpose, [request.proof], head);
     if (answer === undefined || answer.bodyBytes > post.answerBytesMax) {
@@ -326,7 +324,7 @@ export class HttpTransport implements Transport, AsyncDisposable {
 
   async #fetch(
     address: string,
-    { path, body }: { readonly path: string; readonly body: NonNullable<BodyInit> },
+    { path, body }: { readonly path: string; readonly body: Post["body"] | ReadableStream },
     head: string,
     signal: AbortSignal,
   ): Promise<Response> {
@@ -334,18 +332,25 @@ export class HttpTransport implements Transport, AsyncDisposable {
       throw new PeerError("unreachable", `${address} is not a valid address`);
     }
     this.#options.checkAddress?.(address);
+    const url = `${this.#options.scheme}://${address}${path}`;
+    const headers = {
+      [SEAL_HEADER]: head,
+      "accept-encoding": "identity",
+      "content-type": "application/octet-stream",
+    };
     try {
-      return await fetch(`${this.#options.scheme}://${address}${path}`, {
+      if ("head" in body) {
+        this.#blockClient ??= new BlockClient(this.#options);
+        return await this.#blockClient.post(url, headers, body, signal);
+      }
+      const client = this.#client;
+      return await fetch(url, {
         method: "POST",
-        headers: {
-          [SEAL_HEADER]: head,
-          "accept-encoding": "identity",
-          "content-type": "application/octet-stream",
-        },
+        headers,
         body,
         redirect: "manual",
         signal,
-        client: this.#client,
+        client,
       });
     } catch (cause) {
       if (cause instanceof PeerError) throw cause; // The signal's abort reason.
@@ -369,11 +374,7 @@ function helloPost(body: Uint8Array<ArrayBuffer>): Post {
  * Assigns the call's sequence number. Send the result immediately, so that calls arrive roughly in
  * order and stay within the replay window.
  */
-function callPost(
-  session: Session,
-  body: Uint8Array<ArrayBuffer>,
-  bodyHash: string | undefined,
-): Post {
+function callPost(session: Session, body: Post["body"]): Post {
   session.calls++;
   return {
     path: CALL_PATH,
@@ -381,7 +382,6 @@ function callPost(
     answerPurpose: "reply",
     words: [session.peer, session.token, String(session.calls)],
     body,
-    bodyHash,
     answerBytesMax: FRAME_BYTES_MAX,
   };
 }

@@ -1,7 +1,8 @@
 /** Encodes calls and decodes their responses. Single requests and links share this code. */
 
 import { isJsonObject, type JsonObject } from "../../base/json.ts";
-import { encodeFrame, type Frame } from "./frame.ts";
+import { encodeFrame, type Frame, PEER_BODY_BYTES_MAX, type SplitFrame } from "./frame.ts";
+import { PEER_READ_WHOLE_BYTES_MAX } from "./receive.ts";
 import { type Message, PeerError, PeerFault, type Reply } from "./transport.ts";
 
 /** The cached encodings of the messages that are still referenced. */
@@ -12,13 +13,20 @@ const encoded = new WeakMap<Message, Uint8Array<ArrayBuffer>>();
  * Throws PeerError "refused" with the code "tooLarge".
  */
 export function encodeMessage(message: Message): Uint8Array<ArrayBuffer> {
-  const bytes = encoded.get(message) ?? encodeOwnMessage(message);
+  const bytes = encoded.get(message) ?? encode(message);
   encoded.set(message, bytes);
   return bytes;
 }
 
-/** Works like `encodeMessage`, but returns a copy that the caller owns. */
-export function encodeOwnMessage({ kind, data, body }: Message): Uint8Array<ArrayBuffer> {
+/** Works like `encodeMessage`, but does not copy a long body whose hash is known. */
+export function encodeRequest(message: Message): Uint8Array<ArrayBuffer> | SplitFrame {
+  const { kind, data, body, bodyHash } = message;
+  const isSplit = body !== undefined && bodyHash !== undefined &&
+    body.length > PEER_READ_WHOLE_BYTES_MAX && body.length <= PEER_BODY_BYTES_MAX;
+  return isSplit ? { head: encode({ kind, data }), body, bodyHash } : encodeMessage(message);
+}
+
+function encode({ kind, data, body }: Message): Uint8Array<ArrayBuffer> {
   try {
     return encodeFrame({ kind, data }, body);
   } catch (cause) {

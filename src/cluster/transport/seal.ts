@@ -6,7 +6,7 @@
 
 import { createHash } from "node:crypto";
 import { blake3Hex } from "../../base/hashes/blake3.ts";
-import { bodyStart } from "./frame.ts";
+import { bodyStart, type SplitFrame } from "./frame.ts";
 import type { ProofKey, ProofPurpose } from "./proof_key.ts";
 import { PEER_READ_WHOLE_BYTES_MAX } from "./receive.ts";
 
@@ -29,17 +29,19 @@ const BODY_BYTES = /^(?:0|[1-9]\d{0,9})$/;
 
 /**
  * Returns the header value and its MAC. `context` is authenticated but not transmitted, because
- * both sides know it. `bodyHash` is the BLAKE3 hash of the frame's body, if known.
+ * both sides know it.
  */
 export function seal(
   key: ProofKey,
   purpose: ProofPurpose,
   context: readonly string[],
   words: readonly string[],
-  body: Uint8Array,
-  bodyHash?: string,
+  body: Uint8Array | SplitFrame,
 ): { readonly text: string; readonly proof: string } {
-  const sealed = [...words, String(body.length), digestOf(body, bodyHash).digest];
+  const [length, digest] = body instanceof Uint8Array
+    ? [body.length, digestOf(body).digest]
+    : [body.head.length + body.body.length, digestOfLong(body.head, body.bodyHash)];
+  const sealed = [...words, String(length), digest];
   const proof = key.prove(purpose, [...context, ...sealed]);
   return { text: [...sealed, proof].join(" "), proof };
 }
@@ -83,13 +85,15 @@ export function openSealed(
  */
 function digestOf(
   bytes: Uint8Array,
-  knownHash?: string,
 ): { readonly digest: string; readonly bodyHash: string | undefined } {
   const start = bodyStart(bytes);
   if (bytes.length <= PEER_READ_WHOLE_BYTES_MAX || start >= bytes.length) {
     return { digest: createHash("sha256").update(bytes).digest("hex"), bodyHash: undefined };
   }
-  const bodyHash = knownHash ?? blake3Hex(bytes.subarray(start));
-  const sha256 = createHash("sha256").update(bytes.subarray(0, start)).update(bodyHash);
-  return { digest: sha256.digest("hex"), bodyHash };
+  const bodyHash = blake3Hex(bytes.subarray(start));
+  return { digest: digestOfLong(bytes.subarray(0, start), bodyHash), bodyHash };
+}
+
+function digestOfLong(head: Uint8Array, bodyHash: string): string {
+  return createHash("sha256").update(head).update(bodyHash).digest("hex");
 }

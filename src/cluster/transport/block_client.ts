@@ -1,0 +1,100 @@
+/**
+ * The HTTP client for calls that carry a block. `fetch` copies a byte array twice and leaves one
+ * copy to the garbage collector, whereas `node:http` writes it from where it is: 0.7 ms instead of
+ * 1.5 ms per MiB in Deno 2.9.6. A stream is no alternative, because `fetch` sends it in chunked
+ * encoding, whose end the receiver's last read does not see.
+ */
+
+import http from "node:http";
+import https from "node:https";
+import { Readable } from "node:stream";
+import { checkServerIdentity, createSecureContext, getCACertificates } from "node:tls";
+import { findChainError, parseCertificates } from "../../base/http/certificate_chain.ts";
+import {
+  type DirectClientOptions,
+  PEER_IDLE_CONNECTION_MS,
+  PEER_IDLE_CONNECTIONS_MAX,
+} from "./direct_client.ts";
+import type { SplitFrame } from "./frame.ts";
+
+export interface BlockClientOptions extends DirectClientOptions {
+  readonly scheme: "http" | "https";
+}
+
+export class BlockClient implements Disposable {
+  readonly #request: typeof http.request;
+  readonly #agent: http.Agent;
+
+  constructor({ scheme, caCerts = [] }: BlockClientOptions) {
+    const pool = {
+      keepAlive: true,
+      maxFreeSockets: PEER_IDLE_CONNECTIONS_MAX,
+      timeout: PEER_IDLE_CONNECTION_MS,
+    };
+    this.#request = scheme === "http" ? http.request : https.request;
+    this.#agent = scheme === "http"
+      ? new http.Agent(pool)
+      : new https.Agent({ ...pool, ...verification(caCerts) });
+  }
+
+  /**
+   * Posts the frame, and follows no redirect. Settles only when the connection no longer uses the
+   * frame's bytes, so the caller may free them then. Throws the signal's reason if it is aborted.
+   */
+  async post(
+    url: string,
+    headers: Readonly<Record<string, string>>,
+    { head, body }: SplitFrame,
+    signal: AbortSignal,
+  ): Promise<Response> {
+    signal.throwIfAborted();
+    const request = this.#request(url, {
+      method: "POST",
+      agent: this.#agent,
+      headers: { ...headers, "content-length": head.length + body.length },
+    });
+    const abort = (): void => void request.destroy();
+    signal.addEventListener("abort", abort, { once: true });
+    const response = await new Promise<http.IncomingMessage>((resolve, reject) => {
+      let cause: unknown;
+      const written = new Promise((resolve) => request.once("finish", resolve));
+      request.on("error", (error) => cause = error);
+      request.once("response", (response) => written.then(() => resolve(response)));
+      request.once("close", () => {
+        signal.removeEventListener("abort", abort);
+        reject(signal.reason ?? cause ?? new Error("the connection was closed"));
+      });
+      request.write(head);
+      request.end(body);
+    });
+    return toResponse(response);
+  }
+
+  [Symbol.dispose](): void {
+    this.#agent.destroy();
+  }
+}
+
+/** Returns the options that verify a peer as strictly as `fetch` does, against the same roots. */
+function verification(caCerts: readonly string[]): https.AgentOptions {
+  const ca = [...getCACertificates("default"), ...caCerts];
+  const roots = ca.flatMap(parseCertificates);
+  return {
+    rejectUnauthorized: true,
+    maxCachedSessions: 0, // A resumed session would skip the check below.
+    // A shared context parses the certificates once, instead of for every connection.
+    secureContext: createSecureContext({ ca }),
+    checkServerIdentity: (host, peer) =>
+      findChainError(peer, roots) ?? checkServerIdentity(host, peer),
+  };
+}
+
+/** Converts a response. Any status other than 200 is an error of the protocol, and gets no body. */
+function toResponse(response: http.IncomingMessage): Response {
+  if (response.statusCode !== 200) {
+    response.destroy();
+    return Response.error();
+  }
+  const headers = Object.entries(response.headers).map(([name, value]) => [name, String(value)]);
+  return new Response(Readable.toWeb(response) as ReadableStream<Uint8Array>, { headers });
+}
