@@ -2,6 +2,7 @@
 
 import type { RecordStoreStats } from "../../cluster/peers/records/content_store.ts";
 import type { BlockStoreStats } from "../../cluster/blocks/block.ts";
+import type { BlockTotals } from "../../cluster/postgres/block_totals.ts";
 import { type Exposition, known } from "../../base/metrics/exposition.ts";
 
 /** The values that a node reports about itself. */
@@ -33,24 +34,30 @@ export function exposeNode(metrics: Exposition, node: NodeGauges): void {
     Object.entries({ ...records.live, tombstone: records.tombstones })
       .map(([kind, count]) => [{ kind }, count] as const),
   );
-  metrics.gauge(
-    "zs3_cluster_referenced_bytes",
-    "Logical size in bytes of the objects and parts that are stored in blocks, before deduplication.",
-    [
-      [{}, records.referencedBytes],
-    ],
-  );
-  metrics.gauge(
-    "zs3_cluster_distinct_bytes",
-    "Size in bytes of the blocks that objects and parts reference, after deduplication.",
-    [
-      [{}, records.distinctBytes],
-    ],
-  );
+  exposeBlockTotals(metrics, records);
   metrics.gauge(
     "zs3_cluster_records_behind",
     "Number of metadata changes on other nodes that this node has not replicated yet. Absent until the node has joined.",
     known(node.isReady ? node.recordsBehind : undefined),
+  );
+}
+
+/** Adds the sizes before and after deduplication, unless they have not been counted yet. */
+export function exposeBlockTotals(metrics: Exposition, totals: BlockTotals | undefined): void {
+  metrics.gauge(
+    "zs3_cluster_referenced_bytes",
+    "Logical size in bytes of the objects and parts that are stored in blocks, before deduplication.",
+    known(totals?.referencedBytes),
+  );
+  metrics.gauge(
+    "zs3_cluster_distinct_bytes",
+    "Size in bytes of the blocks that objects and parts reference, after deduplication.",
+    known(totals?.distinctBytes),
+  );
+  metrics.gauge(
+    "zs3_cluster_dedup_saved_bytes",
+    "Bytes that deduplication saves in the whole cluster, before replication.",
+    known(totals && totals.referencedBytes - totals.distinctBytes),
   );
 }
 
