@@ -17,18 +17,20 @@ export class DiskReserve {
   readonly #files: Files;
   readonly #path: string;
   readonly #reserve: Pick<DiskSpace, "freeBytes" | "freeFiles">;
-  /** The free space at the last measurement, minus the space granted since. */
+  readonly #findExtraBytes: () => number;
+  /** The free space at the last measurement, minus the extra bytes and the space granted since. */
   #freeBytes = 0;
   #freeFiles = 0;
   #measuredAt = -Infinity;
 
-  /** `extraBytes` enlarges the reserve, which leaves that space to the users of a smaller one. */
-  constructor(files: Files, path: string, extraBytes = 0) {
+  /** `findExtraBytes` enlarges the reserve, which leaves that space to the disk's other users. */
+  constructor(files: Files, path: string, findExtraBytes = () => 0) {
+    this.#findExtraBytes = findExtraBytes;
     this.#files = files;
     this.#path = path;
     const { totalBytes, totalFiles } = files.space(path);
     this.#reserve = {
-      freeBytes: extraBytes + Math.min(
+      freeBytes: Math.min(
         Math.max(Math.floor(totalBytes / 32), DISK_RESERVE_BYTES_MIN),
         DISK_RESERVE_BYTES_MAX,
       ),
@@ -79,7 +81,7 @@ export class DiskReserve {
     const isOld = performance.now() - this.#measuredAt > DISK_RESERVE_RECHECK_MS;
     if (!isOld && this.#fits(2 * bytes, 2)) return;
     const { freeBytes, freeFiles } = this.#files.space(this.#path);
-    this.#freeBytes = freeBytes;
+    this.#freeBytes = freeBytes - this.#findExtraBytes();
     this.#freeFiles = freeFiles;
     this.#measuredAt = performance.now();
   }

@@ -20,6 +20,8 @@ import { bytesToHash, hashToBytes } from "./block.ts";
 
 /** The `dueMs` of a block that has changed since its last visit. */
 export const CHANGED = 0;
+/** The disk space that blocks leave free for each block's entry and missing copy. */
+export const LEDGER_BYTES_PER_BLOCK = 256;
 const CLOCK_SAVE_MS = 60_000; // the running time that a crash can lose while ages are recorded
 const UNSYNCED_MAX = 10_000; // removed ages at which the ledger is fsynced
 

@@ -6,6 +6,7 @@
 import { emptyTemp } from "./block_files.ts";
 import { type DisksOptions, type NodeDisks, openDisks } from "./disks/open_disks.ts";
 import { databaseIdPath, lockDataDir, requireDatabaseNode } from "../../base/disk/data_dir.ts";
+import { LEDGER_BYTES_PER_BLOCK } from "./ledger.ts";
 import { DiskReserve } from "../../base/disk/disk_reserve.ts";
 import { diskFiles } from "../../base/disk/files.ts";
 import type { Durability } from "../../base/disk/group_commit.ts";
@@ -34,8 +35,14 @@ export async function openNodeBlocks(options: NodeBlocksOptions): Promise<NodeBl
     requireDatabaseNode(dataDir, diskFiles);
     await requireDatabase(dataDir, databaseId);
     await emptyTemp(`${dataDir}/.tmp`, diskFiles);
-    const reserve = new DiskReserve(diskFiles, dataDir);
+    let countBlocks = () => 0;
+    const reserve = new DiskReserve(
+      diskFiles,
+      dataDir,
+      () => countBlocks() * LEDGER_BYTES_PER_BLOCK,
+    );
     const blocks = await openDisks({ ...options, files: diskFiles, reserve });
+    countBlocks = () => blocks.stats().blocks;
     return {
       blocks,
       async [Symbol.asyncDispose]() {

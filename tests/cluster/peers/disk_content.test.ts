@@ -39,6 +39,24 @@ Deno.test("block files added or removed while the node was stopped are reconcile
   });
 });
 
+Deno.test("blocks leave the space free that the ledger needs to collect all of them", async () => {
+  await using temp = await TempDir.make();
+  let freeBytes = 2 ** 30;
+  const space = (path) => ({ ...diskFiles.space(path), totalBytes: 2 ** 20, freeBytes });
+  const files = { ...diskFiles, space };
+  await using store = await openDiskContent({ dataDir: temp.path, durability: "relaxed", files });
+  const isFullAt = async (bytes) => {
+    freeBytes = bytes;
+    await new Promise((resolve) => setTimeout(resolve, 110)); // A measurement is reused for 100 ms.
+    return store.blocks.isFull;
+  };
+  // The two reserves have 1 MiB each, and both the records and the next block get 5 MiB more.
+  const threshold = 12 * 2 ** 20;
+  assertEquals(await isFullAt(threshold), false);
+  await store.blocks.write(HASH, BYTES);
+  assertEquals([await isFullAt(threshold + 255), await isFullAt(threshold + 256)], [true, false]);
+});
+
 Deno.test("the store tolerates the removal of all block directories", async () => {
   await using temp = await TempDir.make();
   await withStore(temp, (store) => store.blocks.write(HASH, BYTES));

@@ -3,6 +3,7 @@
  * blocks in `.cas`.
  */
 
+import { LEDGER_BYTES_PER_BLOCK } from "../../blocks/ledger.ts";
 import { emptyTemp } from "../../blocks/block_files.ts";
 import type { ContentStore } from "./content_store.ts";
 import { clusterPath, lockDataDir, requireClusterNode } from "../../../base/disk/data_dir.ts";
@@ -96,8 +97,12 @@ async function openLocked(
     }
     // Blocks stop earlier than records. Other nodes can take a full node's blocks, but every node
     // must store every record.
-    const blockReserve = new DiskReserve(files, dataDir, reserve.bytes + LIMITS.partBytesMin);
+    let countBlocks = () => 0;
+    const findExtraBytes = () =>
+      reserve.bytes + LIMITS.partBytesMin + countBlocks() * LEDGER_BYTES_PER_BLOCK;
+    const blockReserve = new DiskReserve(files, dataDir, findExtraBytes);
     const blocks = await openDisks({ ...options, reserve: blockReserve });
+    countBlocks = () => blocks.stats().blocks;
     return new DiskContent(records, blocks, lock);
   } catch (error) {
     await records[Symbol.asyncDispose]();
