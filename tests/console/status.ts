@@ -5,6 +5,7 @@ import { allow, endpointOf, makeUserAs, TestUser } from "../support/actions.ts";
 import { ConsoleVisit, stepsOf } from "../support/console_visit.ts";
 import { flipByte } from "../support/flip_byte.ts";
 import { Program } from "../support/program.ts";
+import { TempDir } from "../support/temp_dir.ts";
 import { ThreadConnections, THREADS } from "../support/thread_connections.ts";
 import { until } from "../support/until.ts";
 import { findViolations } from "./access/axe.ts";
@@ -129,8 +130,13 @@ export async function watchStatus(t: Deno.TestContext): Promise<void> {
     await using first = await Program.start({ flags: [...flags, "--console-port=0"], environment });
     const bootstrap = `--bootstrap=${new URL(first.url).host}`;
     await using second = await Program.start({ flags: [...flags, bootstrap], environment });
+    await using disk = await TempDir.make();
+    const blockDirs = `--block-dirs=${disk.path}`;
     // Only a majority can evict a node, and only then does the status announce a time.
-    await using _third = await Program.start({ flags: [...flags, bootstrap], environment });
+    await using _third = await Program.start({
+      flags: [...flags, bootstrap, blockDirs],
+      environment,
+    });
     await visit.signIn("root", "root-secret", /^ {2}console +(\S+)$/m.exec(first.stdout)[1]);
     await visit.follow("Status");
     await visit.sees("3 of 3 online");
@@ -142,6 +148,7 @@ export async function watchStatus(t: Deno.TestContext): Promise<void> {
     assertMatch(nodes, /^Nodes\s.*this node\s+Online/s);
     assertMatch(nodes, /Unreachable last seen (just now|\d+ \w+ ago)/);
     assert(nodes.includes("Unreachable: The node does not answer."), nodes);
+    assertMatch(nodes.slice(nodes.indexOf(disk.path)), /^\S+ \S+\s+Online\s+\d.*\s+\d/);
     assertMatch(problems, /At \d+ \w+ \d{4}, \d\d:\d\d:\d\d the other nodes/);
     await page.goto("about:blank");
   });

@@ -11,6 +11,8 @@ export interface ClusterConfig {
   readonly index: PostgresAddress | undefined;
   /** The node's failure domain, or "" if it has none. */
   readonly zone: string;
+  /** The directories for blocks, or undefined if the node keeps the disks that it has. */
+  readonly blockDirs: readonly string[] | undefined;
   /**
    * The nodes to join, as `host:port` or `[v6]:port`. If the list is empty, the node joins only
    * discovered or previously known nodes.
@@ -73,6 +75,7 @@ export function parseCluster(
   return {
     index,
     zone: settings.value("zone") ?? "",
+    blockDirs: settings.value("block-dirs")?.split(","),
     bootstrap: settings.value("bootstrap") ?? [],
     gossipIntervalMs: settings.value("gossip-interval-ms"),
     clusterSecret,

@@ -23,7 +23,9 @@ import { logFault } from "./node_settings.ts";
 /** Opens the records and blocks in a node's data directory, which is created if it is missing. */
 export async function openContent(config: Config, log: Log): Promise<DiskContent> {
   const dataDir = await prepareDataDir(config.dataDir);
-  return await openDiskContent({ dataDir, durability: config.durability, ...outageLog(log) });
+  const { durability, cluster } = config;
+  const blockDirs = cluster?.blockDirs;
+  return await openDiskContent({ dataDir, durability, blockDirs, ...outageLog(log) });
 }
 
 /** Lists a temporary copy of the records, so that those of an earlier release are not migrated. */

@@ -4,6 +4,7 @@ import type { NodeStatus, Status } from "../../api/admin/status.ts";
 import type { Aged } from "../../base/async/stale_while_revalidate.ts";
 import { sumFreeBytes } from "../../base/disk/disk_status.ts";
 import { findSpace } from "../../base/disk/disk_usage.ts";
+import { diskFiles, type DiskSpace } from "../../base/disk/files.ts";
 import type { JsonObject } from "../../base/json.ts";
 import { VERSION } from "../../base/version.ts";
 import type { BlockStore } from "../../cluster/blocks/block.ts";
@@ -27,6 +28,15 @@ export function describeMachine(dataDir: string, blocks?: BlockStore): JsonObjec
   const uptimeSeconds = Math.floor(performance.now() / 1000);
   const disks = blocks instanceof DiskSet && { disks: blocks.describeDisks() };
   return { version: VERSION, uptimeSeconds, ...Object.fromEntries(space), ...disks };
+}
+
+/** Returns the space that a node has for blocks, which determines its share of them. */
+export function measureBlockSpace(
+  dataDir: string,
+  blocks: BlockStore,
+): Pick<DiskSpace, "totalBytes" | "freeBytes"> {
+  if (!(blocks instanceof DiskSet)) return diskFiles.space(dataDir);
+  return { totalBytes: blocks.capacityBytes, freeBytes: blocks.freeBytes };
 }
 
 /** Returns a node's entry in the status. A node that did not answer has no current figures. */

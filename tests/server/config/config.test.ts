@@ -94,6 +94,7 @@ const CLUSTER: ClusterConfig = {
   discovery: "off",
   gcGraceMs: 600_000,
   goneAfterMs: 900_000,
+  blockDirs: undefined,
 };
 const SECRET_CLUSTER: ClusterConfig = {
   ...CLUSTER,
@@ -355,6 +356,7 @@ const ACCEPTED: Readonly<Record<string, Accepted>> = {
       "--discovery=off",
       "--gc-grace=1s",
       "--gone-after=2h",
+      "--block-dirs=/mnt/a, /mnt/b",
     ],
     differs: {
       cluster: {
@@ -372,6 +374,7 @@ const ACCEPTED: Readonly<Record<string, Accepted>> = {
         discovery: "off",
         gcGraceMs: 1000,
         goneAfterMs: 7_200_000,
+        blockDirs: ["/mnt/a", "/mnt/b"],
       },
     },
   },
@@ -463,6 +466,7 @@ const CLUSTER_WORDS = [
   "--discovery=off",
   "--gc-grace=10m",
   "--gone-after=15m",
+  "--block-dirs=/mnt/a",
   "--index=postgres://db",
   "--zone=a",
   "--tls-ca=ca.pem",

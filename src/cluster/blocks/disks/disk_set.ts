@@ -8,7 +8,7 @@ import { Background } from "../../../base/async/background.ts";
 import { eachLimited } from "../../../base/async/concurrency.ts";
 import { KeyedQueue } from "../../../base/async/keyed_queue.ts";
 import { sleep, type Timers } from "../../../base/async/timers.ts";
-import type { DiskStatus } from "../../../base/disk/disk_status.ts";
+import { type DiskStatus, sumFreeBytes } from "../../../base/disk/disk_status.ts";
 import { isDiskFull } from "../../../base/disk/files.ts";
 import { S3Error } from "../../../base/errors.ts";
 import { type BlockStore, type BlockStoreStats, checkBlock } from "../block.ts";
@@ -156,6 +156,11 @@ export class DiskSet implements BlockStore {
       (sum, disk) => sum + (disk.isDraining ? 0 : disk.space.totalBytes),
       0,
     );
+  }
+
+  /** The free space of the disks that accept new blocks, as last measured. */
+  get freeBytes(): number {
+    return sumFreeBytes(this.#disks.map(describeDisk));
   }
 
   /** Inspects the disks, and returns the state of each. */

@@ -3,6 +3,7 @@
 import type { Flag } from "./flag.ts";
 import {
   integer,
+  list,
   oneOf,
   parseDurationMs,
   parseIndex,
@@ -11,6 +12,7 @@ import {
   parseSecretKey,
   parseSwitch,
   parseText,
+  splitList,
 } from "./values.ts";
 
 export const CLUSTER_FLAGS = {
@@ -33,6 +35,14 @@ export const CLUSTER_FLAGS = {
     help: "Failure domain of this node, such as a rack. Replicas are placed in different zones.",
     placeholder: "NAME",
     parse: parseText,
+  },
+  "block-dirs": {
+    group: "Cluster",
+    help:
+      "Directories for this node's blocks, one on each disk. A disk that is removed from the list is drained. By default the node keeps the disks that it has, which is at first only --data-dir.",
+    placeholder: "DIR,…",
+    parse: list((text) => splitList(text).join(",")),
+    path: "list",
   },
   "bootstrap": {
     group: "Cluster",
