@@ -155,12 +155,14 @@ export class BlockFiles {
   }
 
   /** Returns the hashes of the files in one of `FOLDERS`, in no particular order. */
-  listFolder(folder: string): string[] {
-    if (!this.#folders.has(folder)) return [];
-    return this.#files.readDirectorySync(this.#folder(folder)).flatMap(({ name, kind }) => {
+  async listFolder(folder: string): Promise<string[]> {
+    const hashes: string[] = [];
+    if (!this.#folders.has(folder)) return hashes;
+    for await (const { name, kind } of this.#files.readDirectory(this.#folder(folder))) {
       const hash = kind === "file" ? FILE_NAME.exec(name)?.[1] : undefined;
-      return hash?.startsWith(folder) ? [hash] : [];
-    });
+      if (hash?.startsWith(folder)) hashes.push(hash);
+    }
+    return hashes;
   }
 
   async #makeFolder(folder: string): Promise<void> {

@@ -215,10 +215,7 @@ export class DiskBlocks implements BlockStore {
     if (size !== undefined) this.#index.put(hash, { size, isSynced: false });
   }
 
-  /**
-   * Reconciles the index with the files. Each directory is handled synchronously, so that no other
-   * operation can change it in between.
-   */
+  /** Reconciles the index with the files, one directory at a time. */
   async #reconcile(onFault: (what: string, error: unknown) => void): Promise<void> {
     const turn = new TimeSlice();
     await turn.rest();
@@ -228,24 +225,35 @@ export class DiskBlocks implements BlockStore {
       if (turn.isOver) await turn.rest();
       if (this.#isClosing) return;
       try {
-        corrections += this.#reconcileFolder(folder);
+        corrections += await this.#reconcileFolder(folder, turn);
       } catch (error) {
         if (!isUnreadable(error)) throw error;
         isComplete = false;
         onFault(`reading the blocks in .cas/${folder}`, error);
       }
     }
-    this.#isIndexComplete = isComplete;
+    this.#isIndexComplete = isComplete && !this.#isClosing;
     if (corrections > 0) this.#generation++;
   }
 
-  /** Returns the number of rows that were added or deleted. */
-  #reconcileFolder(folder: string): number {
-    const files = new Set(this.#files.listFolder(folder));
-    const lost = this.#index.listFolder(folder).filter((hash) => !files.delete(hash));
-    for (const hash of lost) this.#index.delete(hash);
-    for (const hash of files) this.#adopt(hash);
-    return lost.length + files.size;
+  /**
+   * Returns the number of rows that were added or deleted. The listing may be out of date, so each
+   * difference is checked again in the turn of the event loop that corrects it.
+   */
+  async #reconcileFolder(folder: string, turn: TimeSlice): Promise<number> {
+    const files = new Set(await this.#files.listFolder(folder));
+    const differences = files.symmetricDifference(new Set(this.#index.listFolder(folder)));
+    let corrections = 0;
+    for (const hash of differences) {
+      if (turn.isOver) await turn.rest();
+      if (this.#isClosing) break;
+      const hasFile = this.#files.sizeOf(hash) !== undefined;
+      if (hasFile === this.has(hash) || this.#writing.has(hash)) continue;
+      if (hasFile) this.#adopt(hash);
+      else this.#index.delete(hash);
+      corrections++;
+    }
+    return corrections;
   }
 
   /** Runs `work` after all earlier operations on the same block have settled. */

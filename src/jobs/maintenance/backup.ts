@@ -61,7 +61,8 @@ export function reportUnreadable(watch: BackupWatch, subject: string, error: unk
   watch.problem(subject, `not copied, because it cannot be read: ${error.message}`);
 }
 
-function markUnreadable(error: unknown): unknown {
+/** Marks the failure of an asynchronous read of the source, as `readSource` does. */
+export function markUnreadable(error: unknown): unknown {
   return isUnreadable(error) ? new UnreadableSource(systemReason(error), { cause: error }) : error;
 }
 

@@ -56,11 +56,12 @@ export class DiskView implements Disposable {
   }
 
   /** Returns the hashes of the blocks in one of FOLDERS that have a file or are in the index. */
-  listFolder(folder: string): string[] {
+  async listFolder(folder: string): Promise<string[]> {
     const sql = "SELECT lower(hex(hash)) AS hash FROM blocks WHERE hash >= ? AND hash <= ?";
     const bounds = [hashToBytes(folder), hashToBytes(folder + "ff".repeat(31))] as const;
     const indexed = (this.#index?.prepare(sql).all(...bounds) ?? []) as { hash: string }[];
-    return [...new Set([...this.#blocks.listFolder(folder), ...indexed.map(({ hash }) => hash)])];
+    const found = await this.#blocks.listFolder(folder);
+    return [...new Set([...found, ...indexed.map(({ hash }) => hash)])];
   }
 
   isIndexed(hash: string): boolean {

@@ -9,6 +9,7 @@ import {
   type BackupFiles,
   type BackupSummary,
   type BackupWatch,
+  markUnreadable,
   readSource,
   reportUnreadable,
 } from "../../../jobs/maintenance/backup.ts";
@@ -81,7 +82,9 @@ export class ContentBackup {
       for (const source of this.#disks) {
         const onDisk = view.disks.isListed ? ` on ${source.disk.path}` : "";
         await this.#unlessUnreadable(`.cas/${folder}${onDisk}`, async () => {
-          const hashes = readSource(() => source.disk.listFolder(folder));
+          const hashes = await source.disk.listFolder(folder).catch((error) => {
+            throw markUnreadable(error);
+          });
           if (hashes.length > 0) files.makeDirectory(`${target}/.cas/${folder}`);
           await eachLimited(hashes, BACKUP_CONCURRENCY, async (hash) => {
             watch.progress(done + index, 2 * FOLDERS.length, `block ${hash}`);

@@ -117,8 +117,10 @@ export class ContentCheck {
   async #verifyBlocks(after: string): Promise<void> {
     for (const [index, folder] of FOLDERS.entries()) {
       if (folder < after.slice(0, 2)) continue;
-      const copies = this.#content.disks.present
-        .flatMap((disk) => this.#listFolder(disk, folder).map((hash) => ({ hash, disk })));
+      const copies = [];
+      for (const disk of this.#content.disks.present) {
+        for (const hash of await this.#listFolder(disk, folder)) copies.push({ hash, disk });
+      }
       const byHash = Map.groupBy(copies, ({ hash }) => hash);
       const hashes = [...byHash.keys()].sort();
       for (const [place, hash] of hashes.entries()) {
@@ -139,9 +141,9 @@ export class ContentCheck {
     }
   }
 
-  #listFolder(disk: DiskView, folder: string): string[] {
+  async #listFolder(disk: DiskView, folder: string): Promise<string[]> {
     try {
-      return disk.listFolder(folder);
+      return await disk.listFolder(folder);
     } catch (error) {
       this.#reportUnreadable(`.cas/${folder}${this.#onDisk(disk)}`, error);
       return [];
