@@ -42,7 +42,7 @@ class Node {
   async restart(...names) {
     await this.blocks?.[Symbol.asyncDispose]();
     this.blocks = undefined;
-    const nameOf = (path) => path.slice(this.temp.path.length).split("/")[1];
+    const nameOf = (path) => path.split("/")[this.temp.path.split("/").length];
     const files = {
       ...diskFiles,
       stat(path) {
