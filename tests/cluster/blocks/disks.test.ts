@@ -185,6 +185,20 @@ Deno.test("an empty marker turns a new disk into the replacement of a failed one
   assert(node.hashesOn("b").length > 0);
 });
 
+Deno.test("a disk whose blocks were all deleted stays in service, and reports the loss", async () => {
+  await using node = await Node.make("a", "b");
+  await node.writeAll();
+  const { generation } = node.blocks;
+  Deno.renameSync(node.path("b/.cas"), node.path("deleted"));
+  await until(
+    () => node.states() === "online,online" && node.blocks.stats().blocks < 40,
+    "the reconciliation",
+  );
+  await node.blocks.reconciled();
+  assertEquals(node.blocks.list("", 100), node.hashesOn("a"));
+  assert(node.blocks.generation > generation);
+});
+
 Deno.test("an unlisted disk is drained, and its damaged blocks are reported", async () => {
   await using node = await Node.make("data", "a", "b");
   await node.writeAll();

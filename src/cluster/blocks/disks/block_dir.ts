@@ -31,6 +31,8 @@ export interface BlockDirOptions extends DiskBlocksOptions {
   readonly onRelease: () => Promise<void>;
 }
 
+const FOLDERS = [".cas", ".tmp"];
+
 export class BlockDir implements Disk {
   onLoss: Disk["onLoss"];
   readonly #options: BlockDirOptions;
@@ -119,7 +121,8 @@ export class BlockDir implements Disk {
   }
 
   async #probe(isSuspect: boolean): Promise<void> {
-    const isReopened = this.confirm() === undefined;
+    const isRemoved = (folder: string) => !this.#options.files.stat(`${this.path}/${folder}`);
+    const isReopened = this.confirm() === undefined || FOLDERS.some(isRemoved);
     if (isReopened) {
       const mismatch = await this.#open();
       if (mismatch !== undefined) return this.#setOutage(mismatch);
@@ -141,7 +144,7 @@ export class BlockDir implements Disk {
     }
     const mismatch = findMismatch(entry, nodeId, files);
     if (mismatch !== undefined) return mismatch;
-    for (const folder of [".cas", ".tmp"]) files.makeDirectory(`${path}/${folder}`);
+    for (const folder of FOLDERS) files.makeDirectory(`${path}/${folder}`);
     try {
       await emptyTemp(`${path}/.tmp`, files);
       if (durability === "strict") await Promise.all([path, `${path}/.cas`].map(files.sync));
@@ -155,17 +158,21 @@ export class BlockDir implements Disk {
       indexPath: blockIndexPath(dataDir, id),
       ...(id !== DATA_DIR_ID && { reserve: new DiskReserve(files, path) }),
     });
-    this.#store.onLoss = (hash) => this.onLoss?.(hash);
+    this.#store.onLoss = (hash) => {
+      this.onLoss?.(hash);
+      this.probe(true); // An unreadable block counts as damaged, but the disk may be dead.
+    };
     this.#isPresent = true;
     return undefined;
   }
 
   async #close(): Promise<void> {
     const store = this.#store;
-    this.#changes = this.generation;
+    if (store === undefined) return;
+    this.#changes = this.generation + 1;
     this.#store = undefined;
     this.#isPresent = false;
-    await store?.[Symbol.asyncDispose]();
+    await store[Symbol.asyncDispose]();
   }
 
   #measure(): void {

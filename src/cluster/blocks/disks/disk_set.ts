@@ -232,11 +232,12 @@ export class DiskSet implements BlockStore {
     const store = storeOf(disk);
     if (store === undefined) return;
     const isGone = () => this.#background.isStopping || storeOf(disk) !== store;
-    const list = (after: string, limit: number) => isGone() ? [] : store.list(after, limit);
+    const isPaused = () => isGone() || this.isFull;
+    const list = (after: string, limit: number) => isPaused() ? [] : store.list(after, limit);
     let failure: unknown;
     for await (const hashes of hashBatches(list, this.#timers)) {
       await eachLimited(hashes, MOVE_CONCURRENCY, async (hash) => {
-        if (isGone() || this.isFull) return;
+        if (isPaused()) return;
         await this.#move(hash, disk).catch((error) => void (failure ??= error));
       });
     }
