@@ -3,7 +3,6 @@
 import type { Status } from "../../api/admin/status.ts";
 import { systemClock } from "../../base/async/clock.ts";
 import { systemTimers } from "../../base/async/timers.ts";
-import { diskFiles } from "../../base/disk/files.ts";
 import { openNodeId } from "../../base/disk/node_id.ts";
 import { Md5Thread } from "../../base/hashes/md5_thread.ts";
 import type { Log } from "../../base/log.ts";
@@ -25,6 +24,7 @@ import { createBuckets } from "../buckets.ts";
 import type { Config } from "../config/config.ts";
 import { prepareDataDir } from "./data_dir.ts";
 import { exposeNode } from "../metrics/cluster_metrics.ts";
+import { exposeDisks } from "../metrics/disk_metrics.ts";
 import { exposeBuckets } from "../metrics/store_metrics.ts";
 import type { Deployment, DeploymentKind } from "./deployment.ts";
 import { nodeIntegrity } from "./node_integrity.ts";
@@ -38,7 +38,12 @@ import {
 } from "./node_settings.ts";
 import { openContent, openListing, openOfflineNode } from "./peer_data_dir.ts";
 import { ownAddress, PeerPort, rejectRemoteBootstrap } from "./peer_port.ts";
-import { describeMachine, describeMember, describeTotals } from "./status_parts.ts";
+import {
+  describeMachine,
+  describeMember,
+  describeTotals,
+  measureBlockSpace,
+} from "./status_parts.ts";
 
 const DISCOVERY_MS = 2_000; // how long a starting node looks for others on the LAN
 
@@ -87,10 +92,13 @@ async function open(config: Config, log: Log): Promise<Deployment> {
       md5Thread: opened.use(new Md5Thread()),
       onDamaged: (info) => damaged.add(info, WRONG_HASH),
       onNotice: (text) => log.notice(text),
-      describe: () => ({ ...describeMachine(dataDir), damagedObjects: damaged.listNames() }),
+      describe: () => ({
+        ...describeMachine(dataDir, content.blocks),
+        damagedObjects: damaged.listNames(),
+      }),
       describeStorage: () => ({
         zone: cluster.zone,
-        totalBytes: diskFiles.space(dataDir).totalBytes,
+        totalBytes: measureBlockSpace(dataDir, content.blocks).totalBytes,
       }),
       onRefused: (address, error) => {
         const message = error.code === "duplicateId"
@@ -174,6 +182,7 @@ async function open(config: Config, log: Log): Promise<Deployment> {
     },
     async exposeMetrics(metrics) {
       exposeMembers(metrics, node, content);
+      exposeDisks(metrics, content.blocks);
       const totals = await findTotals();
       if (totals !== undefined) exposeBuckets(metrics, totals);
     },

@@ -2,7 +2,6 @@
 
 import { systemClock, systemRandom } from "../../base/async/clock.ts";
 import { systemTimers } from "../../base/async/timers.ts";
-import { diskFiles } from "../../base/disk/files.ts";
 import { openNodeId } from "../../base/disk/node_id.ts";
 import { S3Error } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
@@ -27,19 +26,20 @@ import { DamagedObjects, WRONG_HASH } from "../../store/damaged_objects.ts";
 import { createBuckets } from "../buckets.ts";
 import type { Config } from "../config/config.ts";
 import { prepareDataDir } from "./data_dir.ts";
+import { outageLog } from "../log/log.ts";
+import { exposeDisks } from "../metrics/disk_metrics.ts";
 import { exposeDatabaseNode } from "../metrics/cluster_metrics.ts";
 import { openPostgresWorkerStore } from "../workers/postgres_store.ts";
 import type { Deployment, DeploymentKind, OfflineStore } from "./deployment.ts";
 import { nodeIntegrity } from "./node_integrity.ts";
 import {
   duplicateIdMessage,
-  logFault,
   nodeSettings,
   removedNodeError,
   requireCluster,
 } from "./node_settings.ts";
 import { PeerPort } from "./peer_port.ts";
-import { describeMachine, describeMember } from "./status_parts.ts";
+import { describeMachine, describeMember, measureBlockSpace } from "./status_parts.ts";
 
 export const POSTGRES: DeploymentKind = {
   isOfflineLocal: false,
@@ -51,18 +51,23 @@ export const POSTGRES: DeploymentKind = {
 
 async function open(config: Config, log: Log): Promise<Deployment> {
   const cluster = requireCluster(config);
-  const { zone, replicas, goneAfterMs } = cluster;
+  const { zone, blockDirs, replicas, goneAfterMs } = cluster;
   const dataDir = await prepareDataDir(config.dataDir);
   await using opened = new AsyncDisposableStack();
   const { database, databaseId } = await connect(config, opened);
   const warning = await checkForServing(database);
   if (warning !== undefined) log.notice(warning);
-  const onFault = (what: string, error: unknown) => logFault(log, what, error);
   const { blocks } = opened.use(
-    await openNodeBlocks({ dataDir, durability: config.durability, databaseId, onFault }),
+    await openNodeBlocks({
+      dataDir,
+      durability: config.durability,
+      blockDirs,
+      databaseId,
+      ...outageLog(log),
+    }),
   );
   const id = await openNodeId({ dataDir });
-  const describe = () => ({ zone, version: VERSION, ...diskFiles.space(dataDir) });
+  const describe = () => ({ zone, version: VERSION, ...measureBlockSpace(dataDir, blocks) });
   const damaged = new DamagedObjects(dataDir);
   const { node, port } = openNode(config, log, opened, {
     id,
@@ -70,7 +75,7 @@ async function open(config: Config, log: Log): Promise<Deployment> {
     blocks,
     ledgerDatabase: opened.use(openLedgerFile(dataDir)),
     describe,
-    describeMachine: () => describeMachine(dataDir),
+    describeMachine: () => describeMachine(dataDir, blocks),
     listDamaged: () => damaged.listNames(),
     onDamaged: (info) => damaged.add(info, WRONG_HASH),
   });
@@ -171,7 +176,7 @@ async function open(config: Config, log: Log): Promise<Deployment> {
         problems: [...(outage === undefined ? [] : [outage]), ...findProblems(views, terms)],
       };
     },
-    exposeMetrics: (metrics) =>
+    exposeMetrics(metrics) {
       exposeDatabaseNode(metrics, {
         isReady: node.isReady,
         silentSeconds: new Map(registry.nodes.map((one) => [one.address, one.silentMs / 1000])),
@@ -179,7 +184,9 @@ async function open(config: Config, log: Log): Promise<Deployment> {
         garbageWaitingBlocks: upkeep.waiting,
         counters: { ...node.counters.all(), database_queries: database.queries },
         blocks: blocks.stats(),
-      }),
+      });
+      exposeDisks(metrics, blocks);
+    },
     [Symbol.asyncDispose]: () => resources.disposeAsync(),
   };
 }
