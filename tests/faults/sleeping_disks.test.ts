@@ -59,7 +59,7 @@ Deno.test({
       dataDir: `${temp.path}/data`,
       flags: [
         `--buckets=photos:dir=${disk}:size=1G,other`,
-        `--replicate=photos=${remote}/copy`,
+        `--replicate=photos=${remote}/copy,*=${mirror}`,
         ...["alert", "heartbeat"].map((kind) =>
           `--${kind}-url=http://127.0.0.1:${monitor.addr.port}/`
         ),
@@ -81,6 +81,7 @@ Deno.test({
     );
     assertEquals(await client.put("photos", "2019/new.jpg", "new"), "ok");
     await until(async () => (await copies.list("copy")).length === 2, "the copies");
+    await until(() => Deno.stat(`${mirror}/photos/2019/new.jpg`).then(Boolean, () => false), "it");
     program.signal("SIGUSR2");
 
     const scrape = async () => {
@@ -92,7 +93,9 @@ Deno.test({
     // The kernel answers these from memory. They show that the disk is there, and its free space.
     const isPresenceCheck = (call: string) =>
       /^(statx|statfs|access)\(/.test(call) &&
-      /\/(disk|mirror)(\/%~tmp(\/bucket-photos)?)?"/.test(call);
+      /\/(disk(\/%~tmp(\/bucket-photos)?)?|mirror\/(\.index\/mirror\.json|photos|other))"/.test(
+        call,
+      );
     let noise = [];
     await until(async () => {
       const calls = await trace(program.pid, temp.path, scrape);

@@ -114,6 +114,7 @@ export class MirrorStore implements AsyncDisposable {
     const files = guardFiles(() => {
       if (!this.#isInPlace(mark)) this.#fail("its disk has gone");
     });
+    if (this.#open === undefined) await wakeDisk(path);
     return this.#open ??= { store: await openStore(path, files), files };
   }
 
@@ -147,6 +148,13 @@ export class MirrorStore implements AsyncDisposable {
     const message = `${this.#options.path} cannot be written: ${systemReason(cause)}`;
     throw new RemoteError("Unreachable", message, { isRetryable: true, cause });
   }
+}
+
+/** Waits asynchronously for a sleeping disk, which the store's synchronous calls would wait for. */
+async function wakeDisk(path: string): Promise<void> {
+  using file = await diskFiles.openWritable(`${path}/.index/mirror.wake`);
+  await file.write(new Uint8Array(1));
+  await file.sync();
 }
 
 /** The operations that return a promise, and so must reject instead of throwing. */
