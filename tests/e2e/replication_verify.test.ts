@@ -79,6 +79,11 @@ Deno.test("verifying a copy", async ({ step }) => {
     assertEquals([etag, hash, (await verify("opaque")).verified], ["f".repeat(32), md5(bytes), 1]);
   });
 
+  await step("an empty multipart object is copied and verified", async () => {
+    await local.putParts("empty", [new Uint8Array()], "CRC32");
+    assertEquals([await copy("empty"), (await verify("empty")).verified], ["copied", 1]);
+  });
+
   await step("a copy with the marker of release 0.3.0 is not sent again", async () => {
     await restore("earlier", `${"e".repeat(32)}-1`, patternBytes(100));
     using object = await store.open({ bucket, key: "earlier" });

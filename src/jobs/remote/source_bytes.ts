@@ -173,8 +173,10 @@ async function* readRange(store: SourceStore, info: ObjectInfo, start: number, s
 }
 
 async function* chunksOf(body: ReturnType<OpenObject["body"]>): Body {
-  if (body instanceof Uint8Array) yield body;
-  else yield* body;
+  // The body of an empty object may be one empty chunk, which `hashParts` would take for excess.
+  for await (const chunk of body instanceof Uint8Array ? [body] : body) {
+    if (chunk.length > 0) yield chunk;
+  }
 }
 
 function requireUnchanged(old: ObjectInfo, { etag, size }: ObjectInfo): void {
