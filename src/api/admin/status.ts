@@ -45,13 +45,14 @@ export interface Status extends Partial<Readonly<BucketTotal>> {
   readonly isReady?: boolean;
   readonly nodes?: readonly NodeStatus[];
   readonly underReplicatedBlocks?: number;
+  /** The bytes that deduplication saves, before replication. Absent until they are counted. */
+  readonly dedupSavedBytes?: number;
   /** The number of further nodes that may fail at once while every request still succeeds. */
   readonly failuresSurvived?: number;
 
   // Peer clusters only.
   readonly members?: readonly MemberStatus[];
   readonly recordsBehind?: number;
-  readonly dedupSavedBytes?: number;
   readonly garbageWaitingBlocks?: number;
   readonly counters?: Readonly<Record<string, number>>;
   readonly dht?: JsonObject;
