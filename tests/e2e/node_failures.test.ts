@@ -57,8 +57,10 @@ async function assertSurvivesKill(group) {
   };
   await client.send(new s3.CreateBucketCommand({ Bucket }));
   await until(async () => (await group.status(0)).failuresSurvived === 1, "three members");
-  const { stdout } = await runProgram(["status", `--port=${group.port}`]);
-  assertMatch(stdout, /the cluster survives the failure of any 1 node/);
+  await until(async () => {
+    const { stdout } = await runProgram(["status", `--port=${group.port}`]);
+    return stdout.includes("the cluster survives the failure of any 1 node");
+  }, "the same in the output of zs3 status");
   await putAll("before");
   await group.stop(2, "SIGKILL");
   await putAll("after");

@@ -47,7 +47,10 @@ export interface Status extends Partial<Readonly<BucketTotal>> {
   readonly underReplicatedBlocks?: number;
   /** The bytes that deduplication saves, before replication. Absent until they are counted. */
   readonly dedupSavedBytes?: number;
-  /** The number of further nodes that may fail at once while every request still succeeds. */
+  /**
+   * The number of further nodes that may fail at the same time while every request still succeeds.
+   * Absent while missing copies leave that unknown.
+   */
   readonly failuresSurvived?: number;
 
   // Peer clusters only.

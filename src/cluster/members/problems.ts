@@ -113,6 +113,22 @@ const SCAN_PENDING =
   "the nodes are still counting missing copies after a restart or a change of members. " +
   "Do not stop or remove another node until they have finished";
 
+/**
+ * Returns how many more members may fail, given that a healthy cluster tolerates `tolerated`.
+ * Returns undefined while missing copies leave that unknown.
+ */
+export function findFailuresLeft(
+  members: readonly MemberView[],
+  tolerated: number,
+): number | undefined {
+  const failed = members.filter(({ report }) => report === undefined || report.outage).length;
+  if (failed >= tolerated) return 0;
+  const lacksCopies = members.some(({ report }) =>
+    report?.isScanning || report?.underReplicatedBlocks || report?.lostBlocks
+  );
+  return lacksCopies ? undefined : tolerated - failed;
+}
+
 export function findProblems(
   members: readonly MemberView[],
   { replicas, goneAfterMs, nowMs, port, diskAlertPercent, needsMajority }: ClusterTerms,

@@ -11,7 +11,7 @@ import { StartError } from "../../base/start_error.ts";
 import { openLedgerFile } from "../../cluster/blocks/ledger.ts";
 import { nodeOf } from "../../cluster/members/member.ts";
 import { requireNamed } from "../../cluster/members/named_node.ts";
-import { findProblems } from "../../cluster/members/problems.ts";
+import { findFailuresLeft, findProblems } from "../../cluster/members/problems.ts";
 import { ClusterNode } from "../../cluster/peers/cluster_node.ts";
 import { repairInline } from "../../cluster/peers/maintenance/inline_repair.ts";
 import { isRetired } from "../../cluster/peers/peer_requests.ts";
@@ -222,15 +222,18 @@ async function describeNode(
   const port = Number(/\d+$/.exec(ownAddress)?.[0]);
   const { diskAlertPercent } = config;
   const terms = { replicas, goneAfterMs, nowMs: systemClock.now(), port, diskAlertPercent };
-  const failed = all.filter(({ report }) => report?.isReady !== true || report.outage).length;
+  // A member that is joining or leaving counts in the quorums, but cannot be relied on.
+  const unsettled = all.filter(({ stage }) => stage !== STAGE.settled).length;
+  const settled = reports.filter(({ stage }) => stage === STAGE.settled);
+  const failuresSurvived = findFailuresLeft(settled, node.failuresSurvived - unsettled);
   // An outage of this node's own disk is already in its report.
   const isReported = all.some(({ isSelf, report }) => isSelf && report?.outage === outage);
   const refusal = outage === undefined || isReported ? [] : [`this node refuses writes: ${outage}`];
   return {
     ...status,
     ...(node.knownMissing !== undefined && { underReplicatedBlocks }),
-    ...(node.isReady &&
-      { recordsBehind, failuresSurvived: Math.max(0, node.failuresSurvived - failed) }),
+    ...(node.isReady && { recordsBehind }),
+    ...(node.isReady && failuresSurvived !== undefined && { failuresSurvived }),
     members: members.map(({ member, address, stage, heardAgoMs }) => ({
       member,
       address,

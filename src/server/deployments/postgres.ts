@@ -13,7 +13,7 @@ import { NO_BLOCKS } from "../../cluster/blocks/block.ts";
 import { openNodeBlocks } from "../../cluster/blocks/node_blocks.ts";
 import { checkSharedObjects } from "../../cluster/blocks/object_search.ts";
 import { checkLastCopies, requireNamed, stillReachable } from "../../cluster/members/named_node.ts";
-import { findProblems } from "../../cluster/members/problems.ts";
+import { findFailuresLeft, findProblems } from "../../cluster/members/problems.ts";
 import { failuresSurvived } from "../../cluster/members/quorum_terms.ts";
 import { DatabaseNode, type DatabaseNodeOptions } from "../../cluster/postgres/database_node.ts";
 import type { PostgresAddress } from "../../cluster/postgres/index/address.ts";
@@ -158,13 +158,13 @@ async function open(config: Config, log: Log): Promise<Deployment> {
       const terms = { replicas, goneAfterMs, nowMs, port: port.self.port, diskAlertPercent };
       const outage = await store.findOutage("writes");
       const { knownMissing: underReplicatedBlocks } = upkeep;
-      const failed =
-        views.filter((view) =>
-          view.report === undefined || (view.id === id ? blocks.findOutage() : view.report.outage)
-        ).length;
+      // This node's own report omits its outage.
+      const ownFailure = blocks.findOutage() === undefined ? 0 : 1;
+      const tolerated = failuresSurvived(cluster, views.length, "database") - ownFailure;
+      const failuresLeft = findFailuresLeft(views, tolerated);
       return {
         isReady: node.isReady,
-        failuresSurvived: Math.max(0, failuresSurvived(cluster, views.length, "database") - failed),
+        ...(failuresLeft !== undefined && { failuresSurvived: failuresLeft }),
         ...(underReplicatedBlocks !== undefined && { underReplicatedBlocks }),
         jobs: upkeep.jobs(),
         nodes: views.map((view) => ({

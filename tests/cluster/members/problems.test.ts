@@ -1,5 +1,6 @@
 import { assertEquals, assertMatch } from "@std/assert";
 import {
+  findFailuresLeft,
   findObstacle,
   findProblems,
   type JoiningView,
@@ -108,3 +109,12 @@ for (const [view, text] of OBSTACLES) {
     assertMatch(findObstacle({ isRetired: false, unanswered: [], others: [], ...view }), text);
   });
 }
+
+Deno.test("failed nodes reduce the failures left, and missing copies leave them unknown", () => {
+  const left = (tolerated, report) =>
+    findFailuresLeft([{}, {}, report].map((report) => ({ address: "a:1", report })), tolerated);
+  assertEquals([left(1, {}), left(1, undefined), left(2, { outage: "read-only" })], [1, 0, 1]);
+  for (const report of [{ isScanning: true }, { underReplicatedBlocks: 1 }, { lostBlocks: 1 }]) {
+    assertEquals([left(1, report), left(0, report)], [undefined, 0]);
+  }
+});
