@@ -156,7 +156,8 @@ export class NodeCore {
    */
   async updateMissing(prepare: () => Promise<boolean>): Promise<boolean> {
     const { timers } = this.#options;
-    const waitMs = VIEW_CALL_MS / 2; // A peer that asks for a report gives up after `VIEW_CALL_MS`.
+    // A peer that asks for a report gives up after `VIEW_CALL_MS`.
+    const waitMs = 0.7 * VIEW_CALL_MS;
     const endMs = timers.elapsed() + waitMs;
     let isUpdated = () => false;
     this.run("counting missing copies", async () => {

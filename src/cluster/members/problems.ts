@@ -110,7 +110,7 @@ function removalCommand(lost: string, asked: string): string {
 const DEFAULT_PORT = "9000";
 
 const SCAN_PENDING =
-  "the nodes are still counting missing copies after a restart or a change of members. " +
+  "the nodes are still counting missing copies after a restart or a recent change. " +
   "Do not stop or remove another node until they have finished";
 
 /**

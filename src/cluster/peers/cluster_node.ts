@@ -9,6 +9,7 @@ import { requireNamed, stillReachable } from "../members/named_node.ts";
 import { findObstacle } from "../members/problems.ts";
 import { Kademlia } from "../dht/kademlia.ts";
 import { S3Error } from "../../base/errors.ts";
+import { blake3Hex } from "../../base/hashes/blake3.ts";
 import {
   type Contact,
   type Message,
@@ -325,10 +326,12 @@ export class ClusterNode implements AsyncDisposable {
   async reports(): Promise<readonly MemberReport[]> {
     const { self } = this.#membership;
     const members = this.members().filter(({ stage }) => stage < STAGE.gone);
+    const placement = blake3Hex(this.#placement.epoch);
     return await Promise.all(members.map(async (info) => {
       const report = await this.#reportOf(info.member);
-      // A member that has not settled has not counted the copies of its final share.
-      const pending = info.stage !== STAGE.settled && { isScanning: true };
+      // A member that is not settled, or has another view, has not counted its final share.
+      const isAgreed = (report?.["placement"] ?? placement) === placement;
+      const pending = (info.stage !== STAGE.settled || !isAgreed) && { isScanning: true };
       return { ...info, isSelf: info.member === self, report: report && { ...report, ...pending } };
     }));
   }
@@ -468,7 +471,8 @@ export class ClusterNode implements AsyncDisposable {
     const lostBlocks = this.#core.exchange.lost.size;
     const report = { ...describe?.(), isReady, underReplicatedBlocks, lostBlocks, recordsBehind };
     const { isFull } = content.blocks;
-    return { ...report, isScanning, isFull, ...(outage !== undefined && { outage }) };
+    const placement = blake3Hex(this.#placement.epoch);
+    return { ...report, isScanning, placement, isFull, ...(outage !== undefined && { outage }) };
   }
 
   #start(): void {

@@ -54,7 +54,7 @@ const CASES: Record<string, { members: readonly MemberView[]; problems: readonly
   "copies that have not been counted": {
     members: [...THREE.slice(1), member("a:1", { underReplicatedBlocks: 0, isScanning: true })],
     problems: [
-      "the nodes are still counting missing copies after a restart or a change of members. " +
+      "the nodes are still counting missing copies after a restart or a recent change. " +
       "Do not stop or remove another node until they have finished",
     ],
   },

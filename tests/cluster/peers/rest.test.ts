@@ -85,6 +85,19 @@ Deno.test("status: the copy of a write that a node has missed entirely is counte
   assertMatch((await problemsOf(bench)).join(), /lack 1 copy/);
 });
 
+Deno.test("status: the count of a peer that has not learned of a removal is unknown", async () => {
+  await using bench = await openWith(5, 0);
+  bench.isolate(1);
+  bench.gate = (from, to, { kind }) => {
+    if (kind === "cluster.view" && [from, to].includes(4)) throw new PeerError("timeout", "lost");
+  };
+  await bench.drive(bench.node(0).remove("127.0.0.1:9001", true));
+  const reports = await bench.drive(bench.node(0).reports());
+  const isScanning = (port) =>
+    reports.find(({ address }) => address.endsWith(port)).report.isScanning;
+  assertEquals([isScanning("9000"), isScanning("9004")], [false, true]);
+});
+
 for (const nodes of [3, 5]) {
   Deno.test(`status: ${nodes} peers have a problem until a replaced disk is filled`, async () => {
     await using bench = await openWith(nodes, 12, { gossipIntervalMs: 1_000 });
