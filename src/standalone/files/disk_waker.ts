@@ -10,6 +10,7 @@ import { join, parentOf } from "../../base/disk/paths.ts";
 import { READ_WHOLE_BYTES_MAX } from "../../store/hashed_body.ts";
 import type { FileTree } from "./file_tree.ts";
 import { keyToPath } from "./key_path.ts";
+import { wakeDisk } from "../../base/disk/wake_disk.ts";
 
 /** The time for which a disk is assumed to keep spinning. Drives wait for a minute or more. */
 const SPINNING_MS = 30_000;
@@ -81,7 +82,7 @@ export class DiskWaker {
     const disk = this.#diskOf(bucket);
     const nowMs = performance.now();
     if (nowMs - disk.syncedMs < SPINNING_MS) return void (disk.usedMs = nowMs);
-    return disk.syncing ??= touch(temps.folder(bucket)).catch(() => {}).then(() => {
+    return disk.syncing ??= wakeDisk(temps.folder(bucket)).then(() => {
       disk.usedMs = disk.syncedMs = performance.now();
       disk.syncing = undefined;
     });
@@ -119,10 +120,4 @@ export class DiskWaker {
       syncing: undefined,
     }));
   }
-}
-
-async function touch(directory: string): Promise<void> {
-  await Deno.utime(directory, new Date(), new Date());
-  using opened = await Deno.open(directory);
-  await opened.sync();
 }
