@@ -162,6 +162,12 @@ for (const isTls of [false, true]) {
     });
 
     if (isTls) {
+      await t.step("explains a plain HTTP request", async () => {
+        const response = await fetch(program.url.replace("https", "http"));
+        assertEquals(response.status, 400);
+        assertMatch(await response.text(), /HTTP request to an HTTPS server/);
+      });
+
       await t.step("reloads the certificate, and keeps open connections", async () => {
         using before = await RawClient.open(program);
         await before.send(HEALTH);

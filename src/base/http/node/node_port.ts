@@ -19,7 +19,7 @@ import type { Connection } from "./connection.ts";
 import { type ConnectionLimits, Connections } from "./connections.ts";
 import { keepAccepting } from "./keep_accepting.ts";
 import { readRequest } from "./read_request.ts";
-import { correctTlsSocket, type ServerTlsSocket } from "./tls_socket.ts";
+import { correctTlsSocket, refusePlainHttp, type ServerTlsSocket } from "./tls_socket.ts";
 import { writeResponse } from "./write_response.ts";
 
 /** More than fit into `LIMITS.headerSectionBytesMax`. Building `Headers` takes quadratic time. */
@@ -121,8 +121,10 @@ export class NodePort {
           listener: "node",
         } as const;
         this.#register(socket, { connection, info });
-        this.#http.emit("connection", socket);
-        if (this.#options.tls === undefined) socket.resume();
+        const start = () => this.#http.emit("connection", socket);
+        if (this.#options.tls !== undefined) return refusePlainHttp(socket, start);
+        start();
+        socket.resume();
       },
     });
   }

@@ -1,4 +1,4 @@
-/** Corrects three differences between the TLS socket of Deno 2.9.6 and that of Node.js. */
+/** Prepares TLS sockets, and corrects three differences between Deno 2.9.6 and Node.js. */
 
 import { Buffer } from "node:buffer";
 import type { Socket } from "node:net";
@@ -14,6 +14,28 @@ export interface ServerTlsSocket extends TLSSocket {
 interface ReadControl {
   readStart(): number;
   readStop(): number;
+}
+
+/** The first byte of every TLS connection. */
+const HANDSHAKE_RECORD = 22;
+/** The first sentence is that of Go's server, from which MinIO's clients derive their advice. */
+const USE_HTTPS = "Client sent an HTTP request to an HTTPS server. Use https:// instead.\n";
+
+/** Calls `startTls` if the client begins a handshake, and otherwise answers in plain HTTP. */
+export function refusePlainHttp(socket: Socket, startTls: () => void): void {
+  socket.once("readable", () => {
+    const first: Buffer | null = socket.read();
+    if (first === null) return void socket.destroy();
+    if (first[0] === HANDSHAKE_RECORD) {
+      socket.unshift(first);
+      return startTls();
+    }
+    // Unread input would turn the close into a reset, which can destroy the response.
+    socket.resume().end(
+      "HTTP/1.1 400 Bad Request\r\ncontent-type: text/plain\r\nconnection: close\r\n" +
+        `content-length: ${USE_HTTPS.length}\r\n\r\n${USE_HTTPS}`,
+    );
+  });
 }
 
 /** Must be called before the socket is read or written. */
