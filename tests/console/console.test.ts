@@ -9,9 +9,11 @@ import { changeSettings } from "./settings.ts";
 import { watchStatus } from "./status.ts";
 import { manageUsers } from "./users.ts";
 import { restoreVersions } from "./versions.ts";
+import { listBuckets } from "./bucket_list.ts";
 
 const PARTS = {
   "buckets and objects": useObjects,
+  "the list of buckets": listBuckets,
   "previews": lookAtObjects,
   "versions": restoreVersions,
   "settings": changeSettings,

@@ -12,6 +12,7 @@ import { assertEquals, assertMatch } from "@std/assert";
 import { AwsClient } from "../support/aws_client.ts";
 import { ConsoleVisit, stepsOf } from "../support/console_visit.ts";
 import { TempDir } from "../support/temp_dir.ts";
+import { until } from "../support/until.ts";
 
 const Bucket = "photos";
 const BIG_BYTES = 40 * 1024 * 1024;
@@ -62,7 +63,8 @@ export async function useObjects(t: Deno.TestContext): Promise<void> {
     await page.mouse.dragOver(at, data);
     await page.mouse.drop(at, data);
     await visit.sees("holiday/");
-    await visit.sees("3 files uploaded");
+    await visit.sees("files uploaded");
+    await until(async () => (await keys()).length === 3, "the uploads");
     assertEquals(await keys(), ["hello.txt", "holiday/greece/a b+c&ü.txt", "holiday/plan.md"]);
   });
 
@@ -167,7 +169,8 @@ export async function useObjects(t: Deno.TestContext): Promise<void> {
 
   await step("search filters by name", async () => {
     await visit.open("#/objects/photos/");
-    await visit.press("Close uploads");
+    await page.mouse.move(0, 0);
+    await page.waitForSelector(".uploads", { hidden: true }); // The finished uploads go away.
     await visit.fill("Search by name", "hol");
     await visit.seesNo("hello.txt");
     await visit.sees("holiday/");

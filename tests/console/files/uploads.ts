@@ -19,7 +19,9 @@ export async function testUploads(files: FileVisit): Promise<void> {
   const finished = async (text: string) => {
     await page.waitForSelector('[aria-label="Close uploads"]');
     await visit.sees(text);
-    await visit.press("Close uploads");
+    // The panel closes by itself if every file was uploaded.
+    await page.evaluate(`document.querySelector('[aria-label="Close uploads"]')?.click()`);
+    await page.waitForSelector(".uploads", { hidden: true });
   };
   await files.fill(Bucket, { "a.txt": "old text", "b.txt": "old" });
   await files.open(`objects/${Bucket}/?key=a.txt`, Bucket);

@@ -2,15 +2,18 @@
 
 import { type Client, pathOf } from "./client.ts";
 import { ServerError } from "./server_error.ts";
+import { parseXml, textOf } from "./xml.ts";
 
 /** The name of a setting's subresource in the query string. */
 export type SettingName =
+  | "acl"
   | "cors"
   | "encryption"
   | "lifecycle"
   | "notification"
   | "object-lock"
   | "policy"
+  | "policyStatus"
   | "quota"
   | "replication"
   | "versioning"
@@ -50,4 +53,18 @@ export async function writeSetting(
       ? { ...request, method: "DELETE" }
       : { ...request, method: "PUT", body: document },
   );
+}
+
+/** Parses the quota setting. A bucket without a quota has 0 bytes. */
+export function quotaOf(document: string | undefined): { bytes: number; whenFull: string } {
+  if (document === undefined) return { bytes: 0, whenFull: "refuse" };
+  const root = parseXml(document);
+  const bytes = Number(textOf(root, "StorageQuota"));
+  return { bytes, whenFull: textOf(root, "WhenFull") || "refuse" };
+}
+
+/** Returns "Enabled", "Suspended", or "" for a bucket that has never been versioned. */
+export async function readVersioning(client: Client, bucket: string): Promise<string> {
+  const document = await readSetting(client, bucket, "versioning");
+  return document === undefined ? "" : textOf(parseXml(document), "Status");
 }

@@ -13,6 +13,8 @@ export interface Bucket {
 export interface BucketTotal {
   readonly objects: number;
   readonly bytes: number;
+  /** The size of the noncurrent versions, or undefined if it is unknown. */
+  readonly noncurrentBytes?: number | undefined;
   /** Whether the totals are only lower bounds. */
   readonly isLowerBound: boolean;
   /** The time since the totals were counted. */
@@ -38,15 +40,16 @@ export async function readTotals(
   const totals = new Map<string, BucketTotal>();
   const samples = parseMetrics(await reply.text());
   const [age] = samples("zs3_counted_age_seconds");
-  const bytes = new Map(
-    samples("zs3_bucket_bytes").map((one) => [one.labels["bucket"], one.value]),
-  );
+  const byBucket = (name: string) =>
+    new Map(samples(name).map((one) => [one.labels["bucket"], one.value]));
+  const [bytes, noncurrent] = [byBucket("zs3_bucket_bytes"), byBucket("zs3_bucket_older_bytes")];
   const isLowerBound = ["zs3_indexing_folders", "zs3_cluster_records_behind"]
     .flatMap(samples).some(({ value }) => value > 0);
   for (const { labels: { bucket = "" }, value } of samples("zs3_bucket_objects")) {
     totals.set(bucket, {
       objects: value,
       bytes: bytes.get(bucket) ?? 0,
+      noncurrentBytes: noncurrent.get(bucket),
       isLowerBound,
       ageSeconds: age?.value ?? 0,
     });

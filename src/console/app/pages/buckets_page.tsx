@@ -15,17 +15,20 @@ import { Button } from "../parts/button.tsx";
 import { useClient } from "../parts/client_context.ts";
 import { Dialog } from "../parts/dialog.tsx";
 import { Field, Switch } from "../parts/field.tsx";
-import { formatBytes, formatCount, formatDate, formatDateTime } from "../parts/format.ts";
+import { formatCount, formatDate, formatDateTime } from "../parts/format.ts";
 import { Icon } from "../parts/icon.tsx";
 import { goTo, linkTo } from "../parts/route.ts";
 import { Empty, Failure, Loading } from "../parts/states.tsx";
 import { useLoad } from "../parts/use_load.ts";
 import { findFolders, FolderList } from "./folder_list.tsx";
 import { formatAge } from "./status/time.tsx";
+import type { TargetReport } from "../../../jobs/replication/target_report.ts";
+import { listTargets } from "../api/replication.ts";
+import { BucketBadges, type BucketFacts, BucketSize, readFacts } from "./bucket_facts.tsx";
 
 /** The number of buckets above which a search field is shown. */
 const SEARCH_THRESHOLD = 8;
-/** The maximum number of buckets to count by listing when the server's totals are unavailable. */
+/** The maximum number of buckets whose settings are read, or that are counted by listing. */
 const COUNTED_MAX = 50;
 /** The age from which the totals are marked as stale. */
 const STALE_SECONDS = 5;
@@ -38,13 +41,16 @@ export function BucketsPage() {
   const names = buckets?.map(({ name }) => name).join() ?? "";
   const totals = useLoad((signal) => findTotals(client, buckets ?? [], signal), [names]).value;
   const named = useLoad((signal) => findFolders(client, signal), []).value;
+  const shown = (buckets ?? []).filter(({ name }) => name.includes(search.trim().toLowerCase()));
+  const facts = useFacts(shown.slice(0, COUNTED_MAX));
+  const targets = useLoad((signal) => listTargets(client, signal), []).value?.targets ?? [];
   if (error !== undefined) return <Failure error={error} onRetry={reload} />;
   if (buckets === undefined || (buckets.length === 0 && named === undefined)) return <Loading />;
   const folders = (named ?? []).filter(({ bucket, prefix }) =>
     prefix !== "" || !buckets.some(({ name }) => name === bucket)
   );
   const isEmpty = buckets.length + folders.length === 0;
-  const shown = buckets.filter(({ name }) => name.includes(search.trim().toLowerCase()));
+
   const ageSeconds = Math.max(0, ...Array.from(totals?.values() ?? [], (one) => one.ageSeconds));
   const create = (
     <Button kind="main" icon="plus" onPress={() => setCreating(true)}>Create bucket</Button>
@@ -70,7 +76,7 @@ export function BucketsPage() {
           {create}
         </Empty>
       )}
-      {buckets.length > 0 && <BucketTable buckets={shown} totals={totals} />}
+      {buckets.length > 0 && <BucketTable buckets={shown} {...{ totals, facts, targets }} />}
       {ageSeconds >= STALE_SECONDS && (
         <p class="toolbar hint">The objects were counted {formatAge(ageSeconds)}.</p>
       )}
@@ -83,16 +89,32 @@ export function BucketsPage() {
 interface BucketTableProps {
   readonly buckets: readonly Bucket[];
   readonly totals: ReadonlyMap<string, BucketTotal> | undefined;
+  readonly facts: ReadonlyMap<string, BucketFacts>;
+  readonly targets: readonly TargetReport[];
 }
 
-function BucketTable({ buckets, totals }: BucketTableProps) {
+/** Loads the facts of one bucket after the other, so that the next screen need not wait for them. */
+function useFacts(buckets: readonly Bucket[]): ReadonlyMap<string, BucketFacts> {
+  const client = useClient();
+  const [facts, setFacts] = useState<ReadonlyMap<string, BucketFacts>>(new Map());
+  useLoad(async (signal) => {
+    for (const { name } of buckets.filter(({ name }) => !facts.has(name))) {
+      if (signal.aborted) return;
+      const found = await readFacts(client, name);
+      setFacts((known) => new Map(known).set(name, found));
+    }
+  }, [buckets.map(({ name }) => name).join()]);
+  return facts;
+}
+
+function BucketTable({ buckets, totals, facts, targets }: BucketTableProps) {
   return (
     <table class="list">
       <thead>
         <tr>
           <th>Name</th>
           <th class="number">Objects</th>
-          <th class="number">Size</th>
+          <th class="number size">Size</th>
           <th class="wide-only">Created</th>
           <th>
             <span class="unseen">Settings</span>
@@ -110,9 +132,15 @@ function BucketTable({ buckets, totals }: BucketTableProps) {
                   <Icon name="bucket" />
                   {name}
                 </a>
+                <BucketBadges
+                  facts={facts.get(name)}
+                  targets={targets.filter(({ bucket }) => bucket === name)}
+                />
               </td>
               <td class="number">{total && least + formatCount(total.objects)}</td>
-              <td class="number">{total && least + formatBytes(total.bytes)}</td>
+              <td class="number">
+                {total && <BucketSize total={total} facts={facts.get(name)} />}
+              </td>
               <td class="wide-only" title={formatDateTime(created)}>{formatDate(created)}</td>
               <td class="actions">
                 <a

@@ -1,6 +1,6 @@
 /** The upload progress panel, which is shown in a corner of every screen. */
 
-import { useEffect } from "preact/hooks";
+import { useEffect, useRef } from "preact/hooks";
 import { Button } from "../parts/button.tsx";
 import { counted, formatBytes, formatCount } from "../parts/format.ts";
 import { useStore } from "../parts/store.ts";
@@ -25,6 +25,8 @@ const ORDER = ["failed", "running", "paused", "waiting"] as const;
  */
 const REQUEST_BYTES = 1_000_000;
 
+const COMPLETE_SHOWN_MS = 8_000;
+
 export function UploadPanel() {
   const all = useStore(uploads);
   const byState = Object.groupBy(all, ({ state }) => state);
@@ -35,6 +37,16 @@ export function UploadPanel() {
     addEventListener("beforeunload", confirmLeave);
     return () => removeEventListener("beforeunload", confirmLeave);
   }, [open.length === 0]);
+  // A skipped or canceled file keeps the panel open, so that the user does not miss it.
+  const isComplete = all.length > 0 && byState.done?.length === all.length;
+  const panel = useRef<HTMLElement>(null);
+  useEffect(() => {
+    if (!isComplete) return;
+    const timer = setInterval(() => {
+      if (!panel.current?.matches(":hover, :focus-within")) forgetFinished();
+    }, COMPLETE_SHOWN_MS);
+    return () => clearInterval(timer);
+  }, [isComplete, all.length]);
   if (all.length === 0) return null;
   const done = byState.done ?? [];
   const wanted = [...done, ...open];
@@ -47,7 +59,7 @@ export function UploadPanel() {
     ? formatBytes(totalBytes)
     : `${formatBytes(sentBytes)} of ${formatBytes(totalBytes)}`;
   return (
-    <section class="uploads" aria-label="Uploads">
+    <section ref={panel} class="uploads" aria-label="Uploads">
       <header>
         <h2 aria-live="polite" aria-busy={open.length > 0}>
           {open.length > 0 && `${formatCount(done.length)} of `}

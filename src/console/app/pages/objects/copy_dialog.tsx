@@ -12,6 +12,7 @@ import { useLoad } from "../../parts/use_load.ts";
 import { type CopyPlan, copySelection } from "./copy_selection.ts";
 import type { SelectionDialogProps, Task } from "./selection.ts";
 import { TaskDialog } from "./task_dialog.tsx";
+import { readVersioning } from "../../api/bucket_settings.ts";
 
 interface Question {
   readonly warnings: readonly string[];
@@ -33,6 +34,7 @@ export function RenameDialog(props: SelectionDialogProps) {
   return (
     <TaskDialog title="Rename" action="Rename" onClose={onClose} onSubmit={submit}>
       <Field label="New name" value={name} onChange={setName} />
+      <MoveNotice bucket={bucket} />
       {confirmation}
     </TaskDialog>
   );
@@ -72,8 +74,22 @@ export function CopyDialog(props: SelectionDialogProps & { readonly action: "Mov
         onChange={setBucket}
         suggestions={buckets?.map(({ name }) => name)}
       />
+      {action === "Move" && <MoveNotice bucket={selection.bucket} />}
       {confirmation}
     </TaskDialog>
+  );
+}
+
+/** Explains what a rename or move costs, because S3 can only copy an object and delete it. */
+function MoveNotice({ bucket }: { readonly bucket: string }) {
+  const client = useClient();
+  const { value: versioning } = useLoad(() => readVersioning(client, bucket), [bucket]);
+  return (
+    <p class="hint">
+      Each file is copied and then deleted, so its date becomes today.
+      {versioning &&
+        " This bucket keeps the originals as versions, so the files will take twice the space."}
+    </p>
   );
 }
 

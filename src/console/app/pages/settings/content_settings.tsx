@@ -6,6 +6,7 @@ import { Dialog } from "../../parts/dialog.tsx";
 import { Choice, Field } from "../../parts/field.tsx";
 import { formatBytes } from "../../parts/format.ts";
 import { type BucketSetting, Setting, useSetting } from "./setting.tsx";
+import { quotaOf } from "../../api/bucket_settings.ts";
 
 const ALGORITHMS = {
   "": "Only on client request",
@@ -65,13 +66,6 @@ function QuotaDialog({ setting, onClose }: DialogProps) {
       />
     </Dialog>
   );
-}
-
-function quotaOf(document: string | undefined): { bytes: number; whenFull: string } {
-  if (document === undefined) return { bytes: 0, whenFull: "refuse" };
-  const root = parseXml(document);
-  const bytes = Number(textOf(root, "StorageQuota"));
-  return { bytes, whenFull: textOf(root, "WhenFull") || "refuse" };
 }
 
 export function EncryptionSetting({ bucket }: { readonly bucket: string }) {

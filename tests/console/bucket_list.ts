@@ -1,0 +1,44 @@
+/** Tests what the list of buckets says about each, and the notice before a rename. */
+
+import { assertEquals } from "@std/assert";
+import { PutBucketVersioningCommand } from "@aws-sdk/client-s3";
+import { ConsoleVisit } from "../support/console_visit.ts";
+import { ObjectClient } from "../support/object_client.ts";
+import { startZs3 } from "../support/remote_targets.ts";
+import { until } from "../support/until.ts";
+
+export async function listBuckets(): Promise<void> {
+  await using target = await startZs3({ buckets: ["copy"] });
+  const remote = target.url.replace("//", `//${target.accessKey}:${target.secretKey}@`);
+  const flags = ["--buckets=kept:size=1M,plain,site:public", `--replicate=kept=${remote}/copy`];
+  await using visit = await ConsoleVisit.start({ flags });
+  using client = new ObjectClient(visit.program);
+  const VersioningConfiguration = { Status: "Enabled" };
+  await client.send(new PutBucketVersioningCommand({ Bucket: "kept", VersioningConfiguration }));
+  for (const text of "ab") await client.put("kept", "folder/file", text.repeat(250_000));
+  await visit.signIn();
+
+  const expected = [
+    /^kept Versioned Copied 1 250 KB 500 KB with versions 47% of 1.0 MB/,
+    /^plain 0 0 /,
+    /^site Public 0 0 /,
+  ];
+  let rows = [];
+  let reloadMs = Date.now() + 5_000;
+  await until(async () => {
+    // The page shows the totals and the state of the copy as they were when it was loaded.
+    if (Date.now() > reloadMs) [reloadMs] = [Date.now() + 10_000, await visit.page.reload()];
+    rows = await visit.page.$$eval(
+      "tbody tr",
+      (all) => all.map((row) => row.innerText.replace(/\s+/g, " ").trim()),
+    );
+    return expected.every((pattern, at) => pattern.test(rows[at]));
+  }, () => `the rows: ${rows.join("\n")}`);
+
+  await visit.open("#/objects/kept/");
+  await visit.toggle("Select folder/");
+  await visit.press("Rename");
+  await visit.sees("its date becomes today");
+  await visit.sees("will take twice the space");
+  assertEquals(visit.faults, []);
+}
