@@ -75,6 +75,7 @@ const SOAK = [
   "clients/sessions.test.ts",
   "cluster/blocks/ledger.test.ts",
   "contract/postgres_store.test.ts",
+  "e2e/appliance.test.ts",
   "e2e/build.test.ts",
   "e2e/console_files.test.ts",
   "e2e/object_store_http.test.ts",
@@ -153,6 +154,7 @@ const ORDER = [
 
 /** The starting order of the soak tier, longest first. The remaining files are short. */
 const SOAK_ORDER = [
+  "e2e/appliance.test.ts",
   "faults/backup.test.ts",
   "faults/postgres.test.ts",
   "faults/fault_loop.test.ts",

@@ -9,9 +9,10 @@ import { LocalCluster } from "../support/local_cluster.ts";
 import { Program } from "../support/program.ts";
 import { exchange } from "../support/raw_http.ts";
 import { CREDENTIALS } from "../support/raw_request.ts";
-import { findTool } from "../support/tools.ts";
+import { findTool, runTool } from "../support/tools.ts";
 import { until } from "../support/until.ts";
 import { amzDate, authorization } from "../contract/http_store/signer.ts";
+import { fileURLToPath } from "node:url";
 
 const PATH = "/_zs3/metrics";
 
@@ -50,6 +51,19 @@ async function scrape(url: string, headers: HeadersInit = {}): Promise<[number, 
   const response = await fetch(url + PATH, { headers });
   return [response.status, await response.text()];
 }
+
+Deno.test({
+  name: "the shipped alert rules fire, and use only metrics that exist",
+  ignore: findTool("promtool") === undefined,
+  async fn() {
+    const read = (path: string) => Deno.readTextFileSync(new URL(path, import.meta.url));
+    const cases = fileURLToPath(new URL("../fixtures/prometheus_alerts_test.yml", import.meta.url));
+    await runTool(findTool("promtool"), ["test", "rules", cases]);
+    const names = read("../../scripts/appliance/prometheus_alerts.yml").match(/zs3_\w+/g);
+    const page = read("../../src/manual/metrics.md");
+    assertEquals(names.filter((name) => !page.includes(`\`${name}\``)), []);
+  },
+});
 
 /** Returns promtool's complaints, or "" if promtool is not installed. */
 async function complaints(text: string): Promise<string> {

@@ -51,7 +51,8 @@ async function makeShim(dir: string): Promise<string> {
 
 /** Returns the README, then the client settings that all examples need, then the other pages. */
 function listPages(): URL[] {
-  const names = Array.from(Deno.readDirSync(MANUAL), ({ name }) => name).sort();
+  const names = Array.from(Deno.readDirSync(MANUAL), ({ name }) => name).sort()
+    .filter((name) => name !== "appliance.md"); // appliance.test.ts runs it under systemd.
   return [
     README,
     ...Array.from(new Set(["clients.md", ...names]), (name) => new URL(name, MANUAL)),
