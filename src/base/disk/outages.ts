@@ -1,9 +1,5 @@
 /** Tracks the current outages of a store, and logs the start and the end of each. */
 
-import { systemReason } from "../start_error.ts";
-import { type Files, isDiskFull } from "./files.ts";
-import { modifyDirectory } from "./folder_syncs.ts";
-
 export interface OutageLog {
   /**
    * Reports a background failure that will be retried. `error` is omitted if `what` is a complete
@@ -69,27 +65,4 @@ export function findDiskOutage(
   if (!catalog.isInPlace()) return "the data directory is missing";
   if (of === "reads") return undefined;
   return catalog.findWriteOutage() ?? (reserve?.isFull ? DISK_FULL : undefined);
-}
-
-/**
- * Returns the reason why `.tmp` accepts no new files, for example after the file system was
- * remounted read-only. Every new object or block passes through that directory.
- */
-export function findTempOutage(files: Files, dataDir: string): string | undefined {
-  return findDirectoryOutage(files, dataDir, ".tmp");
-}
-
-/** Returns the reason why a subdirectory of the data directory accepts no new entries. */
-export function findDirectoryOutage(
-  files: Files,
-  dataDir: string,
-  name: string,
-): string | undefined {
-  try {
-    modifyDirectory(files, `${dataDir}/${name}`);
-    return undefined;
-  } catch (error) {
-    if (isDiskFull(error)) return DISK_FULL;
-    return `${name} in the data directory is not writable: ${systemReason(error)}`;
-  }
 }

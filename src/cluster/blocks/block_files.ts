@@ -14,7 +14,7 @@ import {
   type OpenFile,
 } from "../../base/disk/files.ts";
 import { FolderSyncs } from "../../base/disk/folder_syncs.ts";
-import { findDirectoryOutage, findTempOutage } from "../../base/disk/outages.ts";
+import { DirectoryProbe } from "../../base/disk/directory_probe.ts";
 import type { Durability } from "../../base/disk/group_commit.ts";
 
 export interface BlockFilesOptions {
@@ -48,6 +48,7 @@ export class BlockFiles {
   readonly #folders: Set<string>;
   /** The subdirectories in which a write has failed, and which have not been writable since. */
   readonly #failedFolders = new Set<string>();
+  readonly #probes: readonly DirectoryProbe[];
 
   constructor(options: BlockFilesOptions) {
     this.#dataDir = options.dataDir;
@@ -57,6 +58,7 @@ export class BlockFiles {
     this.#files = options.files;
     this.#random = options.random;
     this.#folderSyncs = new FolderSyncs(options.files);
+    this.#probes = [".tmp", ".cas"].map((name) => this.#newProbe(name));
     this.#folders = new Set(
       options.files.readDirectorySync(this.#root).map(({ name }) => name),
     );
@@ -88,13 +90,14 @@ export class BlockFiles {
    */
   async write(hash: string, bytes: Uint8Array): Promise<void> {
     const folder = hash.slice(0, 2);
-    await this.#makeFolder(folder);
     const temp = this.#newTemp();
     try {
+      await this.#makeFolder(folder);
       await this.#writeTemp(temp, bytes);
       this.#files.rename(temp, this.#path(hash));
     } catch (error) {
       this.#failedFolders.add(folder);
+      for (const probe of this.#probes) probe.noteFailure();
       // The subdirectory may have been removed, in which case the next write creates it again.
       if (isMissing(error)) this.#folders.delete(folder);
       await this.discard(temp);
@@ -108,12 +111,13 @@ export class BlockFiles {
    * `.cas` is probed only after a write to it has failed.
    */
   findOutage(): string | undefined {
-    const probe = (name: string) => findDirectoryOutage(this.#files, this.#dataDir, name);
-    const outage = findTempOutage(this.#files, this.#dataDir) ?? probe(".cas");
-    if (outage !== undefined) return outage;
+    for (const probe of this.#probes) {
+      const outage = probe.findOutage();
+      if (outage !== undefined) return outage;
+    }
     for (const folder of this.#failedFolders) {
       const isRemoved = this.#files.stat(this.#folder(folder)) === undefined;
-      const folderOutage = isRemoved ? undefined : probe(`.cas/${folder}`);
+      const folderOutage = isRemoved ? undefined : this.#newProbe(`.cas/${folder}`).findOutage();
       if (folderOutage !== undefined) return folderOutage;
       this.#failedFolders.delete(folder);
     }
@@ -176,6 +180,10 @@ export class BlockFiles {
     using file = this.#files.create(path);
     await file.write(bytes);
     if (this.#isStrict) await file.sync();
+  }
+
+  #newProbe(name: string): DirectoryProbe {
+    return new DirectoryProbe(this.#files, this.#dataDir, name);
   }
 
   #newTemp(): string {

@@ -126,6 +126,14 @@ Deno.test("a disk is added without moving blocks, and is filled by its free spac
   }
 });
 
+Deno.test("inspecting idle disks writes nothing", async () => {
+  await using node = await Node.make("data", "a");
+  const folders = ["data/.tmp", "data/.cas", "a/.tmp", "a/.cas"].map((name) => node.path(name));
+  for (const folder of folders) Deno.utimeSync(folder, 0, 0);
+  assertEquals([node.states(), node.blocks.findOutage()], ["online,online", undefined]);
+  assertEquals(folders.map((folder) => Deno.statSync(folder).mtime.getTime()), [0, 0, 0, 0]);
+});
+
 Deno.test("an unmounted disk is an outage, and its mount point stays empty", async () => {
   await using node = await Node.make("a", "b");
   await node.writeAll();

@@ -3,7 +3,7 @@
  * writable. Nothing is ever written to a directory without a marker.
  */
 
-import { type DiskSpace, isDiskFull } from "../../../base/disk/files.ts";
+import { type DiskSpace, errorCodeOf, isDiskFull } from "../../../base/disk/files.ts";
 import { DiskReserve } from "../../../base/disk/disk_reserve.ts";
 import { DISK_FULL, type Outages } from "../../../base/disk/outages.ts";
 import { systemReason } from "../../../base/start_error.ts";
@@ -15,6 +15,7 @@ import {
   DATA_DIR_ID,
   type DiskEntry,
   findMismatch,
+  MARKER,
   readMarker,
   removeBlockIndex,
   writeMarker,
@@ -187,6 +188,12 @@ export class BlockDir implements Disk {
   }
 
   #findWriteOutage(): string | undefined {
+    try {
+      // This fails on a file system that has become read-only, and writes nothing on any other.
+      this.#options.files.open(`${this.path}/${MARKER}`, true)?.close();
+    } catch (error) {
+      if (errorCodeOf(error) === "EROFS") return "its file system is read-only";
+    }
     const outage = this.#store?.findOutage();
     return outage === DISK_FULL ? undefined : outage?.replace(" in the data directory", "");
   }
