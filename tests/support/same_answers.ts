@@ -32,6 +32,8 @@ const VOLATILE = new RegExp(
     "x-amz-(request-id|id-2|replication-status))$",
 );
 
+const REQUEST_IDS = /<(RequestId|HostId)>.*?<\/\1>|"RequestId":"\w+"/g;
+
 /** Returns the response to each request, by the request. Without credentials, it is anonymous. */
 export async function readAnswers(
   url: string,
@@ -44,7 +46,7 @@ export async function readAnswers(
     const response = await (client?.fetch(url + path, { headers, aws: { service } }) ??
       fetch(url + path, { headers }));
     const bytes = await response.bytes();
-    const text = new TextDecoder().decode(bytes).replace(/<(RequestId|HostId)>.*?<\/\1>/g, "");
+    const text = new TextDecoder().decode(bytes).replace(REQUEST_IDS, "");
     const isContent = response.ok && response.headers.has("etag");
     answers[path] = {
       status: response.status,

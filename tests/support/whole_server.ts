@@ -20,7 +20,9 @@ export function clientOf(url: string, { accessKeyId, secretAccessKey } = ADMIN) 
   const client = new AwsClient({ accessKeyId, secretAccessKey, service: "s3", retries: 3 });
   const send = async (method: string, path: string, body?: BodyInit, headers = {}) => {
     const response = await client.fetch(url + path, { method, body, headers });
-    return { status: response.status, headers: response.headers, text: await response.text() };
+    const bytes = await response.bytes();
+    const text = new TextDecoder().decode(bytes);
+    return { status: response.status, headers: response.headers, bytes, text };
   };
   /** Works like `send`, and throws unless the request succeeds. */
   const must: typeof send = async (method, path, body, headers) => {

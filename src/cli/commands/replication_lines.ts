@@ -55,7 +55,7 @@ export function statusLines(overview: ReplicationOverview): string[] {
 export function describeServerTarget(server: ServerTargetReport): string {
   const { url, state, buckets, savedAt } = server;
   return `replication of the server to ${url}: ${state}, ${count(buckets, "bucket")}, ` +
-    `users and settings ${savedAt === null ? "not copied yet" : `as of ${savedAt}`}, ` +
+    (savedAt === null ? "" : `users and settings as of ${savedAt}, `) +
     `proved restorable: ${describeProof(server)}`;
 }
 

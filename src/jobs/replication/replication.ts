@@ -343,7 +343,7 @@ export class Replication implements AsyncDisposable {
     return [...reports, ...lost.map(reportLostTarget)];
   }
 
-  /** A directory has no owner record and no stored state. Its destination checks it. */
+  /** A directory has no owner record and no stored state. `Mirrors` checks it. */
   async #findHealth(server: ServerTarget, buckets?: readonly BucketInfo[]): Promise<ServerHealth> {
     if (isRemote(server)) return await this.serverCopies.findHealth(server, buckets);
     const outage = this.#mirrors?.find(server.url)?.outage;

@@ -1,13 +1,14 @@
 /** Manages replication targets and their rules. No response contains a target's credentials. */
 
+import type { ReplicationOverview } from "../../../jobs/replication/replication.ts";
+import type { ServerTargetReport } from "../../../jobs/replication/server/server_report.ts";
 import type { TargetReport } from "../../../jobs/replication/target_report.ts";
 import type { ReplicationRule } from "../../../store/rules/replication_targets.ts";
 import { readSetting, writeSetting } from "./bucket_settings.ts";
 import type { Client } from "./client.ts";
 import { element, parseXml, textOf } from "./xml.ts";
 
-export interface TargetList {
-  readonly targets: readonly TargetReport[];
+export interface TargetList extends ReplicationOverview {
   /** Whether the user may add and remove targets. */
   readonly canChange: boolean;
 }
@@ -37,6 +38,24 @@ export async function addRule(
 ): Promise<string[]> {
   const response = await command(client, "add", { bucket }, JSON.stringify(rule));
   return (await response.json()).fallbacks;
+}
+
+/** Adds a target for the whole server. Returns what the target cannot do. */
+export async function addServerTarget(
+  client: Client,
+  target: Omit<NewRule, "prefix"> & { readonly excluded: readonly string[] },
+): Promise<string[]> {
+  const response = await command(client, "add", { all: "true" }, JSON.stringify(target));
+  const { fallbacks, usesDefaultKeys } = await response.json();
+  const warning = "with the default credentials, anyone who reads the copy can decrypt its users";
+  return usesDefaultKeys ? [...fallbacks, warning] : fallbacks;
+}
+
+export async function removeServerTarget(
+  client: Client,
+  { id }: ServerTargetReport,
+): Promise<void> {
+  await command(client, "remove", { all: "true", id });
 }
 
 export async function removeTarget(client: Client, { bucket, id }: TargetReport): Promise<void> {

@@ -28,9 +28,9 @@ import {
   historyNameOf,
   identityOf,
   isPlain,
+  isSaved,
   type KeyHistory,
   recordedIdOf,
-  type RecordedObject,
   type RecordedVersion,
   toRecorded,
 } from "./key_history.ts";
@@ -51,8 +51,6 @@ const CONTENT_LOST = "the saved content of one of its versions is damaged or mis
 export class HistoryDestination implements Destination {
   readonly #options: HistoryDestinationOptions;
   readonly #ordinary: BucketDestination;
-  /** The keys of the current batch of a comparison whose saved content must be sent again. */
-  readonly #lost = new Set<string>();
 
   /** Takes ownership of `ordinary` and `root`. */
   constructor(options: HistoryDestinationOptions) {
@@ -94,7 +92,7 @@ export class HistoryDestination implements Destination {
       HistoryWriter.open({
         ...{ store, target, copiesDeletions, remote: this.#ordinary.remote },
         folder: new HistoryFolder(root, bucket.name, originOf(bucket)),
-        isResend: isResend || this.#lost.has(target.key),
+        isResend,
       });
     let writer = bucket.versioning === undefined ? undefined : await openWriter();
     await writer?.prepare();
@@ -105,7 +103,7 @@ export class HistoryDestination implements Destination {
       });
     // A new ordinary copy has a new identity, which outdates any history.
     const isDone = writer === undefined && result.outcome === "copied" && !isResend &&
-      !this.#lost.has(target.key) && await this.#isPlain(target);
+      await this.#isPlain(target);
     if (isDone) return result;
     writer ??= await openWriter();
     await writer.finish();
@@ -136,7 +134,6 @@ export class HistoryDestination implements Destination {
       return taken;
     };
     for await (let batch of this.#ordinary.compare(bucket, query)) {
-      this.#lost.clear();
       for (let taken; (taken = await take(batch.last)).length > 0;) {
         batch = await this.#compareKeys(batch, taken, { folder, names, query });
       }
@@ -144,7 +141,6 @@ export class HistoryDestination implements Destination {
       last = batch.last;
     }
     for (let taken; (taken = await take(undefined)).length > 0;) {
-      this.#lost.clear();
       yield await this.#compareKeys({ ...NO_DIFFERENCES, last }, taken, { folder, names, query });
     }
     if (query.isVerifying) return;
@@ -245,9 +241,7 @@ export class HistoryDestination implements Destination {
       return isOutdated ? undefined : "the target has other versions or attributes";
     }
     for (const version of existingVersions(history).filter(isSaved)) {
-      if (await folder.hasContent(version)) continue;
-      this.#lost.add(history.key);
-      return CONTENT_LOST;
+      if (!await folder.hasContent(version)) return CONTENT_LOST;
     }
     return undefined;
   }
@@ -273,8 +267,4 @@ export class HistoryDestination implements Destination {
       token = page.token;
     } while (token !== undefined);
   }
-}
-
-function isSaved(version: RecordedVersion): version is RecordedObject {
-  return version.kind === "object" && version.savedHash !== undefined;
 }

@@ -9,6 +9,7 @@ import { encryptedSize } from "../../../store/encryption/chunk_format.ts";
 import { EtagHash, findContentHash, storedBytesOf } from "../../../store/etag_hash.ts";
 import type { Body } from "../../../store/object_store.ts";
 import type { RemoteBucket } from "../../remote/remote_bucket.ts";
+import { unlessStatus } from "../../remote/remote_error.ts";
 import { sourceDamaged } from "../../remote/source_bytes.ts";
 import { REMOTE_READ_ATTEMPTS_MAX, withRetries } from "../../remote/with_retries.ts";
 import {
@@ -72,8 +73,11 @@ export class HistoryFolder {
     return putBytes(this.#root, this.#path + historyNameOf(history.key), encodeDocument(history));
   }
 
-  delete(key: string): Promise<void> {
-    return deleteBytes(this.#root, this.#path + historyNameOf(key));
+  async delete(key: string): Promise<void> {
+    await unlessStatus(
+      [404],
+      this.#root.call(this.#path + historyNameOf(key), { method: "DELETE" }),
+    );
   }
 
   markComplete(): Promise<void> {

@@ -10,7 +10,7 @@ import type { Body, Target } from "../../../store/object_store.ts";
 import type { Store } from "../../../store/store.ts";
 import { NULL_VERSION, versionIdOf } from "../../../store/version_id.ts";
 import type { RemoteBucket } from "../../remote/remote_bucket.ts";
-import { unlessStatus } from "../../remote/remote_error.ts";
+import { RemoteError, unlessStatus } from "../../remote/remote_error.ts";
 import type { RemoteObject } from "../../remote/remote_object.ts";
 import { ImportStopped } from "../../import/import_contract.ts";
 import { download } from "../../import/remote_read.ts";
@@ -19,6 +19,7 @@ import {
   identityOf,
   isInCopy,
   isPlain,
+  isSaved,
   keepRemoved,
   type KeyHistory,
   recordedIdOf,
@@ -50,8 +51,10 @@ export async function readVersions(
   const first = (await store.listVersions(bucket, query)).entries
     .filter((entry) => entry.kind !== "prefix").filter((entry) => infoOf(entry).key === key);
   if (first.length < query.limit) return first.map(toRecorded);
-  const { value = [] } = await allVersions(store, bucket, { prefix: key }).next();
-  return value.filter((entry: typeof first[0]) => infoOf(entry).key === key).map(toRecorded);
+  for await (const versions of allVersions(store, bucket, { prefix: key })) {
+    return versions.filter((entry) => infoOf(entry).key === key).map(toRecorded);
+  }
+  return [];
 }
 
 /** Returns the ordinary copy. A key that is too long for the target has none. */
@@ -116,12 +119,26 @@ export class HistoryWriter {
     const earlierMs = identity === this.#old?.copy ? this.#old?.deletedMs : undefined;
     const deletedMs = existing.length === 0 ? earlierMs ?? Date.now() : undefined;
     const history = JSON.parse(JSON.stringify({ key, copy: identity, deletedMs, versions }));
-    if (needsHistory(history, copy)) {
-      if (!isDeepStrictEqual(history, this.#old)) await folder.put(history);
-    } else if (this.#old !== undefined || this.#isDamaged) await folder.delete(key);
+    const isStored = this.#old !== undefined || this.#isDamaged;
+    const isNeeded = needsHistory(history, copy);
+    // Only a target that copies deletions is sure to permit them.
+    if (isStored && !isNeeded && copiesDeletions) await folder.delete(key);
+    else if (isDeepStrictEqual(history, this.#old)) await this.#resendLost(existing);
+    else if (isStored || isNeeded) await folder.put(history);
     const kept = new Set(versions.map(recordedIdOf));
     for (const [id, version] of this.#known) {
       if (version.savedHash !== undefined && !kept.has(id)) await folder.deleteContent(version);
+    }
+  }
+
+  /** Checks the saved content. An update that changes nothing comes from a failed comparison. */
+  async #resendLost(existing: readonly RecordedVersion[]): Promise<void> {
+    const { store, folder } = this.#options;
+    for (const version of existing.filter(isSaved)) {
+      if (await folder.hasContent(version)) continue;
+      await folder.saveContent(version, () => readStored(store, version))
+        .catch((error) => isGone(error) || Promise.reject(error));
+      this.sentBytes += version.info.size;
     }
   }
 
@@ -171,7 +188,7 @@ export class HistoryWriter {
     } catch (error) {
       if (error instanceof ImportStopped) throw error.cause;
       // A damaged copy of a deleted version must not hold up the versions that exist.
-      if (remote.signal.aborted || (error as { isRetryable?: boolean }).isRetryable) throw error;
+      if (remote.signal.aborted || (error instanceof RemoteError && error.isRetryable)) throw error;
     }
   }
 }

@@ -132,3 +132,7 @@ export function keepRemoved(
   const isWritten = existing.some((version) => !oldIds.has(recordedIdOf(version)));
   return isWritten ? recent.slice(0, REMOVED_KEPT_MAX) : recent;
 }
+
+export function isSaved(version: RecordedVersion): version is RecordedObject {
+  return version.kind === "object" && version.savedHash !== undefined;
+}

@@ -36,8 +36,9 @@ export async function findBytes(remote: RemoteBucket, key: string): Promise<Buff
   return Buffer.concat(chunks);
 }
 
+/** Credentials that may not delete anything only make unused objects accumulate. */
 export async function deleteBytes(remote: RemoteBucket, key: string): Promise<void> {
-  await unlessStatus([404], remote.call(key, { method: "DELETE" }));
+  await unlessStatus([403, 404], remote.call(key, { method: "DELETE" }));
 }
 
 /** Encodes a document as JSON in gzip, whose checksum reveals damage. */

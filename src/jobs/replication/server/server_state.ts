@@ -108,12 +108,7 @@ export async function saveState(
     data: data.toString("base64"),
   };
   await putBytes(root, name, encodeDocument(envelope));
-  for (const { name } of listExpired(old)) {
-    await deleteBytes(root, name).catch((error) => {
-      // Credentials that may not delete only make the generations accumulate.
-      if (!(error instanceof RemoteError && error.status === 403)) throw error;
-    });
-  }
+  for (const { name } of listExpired(old)) await deleteBytes(root, name);
   return { name, number, savedMs: nowMs };
 }
 

@@ -2,7 +2,7 @@
 
 import { useState } from "preact/hooks";
 import { listBuckets } from "../../api/buckets.ts";
-import { addRule } from "../../api/replication.ts";
+import { addRule, addServerTarget } from "../../api/replication.ts";
 import { useClient } from "../../parts/client_context.ts";
 import { Dialog } from "../../parts/dialog.tsx";
 import { Field, Switch } from "../../parts/field.tsx";
@@ -15,16 +15,19 @@ const EMPTY = {
   accessKeyId: "",
   secretKey: "",
   prefix: "",
+  excluded: "",
   region: "",
   bandwidth: "",
 };
 
 export interface AddRuleDialogProps {
+  /** Whether the target receives the whole server instead of one bucket. */
+  readonly isWhole: boolean;
   readonly onClose: () => void;
   readonly onAdded: () => void;
 }
 
-export function AddRuleDialog({ onClose, onAdded }: AddRuleDialogProps) {
+export function AddRuleDialog({ isWhole, onClose, onAdded }: AddRuleDialogProps) {
   const client = useClient();
   const { value: buckets = [] } = useLoad((signal) => listBuckets(client, signal), []);
   const [form, setForm] = useState(EMPTY);
@@ -34,32 +37,50 @@ export function AddRuleDialog({ onClose, onAdded }: AddRuleDialogProps) {
     onChange: (value: string) => setForm((old) => ({ ...old, [name]: value })),
   });
   const submit = async () => {
-    if (form.bucket.trim() === "") throw new Error("Choose the bucket to copy.");
-    const fallbacks = await addRule(client, form.bucket.trim(), {
+    if (!isWhole && form.bucket.trim() === "") throw new Error("Choose the bucket to copy.");
+    const target = {
       url: form.url.trim(),
       accessKeyId: form.accessKeyId.trim(),
       secretKey: form.secretKey,
       region: form.region.trim() || undefined,
       bytesPerSecond: parseBandwidth(form.bandwidth),
-      prefix: form.prefix || undefined,
       copiesDeletions,
-    });
+    };
+    const excluded = form.excluded.split(/[\s,]+/).filter(Boolean);
+    const fallbacks = isWhole
+      ? await addServerTarget(client, { ...target, excluded })
+      : await addRule(client, form.bucket.trim(), { ...target, prefix: form.prefix || undefined });
     const notes = fallbacks.map((text) => `${text.charAt(0).toUpperCase()}${text.slice(1)}.`);
-    notify(["Added the rule.", ...notes].join(" "));
+    notify([isWhole ? "Added the target." : "Added the rule.", ...notes].join(" "));
     onAdded();
   };
   return (
-    <Dialog title="Add a replication rule" action="Add" onClose={onClose} onSubmit={submit}>
-      <Field
-        label="Source bucket"
-        {...bind("bucket")}
-        suggestions={buckets.map(({ name }) => name)}
-        isFocused
-      />
+    <Dialog
+      title={isWhole ? "Copy the whole server" : "Add a replication rule"}
+      action="Add"
+      onClose={onClose}
+      onSubmit={submit}
+    >
+      {isWhole && (
+        <p>
+          Every present and future bucket is copied, with its versions and settings, and so are the
+          users. For a restore, keep the target's credentials and the administrator's credentials
+          somewhere else, and also the master key if any object is encrypted.
+        </p>
+      )}
+      {!isWhole && (
+        <Field
+          label="Source bucket"
+          {...bind("bucket")}
+          suggestions={buckets.map(({ name }) => name)}
+          isFocused
+        />
+      )}
       <Field
         label="Target URL"
         {...bind("url")}
-        placeholder="https://s3.example.com/photos-copy"
+        isFocused={isWhole}
+        placeholder={`https://s3.example.com/${isWhole ? "my-backup" : "photos-copy"}`}
         hint={"The URL includes the name of the target bucket, which must exist. " +
           "Adding a URL again replaces its credentials, region and limit."}
       />
@@ -71,11 +92,21 @@ export function AddRuleDialog({ onClose, onAdded }: AddRuleDialogProps) {
         autoComplete="new-password"
         hint="It is stored encrypted, and is never shown."
       />
-      <Field
-        label="Key prefix"
-        {...bind("prefix")}
-        hint="If it is empty, a new target receives all objects, and an existing one keeps its prefixes."
-      />
+      {isWhole
+        ? (
+          <Field
+            label="Excluded buckets"
+            {...bind("excluded")}
+            hint="Separate the names with commas. Caches are excluded in any case."
+          />
+        )
+        : (
+          <Field
+            label="Key prefix"
+            {...bind("prefix")}
+            hint="If it is empty, a new target receives all objects, and an existing one keeps its prefixes."
+          />
+        )}
       <div class="field-pair">
         <Field label="Region" {...bind("region")} placeholder="Automatic" />
         <Field label="Limit in MB/s" {...bind("bandwidth")} placeholder="Unlimited" />

@@ -13,7 +13,7 @@ import {
   formatSeconds,
 } from "../../parts/format.ts";
 
-const STATES: Readonly<Record<TargetReport["state"], string>> = {
+export const STATES: Readonly<Record<TargetReport["state"], string>> = {
   current: "Up to date",
   unknown: "Unknown",
   copying: "Copying",
@@ -37,7 +37,7 @@ export function TargetCard({ target, canChange, onChange }: TargetCardProps) {
     onChange();
   };
   const hasFailed = state === "current" && failedObjects > 0;
-  const facts = Object.entries({
+  const facts = {
     State: hasFailed ? "Incomplete" : STATES[state],
     Lag: formatSeconds(target.lagSeconds),
     Backlog: counted(target.backlog, "change"),
@@ -45,12 +45,12 @@ export function TargetCard({ target, canChange, onChange }: TargetCardProps) {
     Copied: `${counted(target.copiedObjects, "object")}, ${formatBytes(target.copiedBytes)}`,
     "Proved restorable": target.provedAt ? formatDateTime(new Date(target.provedAt)) : "Not yet",
     ...(bytesPerSecond && { Limit: `${formatBytes(bytesPerSecond)}/s` }),
-  });
+  };
   return (
     <article class="target">
       <header class="section-head">
         <h3>{url}</h3>
-        {canChange && !target.isDeclared && (
+        {canChange && !target.isDeclared && !target.serverTargetId && (
           <ConfirmButton
             kind="quiet"
             icon="trash"
@@ -64,14 +64,7 @@ export function TargetCard({ target, canChange, onChange }: TargetCardProps) {
         )}
       </header>
       {target.isDeclared && <p class="hint">This target is set in the server's configuration.</p>}
-      <dl>
-        {facts.map(([name, text]) => (
-          <div key={name}>
-            <dt class="hint">{name}</dt>
-            <dd>{text}</dd>
-          </div>
-        ))}
-      </dl>
+      <Facts facts={facts} />
       {target.drillNote && <p class="hint">Last restore drill: {target.drillNote}</p>}
       {problems.map((text, at) => <p key={at} class="problem">{text}</p>)}
       {failures.length > 0 && (
@@ -89,6 +82,19 @@ export function TargetCard({ target, canChange, onChange }: TargetCardProps) {
       )}
       <RuleList target={target} onChange={onChange} />
     </article>
+  );
+}
+
+export function Facts({ facts }: { readonly facts: Readonly<Record<string, string>> }) {
+  return (
+    <dl>
+      {Object.entries(facts).map(([name, text]) => (
+        <div key={name}>
+          <dt class="hint">{name}</dt>
+          <dd>{text}</dd>
+        </div>
+      ))}
+    </dl>
   );
 }
 
