@@ -177,6 +177,7 @@ Deno.test("caches and excluded buckets are named, and a new bucket is never repo
 
   await source.must("PUT", "/later");
   await source.must("PUT", "/later/a", "a");
+  await until(async () => (await world.listKeys("later/")).length > 0, "the job to find it");
   await source.settle();
   const copies = (await world.listKeys()).filter((key) => !key.startsWith(".zs3"));
   assertEquals(copies, ["docs/a", "kept/a", "later/a"]);
@@ -222,7 +223,10 @@ Deno.test("a restart sends no request for an idle bucket", async () => {
   await source.close();
   world.target.requests.length = 0;
   await (await world.start("source", { flags: [world.declared] })).settle();
-  assert(world.target.requests.length < 15, JSON.stringify(world.target.requests));
+  assert(
+    world.target.requests.length < 15,
+    JSON.stringify(world.target.requests.map(({ key, query }) => key || query)),
+  );
 });
 
 Deno.test("the options of --all are refused where they have no effect", () => {

@@ -73,10 +73,18 @@ for (const [name, flags] of Object.entries(DEPLOYMENTS)) {
     const environment = newEnvironment();
     const dataDir = `${temp.path}/restored`;
     const words = [`--from=${url}`, `--data-dir=${dataDir}`, ...flags];
-    const restored = await restoreAll(target, words, environment);
-    assertMatch(restored.output, /: no problems/);
+    await using stack = new AsyncDisposableStack();
+    const start = async () => stack.use(await Program.start({ flags, environment, dataDir }));
+    // The nodes of a PostgreSQL cluster must run, because they receive the blocks.
+    const running = name === "PostgreSQL" ? await start() : undefined;
     target.requests.length = 0;
-    await using successor = await Program.start({ flags, environment, dataDir });
+    const restored = await restoreAll(
+      target,
+      running ? words.toSpliced(1, 1, `--data-dir=${temp.path}/command`) : words,
+      environment,
+    );
+    assertMatch(restored.output, /: no problems/);
+    const successor = running ?? await start();
     const actual = await readAll(successor.url, clients);
     for (const [index, answers] of expected.entries()) {
       for (const path in answers) assertEquals(actual[index][path], answers[path], path);

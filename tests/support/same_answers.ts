@@ -41,10 +41,16 @@ export async function readAnswers(
   { buckets, headersOf }: AnswerOptions = {},
 ): Promise<Record<string, unknown>> {
   const answers: Record<string, unknown> = {};
-  const client = credentials && new AwsClient({ ...credentials, region: "us-east-1", retries: 3 });
+  const client = credentials && new AwsClient({ ...credentials, region: "us-east-1", retries: 0 });
   const ask = async (path: string, headers = {}, service = "s3"): Promise<string> => {
-    const response = await (client?.fetch(url + path, { headers, aws: { service } }) ??
-      fetch(url + path, { headers }));
+    const send = () =>
+      client?.fetch(url + path, { headers, aws: { service } }) ?? fetch(url + path, { headers });
+    let response = await send();
+    // A busy cluster may refuse a request.
+    for (let left = 3; response.status === 503 && left > 0; left--) {
+      await response.body?.cancel();
+      response = await send();
+    }
     const bytes = await response.bytes();
     const text = new TextDecoder().decode(bytes).replace(REQUEST_IDS, "");
     const isContent = response.ok && response.headers.has("etag");

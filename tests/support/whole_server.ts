@@ -2,7 +2,8 @@
 
 import { assertEquals } from "@std/assert";
 import { AwsClient } from "aws4fetch";
-import { startServer } from "../../src/mod.ts";
+import { parseConfig } from "../../src/server/config/config.ts";
+import { startServer } from "../../src/server/start_server.ts";
 import type { OtherServer } from "./other_servers.ts";
 import { remoteCredentials } from "./remote_targets.ts";
 import { runInProcess } from "./run_in_process.ts";
@@ -10,10 +11,25 @@ import { until } from "./until.ts";
 
 export const ADMIN = { accessKeyId: "the-admin", secretAccessKey: "the-admin-secret" };
 
-/** Starts a server in this process, and returns it with a client. */
-export async function startSource(options: Parameters<typeof startServer>[0] = {}) {
-  const server = await startServer({ ...ADMIN, ...options });
-  return { ...server, ...clientOf(server.url, { ...ADMIN, ...options }) };
+export interface SourceOptions {
+  readonly dataDir: string;
+  readonly buckets?: readonly string[];
+  readonly flags?: readonly string[];
+  readonly secretAccessKey?: string;
+}
+
+/** Starts a server in this process, and returns it with a client. It can open restored data. */
+export async function startSource(options: SourceOptions) {
+  const { dataDir, buckets = [], flags = [], secretAccessKey = ADMIN.secretAccessKey } = options;
+  const words = ["--host=127.0.0.1", "--port=0", "--console-port=off", `--data-dir=${dataDir}`];
+  const server = await startServer(parseConfig([...words, "--durability=relaxed", ...flags], {
+    ZS3_ACCESS_KEY: ADMIN.accessKeyId,
+    ZS3_SECRET_KEY: secretAccessKey,
+    ZS3_BUCKETS: buckets.join(),
+    ZS3_THREADS: "1",
+    ZS3_DISK_ALERT: "100",
+  }));
+  return { ...server, ...clientOf(server.url, { ...ADMIN, secretAccessKey }) };
 }
 
 export function clientOf(url: string, { accessKeyId, secretAccessKey } = ADMIN) {

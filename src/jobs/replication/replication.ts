@@ -139,8 +139,8 @@ export class Replication implements AsyncDisposable {
     this.targets = new TargetStore(options.store, options.cipher, this.#mirrors);
     this.serverTargets = new ServerTargetStore(options.store, options.cipher);
     const { targets, serverTargets } = this;
-    const onClaim = () => this.refresh();
-    this.serverCopies = new ServerCopies({ ...options, targets, serverTargets, onClaim });
+    const onChange = () => this.refresh();
+    this.serverCopies = new ServerCopies({ ...options, targets, serverTargets, onChange });
     this.#replicators = new Replicators({ ...options, targets });
     this.copies = new CopyGuard({ ...options, targets: this.targets });
     this.#drills = new Drills({ ...options, targets: this.targets });
@@ -218,6 +218,10 @@ export class Replication implements AsyncDisposable {
     for (const server of servers) {
       const health = await this.#findHealth(server, buckets);
       serverTargets.push(reportServerTarget(server, health, targets));
+      // An operator who waits for a change to be copied need not also wait for the job.
+      if (health.mayWrite && !health.isSaved && isRemote(server)) {
+        this.serverCopies.update([server], buckets);
+      }
     }
     const copied = new Set(targets.filter((it) => it.state !== "off").map(({ bucket }) => bucket));
     const names = targets.length + servers.length === 0 ? [] : buckets.map(({ name }) => name);

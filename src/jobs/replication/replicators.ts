@@ -145,6 +145,11 @@ export class Replicators implements AsyncDisposable {
     await this.#updates.run("", async () => {
       const running = [...this.#replicas.values()].flatMap(({ replicator }) => replicator ?? []);
       await Promise.all(running.map((replicator) => replicator[Symbol.asyncDispose]()));
+      // Without the last second of progress, the next start would repeat finished comparisons. A
+      // node of a cluster does not wait for a quorum that may be shutting down too.
+      for (const replicator of this.#options.isAlone ? running : []) {
+        await this.#background.attempt("replication", () => replicator.finish());
+      }
     });
   }
 

@@ -18,11 +18,7 @@ import { storeSink } from "../../../jobs/import/store_sink.ts";
 import { RemoteBucket, type RemoteTarget } from "../../../jobs/remote/remote_bucket.ts";
 import { RemoteError } from "../../../jobs/remote/remote_error.ts";
 import { HistorySource } from "../../../jobs/replication/server/history_source.ts";
-import {
-  findOwner,
-  ProgressRecord,
-  withTokens,
-} from "../../../jobs/replication/server/ownership.ts";
+import { allowOwner, findOwner } from "../../../jobs/replication/server/ownership.ts";
 import {
   IDENTITIES_KEY,
   listGenerations,
@@ -31,7 +27,7 @@ import {
   type ServerState,
   type StateSecrets,
 } from "../../../jobs/replication/server/server_state.ts";
-import { bucketUrlOf } from "../../../jobs/replication/server/server_target.ts";
+import { bucketUrlOf, targetIdOf } from "../../../jobs/replication/server/server_target.ts";
 import { ServerTargetStore } from "../../../jobs/replication/server/server_target_store.ts";
 import {
   findSystemRecord,
@@ -114,12 +110,13 @@ async function restore(
   await restoreOwnTargets(context, buckets, cipher);
   const servers = new ServerTargetStore(store, cipher);
   const { copiesDeletions, ...options } = state.options;
-  const id = (await servers.list()).find(({ url }) => url === target.url)?.id ??
+  // The token comes first, because the nodes of a PostgreSQL cluster are already running.
+  if (owner !== undefined) await allowOwner(store, targetIdOf(target.url), owner);
+  if (!(await servers.list()).some(({ url }) => url === target.url)) {
     await servers.add({ ...target, ...options, rules: [{ prefix: "", copiesDeletions }] });
-  const progress = await ProgressRecord.open(store, id);
-  if (owner !== undefined) await progress.patch(withTokens(progress.value, owner));
+  }
   run.print(
-    `when this server starts, it continues the copy at ${target.url}, and any other server ` +
+    `the restored server continues the copy at ${target.url}, and any other server then ` +
       "stops writing there. For a trial, restore with --detached instead",
   );
   return totals;

@@ -23,6 +23,7 @@ import type { Confirmation, Destination, ExtrasPage, ExtrasQuery } from "../dest
 import { HistoryFolder } from "./history_folder.ts";
 import { findCopy, HistoryWriter, readVersions } from "./history_writer.ts";
 import {
+  describes,
   existingVersions,
   hasVersions,
   historyNameOf,
@@ -30,7 +31,6 @@ import {
   isPlain,
   isSaved,
   type KeyHistory,
-  recordedIdOf,
   type RecordedVersion,
   toRecorded,
 } from "./key_history.ts";
@@ -155,7 +155,7 @@ export class HistoryDestination implements Destination {
     const version = toRecorded({ kind: "object", object: info, isLatest: true });
     const history = isPlain([version]) ? undefined : await folder.find(info.key);
     const [recorded] = existingVersions(history === "damaged" ? undefined : history);
-    const isRecorded = recorded !== undefined && recordedIdOf(recorded) === recordedIdOf(version);
+    const isRecorded = recorded !== undefined && describes(recorded, version);
     if (isRecorded && isSaved(recorded) && await folder.hasContent(recorded)) {
       return { kind: "present" };
     }

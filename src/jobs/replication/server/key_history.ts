@@ -106,8 +106,23 @@ export function existingVersions(history: KeyHistory | undefined): RecordedVersi
 }
 
 export function hasVersions(history: KeyHistory, versions: readonly RecordedVersion[]): boolean {
-  const infosOf = (all: readonly RecordedVersion[]) => all.map(({ info }) => info);
-  return isDeepStrictEqual(infosOf(existingVersions(history)), infosOf(versions));
+  const recorded = existingVersions(history);
+  return recorded.length === versions.length &&
+    recorded.every((version, index) => describes(version, versions[index]));
+}
+
+/**
+ * Returns whether a recorded version describes a local one. The ciphertext matters only if it is
+ * saved, because a restore encrypts the content of an ordinary copy again.
+ */
+export function describes(recorded: RecordedVersion, local: RecordedVersion | undefined): boolean {
+  if (recorded.kind !== local?.kind) return false;
+  const factsOf = ({ kind, info }: RecordedVersion): unknown => {
+    if (kind === "marker" || info.meta.encryption === undefined || isSaved(recorded)) return info;
+    const { kind: encryption, context } = info.meta.encryption;
+    return { ...info, context, meta: { ...info.meta, encryption, contentHash: undefined } };
+  };
+  return isDeepStrictEqual(factsOf(recorded), factsOf(local));
 }
 
 /**

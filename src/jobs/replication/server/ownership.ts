@@ -7,7 +7,12 @@
 import type { ObjectStore } from "../../../store/object_store.ts";
 import type { RemoteBucket } from "../../remote/remote_bucket.ts";
 import { findBytes, putBytes, RESERVED } from "./reserved_objects.ts";
-import { findSystemRecord, type SystemRecord, writeSystemRecord } from "./system_record.ts";
+import {
+  changeSystemRecord,
+  findSystemRecord,
+  type SystemRecord,
+  writeSystemRecord,
+} from "./system_record.ts";
 
 /** The server's record of a server-wide target. It outlives the target, which may be added again. */
 export interface ServerProgress {
@@ -46,6 +51,14 @@ export async function findOwner(root: RemoteBucket): Promise<string | undefined>
 
 export function putOwner(root: RemoteBucket, token: string): Promise<void> {
   return putBytes(root, OWNER_KEY, new TextEncoder().encode(token));
+}
+
+/** Lets this server replace the token of another one. */
+export function allowOwner(store: ObjectStore, targetId: string, token: string): Promise<void> {
+  const key = serverProgressKeyOf(targetId);
+  return changeSystemRecord<ServerProgress>(store, key, (old) => ({
+    tokens: withTokens(old ?? { tokens: [] }, token).tokens,
+  }));
 }
 
 /** Adds tokens. The one that is on the target is always among them, so that it is never dropped. */

@@ -19,6 +19,7 @@ import { reasonOf } from "../key_copier.ts";
 import type { TargetStore } from "../target_store.ts";
 import { type CaptureOptions, captureState } from "./capture_state.ts";
 import {
+  allowOwner,
   findOwner,
   ProgressRecord,
   putOwner,
@@ -30,7 +31,7 @@ import {
 import { listGenerations, readState, saveState } from "./server_state.ts";
 import type { ServerTarget } from "./server_target.ts";
 import type { ServerTargetStore } from "./server_target_store.ts";
-import { changeSystemRecord, findSystemRecord } from "./system_record.ts";
+import { findSystemRecord } from "./system_record.ts";
 
 /** The interval of the check, which makes 60 requests an hour. */
 export const OWNER_CHECK_MS = 60_000;
@@ -46,8 +47,8 @@ export interface ServerCopiesOptions extends CaptureOptions {
   readonly timers: Timers;
   readonly log: Log;
   readonly isOwn: (bucket: string) => boolean;
-  /** Called when this node has become able to write to a target. */
-  readonly onClaim: () => Promise<void>;
+  /** Called when the right to write to a target has changed, or a new state was saved. */
+  readonly onChange: () => Promise<void>;
 }
 
 export interface ServerHealth {
@@ -107,7 +108,7 @@ export class ServerCopies implements AsyncDisposable {
       const progress = (await findSystemRecord<ServerProgress>(store, key))?.value;
       if (owner === undefined || progress?.tokens.includes(owner)) return;
       if (!takesOver) throw new S3Error("InvalidRequest", { message: `Refused: ${TAKEN}.` });
-      await changeSystemRecord<ServerProgress>(store, key, () => ({ tokens: [owner] }));
+      await allowOwner(store, targetId, owner);
     });
   }
 
@@ -163,7 +164,9 @@ export class ServerCopies implements AsyncDisposable {
   async #maintain(server: ServerTarget, buckets: readonly BucketInfo[]): Promise<void> {
     const before = await this.findHealth(server);
     await this.#updates.run(server.id, () => this.#updateIfDue(server, buckets));
-    if (!before.mayWrite && (await this.findHealth(server)).mayWrite) await this.#options.onClaim();
+    const after = await this.findHealth(server);
+    const hasChanged = after.mayWrite !== before.mayWrite || after.savedMs !== before.savedMs;
+    if (hasChanged) await this.#options.onChange();
   }
 
   async #updateIfDue(server: ServerTarget, buckets: readonly BucketInfo[]): Promise<void> {
