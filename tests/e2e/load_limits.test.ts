@@ -122,6 +122,15 @@ Deno.test("a request over --max-body-memory waits, and then gets SlowDown", asyn
   assert((await putNow(program, "small", 10)).startsWith("HTTP/1.1 200"));
 });
 
+Deno.test("in a cluster, the block that an upload is filling counts as body memory", async () => {
+  await using program = await start("--distributed", "--discovery=off", "--max-body-memory=2M");
+  using large = await StalledPut.begin(program, "large", 2048 * KiB);
+  await until(async () => await readMetric(program, "zs3_cluster_blocks") === 1, "the first block");
+  using small = await StalledPut.begin(program, "small", 256 * KiB);
+  assert((await small.readTo("</Error>")).includes("SlowDown"));
+  assert((await large.end()).startsWith("HTTP/1.1 200"));
+});
+
 Deno.test("--body-timeout aborts a stalled upload, whether or not it is streamed", async () => {
   await using program = await start("--body-timeout=1s");
   using short = await StalledPut.begin(program, "a", 10);
