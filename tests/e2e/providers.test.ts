@@ -14,6 +14,7 @@ import { findProxyEnv } from "../../src/jobs/remote/proxy_variables.ts";
 import { RemoteError } from "../../src/jobs/remote/remote_error.ts";
 import { findTargetParts } from "../../src/jobs/remote/target_url.ts";
 import { withRetries } from "../../src/jobs/remote/with_retries.ts";
+import { TargetStore } from "../../src/jobs/replication/target_store.ts";
 import { openFileStore } from "../../src/standalone/file_store.ts";
 import { allObjects } from "../../src/store/all_versions.ts";
 import type { ObjectStore } from "../../src/store/object_store.ts";
@@ -198,6 +199,28 @@ Deno.test("add names the fallbacks, and records the capabilities and the token",
   assert(!JSON.stringify(target).includes(`${mock.sessionToken}`));
 });
 
+Deno.test("a target without recorded capabilities is probed once for each process", async () => {
+  await using mock = await startMock(["defaultCacheControl"]);
+  await using local = await openLocalBucket();
+  const targets = new TargetStore(local.store, {
+    encrypt: (text) => Promise.resolve(text),
+    decrypt: (text) => Promise.resolve({ text, isOutdated: false }),
+  });
+  const { accessKey: accessKeyId, secretKey } = mock;
+  await targets.add(local.bucket, {
+    url: `${mock.url}/offsite`,
+    accessKeyId,
+    secretKey,
+    rules: [],
+  });
+  const [target] = await targets.list(local.bucket);
+  for (let round = 0; round < 2; round++) {
+    using remote = await targets.openRemote(target);
+    assertEquals(await remote.can("hasExactHeaders"), false);
+  }
+  assertEquals(mock.requests.filter(({ method }) => method === "PUT").length, 1);
+});
+
 Deno.test("an import follows each bucket to its region", async () => {
   await using mock = await startMock(["otherRegion"]);
   await createRemoteBucket(mock.direct, "us-near");
@@ -228,6 +251,12 @@ Deno.test("a versioned target restores an escaped key, and not one that was dele
   await store.delete({ bucket, key: "/gone" });
   await deleteCopy(store, { bucket, key: "/gone" }, remote);
   await assertRestores(mock, local);
+
+  mock.quirks.add("ownVersionListing");
+  await using temp = await TempDir.make();
+  const words = ["restore", bucket, `--from=${mock.url}/offsite`, `--data-dir=${temp.path}`];
+  const { output } = await runInProcess(["replication", ...words], remoteCredentials(mock));
+  assertMatch(output, /noncurrent versions are not copied[^]*^imported 2 objects .* 1 left out/m);
 });
 
 Deno.test("a provider's virtual-hosted URL names the same target as its path-style URL", () => {

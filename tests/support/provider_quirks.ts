@@ -97,7 +97,7 @@ export const QUIRKS = {
     errorReply(501, "NotImplemented", "Header 'x-amz-website-redirect-location' not implemented"),
   ),
 
-  /** B2, Google: https://cloud.google.com/storage/docs/metadata#cache-control */
+  /** Google, and B2: the response in https://github.com/iterate-ch/cyberduck/issues/16107 */
   async defaultCacheControl(request, next) {
     const reply = await next(request);
     return { ...reply, headers: { "cache-control": "private, max-age=0", ...reply.headers } };
@@ -132,6 +132,15 @@ export const QUIRKS = {
     if (!isListing(request)) return next(request);
     const { "list-type": _, "start-after": _a, "continuation-token": _t, ...query } = request.query;
     return next({ ...request, query: { "max-keys": "3", ...query } });
+  },
+
+  /** Google: https://docs.cloud.google.com/storage/docs/xml-api/get-bucket-list */
+  async ownVersionListing(request, next) {
+    const reply = await next(request);
+    if (!("versions" in request.query)) return reply;
+    const text = `${reply.body}`.replaceAll("ListVersionsResult", "ListBucketResult")
+      .replaceAll("VersionId>", "Generation>");
+    return { ...reply, body: Buffer.from(text) };
   },
 
   /** Ceph, DigitalOcean and others: `list_url_encode` in rclone. */
@@ -255,7 +264,13 @@ export const PROVIDERS = {
     "randomMultipartEtags",
     "normalizesUnicode",
   ],
-  "Google": ["ignoresConditions", "decompressesGzip", "defaultCacheControl", "ignoresPartNumber"],
+  "Google": [
+    "ignoresConditions",
+    "decompressesGzip",
+    "defaultCacheControl",
+    "ignoresPartNumber",
+    "ownVersionListing",
+  ],
   "Ceph": ["unquotedIfMatch", "noZeroLength", "listsVersion1", "ignoresEncodingType"],
   "MinIO": ["dropsLeadingSlash", "hidesNestedKeys"],
   "Alibaba": ["virtualHostOnly", "uppercaseEtags", "randomMultipartEtags"],

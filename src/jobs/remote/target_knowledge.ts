@@ -27,12 +27,15 @@ const MINIO: Capabilities = { hasSlashKeys: false, hasNestedKeys: false };
 /** Every method that takes a `Prober` throws RemoteError. */
 export class TargetKnowledge {
   #known: Capabilities;
+  readonly #onLearned: ((known: Capabilities) => void) | undefined;
   readonly #probes = new Map<ProbedCapability, Promise<boolean>>();
   #features: { readonly value: Promise<Features>; readonly expiresMs: number } | undefined;
   #hasEncryption = false;
 
-  constructor(recorded: Capabilities = {}) {
+  /** `onLearned` receives all known capabilities whenever a probe or a refusal adds one. */
+  constructor(recorded: Capabilities = {}, onLearned?: (known: Capabilities) => void) {
     this.#known = recorded;
+    this.#onLearned = onLearned;
   }
 
   features(prober: Prober): Promise<Features> {
@@ -61,9 +64,9 @@ export class TargetKnowledge {
     return this.#known[name] === false;
   }
 
-  /** Records that the target has refused a request that needs the capability. */
-  noteRefusal(name: ProbedCapability): void {
-    this.#known = { ...this.#known, [name]: false };
+  learn(name: ProbedCapability, isCapable: boolean): void {
+    this.#known = { ...this.#known, [name]: isCapable };
+    this.#onLearned?.(this.#known);
   }
 
   /** Proves a round trip, and probes every capability that needs only small objects. */
@@ -96,7 +99,7 @@ export class TargetKnowledge {
         // If a probe is denied, the object's own request names the missing permission. Conditions
         // are not assumed, because an upload that relies on them skips its HEAD request.
         const isCapable = found ?? name !== "hasConditions";
-        this.#known = { ...this.#known, [name]: isCapable };
+        this.learn(name, isCapable);
         return isCapable;
       }).finally(() => this.#probes.delete(name));
     this.#probes.set(name, running);

@@ -98,7 +98,7 @@ async function sendSimplifying(remote: RemoteBucket, upload: AdaptedUpload): Pro
     if (simpler !== undefined) return await sendSimplifying(remote, simpler);
     if (error.status !== 501 || !isConditional) throw error;
     await send(remote, upload, false);
-    remote.knowledge.noteRefusal("hasConditions");
+    remote.knowledge.learn("hasConditions", false);
   }
 }
 

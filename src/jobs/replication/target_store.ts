@@ -5,6 +5,7 @@ import { LRUCache } from "lru-cache";
 import { S3Error } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
 import type { BucketInfo, Target } from "../../store/object_store.ts";
+import type { Capabilities } from "../remote/capabilities.ts";
 import { parseTargetUrl, RemoteBucket, type RemoteTarget } from "../remote/remote_bucket.ts";
 import { RemoteError } from "../remote/remote_error.ts";
 import { updateBucket } from "../../store/rules/changes.ts";
@@ -26,6 +27,7 @@ import {
   findRule,
   isDirectory,
   ownTargets,
+  REPLICATION_CACHED_MAX,
   type ReplicationRule,
   type ReplicationTarget,
   ruleTargets,
@@ -76,6 +78,8 @@ export class TargetStore {
   readonly #shared = new LRUCache<string, RemoteBucket>({
     max: 2 * LIMITS.replicationServerTargetsMax,
   });
+  /** The capabilities that were probed after a target was added, by URL and credentials. */
+  readonly #learned = new LRUCache<string, Capabilities>({ max: REPLICATION_CACHED_MAX });
 
   constructor(store: Store<unknown>, cipher: CredentialCipher, mirrors?: Mirrors) {
     this.#mirrors = mirrors;
@@ -266,7 +270,16 @@ export class TargetStore {
     if (opened === undefined) throw new S3Error("InvalidRequest", { message: UNREADABLE });
     const [accessKeyId, secretKey, sessionToken] = JSON.parse(opened.text);
     const access = { url, accessKeyId, secretKey, sessionToken, region, capabilities };
-    if (serverUrl === undefined) return new RemoteBucket(access, { bytesPerSecond, signal });
+    if (serverUrl === undefined) {
+      const id = `${url} ${sealed}`;
+      const onLearned = (known: Capabilities) => this.#learned.set(id, known);
+      const known = { ...capabilities, ...this.#learned.get(id) };
+      return new RemoteBucket({ ...access, capabilities: known }, {
+        bytesPerSecond,
+        signal,
+        onLearned,
+      });
+    }
     const sharesWith = this.#shared.get(sealed) ??
       new RemoteBucket({ ...access, url: serverUrl }, { bytesPerSecond });
     this.#shared.set(sealed, sharesWith);

@@ -88,7 +88,11 @@ async function copyBuckets(
     // The policy and the lifecycle rules of a replication target are meant for the copy.
     const { found, denied, hasAcls } = restoredBucket === undefined
       ? await readAllSettings(remote, run.account)
-      : { found: await readStorageSettings(remote), denied: new Set<string>(), hasAcls: false };
+      : {
+        found: await readStorageSettings(remote, run.account),
+        denied: new Set<string>(),
+        hasAcls: false,
+      };
     if (restoredBucket === undefined) await leaveOutUploads(remote, run.account);
     deniedSettings.set(name, denied);
     const fresh = { name, createdMs: Date.now(), owner: undefined, region: undefined };

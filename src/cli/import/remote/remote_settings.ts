@@ -55,12 +55,22 @@ const UNSUPPORTED: Readonly<Record<string, (root: XmlElement | undefined) => boo
  * Reads the settings that decide how objects are stored. Throws if they cannot be read, because an
  * import without them would lose versions and locks.
  */
-export async function readStorageSettings(remote: RemoteBucket): Promise<RemoteSettings> {
+export async function readStorageSettings(
+  remote: RemoteBucket,
+  account: Account,
+): Promise<RemoteSettings> {
   const states = await findDocument(remote, "versioning");
   // MFA delete restricts requests to that server, and does not affect how objects are stored.
   const text = states === undefined ? "" : decodeUtf8(states).replace(MFA_DELETE, "");
   // A bucket that was never versioned has a document without a status.
-  const { versioning, exclusions } = text.includes("<Status>")
+  const hasStatus = text.includes("<Status>");
+  const isVersioned = hasStatus && await listsVersions(remote);
+  if (hasStatus && !isVersioned) {
+    const reason = "its noncurrent versions are not copied, because the server does not list " +
+      "them in the format of S3";
+    account.add("leftOut", remote.bucket, reason);
+  }
+  const { versioning, exclusions } = isVersioned
     ? parseVersioningXml(new TextEncoder().encode(text))
     : { versioning: undefined, exclusions: undefined };
   const lockXml = versioning && await findDocument(remote, "object-lock");
@@ -78,7 +88,7 @@ export async function readAllSettings(
 ): Promise<ReadSettings> {
   const { bucket } = remote;
   const denied = new Set<string>();
-  const { versioning, settings } = await readStorageSettings(remote);
+  const { versioning, settings } = await readStorageSettings(remote, account);
   const take = async <T>(resource: string, parse: (document: Uint8Array) => T, name = resource) => {
     try {
       const document = await findDocument(remote, resource);
@@ -133,6 +143,14 @@ export async function readAllSettings(
     }),
   };
   return { found: all, denied, hasAcls: hasAcls && found.ownership !== "BucketOwnerEnforced" };
+}
+
+/** Google lists versions in a format of its own, unless a request avoids all x-amz headers. */
+async function listsVersions({ client, bucket, prefix }: RemoteBucket): Promise<boolean> {
+  const query = { versions: "", "encoding-type": "url", prefix, "max-keys": "1" };
+  const list = () => client.call({ method: "GET", bucket, query });
+  const { text } = await withRetries(REMOTE_READ_ATTEMPTS_MAX, list);
+  return findRoot(text)?.name !== "ListBucketResult";
 }
 
 function rootOf(document: Uint8Array): XmlElement | undefined {
