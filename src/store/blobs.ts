@@ -19,6 +19,8 @@ const BLOB_ATTEMPTS_MAX = 20; // attempts to use a blob that keeps being replace
 export interface BlobTarget extends Target {
   /** The expected length of the body, if known. It is only a hint. */
   readonly sizeHint?: number | undefined;
+  /** The sizes of the parts, which make the digest a multipart ETag. See `Blobs.hashesParts`. */
+  readonly partSizes?: readonly number[] | undefined;
   /** The upload and part number, if the blob is a part of a multipart upload. */
   readonly part?: Pick<UploadTarget, "uploadId"> & { readonly number: number };
 }
@@ -33,6 +35,8 @@ export interface Blobs<Blob> {
     target: BlobTarget,
     body: Body,
   ): Promise<{ readonly blob: Blob; readonly digest: BodyDigest }>;
+  /** Returns whether `write` supports `BlobTarget.partSizes` for a body of this size. */
+  hashesParts?(size: number): boolean;
   /**
    * Copies a blob for another version, by hard link or in the kernel if possible. Throws BlobGone.
    */

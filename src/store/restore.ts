@@ -102,10 +102,12 @@ async function write<Blob>(
     const info = withMeta(given, { ...meta, encryption });
     return { kind: "object", info: describe(info, storedBytesOf(info).etag), parts, blob };
   }
-  const hash = parts &&
-    new EtagHash(parts.map(({ size }) => isCiphertext ? encryptedSize(size) : size));
+  const sizes = parts?.map(({ size }) => isCiphertext ? encryptedSize(size) : size);
+  // An engine that hashes the parts saves a second pass. The expected hash confirms the size.
+  const isHashedByEngine = expectedHash !== undefined && core.blobs.hashesParts?.(sizeHint);
+  const hash = sizes === undefined || isHashedByEngine ? undefined : new EtagHash(sizes);
   const written = await core.blobs.write(
-    { bucket, key, sizeHint },
+    { bucket, key, sizeHint, partSizes: isHashedByEngine ? sizes : undefined },
     hash ? digested(body, hash) : body,
   );
   const actualHash = hash?.digest() ?? written.digest.md5;

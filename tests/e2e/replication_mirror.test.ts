@@ -140,8 +140,9 @@ Deno.test("a mirror follows random changes to all versions", () =>
         if (choice < 2) await it.put(key, random.bytes(random.below(3)));
         else if (choice === 2) await it.put(key, LARGE, { user: { step: `${step}` } });
         else if (choice === 3) await it.put(key, LARGE, {}, { kind: "AES256" });
-        else if (choice === 4) await it.putParts(key, [random.bytes(9)], "CRC32");
-        else if (choice === 5) await store.delete({ bucket, key });
+        else if (choice === 4) {
+          await it.putParts(key, [random.below(2) ? LARGE : random.bytes(9)], "CRC32");
+        } else if (choice === 5) await store.delete({ bucket, key });
         else if (choice < 9) await store.delete(infoOf(chosen));
         else if (chosen.kind === "object") {
           await store.update(chosen.object, { tags: { step: "1" } });
@@ -171,6 +172,20 @@ Deno.test("verify has lost files copied again, and keeps the order of the versio
     assertEquals(await it.verify(), ["missing k", "different single"]);
     await it.assertMirrored();
   }
+});
+
+Deno.test("an object of several parts is checked against its multipart ETag", async () => {
+  await using it = await openMirrored();
+  const parts = [patternBytes(5 * 2 ** 20 + 1), patternBytes(5 * 2 ** 20), new Uint8Array(0)];
+  for (const key of ["damaged", "intact"]) await it.putParts(key, parts, "CRC32");
+  const path = `${it.dataDir}/${bucket}/damaged`;
+  await until(() => Deno.stat(path).then(Boolean, () => false), "the file");
+  await flipByte(path, parts[0].length);
+  await it.add();
+  const { failures } = await it.awaitReport((it) => it.state === "current" && it.failedObjects);
+  assertEquals(failures.map(({ key }) => key), ["damaged"]);
+  await it.store.delete({ bucket, key: "damaged" });
+  await it.assertMirrored();
 });
 
 Deno.test("damage and lost files of the source do not reach the mirror", async () => {

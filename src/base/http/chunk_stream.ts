@@ -60,10 +60,10 @@ export function streamResponse(body: ReadableStream<Uint8Array>, init: ResponseI
 }
 
 /**
- * Declares that the caller is the only reader of the response, and retains no chunk. Returns false,
- * and does nothing, if the body is not a chunk stream.
+ * Declares that the caller is the only reader of the response or stream, and retains no chunk.
+ * Returns false, and does nothing, if the body is not a chunk stream.
  */
-export function recycleChunks(response: Response, recycling: Recycling): boolean {
+export function recycleChunks(response: Response | ReadableStream, recycling: Recycling): boolean {
   const reader = readers.get(response);
   if (reader !== undefined) reader.recycling = recycling;
   return reader !== undefined;

@@ -33,6 +33,7 @@ import {
   ReceivedFile,
   WHOLE_FILE,
 } from "./part_places.ts";
+import { openPartsMd5 } from "./parts_md5.ts";
 import { receiveBody, type ReceiveOptions } from "./receive.ts";
 import { backdatedMtime } from "./temp_files.ts";
 import { hasTrailer } from "../../store/encryption/found_file.ts";
@@ -195,6 +196,10 @@ export class FileBlobs implements Blobs<FileBlob> {
     return openBytes(info, bytes);
   }
 
+  hashesParts(size: number): boolean {
+    return size > INLINE_BODY_BYTES_MAX;
+  }
+
   requireSound(info: ObjectInfo): void {
     if (this.#context.damaged.has(info)) throw new ObjectDamaged();
   }
@@ -258,15 +263,16 @@ export class FileBlobs implements Blobs<FileBlob> {
   }
 
   #receiveOptions(target: BlobTarget): Omit<ReceiveOptions, "bytesMax"> {
-    const { bucket, sizeHint } = target;
+    const { bucket, sizeHint, partSizes } = target;
     const { tree, temps, files, folders, md5Thread, isStrict, clock } = this.#context;
     const reserve = folders.reserveOf(bucket);
+    const openMd5 = (size: number | undefined) => openBodyMd5(md5Thread.share(size), size);
     return {
       temps,
       files,
       reserve,
       bucket,
-      openMd5: () => openBodyMd5(md5Thread.share(sizeHint), sizeHint),
+      openMd5: () => partSizes ? openPartsMd5(partSizes, openMd5) : openMd5(sizeHint),
       mtime: backdatedMtime(clock),
       isSynced: isStrict,
       prepare: (temp) => inheritAccess(tree, files, target, temp),

@@ -5,6 +5,8 @@
 
 import { S3Error } from "../../../base/errors.ts";
 import { isUnreadable } from "../../../base/disk/files.ts";
+import { recycleChunks } from "../../../base/http/chunk_stream.ts";
+import { INLINE_BODY_BYTES_MAX } from "../../../store/hashed_body.ts";
 import { findContentHash } from "../../../store/etag_hash.ts";
 import type { Change, Version } from "../../../store/model.ts";
 import type { Body, ObjectInfo, OpenObject, Target } from "../../../store/object_store.ts";
@@ -75,12 +77,18 @@ export async function removeKey(mirror: Store<unknown>, target: Target): Promise
   for (const copy of [...copies.values()].toReversed()) await remove(mirror, copy);
 }
 
-/** Yields the object's bytes. `pace` is called with the size of each chunk. */
+/** Yields the object's bytes for a standalone store. `pace` receives the size of each chunk. */
 export async function* bodyOf(object: OpenObject, pace?: (bytes: number) => Promise<void>): Body {
   const body = object.body();
+  let passed = 0;
   for await (const chunk of body instanceof Uint8Array ? [body] : body) {
     await pace?.(chunk.length);
     yield chunk;
+    passed += chunk.length;
+    // The store copies the chunks of a large body, so one buffer can serve them all.
+    if (passed > INLINE_BODY_BYTES_MAX && body instanceof ReadableStream) {
+      recycleChunks(body, "reuse");
+    }
   }
 }
 

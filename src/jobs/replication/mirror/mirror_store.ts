@@ -6,6 +6,7 @@
 import { KeyedQueue } from "../../../base/async/keyed_queue.ts";
 import type { Timers } from "../../../base/async/timers.ts";
 import { diskFiles, type Files, type FileStat } from "../../../base/disk/files.ts";
+import { wakeDisk } from "../../../base/disk/wake_disk.ts";
 import type { Log } from "../../../base/log.ts";
 import { systemReason } from "../../../base/start_error.ts";
 import type { Store } from "../../../store/store.ts";
@@ -114,7 +115,7 @@ export class MirrorStore implements AsyncDisposable {
     const files = guardFiles(() => {
       if (!this.#isInPlace(mark)) this.#fail("its disk has gone");
     });
-    if (this.#open === undefined) await wakeDisk(path);
+    if (this.#open === undefined) await wakeDisk(`${path}/.index`);
     return this.#open ??= { store: await openStore(path, files), files };
   }
 
@@ -148,13 +149,6 @@ export class MirrorStore implements AsyncDisposable {
     const message = `${this.#options.path} cannot be written: ${systemReason(cause)}`;
     throw new RemoteError("Unreachable", message, { isRetryable: true, cause });
   }
-}
-
-/** Waits asynchronously for a sleeping disk, which the store's synchronous calls would wait for. */
-async function wakeDisk(path: string): Promise<void> {
-  using file = await diskFiles.openWritable(`${path}/.index/mirror.wake`);
-  await file.write(new Uint8Array(1));
-  await file.sync();
 }
 
 /** The operations that return a promise, and so must reject instead of throwing. */
