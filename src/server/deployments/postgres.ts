@@ -15,6 +15,7 @@ import { checkSharedObjects } from "../../cluster/blocks/object_search.ts";
 import { checkLastCopies, requireNamed, stillReachable } from "../../cluster/members/named_node.ts";
 import { findFailuresLeft, findProblems } from "../../cluster/members/problems.ts";
 import { failuresSurvived } from "../../cluster/members/quorum_terms.ts";
+import { surveyBlocks } from "../../cluster/postgres/block_totals.ts";
 import { DatabaseNode, type DatabaseNodeOptions } from "../../cluster/postgres/database_node.ts";
 import type { PostgresAddress } from "../../cluster/postgres/index/address.ts";
 import { Database } from "../../cluster/postgres/index/database.ts";
@@ -28,12 +29,13 @@ import type { Config } from "../config/config.ts";
 import { prepareDataDir } from "./data_dir.ts";
 import { outageLog } from "../log/log.ts";
 import { exposeDisks } from "../metrics/disk_metrics.ts";
-import { exposeDatabaseNode } from "../metrics/cluster_metrics.ts";
+import { exposeBlockTotals, exposeDatabaseNode } from "../metrics/cluster_metrics.ts";
 import { openPostgresWorkerStore } from "../workers/postgres_store.ts";
 import type { Deployment, DeploymentKind, OfflineStore } from "./deployment.ts";
 import { nodeIntegrity } from "./node_integrity.ts";
 import {
   duplicateIdMessage,
+  logFault,
   nodeSettings,
   removedNodeError,
   requireCluster,
@@ -85,6 +87,14 @@ async function open(config: Config, log: Log): Promise<Deployment> {
   const members = () =>
     registry.nodes.filter(({ isRemoved }) => !isRemoved)
       .map((member) => ({ ...member, isSilent: member.silentMs >= LIMITS.nodeUnreachableMs }));
+  const stopping = new AbortController();
+  const survey = surveyBlocks(
+    database,
+    stopping.signal,
+    (error) => logFault(log, "counting the blocks", error),
+  );
+  opened.defer(() => survey.idle());
+  opened.defer(() => stopping.abort());
   const resources = opened.move();
   return {
     store,
@@ -142,6 +152,7 @@ async function open(config: Config, log: Log): Promise<Deployment> {
       port.endLinks();
     },
     async status() {
+      const counting = survey.latest();
       const reports = await node.reports();
       const views = members().map((member) => {
         // Nodes of 0.3.0 and earlier report their version and disk only to the database.
@@ -162,8 +173,10 @@ async function open(config: Config, log: Log): Promise<Deployment> {
       const ownFailure = blocks.findOutage() === undefined ? 0 : 1;
       const tolerated = failuresSurvived(cluster, views.length, "database") - ownFailure;
       const failuresLeft = findFailuresLeft(views, tolerated);
+      const totals = (await counting)?.value;
       return {
         isReady: node.isReady,
+        ...(totals && { dedupSavedBytes: totals.referencedBytes - totals.distinctBytes }),
         ...(failuresLeft !== undefined && { failuresSurvived: failuresLeft }),
         ...(underReplicatedBlocks !== undefined && { underReplicatedBlocks }),
         jobs: upkeep.jobs(),
@@ -176,7 +189,8 @@ async function open(config: Config, log: Log): Promise<Deployment> {
         problems: [...(outage === undefined ? [] : [outage]), ...findProblems(views, terms)],
       };
     },
-    exposeMetrics(metrics) {
+    async exposeMetrics(metrics) {
+      exposeBlockTotals(metrics, (await survey.latest())?.value);
       exposeDatabaseNode(metrics, {
         isReady: node.isReady,
         silentSeconds: new Map(registry.nodes.map((one) => [one.address, one.silentMs / 1000])),
