@@ -71,11 +71,14 @@ export async function readSource(
     requireUnchanged(info, await store.head(target));
   }
   const ownSizes = stored?.map(({ size }) => size);
-  const isKept = ownSizes !== undefined && await accepts(ownSizes);
+  // Garage refuses an empty part, and MinIO any part of a key that ends with a slash.
+  const isKept = ownSizes !== undefined && !ownSizes.includes(0) && !info.key.endsWith("/") &&
+    await accepts(ownSizes);
   const sizes = isKept ? ownSizes : ownSizes ? evenSizes(info.size) : splitSizes(info);
-  const isMultipart = ownSizes !== undefined || sizes.length > 1;
+  const isMultipart = isKept || sizes.length > 1;
   const partSizes = ownSizes !== undefined && canRecordParts(ownSizes) ? ownSizes : undefined;
-  const whole = isMultipart && partSizes === undefined ? new EtagHash(undefined) : undefined;
+  const hasParts = isMultipart || ownSizes !== undefined;
+  const whole = hasParts && partSizes === undefined ? new EtagHash(undefined) : undefined;
   const own = ownSizes === undefined ? whole : isKept ? undefined : new EtagHash(ownSizes);
   const hashes = await hashParts(chunksOf(object.body()), sizes, info.meta.checksum, (chunk) => {
     signal.throwIfAborted();
