@@ -17,6 +17,7 @@ import { openRemote, remoteCredentials, startZs3 } from "../support/remote_targe
 import { runInProcess } from "../support/run_in_process.ts";
 import { TempDir } from "../support/temp_dir.ts";
 import { until } from "../support/until.ts";
+import { startSource } from "../support/whole_server.ts";
 
 const WEEK_MS = 7 * DAY_MS;
 const META = { headers: {}, user: {}, tags: {}, acl: "private" };
@@ -139,4 +140,18 @@ Deno.test("a damaged copy is found and sent again", async ({ step }) => {
     await until(() => isRepaired(source), "the repair");
     assert((await report(source)).provedAt);
   });
+});
+
+Deno.test("a drill of a server-wide target reads the users and settings too", async () => {
+  await using server = await startZs3({ buckets: ["copy"] });
+  await using source = await startSource({ buckets: ["photos"], flags: ["--drill-interval=1s"] });
+  await source.replication(server, "add", "--all", `--to=${server.url}/copy`);
+  await source.settle();
+  using remote = openRemote(server, "copy");
+  const listStates = async () =>
+    (await Array.fromAsync(remote.list(""))).filter(({ key }) => key.includes("/state/"));
+  const states = await listStates();
+  await remote.call(states.at(-1).key, { method: "PUT", body: "damaged" });
+  await until(async () => (await listStates()).length > states.length, "another state");
+  await until(async () => (await source.status()).serverTargets[0].provedAt !== null, "a proof");
 });

@@ -5,6 +5,7 @@ import type { Timers } from "../../base/async/timers.ts";
 import type { Log } from "../../base/log.ts";
 import { count, formatDuration } from "../../base/quantities.ts";
 import type { Store } from "../../store/store.ts";
+import type { ContentVerdict } from "../remote/compare_content.ts";
 import { type DrilledTarget, type DrillResult, runDrill } from "./drill.ts";
 import { reasonOf } from "./key_copier.ts";
 import {
@@ -36,10 +37,14 @@ export interface DrillsOptions {
   /** Selects the buckets and the server-wide targets that this node is responsible for. */
   readonly isOwn: (name: string) => boolean;
   readonly drill?: DrillSettings | undefined;
+  /** Reads the users and settings back from a server-wide target, unless a change is waiting. */
+  readonly proveState?: (serverTargetId: string) => Promise<ContentVerdict | undefined>;
   /** The time of day for every drill of a target but its first. */
   readonly window?: DailyWindow | undefined;
 }
 
+/** Takes the place of a key in a failure. */
+const STATE_NAME = "the users and settings";
 const OFF: DrillSettings = { intervalMs: Infinity, bytesMax: 0 };
 
 export class Drills implements AsyncDisposable {
@@ -74,7 +79,9 @@ export class Drills implements AsyncDisposable {
       proofs.set(name, proof);
       const failures = (proof.failures ?? []).filter((failure) => failure.bucket === bucket);
       const overdue = isFirst ? this.#findOverdue(proof, target.addedMs) : undefined;
-      const problems = [describeFailures(failures), overdue].filter((text) => text !== undefined)
+      const problems = [describeFailures(failures, target), overdue].filter((text) =>
+        text !== undefined
+      )
         .map((text) => `the copy of ${bucket} at ${target.url} ${text}`);
       return {
         ...report,
@@ -139,6 +146,7 @@ export class Drills implements AsyncDisposable {
     try {
       const open = (target: DrilledTarget["target"]) => targets.openDestination(target, signal);
       result = await runDrill(places, { ...this.#settings, store, open, suspects, signal });
+      result = await this.#addState(result, places);
     } catch (error) {
       if (signal.aborted) return;
       return await changeProof(store, name, () => ({ note: reasonOf(error) }));
@@ -156,6 +164,18 @@ export class Drills implements AsyncDisposable {
     await changeProof(store, name, () => ({ drilledMs: timers.now(), failures, note, ...proved }));
   }
 
+  async #addState(result: DrillResult, [first]: readonly DrilledTarget[]): Promise<DrillResult> {
+    const id = first?.target.serverTargetId;
+    const verdict = id === undefined ? undefined : await this.#options.proveState?.(id);
+    if (first === undefined || verdict === undefined) return result;
+    if (verdict.kind !== "verified") {
+      const failure = { bucket: first.bucket, key: STATE_NAME, reason: verdict.reason };
+      return { ...result, failures: [failure, ...result.failures] };
+    }
+    // The state alone proves the copy only if there is no object to read.
+    return result.isEarly || result.note ? result : { ...result, verified: result.verified + 1 };
+  }
+
   /** Describes drills that keep ending without a result. Empty buckets leave no note. */
   #findOverdue({ drilledMs, note }: Proof, addedMs: number): string | undefined {
     const ageMs = this.#options.timers.now() - (drilledMs ?? addedMs);
@@ -165,10 +185,13 @@ export class Drills implements AsyncDisposable {
   }
 }
 
-function describeFailures(failures: readonly UnrestorableCopy[]): string | undefined {
+function describeFailures(
+  failures: readonly UnrestorableCopy[],
+  { serverTargetId }: DrilledTarget["target"],
+): string | undefined {
   const [first] = failures;
   return first &&
     `failed a restore drill for ${count(failures.length, "object")}, such as ` +
       `${JSON.stringify(first.key)}: ${first.reason}. Damaged copies are sent again; ` +
-      `then run zs3 replication verify ${first.bucket} --read`;
+      `then run zs3 replication verify ${serverTargetId ? "--all" : first.bucket} --read`;
 }

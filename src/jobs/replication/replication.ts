@@ -13,6 +13,7 @@ import { SYSTEM_BUCKET } from "../../store/names.ts";
 import type { BucketInfo } from "../../store/object_store.ts";
 import { CopyGuard } from "./copy_guard.ts";
 import { Drills, type DrillSettings } from "./drills.ts";
+import type { ContentVerdict } from "../remote/compare_content.ts";
 import type { ProvedTarget } from "./prove_copies.ts";
 import { verifyReadBatch } from "./verify_read.ts";
 import type { Destination } from "./destination.ts";
@@ -143,7 +144,11 @@ export class Replication implements AsyncDisposable {
     this.serverCopies = new ServerCopies({ ...options, targets, serverTargets, onChange });
     this.#replicators = new Replicators({ ...options, targets });
     this.copies = new CopyGuard({ ...options, targets: this.targets });
-    this.#drills = new Drills({ ...options, targets: this.targets });
+    this.#drills = new Drills({
+      ...options,
+      targets: this.targets,
+      proveState: (id) => this.#proveState(id),
+    });
     this.#probes = new TargetProbes({ ...options, targets: this.targets });
   }
 
@@ -255,6 +260,16 @@ export class Replication implements AsyncDisposable {
       states.push({ url: server.url, ...(problem !== undefined && { problem }) });
     }
     return states;
+  }
+
+  async #proveState(id: string): Promise<ContentVerdict | undefined> {
+    const server = (await this.serverTargets.list()).find((it) => isRemote(it) && it.id === id);
+    if (server === undefined) return undefined;
+    const buckets = await this.#options.store.listBuckets();
+    const { mayWrite, outage, isSaved } = await this.serverCopies.findHealth(server, buckets);
+    if (!mayWrite || !isSaved || outage !== undefined) return undefined;
+    const reason = await this.serverCopies.verify(server);
+    return reason === undefined ? { kind: "verified" } : { kind: "different", reason };
   }
 
   /** Runs one step of `verify --read`. */
