@@ -90,6 +90,7 @@ const SOAK = [
   "faults/fuzz.test.ts",
   "faults/kill.test.ts",
   "faults/replication.test.ts",
+  "faults/replication_restore.test.ts",
   "sim/cluster_sim.test.ts",
   "sim/failover.test.ts",
   "sim/scenarios.test.ts",
