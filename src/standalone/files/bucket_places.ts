@@ -8,7 +8,16 @@ import { type Files, isMissing } from "../../base/disk/files.ts";
 import { replaceFile } from "../../base/disk/replace_file.ts";
 import { readOnlyFiles } from "../../base/disk/read_only_files.ts";
 import { isStoredBucketName } from "../../store/names.ts";
-import type { BucketRoot } from "./tree_walk.ts";
+
+/** The directory of a bucket. */
+export interface BucketRoot {
+  readonly files: Files;
+  readonly bucket: string;
+  /** The absolute path. */
+  readonly path: string;
+  /** Whether this is an existing folder that the configuration names. */
+  readonly isServedFolder: boolean;
+}
 
 /** A folder outside the data directory that is served as a bucket. */
 export interface ServedFolder {

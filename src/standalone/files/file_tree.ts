@@ -18,11 +18,11 @@ import { join, nameOf, parentOf, parentsOf } from "../../base/disk/paths.ts";
 
 import type { Target } from "../../store/object_store.ts";
 import { BucketDisks } from "./bucket_disks.ts";
-import { BucketPlaces } from "./bucket_places.ts";
+import { BucketPlaces, type BucketRoot } from "./bucket_places.ts";
 import { FolderNames } from "./folder_names.ts";
 import { keyToAliasPath, keyToPath, keyToPortablePath } from "./key_path.ts";
 import { SkippedFiles } from "./skipped_files.ts";
-import { type BucketRoot, hasInvalidName, isInSystemFolder } from "./tree_walk.ts";
+import { hasInvalidName, isInSystemFolder } from "./tree_walk.ts";
 import { NEW_FILE, TempFiles } from "./temp_files.ts";
 import { VerifiedFolders } from "./verified_folders.ts";
 

@@ -6,10 +6,9 @@
 
 import type { Files } from "../../base/disk/files.ts";
 import { parentOf } from "../../base/disk/paths.ts";
-import { BucketPlaces } from "./bucket_places.ts";
+import { BucketPlaces, type BucketRoot } from "./bucket_places.ts";
 import {
   absolutePath,
-  type BucketRoot,
   classifyEntry,
   findUnreadable,
   hasInvalidName,

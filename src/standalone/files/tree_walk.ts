@@ -9,16 +9,7 @@ import { systemReason } from "../../base/start_error.ts";
 import { isStoredBucketName } from "../../store/names.ts";
 import { directoryToPrefix, pathToKey } from "./key_path.ts";
 import { BUCKET_TEMP, BUCKET_VERSIONS } from "./temp_files.ts";
-
-/** The directory of a bucket. */
-export interface BucketRoot {
-  readonly files: Files;
-  readonly bucket: string;
-  /** The absolute path. */
-  readonly path: string;
-  /** Whether this is an existing folder that the configuration names. */
-  readonly isServedFolder: boolean;
-}
+import type { BucketRoot } from "./bucket_places.ts";
 
 /** An entry that is not served. */
 export interface SkippedEntry {
