@@ -52,6 +52,7 @@ const USER_LIMITS: Readonly<Record<string, readonly (readonly [string, string])[
     ["Website routing rules", count(LIMITS.routingRulesMax)],
     ["Replication targets", count(LIMITS.replicationTargetsMax)],
     ["Replication rules", count(LIMITS.replicationRulesMax)],
+    ["Replication targets for the whole server", count(LIMITS.replicationServerTargetsMax)],
     ["Notification rules", count(LIMITS.notificationsMax)],
     ["Queued events per bucket and webhook", count(LIMITS.eventsWaitingMax)],
     ["Queued events per object, in a cluster of peers", count(LIMITS.eventsOfKeyMax)],

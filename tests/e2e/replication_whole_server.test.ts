@@ -4,6 +4,7 @@ import { hash } from "node:crypto";
 import { assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import { administrator, allow, endpointOf, makeUserAs, policy } from "../support/actions.ts";
 import { patternBytes } from "../support/bytes.ts";
+import { IS_EXHAUSTIVE } from "../support/exhaustive.ts";
 import { emptyDatabase, openTestDatabase } from "../support/postgres.ts";
 import { Program } from "../support/program.ts";
 import { startProviderMock } from "../support/provider_mock.ts";
@@ -53,7 +54,13 @@ for (const [name, flags] of Object.entries(DEPLOYMENTS)) {
       );
     };
 
-    await using original = await Program.start({ flags, environment: newEnvironment() });
+    await using lost = new AsyncDisposableStack();
+    const first = newEnvironment();
+    const original = lost.use(await Program.start({ flags, environment: first }));
+    const joining = name === "peers" ? [`--bootstrap=${new URL(original.url).host}`] : [];
+    for (let others = IS_EXHAUSTIVE && flags.length > 0 ? 2 : 0; others > 0; others--) {
+      lost.use(await Program.start({ flags: [...flags, ...joining], environment: first }));
+    }
     const source = clientOf(original.url);
     await fillBefore(source);
     const added = await source.replication(target, "add", "--all", `--to=${url}`);
@@ -68,7 +75,7 @@ for (const [name, flags] of Object.entries(DEPLOYMENTS)) {
     const clients = [ADMIN, undefined, ...users];
     const expected = await readAll(original.url, clients);
     assertEquals(expected[2]["/plain/kept"].status, 200);
-    await original.stop("SIGKILL");
+    await lost.disposeAsync();
     if (name === "PostgreSQL") await emptyDatabase(database);
 
     const environment = newEnvironment();

@@ -3,6 +3,7 @@
 import { assert, assertEquals } from "@std/assert";
 import { createHash } from "node:crypto";
 import { allow, policy } from "../../support/actions.ts";
+import { startZs3 } from "../../support/remote_targets.ts";
 import { until } from "../../support/until.ts";
 import { type AdminVisit, MARKUP } from "./admin_visit.ts";
 
@@ -89,5 +90,22 @@ export async function testReplication(screens: AdminVisit): Promise<void> {
     await visit.sees("No replication rules yet");
     assertEquals(await listTargets(), []);
     assertEquals((await admin.s3("GET", "/copy/logs/a")).text, "a");
+  });
+
+  await step("the whole server is copied, and buckets without a target are named", async () => {
+    await using target = await startZs3({ buckets: ["backup"] });
+    const backup = `${target.url}/backup`;
+    await press("Copy the server");
+    await visit.sees("the administrator's credentials");
+    await type("Target URL", backup);
+    await type("Target access key", target.accessKey);
+    await type("Target secret key", target.secretKey);
+    await type("Excluded buckets", "copy");
+    await submit();
+    await visit.sees("Buckets without a target: copy");
+    await visit.sees("State\nUp to date");
+    await press(`Remove the target ${backup} of the server`);
+    await press("Remove");
+    await visit.sees("No replication rules yet");
   });
 }
