@@ -49,8 +49,8 @@ const LISTINGS = {
 };
 
 /**
- * Yields the entries of a listing in the server's order. Keys are relative to the URL's prefix. With
- * `onlyKey`, the listing covers the names that start like that key's.
+ * Yields the entries of a listing in the server's order. Keys are relative to the URL's prefix.
+ * With `onlyKey`, the listing covers the names that start like that key's.
  */
 export async function* listEntries(
   remote: RemoteBucket,

@@ -28,8 +28,8 @@ export interface Marker {
   /** The original's ETag. The replica's differs if it was uploaded in different parts. */
   readonly etag: string;
   /**
-   * The hash of the original's plaintext: an ETag over `partSizes`, or else an MD5. It is omitted if
-   * it is unknown, or if it equals the ETag of an unencrypted original. Release 0.3.0 omits it.
+   * The hash of the original's plaintext: an ETag over `partSizes`, or else an MD5. It is omitted
+   * if it is unknown, or if it equals the ETag of an unencrypted original. Release 0.3.0 omits it.
    */
   readonly hash?: string | undefined;
   /** The sizes of the original's parts, if `canRecordParts`. Release 0.3.0 omits them. */
@@ -48,14 +48,15 @@ type Marked = Place & Pick<ObjectInfo, "etag"> & {
 const FORMAT = /^(\w{12}) (\d{1,15}) ([\w-]{1,128}) (plain|encrypted)(,composite)? (\w{12})$/;
 /**
  * The hash and the part sizes are appended to the ETag, so that release 0.3.0 still recognizes a
- * replica. The sizes are run-length encoded: `p8388608x2p100` is two parts of 8 MiB and a short one.
+ * replica. The sizes are run-length encoded: `p8388608x2p100` is two parts of 8 MiB and a short
+ * one.
  */
 const CONTENT = /^(.+?)(?:_([0-9a-f]{32}(?:-\d+)?))?(?:_((?:p\d+(?:x\d{1,5})?)+))?$/;
 /** The room for the part sizes that the longest ETag and hash leave in FORMAT. */
 const PARTS_CHARS_MAX = 50;
 /**
- * Precedes the time if the ETag of an encrypted original is its hash. Release 0.3.0 would ignore the
- * marker of a small object if the hash were appended, but it parses a leading zero.
+ * Precedes the time if the ETag of an encrypted original is its hash. Release 0.3.0 would ignore
+ * the marker of a small object if the hash were appended, but it parses a leading zero.
  */
 const ETAG_IS_HASH = "0";
 

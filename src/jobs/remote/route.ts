@@ -8,7 +8,7 @@ export interface Route {
   /** The host and port, without the bucket. */
   readonly host: string;
   readonly region: string;
-  /** Whether the bucket is the first label of the host, instead of the first segment of the path. */
+  /** Whether the bucket is named in the host instead of the path. */
   readonly isVirtualHost: boolean;
 }
 

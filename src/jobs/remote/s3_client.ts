@@ -1,6 +1,6 @@
 /**
- * A small client for any S3 server. It uses `node:http`, because Deno's `fetch` cannot send a stream
- * with a Content-Length, which S3 requires.
+ * A small client for any S3 server. It uses `node:http`, because Deno's `fetch` cannot send a
+ * stream with a Content-Length, which S3 requires.
  */
 
 import { Buffer } from "node:buffer";
@@ -104,7 +104,7 @@ export class S3Client implements Disposable {
     throw new RemoteError("NotS3", message, { isRetryable: true });
   }
 
-  /** Adopts virtual-host addressing if the bucket can be listed that way. Returns whether it did. */
+  /** Adopts virtual-host addressing if that lists the bucket. Returns whether it did. */
   async tryVirtualHost(bucket: string, prefix: string): Promise<boolean> {
     const route = findVirtualRoute(this.dialect.route, bucket);
     if (route === undefined) return false;
@@ -129,8 +129,8 @@ export class S3Client implements Disposable {
     if (/^"?[0-9A-F]{32}\b/.test(etag) && /[A-F]/.test(etag)) this.dialect.hasUppercaseEtags = true;
     const isRead = request.method === "GET" || request.method === "HEAD";
     if (!isRead || etag === "" || length !== undefined) return response;
-    // Google and R2 decompress a gzip object and omit its length, unless gzip is accepted. It is not
-    // accepted from the start, because proxies would compress other objects, with a weak ETag.
+    // Google and R2 decompress a gzip object and omit its length, unless gzip is accepted. It is
+    // not accepted from the start, because proxies would compress other objects, with a weak ETag.
     using unused = new DisposableStack();
     unused.use(response);
     const headers = { ...request.headers, "accept-encoding": "gzip" };

@@ -55,7 +55,8 @@ export function isBuffered({ size, partCount }: ObjectInfo): boolean {
 
 /**
  * Verifies the object and divides it into parts. A multipart object keeps its parts, and with them
- * its ETag and composite checksum, if the target `accepts` their sizes. Throws RemoteError with the code SourceDamaged.
+ * its ETag and composite checksum, if the target `accepts` their sizes. Throws RemoteError with the
+ * code SourceDamaged.
  */
 export async function readSource(
   store: SourceStore,
