@@ -55,6 +55,41 @@ if (IS_EXHAUSTIVE) {
   });
 }
 
+if (IS_EXHAUSTIVE) {
+  Deno.test("peers of 0.3.0 with two replicas survive a failure once upgraded", {
+    ignore: main === undefined,
+  }, async () => {
+    const flagsOf = (index, port) => [
+      ...["--replicas=2", "--gossip-interval-ms=500"],
+      ...(index === 0 ? [] : [`--bootstrap=127.0.0.1:${port}`]),
+    ];
+    await using group = await NodeGroup.start(3, flagsOf, main);
+    using clients = new DisposableStack();
+    const byIndex = group.indexes.map((index) => clients.use(group.client(index, 10)));
+    const keys = [..."abcdefghij"];
+    const writeAndRead = async (value, writer, readers) => {
+      for (const Key of keys) {
+        await writer.send(new s3.PutObjectCommand({ Bucket, Key, Body: bodyOf(Key + value) }));
+        for (const reader of readers) {
+          const { Body } = await reader.send(new s3.GetObjectCommand({ Bucket, Key }));
+          assertEquals(await Body.transformToString(), bodyOf(Key + value));
+        }
+      }
+    };
+    await byIndex[0].send(new s3.CreateBucketCommand({ Bucket }));
+    for (const index of group.indexes) {
+      await writeAndRead(`before ${index}`, byIndex[index], byIndex);
+      await group.stop(index);
+      await group.start(index);
+      await writeAndRead(`after ${index}`, byIndex[index], byIndex);
+      if (index < 2) assertEquals((await group.status(0)).failuresSurvived, 0);
+    }
+    await until(async () => (await group.status(0)).failuresSurvived === 1, "the wider quorums");
+    await group.stop(2, "SIGKILL");
+    await writeAndRead("without 2", byIndex[0], [byIndex[1]]);
+  });
+}
+
 async function describeNodes(group, zones) {
   const nodes = [];
   for (const index of group.indexes) {
