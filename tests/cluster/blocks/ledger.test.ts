@@ -11,7 +11,7 @@ import { TempDir } from "../../support/temp_dir.ts";
 
 const DAY_MS = 86_400_000;
 const GRACE_MS = 7 * DAY_MS;
-const MANY = Deno.env.get("ZS3_TEST_EXHAUSTIVE") ? 300_000 : 1_200;
+const MANY = Deno.env.get("ZS3_TEST_EXHAUSTIVE") ? 110_000 : 1_200; // 0.3.0 tracked 100,000.
 
 const hashOf = (number) => number.toString(16).padStart(64, "0");
 
@@ -134,7 +134,7 @@ for (const kind of ["peers", "PostgreSQL"]) {
     assertEquals([await node.run(GRACE_MS - 1), await node.run(1)], [1, 0]);
   });
 
-  Deno.test(`ledger, ${kind}: no number of leases evicts an earlier one`, async () => {
+  Deno.test(`ledger, ${kind}: all leases survive a restart`, async () => {
     await using node = await Node.open(kind, MANY);
     for (const hash of node.sorted) node.leases.renew(hash);
     await node.run(DAY_MS);
