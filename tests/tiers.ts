@@ -85,6 +85,7 @@ const SOAK = [
   "e2e/providers.test.ts",
   "e2e/replication_evidence.test.ts",
   "e2e/replication_upgrade.test.ts",
+  "e2e/replication_whole_server.test.ts",
   "e2e/thread_workload.test.ts",
   "faults/fault_loop.test.ts",
   "faults/fuzz.test.ts",
