@@ -1,8 +1,11 @@
 /** Tests a mirror as its operator uses it: add, repair, restore, and starting on the mirror. */
 
 import * as s3 from "@aws-sdk/client-s3";
-import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
+import { assert, assertEquals, assertMatch, assertRejects, assertThrows } from "@std/assert";
 import { callAdminEndpoint, callIamAction } from "../../src/cli/commands/admin_client.ts";
+import { silentLog } from "../../src/base/log.ts";
+import { StartError } from "../../src/base/start_error.ts";
+import { mirrorSettings } from "../../src/server/background/mirror_settings.ts";
 import { parseConfig } from "../../src/server/config/config.ts";
 import { patternBytes } from "../support/bytes.ts";
 import { describeServer } from "../support/describe_server.ts";
@@ -121,8 +124,15 @@ Deno.test("a mirror replaces a server that was killed", async ({ step }) => {
   });
 });
 
-Deno.test("a server refuses to start with a mirror that it cannot have", async () => {
-  await using temp = await TempDir.make();
-  const start = (...flags: string[]) => Program.start({ dataDir: `${temp.path}/data`, flags });
-  await assertRejects(() => start(`--replicate=*=${temp.path}/data/m`), Error, "overlaps the data");
+Deno.test("a configured mirror is refused if it overlaps the data, and in a cluster", () => {
+  const cases = [
+    [["--replicate=*=/srv/s3/mirror"], "overlaps the data directory"],
+    [["--replicate=photos=/srv"], "overlaps the data directory"],
+    [["--replicate=*=/mnt/a/mirror", "--buckets=photos:dir=/mnt/a"], "or a bucket"],
+    [["--replicate=*=/mnt/a", "--distributed", `--cluster-secret=${"s".repeat(32)}`], "a cluster"],
+  ];
+  for (const [flags, message] of cases) {
+    const config = parseConfig(["--data-dir=/srv/s3", ...flags], {});
+    assertThrows(() => mirrorSettings(config, silentLog), StartError, message);
+  }
 });

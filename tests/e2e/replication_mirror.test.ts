@@ -227,10 +227,7 @@ Deno.test("nothing is written while the mirror's disk is away or exchanged", asy
   await Deno.mkdir(it.path, { recursive: true });
   await it.put("late", "text");
   for (const isDeclared of [false, true]) {
-    assertMatch(
-      (await it.awaitReport(({ state }) => state === "down")).reason,
-      /mount its disk|gone/,
-    );
+    await it.awaitReport(({ state, reason }) => state === "down" && /mount its disk/.test(reason));
     await assertRejects(() => it.add(), Error, "mount its disk");
     await it.restart(isDeclared);
   }
@@ -282,8 +279,7 @@ Deno.test("a deleted bucket leaves the mirror, unless the mirror has its only co
   await it.settle();
   await it.store.delete({ bucket, key: "k" });
   await it.store.deleteBucket(bucket);
-  await it.job().refresh();
-  await until(async () => !await exists(bucket), "the deletion");
+  await until(() => it.job().refresh().then(async () => !await exists(bucket)), "the deletion");
 
   await create();
   await it.put("only", "text");

@@ -17,6 +17,7 @@ import type { OpenIdConfig } from "../../api/iam/openid_config.ts";
 import { parseOpenId } from "./openid.ts";
 import {
   parseRemote,
+  parseTargetName,
   parseWholeServer,
   type RemoteConfig,
   type WholeServerConfig,
@@ -237,7 +238,7 @@ export function parseConfig(
     acceptsIncompleteImport: settings.value("accept-incomplete-import") ?? false,
     remote: parseRemote(command, operands, settings),
     readsCopies: settings.value("read") ?? false,
-    replicationTarget: command === "replication" ? settings.find("to")?.text : undefined,
+    replicationTarget: command === "replication" ? parseTargetName(settings) : undefined,
     wholeServer: parseWholeServer(command, operands, settings),
     check: parseCheck(command, settings),
     operands,

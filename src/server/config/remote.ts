@@ -102,6 +102,17 @@ function parseMirror(path: string, settings: Settings): RemoteConfig {
   };
 }
 
+/** Returns the id, URL or absolute path with which `--to` selects a target. */
+export function parseTargetName(settings: Settings): string | undefined {
+  const text = settings.find("to")?.text;
+  return isPath(text) ? resolve(settings.value("to") ?? "") : text;
+}
+
+/** A relative path needs a leading `./`, so that a URL without its scheme is not taken for one. */
+function isPath(text: string | undefined): boolean {
+  return /^(?:[/\\~]|\.\.?[/\\]|[a-z]:[/\\])/i.test(text ?? "");
+}
+
 export function isUrl(text: string | undefined): boolean {
   return /^\w+:\/\//.test(text ?? "");
 }
@@ -130,7 +141,7 @@ export function parseRemote(
   if (!isRemoteImport && use !== "replication add" && use !== "replication restore") {
     return undefined;
   }
-  if (isReplication && /^(?:[/\\~]|\.\.?[/\\]|[a-z]:[/\\])/i.test(url ?? "")) {
+  if (isReplication && isPath(url)) {
     return parseMirror(settings.value(flag) ?? "", settings);
   }
   const isServer = isRemoteImport && /^https?:\/\/[^/?#@]+\/?$/.test(url ?? "") &&

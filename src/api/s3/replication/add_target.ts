@@ -80,7 +80,9 @@ async function addMirror<Spec extends TargetSpec>(
   spec: Spec,
   add: (spec: Spec) => Promise<string>,
 ): Promise<AddedTarget> {
-  await explainRemoteError(replication.targets.mirrors.accept(normalizeUrl(spec.url)));
+  const { mirrors } = replication.targets;
+  await replication.refresh(); // A server that has just started must learn which mirrors it has.
+  await explainRemoteError(mirrors.accept(normalizeUrl(spec.url)));
   const rules = spec.rules.map((rule) => ({ ...rule, copiesDeletions: true }));
   const id = await add({ ...spec, rules });
   await replication.refresh();
