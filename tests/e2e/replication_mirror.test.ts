@@ -5,6 +5,7 @@ import { hash } from "node:crypto";
 import { systemTimers, type Timers } from "../../src/base/async/timers.ts";
 import { silentLog } from "../../src/base/log.ts";
 import { openMirrorRequest } from "../../src/cli/commands/mirror_command.ts";
+import { overlaps } from "../../src/jobs/replication/mirror/mirror_identity.ts";
 import { Replication } from "../../src/jobs/replication/replication.ts";
 import { openFileStore } from "../../src/standalone/file_store.ts";
 import { openStoreSnapshot } from "../../src/standalone/store_snapshot.ts";
@@ -264,6 +265,11 @@ Deno.test("a mirror needs an empty directory that no bucket can reach", async ()
     await assertRejects(() => it.job().targets.mirrors.accept(path), Error, message);
   }
   assertEquals(await Array.fromAsync(Deno.readDir(`${it.dataDir}/${bucket}`)), []);
+});
+
+Deno.test("a relative path that does not exist yet overlaps only its own tree", () => {
+  assert(!overlaps("r", `${Deno.cwd()}/mirror`));
+  assert(overlaps("r", `${Deno.cwd()}/r/mirror`));
 });
 
 Deno.test("a deleted bucket leaves the mirror, unless the mirror has its only copy", async () => {

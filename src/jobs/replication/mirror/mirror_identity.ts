@@ -5,7 +5,7 @@
  */
 
 import { hash } from "node:crypto";
-import { dirname, sep } from "node:path";
+import { basename, dirname, join, resolve, sep } from "node:path";
 import { catalogPath } from "../../../base/disk/data_dir.ts";
 import { PRIVATE_FOLDER } from "../../../base/disk/file_access.ts";
 import { diskFiles, type FileStat } from "../../../base/disk/files.ts";
@@ -115,7 +115,7 @@ export async function inheritMirror(dataDir: string, path: string): Promise<void
 
 /** Returns whether one directory contains the other, after resolving symbolic links. */
 export function overlaps(first: string, second: string): boolean {
-  const [a = "", b = ""] = [first, second].map((path) => resolveLinks(path).replace(/\/?$/, sep));
+  const [a = "", b = ""] = [first, second].map((path) => join(resolveLinks(resolve(path)), sep));
   return a.startsWith(b) || b.startsWith(a);
 }
 
@@ -136,7 +136,7 @@ function refuseNesting({ dataDir, folders }: SourcePaths, path: string): void {
 function resolveLinks(path: string): string {
   const parent = dirname(path);
   return diskFiles.realPath(path) ??
-    (parent === path ? path : resolveLinks(parent) + path.slice(parent.length));
+    (parent === path ? path : join(resolveLinks(parent), basename(path)));
 }
 
 function refusal(message: string): RemoteError {
