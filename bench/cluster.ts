@@ -39,7 +39,7 @@ for (const name of (given.servers ?? "peers,garage").split(",")) {
   const subject = stack.use(await start(dir));
   await subject.makeBucket();
   for (const load of LOADS.filter(({ name }) => only.test(name))) {
-    printOut(`${name} ${load.name}: ${await measure(subject, load)}\n`);
+    printOut(`${name} ${load.name}: ${await measure(subject, load)}`);
   }
   await subject.stop();
 }

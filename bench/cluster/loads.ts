@@ -24,7 +24,12 @@ const CONNECTIONS = 16;
 const KEYS_READ = 500;
 
 export const LOADS: readonly Load[] = [
-  { name: "upload", unit: "GiB", prepare: () => Promise.resolve(), run: uploadInParts },
+  {
+    name: "upload",
+    unit: "GiB",
+    prepare: (subject, scale) => uploadInParts(subject, scale / 8),
+    run: uploadInParts,
+  },
   {
     name: "get-1k",
     unit: "request",
@@ -77,7 +82,7 @@ async function repeat(
 async function uploadInParts(subject: Subject, scale: number): Promise<number> {
   const parts = Math.ceil(scale * GiB / PART_BYTES / UPLOADS);
   await Promise.all(
-    Array.from({ length: UPLOADS }, (_, n) => upload(subject, `large-${n}`, parts)),
+    Array.from({ length: UPLOADS }, () => upload(subject, `large-${crypto.randomUUID()}`, parts)),
   );
   return UPLOADS * parts * PART_BYTES / GiB;
 }
