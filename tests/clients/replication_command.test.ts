@@ -285,7 +285,8 @@ Deno.test("wrong usage is refused without quoting a secret", () => {
     ["replication add photos", "needs --to=https://"],
     ["replication add photos --to=https://key:hunter22@backup.test/b", "without credentials"],
     ["replication add photos --to=https://backup.test/b", "ZS3_REMOTE_ACCESS_KEY", {}],
-    ["replication restore photos --from=/mnt/copy", "needs --from=https://"],
+    ["replication restore photos --from=backup.test/b", "needs --from=https://"],
+    ["replication add photos --to=/mnt/copy --deletions=false", "always copies deletions"],
     [
       "replication restore photos --from=https://backup.test/b --prefix=a",
       "--prefix is not a flag",
