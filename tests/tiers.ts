@@ -87,6 +87,7 @@ const SOAK = [
   "e2e/replication_upgrade.test.ts",
   "e2e/replication_whole_server.test.ts",
   "e2e/thread_workload.test.ts",
+  "e2e/upgrade_procedure.test.ts",
   "faults/fault_loop.test.ts",
   "faults/fuzz.test.ts",
   "faults/kill.test.ts",

@@ -20,7 +20,9 @@ const [beforeFirst, beforeOthers, afterLast] = Array.from(
   ([, words]) => words,
 );
 
-for (const kind of ["peers", "PostgreSQL"]) {
+const isExhaustive = Boolean(Deno.env.get("ZS3_TEST_EXHAUSTIVE"));
+
+for (const kind of isExhaustive ? ["peers", "PostgreSQL"] : ["peers"]) {
   const ignore = release === undefined || (kind === "PostgreSQL" && url === undefined);
   Deno.test(`the manual's rolling upgrade works with ${kind}`, { ignore }, async () => {
     await using temp = await TempDir.make();
