@@ -25,10 +25,10 @@ const MASTER_KEY = { ZS3_ENCRYPTION_KEYS: `main:${new Uint8Array(32).fill(9).toB
 /** The buckets that the clients other than the administrator read. */
 const BUCKETS = ["plain"];
 
-const database = await openTestDatabase();
+const database = IS_EXHAUSTIVE ? await openTestDatabase() : undefined;
 const DEPLOYMENTS: Record<string, string[]> = {
   "a single server": [],
-  "peers": ["--distributed", "--discovery=off"],
+  ...(IS_EXHAUSTIVE && { "peers": ["--distributed", "--discovery=off"] }),
   ...(database && { "PostgreSQL": ["--distributed", `--index=${database}`] }),
 };
 
@@ -58,7 +58,7 @@ for (const [name, flags] of Object.entries(DEPLOYMENTS)) {
     const first = newEnvironment();
     const original = lost.use(await Program.start({ flags, environment: first }));
     const joining = name === "peers" ? [`--bootstrap=${new URL(original.url).host}`] : [];
-    for (let others = IS_EXHAUSTIVE && flags.length > 0 ? 2 : 0; others > 0; others--) {
+    for (let others = flags.length > 0 ? 2 : 0; others > 0; others--) {
       lost.use(await Program.start({ flags: [...flags, ...joining], environment: first }));
     }
     const source = clientOf(original.url);
