@@ -13,7 +13,8 @@ import { until } from "../support/until.ts";
 
 const url = await openTestDatabase();
 const Bucket = "bucket";
-const KINDS = { peers: [], PostgreSQL: [`--index=${url}`] };
+// Peers release the parts of a completed upload in the next gossip round.
+const KINDS = { peers: ["--gossip-interval-ms=500"], PostgreSQL: [`--index=${url}`] };
 
 for (const [kind, flags] of Object.entries(KINDS)) {
   Deno.test(`${kind}: a file that arrives whole and in parts is stored once, in little memory`, {
