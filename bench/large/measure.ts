@@ -26,7 +26,7 @@ export interface MeasureOptions {
 }
 
 const GRACE_SECONDS = 4;
-const POLL_MS = 250;
+const POLL_MS = 500;
 const WAIT_MS_MAX = 900_000;
 const CLOCK_TICKS_PER_SECOND = 100;
 
