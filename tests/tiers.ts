@@ -94,6 +94,7 @@ const SOAK = [
   "faults/replication.test.ts",
   "faults/replication_restore.test.ts",
   "sim/cluster_sim.test.ts",
+  "sim/failing_disks.test.ts",
   "sim/failover.test.ts",
   "sim/scenarios.test.ts",
   "sim/shared_index.test.ts",

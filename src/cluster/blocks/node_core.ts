@@ -145,8 +145,8 @@ export class NodeCore {
       exchange.lost.recheck(references, (hash) => exchange.fetch({ hash }), signal);
     this.every("searching for lost blocks", REPAIR_DELAY_MS, whenReady(recheck));
     return this.#wake = this.every("scanning blocks", roundMs, async () => {
-      await blocks.reconciled?.();
-      if (isReady()) await upkeep.round();
+      await (blocks.reconciled && unlessAborted(blocks.reconciled(), signal));
+      if (isReady() && !signal.aborted) await upkeep.round();
     });
   }
 
@@ -168,4 +168,12 @@ export class NodeCore {
     while (!isUpdated() && timers.elapsed() < endMs) await sleep(timers, waitMs / 100);
     return isUpdated();
   }
+}
+
+/** Waits for `work` or for shutdown, which must not wait for the listing of a large disk. */
+function unlessAborted(work: Promise<void>, signal: AbortSignal): Promise<void> {
+  const { promise, resolve } = Promise.withResolvers<void>();
+  const end = () => resolve();
+  signal.addEventListener("abort", end);
+  return Promise.race([work, promise]).finally(() => signal.removeEventListener("abort", end));
 }

@@ -5,6 +5,7 @@
 
 import { Buffer } from "node:buffer";
 import { StaleWhileRevalidate } from "../../base/async/stale_while_revalidate.ts";
+import { sleep, systemTimers } from "../../base/async/timers.ts";
 import { S3Error } from "../../base/errors.ts";
 import type { BlockRef } from "../blocks/block.ts";
 import type { Database } from "./index/database.ts";
@@ -17,6 +18,9 @@ const BLOCKS_PER_QUERY = 5000;
 // A count of this many rows and blocks is repeated even if the statistics show no change, because
 // they can lag by ten seconds.
 const CHEAP_ITEMS_MAX = 1000;
+// A longer count pauses for a multiple of each page's time, so that requests and repair go first.
+const UNPACED_ITEMS_MAX = 100_000;
+const PAUSE_FACTOR = 4;
 
 export interface BlockTotals {
   /** The logical size of all versions and parts that are stored in blocks. */
@@ -90,6 +94,7 @@ async function count(database: Database, signal: AbortSignal): Promise<Count> {
   for (const { columns, start, page } of TABLES) {
     for (let after = start;;) {
       signal.throwIfAborted();
+      const startMs = performance.now();
       const rows = await database.read(bindQuery(page, ...after));
       const last = rows.at(-1);
       if (last === undefined) break;
@@ -100,6 +105,8 @@ async function count(database: Database, signal: AbortSignal): Promise<Count> {
         for (const { size } of blocks) totals.referencedBytes += size;
       }
       totals.distinctBytes += await sumFirst(database, bodies);
+      if (totals.items <= UNPACED_ITEMS_MAX) continue;
+      await sleep(systemTimers, PAUSE_FACTOR * (performance.now() - startMs), signal);
     }
   }
   return totals;
