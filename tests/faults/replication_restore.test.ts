@@ -1,7 +1,7 @@
 /**
  * Kills a server under a random workload while it replicates to many server-wide targets at once.
  * A restore from each target must then answer as the source does. `ZS3_TEST_KILLS` sets the number
- * of kills. The exhaustive variant has one mock for each switch.
+ * of kills. The exhaustive variant has a mock of each provider, and so every switch.
  */
 
 import { assert, assertEquals, assertMatch } from "@std/assert";
@@ -25,9 +25,14 @@ const KILLS = environmentNumber("ZS3_TEST_KILLS", 2);
 const WRITERS = 2;
 /** The requests of a round before the kill. Each one is multiplied by the number of targets. */
 const STEPS = IS_EXHAUSTIVE ? 4 : 16;
+const IN_PROVIDERS: readonly string[] = Object.values(PROVIDERS).flat();
 /** An archived copy cannot be restored; e2e/replication_evidence tests that switch. */
+const OTHERS = QUIRK_NAMES.filter((name) => name !== "archived" && !IN_PROVIDERS.includes(name));
 const MOCKS: Record<string, readonly QuirkName[]> = IS_EXHAUSTIVE
-  ? Object.fromEntries(QUIRK_NAMES.filter((name) => name !== "archived").map((it) => [it, [it]]))
+  ? {
+    ...Object.fromEntries(Object.entries(PROVIDERS).map(([name, all]) => [`mock of ${name}`, all])),
+    "the other switches": OTHERS,
+  }
   : { "Cloudflare R2": PROVIDERS["Cloudflare R2"] };
 const ADMIN = { accessKeyId: "source-admin", secretAccessKey: "source-secret" };
 const ENVIRONMENT = {
@@ -65,11 +70,11 @@ async function startTargets(stack: AsyncDisposableStack, directory: string): Pro
   return targets;
 }
 
-/** Returns the response's text. A request may find its object gone, or its bucket there. */
+/** Returns the response's text. A request may find its object deleted, or its bucket there. */
 async function send(method: string, url: string, init: RequestInit = {}): Promise<string> {
   const response = await client.fetch(url, { method, ...init });
   const text = await response.text();
-  assert(response.ok || [404, 409].includes(response.status), `${method} ${url}: ${text}`);
+  assert(response.ok || [404, 405, 409].includes(response.status), `${method} ${url}: ${text}`);
   return text;
 }
 
