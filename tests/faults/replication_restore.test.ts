@@ -82,7 +82,7 @@ function findTexts(xml: string, name: string): string[] {
   return Array.from(xml.matchAll(new RegExp(`<${name}>(.*?)</`, "g")), ([, text]) => text);
 }
 
-/** Makes one random change. The keys move on with the rounds, so that few losses are overwritten. */
+/** Makes one random change. Later rounds use other keys, so they rarely hide a lost change. */
 async function change(origin: string, round: number, random: SeededRandom): Promise<void> {
   const bucket = `${origin}/${random.pick(["plain", "versioned"])}`;
   const era = Math.floor((random.oneIn(4) ? random.below(round + 1) : round) / 5);

@@ -1,4 +1,4 @@
-/** Proves that a copy can be restored, by running the steps of a restore without storing anything. */
+/** Proves that a copy can be restored, with the steps of a restore but without storing it. */
 
 import { messageOf } from "../../base/errors.ts";
 import { ARCHIVED, isOffline } from "../remote/archived.ts";

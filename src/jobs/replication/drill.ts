@@ -1,4 +1,4 @@
-/** Runs one restore drill: reads a random sample of a target's copies back, within a byte budget. */
+/** Runs one restore drill, which reads a random sample of copies back within a byte budget. */
 
 import { yieldToEventLoop } from "../../base/async/concurrency.ts";
 import { LIMITS } from "../../base/limits.ts";

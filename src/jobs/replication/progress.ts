@@ -60,7 +60,7 @@ export interface Failure {
   readonly key: string;
   readonly kind: ChangeKind;
   readonly reason: string;
-  /** Whether reading the copy back has failed, so it is sent again although its metadata matches. */
+  /** Whether the copy failed a drill, so it is sent again although its metadata matches. */
   readonly isDamaged?: boolean | undefined;
   readonly attempts: number;
   readonly retryAtMs: number;

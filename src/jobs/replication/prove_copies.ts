@@ -112,7 +112,7 @@ async function proveCopy(
     { kind: "unverified", reason: "it came from the target, which no longer has it" };
 }
 
-/** A copy by release 0.3.0 may lack a hash, which a new copy has unless the original lacks it too. */
+/** A copy by release 0.3.0 may lack a hash. A new copy has one if the original does. */
 function needsResend(info: ObjectInfo | undefined, { kind }: Verdict): boolean {
   if (kind === "unverified") {
     return info !== undefined && hashStateOf(info) !== UNPROVEN && !isReplica(info);
