@@ -273,7 +273,8 @@ Deno.test("a large file that was added by hand is hashed, verified and repaired"
     () => Deno.stat(`${server.dataDir}/bkt/small`).then(() => true, () => false),
     "small",
   );
-  await Deno.writeFile(`${server.dataDir}/bkt/video`, video);
+  await Deno.writeFile(`${dir.path}/video`, video);
+  await Deno.rename(`${dir.path}/video`, `${server.dataDir}/bkt/video`);
   const check = async () => {
     let text = "";
     const config = parseConfig(["check", `--data-dir=${server.dataDir}`], {});

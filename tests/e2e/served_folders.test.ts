@@ -191,7 +191,9 @@ Deno.test("a file that is being appended to is served with a consistent length",
   );
   try {
     for (let read = 0; read < 26; read++) {
+      const { size } = Deno.statSync(path);
       const text = await client.get("logs", "app.log");
+      assert(text.length >= size, `${text.slice(0, 40)}: ${text.length} of ${size} bytes`);
       assert(Deno.readTextFileSync(path).startsWith(text), text.slice(0, 40));
     }
     assertEquals(await client.list("logs"), ["app.log"]);

@@ -114,7 +114,7 @@ export class FileListing {
     await this.#context.journal.recordNewDirectories();
     const end = performance.now() + LIMITS.listMsMax;
     const unreadable: Unreadable = new Set();
-    const recorded = new Set<string>();
+    const recorded = new Map<string, number>();
     const directories = new PageDirectories(this.#context.catalog.read, this.#scan);
     for (;;) {
       const { found, page } = this.#context.catalog.inSnapshot(() => {
@@ -202,25 +202,26 @@ export class FileListing {
 
   /**
    * Compares the page with the files. Returns false if the catalog was updated and the page must be
-   * read again. A key is `recorded` only once per request, because its file may keep growing.
+   * read again. A growing file is `recorded` twice at most; the first time may predate the request.
    */
   async #reconcilePage(
     bucket: string,
     query: ListQuery,
     found: CatalogPage,
-    { unreadable, recorded }: { unreadable: Unreadable; recorded: Set<string> },
+    { unreadable, recorded }: { unreadable: Unreadable; recorded: Map<string, number> },
     directories: PageDirectories,
   ): Promise<boolean> {
     const missing = found.witnesses.filter((witness) => !isProven(() => this.#exists(witness)));
     const page = { bucket, query, range: pageRange(query, found.page), prefixes: found.prefixes };
     if (!await directories.reconcile(page, missing.map(({ key }) => key))) return false;
     const changed = [...this.#changedFiles(bucket, found, query), ...missing]
-      .filter(({ key, etag }) => !unreadable.has(key) && !(recorded.has(key) && etag !== ""));
+      .filter(({ key, etag }) => !unreadable.has(key) && !(recorded.get(key) === 2 && etag !== ""));
     let unread = PAGE_HASH_BYTES_MAX;
     await eachLimited(changed, REFRESH_CONCURRENCY, async ({ key, size }) => {
       unread -= size;
       try {
-        if (await this.#reconciler.refresh(bucket, key, unread >= 0)) recorded.add(key);
+        const isRecorded = await this.#reconciler.refresh(bucket, key, unread >= 0);
+        if (isRecorded) recorded.set(key, recorded.has(key) ? 2 : 1);
       } catch (error) {
         if (!isUnreadable(error)) throw error;
         unreadable.add(key);

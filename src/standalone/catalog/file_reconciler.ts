@@ -132,7 +132,8 @@ export class FileReconciler {
   ): Promise<Exclude<Located, { kind: "stale" }>> {
     let isRecorded = false;
     for (let round = 1; round <= REFRESHES_MAX; round++) {
-      const located = this.locate(bucket, key, isRead && isRecorded);
+      // The first refresh may have begun before this call, and so have missed earlier appends.
+      const located = this.locate(bucket, key, isRead && isRecorded && round > 2);
       if (located.kind !== "stale") return located;
       // A missing directory says nothing about its files. The caller reports the bucket's state.
       if (!this.#context.folders.exists(bucket)) return ABSENT;

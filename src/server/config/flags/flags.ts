@@ -392,7 +392,7 @@ export const FLAGS = {
     group: "Storage",
     help:
       "Local time at which the daily work on the disks starts: lifecycle rules, the scrub, the restore drill and the search for changed files. With an end, as in 01:00-06:00, the scrub pauses then.",
-    placeholder: "HH:MM[-HH:MM]",
+    placeholder: "TIME",
     parse: parseDailyWindow,
     fallback: "03:00",
   },
