@@ -485,7 +485,7 @@ const REFUSED: readonly (readonly [words: readonly string[], message: string])[]
   [["sevre"], 'unknown command "sevre": did you mean serve?'],
   [
     ["/data"],
-    'unknown command "/data": the commands are serve, check, backup, index, import, rm-minio, config, doctor, status, health, scrub, nodes, user, key, policy, replication, help, version',
+    'unknown command "/data": the commands are serve, check, backup, index, import, rm-minio, config, doctor, status, health, alert, scrub, nodes, user, key, policy, replication, help, version',
   ],
   [["nodes"], "usage: zs3 nodes remove|safe-to-stop ADDRESS (`zs3 status` lists the nodes)"],
   [["server", "/data1", "/data2"], "server takes one directory: zs3 uses one data directory"],
