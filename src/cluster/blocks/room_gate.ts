@@ -27,10 +27,15 @@ export function withRoomGate(exchange: Exchange, options: RoomGateOptions): Exch
   let wasRefused = false;
   return {
     renew: (hashes) => exchange.renew(hashes),
-    async store(hash, ...rest) {
-      if (wasRefused) await requireRoom(options, hash);
+    async store(hash, bytes, release) {
+      if (wasRefused) {
+        await requireRoom(options, hash).catch((error) => {
+          release?.();
+          throw error;
+        });
+      }
       try {
-        await exchange.store(hash, ...rest);
+        await exchange.store(hash, bytes, release);
         wasRefused = false;
       } catch (error) {
         wasRefused ||= isStorageFull(error);
