@@ -16,6 +16,7 @@ import { patternBytes } from "../support/bytes.ts";
 import { flipByte } from "../support/flip_byte.ts";
 import { openLocalBucket } from "../support/local_bucket.ts";
 import { environmentNumber, withSeed } from "../support/seed.ts";
+import { runInProcess } from "../support/run_in_process.ts";
 import { TempDir } from "../support/temp_dir.ts";
 import { until } from "../support/until.ts";
 
@@ -72,15 +73,21 @@ async function openMirrored(init: Partial<BucketInit> = {}) {
     ...local,
     ...{ root, disk, path, spec, counts, awaitReport, settle },
     job: () => job,
-    async add() {
+    async add(options = {}) {
       using _request = openMirrorRequest(path);
       await job.targets.mirrors.accept(path);
-      await job.targets.add(bucket, spec);
+      await job.targets.add(bucket, { ...spec, ...options });
       await job.refresh();
     },
     async restart(isDeclared = false) {
       await job[Symbol.asyncDispose]();
       job = openJob(isDeclared ? [{ ...spec, bucket }] : []);
+    },
+    /** Stops the job, and restores the mirror to a new directory. */
+    async restore() {
+      await this.restart();
+      const to = `--data-dir=${root}/${crypto.randomUUID()}`;
+      return await runInProcess(["replication", "restore", "--all", `--from=${path}`, to]);
     },
     /** Returns the differences as "kind key". */
     async verify() {
@@ -312,6 +319,34 @@ Deno.test("a bucket that was removed from the mirror is copied again", async () 
     return await Deno.stat(`${it.path}/${bucket}/k`).then(Boolean, () => false);
   }, "the copy");
   await it.assertMirrored();
+});
+
+Deno.test("a restore names the files that the mirror has lost", async () => {
+  await using it = await openMirrored();
+  for (const key of ["intact", "modified", "removed/k"]) await it.put(key, "text");
+  await it.add();
+  await it.assertMirrored();
+  assertEquals((await it.restore()).code, 0);
+  await Deno.writeTextFile(`${it.path}/${bucket}/modified`, "other text");
+  await Deno.remove(`${it.path}/${bucket}/removed`, { recursive: true });
+  const { code, output } = await it.restore();
+  assertEquals(code, 1);
+  assertEquals(output.match(/^\S+(?=: its file)/gm), ["photos/modified", "photos/removed/k"]);
+  await Deno.remove(`${it.path}/${bucket}`, { recursive: true });
+  assertMatch((await it.restore()).output, /^photos: its directory is missing.*: 1 problem/s);
+});
+
+Deno.test("a restore fails if the first copy to the mirror has not finished", async () => {
+  await using it = await openMirrored();
+  await it.put("large", patternBytes(2_000_000));
+  await it.add({ bytesPerSecond: 1 });
+  await until(() => Deno.stat(`${it.path}/${bucket}`).then(Boolean, () => false), "the bucket");
+  const { code, output } = await it.restore();
+  assertEquals(code, 1);
+  assertMatch(output, /^photos: its first copy to the mirror had not finished/);
+  await it.add();
+  await it.settle();
+  assertEquals((await it.restore()).code, 0);
 });
 
 function pause(ms: number): Promise<void> {

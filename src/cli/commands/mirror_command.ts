@@ -3,16 +3,20 @@
 import { PRIVATE_FOLDER } from "../../base/disk/file_access.ts";
 import { diskFiles } from "../../base/disk/files.ts";
 import { StartError, systemReason } from "../../base/start_error.ts";
+import type { Account } from "../../jobs/account.ts";
 import { describeImport, importStore } from "../../jobs/import/import_store.ts";
 import { storeSink } from "../../jobs/import/store_sink.ts";
+import { INCOMPLETE, listIncomplete } from "../../jobs/replication/mirror/incomplete_buckets.ts";
 import {
   inheritMirror,
   MIRROR_REQUEST,
   overlaps,
+  statMark,
 } from "../../jobs/replication/mirror/mirror_identity.ts";
 import { findDataDir } from "../../server/deployments/data_dir.ts";
 import { findDeploymentKind } from "../../server/deployments/deployment_kinds.ts";
 import { openSnapshot, STANDALONE } from "../../server/deployments/standalone.ts";
+import type { FileStore } from "../../standalone/file_store.ts";
 import {
   addToKeyFile,
   createKeyCheck,
@@ -21,6 +25,7 @@ import {
 } from "../../store/encryption/key_file.ts";
 import { findObject } from "../../store/find_object.ts";
 import { IDENTITIES_KEY, SYSTEM_BUCKET } from "../../store/names.ts";
+import type { BucketInfo } from "../../store/object_store.ts";
 import type { Store } from "../../store/store.ts";
 import { runImport } from "../import/import_run.ts";
 import { restoreSink } from "../import/remote/import_remote.ts";
@@ -72,7 +77,11 @@ export async function restoreMirror(
     log.notice(`start all nodes with a copy of ${keyFilePath(path)} as ZS3_ENCRYPTION_KEYS_FILE`);
   }
   const code = await runImport(transfer, describeImport, async (run) => {
-    const source = await openStandaloneSource(mirror.store, path, run.account, bucket);
+    const buckets = await reportLosses(mirror.store, path, run.account, bucket);
+    const source = {
+      ...await openStandaloneSource(mirror.store, path, run.account, bucket),
+      listBuckets: () => Promise.resolve(buckets),
+    };
     const sink = restoreSink(storeSink(target.store), target.store);
     const checkKey = createKeyCheck(path, config.encryptionKeys, diskFiles);
     return await importStore(source, sink, { ...run, rereads: true, checkKey });
@@ -81,6 +90,28 @@ export async function restoreMirror(
     await inheritMirror(config.dataDir, from);
   }
   return code;
+}
+
+/**
+ * Enters what the mirror lacks in the account, and returns the buckets that can be read. An import
+ * alone would take a missing or modified file for a deliberate change.
+ */
+async function reportLosses(
+  mirror: FileStore,
+  path: string,
+  account: Account,
+  only: string | undefined,
+): Promise<BucketInfo[]> {
+  const incomplete = statMark(path) === undefined ? [] : listIncomplete(path);
+  const buckets = (await mirror.listBuckets()).filter(({ name }) => name === (only ?? name));
+  for (const { name, isMissing } of buckets) {
+    if (incomplete.includes(name)) account.add("leftOut", name, INCOMPLETE);
+    if (isMissing) account.add("failed", name, "its directory is missing from the mirror");
+    for (const key of isMissing ? [] : mirror.index.listStaleKeys(name)) {
+      account.add("failed", `${name}/${key}`, "its file in the mirror is missing or was modified");
+    }
+  }
+  return buckets.filter(({ isMissing }) => !isMissing);
 }
 
 /** Throws StartError if the restore would have to choose between two sets of users. */

@@ -30,6 +30,7 @@ import {
 import { countThreads } from "../workers/thread_count.ts";
 import type { Deployment, DeploymentKind, OfflineStore } from "./deployment.ts";
 import { describeTotals } from "./status_parts.ts";
+import { INCOMPLETE, listIncomplete } from "../../jobs/replication/mirror/incomplete_buckets.ts";
 import { endMirror } from "../../jobs/replication/mirror/mirror_identity.ts";
 import { UPLOAD_SWEEP_INTERVAL_MS } from "../../jobs/upload_expiry.ts";
 import { resolveFolders } from "./served_folders.ts";
@@ -177,7 +178,10 @@ async function openStore(
   await requireTimes(store, store, config);
   try {
     // The store holds the lock, so the mirror's source cannot be writing.
-    if (await endMirror(dataDir)) log.notice(`${dataDir} was a mirror, and is no longer updated`);
+    if (await endMirror(dataDir)) {
+      log.notice(`${dataDir} was a mirror, and is no longer updated`);
+      for (const bucket of listIncomplete(dataDir)) log.notice(`${bucket}: ${INCOMPLETE}`);
+    }
     return store;
   } catch (error) {
     await store[Symbol.asyncDispose]();
@@ -186,7 +190,7 @@ async function openStore(
 }
 
 /** Opens an existing data directory for a command that must not change it. Throws StartError. */
-export async function openSnapshot(config: Config): Promise<OfflineStore> {
+export async function openSnapshot(config: Config): Promise<OfflineStore & { store: FileStore }> {
   const { openStoreSnapshot } = await import("../../standalone/store_snapshot.ts");
   const dataDir = await Deno.realPath(config.dataDir);
   const snapshot = await openStoreSnapshot({ dataDir, encryptionKeys: config.encryptionKeys });

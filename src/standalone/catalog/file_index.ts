@@ -4,12 +4,14 @@
  */
 
 import type { Aged } from "../../base/async/stale_while_revalidate.ts";
+import { isUnreadable } from "../../base/disk/files.ts";
 import { S3Error } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
 import type { PartRow, TextRange, VersionRow } from "../../store/rows/catalog_rows.ts";
 import type { CheckPoint, CheckSummary, CheckWatch } from "../../jobs/maintenance/check.ts";
 import type { FileBlob } from "../files/file_blobs.ts";
 import type { CatalogChange } from "./catalog.ts";
+import { RESCAN_BATCH } from "./catalog_session.ts";
 import type { FileBuckets } from "./file_buckets.ts";
 import { DirectoryScan } from "./directory_scan.ts";
 import { Indexer } from "./indexer.ts";
@@ -386,6 +388,22 @@ export class FileIndex implements KeyIndex<FileBlob> {
    */
   hasLostTimes(): Promise<boolean> {
     return hasLostTimes(this.#context);
+  }
+
+  /**
+   * Yields the recorded keys whose files were removed or modified by another program. Any other
+   * access to such a key adopts the change. Unreadable files are skipped.
+   */
+  *listStaleKeys(bucket: string): Generator<string> {
+    for (const keys of this.#context.catalog.read.scanKeys(bucket, "", RESCAN_BATCH)) {
+      for (const key of keys) {
+        try {
+          if (this.#reconciler.locate(bucket, key).kind === "stale") yield key;
+        } catch (error) {
+          if (!(error instanceof S3Error || isUnreadable(error))) throw error;
+        }
+      }
+    }
   }
 
   /**

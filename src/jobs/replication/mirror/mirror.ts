@@ -21,8 +21,9 @@ import { RemoteError } from "../../remote/remote_error.ts";
 import { REPLICATION_BATCH_MAX } from "../queue_drain.ts";
 import { listServerTargets, SERVER_TARGETS_KEY, targetIdOf } from "../server/server_target.ts";
 import { changeSystemRecord } from "../server/system_record.ts";
+import { setIncomplete } from "./incomplete_buckets.ts";
 import { bodyOf, mirrorKey, removeKey } from "./mirror_key.ts";
-import { MirrorStore, type MirrorStoreOptions } from "./mirror_store.ts";
+import { MirrorStore, type MirrorStoreOptions, type OpenMirror } from "./mirror_store.ts";
 
 /** The large objects that are copied concurrently. More would only make the disks seek. */
 const MIRROR_STREAMS = 8;
@@ -89,10 +90,16 @@ export class Mirror {
     const bucket = await this.#options.store.findBucket(name);
     if (bucket === undefined || bucket.isMissing) return undefined;
     await this.#sync(name, bucket, async ({ buckets }) => {
-      await this.disk.use(({ store }) => this.#writeBucket(store, bucket));
+      await this.disk.use((mirror) => this.#writeBucket(mirror, bucket));
       buckets.set(name, bucket);
     });
     return bucket;
+  }
+
+  /** Records that a comparison has reached the end of the bucket, and has copied what it found. */
+  async markComplete(name: string): Promise<void> {
+    await this.syncBucket(name);
+    await this.disk.use(({ files }) => setIncomplete(files, this.path, name, false));
   }
 
   /** Makes the next `syncBucket` create the bucket again if its directory was removed by hand. */
@@ -109,7 +116,10 @@ export class Mirror {
     for (const name of [...buckets.keys()].filter((each) => !existing.has(each))) {
       await this.#changes.run(name, async () => {
         if (await this.#options.store.findBucket(name) !== undefined) return;
-        await this.disk.use(({ store }) => this.#removeBucket(store, name, Infinity));
+        await this.disk.use(async ({ store, files }) => {
+          if (!await this.#removeBucket(store, name, Infinity)) return;
+          await setIncomplete(files, this.path, name, false);
+        });
         buckets.delete(name);
         states.delete(name);
       });
@@ -148,7 +158,7 @@ export class Mirror {
       );
   }
 
-  async #writeBucket(mirror: Store<unknown>, bucket: BucketInfo): Promise<void> {
+  async #writeBucket({ store: mirror, files }: OpenMirror, bucket: BucketInfo): Promise<void> {
     const { name, createdMs } = bucket;
     let old = await mirror.findBucket(name);
     if (old !== undefined && old.createdMs !== createdMs && name !== SYSTEM_BUCKET) {
@@ -156,7 +166,10 @@ export class Mirror {
       if (!await this.#removeBucket(mirror, name, createdMs)) throw this.#earlierBucket(name);
       old = undefined;
     }
-    if (old === undefined || old.isMissing) await this.#options.onEmpty(name);
+    if (old === undefined || old.isMissing) {
+      await this.#options.onEmpty(name);
+      if (name !== SYSTEM_BUCKET) await setIncomplete(files, this.path, name, true);
+    }
     const wanted = forMirror(bucket);
     if (!isDeepStrictEqual(old, wanted)) {
       await mirror.index.changeBucket(name, () => ({ ...wanted, isMissing: false }));

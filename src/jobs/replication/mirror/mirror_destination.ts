@@ -111,7 +111,7 @@ export class MirrorDestination implements Destination {
     for (let { after } = query;;) {
       const keys = await listKeys(this.#source, bucket, prefix, after);
       const last = [...keys.keys()].at(-1);
-      if (last === undefined) return;
+      if (last === undefined) break;
       await this.#mirror.syncBucket(bucket);
       const covered = new Map([...keys].filter(([key]) => covers(key)));
       const batch = await this.#use(async (mirror) => {
@@ -121,6 +121,7 @@ export class MirrorDestination implements Destination {
       yield { ...batch, last };
       after = last;
     }
+    if (!isVerifying) await this.#mirror.markComplete(bucket);
   }
 
   async findExtras(bucket: string, { prefix, covers, token }: ExtrasQuery): Promise<ExtrasPage> {
