@@ -1,4 +1,4 @@
-/** Reads the body of a request or response, and never buffers more than its declared length. */
+/** Reads the body of a request or response into a buffer whose size follows the declared length. */
 
 import { openReader } from "../../base/bytes.ts";
 import { KiB } from "../../base/limits.ts";
@@ -6,6 +6,9 @@ import { abortable } from "@std/async/abortable";
 
 /** A message up to this size needs no memory reservation. */
 export const PEER_READ_WHOLE_BYTES_MAX = 64 * KiB;
+// In Deno 2.9.6, a read of a chunked request never ends if its buffer is too small for the framing
+// of a chunk, so even the read that finds the end of the body needs room.
+const READ_BYTES_MIN = 1 * KiB;
 
 /** A Request or a Response. */
 export type Incoming = Pick<Request, "headers" | "body" | "arrayBuffer">;
@@ -67,15 +70,15 @@ async function fill(
   reader: ReadableStreamBYOBReader,
   length: number,
 ): Promise<Uint8Array<ArrayBuffer> | undefined> {
-  let memory = new ArrayBuffer(length);
-  for (let filled = 0; filled < length;) {
+  let memory = new ArrayBuffer(length + READ_BYTES_MIN);
+  for (let filled = 0; filled <= length;) {
     const { done, value } = await reader.read(new Uint8Array(memory, filled));
-    if (done || value === undefined) return undefined;
+    if (value === undefined) return undefined;
     memory = value.buffer;
+    if (done) return new Uint8Array(memory, 0, filled);
     filled += value.byteLength;
   }
-  const { done } = await reader.read(new Uint8Array(1));
-  return done ? new Uint8Array(memory) : undefined;
+  return undefined;
 }
 
 async function collect(
