@@ -21,6 +21,7 @@ import { findServers } from "./jobs/servers.ts";
 import { delay } from "./speed/delay.ts";
 import { memoryMb } from "./speed/processes.ts";
 import { BUCKET, startZs3, type Subject } from "./speed/subject.ts";
+import { runInProcess } from "../tests/support/run_in_process.ts";
 
 const MAIN = fileURLToPath(new URL("../main.ts", import.meta.url));
 const flags = parseArgs(Deno.args, { string: ["only", "zs3"] });
@@ -28,6 +29,7 @@ const zs3 = flags.zs3?.split(" ") ?? [Deno.execPath(), "run", ...DENO_FLAGS, MAI
 
 const SECTOR_BYTES = 512;
 const IDLE_SECONDS = 30;
+const COPY_MS_MAX = 300_000;
 
 function openClient({ port, credentials }: Subject): S3Client {
   const { accessKey: accessKeyId, secretKey: secretAccessKey } = credentials;
@@ -97,7 +99,11 @@ async function measureMemory(): Promise<void> {
     Deno.writeFileSync(`${album}/${index}`, index % 100 ? photo.subarray(0, 8 * KiB) : photo);
   }
   for (const name of ["target", "appliance"]) Deno.mkdirSync(`${temp.path}/${name}`);
-  await using target = await startZs3("target", zs3, `${temp.path}/target`);
+  await using target = await startZs3(
+    "target",
+    [...zs3, `--buckets=${BUCKET}`],
+    `${temp.path}/target`,
+  );
   const { accessKey: accessKeyId, secretKey } = target.credentials;
   const monitor = `http://127.0.0.1:${target.port}/_zs3/health`;
   await using subject = await startZs3("appliance", [
@@ -112,10 +118,15 @@ async function measureMemory(): Promise<void> {
   ], `${temp.path}/appliance`);
   const report = async (phase: string): Promise<void> => {
     await subject.rest();
-    const args = [...zs3.slice(1), "replication", "status", `--port=${subject.port}`];
-    const env = { ZS3_ACCESS_KEY: accessKeyId, ZS3_SECRET_KEY: secretKey };
-    while (!(await new Deno.Command(zs3[0] ?? "", { args, env }).output()).success) {
-      await delay(1000);
+    const endMs = performance.now() + COPY_MS_MAX;
+    for (;; await delay(1000)) {
+      const { code, output } = await runInProcess([
+        "replication",
+        "status",
+        `--port=${subject.port}`,
+      ]);
+      if (code === 0 && !output.includes("copying")) break;
+      if (performance.now() > endMs) throw new Error(output);
     }
     print(`peak memory after ${phase}: ${memoryMb(subject.pid, "VmHWM").toFixed(0)} MB`);
   };
