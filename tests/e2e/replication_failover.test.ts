@@ -79,9 +79,29 @@ Deno.test("a mirror replaces a server that was killed", async ({ step }) => {
     await until(() => exists(`${mirror}/.zs3/identities.json`), "the users");
     await settle(source);
     assertEquals(await Deno.readTextFile(`${mirror}/${Bucket}/a/plain.txt`), "text");
-    assertMatch((await replication(source, "verify", Bucket, "--read")).output, /\(2 verified, 0/);
+    assertMatch((await replication(source, "verify", Bucket, "--read")).output, /\(3 verified, 0/);
     expected = await describe(source);
   });
+
+  await step(
+    "verify finds damaged users and a lost master key, which are written again",
+    async () => {
+      const [users, keys] = [`${mirror}/.zs3/identities.json`, `${mirror}/.encryption-keys`];
+      const intact = await Deno.readTextFile(users);
+      for (const scope of ["--all", Bucket]) {
+        await flipByte(users, 20);
+        await Deno.remove(keys);
+        const { code, output } = await replication(source, "verify", scope);
+        assertMatch(output, /lacks an intact copy of .encryption-keys, .zs3.identities.json/);
+        assertEquals(code, 1);
+        await until(
+          async () => (await replication(source, "verify", scope)).code === 0,
+          "the repair",
+        );
+        assertEquals(await Deno.readTextFile(users), intact);
+      }
+    },
+  );
 
   await step("damage on either side is repaired from the other", async () => {
     const [ours, theirs] = [dataDir, mirror].map((root) => `${root}/${Bucket}/secret`);

@@ -349,6 +349,17 @@ Deno.test("a restore fails if the first copy to the mirror has not finished", as
   assertEquals((await it.restore()).code, 0);
 });
 
+Deno.test("a mirror is not current before it has the present settings", async () => {
+  await using it = await openMirrored();
+  const stateOf = async () => (await it.job().describe()).serverTargets[0].state;
+  using _request = openMirrorRequest(it.path);
+  await it.job().targets.mirrors.accept(it.path);
+  await it.job().serverTargets.add({ ...it.spec, excluded: [bucket] });
+  assertEquals(await stateOf(), "copying");
+  await it.job().refresh();
+  await until(async () => await stateOf() === "current", "the settings");
+});
+
 function pause(ms: number): Promise<void> {
   return new Promise((resolve) => setTimeout(resolve, ms));
 }

@@ -183,10 +183,10 @@ async function listVerified(
   return targets.filter(({ serverTargetId = "" }) => ids.includes(serverTargetId));
 }
 
-/** Enters the result of reading the users and settings back from the server-wide targets. */
-async function verifyState(config: Config, account: Account): Promise<void> {
+/** Enters the result of reading the users and settings back from one target, or from all. */
+async function verifyState(config: Config, account: Account, id?: string): Promise<void> {
   type Result = { url: string; problem?: string };
-  const query = { all: "true", id: config.replicationTarget };
+  const query = { all: "true", bucket: undefined, id };
   const { states } = await call<{ states: Result[] }>(config, "GET", "/verify", query);
   for (const { url, problem } of states) {
     if (problem === undefined) account.addVerified();
@@ -203,7 +203,11 @@ async function verify(config: Config, print: Print): Promise<number> {
   const account = new Account((line) => isJson || print(label + line));
   const read = config.readsCopies ? "true" : undefined;
   let total = 0;
-  if (wholeServer !== undefined) await verifyState(config, account);
+  if (wholeServer !== undefined) await verifyState(config, account, config.replicationTarget);
+  else {
+    const mirrors = places.flatMap(({ url = "" }) => isDirectory({ url }) ? url : []);
+    for (const path of new Set(mirrors)) await verifyState(config, account, path);
+  }
   if (isJson && places.length === 0) print(JSON.stringify({ account }));
   for (const place of places) {
     const { bucket, url } = place;

@@ -19,7 +19,7 @@ import { verifyReadBatch } from "./verify_read.ts";
 import type { Destination } from "./destination.ts";
 import { reasonOf } from "./key_copier.ts";
 import { recordLostBucket, recordLostCopies } from "./lost_copies.ts";
-import { Mirrors, type MirrorsOptions } from "./mirror/mirrors.ts";
+import { Mirrors, type MirrorsOptions, NO_MIRRORS } from "./mirror/mirrors.ts";
 import { listProgress, loadProgress } from "./progress.ts";
 import { isReplicationQueue, parseEntry, queueOf } from "../../store/rules/replication_queue.ts";
 import type { ReplicatorOptions } from "./replicator.ts";
@@ -29,6 +29,7 @@ import { reportServerTarget, type ServerTargetReport } from "./server/server_rep
 import type { StateSecrets } from "./server/server_state.ts";
 import {
   ALL_BUCKETS,
+  covers,
   deriveTarget,
   isApplied,
   listUnapplied,
@@ -251,24 +252,33 @@ export class Replication implements AsyncDisposable {
   }
 
   /** Reads the users and settings back from all server-wide targets, or from the named one. */
-  async verifyStates(name: string | undefined): Promise<{ url: string; problem?: string }[]> {
+  async verifyStates(
+    name: string | undefined,
+  ): Promise<{ url: string; problem: string | undefined }[]> {
     const servers = (await this.serverTargets.list())
-      .filter((server) => isRemote(server) && server.id === idOfName(name ?? server.id));
+      .filter((server) => server.id === idOfName(name ?? server.id));
     const states = [];
     for (const server of servers) {
-      const problem = await this.serverCopies.verify(server);
-      states.push({ url: server.url, ...(problem !== undefined && { problem }) });
+      states.push({ url: server.url, problem: await this.#verifyState(server) });
     }
-    return states;
+    // The mirror of a single bucket has the users too.
+    const path = name && this.#mirrors?.paths.find((it) => idOfName(it) === idOfName(name));
+    if (!path || servers.length > 0) return states;
+    return [{ url: path, problem: await this.#mirrors?.verify(path) }];
+  }
+
+  async #verifyState(server: ServerTarget): Promise<string | undefined> {
+    if (isRemote(server)) return await this.serverCopies.verify(server);
+    return this.#mirrors === undefined ? NO_MIRRORS : await this.#mirrors.verify(server.url);
   }
 
   async #proveState(id: string): Promise<ContentVerdict | undefined> {
-    const server = (await this.serverTargets.list()).find((it) => isRemote(it) && it.id === id);
+    const server = (await this.serverTargets.list()).find((it) => it.id === id);
     if (server === undefined) return undefined;
     const buckets = await this.#options.store.listBuckets();
-    const { mayWrite, outage, isSaved } = await this.serverCopies.findHealth(server, buckets);
+    const { mayWrite, outage, isSaved } = await this.#findHealth(server, buckets);
     if (!mayWrite || !isSaved || outage !== undefined) return undefined;
-    const reason = await this.serverCopies.verify(server);
+    const reason = await this.#verifyState(server);
     return reason === undefined ? { kind: "verified" } : { kind: "different", reason };
   }
 
@@ -366,7 +376,9 @@ export class Replication implements AsyncDisposable {
   async #findHealth(server: ServerTarget, buckets?: readonly BucketInfo[]): Promise<ServerHealth> {
     if (isRemote(server)) return await this.serverCopies.findHealth(server, buckets);
     const outage = this.#mirrors?.find(server.url)?.outage;
-    return { mayWrite: true, outage, savedMs: undefined, isSaved: true };
+    const covered = buckets?.filter((bucket) => covers(server, bucket));
+    const isSaved = covered && await this.#mirrors?.isSaved(server.url, covered);
+    return { mayWrite: true, outage, savedMs: undefined, isSaved: isSaved ?? false };
   }
 
   async #find(bucket: string): Promise<BucketInfo> {

@@ -9,21 +9,19 @@ import { KeyedQueue } from "../../../base/async/keyed_queue.ts";
 import { Semaphore } from "../../../base/async/semaphore.ts";
 import { diskFiles } from "../../../base/disk/files.ts";
 import { S3Error } from "../../../base/errors.ts";
-import { addToKeyFile, keyFilePath, readKeyFile } from "../../../store/encryption/key_file.ts";
-import { findObject } from "../../../store/find_object.ts";
 import type { QueuedEvent } from "../../../store/model.ts";
-import { IDENTITIES_KEY, SYSTEM_BUCKET } from "../../../store/names.ts";
+import { SYSTEM_BUCKET } from "../../../store/names.ts";
 import type { BucketInfo } from "../../../store/object_store.ts";
 import { parseEntry, queueOf } from "../../../store/rules/replication_queue.ts";
-import { isDirectory, ruleTargets, targetsOf } from "../../../store/rules/replication_targets.ts";
+import { ruleTargets, targetsOf } from "../../../store/rules/replication_targets.ts";
 import type { Store } from "../../../store/store.ts";
 import { RemoteError } from "../../remote/remote_error.ts";
 import { REPLICATION_BATCH_MAX } from "../queue_drain.ts";
-import { listServerTargets, SERVER_TARGETS_KEY, targetIdOf } from "../server/server_target.ts";
-import { changeSystemRecord } from "../server/system_record.ts";
+import { targetIdOf } from "../server/server_target.ts";
 import { setIncomplete } from "./incomplete_buckets.ts";
-import { bodyOf, mirrorKey, removeKey } from "./mirror_key.ts";
+import { removeKey } from "./mirror_key.ts";
 import { MirrorStore, type MirrorStoreOptions, type OpenMirror } from "./mirror_store.ts";
+import { masterKeyFile, type ServerFile, serverTargetsFile, usersFile } from "./server_files.ts";
 
 /** The large objects that are copied concurrently. More would only make the disks seek. */
 const MIRROR_STREAMS = 8;
@@ -49,40 +47,66 @@ export class Mirror {
   readonly #options: MirrorOptions;
   /** Serializes the changes to each bucket and file. */
   readonly #changes = new KeyedQueue();
+  readonly #masterKey: ServerFile;
+  readonly #records: readonly ServerFile[];
   #written: Written | undefined;
 
   constructor(options: MirrorOptions) {
     this.#options = options;
     this.path = options.path;
     this.disk = new MirrorStore(options);
+    this.#masterKey = masterKeyFile(options.dataDir, options.path);
+    this.#records = [usersFile(options.store), serverTargetsFile(options.store)];
   }
 
   /** Copies the master key, the users and the server-wide targets, if they have changed. */
   async syncServer(): Promise<void> {
-    const { store: source } = this.#options;
     await this.syncMasterKey();
+    this.checkDirectory(SYSTEM_BUCKET);
     if (await this.syncBucket(SYSTEM_BUCKET) === undefined) return;
-    const users = { bucket: SYSTEM_BUCKET, key: IDENTITIES_KEY };
-    await this.#sync(`/${IDENTITIES_KEY}`, (await findObject(source, users))?.etag, async () => {
-      const options = { source, isVersioned: false, mayDelete: false, read: bodyOf };
-      await this.disk.use(({ store }) => mirrorKey(users, { ...options, mirror: store }));
-    });
-    const servers = (await listServerTargets(source)).filter((server) => !isDirectory(server));
-    await this.#sync(`/${SERVER_TARGETS_KEY}`, servers, async () => {
-      await this.disk.use(async ({ store }) => {
-        if (isDeepStrictEqual(servers, await listServerTargets(store))) return;
-        await changeSystemRecord(store, SERVER_TARGETS_KEY, () => servers);
-      });
-    });
+    for (const file of this.#records) await this.#syncFile(file);
   }
 
-  /** Copies the generated master key. Like a backup, a mirror never has the configured keys. */
-  async syncMasterKey(): Promise<void> {
-    const { dataDir } = this.#options;
-    await this.#sync("/keys", diskFiles.stat(keyFilePath(dataDir)), async () => {
-      const keys = readKeyFile(dataDir, diskFiles);
-      await this.disk.use(({ files }) => addToKeyFile(this.path, keys, files));
-    });
+  syncMasterKey(): Promise<void> {
+    return this.#syncFile(this.#masterKey);
+  }
+
+  /** Returns whether the present users and settings have been copied. Does not open the mirror. */
+  async isSaved(buckets: readonly BucketInfo[]): Promise<boolean> {
+    if (this.#written === undefined || this.#written.generation !== this.disk.generation) {
+      return false;
+    }
+    const { states } = this.#written;
+    for (const { name, readState } of [this.#masterKey, ...this.#records]) {
+      if (!isDeepStrictEqual(states.get(name), await readState())) return false;
+    }
+    return buckets.every((it) => it.isMissing || isDeepStrictEqual(states.get(it.name), it));
+  }
+
+  /**
+   * Reads the users and settings back, and returns why they are not the present ones. The next
+   * check then writes them again. Throws RemoteError if the mirror is down.
+   */
+  async verifyServer(buckets: readonly string[]): Promise<string | undefined> {
+    const lost: string[] = [];
+    const confirm = (name: string, isCopied: (mirror: OpenMirror) => Promise<boolean>) =>
+      this.#changes.run(name, async () => {
+        if (await this.disk.use(isCopied)) return;
+        this.#written?.states.delete(name);
+        lost.push(name);
+      });
+    await this.syncServer();
+    const records = await this.syncBucket(SYSTEM_BUCKET) === undefined ? [] : this.#records;
+    for (const { name, isCopied } of [this.#masterKey, ...records]) await confirm(name, isCopied);
+    for (const name of buckets) {
+      if (await this.syncBucket(name) === undefined) continue;
+      await confirm(name, async ({ store }) => {
+        const bucket = this.#written?.buckets.get(name);
+        return isDeepStrictEqual(await store.findBucket(name), bucket && forMirror(bucket));
+      });
+    }
+    if (lost.length === 0) return undefined;
+    return `the mirror lacks an intact copy of ${lost.join(", ")}: zs3 writes it again`;
   }
 
   /** Creates or updates the bucket in the mirror. Returns the source's bucket, if it exists. */
@@ -104,7 +128,9 @@ export class Mirror {
 
   /** Makes the next `syncBucket` create the bucket again if its directory was removed by hand. */
   checkDirectory(name: string): void {
-    if (diskFiles.stat(`${this.path}/${name}`) === undefined) this.#written?.states.delete(name);
+    if (diskFiles.stat(`${this.path}/${name}`) !== undefined) return;
+    const records = name === SYSTEM_BUCKET ? this.#records : [];
+    for (const lost of [{ name }, ...records]) this.#written?.states.delete(lost.name);
   }
 
   /**
@@ -124,6 +150,10 @@ export class Mirror {
         states.delete(name);
       });
     }
+  }
+
+  async #syncFile({ name, readState, write }: ServerFile): Promise<void> {
+    await this.#sync(name, await readState(), () => this.disk.use(write));
   }
 
   /** Runs `write`, unless it has already succeeded for an equal `state`. */

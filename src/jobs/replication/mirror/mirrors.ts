@@ -104,6 +104,23 @@ export class Mirrors implements AsyncDisposable {
     return outage !== undefined || outages?.has(bucket) ? { outage } : undefined;
   }
 
+  /** The paths of the mirrors that are in use. */
+  get paths(): string[] {
+    return [...this.#wanted.keys()];
+  }
+
+  /** Returns whether the mirror has the present users, and the settings of its `buckets`. */
+  isSaved(path: string, buckets: readonly BucketInfo[]): Promise<boolean> {
+    return this.#get(path).isSaved(buckets);
+  }
+
+  /** Reads a mirror's users and settings back, and returns why they are not the present ones. */
+  verify(path: string): Promise<string | undefined> {
+    const mirror = this.#get(path);
+    return mirror.disk.ping().then(() => mirror.verifyServer(this.#wanted.get(path) ?? []))
+      .catch(reasonOf);
+  }
+
   async [Symbol.asyncDispose](): Promise<void> {
     await this.#background[Symbol.asyncDispose]();
     for (const { disk } of this.#mirrors.values()) await disk[Symbol.asyncDispose]();

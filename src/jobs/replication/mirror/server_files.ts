@@ -1,0 +1,82 @@
+/** Defines the files of a mirror that belong to no bucket, and how each is copied and checked. */
+
+import { isDeepStrictEqual } from "node:util";
+import { diskFiles } from "../../../base/disk/files.ts";
+import { addToKeyFile, keyFilePath, readKeyFile } from "../../../store/encryption/key_file.ts";
+import { findObject } from "../../../store/find_object.ts";
+import { IDENTITIES_KEY, SYSTEM_BUCKET } from "../../../store/names.ts";
+import { isDirectory } from "../../../store/rules/replication_targets.ts";
+import type { Store } from "../../../store/store.ts";
+import { listServerTargets, SERVER_TARGETS_KEY } from "../server/server_target.ts";
+import { changeSystemRecord } from "../server/system_record.ts";
+import { bodyOf, isIntact, mirrorKey, removeKey } from "./mirror_key.ts";
+import type { OpenMirror } from "./mirror_store.ts";
+
+export interface ServerFile {
+  /** The path inside the data directory, which is never a bucket's name. */
+  readonly name: string;
+  /** Returns a value that changes with the source's file, or undefined if there is none to copy. */
+  readonly readState: () => Promise<unknown>;
+  /** Makes the mirror's file match the source's, and replaces it if it is damaged. */
+  readonly write: (mirror: OpenMirror) => Promise<void>;
+  /** Reads the mirror's file, and returns whether it matches the source's. */
+  readonly isCopied: (mirror: OpenMirror) => Promise<boolean>;
+}
+
+/** Describes the generated master key. Like a backup, a mirror never has the configured keys. */
+export function masterKeyFile(dataDir: string, path: string): ServerFile {
+  return {
+    name: ".encryption-keys",
+    readState: () => Promise.resolve(diskFiles.stat(keyFilePath(dataDir))),
+    write: ({ files }) => addToKeyFile(path, readKeyFile(dataDir, diskFiles), files),
+    isCopied({ files }) {
+      const copies = readKeyFile(path, files);
+      const isFound = (key: unknown) => copies.some((copy) => isDeepStrictEqual(key, copy));
+      return Promise.resolve(readKeyFile(dataDir, diskFiles).every(isFound));
+    },
+  };
+}
+
+export function usersFile(source: Store<unknown>): ServerFile {
+  const target = { bucket: SYSTEM_BUCKET, key: IDENTITIES_KEY };
+  const readState = async () => (await findObject(source, target))?.etag;
+  const options = { source, isVersioned: false, mayDelete: false, isResend: true, read: bodyOf };
+  return {
+    name: `${SYSTEM_BUCKET}/${IDENTITIES_KEY}`,
+    readState,
+    write: async ({ store }) => void await mirrorKey(target, { ...options, mirror: store }),
+    async isCopied({ store }) {
+      const etag = await readState();
+      return etag === undefined || etag === await findIntactEtag(store, IDENTITIES_KEY);
+    },
+  };
+}
+
+/** Describes the targets for `--all`. A server on the mirror gets only those on S3 servers. */
+export function serverTargetsFile(source: Store<unknown>): ServerFile {
+  const key = SERVER_TARGETS_KEY;
+  const target = { bucket: SYSTEM_BUCKET, key };
+  const readState = async () =>
+    (await listServerTargets(source)).filter((server) => !isDirectory(server));
+  const isDamaged = async (store: Store<unknown>): Promise<boolean> =>
+    (await findObject(store, target))?.etag !== await findIntactEtag(store, key);
+  const isCopied = async ({ store }: OpenMirror): Promise<boolean> =>
+    !await isDamaged(store) && isDeepStrictEqual(await readState(), await listServerTargets(store));
+  return {
+    name: `${SYSTEM_BUCKET}/${key}`,
+    readState,
+    isCopied,
+    async write(mirror) {
+      if (await isCopied(mirror)) return;
+      if (await isDamaged(mirror.store)) await removeKey(mirror.store, target);
+      const servers = await readState();
+      await changeSystemRecord(mirror.store, key, () => servers);
+    },
+  };
+}
+
+/** Reads an object of the system bucket, and returns its ETag unless it is missing or damaged. */
+async function findIntactEtag(store: Store<unknown>, key: string): Promise<string | undefined> {
+  const info = await findObject(store, { bucket: SYSTEM_BUCKET, key });
+  return info && await isIntact(store, { kind: "object", info }) ? info.etag : undefined;
+}
