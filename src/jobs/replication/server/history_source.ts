@@ -222,7 +222,9 @@ function planKey(
   copy: RemoteObject | undefined,
   sinceMs: number,
 ): PlannedVersion[] {
-  const kept = history.versions.filter(({ removedMs = Infinity }) => removedMs >= sinceMs);
+  const kept = history.versions.filter(({ kind, info, removedMs = Infinity }) =>
+    removedMs >= sinceMs && (kind === "object" || info.modifiedMs < sinceMs)
+  );
   if (kept.some(({ removedMs }) => removedMs !== undefined)) {
     kept.sort((a, b) => b.info.modifiedMs - a.info.modifiedMs);
   }
@@ -233,9 +235,9 @@ function planKey(
   );
   if (copy === undefined) return versions;
   const isLater = identityOf(copy) !== history.copy;
-  if (!isLater && (versions.length > 0 || (history.deletedMs ?? -Infinity) < sinceMs)) {
-    return versions;
-  }
+  // While versioning is suspended, a delete marker replaces the version that the copy holds.
+  const deletedMs = history.deletedMs ?? history.versions[0]?.info.modifiedMs ?? -Infinity;
+  if (!isLater && (versions.length > 0 || deletedMs < sinceMs)) return versions;
   const { modifiedMs } = copy.marker ?? copy;
   const isRecorded = kept.some((version) =>
     version.kind === "object" && version.info.modifiedMs === modifiedMs &&
