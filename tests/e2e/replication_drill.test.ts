@@ -9,6 +9,7 @@ import { copyObject } from "../../src/jobs/remote/copy_object.ts";
 import { DRILL_OBJECTS_MAX } from "../../src/jobs/replication/drill.ts";
 import { DRILL_RETRY_MS, Drills } from "../../src/jobs/replication/drills.ts";
 import { loadProgress, ProgressWriter } from "../../src/jobs/replication/progress.ts";
+import { changeProof, loadProof } from "../../src/jobs/replication/proof.ts";
 import { patternBytes } from "../support/bytes.ts";
 import { flipByte } from "../support/flip_byte.ts";
 import { openLocalBucket } from "../support/local_bucket.ts";
@@ -83,6 +84,18 @@ Deno.test("the schedule and the budget of drills", async ({ step }) => {
     const small = await restartAfter(WEEK_MS, 999);
     assertEquals([small.downloads, small.provedAt], [0, provedAt]);
     assertMatch(small.drillNote, /skips 20 objects above its budget/);
+  });
+
+  await step("a drill keeps the failure of a copy that it has not read again", async () => {
+    const failures = [{ bucket: "photos", key: "large", reason: "it is damaged" }];
+    const body = ReadableStream.from([patternBytes(5000)]);
+    await store.put({ ...failures[0], body, seal: () => META });
+    await changeProof(store, "all", () => ({ failures }));
+    const { provedMs } = await loadProof(store, "all");
+    const { hasFailedDrill, provedAt } = await restartAfter(WEEK_MS, 3500);
+    assertEquals([hasFailedDrill, Date.parse(provedAt)], [true, provedMs]);
+    await store.delete(failures[0]);
+    assertEquals((await restartAfter(WEEK_MS, 3500)).hasFailedDrill, false);
   });
 
   await step("drills that cannot run are retried, and need attention in the end", async () => {

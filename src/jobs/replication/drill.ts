@@ -31,6 +31,8 @@ export interface DrillOptions {
 export interface DrillResult {
   readonly verified: number;
   readonly failures: readonly UnrestorableCopy[];
+  /** The failures of earlier drills whose objects still exist, but were not read back. */
+  readonly unresolved: readonly UnrestorableCopy[];
   /** What the drill could not check. */
   readonly note: string | undefined;
   /** Whether a first copy is still running, so that an empty sample should be retried soon. */
@@ -45,13 +47,21 @@ interface Candidate {
   readonly rank: number;
 }
 
+interface Sample {
+  readonly sample: readonly Candidate[];
+  readonly tooLarge: number;
+  readonly isEarly: boolean;
+  /** The failures of earlier drills, without those of objects that were deleted since. */
+  readonly suspects: readonly UnrestorableCopy[];
+}
+
 /** Drills the targets together, with one budget. Throws RemoteError and the errors of the store. */
 export async function runDrill(
   places: readonly DrilledTarget[],
   options: DrillOptions,
 ): Promise<DrillResult> {
   const { store, open, bytesMax } = options;
-  const { sample, tooLarge, isEarly } = await drawSample(places, options);
+  const { sample, tooLarge, isEarly, suspects } = await drawSample(places, options);
   let bytesLeft = bytesMax;
   const chosen = sample.filter(({ size }) => size <= bytesLeft && (bytesLeft -= size) >= 0);
   const failures: UnrestorableCopy[] = [];
@@ -59,37 +69,48 @@ export async function runDrill(
     `the drill skips ${count(tooLarge, "object")} above its budget of ${formatBytes(bytesMax)}`,
   ];
   let verified = 0;
+  let unresolved = suspects;
   for (const [place, candidates] of Map.groupBy(chosen, ({ place }) => place)) {
     const { bucket, target } = place;
     using destination = await open(target);
     const keys = candidates.map(({ key }) => key);
     const batch = await proveCopies({ store, bucket, target, destination }, keys);
     verified += batch.verified;
+    const judged = new Set(keys).difference(new Set(batch.unverified.map(({ key }) => key)));
+    unresolved = unresolved.filter((it) => it.bucket !== bucket || !judged.has(it.key));
     failures.push(...batch.differences.map(({ key, reason }) => ({ bucket, key, reason })));
     notes.push(...batch.unverified.map((it) => `${bucket}/${it.key}: not verified: ${it.reason}`));
   }
-  return { verified, failures, note: notes.join("; ") || undefined, isEarly };
+  return { verified, failures, unresolved, note: notes.join("; ") || undefined, isEarly };
 }
 
 /** Samples the objects that the progress records as sent, and holds only the sample in memory. */
 async function drawSample(
   places: readonly DrilledTarget[],
   { store, bytesMax, suspects, signal }: DrillOptions,
-): Promise<{ sample: Candidate[]; tooLarge: number; isEarly: boolean }> {
+): Promise<Sample> {
   const sample: Candidate[] = [];
+  const remaining: UnrestorableCopy[] = [];
   let [seen, tooLarge, isEarly] = [0, 0, false];
   for (const place of places) {
     const { bucket, target } = place;
     const progress = await loadProgress(store, bucket, target);
     const isComplete = isProgressComplete(target, progress);
     isEarly ||= !isComplete;
-    if (!isComplete) continue;
+    const suspected = new Map(
+      suspects.filter((it) => it.bucket === bucket).map((it) => [it.key, it]),
+    );
+    if (!isComplete) {
+      remaining.push(...suspected.values());
+      continue;
+    }
     const failed = new Set(progress.failures.map(({ key }) => key));
-    const suspected = new Set(suspects.filter((it) => it.bucket === bucket).map(({ key }) => key));
     for await (const { key, size, modifiedMs } of listCopiedKeys({ store, bucket, target })) {
       signal.throwIfAborted();
       if (++seen % LIMITS.listKeysMax === 0) await yieldToEventLoop();
-      const isSuspect = suspected.has(key);
+      const suspect = suspected.get(key);
+      const isSuspect = suspect !== undefined;
+      if (isSuspect) remaining.push(suspect);
       if (modifiedMs > progress.syncedMs || (failed.has(key) && !isSuspect)) continue;
       const rank = Math.random() - Number(isSuspect);
       if (size > bytesMax) tooLarge++;
@@ -99,5 +120,5 @@ async function drawSample(
       }
     }
   }
-  return { sample, tooLarge, isEarly };
+  return { sample, tooLarge, isEarly, suspects: remaining };
 }

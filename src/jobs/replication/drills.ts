@@ -151,15 +151,17 @@ export class Drills implements AsyncDisposable {
       if (signal.aborted) return;
       return await changeProof(store, name, () => ({ note: reasonOf(error) }));
     }
-    const { verified, failures, note, isEarly } = result;
-    for (const { bucket, key, reason } of failures) {
+    const { verified, note, isEarly } = result;
+    for (const { bucket, key, reason } of result.failures) {
       log.notice(`the restore drill failed for ${JSON.stringify(`${bucket}/${key}`)}: ${reason}`);
     }
-    if (verified + failures.length === 0) {
+    if (verified + result.failures.length === 0) {
       const why = note ?? (isEarly ? "the target has not caught up yet" : undefined);
       const drilled = !isEarly && note !== undefined && { drilledMs: timers.now() };
       return await changeProof(store, name, () => ({ note: why, ...drilled }));
     }
+    const unresolved = result.unresolved.filter(({ key }) => key !== STATE_NAME);
+    const failures = [...result.failures, ...unresolved];
     const proved = failures.length === 0 && { provedMs: timers.now() };
     await changeProof(store, name, () => ({ drilledMs: timers.now(), failures, note, ...proved }));
   }
