@@ -13,7 +13,8 @@ import { listExpired } from "../../src/jobs/replication/server/server_state.ts";
 import { parseConfig } from "../../src/server/config/config.ts";
 import { administrator, allow, endpointOf, makeUserAs } from "../support/actions.ts";
 import { startProviderMock } from "../support/provider_mock.ts";
-import { createRemoteBucket } from "../support/remote_targets.ts";
+import { createRemoteBucket, remoteCredentials } from "../support/remote_targets.ts";
+import { runInProcess } from "../support/run_in_process.ts";
 import { texts } from "../support/s3_client.ts";
 import { readAnswers } from "../support/same_answers.ts";
 import { TempDir } from "../support/temp_dir.ts";
@@ -97,6 +98,26 @@ Deno.test("a bucket and a user that were deleted by mistake are restored with --
   await undone.settle();
 });
 
+Deno.test("--before leaves out the delete markers that were added since then", async () => {
+  await using world = await openWorld();
+  const source = await world.start("source", { buckets: ["docs", "suspended"] });
+  await source.must("PUT", "/docs?versioning", VERSIONING);
+  await source.must("PUT", "/suspended?versioning", VERSIONING.replace("Enabled", "Suspended"));
+  for (const path of ["/docs/a", "/docs/earlier", "/suspended/a"]) {
+    await source.must("PUT", path, path);
+  }
+  await source.must("DELETE", "/docs/earlier");
+  await source.replication(world.target, "add", "--all", world.to);
+  await source.settle();
+  const expected = await readAnswers(source.url, ADMIN);
+  const before = new Date().toISOString();
+  for (const path of ["/docs/a", "/suspended/a"]) await source.must("DELETE", path);
+  await source.settle();
+
+  assertMatch((await world.restore("then", [`--before=${before}`])).output, /: no problems/);
+  assertEquals(await readAnswers((await world.start("then")).url, ADMIN), expected);
+});
+
 Deno.test("only one server writes to a target", async ({ step }) => {
   await using world = await openWorld();
   const { target } = world;
@@ -116,6 +137,25 @@ Deno.test("only one server writes to a target", async ({ step }) => {
     await assertRejects(add, Error, "holds the copy of another server");
     await empty.close();
     assertEquals(world.writes(), []);
+  });
+
+  await step("another server is refused inside the prefix too", async () => {
+    const other = await world.start("other", { buckets: ["docs"] });
+    for (const [what, path] of [["docs", "/docs"], ["docs", ""], ["--all", "/docs/deeper"]]) {
+      const add = () => other.replication(target, "add", what, world.to + path);
+      await assertRejects(add, Error, `${world.url} holds the copy of another server`);
+    }
+    await other.close();
+    assertEquals(world.writes(), []);
+  });
+
+  await step("the whole copy is not restored as one bucket", async () => {
+    await using temp = await TempDir.make();
+    const words = ["replication", "restore", "docs", `--data-dir=${temp.path}`];
+    const restore = (url: string) =>
+      runInProcess([...words, `--from=${url}`], remoteCredentials(target));
+    await assertRejects(() => restore(world.url), Error, `--from=${world.url}/docs`);
+    assertMatch((await restore(`${world.url}/docs`)).output, /imported 1 object/);
   });
 
   await step("a restored server takes over, and the original stops", async () => {

@@ -37,6 +37,10 @@ export async function addTarget(
   if ((await explainRemoteError(remote.features())).origin === originOf(source)) {
     throw invalidArgument("A bucket cannot be replicated to itself.");
   }
+  const known = await replication.targets.list(bucket);
+  if (!known.some(({ url }) => url === normalizeUrl(spec.url))) {
+    await replication.serverCopies.requireOutsideOtherCopies(spec, remote);
+  }
   const capabilities = await explainRemoteError(remote.check());
   const id = await replication.targets.add(bucket, { ...spec, capabilities });
   await replication.refresh();
@@ -62,8 +66,11 @@ export async function addServerTarget(
   const { serverTargets, serverCopies } = replication;
   const id = targetIdOf(normalizeUrl(spec.url));
   await explainRemoteError(serverCopies.requireClaimable(id, remote, takesOver));
-  const capabilities = await explainRemoteError(remote.check());
   const find = async () => (await serverTargets.list()).find((server) => server.id === id);
+  if (!takesOver && await find() === undefined) {
+    await serverCopies.requireOutsideOtherCopies(spec, remote);
+  }
+  const capabilities = await explainRemoteError(remote.check());
   // A target from the configuration can be taken over, but not changed.
   if (!(takesOver && (await find())?.isDeclared)) {
     await serverTargets.add({ ...spec, capabilities });

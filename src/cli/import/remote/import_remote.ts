@@ -29,6 +29,7 @@ import { listEntries } from "../../../jobs/import/remote_versions.ts";
 import { isServerDown, RemoteError } from "../../../jobs/remote/remote_error.ts";
 import { findDocument, readAllSettings, readStorageSettings } from "./remote_settings.ts";
 import { RemoteSource, type SourceBucket } from "../../../jobs/import/remote_source.ts";
+import { listGenerations } from "../../../jobs/replication/server/server_state.ts";
 
 const HIDDEN_KEYS = "MinIO does not list a key a/b if it also has a key a, so such objects are " +
   "neither copied nor counted: if you have any, copy them by name";
@@ -85,6 +86,12 @@ async function copyBuckets(
     if (restoredBucket !== undefined && await isEmpty(remote)) {
       throw new StartError(`${url} has no objects to restore: check the bucket and the prefix`);
     }
+    if (restoredBucket !== undefined && await isWholeServer(remote)) {
+      throw new StartError(
+        `${url} is the copy of a whole server: use zs3 replication restore --all, or ` +
+          `--from=${url.replace(/\/$/, "")}/${name} for only the current objects of ${name}`,
+      );
+    }
     // The policy and the lifecycle rules of a replication target are meant for the copy.
     const { found, denied, hasAcls } = restoredBucket === undefined
       ? await readAllSettings(remote, run.account)
@@ -138,6 +145,10 @@ async function leaveOutUploads(remote: RemoteBucket, account: Account): Promise<
 async function isEmpty(remote: RemoteBucket): Promise<boolean> {
   const first = await withRetries(REMOTE_PART_ATTEMPTS_MAX, () => remote.list("").next());
   return first.done === true;
+}
+
+async function isWholeServer(remote: RemoteBucket): Promise<boolean> {
+  return (await withRetries(REMOTE_PART_ATTEMPTS_MAX, () => listGenerations(remote))).length > 0;
 }
 
 async function listBucketUrls(target: RemoteTarget): Promise<string[]> {

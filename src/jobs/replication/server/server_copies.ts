@@ -13,10 +13,10 @@ import { S3Error } from "../../../base/errors.ts";
 import type { Log } from "../../../base/log.ts";
 import { SYSTEM_BUCKET } from "../../../store/names.ts";
 import type { BucketInfo } from "../../../store/object_store.ts";
-import type { RemoteBucket } from "../../remote/remote_bucket.ts";
+import { RemoteBucket, type RemoteTarget } from "../../remote/remote_bucket.ts";
 import { RemoteError } from "../../remote/remote_error.ts";
 import { reasonOf } from "../key_copier.ts";
-import type { TargetStore } from "../target_store.ts";
+import { normalizeUrl, type TargetStore } from "../target_store.ts";
 import { type CaptureOptions, captureState } from "./capture_state.ts";
 import {
   allowOwner,
@@ -29,7 +29,7 @@ import {
   withTokens,
 } from "./ownership.ts";
 import { listGenerations, readState, saveState } from "./server_state.ts";
-import type { ServerTarget } from "./server_target.ts";
+import { type ServerTarget, targetIdOf } from "./server_target.ts";
 import type { ServerTargetStore } from "./server_target_store.ts";
 import { findSystemRecord } from "./system_record.ts";
 
@@ -110,6 +110,25 @@ export class ServerCopies implements AsyncDisposable {
       if (!takesOver) throw new S3Error("InvalidRequest", { message: `Refused: ${TAKEN}.` });
       await allowOwner(store, targetId, owner);
     });
+  }
+
+  /** Throws InvalidRequest if a new target is at or inside the prefix of another server's copy. */
+  async requireOutsideOtherCopies(target: RemoteTarget, remote: RemoteBucket): Promise<void> {
+    const { store } = this.#options;
+    for (const url of listEnclosingUrls(normalizeUrl(target.url))) {
+      using root = new RemoteBucket({ ...target, url }, { sharesWith: remote });
+      const owner = await findOwner(root).catch((error) => {
+        // The credentials may be limited to the target's own prefix.
+        if (!(error instanceof RemoteError)) throw error;
+      });
+      if (owner === undefined) continue;
+      const key = serverProgressKeyOf(targetIdOf(url));
+      const progress = (await findSystemRecord<ServerProgress>(store, key))?.value;
+      if (progress?.tokens.includes(owner)) continue;
+      const message = `Refused: ${url} holds the copy of another server, which this target ` +
+        "could overwrite. Use a bucket or prefix outside it.";
+      throw new S3Error("InvalidRequest", { message });
+    }
   }
 
   /**
@@ -236,4 +255,10 @@ export class ServerCopies implements AsyncDisposable {
     await progress.patch({ isTaken: undefined, claimedFor: server.addedMs, checkedMs });
     schedule.hasClaimed = true;
   }
+}
+
+/** Returns a normalized URL, and those of the shorter prefixes and of the bucket. */
+function listEnclosingUrls(url: string): string[] {
+  const segments = url.split("/");
+  return segments.slice(3).map((_, index) => segments.slice(0, 4 + index).join("/"));
 }
