@@ -23,6 +23,7 @@ class Node {
   sizes = { data: 1, a: 1, b: 1, c: 1 };
   /** The error that each directory gives for new files. */
   errors = {};
+  dataDir = "data";
   blocks;
 
   static async make(...names) {
@@ -39,9 +40,13 @@ class Node {
     return `${this.temp.path}/${name}`;
   }
 
-  async restart(...names) {
+  async stop() {
     await this.blocks?.[Symbol.asyncDispose]();
     this.blocks = undefined;
+  }
+
+  async restart(...names) {
+    await this.stop();
     const nameOf = (path) => path.split("/")[this.temp.path.split("/").length];
     const files = {
       ...diskFiles,
@@ -59,7 +64,7 @@ class Node {
       },
     };
     this.blocks = await openDisks({
-      dataDir: this.path("data"),
+      dataDir: this.path(this.dataDir),
       blockDirs: names.length === 0 ? undefined : names.map((name) => this.path(name)),
       durability: "relaxed",
       files,
@@ -102,7 +107,7 @@ class Node {
   }
 
   async [Symbol.asyncDispose]() {
-    await this.blocks?.[Symbol.asyncDispose]();
+    await this.stop();
     await this.temp[Symbol.asyncDispose]();
   }
 }
@@ -169,12 +174,54 @@ Deno.test("swapped and foreign disks are outages, and are left unchanged", async
   Deno.renameSync(other.path("c"), node.path("a"));
   for (const hash of HASHES) await node.blocks.remove(hash);
   await assertRejects(() => node.blocks.write(HASHES[0], BLOCKS[0]), S3Error, "out of service");
-  await node.restart("a", "b");
   const [foreign, swapped] = node.blocks.describeDisks();
   assertMatch(foreign.outage, /a disk of another node/);
   assertMatch(swapped.outage, /a different disk/);
   assertMatch(node.blocks.findOutage(), /all disks/);
+  await node.restart("a", "b");
+  assertEquals(node.states(), "failed,online");
   assertEquals([node.hashesOn("a").length, node.hashesOn("b")], [40, before]);
+});
+
+Deno.test("a restart finds disks that have swapped or shifted their mount points", async () => {
+  await using node = await Node.make("a", "b");
+  await node.writeAll();
+  for (const [first, second] of [["b", "a"], ["c", "b"]]) {
+    for (const name of ["a", "b"]) node.unmount(name);
+    node.mount(first, "a");
+    node.mount(second, "b");
+    await node.restart(first, second);
+    assertEquals(node.states(), "online,online");
+    await node.assertWhole();
+  }
+});
+
+Deno.test("a disk that becomes the data directory is not drained into itself", async () => {
+  for (const names of [["a", "b"], ["b"]]) {
+    await using node = await Node.make("a", "b");
+    await node.writeAll();
+    await node.stop();
+    for (const name of [".index", ".node_id"]) {
+      Deno.renameSync(node.path(`data/${name}`), node.path(`a/${name}`));
+    }
+    node.dataDir = "a";
+    await node.restart(...names);
+    await until(() => !node.states().includes("draining"), "the drain");
+    await node.assertWhole();
+  }
+});
+
+Deno.test("a replaced disk can be added next to its replacement", async () => {
+  await using node = await Node.make("a", "b");
+  await node.writeAll();
+  node.unmount("b");
+  Deno.writeTextFileSync(node.path("b/.disk_id"), "");
+  await node.restart("a", "b");
+  node.mount("c", "b");
+  await assertRejects(() => node.restart("a", "b", "c"), StartError, "empty the file");
+  Deno.truncateSync(node.path("c/.disk_id"));
+  await node.restart("a", "b", "c");
+  await node.assertWhole();
 });
 
 Deno.test("an empty marker turns a new disk into the replacement of a failed one", async () => {

@@ -6,6 +6,7 @@
 
 import { Buffer } from "node:buffer";
 import { type Files, isUnreadable } from "../../../base/disk/files.ts";
+import { replaceFile } from "../../../base/disk/replace_file.ts";
 import { isJsonObject } from "../../../base/json.ts";
 import { StartError, systemReason } from "../../../base/start_error.ts";
 
@@ -50,8 +51,7 @@ export async function writeDiskList(
   files: Files,
 ): Promise<void> {
   const disks = entries.map((entry) => entry.id === DATA_DIR_ID ? { ...entry, path: "." } : entry);
-  await replaceFile(listPath(dataDir), `${JSON.stringify(disks, undefined, 2)}\n`, files);
-  await files.sync(`${dataDir}/.index`);
+  await replaceFile(files, listPath(dataDir), `${JSON.stringify(disks, undefined, 2)}\n`);
 }
 
 /**
@@ -86,8 +86,7 @@ export async function writeMarker(
   nodeId: string,
   files: Files,
 ): Promise<void> {
-  await replaceFile(`${path}/${MARKER}`, `node ${nodeId}\ndisk ${id}\n`, files);
-  await files.sync(path);
+  await replaceFile(files, `${path}/${MARKER}`, `node ${nodeId}\ndisk ${id}\n`);
 }
 
 /**
@@ -136,17 +135,6 @@ function readText(path: string, bytesMax: number, files: Files): string | undefi
   if (file === undefined) return undefined;
   const buffer = Buffer.alloc(bytesMax);
   return buffer.toString("utf8", 0, file.readSync(buffer));
-}
-
-async function replaceFile(path: string, text: string, files: Files): Promise<void> {
-  const temp = `${path}.new`;
-  files.remove(temp);
-  {
-    using file = files.create(temp);
-    file.writeSync(Buffer.from(text));
-    await file.sync();
-  }
-  files.rename(temp, path);
 }
 
 function listPath(dataDir: string): string {
