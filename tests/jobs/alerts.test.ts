@@ -109,7 +109,7 @@ Deno.test("names stay text, and a long message is shortened", async () => {
   const [message] = await world.pass(2, {
     own: [`b/<!channel>@all is not served: ${"é".repeat(9000)}`],
   });
-  assert(!/<|@all/.test(message) && new TextEncoder().encode(message).length < 4000, message);
+  assert(!/<|@all/.test(message) && new TextEncoder().encode(message).length <= 2000, message);
 });
 
 Deno.test("a problem keeps its identity when its figures change, but not when its subject does", () => {

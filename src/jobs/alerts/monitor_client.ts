@@ -3,8 +3,8 @@
 import { openTrustingClient } from "../../base/http/trusting_client.ts";
 
 const REQUEST_MS_MAX = 15_000;
-/** ntfy accepts 4,096 bytes, and Slack truncates after 4,000 characters. */
-const MESSAGE_BYTES_MAX = 3_500;
+/** Discord accepts 2,000 characters, Slack 4,000, and ntfy 4,096 bytes. */
+const MESSAGE_BYTES_MAX = 1_900;
 
 /**
  * Posts a message as `{"text": …}`, which is the format of Slack's webhooks. The headers make ntfy
