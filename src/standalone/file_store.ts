@@ -180,7 +180,12 @@ async function openContext(
  * Removes unreferenced temp files, such as bodies that were being received when the last process
  * ended.
  */
-async function removeStrayTemps({ catalog, journal, temps }: FileStoreContext): Promise<void> {
+async function removeStrayTemps(context: FileStoreContext): Promise<void> {
+  const { catalog, journal, temps } = context;
+  // Another bucket's disk may be in the place of a missing one, and its temp files are not strays.
+  const isOwn = (bucket: string | undefined): boolean =>
+    bucket === undefined || !temps.isOthers(bucket);
   const wanted = new Set([...catalog.read.uploads.listPartTemps(), ...journal.temps()]);
-  await temps.discard((await temps.list()).filter((name) => !wanted.has(name)));
+  const names = await temps.list(temps.listOwners().filter(isOwn));
+  await temps.discard(names.filter((name) => !wanted.has(name)));
 }

@@ -32,6 +32,7 @@ const machine = (dir: string, port: number) => `
   done
   mkdir -p /mnt/disk1/Photos/2019 /mnt/disk2/Music
   echo beach >/mnt/disk1/Photos/2019/beach.jpg && echo song >/mnt/disk2/Music/song.mp3
+  touch -d 2019-07-01 /mnt/disk1/Photos/2019/beach.jpg
   chown -R alice: /mnt/disk1/Photos /mnt/disk2/Music
   printf 'ZS3_PORT=${port}\\nZS3_CONSOLE_PORT=0\\nZS3_DISK_ALERT=100\\n' >>/etc/zs3/zs3.env
   sed -i /ZS3_BUCKETS/d /etc/zs3/zs3.env
@@ -102,8 +103,11 @@ Deno.test("the manual sets up an appliance that survives unplugged disks", { ign
 
   // The first disk dies, and the page's last commands fill its replacement from the mirror.
   await until(() => succeeds("replication verify --all"), "complete copies");
-  const [copyBack] = /^ {4}cp -a .*$/m.exec(PAGE);
-  await shell(`umount --lazy /mnt/disk1 && mount -t tmpfs tmpfs /mnt/disk1 && ${copyBack}`);
+  const [steps] = /^ {4}systemctl stop zs3\n(.+\n)+/m.exec(PAGE);
+  await shell("umount --lazy /mnt/disk1 && mount -t tmpfs tmpfs /mnt/disk1");
+  await shell(`set -a; . /etc/zs3/zs3.env\n${steps.replace(/.*%~versions\n/, "")}`);
+  assertEquals(await shell("date -r /mnt/disk1/Photos/2019/beach.jpg +%F"), "2019-07-01");
+  await until(() => succeeds("status"), "a good status");
   assertEquals([...await read(), await client.get("photos", "2020/new.jpg")], [
     "beach\n",
     "song\n",

@@ -245,6 +245,62 @@ Deno.test("unplugged and swapped disks are outages, also at a start", { ignore }
   assertEquals([await client.put("one", "new", "text"), (await status(program)).code], ["ok", 0]);
 });
 
+Deno.test("an unfinished copy of a folder is not served until it is marked", async () => {
+  await using temp = await TempDir.make();
+  const folder = `${temp.path}/Photos`;
+  write(folder, ["a.jpg", "b.jpg"]);
+  await using program = await Program.start({ flags: [`--buckets=photos:dir=${folder}`] });
+  using client = new ObjectClient(program);
+  assertEquals(await client.list("photos"), ["a.jpg", "b.jpg"]);
+  await Deno.rename(folder, `${temp.path}/dead`);
+  write(folder, ["a.jpg", "b.jpg"]);
+  await Deno.truncate(`${folder}/b.jpg`, 1);
+  assertEquals(await client.get("photos", "b.jpg"), "ServiceUnavailable");
+  write(folder, ["b.jpg"]);
+  await Deno.mkdir(`${folder}/%~tmp/bucket-photos`, { recursive: true });
+  assertEquals(await client.get("photos", "b.jpg"), "b.jpg");
+});
+
+Deno.test("a start leaves the temp files of another bucket's disk alone", async () => {
+  await using temp = await TempDir.make();
+  const folder = `${temp.path}/mount`;
+  write(folder, ["a.jpg"]);
+  const options = { dataDir: `${temp.path}/data`, flags: [`--buckets=photos:dir=${folder}`] };
+  await using first = await Program.start(options);
+  await first.stop();
+  await Deno.rename(`${folder}/%~tmp/bucket-photos`, `${folder}/%~tmp/bucket-other`);
+  write(folder, ["%~tmp/part"]);
+  await using _second = await Program.start(options);
+  assert(existsSync(`${folder}/%~tmp/part`));
+});
+
+Deno.test("new modification times in a readonly folder prevent no start and no repair", async () => {
+  await using temp = await TempDir.make();
+  const [folder, keys] = [`${temp.path}/Music`, ["a.mp3", "b.mp3"]];
+  write(folder, keys);
+  const flags = [`--buckets=music:dir=${folder}:readonly`];
+  for (const seconds of [1e9, 1.1e9]) {
+    for (const key of keys) await Deno.utime(`${folder}/${key}`, seconds, seconds);
+    await using program = await Program.start({ dataDir: `${temp.path}/data`, flags });
+    using client = new ObjectClient(program);
+    for (const key of keys) assertEquals(await client.get("music", key), key);
+    await program.stop();
+  }
+  await Deno.utime(`${folder}/a.mp3`, 1.2e9, 1.2e9);
+  const before = snapshot(folder);
+  const { code, stderr } = await runProgram(["check", "--repair", `--data-dir=${temp.path}/data`]);
+  assertEquals([code, snapshot(folder)], [0, before], stderr);
+});
+
+Deno.test("folders that overlap through a bind mount are refused", { ignore }, async () => {
+  await using temp = await TempDir.make();
+  write(temp.path, ["disk/Photos/file", "alias/hidden"]);
+  await using _alias = await Mount.at(`${temp.path}/alias`, ["--bind", `${temp.path}/disk`]);
+  const buckets = `--buckets=one:dir=${temp.path}/disk:readonly,two:dir=${temp.path}/alias/Photos`;
+  const { stderr } = await runProgram(["--port=0", `--data-dir=${temp.path}/data`, buckets]);
+  assertStringIncludes(stderr, "a mount makes them overlap");
+});
+
 Deno.test("a full folder refuses writes, and other buckets go on", { ignore }, async () => {
   await using disk = await SmallDisk.mount("tmpfs", 8);
   const flags = [`--buckets=small:dir=${disk.path},other`];

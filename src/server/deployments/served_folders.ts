@@ -1,6 +1,6 @@
 /** Validates the folders that `--buckets` names, before the store is opened. */
 
-import { resolve } from "node:path";
+import { dirname, resolve } from "node:path";
 import { diskFiles, isUnreadable } from "../../base/disk/files.ts";
 import { StartError } from "../../base/start_error.ts";
 import {
@@ -28,7 +28,14 @@ export function resolveFolders(buckets: readonly BucketSpec[], dataDir: string):
           "mount its disk, or create it",
       );
     }
-    for (const other of [{ path: dataDir }, ...folders.values()]) refuseOverlap(other.path, path);
+    for (const other of [{ path: dataDir }, ...folders.values()]) {
+      refuseOverlap(other.path, path);
+      if (isMountedWithin(other.path, path) || isMountedWithin(path, other.path)) {
+        throw new StartError(
+          `${other.path} and ${path} must be separate directories, but a mount makes them overlap`,
+        );
+      }
+    }
     const inside = `${dataDir}/${name}`;
     if (diskFiles.stat(inside) !== undefined && diskFiles.readDirectorySync(inside).length > 0) {
       throw new StartError(
@@ -39,6 +46,22 @@ export function resolveFolders(buckets: readonly BucketSpec[], dataDir: string):
     folders.set(name, { ...folder, path });
   }
   return folders;
+}
+
+/** Returns whether `path` or one of its parents is the directory `folder`, as by a bind mount. */
+function isMountedWithin(folder: string, path: string): boolean {
+  const identity = findIdentity(folder);
+  if (identity === undefined) return false;
+  for (let at = path; findIdentity(at) !== identity; at = dirname(at)) {
+    if (at === dirname(at)) return false;
+  }
+  return true;
+}
+
+function findIdentity(path: string): string | undefined {
+  const stat = findDirectory(path) === undefined ? undefined : diskFiles.stat(path);
+  // A larger inode number has been rounded, and may equal that of another directory.
+  return stat?.ino && Number.isSafeInteger(stat.ino) ? `${stat.dev} ${stat.ino}` : undefined;
 }
 
 function findDirectory(path: string): string | undefined {

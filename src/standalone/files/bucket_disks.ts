@@ -30,10 +30,12 @@ export class BucketDisks {
 
   /** Creates the bucket's temp directory and its marker, and removes those of other buckets. */
   mark(bucket: string): void {
-    const { files, temps } = this.#options;
+    const { files, temps, places } = this.#options;
     files.makeDirectory(temps.folder(bucket), PRIVATE_FOLDER);
     const own = temps.marker(bucket);
-    if (!files.makeDirectory(own)) return;
+    const isNew = files.makeDirectory(own);
+    if (places.folders.has(bucket)) files.makeDirectory(this.#claimOf(bucket));
+    if (!isNew) return;
     for (const other of temps.listMarked(bucket).filter((name) => name !== bucket)) {
       files.removeDirectory(own.slice(0, -bucket.length) + other);
     }
@@ -42,11 +44,16 @@ export class BucketDisks {
   /**
    * Returns whether the bucket's directory shows its disk. The bucket's marker proves that, and so
    * does a temp directory without any marker, which release 0.3.0 created.
+   *
+   * Once a writable served folder has been marked, only the marker counts. The folder may otherwise
+   * be an unfinished copy, whose truncated files would replace the good ones in the mirror.
    */
   isThere(bucket: string, { dev, ino }: FileStat): boolean {
     const { files, temps, places } = this.#options;
     if (files.stat(temps.marker(bucket)) !== undefined) return true;
-    const hasTemp = !places.isReadOnly(bucket) && files.stat(temps.folder(bucket)) !== undefined;
+    const isWritten = !places.isReadOnly(bucket);
+    if (isWritten && places.folders.has(bucket) && files.stat(this.#claimOf(bucket))) return false;
+    const hasTemp = isWritten && files.stat(temps.folder(bucket)) !== undefined;
     const identity = `${dev} ${ino} ${hasTemp}`;
     if (this.#unmarked.get(bucket) === identity) return true;
     this.#unmarked.delete(bucket); // The next disk may get the same device number.
@@ -77,6 +84,11 @@ export class BucketDisks {
     } catch (error) {
       return isOtherFileSystem(error) || (isMissing(error) ? false : undefined);
     }
+  }
+
+  /** Returns the path of the empty directory which records that a served folder was marked. */
+  #claimOf(bucket: string): string {
+    return `${this.#options.dataDir}/.index/marked-${bucket}`;
   }
 
   /**

@@ -67,6 +67,17 @@ export class TempFiles {
       .map(({ name }) => name.slice(MARKER_PREFIX.length));
   }
 
+  /** Returns whether the bucket's temp directory is marked for other buckets only. */
+  isOthers(bucket: string): boolean {
+    try {
+      const marked = this.listMarked(bucket);
+      return marked.length > 0 && !marked.includes(bucket);
+    } catch (error) {
+      if (!isUnreadable(error)) throw error;
+      return false;
+    }
+  }
+
   /**
    * Returns the absolute path of a temp file. Its name is `BUCKET/NAME` in a bucket's temp
    * directory, and `NAME` otherwise.

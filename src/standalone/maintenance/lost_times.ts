@@ -29,6 +29,8 @@ export async function hasLostTimes(
 ): Promise<boolean> {
   const others: { readonly row: ObjectRow; readonly path: string }[] = [];
   for (const { name } of read.listBuckets()) {
+    // No repair could restore the times in a read-only folder, so the server would never start.
+    if (tree.places.isReadOnly(name)) continue;
     const all = { from: "", isFromIncluded: true, before: undefined };
     for (const row of read.scanObjects(name, all, FILES_MAX - others.length)) {
       // The file may still belong to the previous version.

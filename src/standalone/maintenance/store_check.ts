@@ -368,9 +368,13 @@ export class StoreCheck {
     fault: Fault,
     isRepeat = false,
   ): Promise<void> {
-    const { repair } = this.#store;
+    const { repair, tree } = this.#store;
     const { bucket, key } = row;
-    const { kind, path } = fault;
+    const { path } = fault;
+    // The time of a file in a read-only folder cannot be set, so the catalog records the new one.
+    const kind = fault.kind === "touched" && tree.places.isReadOnly(bucket)
+      ? "changed"
+      : fault.kind;
     if (kind === "missing" || kind === "changed") await repair?.refresh(bucket, key);
     if (kind === "touched" && path !== undefined) repair?.retime(row, path);
     // Known damage survives the repair of a changed file, and must still be reported.
