@@ -113,17 +113,22 @@ export class Registry implements Members, BlockPlacement {
   }
 
   /**
-   * Forgets the nodes that were at this node's address, and that have been silent for `silentMs`.
-   * The others then re-replicate their blocks. Such a node can still return, with its old disk.
+   * Forgets the node that was at this node's address, and that has been silent for `silentMs`. The
+   * others then re-replicate its blocks. It can still return, with its old disk.
+   *
+   * A node that may hold the last copy of a block is retained, because no node counts a block
+   * without copies, and status would report no problem. Every other node must therefore be running,
+   * and must have outlived the forgotten one.
    */
   async forgetPredecessors(address: string, silentMs: number): Promise<void> {
-    const { database, id } = this.#options;
-    for (const node of this.#nodes) {
-      if (node.id === id || node.address !== address || node.isRemoved) continue;
-      if (node.silentMs < silentMs) continue;
-      await database.read(bindQuery(FORGET, node.id, address, silentMs));
-      await this.refresh();
-    }
+    const { database, id, terms } = this.#options;
+    const registered = this.#nodes.filter(({ isRemoved }) => !isRemoved);
+    const old = registered.find((node) => node.id !== id && node.address === address);
+    if (old === undefined || terms.writeQuorum < 2) return;
+    const limitMs = Math.min(silentMs, old.silentMs - silentMs);
+    if (registered.some((node) => node !== old && node.silentMs >= limitMs)) return;
+    await database.read(bindQuery(FORGET, old.id, address, silentMs));
+    await this.refresh();
   }
 
   async remove(id: NodeId): Promise<void> {
