@@ -63,7 +63,11 @@ export class ChangeNotices {
   async round(): Promise<void> {
     const { membership, blocks: { generation } } = this.#options;
     const lost = [...this.#lost];
-    if (lost.length > 0) await this.notify(lost);
+    if (lost.length > 0) {
+      await this.notify(lost);
+      // A routine scan would leave the missing copies uncounted for too long.
+      for (const member of this.#behind) this.#notified.delete(member);
+    }
     for (const hash of lost) this.#lost.delete(hash);
     await Promise.all(
       membership.liveOthers().map(async (member) => {

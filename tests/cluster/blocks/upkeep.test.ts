@@ -253,6 +253,17 @@ Deno.test("upkeep: notices report releases and losses, and a missed one causes a
     await settle();
     assertEquals([world.holding(lost), notices[1].isPending], [[0, 1], false]);
   }
+
+  // After a missed loss, the count of missing copies is unknown until a scan has completed.
+  await world.drive(damage());
+  isDown = true;
+  await notices[1].round();
+  isDown = false;
+  assertEquals(notices[1].isPending, true);
+  await notices[1].round();
+  assertEquals(world.upkeeps[0].knownMissing, undefined);
+  await settle();
+  assertEquals(world.holding(lost), [0, 1]);
 });
 
 Deno.test("upkeep: a restarted member's request visits only that member's share", async () => {
