@@ -46,6 +46,13 @@ Deno.test("with PostgreSQL, two replicas survive a failure, and an empty disk re
   await sql(url, `UPDATE nodes SET is_removed = false WHERE address = '${address}'`);
   await group.start(1);
   for (const prefix of ["before", "after"]) await assertReadable(group, prefix);
+
+  // An address is ambiguous while a predecessor remains, which a second silent node guarantees.
+  const ghost = (digit, at) =>
+    `INSERT INTO nodes VALUES (repeat('${digit}', 40), '${at}', '', '', 1, 1, 0, false)`;
+  await sql(url, ghost("a", `127.0.0.1:${group.port + 2}`), ghost("b", address));
+  const check = await runProgram(["nodes", "safe-to-stop", address, `--port=${group.port}`]);
+  assertMatch(check.stderr, /Several nodes match/);
 });
 
 async function assertSurvivesKill(group) {

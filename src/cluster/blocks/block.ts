@@ -50,6 +50,8 @@ export interface BlockStore extends AsyncDisposable {
   onLoss?: ((hash: string) => void) | undefined;
   /** Resolves when `has` and `list` reflect the files, which is shortly after startup. */
   reconciled?(): Promise<void>;
+  /** Whether `reconciled` is pending, so that `has` may report a block whose file is gone. */
+  readonly isReconciling?: boolean;
 }
 
 export interface BlockStoreStats {

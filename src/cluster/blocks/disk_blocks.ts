@@ -45,6 +45,7 @@ export class DiskBlocks implements BlockStore {
   /** The tail of each block's queue of serialized operations, by hash. */
   readonly #queues = new Map<string, Promise<unknown>>();
   #reconciling: Promise<void> = Promise.resolve();
+  #isReconciling = true;
   #damaged = 0;
   #generation = 0;
   #isIndexComplete = false;
@@ -68,7 +69,8 @@ export class DiskBlocks implements BlockStore {
     const index = BlockIndex.open({ ...options, path });
     const blocks = new DiskBlocks(files, index, options);
     blocks.#reconciling = blocks.#reconcile(onFault)
-      .catch((error) => onFault("reconciling the block index with the files", error));
+      .catch((error) => onFault("reconciling the block index with the files", error))
+      .finally(() => blocks.#isReconciling = false);
     return blocks;
   }
 
@@ -83,6 +85,10 @@ export class DiskBlocks implements BlockStore {
   /** Resolves when the startup reconciliation of the index with the files has finished. */
   async reconciled(): Promise<void> {
     await this.#reconciling;
+  }
+
+  get isReconciling(): boolean {
+    return this.#isReconciling;
   }
 
   async read(hash: string): Promise<Uint8Array<ArrayBuffer> | undefined> {

@@ -81,7 +81,10 @@ export class LocalBlocks {
     const { blocks, leases } = this.#options;
     const hashes = decodeHashes(data["hashes"], HASHES_PER_MESSAGE_MAX);
     // The health check uses this message because every release answers it.
-    if (data["isProbe"] === true) return { missing: [], outage: findRefusal(blocks) ?? null };
+    if (data["isProbe"] === true) {
+      const outage = findRefusal(blocks) ?? null;
+      return { missing: [], outage, ...(blocks.isReconciling && { isReconciling: true }) };
+    }
     const isPeek = data["isPeek"] === true;
     if (!isPeek) hashes.forEach((hash) => leases.renew(hash));
     const isHeld = (hash: string) => isPeek ? blocks.has(hash) : blocks.hasFile(hash);

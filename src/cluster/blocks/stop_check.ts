@@ -32,7 +32,10 @@ export interface StopQuestion {
   readonly others: readonly { readonly member: MemberKey; readonly address: string }[];
   /** The number of members that must be running for the metadata to be available. */
   readonly runningNeeded: number;
-  /** Returns a member's `isReady`, `outage` and `isFull`, or undefined if it does not answer. */
+  /**
+   * Returns a member's `isReady`, `isReconciling`, `outage` and `isFull`, or undefined if it does
+   * not answer.
+   */
   inspect(member: MemberKey): Promise<JsonObject | undefined>;
   /** Lists the referenced hashes above `after` in ascending order. */
   list(after: string, limit: number): Promise<readonly string[]> | readonly string[];
@@ -72,6 +75,7 @@ async function findNodeObstacles(
     const state = states[index];
     if (state === undefined) return [`${address} does not answer`];
     if (state["isReady"] === false) return [`${address} is not ready yet`];
+    if (state["isReconciling"] === true) return [`${address} is still listing its blocks`];
     const { outage } = state;
     return typeof outage === "string" && !isFull(state)
       ? [`${address} refuses writes: ${outage}`]

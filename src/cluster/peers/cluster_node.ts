@@ -470,9 +470,10 @@ export class ClusterNode implements AsyncDisposable {
     const outage = content.records.findOutage("writes") ?? content.blocks.findOutage();
     const lostBlocks = this.#core.exchange.lost.size;
     const report = { ...describe?.(), isReady, underReplicatedBlocks, lostBlocks, recordsBehind };
-    const { isFull } = content.blocks;
+    const { isFull, isReconciling = false } = content.blocks;
     const placement = blake3Hex(this.#placement.epoch);
-    return { ...report, isScanning, placement, isFull, ...(outage !== undefined && { outage }) };
+    const disk = { isFull, isReconciling, ...(outage !== undefined && { outage }) };
+    return { ...report, isScanning, placement, ...disk };
   }
 
   #start(): void {

@@ -135,7 +135,9 @@ async function open(config: Config, log: Log): Promise<Deployment> {
       },
       async findStopObstacles(name) {
         await registry.refresh();
-        return await node.findStopObstacles(requireNamed(members(), name).id);
+        // An address must not resolve to a silent predecessor of the node that will be stopped.
+        const named = members().map((member) => ({ ...member, isSilent: false }));
+        return await node.findStopObstacles(requireNamed(named, name).id);
       },
     },
     sharing: { listeners: store.listeners.count },

@@ -18,6 +18,7 @@ import { FEED_STEP, RecordFeed } from "../../../src/cluster/peers/records/record
 import { RECORDS_MIGRATIONS } from "../../../src/cluster/peers/records/records_schema.ts";
 import { bytesOf, object } from "../../contract/content_store/support.ts";
 import { patternBytes } from "../../support/bytes.ts";
+import { DiskBlocks } from "../../../src/cluster/blocks/disk_blocks.ts";
 import { TempDir } from "../../support/temp_dir.ts";
 
 const BYTES = patternBytes(1000);
@@ -240,6 +241,16 @@ Deno.test("a full disk rejects new data but accepts deletions", async () => {
     await records.setValue("v", 1);
     assertEquals(records.stats().tombstones, 1);
   }, { files: { ...diskFiles, space } });
+});
+
+Deno.test("blocks: a store says that it is reconciling until its index reflects the files", async () => {
+  await using temp = await TempDir.make();
+  await withStore(temp, () => Promise.resolve());
+  const options = { dataDir: temp.path, durability: "relaxed", files: diskFiles } as const;
+  await using blocks = DiskBlocks.open(options);
+  assertEquals(blocks.isReconciling, true);
+  await blocks.reconciled();
+  assertEquals(blocks.isReconciling, false);
 });
 
 interface StoreOptions {

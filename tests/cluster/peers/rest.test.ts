@@ -127,6 +127,9 @@ Deno.test("safe-to-stop: names a missing copy, an unreachable node and a lost qu
   bench.content(1).blocks.isFull = true;
   assertEquals(await obstacles("9002"), "1 node with free space would remain, but writes need 2");
   bench.content(1).blocks.isFull = false;
+  bench.content(1).blocks.isReconciling = true;
+  assertMatch(await obstacles("9002"), /^127.0.0.1:9001 is still listing its blocks/);
+  bench.content(1).blocks.isReconciling = false;
   bench.isolate(2);
   assertEquals(await obstacles("9001"), "127.0.0.1:9002 does not answer");
   assertEquals(await obstacles("9002"), "");

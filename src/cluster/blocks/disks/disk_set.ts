@@ -70,6 +70,10 @@ export class DiskSet implements BlockStore {
     await Promise.all(this.#stores().map((store) => store.reconciled()));
   }
 
+  get isReconciling(): boolean {
+    return this.#stores().some((store) => store.isReconciling);
+  }
+
   /** Tries every disk, because an index may not know all files yet, and a block may be moving. */
   async read(hash: string): Promise<Uint8Array<ArrayBuffer> | undefined> {
     let failure: unknown;
