@@ -222,7 +222,7 @@ export class ClusterNode implements AsyncDisposable {
       exchange,
       reads: this.reads,
       listening: this.listening,
-      report: () => this.#report(),
+      report: (isProbe) => this.#report(isProbe),
     });
   }
 
@@ -328,7 +328,7 @@ export class ClusterNode implements AsyncDisposable {
     const members = this.members().filter(({ stage }) => stage < STAGE.gone);
     const placement = blake3Hex(this.#placement.epoch);
     return await Promise.all(members.map(async (info) => {
-      const report = await this.#reportOf(info.member);
+      const report = await this.#reportOf(info.member, false);
       // A member that is not settled, or has another view, has not counted its final share.
       const isAgreed = (report?.["placement"] ?? placement) === placement;
       const pending = (info.stage !== STAGE.settled || !isAgreed) && { isScanning: true };
@@ -352,7 +352,7 @@ export class ClusterNode implements AsyncDisposable {
       isSilent: isQuiet(info),
     }));
     const { member, id } = requireNamed(others, name);
-    if (!isForced && await this.#core.peers.ask(member, "node.report")) throw stillReachable();
+    if (!isForced && await this.#reportOf(member, true)) throw stillReachable();
     if (!this.isReady || !this.#membership.remove(member)) {
       throw new S3Error("InvalidRequest", {
         message:
@@ -372,7 +372,7 @@ export class ClusterNode implements AsyncDisposable {
       others: this.members().filter(({ member, stage }) => member !== stopping && isStaying(stage)),
       runningNeeded: this.#placement.quorum("writes").needed,
       inspect: async (member) => {
-        const report = await this.#reportOf(member);
+        const report = await this.#reportOf(member, true);
         const isSettled = this.#membership.stageOf(member) === STAGE.settled;
         return report && { ...report, isReady: report["isReady"] === true && isSettled };
       },
@@ -456,15 +456,15 @@ export class ClusterNode implements AsyncDisposable {
     await this.#sync.save();
   }
 
-  async #reportOf(member: MemberKey): Promise<JsonObject | undefined> {
-    if (member === this.#membership.self) return await this.#report();
-    return (await this.#core.peers.ask(member, "node.report"))?.data;
+  async #reportOf(member: MemberKey, isProbe: boolean): Promise<JsonObject | undefined> {
+    if (member === this.#membership.self) return await this.#report(isProbe);
+    return (await this.#core.peers.ask(member, "node.report", { isProbe }))?.data;
   }
 
-  async #report(): Promise<JsonObject> {
+  async #report(isProbe: boolean): Promise<JsonObject> {
     // This node cannot miss the blocks of a write until it has the record.
     const catchUp = () => succeeds(this.#sync.catchUp());
-    const isScanning = !this.isReady || !await this.#core.updateMissing(catchUp);
+    const isScanning = isProbe || !this.isReady || !await this.#core.updateMissing(catchUp);
     const { isReady, underReplicatedBlocks, recordsBehind } = this.status();
     const { describe, content } = this.#options;
     const outage = content.records.findOutage("writes") ?? content.blocks.findOutage();

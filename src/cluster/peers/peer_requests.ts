@@ -28,8 +28,8 @@ export interface PeerRequestsOptions {
   readonly exchange: BlockExchange;
   readonly reads: PeerReads;
   readonly listening: EventSubscriptions;
-  /** Returns this node's status report. */
-  readonly report: () => Promise<JsonObject>;
+  /** Returns this node's status report. A probe does not wait for the count of missing copies. */
+  readonly report: (isProbe: boolean) => Promise<JsonObject>;
 }
 
 /** The request handlers, by message kind. */
@@ -57,9 +57,9 @@ export function peerRequests(options: PeerRequestsOptions): PeerRequests {
     throw new PeerFault("returning", "the node is reconciling its records");
   };
   return {
-    "node.report": (_, as) => {
+    "node.report": ({ data }, as) => {
       requireMember(as);
-      return report();
+      return report(data["isProbe"] === true);
     },
     "node.retire": async (_, as) => {
       requireMember(as);

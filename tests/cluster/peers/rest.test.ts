@@ -98,6 +98,19 @@ Deno.test("status: the count of a peer that has not learned of a removal is unkn
   assertEquals([isScanning("9000"), isScanning("9004")], [false, true]);
 });
 
+Deno.test("health: a probe neither waits for a scan nor makes the peers catch up", async () => {
+  await using bench = await openWith(3, 0);
+  for (const { blocks } of bench.contents) {
+    blocks.reconciled = () => new Promise(() => {});
+  }
+  const kinds = new Set();
+  bench.gate = (_from, _to, { kind }) => void kinds.add(kind);
+  const startMs = bench.timers.elapsed();
+  assertEquals(await bench.drive(bench.node(0).store.findOutage("writes")), undefined);
+  const tookMs = bench.timers.elapsed() - startMs; // simulated time
+  assertEquals([tookMs < 500, kinds.has("record.changes")], [true, false]);
+});
+
 for (const nodes of [3, 5]) {
   Deno.test(`status: ${nodes} peers have a problem until a replaced disk is filled`, async () => {
     await using bench = await openWith(nodes, 12, { gossipIntervalMs: 1_000 });

@@ -84,7 +84,8 @@ export class Quorum {
     const { membership, placement, peers } = this.#options;
     const { members, needed } = placement.quorum(of);
     // Only a member's status report says whether its disk accepts writes.
-    const message = of === "writes" ? { kind: "node.report", data: {} } : LIVENESS_PROBE;
+    const report = { kind: "node.report", data: { isProbe: true } };
+    const message = of === "writes" ? report : LIVENESS_PROBE;
     // A full node passes its blocks on, so any W nodes with room are enough.
     const roomNeeded = of === "writes" ? placement.writers(nodeOf(membership.self)).needed : 0;
     const probe = async (member: MemberKey) => {
