@@ -12,9 +12,12 @@ import { describeServer } from "../support/describe_server.ts";
 import { flipByte } from "../support/flip_byte.ts";
 import { ObjectClient } from "../support/object_client.ts";
 import { Program, runProgram } from "../support/program.ts";
+import { startProviderMock } from "../support/provider_mock.ts";
+import { createRemoteBucket } from "../support/remote_targets.ts";
 import { runInProcess } from "../support/run_in_process.ts";
 import { TempDir } from "../support/temp_dir.ts";
 import { until } from "../support/until.ts";
+import { restoreAll, startSource } from "../support/whole_server.ts";
 
 const Bucket = "photos";
 const portOf = ({ url }: Program) => `--port=${new URL(url).port}`;
@@ -154,5 +157,39 @@ Deno.test("a configured mirror is refused if it overlaps the data, and in a clus
   for (const [flags, message] of cases) {
     const config = parseConfig(["--data-dir=/srv/s3", ...flags], {});
     assertThrows(() => mirrorSettings(config, silentLog), StartError, message);
+  }
+});
+
+Deno.test("a server on the mirror takes over the S3 target for --all", async () => {
+  await using temp = await TempDir.make();
+  await using target = await startProviderMock();
+  await createRemoteBucket(target, "backup");
+  const [url, mirror] = [`${target.url}/backup`, `${temp.path}/mirror`];
+  const flags = [`--replicate=*=${mirror}`];
+  const add = ["add", "--all", `--to=${url}`];
+  {
+    await using source = await startSource({
+      dataDir: `${temp.path}/a`,
+      buckets: [Bucket],
+      flags,
+    });
+    await source.must("PUT", `/${Bucket}/before`, "one");
+    await source.replication(target, ...add);
+    await until(async () => {
+      const { serverTargets = [] } = await source.status();
+      return serverTargets.filter(({ state }) => state === "current").length === 2;
+    }, "both copies");
+  }
+  await using promoted = await startSource({ dataDir: mirror, flags });
+  await promoted.must("PUT", `/${Bucket}/after`, "two");
+  await promoted.settle("down");
+  assertMatch((await promoted.status()).problems.join(), /--take-over/);
+  assertEquals((await promoted.replication(target, ...add, "--take-over")).code, 0);
+  await promoted.settle();
+  const dataDir = `${temp.path}/b`;
+  assertEquals((await restoreAll(target, [`--from=${url}`, `--data-dir=${dataDir}`])).code, 0);
+  await using restored = await startSource({ dataDir });
+  for (const [key, text] of [["before", "one"], ["after", "two"]]) {
+    assertEquals((await restored.must("GET", `/${Bucket}/${key}`)).text, text);
   }
 });

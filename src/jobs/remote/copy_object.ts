@@ -82,7 +82,7 @@ export async function deleteCopy(
   isOthers: (origin: string) => Promise<boolean> = () => Promise.resolve(false),
 ): Promise<"deleted" | "absent" | "kept"> {
   const { origin } = await remote.features();
-  // With these answers, `head` does not send a name that the target would refuse.
+  // Probes the key's capabilities first, so that `head` skips a name that the target would refuse.
   for (const need of needsOf(key)) await remote.can(need);
   const copy = await remote.head(key);
   if (copy === undefined) {

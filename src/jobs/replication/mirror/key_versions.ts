@@ -72,7 +72,10 @@ export function compareVersion(
   return isDeepStrictEqual(ours, theirs) ? "same" : "changed";
 }
 
-/** A mirror knows the hash of a file that was added by hand before its source does. */
+/**
+ * Compares the ETag, size, hash and encryption. Only the copy may have a hash, if the source has not
+ * yet hashed a file that was added by hand.
+ */
 export function hasSameBytes(info: ObjectInfo, copy: ObjectInfo): boolean {
   const hash = findContentHash(info);
   return info.etag === copy.etag && info.size === copy.size &&

@@ -191,7 +191,7 @@ export class MirrorDestination implements Destination {
   }
 }
 
-/** Lists one batch of keys, or with `only` those of its keys that the store has. */
+/** Lists one batch of keys. With `only`, lists the store's versions of another batch's keys. */
 async function listKeys(
   store: Store<unknown>,
   bucket: string,
@@ -213,7 +213,10 @@ async function listKeys(
   return keys;
 }
 
-/** With `verified`, the mirror's store, also looks for the files and for surplus versions. */
+/**
+ * Compares the records of both sides. If the mirror's store is passed as `verified`, also checks that
+ * the files exist and that the mirror has no surplus versions.
+ */
 async function compareKeys(
   keys: Keys,
   copiedKeys: Keys,

@@ -39,7 +39,7 @@ export class Mirrors implements AsyncDisposable {
   readonly #mirrors = new Map<string, Mirror>();
   /** The buckets of each mirror that is in use, by path. */
   #wanted = new Map<string, string[]>();
-  /** The result of the last check of each bucket, by path. The system bucket has the mirror's. */
+  /** The last check's outages by path and bucket. SYSTEM_BUCKET stands for the whole mirror. */
   #outages = new Map<string, ReadonlyMap<string, string | undefined>>();
   #bucketCount: number | undefined;
   #wake: (() => void) | undefined;
