@@ -4,6 +4,7 @@ import { Buffer } from "node:buffer";
 import { blake3Hex } from "../../base/hashes/blake3.ts";
 import { KiB, LIMITS } from "../../base/limits.ts";
 
+const LISTING_HASHES_MIN = 100; // the size from which `findHeld` lists the store
 export const RECORD_INLINE_BYTES_MAX = 4 * KiB; // an object up to this size is stored in its record
 
 /** A piece of an object's bytes, stored under the hex BLAKE3-256 of its content. */
@@ -59,6 +60,22 @@ export interface BlockStoreStats {
   readonly bytes: number;
   /** The number of corrupt blocks found since startup. */
   readonly damaged: number;
+}
+
+/**
+ * Returns those of the blocks that are recorded as present. A scan asks for neighboring hashes, which
+ * one listing answers at a fraction of the cost of separate lookups.
+ */
+export function findHeld(
+  blocks: Pick<BlockStore, "has" | "list">,
+  hashes: readonly string[],
+): Set<string> {
+  if (hashes.length < LISTING_HASHES_MIN) return new Set(hashes.filter((hash) => blocks.has(hash)));
+  const first = hashes.reduce((a, b) => a < b ? a : b);
+  const page = blocks.list(first, hashes.length);
+  const [listed, last = first] = [new Set(page), page.at(-1)];
+  const isListed = (hash: string) => hash > first && hash <= last;
+  return new Set(hashes.filter((hash) => isListed(hash) ? listed.has(hash) : blocks.has(hash)));
 }
 
 /** The refusal of a full disk. It is part of the peer protocol. */

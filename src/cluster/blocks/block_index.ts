@@ -7,7 +7,7 @@ import { type Database, migrate, openDatabase } from "../../base/disk/database.t
 import { isDamage } from "../../base/disk/database_failure.ts";
 import type { Files } from "../../base/disk/files.ts";
 import type { Durability } from "../../base/disk/group_commit.ts";
-import { bytesToHash, hashToBytes } from "./block.ts";
+import { hashToBytes } from "./block.ts";
 import { Statements } from "../../base/disk/statements.ts";
 
 export interface BlockIndexOptions {
@@ -102,20 +102,20 @@ export class BlockIndex {
 
   /** Lists the hashes that sort after `after`, in ascending order. */
   list(after: string, limit: number): string[] {
-    return this.#statements.all<{ hash: Uint8Array }>(
-      "SELECT hash FROM blocks WHERE hash > ? ORDER BY hash LIMIT ?",
+    return this.#statements.tuples<[string]>(
+      "SELECT lower(hex(hash)) FROM blocks WHERE hash > ? ORDER BY hash LIMIT ?",
       hashToBytes(after),
       limit,
-    ).map(({ hash }) => bytesToHash(hash));
+    ).map(([hash]) => hash);
   }
 
   /** Lists all hashes that begin with the two hex digits. */
   listFolder(digits: string): string[] {
-    return this.#statements.all<{ hash: Uint8Array }>(
-      "SELECT hash FROM blocks WHERE hash >= ? AND hash <= ?",
+    return this.#statements.tuples<[string]>(
+      "SELECT lower(hex(hash)) FROM blocks WHERE hash >= ? AND hash <= ?",
       hashToBytes(digits),
       hashToBytes(digits + "ff".repeat(31)),
-    ).map(({ hash }) => bytesToHash(hash));
+    ).map(([hash]) => hash);
   }
 }
 

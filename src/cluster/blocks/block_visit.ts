@@ -11,6 +11,7 @@ import type { Timers } from "../../base/async/timers.ts";
 import type { Dht } from "../dht/dht.ts";
 import type { MemberKey } from "../members/member.ts";
 import { ignoreUnavailable, succeeds } from "../members/unavailable.ts";
+import { findHeld } from "./block.ts";
 import { CHANGED, type LedgerEntry } from "./ledger.ts";
 import { findUncovered } from "./overflow.ts";
 import { type BlockPlacement, placeOfBlock } from "./placement.ts";
@@ -35,6 +36,7 @@ interface Visit extends VisitOptions {
   readonly unreachable: Set<MemberKey>;
   /** The blocks that were leased or changed during this visit. None of them is deleted. */
   readonly changed: ReadonlySet<string>;
+  readonly removed: Set<string>;
 }
 
 interface Block {
@@ -54,18 +56,19 @@ export function isGarbage(
 
 /** Visits the blocks. Throws ServiceUnavailable when the index is unavailable. */
 export async function visitBlocks(
-  options: Omit<Visit, "changed">,
+  options: Omit<Visit, "changed" | "removed">,
   hashes: readonly string[],
 ): Promise<void> {
   const { placement, references, blocks, ledger, queue } = options;
   using watch = ledger.watch();
-  const visit = { ...options, changed: watch.changed };
+  const visit = { ...options, changed: watch.changed, removed: new Set<string>() };
   const referenced = await references.find(hashes);
   const { epoch } = placement;
+  const [listed, held] = [ledger.findListed(hashes), findHeld(blocks, hashes)];
   const all = hashes.map((hash): Block => ({
     hash,
-    entry: ledger.find(hash),
-    isHeld: blocks.has(hash),
+    entry: listed.has(hash) ? ledger.find(hash) : undefined,
+    isHeld: held.has(hash),
     isReferenced: referenced.has(hash),
     homes: placement.homes(placeOfBlock(hash)),
   }));
@@ -77,10 +80,10 @@ export async function visitBlocks(
   await collectGarbage(visit, all);
   queue.update(lacking);
   const updates = all.filter(({ hash }) => !watch.changed.has(hash))
-    .map((block) => ({ ...block, next: planVisit(visit, block, isChecked.has(block)) }))
-    .filter(({ entry, next }) => !isSameEntry(entry, next));
+    .map((block) => ({ block, next: planVisit(visit, block, isChecked.has(block)) }))
+    .filter(({ block, next }) => !isSameEntry(block.entry, next));
   if (updates.length === 0) return;
-  ledger.transact(() => updates.forEach(({ hash, next }) => ledger.put(hash, next)));
+  ledger.transact(() => updates.forEach(({ block, next }) => ledger.put(block.hash, next)));
 }
 
 /**
@@ -217,6 +220,7 @@ function findGraceStart({ references, leases }: Visit, entry?: LedgerEntry): num
 
 async function remove(visit: Visit, hash: string, counter: string): Promise<void> {
   await visit.leases.whileRemoving(hash, () => visit.blocks.remove(hash));
+  visit.removed.add(hash);
   visit.counters.add(counter);
 }
 
@@ -231,7 +235,7 @@ function planVisit(visit: Visit, block: Block, isChecked: boolean): LedgerEntry 
     // The repair queue takes over an absent block, unless a spare may be holding it for this node.
     return mustPull(visit, block) && blocks.isFull ? visitAt(nowMs + recheckMs) : undefined;
   }
-  if (!blocks.has(hash)) return undefined;
+  if (visit.removed.has(hash)) return undefined;
   if (isChecked && !homes.includes(membership.self)) return visitAt(soonMs);
   const leaseEndMs = leases.endOf(entry);
   if (isIndexShared(references) && leaseEndMs > nowMs) {

@@ -129,6 +129,15 @@ export class Ledger {
     };
   }
 
+  /** Returns those of the blocks that have an entry, using one query. */
+  findListed(hashes: readonly string[]): Set<string> {
+    const stored = this.statements.tuples<[string]>(
+      "SELECT value FROM json_each(?) WHERE EXISTS(SELECT 1 FROM entries WHERE hash = unhex(value))",
+      JSON.stringify(hashes),
+    ).map(([hash]) => hash);
+    return new Set([...stored, ...hashes.filter((hash) => this.#buffer.has(hash))]);
+  }
+
   /** Records a lease. Throws if the block has an age and the ledger cannot be written. */
   noteLease(hash: string): void {
     const hasAge = () =>

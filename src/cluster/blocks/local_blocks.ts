@@ -7,7 +7,7 @@ import type { Dht } from "../dht/dht.ts";
 import type { Counters } from "../members/counters.ts";
 import { decodeHash, decodeHashes, malformed } from "../transport/message_fields.ts";
 import { type Message, PeerFault, type Reply } from "../transport/transport.ts";
-import { type BlockStore, findRefusal } from "./block.ts";
+import { type BlockStore, findHeld, findRefusal } from "./block.ts";
 import type { Leases } from "./leases.ts";
 import { placeOfBlock } from "./placement.ts";
 
@@ -87,7 +87,8 @@ export class LocalBlocks {
     }
     const isPeek = data["isPeek"] === true;
     if (!isPeek) hashes.forEach((hash) => leases.renew(hash));
-    const isHeld = (hash: string) => isPeek ? blocks.has(hash) : blocks.hasFile(hash);
+    const held = isPeek ? findHeld(blocks, hashes) : undefined;
+    const isHeld = (hash: string) => held?.has(hash) ?? blocks.hasFile(hash);
     return { missing: hashes.filter((hash) => !isHeld(hash) || leases.isBeingRemoved(hash)) };
   }
 

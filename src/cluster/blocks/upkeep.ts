@@ -22,13 +22,12 @@ const UNREACHABLE_MS = 15_000; // how long a long round skips a member that did 
 
 export type UpkeepOptions = VisitOptions;
 
-/** A scan in progress. A local index first lists its references, to find the absent blocks. */
+/** A scan in progress. */
 interface Scan {
   readonly layout: string;
   readonly requests: number;
   /** Whether the scan skips the blocks that no suspect should hold. */
   readonly isPartial: boolean;
-  readonly phase: "references" | "blocks";
   readonly after: string;
 }
 
@@ -164,22 +163,11 @@ export class Upkeep {
 
   /** Visits the next batch of the scan, if one is in progress or due. */
   async #advanceScan(): Promise<void> {
-    const { membership, placement, references, blocks } = this.#options;
     const scan = this.#scan = this.#findScan();
     if (scan === undefined) return;
-    const { phase, after, isPartial } = scan;
-    const homes = (hash: string) => placement.homes(placeOfBlock(hash));
-    const isWanted = (hash: string) =>
-      phase === "references"
-        ? !blocks.has(hash) && homes(hash).includes(membership.self)
-        : !isPartial || homes(hash).some((home) => this.#suspects.has(home));
-    const hashes = phase === "blocks"
-      ? blocks.list(after, BATCH_BLOCKS)
-      : references.list?.(after, BATCH_BLOCKS) ?? [];
-    await this.#visit(hashes.filter(isWanted));
-    const last = hashes[BATCH_BLOCKS - 1];
+    const { hashes, last } = this.#listBatch(scan);
+    await this.#visit(hashes);
     if (last !== undefined) this.#scan = { ...scan, after: last };
-    else if (phase === "references") this.#scan = { ...scan, phase: "blocks", after: "" };
     else if (scan.requests === this.#scanRequests) {
       this.#scan = undefined;
       this.#scannedLayout = scan.layout;
@@ -187,9 +175,32 @@ export class Upkeep {
     }
   }
 
+  /** Returns the next blocks that may need a visit, and the end of their range unless it is the last. */
+  #listBatch({ after, isPartial }: Scan): { hashes: string[]; last: string | undefined } {
+    const { membership, placement, references, blocks, ledger } = this.#options;
+    const homes = (hash: string) => placement.homes(placeOfBlock(hash));
+    const held = blocks.list(after, BATCH_BLOCKS);
+    if (references.list === undefined) {
+      const isWanted = (hash: string) =>
+        !isPartial || homes(hash).some((home) => this.#suspects.has(home));
+      return { hashes: held.filter(isWanted), last: held[BATCH_BLOCKS - 1] };
+    }
+    // With a local index, a comparison of the two lists shows which blocks are in order.
+    const referenced = references.list(after, BATCH_BLOCKS);
+    const [last] = [held, referenced].flatMap((page) => page[BATCH_BLOCKS - 1] ?? []).sort();
+    const [isHeld, isReferenced] = [new Set(held), new Set(referenced)];
+    const listed = ledger.findListed(held);
+    const isInOrder = (hash: string) =>
+      isReferenced.has(hash) && !listed.has(hash) &&
+      isHeld.has(hash) === homes(hash).includes(membership.self);
+    const hashes = [...isHeld.union(isReferenced)]
+      .filter((hash) => (last === undefined || hash <= last) && !isInOrder(hash));
+    return { hashes, last };
+  }
+
   /** Returns the scan in progress, or a new one if that is outdated or another is due. */
   #findScan(): Scan | undefined {
-    const { references, timers } = this.#options;
+    const { timers } = this.#options;
     const [scan, layout, requests] = [this.#scan, this.#layout, this.#scanRequests];
     if (scan?.layout === layout && scan.requests === requests) return scan;
     if (this.#scannedLayout !== layout) this.#scannedLayout = undefined;
@@ -197,8 +208,7 @@ export class Upkeep {
     if (this.isCurrent && timers.elapsed() < this.#routineScanMs) return undefined;
     const isPartial = this.#scannedLayout === layout && this.#suspects.size > 0;
     if (!isPartial) this.#routineScanMs = timers.elapsed() + ROUTINE_SCAN_MS;
-    const phase = references.list ? "references" : "blocks";
-    return { layout, requests, isPartial, phase, after: "" };
+    return { layout, requests, isPartial, after: "" };
   }
 
   async #visit(hashes: readonly string[]): Promise<void> {

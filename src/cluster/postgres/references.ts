@@ -9,8 +9,13 @@ import type { Registry } from "./registry.ts";
 
 const BODY_PURGE_BATCH = 100; // rows of unreferenced bodies deleted per statement
 
-const FIND = statement(
-  `SELECT hash FROM unnest($1::bytea[]) AS hash WHERE EXISTS(SELECT 1 FROM refs WHERE refs.hash = hash.hash)`,
+/**
+ * Takes concatenated hashes, and returns the positions of the few that have no reference. The
+ * OFFSET keeps the planner from reading all of `refs` for a join.
+ */
+const FIND_UNUSED = statement(
+  `SELECT i FROM generate_series(0, length($1::bytea) / 32 - 1) AS i
+    WHERE NOT EXISTS(SELECT 1 FROM refs WHERE hash = substr($1::bytea, i * 32 + 1, 32) OFFSET 0)`,
 );
 const LIST = statement("SELECT DISTINCT hash FROM refs WHERE hash > $1 ORDER BY hash LIMIT $2");
 /** Claims a batch of deleted bodies. Concurrent nodes skip each other's rows. */
@@ -35,9 +40,11 @@ export class PostgresReferences implements References {
   }
 
   async find(hashes: readonly string[]): Promise<ReadonlySet<string>> {
-    const bytes = hashes.map((hash) => Buffer.from(hash, "hex"));
-    const rows = await this.#database.read(bindQuery(FIND, bytes));
-    return new Set(rows.map((row) => (row["hash"] as Buffer).toString("hex")));
+    const rows = await this.#database.read(
+      bindQuery(FIND_UNUSED, Buffer.from(hashes.join(""), "hex")),
+    );
+    const unused = new Set(rows.map((row) => Number(row["i"])));
+    return new Set(hashes.filter((_, index) => !unused.has(index)));
   }
 
   /** Lists the referenced hashes above `after` in ascending order. */

@@ -45,7 +45,14 @@ class Node {
     const ledger = new Ledger(this.database, timers);
     this.leases = new Leases(ledger, GRACE_MS);
     const { held, referenced } = this;
-    const sorted = this.sorted.filter((hash) => held.has(hash));
+    const list = (after, limit) => {
+      const [start] = firstAfter(this.sorted, after, 1);
+      const page = [];
+      for (let n = parseInt(start, 16); n < this.sorted.length && page.length < limit; n++) {
+        if (held.has(this.sorted[n])) page.push(this.sorted[n]);
+      }
+      return page;
+    };
     this.upkeep = new Upkeep({
       ...{ ledger, timers, leases: this.leases, counters: new Counters(), rules: { isGarbage } },
       ...{ gcGraceMs: GRACE_MS, recheckMs: 60_000, signal: new AbortController().signal },
@@ -54,7 +61,7 @@ class Node {
       dht: { announce: () => {} },
       blocks: {
         has: (hash) => held.has(hash),
-        list: (after, limit) => firstAfter(sorted, after, limit),
+        list,
         remove: (hash) => Promise.resolve(void held.delete(hash)),
       },
       references: {

@@ -7,6 +7,7 @@ import { blake3Hex } from "../../../src/base/hashes/blake3.ts";
 import { ChangeNotices } from "../../../src/cluster/blocks/change_notices.ts";
 import { placeOfBlock } from "../../../src/cluster/blocks/placement.ts";
 import { PeerError, PeerFault } from "../../../src/cluster/transport/transport.ts";
+import { firstAfter } from "../../sim/disk/block_references.ts";
 import { Bench, indexOf, keyOf, LEASE_MS } from "../peers/bench.ts";
 import { REPAIR_DELAY_MS } from "../../../src/cluster/blocks/repair_queue.ts";
 import { REPAIR_CONCURRENCY } from "../../../src/cluster/blocks/lost_blocks.ts";
@@ -280,3 +281,18 @@ Deno.test("upkeep: a restarted member's request visits only that member's share"
   const shared = hashes.filter((hash) => [0, 1].every((index) => homesOf(hash).includes(index)));
   assertEquals([world.queried, world.upkeeps[0].isCurrent], [shared.length, true]);
 });
+
+for (const kind of ["a shared", "a local"]) {
+  Deno.test(`upkeep: a scan with ${kind} index finds every difference across its batches`, async () => {
+    const world = new World(2);
+    const list = (after, limit) => firstAfter([...world.referenced].sort(), after, limit);
+    // In turn: in order, missing on node 0, missing on node 1, garbage, and in order again.
+    for (let number = 0; number < 1_000; number++) {
+      await world.add(`${number}`, [[0, 1], [1], [0], [0], [0, 1]][number % 5], number % 5 !== 3);
+    }
+    const upkeep = world.upkeepOf(0, { ...world.references, ...(kind === "a local" && { list }) });
+    await world.drive(upkeep.scan());
+    const lacking = keyOf(kind === "a local" ? 0 : 1);
+    assertEquals([[...upkeep.missingByMember()], upkeep.waiting], [[[lacking, 200]], 200]);
+  });
+}

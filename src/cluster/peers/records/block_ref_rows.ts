@@ -1,6 +1,6 @@
 /** The `block_refs` table, which counts the references from live records to each block. */
 
-import { type BlockRef, bytesToHash, hashToBytes } from "../../blocks/block.ts";
+import { type BlockRef, hashToBytes } from "../../blocks/block.ts";
 import type { Statements } from "../../../base/disk/statements.ts";
 
 export class BlockRefRows {
@@ -20,11 +20,11 @@ export class BlockRefRows {
 
   /** Lists the referenced blocks with hashes greater than `after`, in ascending order. */
   list(after: string, limit: number): BlockRef[] {
-    return this.#statements.all<{ hash: Uint8Array; size: number }>(
-      "SELECT hash, size FROM block_refs WHERE hash > ? ORDER BY hash LIMIT ?",
+    return this.#statements.tuples<[string, number]>(
+      "SELECT lower(hex(hash)), size FROM block_refs WHERE hash > ? ORDER BY hash LIMIT ?",
       hashToBytes(after),
       limit,
-    ).map(({ hash, size }) => ({ hash: bytesToHash(hash), size }));
+    ).map(([hash, size]) => ({ hash, size }));
   }
 
   /** Adds a reference to each block. Returns the total size of the blocks that had none. */
