@@ -52,6 +52,8 @@ export interface ClusterTerms {
 export interface JoiningView {
   /** Whether the node was removed from its cluster. */
   readonly isRetired: boolean;
+  /** Whether `--replicas` or `--write-quorum` has changed since the node last served. */
+  readonly hasNewQuorums?: boolean;
   /** The errors from the bootstrap addresses that could not be contacted. */
   readonly unanswered: readonly string[];
   /** The reasons why running nodes reject this node. */
@@ -66,11 +68,15 @@ export interface JoiningView {
 
 /** Explains why the node has not joined, as the rest of a sentence that starts with "this node". */
 export function findObstacle(
-  { isRetired, unanswered, rejections = [], others }: JoiningView,
+  { isRetired, hasNewQuorums, unanswered, rejections = [], others }: JoiningView,
 ): string {
   if (isRetired) return "was removed from its cluster: stop it";
   if (rejections.length > 0) {
     return `cannot join its cluster yet. ${[...new Set(rejections)].join(". ")}`;
+  }
+  if (hasNewQuorums) {
+    return "is waiting for every node, because --replicas or --write-quorum has changed. " +
+      "If a node will not return, restore the earlier values and remove that node first";
   }
   const unreachable = others.filter(({ isSilent }) => isSilent).map(({ address }) => address);
   const [lost] = unreachable;

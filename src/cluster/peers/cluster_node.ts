@@ -438,6 +438,7 @@ export class ClusterNode implements AsyncDisposable {
         ...this.#discovery.rejections,
       ],
       isRetired: this.#joining.isRetired,
+      hasNewQuorums: this.#joining.hasNewQuorums,
       unanswered: this.#discovery.unanswered,
       others: others.map((info) => ({
         address: info.address,

@@ -61,6 +61,12 @@ export class Joining {
     return this.#isRetired;
   }
 
+  /** Whether the configured quorums differ from those with which this node last served. */
+  get hasNewQuorums(): boolean {
+    const saved = this.#options.records.getValue(QUORUMS);
+    return saved !== undefined && saved !== describeQuorums(this.#options.terms);
+  }
+
   get mustCompare(): boolean {
     return this.#isReturning || this.#options.membership.hasForeignRecords;
   }
@@ -124,10 +130,9 @@ export class Joining {
    */
   async #adoptQuorums(): Promise<boolean> {
     const { records, terms, membership, sync } = this.#options;
-    const saved = records.getValue(QUORUMS);
-    const quorums = `${terms.writeQuorum} of ${terms.replicas}`;
-    if (saved === quorums) return true;
-    if (saved !== undefined && !await sync.pullAll(membership.others())) return false;
+    const quorums = describeQuorums(terms);
+    if (records.getValue(QUORUMS) === quorums) return true;
+    if (this.hasNewQuorums && !await sync.pullAll(membership.others())) return false;
     await records.setValue(QUORUMS, quorums);
     return true;
   }
@@ -188,4 +193,8 @@ export class Joining {
       return;
     }
   }
+}
+
+function describeQuorums({ writeQuorum, replicas }: QuorumTerms): string {
+  return `${writeQuorum} of ${replicas}`;
 }

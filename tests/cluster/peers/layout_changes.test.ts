@@ -1,6 +1,6 @@
 /** Tests whole nodes while their capacities or quorums change, and what they announce in the DHT. */
 
-import { assert, assertEquals } from "@std/assert";
+import { assert, assertEquals, assertMatch } from "@std/assert";
 import { blake3Hex } from "../../../src/base/hashes/blake3.ts";
 import { PeerError } from "../../../src/cluster/transport/transport.ts";
 import { NodeBench } from "./node_bench.ts";
@@ -113,6 +113,7 @@ Deno.test("replicas: after a change of quorums, a node serves only when it has h
   for (const index of [0, 1, 2, 3, 4]) await restart(bench, index, { terms });
   await bench.sleep(20_000);
   assertEquals(bench.nodes.filter(({ isReady }) => isReady), []);
+  assertMatch(bench.node(0).obstacle, /^is waiting for every node, .* restore the earlier/);
   bench.gate = () => undefined;
   await bench.ready();
   for (const index of [0, 1]) bench.isolate(index);
