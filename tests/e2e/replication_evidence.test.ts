@@ -115,3 +115,19 @@ Deno.test("features of AWS that affect a restore", async ({ step }) => {
     },
   );
 });
+
+Deno.test("a restore does not take the copy of one key for that of a similar key", async () => {
+  await using mock = await startProviderMock(["normalizesUnicode", "dropsLeadingSlash"]);
+  await createRemoteBucket(mock.direct, "copy");
+  await using local = await openLocalBucket();
+  const { store, bucket } = local;
+  // A restore writes no probes, so it does not know which keys the target confuses.
+  using restoring = openRemote(mock, "copy");
+  using remote = openRemote(mock, "copy");
+  for (const [key, similar] of [["\u00e9", "e\u0301"], ["a", "/a"]]) {
+    await local.put(key, key);
+    await copyObject(store, { bucket, key }, remote);
+    assert(await restoring.head(key));
+    assertEquals(await restoring.head(similar), undefined);
+  }
+});

@@ -109,6 +109,11 @@ export function needsOf(key: string): ProbedCapability[] {
   return AWKWARD_KEYS.flatMap(([capability, isAffected]) => isAffected(key) ? capability : []);
 }
 
+/** Returns the name that a target reads if it normalizes Unicode or drops extra slashes. */
+export function aliasOf(name: string): string {
+  return name.normalize("NFC").replace(/(?<=^|\/)\/+/g, "");
+}
+
 /** Percent-encodes the awkward characters, and divides the result into short segments. */
 export function escapeKey(key: string): string {
   const awkward = key === key.normalize("NFC") ? /[%/\\~\p{Cc}]|[._\s]$/gu : /[^\w.-]|[._]$/gu;

@@ -8,7 +8,7 @@ import type { Body, Tags, Target } from "../../store/object_store.ts";
 import type { Capabilities } from "./capabilities.ts";
 import { KeyListing, type ListedObject, type ObjectPage } from "./key_listing.ts";
 import { REPLICATION_HEADER } from "./marker.ts";
-import { needsOf, ObjectNames } from "./object_names.ts";
+import { aliasOf, needsOf, ObjectNames } from "./object_names.ts";
 import type { Features } from "./probe_target.ts";
 import { RemoteError, unlessStatus } from "./remote_error.ts";
 import { parseRemoteObject, type RemoteObject } from "./remote_object.ts";
@@ -203,7 +203,14 @@ export class RemoteBucket implements Disposable {
     if (isImpossible) return undefined;
     const request = this.call(key, { method: "HEAD", headers: DESCRIBE_HEADERS });
     const response = await unlessStatus([404], request);
-    return response && parseRemoteObject(this.locate(key), response.headers);
+    if (response === undefined) return undefined;
+    const target = this.locate(key);
+    // A restore does not know the target's limits, but the marker shows whose copy has answered.
+    const alias = { ...target, key: aliasOf(target.key) };
+    if (alias.key !== target.key && parseRemoteObject(alias, response.headers).marker) {
+      return undefined;
+    }
+    return parseRemoteObject(target, response.headers);
   }
 
   /** Returns an object's tags, or undefined if the server does not support tags. */
