@@ -87,7 +87,7 @@ export class BucketFolders {
     if (tree.places.folders.has(bucket)) {
       const remedy = tree.places.isReadOnly(bucket)
         ? ""
-        : `. To continue with the folder as it is, create the directory ${marker}`;
+        : `. Only if that path already holds the complete folder, create the directory ${marker}`;
       return `is missing: its requests get 503 until its disk is back at ${path}${remedy}`;
     }
     const state = this.isMountPoint(bucket) && files.stat(path) !== undefined
