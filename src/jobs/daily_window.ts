@@ -28,7 +28,7 @@ export function isOpen(window: DailyWindow, nowMs: number): boolean {
 
 /** Returns whether work that has been due since `dueMs` may run now. No window means any time. */
 export function admits(window: DailyWindow | undefined, dueMs: number, nowMs: number): boolean {
-  if (window === undefined) return dueMs <= nowMs;
+  if (window === undefined || dueMs > nowMs) return dueMs <= nowMs;
   return dueMs <= lastOpeningMs(window, nowMs) && isOpen(window, nowMs);
 }
 

@@ -124,6 +124,8 @@ export class Replication implements AsyncDisposable {
   #refreshes = 0;
   /** The number of runs until a cluster without targets lists its buckets again. */
   #runsToSkip = 0;
+  /** Whether the last `refresh` found server-wide targets, and no bucket with its own. */
+  #hasOnlyServerTargets = false;
   #hasDeclaredAll = false;
   #isDisposed = false;
   #backlog = 0;
@@ -163,6 +165,11 @@ export class Replication implements AsyncDisposable {
     const { store, declared, isOwn, isAlone } = this.#options;
     // On a single server, targets appear only through calls that end in `refresh`.
     if (this.#isUsed === false && (isAlone || this.#runsToSkip-- > 0)) return;
+    if (this.#hasOnlyServerTargets) {
+      // No bucket needs a visit, so the listing in `refresh` is the only one.
+      await this.#maintainServerTargets();
+      return await this.refresh();
+    }
     const refreshes = this.#refreshes;
     const buckets = await pass.listBuckets();
     this.#runsToSkip = Math.floor(buckets.length / REPLICATION_POLLED_BUCKETS);
@@ -186,9 +193,13 @@ export class Replication implements AsyncDisposable {
     this.#refreshes++;
     return this.#updates.run("", async () => {
       if (this.#isDisposed) return;
-      const { isOwn } = this.#options;
+      const { isOwn, declared } = this.#options;
       const { buckets, servers } = await this.#applyServerTargets();
-      const active = listTargets(buckets).filter(({ target }) => isActive(target));
+      const all = listTargets(buckets);
+      this.#hasOnlyServerTargets = servers.length > 0 &&
+        declared.every(({ bucket }) => bucket === ALL_BUCKETS) &&
+        all.every(({ target }) => target.serverTargetId !== undefined);
+      const active = all.filter(({ target }) => isActive(target));
       for (const { bucket, target } of active) {
         if (!this.#probes.isLost(target) || !isOwn(bucket)) continue;
         await recordLostBucket(this.#options.store, this.targets, bucket, target.url);

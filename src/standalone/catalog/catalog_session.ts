@@ -62,6 +62,10 @@ export class CatalogSession {
     return this.#rows.all("SELECT * FROM buckets ORDER BY name");
   }
 
+  listBucketNames(): string[] {
+    return this.#rows.all<{ name: string }>("SELECT name FROM buckets").map(({ name }) => name);
+  }
+
   countBuckets(): number {
     return this.#rows.get<{ count: number }>("SELECT count(*) AS count FROM buckets")?.count ?? 0;
   }

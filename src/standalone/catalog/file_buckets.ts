@@ -27,7 +27,7 @@ export class FileBuckets {
     catalog.requireInPlace();
     const names = new Set([
       ...await tree.listBuckets(),
-      ...catalog.read.listBuckets().map((row) => row.name),
+      ...catalog.read.listBucketNames(),
     ]);
     const buckets: BucketInfo[] = [];
     const turn = new TimeSlice();
