@@ -19,8 +19,8 @@ const flags = parseArgs(Deno.args, {
   default: { buckets: "1000", seconds: "120" },
 });
 const seconds = Number(flags.seconds);
-/** The time after a start in which the server is still compiling and reading its progress. */
-const WARM_UP_MS = 5_000;
+/** The time after a start in which the server compiles its code and searches its buckets. */
+const WARM_UP_MS = 20_000;
 const KEY = "minioadmin";
 
 await using target = await Program.start({ flags: ["--buckets=backup"] });
