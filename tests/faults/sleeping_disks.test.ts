@@ -2,6 +2,7 @@
 
 import { assert, assertEquals } from "@std/assert";
 import * as s3 from "@aws-sdk/client-s3";
+import { killChild } from "../support/child.ts";
 import { mayMount, Mount } from "../support/mount.ts";
 import { ObjectClient } from "../support/object_client.ts";
 import { Program } from "../support/program.ts";
@@ -126,7 +127,7 @@ Deno.test({
     await using cleanup = new AsyncDisposableStack();
     cleanup.defer(async () => {
       await new Deno.Command("umount", { args: ["-l", fuse] }).output();
-      daemon.kill("SIGKILL");
+      killChild(daemon); // The unmount may already have ended it.
       await daemon.status;
     });
     await until(() => [...Deno.readDirSync(fuse)].length === 1, "mergerfs");
