@@ -49,6 +49,11 @@ export async function* readArchive(
   }
 }
 
+/** Discards an entry's body. If the archive is damaged there, `readArchive` throws next. */
+export async function skipEntry(body: ArchiveEntry["body"]): Promise<void> {
+  await body.cancel().catch(() => {});
+}
+
 /** Records an error from the input stream, so that it is not reported as a corrupt archive. */
 class Source implements AsyncIterable<Uint8Array> {
   failure: { readonly reason: unknown } | undefined;

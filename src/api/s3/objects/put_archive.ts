@@ -9,7 +9,7 @@
 
 import { TimeSlice } from "../../../base/async/concurrency.ts";
 import { type Call, causeOf, type Handler } from "../call.ts";
-import { readArchive } from "../../../base/archive/read_archive.ts";
+import { readArchive, skipEntry } from "../../../base/archive/read_archive.ts";
 import { S3Error } from "../../../base/errors.ts";
 import { LIMITS, MiB } from "../../../base/limits.ts";
 import type { Body, ObjectStore, PutRequest } from "../../../store/object_store.ts";
@@ -44,7 +44,7 @@ export const putArchive: Handler<ObjectOperation> = async (call) => {
   await requireBucket(services.store, bucket);
   await using archive = await services.staging.keep(incoming.body);
   const checksum = incoming.check(archive.digest);
-  for await (const { body } of readObjects(archive, call, options)) await body.cancel();
+  for await (const { body } of readObjects(archive, call, options)) await skipEntry(body);
   const common = { bucket, cause: causeOf(call) };
   await storeObjects(readObjects(archive, call, options), common, services.store);
   return new Reply(null, {
@@ -72,7 +72,7 @@ async function* readObjects(
     if (turn.isOver) await turn.rest();
     const object = parseEntry(entry, options);
     if (object === undefined) {
-      await entry.body.cancel();
+      await skipEntry(entry.body);
       continue;
     }
     const headers = new Map([...call.request.headers, ...object.overrides]);
