@@ -157,7 +157,9 @@ Deno.test("a damaged copy is found and sent again", async ({ step }) => {
 
 Deno.test("a drill of a server-wide target reads the users and settings too", async () => {
   await using server = await startZs3({ buckets: ["copy"] });
-  await using source = await startSource({ buckets: ["photos"], flags: ["--drill-interval=1s"] });
+  await using temp = await TempDir.make();
+  const flags = ["--drill-interval=1s"];
+  await using source = await startSource({ dataDir: temp.path, buckets: ["photos"], flags });
   await source.replication(server, "add", "--all", `--to=${server.url}/copy`);
   await source.settle();
   using remote = openRemote(server, "copy");
