@@ -1,4 +1,6 @@
-/** Starts a cluster of Garage that, like zs3, stores a replica on each node and syncs its writes. */
+/**
+ * Starts a cluster of Garage that, like zs3, stores a replica on each node and syncs its writes.
+ */
 
 import { configureGarage, createGarageKey } from "../../tests/support/other_servers.ts";
 import { CREDENTIALS } from "../../tests/support/raw_request.ts";

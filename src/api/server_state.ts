@@ -29,7 +29,9 @@ export interface ServerOptions {
   readonly requestsMax?: number;
   /** The memory budget for incoming request bodies, by default LIMITS.bodyMemoryBytesMax. */
   readonly bodyMemoryBytesMax?: number;
-  /** Returns the bytes of an upload that the store buffers, if it needs more than a single server. */
+  /**
+   * Returns the bytes of an upload that the store buffers, if it needs more than a single server.
+   */
   readonly storeBufferBytes?: (length: number | undefined, partNumber: number) => number;
   /** Load counters that all threads share. Absent if only one thread serves requests. */
   readonly load?: SharedLoad;

@@ -1,4 +1,6 @@
-/** The time of day that all routine reading of the disks shares, so that they can sleep otherwise. */
+/**
+ * The time of day that all routine reading of the disks shares, so that they can sleep otherwise.
+ */
 
 import { DAY_MS } from "../base/quantities.ts";
 

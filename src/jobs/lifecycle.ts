@@ -35,7 +35,9 @@ export interface LifecycleOptions {
   readonly copies?: Pick<CopyGuard, "open">;
   /** Selects the buckets that this server is responsible for. In a cluster, one node is enough. */
   readonly isOwn?: (bucket: string) => boolean;
-  /** Limits the runs over a bucket to one a day, apart from the first after a start or a new rule. */
+  /**
+   * Limits the runs over a bucket to one a day, apart from the first after a start or a new rule.
+   */
   readonly window?: DailyWindow | undefined;
   readonly fileChanges?: FileChanges | undefined;
 }

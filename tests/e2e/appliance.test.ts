@@ -21,7 +21,9 @@ import { until } from "../support/until.ts";
 const PAGE = Deno.readTextFileSync(new URL("../../src/manual/appliance.md", import.meta.url));
 const ignore = !findTool("systemctl") || !await mayMount();
 
-/** Creates the machine of the page's first paragraph, and a certbot that has a certificate ready. */
+/**
+ * Creates the machine of the page's first paragraph, and a certbot that has a certificate ready.
+ */
 const machine = (dir: string, port: number) => `
   mount --make-rshared /
   mkdir /run/disks /run/bin /run/lineage && mount -t tmpfs tmpfs /mnt

@@ -1,4 +1,6 @@
-/** Nodes of one cluster with fixed ports and data directories, each of which can run any release. */
+/**
+ * Nodes of one cluster with fixed ports and data directories, each of which can run any release.
+ */
 
 import { AwsClient } from "./aws_client.ts";
 import { findFreePorts } from "./free_ports.ts";

@@ -9,7 +9,10 @@ import type { ImportSource } from "../../jobs/import/import_contract.ts";
 import { storeSource } from "../../jobs/import/store_sink.ts";
 import { BucketPlaces } from "../../standalone/files/bucket_places.ts";
 
-/** Enters the entries that the store does not list in the account, as left out. `only` selects one bucket. */
+/**
+ * Enters the entries that the store does not list in the account, as left out. `only` selects one
+ * bucket.
+ */
 export async function openStandaloneSource(
   store: Store<unknown>,
   dataDir: string,

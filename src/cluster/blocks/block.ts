@@ -63,8 +63,8 @@ export interface BlockStoreStats {
 }
 
 /**
- * Returns those of the blocks that are recorded as present. A scan asks for neighboring hashes, which
- * one listing answers at a fraction of the cost of separate lookups.
+ * Returns those of the blocks that are recorded as present. A scan asks for neighboring hashes,
+ * which one listing answers at a fraction of the cost of separate lookups.
  */
 export function findHeld(
   blocks: Pick<BlockStore, "has" | "list">,

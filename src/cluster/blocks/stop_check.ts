@@ -134,7 +134,9 @@ async function findExposed(
   return held.filter((hash) => missing.filter((set) => !set.has(hash)).length < needed);
 }
 
-/** Returns the number of copies that must remain: all but the stopping member's, and at least one. */
+/**
+ * Returns the number of copies that must remain: all but the stopping member's, and at least one.
+ */
 function copiesNeeded({ terms }: StopCheckOptions, { others }: StopQuestion): number {
   return Math.max(1, Math.min(terms.replicas - 1, others.length));
 }

@@ -1,7 +1,8 @@
 /**
  * Schedules the repair and garbage collection of blocks, in both kinds of cluster. The work follows
- * the changes: a block is visited (block_visit.ts) after it is leased, lost, referenced or released,
- * and again when its entry in the ledger is due. An idle, healthy node therefore visits nothing.
+ * the changes: a block is visited (block_visit.ts) after it is leased, lost, referenced or
+ * released, and again when its entry in the ledger is due. An idle, healthy node therefore visits
+ * nothing.
  *
  * A scan visits all blocks. It runs at full speed whenever the missing copies are unknown: at
  * startup, and after a change of the placement or of a disk. As a safety net, it also runs once a
@@ -175,7 +176,10 @@ export class Upkeep {
     }
   }
 
-  /** Returns the next blocks that may need a visit, and the end of their range unless it is the last. */
+  /**
+   * Returns the next blocks that may need a visit, and the end of their range unless it is the
+   * last.
+   */
   #listBatch({ after, isPartial }: Scan): { hashes: string[]; last: string | undefined } {
     const { membership, placement, references, blocks, ledger } = this.#options;
     const homes = (hash: string) => placement.homes(placeOfBlock(hash));

@@ -44,8 +44,9 @@ export interface RemovalFacts {
 }
 
 /**
- * Returns a warning if the node may hold the last copy of some blocks. Throws InvalidRequest instead
- * if that is likely and the removal is not forced, because a removed node cannot start again.
+ * Returns a warning if the node may hold the last copy of some blocks. Throws InvalidRequest
+ * instead if that is likely and the removal is not forced, because a removed node cannot start
+ * again.
  */
 export function checkLastCopies(facts: RemovalFacts, isForced: boolean): string | undefined {
   const risk = findRisk(facts);

@@ -12,8 +12,8 @@ export interface QuorumTerms {
 const RECORD_REPLICAS_MIN = 3;
 
 /**
- * Returns the number of peers that form a record's quorums. Two of two nodes would allow no failure,
- * so such a cluster uses two of three. Every peer stores every record anyway.
+ * Returns the number of peers that form a record's quorums. Two of two nodes would allow no
+ * failure, so such a cluster uses two of three. Every peer stores every record anyway.
  */
 export function recordReplicas({ replicas, writeQuorum }: QuorumTerms): number {
   return writeQuorum < 2 ? replicas : Math.max(replicas, RECORD_REPLICAS_MIN);

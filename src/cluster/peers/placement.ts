@@ -3,8 +3,8 @@
  * nodes, and the nearest members form its quorums. A member's stage determines whether it is
  * eligible. stages.ts explains why the quorums of any two nodes intersect.
  *
- * Blocks follow the `Layout`. While any member runs 0.3.0 or earlier, they go to the nearest members
- * instead, because that member looks for them there.
+ * Blocks follow the `Layout`. While any member runs 0.3.0 or earlier, they go to the nearest
+ * members instead, because that member looks for them there.
  */
 
 import { Layout, type StorageNode } from "../blocks/layout.ts";
@@ -162,8 +162,8 @@ export class Placement implements BlockPlacement {
     const next = this.#findLayout();
     const layout = next?.key === previous?.layout?.key ? previous?.layout : next;
     const key = layout?.key ?? this.#rank(isHolder).map(({ member }) => member).sort().join();
-    // A legacy node reads from the `replicas` nearest members only, so writes must stay among those.
-    // Such a write is also a quorum of the wider set, from which this node always reads.
+    // A legacy node reads from the `replicas` nearest members only, so writes must stay among
+    // those. Such a write is also a quorum of the wider set, from which this node always reads.
     const isUpgraded = this.#rank(isVoter).every(({ id }) => typeof storage.find(id) === "object");
     const writers = isUpgraded ? recordReplicas(terms) : terms.replicas;
     return this.#arrangement = { revision, layout, writers, epoch: `${isSettled} ${key}` };

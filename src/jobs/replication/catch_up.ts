@@ -30,7 +30,9 @@ export interface CatchUpOptions extends TargetContext {
   readonly window?: DailyWindow | undefined;
 }
 
-/** Returns whether the routine comparison is due. A time in the future counts as one in the past. */
+/**
+ * Returns whether the routine comparison is due. A time in the future counts as one in the past.
+ */
 export function isRoutineDue(
   { comparedMs }: Progress,
   window: DailyWindow | undefined,

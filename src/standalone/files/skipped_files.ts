@@ -44,7 +44,10 @@ export class SkippedFiles {
     this.#noted.set(`${bucket}/${path}`, { bucket, path });
   }
 
-  /** Returns one sentence for each entry. Walks at most `entriesMax` files of the buckets for which `isWalked` holds. */
+  /**
+   * Returns one sentence for each entry. Walks at most `entriesMax` files of the buckets for which
+   * `isWalked` holds.
+   */
   async list(
     entriesMax: number,
     isWalked: (bucket: string) => boolean = () => true,

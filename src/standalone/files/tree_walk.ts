@@ -30,7 +30,9 @@ export type TreeEntry =
     | SkippedEntry
   );
 
-/** Directories in which operating systems and storage appliances keep indexes, trash or snapshots. */
+/**
+ * Directories in which operating systems and storage appliances keep indexes, trash or snapshots.
+ */
 export const SYSTEM_FOLDERS: ReadonlySet<string> = new Set([
   "lost+found",
   "$RECYCLE.BIN",

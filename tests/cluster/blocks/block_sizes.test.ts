@@ -1,4 +1,6 @@
-/** Tests that block boundaries do not depend on how an object arrives, and that large objects fit. */
+/**
+ * Tests that block boundaries do not depend on how an object arrives, and that large objects fit.
+ */
 
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { Buffer } from "node:buffer";

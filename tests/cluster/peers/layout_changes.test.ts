@@ -1,4 +1,6 @@
-/** Tests whole nodes while their capacities or quorums change, and what they announce in the DHT. */
+/**
+ * Tests whole nodes while their capacities or quorums change, and what they announce in the DHT.
+ */
 
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { blake3Hex } from "../../../src/base/hashes/blake3.ts";

@@ -1,4 +1,6 @@
-/** Tests that the work of a peer follows its changes, and that its reports rest on fresh evidence. */
+/**
+ * Tests that the work of a peer follows its changes, and that its reports rest on fresh evidence.
+ */
 
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { blake3Hex } from "../../../src/base/hashes/blake3.ts";

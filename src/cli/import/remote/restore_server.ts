@@ -156,7 +156,9 @@ async function findState(
   );
 }
 
-/** Returns the buckets to restore. An unrelated bucket with the same name gives way if it is empty. */
+/**
+ * Returns the buckets to restore. An unrelated bucket with the same name gives way if it is empty.
+ */
 async function chooseBuckets({ store, state, run }: Restore): Promise<SavedBucket[]> {
   const chosen: SavedBucket[] = [];
   for (const bucket of state.buckets) {

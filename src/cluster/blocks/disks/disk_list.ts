@@ -11,7 +11,9 @@ import { isJsonObject } from "../../../base/json.ts";
 import { StartError, systemReason } from "../../../base/start_error.ts";
 
 export interface DiskEntry {
-  /** 32 hex digits, or `DATA_DIR_ID`. A replacement inherits the id of the disk that it replaces. */
+  /**
+   * 32 hex digits, or `DATA_DIR_ID`. A replacement inherits the id of the disk that it replaces.
+   */
   readonly id: string;
   readonly path: string;
   /** Whether the disk is no longer in `--block-dirs`, and may still hold blocks. */

@@ -93,7 +93,9 @@ interface BucketTableProps {
   readonly targets: readonly TargetReport[];
 }
 
-/** Loads the facts of one bucket after the other, so that the next screen need not wait for them. */
+/**
+ * Loads the facts of one bucket after the other, so that the next screen need not wait for them.
+ */
 function useFacts(buckets: readonly Bucket[]): ReadonlyMap<string, BucketFacts> {
   const client = useClient();
   const [facts, setFacts] = useState<ReadonlyMap<string, BucketFacts>>(new Map());

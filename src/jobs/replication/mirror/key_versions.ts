@@ -73,8 +73,8 @@ export function compareVersion(
 }
 
 /**
- * Compares the ETag, size, hash and encryption. Only the copy may have a hash, if the source has not
- * yet hashed a file that was added by hand.
+ * Compares the ETag, size, hash and encryption. Only the copy may have a hash, if the source has
+ * not yet hashed a file that was added by hand.
  */
 export function hasSameBytes(info: ObjectInfo, copy: ObjectInfo): boolean {
   const hash = findContentHash(info);

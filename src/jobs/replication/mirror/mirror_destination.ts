@@ -214,8 +214,8 @@ async function listKeys(
 }
 
 /**
- * Compares the records of both sides. If the mirror's store is passed as `verified`, also checks that
- * the files exist and that the mirror has no surplus versions.
+ * Compares the records of both sides. If the mirror's store is passed as `verified`, also checks
+ * that the files exist and that the mirror has no surplus versions.
  */
 async function compareKeys(
   keys: Keys,

@@ -66,8 +66,8 @@ export async function mirrorKey(target: Target, options: KeyMirroring): Promise<
   if (current === undefined) return { outcome: "gone", bytes };
   const shown = isVersioned ? await mirror.index.find(target) : current;
   const isHidden = shown === undefined || versionIdOf(shown.info) !== currentId(versions);
-  // Another version can be current in the mirror if its deletion was not allowed, or if a repair was
-  // interrupted. Adding the source's current version again makes it current.
+  // Another version can be current in the mirror if its deletion was not allowed, or if a repair
+  // was interrupted. Adding the source's current version again makes it current.
   if (isHidden) bytes += await addVersion(current, options);
   return { outcome: missing.length > 0 || isHidden ? "copied" : "unchanged", bytes };
 }

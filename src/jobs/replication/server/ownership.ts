@@ -14,7 +14,9 @@ import {
   writeSystemRecord,
 } from "./system_record.ts";
 
-/** The server's record of a server-wide target. It outlives the target, which may be added again. */
+/**
+ * The server's record of a server-wide target. It outlives the target, which may be added again.
+ */
 export interface ServerProgress {
   /** The tokens that this server wrote, was about to write or may replace, newest first. */
   readonly tokens: readonly string[];

@@ -1,4 +1,7 @@
-/** Makes both kinds of call between two nodes, and prints "reached" and the proxy in the environment. */
+/**
+ * Makes both kinds of call between two nodes, and prints "reached" and the proxy in the
+ * environment.
+ */
 
 import { blake3Hex } from "../../../../src/base/hashes/blake3.ts";
 import { printLine } from "../../../../src/cli/print.ts";
