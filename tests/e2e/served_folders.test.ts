@@ -15,7 +15,7 @@ const LARGE = "x".repeat(300_000);
 const ignore = !await mayMount();
 const mergerfs = findTool("mergerfs");
 
-/** What owners and their systems leave in a folder, in the order of a listing. */
+/** Names that owners and their systems leave in a folder, in the order of a listing. */
 const SERVED = [
   ".DS_Store",
   "._beach.jpg",

@@ -33,7 +33,7 @@ export interface DrillResult {
   readonly failures: readonly UnrestorableCopy[];
   /** The failures of earlier drills whose objects still exist, but were not read back. */
   readonly unresolved: readonly UnrestorableCopy[];
-  /** What the drill could not check. */
+  /** A note on the objects that the drill could not check. */
   readonly note: string | undefined;
   /** Whether a first copy is still running, so that an empty sample should be retried soon. */
   readonly isEarly: boolean;

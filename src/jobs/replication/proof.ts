@@ -15,7 +15,7 @@ export interface Proof {
   readonly provedMs?: number;
   /** The first copies that could not be restored, until they are read back successfully. */
   readonly failures?: readonly UnrestorableCopy[];
-  /** What the last drill could not check, or why it did not reach a result. */
+  /** The gaps of the last drill, or the reason why it reached no result. */
   readonly note?: string | undefined;
 }
 

@@ -81,7 +81,7 @@ export interface ReplicationOptions
   readonly declared: readonly DeclaredTarget[];
   /** Selects the buckets that this node is responsible for. */
   readonly isOwn: (bucket: string) => boolean;
-  /** What mirrors need from a standalone server. Absent in a cluster. */
+  /** The services of a standalone server that mirrors need. Absent in a cluster. */
   readonly mirroring?: Pick<MirrorsOptions, "dataDir" | "folders" | "openStore">;
   readonly drill?: DrillSettings;
   /** The time of day for drills and routine comparisons. */

@@ -40,7 +40,7 @@ export interface TargetReport extends
   readonly provedAt?: string | null;
   /** Whether a copy could not be restored, and has not been read back successfully since. */
   readonly hasFailedDrill?: boolean;
-  /** What the last drill could not check, or why it reached no result. */
+  /** The gaps of the last drill, or the reason why it reached no result. */
   readonly drillNote?: string | undefined;
   /** Everything that needs the operator's attention. */
   readonly problems: readonly string[];
