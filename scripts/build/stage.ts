@@ -21,7 +21,7 @@ export class Stage implements AsyncDisposable {
     const dir = await Deno.makeTempDir({ prefix: "zs3-build-" });
     const stage = new Stage(dir);
     try {
-      for (const name of SOURCES) await Deno.copyFile(new URL(name, ROOT), `${dir}/${name}`);
+      for (const name of SOURCES) await copySource(new URL(name, ROOT), `${dir}/${name}`);
       await copySources(new URL("src/", ROOT), `${dir}/src`);
       await writeBuildId(`${dir}/src/base/version.ts`, buildId);
       await embed(`${dir}/src/console/files.ts`, "consoleFiles", await consoleFiles());
@@ -47,9 +47,19 @@ async function copySources(from: URL, to: string): Promise<void> {
   for await (const { name, isDirectory } of Deno.readDir(from)) {
     if (isDirectory) await copySources(new URL(`${name}/`, from), `${to}/${name}`);
     else if (/\.ts$|^deno\.json$/.test(name)) {
-      await Deno.copyFile(new URL(name, from), `${to}/${name}`);
+      await copySource(new URL(name, from), `${to}/${name}`);
     }
   }
+}
+
+/**
+ * Gives each `using` variable another reference, which is never evaluated. The minifier of Deno
+ * 2.9.6 inlines a variable that is used once, and its resource is then never disposed of.
+ */
+async function copySource(from: URL, to: string): Promise<void> {
+  const text = await Deno.readTextFile(from);
+  const declaration = /^( *(?:await )?using (\w+)(?:: [^=\n]+)? =)/gm;
+  await Deno.writeTextFile(to, text.replace(declaration, "$1 globalThis.zs3Never ? $2 :"));
 }
 
 async function writeBuildId(path: string, buildId: string): Promise<void> {
