@@ -68,7 +68,7 @@ function readBlocks(page: URL): string[] {
     ([all, language, fenced = ""]) => {
       if (language !== undefined) return language === "sh" ? fenced : "";
       const block = all.replace(/^ {4}/gm, "");
-      return startsServer.test(block) && !block.includes("zs3 import") ? block : "";
+      return startsServer.test(block) && !/zs3 (import|replication)/.test(block) ? block : "";
     },
   ).filter((block) => block !== "");
 }

@@ -16,8 +16,13 @@ const bodyOf = (index) => patternBytes(1024 * 1024, index + 1);
 Deno.test("a full node passes its blocks on, and its empty successor replaces it", {
   ignore: !await isMountable("tmpfs"),
 }, async () => {
-  await using disk = await SmallDisk.mount("tmpfs", 24);
-  await using cluster = await LocalCluster.start({ nodes: 3, flags: ["--gossip-interval-ms=200"] });
+  // A node's share follows the size of its disk, so other files must take most of the full one.
+  await using disks = new AsyncDisposableStack();
+  await using cluster = await LocalCluster.start({ nodes: 1, flags: ["--gossip-interval-ms=200"] });
+  const mount = async () => disks.use(await SmallDisk.mount("tmpfs", 96));
+  for (let n = 0; n < 2; n++) await cluster.join(`--data-dir=${(await mount()).path}/data`);
+  const disk = await mount();
+  await Deno.writeFile(`${disk.path}/other`, new Uint8Array(76 * 1024 * 1024));
   const port = findFreePorts(1);
   const small = await cluster.join(`--port=${port}`, `--data-dir=${disk.path}/data`);
   using client = new AwsClient(small, { maxAttempts: 1 });

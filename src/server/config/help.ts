@@ -143,8 +143,7 @@ export const COMMAND_HELP: Readonly<Record<Command, CommandHelp>> = {
     flags: [...CLIENT, "json"],
   },
   replication: {
-    summary:
-      "Keep a copy of the server or of a bucket on another S3 server, verify it, or restore from it.",
+    summary: "Keep a copy of the server or a bucket elsewhere, verify it, or restore from it.",
     forms: ACTIONS.replication,
     example: "zs3 replication add --all --to=https://s3.example.com/my-backup",
     flags: [
