@@ -121,7 +121,9 @@ Deno.test("the manual sets up an appliance that survives unplugged disks", { ign
   if (IS_EXHAUSTIVE) await until(() => receiver.heartbeats > 0, "a heartbeat");
 });
 
-Deno.test("a cluster sends one alert for a lost node", { ignore: !IS_EXHAUSTIVE }, async () => {
+if (IS_EXHAUSTIVE) Deno.test("a cluster sends one alert for a lost node", alertsOnce);
+
+async function alertsOnce(): Promise<void> {
   await using receiver = new AlertReceiver();
   await using cluster = await LocalCluster.start({
     nodes: 3,
@@ -132,4 +134,4 @@ Deno.test("a cluster sends one alert for a lost node", { ignore: !IS_EXHAUSTIVE 
   await until(() => about().length > 0, "the alert");
   await new Promise((resolve) => setTimeout(resolve, 65_000)); // Every node checks twice more.
   assertEquals(about().length, 1);
-});
+}
