@@ -106,7 +106,8 @@ for (const [name, flags] of Object.entries(DEPLOYMENTS)) {
       .map(({ bucket, key }) => `/${bucket}/${key}`).filter((path) =>
         !/\/\.zs3\/(owner|state|.*(keys|complete))/.test(path)
       );
-    assertEquals(uploads.filter((path) => !path.includes("probe")), [
+    // The comparison and the queue can both reach the new key. The later PUT is then refused.
+    assertEquals([...new Set(uploads)].filter((path) => !path.includes("probe")), [
       "/backup/site/plain/after-restore",
     ]);
     const direct = clientOf(target.direct.url, {
