@@ -8,7 +8,7 @@ import { IS_EXHAUSTIVE } from "../support/exhaustive.ts";
 import { runScenario } from "./scenarios.ts";
 
 const FAILOVER_MS_MAX = 2_000;
-const SEEDS = IS_EXHAUSTIVE ? 16 : 6;
+const SEEDS = IS_EXHAUSTIVE ? 16 : 7;
 
 for (let seed = 1; seed <= SEEDS; seed++) {
   Deno.test(`the other nodes resume serving within 2 s when a node dies, seed ${seed}`, async () => {

@@ -58,6 +58,8 @@ interface Shipment {
   readonly full: MemberKey[];
   /** The number of holders that may still fail before a spare is needed for the quorum. */
   failuresLeft: number;
+  /** Whether the write has already waited `BLOCK_LAG_MS` before it turned to the busy holders. */
+  hasLagged?: boolean;
   /** The controller that cancels the pushes that are still queued. */
   readonly queued: AbortController;
   /** The spares that have not been tried. They are looked up when the first one is needed. */
@@ -101,7 +103,7 @@ export class BlockPushes {
     try {
       await countedQuorum(pushes.map(({ done }) => done), needed, missed)
         .finally(() => pushes.forEach(({ skip }) => skip()));
-      await this.#awaitRest(pushes);
+      await this.#awaitRest(pushes, shipment.hasLagged ? 0 : BLOCK_LAG_MS);
     } finally {
       // No transfer starts after this, so the list is complete.
       shipment.queued.abort(WRITE_ENDED);
@@ -113,7 +115,7 @@ export class BlockPushes {
    * Waits briefly for the holders beyond the quorum, which applies backpressure. A holder that lags
    * further is marked as suspect, and repair delivers its replica later.
    */
-  #awaitRest(pushes: readonly Push[]): Promise<void> {
+  #awaitRest(pushes: readonly Push[], waitMs: number): Promise<void> {
     const { timers, peers, run } = this.#options;
     const open = new Set(pushes);
     // The quorum has the block, so a failure of this node's own disk is only logged.
@@ -123,7 +125,7 @@ export class BlockPushes {
       )
     );
     return new Promise<void>((resolve) => {
-      const cancel = timers.after(BLOCK_LAG_MS, () => {
+      const cancel = timers.after(waitMs, () => {
         for (const { member } of open) peers.suspect(member);
         resolve();
       });
@@ -149,7 +151,10 @@ export class BlockPushes {
     const eager = holders.filter((member) => !this.#isBusy(member));
     const late = holders.filter((member) => this.#isBusy(member));
     const { promise, resolve } = Promise.withResolvers<"push" | "skip">();
-    const cancel = this.#options.timers.after(BLOCK_LAG_MS, () => resolve("push"));
+    const cancel = this.#options.timers.after(BLOCK_LAG_MS, () => {
+      shipment.hasLagged = late.length > 0;
+      resolve("push");
+    });
     const start = (order: "push" | "skip") => {
       cancel();
       resolve(order);
