@@ -6,7 +6,12 @@
  * Usage: deno run -A bench/appliance.ts [--only=writes|memory] [--zs3=COMMAND]
  */
 
-import { GetObjectCommand, PutObjectCommand, S3Client } from "@aws-sdk/client-s3";
+import {
+  CreateBucketCommand,
+  GetObjectCommand,
+  PutObjectCommand,
+  S3Client,
+} from "@aws-sdk/client-s3";
 import { parseArgs } from "@std/cli/parse-args";
 import { fileURLToPath } from "node:url";
 import { eachLimited } from "../src/base/async/concurrency.ts";
@@ -55,11 +60,12 @@ async function countWritten(path: string): Promise<number> {
 }
 
 async function measureWrites(): Promise<void> {
-  for (const server of await findServers(["zs3", "relaxed", "minio"], zs3, undefined)) {
+  for (const server of await findServers(["zs3", "minio"], zs3, undefined)) {
     await using disk = await SmallDisk.mount("ext4", 2048);
     Deno.mkdirSync(`${disk.path}/server`);
     await using subject = await server.start(`${disk.path}/server`);
     const client = openClient(subject);
+    await client.send(new CreateBucketCommand({ Bucket: BUCKET }));
     const Body = patternBytes(KiB);
     const put = async (Key: string): Promise<void> => {
       await client.send(new PutObjectCommand({ Bucket: BUCKET, Key, Body }));
@@ -76,9 +82,13 @@ async function measureWrites(): Promise<void> {
     });
     const serial = await measure(500, () => eachLimited(range(500), 1, (n) => put(`serial/${n}`)));
     const burst = await measure(2000, () => eachLimited(range(2000), 16, (n) => put(`burst/${n}`)));
+    const checkHealth = async (): Promise<void> => {
+      await (await fetch(`http://127.0.0.1:${subject.port}/minio/health/ready`)).text();
+    };
+    await checkHealth(); // The first check of a zs3 process tries a write.
     const idle = await measure(1, async () => {
       for (const _ of range(IDLE_SECONDS)) {
-        await (await fetch(`http://127.0.0.1:${subject.port}/minio/health/ready`)).text();
+        await checkHealth();
         await delay(1000);
       }
     });
