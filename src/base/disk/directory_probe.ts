@@ -3,6 +3,7 @@
 import { systemReason } from "../start_error.ts";
 import { type Files, isDiskFull } from "./files.ts";
 import { modifyDirectory } from "./folder_syncs.ts";
+import { DISK_FULL } from "./outages.ts";
 
 export class DirectoryProbe {
   readonly #files: Files;
@@ -37,7 +38,7 @@ export class DirectoryProbe {
       this.#writableState = state;
       return undefined;
     } catch (error) {
-      if (isDiskFull(error)) return "the disk is full";
+      if (isDiskFull(error)) return DISK_FULL;
       return `${this.#name} in the data directory is not writable: ${systemReason(error)}`;
     }
   }

@@ -1,17 +1,22 @@
 /** Writes a small file atomically. */
 
+import { dirname } from "node:path";
 import type { Files } from "./files.ts";
-import { parentOf } from "./paths.ts";
 
-/** Durably creates or replaces the file at the absolute `path`. */
-export async function replaceFile(files: Files, path: string, text: string): Promise<void> {
+/** Durably creates or replaces the file at `path`. */
+export async function replaceFile(
+  files: Files,
+  path: string,
+  text: string,
+  mode?: number,
+): Promise<void> {
   const temp = `${path}.new`;
   files.remove(temp);
   {
-    using file = files.create(temp);
+    using file = files.create(temp, mode);
     file.writeSync(new TextEncoder().encode(text));
     await file.sync();
   }
   files.rename(temp, path);
-  await files.sync(parentOf(path));
+  await files.sync(dirname(path));
 }

@@ -1,7 +1,7 @@
 /** Reads and atomically replaces small private files, such as master keys. */
 
-import { dirname } from "node:path";
 import type { Files } from "./files.ts";
+import { replaceFile } from "./replace_file.ts";
 
 const FILE_BYTES_MAX = 64 * 1024;
 /** Only the server's user may read the files. */
@@ -16,14 +16,6 @@ export function readSmallFile(files: Files, path: string): Uint8Array | undefine
 }
 
 /** Resolves when the new content is durable. */
-export async function replaceSmallFile(files: Files, path: string, text: string): Promise<void> {
-  const temp = `${path}.new`;
-  files.remove(temp);
-  {
-    using file = files.create(temp, MODE);
-    file.writeSync(new TextEncoder().encode(text));
-    await file.sync();
-  }
-  files.rename(temp, path);
-  await files.sync(dirname(path));
+export function replaceSmallFile(files: Files, path: string, text: string): Promise<void> {
+  return replaceFile(files, path, text, MODE);
 }

@@ -5,6 +5,7 @@
 
 import { Buffer } from "node:buffer";
 import { createCipheriv, createDecipheriv, randomBytes } from "node:crypto";
+import { DAY_MS } from "../../../base/quantities.ts";
 import type { BucketInfo } from "../../../store/object_store.ts";
 import type { RemoteBucket } from "../../remote/remote_bucket.ts";
 import { RemoteError } from "../../remote/remote_error.ts";
@@ -75,7 +76,6 @@ const NAME = /\/(\d{10})-(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d\.\d+)Z$/;
 const FORMAT = 1;
 /** The number of recent generations that are kept, in addition to the last one of every day. */
 const GENERATIONS_KEPT = 100;
-const DAY_MS = 86_400_000;
 
 interface Envelope {
   readonly format: number;
