@@ -1,12 +1,14 @@
 /** Defines bucket quotas, and the interface through which a store enforces them. */
 
-import type { Target } from "./object_store.ts";
+import type { BucketSettings, Target } from "./object_store.ts";
 
 export interface Quota {
   /** The limit on the total size of all versions and of the parts of incomplete uploads. */
   readonly bytes: number;
   /** Whether a full bucket rejects writes or evicts its least recently used objects. */
   readonly whenFull: "refuse" | "evict";
+  /** The time after its last use at which an object expires. Only an evicting quota has one. */
+  readonly unusedMs?: number;
 }
 
 /** A reservation of quota. Disposal releases it, unless `fill` was called. */
@@ -34,6 +36,15 @@ export function bytesToReserveEarly(
   declared: number | undefined,
 ): number | undefined {
   return whenFull === "refuse" || (declared ?? 0) > bytes ? declared : undefined;
+}
+
+/** Returns whether the bucket is a cache, which is a bucket whose quota evicts. */
+export function isCache(settings: BucketSettings | undefined): boolean {
+  return findQuota(settings)?.whenFull === "evict";
+}
+
+export function findQuota(settings: BucketSettings | undefined): Quota | undefined {
+  return settings?.quota === undefined ? undefined : parseQuota(settings.quota);
 }
 
 /** Parses the quota in a bucket's settings. */

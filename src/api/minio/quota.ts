@@ -1,7 +1,7 @@
 /** The calls of `mc quota`: https://pkg.go.dev/github.com/minio/madmin-go/v3#BucketQuota */
 
 import { decodeText, TextError } from "../../base/text.ts";
-import { parseQuota } from "../../store/quota.ts";
+import { findQuota, type Quota } from "../../store/quota.ts";
 import { invalidArgument } from "../protocol/invalid_argument.ts";
 import { authorize } from "../s3/authorize.ts";
 import { requireBucket } from "../s3/buckets/bucket.ts";
@@ -18,19 +18,27 @@ export function authorizeQuota(context: AdminContext): Promise<void> {
 /** Returns the bucket's quota. An evicting quota is reported as MinIO's legacy type "fifo". */
 export async function getQuota(call: AdminCall): Promise<unknown> {
   const { settings } = await requireBucket(call.services.store, requireBucketName(call));
-  const quota = settings?.quota === undefined ? undefined : parseQuota(settings.quota);
+  const quota = findQuota(settings);
   const size = quota?.bytes ?? 0;
   const type = quota && { quotatype: quota.whenFull === "evict" ? "fifo" : "hard" };
   return { quota: size, size, ...type };
 }
 
-/** Sets the bucket's quota. A size of 0 removes it. */
+/**
+ * Sets the bucket's quota. A size of 0 removes it. An evicting quota keeps its mode, because `mc`
+ * always sends the type "hard".
+ */
 export async function setQuota(call: AdminCall): Promise<void> {
   const { bytes, type } = parseQuotaJson(call.body);
-  const whenFull = type === "fifo" ? "evict" : "refuse";
+  const { store } = call.services;
+  const bucket = requireBucketName(call);
   await call.confirm();
-  await call.services.store.updateBucket(requireBucketName(call), {
-    settings: { quota: bytes === 0 ? null : JSON.stringify({ bytes, whenFull }) },
+  const current = findQuota((await requireBucket(store, bucket)).settings);
+  const quota: Quota = current?.whenFull === "evict"
+    ? { ...current, bytes }
+    : { bytes, whenFull: type === "fifo" ? "evict" : "refuse" };
+  await store.updateBucket(bucket, {
+    settings: { quota: bytes === 0 ? null : JSON.stringify(quota) },
   });
 }
 

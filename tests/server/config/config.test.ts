@@ -195,6 +195,16 @@ const ACCEPTED: Readonly<Record<string, Accepted>> = {
       ],
     },
   },
+  "a cache whose entries expire": {
+    words: ["--buckets=ci:size=1G:evict:unused=2h"],
+    differs: {
+      buckets: [{
+        name: "ci",
+        isPublic: false,
+        quota: { bytes: 1024 ** 3, whenFull: "evict", unusedMs: 7_200_000 },
+      }],
+    },
+  },
   "a maximum upload age": {
     words: ["--upload-max-age=90m"],
     differs: { uploadAgeMsMax: 90 * 60_000 },
@@ -529,17 +539,19 @@ const REFUSED: readonly (readonly [words: readonly string[], message: string])[]
   [["--secret-key=longsecret"], "only the secret key is set: also set ZS3_ACCESS_KEY"],
   [
     ["--buckets=A,b"],
-    "--buckets must be a list of NAME[:public][:size=10G[:evict]][:dir=PATH[:readonly]], with names",
+    "--buckets must be a list of NAME[:public][:size=10G[:evict[:unused=14d]]][:dir=PATH[:readonly]], with names",
   ],
   [
     ["--buckets=abc:private"],
-    "--buckets must be a list of NAME[:public][:size=10G[:evict]][:dir=PATH[:readonly]], with names",
+    "--buckets must be a list of NAME[:public][:size=10G[:evict[:unused=14d]]][:dir=PATH[:readonly]], with names",
   ],
   [["--buckets=abc,abc:public"], '--buckets must name each bucket once, not "abc,abc:public"'],
+  [["--buckets=abc:size=1G:unused=1d"], "--buckets must be a list of NAME"],
+  [["--buckets=abc:size=1G:evict:unused=0"], "--buckets must have durations from 1s to 3650d"],
   [["--buckets=abc:size=1K"], "--buckets must have bucket sizes of at least 1M, such as size=64M"],
   [
     ["--buckets=abc:evict"],
-    "--buckets must be a list of NAME[:public][:size=10G[:evict]][:dir=PATH[:readonly]],",
+    "--buckets must be a list of NAME[:public][:size=10G[:evict[:unused=14d]]][:dir=PATH[:readonly]],",
   ],
   [["--region=eu west"], '--region must be a region name such as us-east-1, not "eu west"'],
   [["--domain=s3.test", "--website-domain=s3.test"], "--website-domain must not be the same as"],

@@ -5,7 +5,7 @@ import { isOperatorBucketName } from "../../../store/names.ts";
 import type { Quota } from "../../../store/quota.ts";
 import type { AnonymousAccess } from "../../../store/rules/public_policy.ts";
 import { ValueError } from "../usage_error.ts";
-import { list, parseBytes, splitList } from "./values.ts";
+import { list, parseBytes, parseDurationMs, splitList } from "./values.ts";
 
 /** A bucket to create at startup. */
 export interface BucketSpec {
@@ -20,7 +20,10 @@ export interface BucketSpec {
   readonly folder?: ServedFolder;
 }
 
-export const BUCKET_SYNTAX = "NAME[:public][:size=10G[:evict]][:dir=PATH[:readonly]]";
+export const BUCKET_SYNTAX = "NAME[:public][:size=10G[:evict[:unused=14d]]][:dir=PATH[:readonly]]";
+
+const SIZE_ERROR = "must have bucket sizes of at least 1M, such as size=64M or size=10G";
+const UNUSED_ERROR = "must have durations from 1s to 3650d, such as unused=14d";
 
 /** Matches the colons between options. The colon of a Windows drive belongs to its path. */
 const SEPARATOR = /(?<!dir=[A-Za-z]):|:(?![\\/])/;
@@ -35,7 +38,8 @@ function parseBucket(entry: string): BucketSpec {
   const [name = "", ...words] = entry.split(SEPARATOR).map((word) => word.trim());
   const size = words.find((word) => word.startsWith("size="));
   const dir = words.find((word) => /^dir=./.test(word));
-  const known = ["public", size, size && "evict", dir, dir && "readonly"];
+  const unused = words.find((word) => words.includes("evict") && word.startsWith("unused="));
+  const known = ["public", size, size && "evict", unused, dir, dir && "readonly"];
   const isKnown = words.every((word, at) => known.includes(word) && words.indexOf(word) === at);
   if (!isOperatorBucketName(name) || !isKnown) {
     throw new ValueError(
@@ -45,7 +49,11 @@ function parseBucket(entry: string): BucketSpec {
   const whenFull = words.includes("evict") ? "evict" : "refuse";
   const isReadOnly = words.includes("readonly");
   if (isReadOnly && whenFull === "evict") throw new ValueError("must not evict a readonly bucket");
-  const quota = size && { bytes: parseBucketSize(size.slice("size=".length)), whenFull } as const;
+  const quota = size && {
+    bytes: parseOption(size, parseBytes, SIZE_ERROR),
+    whenFull,
+    ...(unused && { unusedMs: parseOption(unused, parseDurationMs, UNUSED_ERROR) }),
+  } as const;
   const path = dir?.slice("dir=".length).replace(/%(2C|3A|20|25)/gi, decodeURIComponent);
   return {
     name,
@@ -55,12 +63,12 @@ function parseBucket(entry: string): BucketSpec {
   };
 }
 
-/** Wraps `parseBytes`, whose error message would appear to describe the whole list. */
-function parseBucketSize(text: string): number {
+/** Parses `NAME=VALUE`. The parser's own error message would appear to describe the whole list. */
+function parseOption(word: string, parse: (text: string) => number, message: string): number {
   try {
-    return parseBytes(text);
+    return parse(word.slice(word.indexOf("=") + 1));
   } catch (error) {
     if (!(error instanceof ValueError)) throw error;
-    throw new ValueError("must have bucket sizes of at least 1M, such as size=64M or size=10G");
+    throw new ValueError(message);
   }
 }

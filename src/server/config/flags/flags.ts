@@ -304,7 +304,7 @@ export const FLAGS = {
   "buckets": {
     group: "Storage",
     help:
-      `Buckets to create at startup, as a list of ${BUCKET_SYNTAX}. Anonymous clients can read a public bucket. A full bucket refuses writes, or with evict deletes its least recently read objects. With dir, a single server serves an existing folder, which it never changes with readonly.`,
+      `Buckets to create at startup, as a list of ${BUCKET_SYNTAX}. Anonymous clients can read a public bucket. A full bucket refuses writes, or with evict deletes its least recently used objects, and with unused also those that were not used for that long. With dir, a single server serves an existing folder, which it never changes with readonly.`,
     placeholder: "LIST",
     parse: parseBuckets,
   },

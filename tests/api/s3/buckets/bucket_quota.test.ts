@@ -241,6 +241,8 @@ const MALFORMED = [
   "<Quota/>",
   "<Quota><StorageQuota>-1</StorageQuota></Quota>",
   "<Quota><StorageQuota>1</StorageQuota><WhenFull>x</WhenFull></Quota>",
+  "<Quota><StorageQuota>1</StorageQuota><UnusedSeconds>5</UnusedSeconds></Quota>",
+  "<Quota><StorageQuota>1</StorageQuota><WhenFull>evict</WhenFull><UnusedSeconds>0</UnusedSeconds></Quota>",
 ];
 
 Deno.test("a quota is read back as set, and a malformed one changes nothing", async () => {
@@ -280,4 +282,16 @@ Deno.test("`mc quota` sets, shows and clears the quota, and invalid input change
   assertEquals((await read()).size, 5000);
   assertEquals(await put('{"quota":0}'), undefined);
   assertEquals(await read(), { quota: 0, size: 0 });
+});
+
+Deno.test("`mc quota set` changes only the size of an evicting quota", async () => {
+  const send = (await openTestServer()).as("admin");
+  await send("PUT", "/bkt");
+  const mode = "<WhenFull>evict</WhenFull><UnusedSeconds>60</UnusedSeconds>";
+  await send("PUT", "/bkt?quota", { body: `<Quota><StorageQuota>9</StorageQuota>${mode}</Quota>` });
+  const body = '{"quota":5000,"size":5000,"quotatype":"hard"}';
+  await send("PUT", "/minio/admin/v3/set-bucket-quota?bucket=bkt", { body });
+  const { text } = await send("GET", "/bkt?quota");
+  const values = ["StorageQuota", "WhenFull", "UnusedSeconds"].map((name) => textOf(text, name));
+  assertEquals(values, ["5000", "evict", "60"]);
 });
