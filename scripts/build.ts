@@ -9,6 +9,7 @@
  * the same Deno version.
  */
 
+import { fileURLToPath } from "node:url";
 import { printLine } from "../src/cli/print.ts";
 import { bundle } from "./build/bundle.ts";
 import { compile, DENO_FLAGS, RuntimeMissing, type Target, TARGETS } from "./build/compile.ts";
@@ -16,7 +17,7 @@ import { licenseTexts } from "./build/licenses.ts";
 import { Stage } from "./build/stage.ts";
 
 /** The output directory, which ZS3_DIST overrides. */
-const DIST = `${Deno.env.get("ZS3_DIST") ?? new URL("../dist", import.meta.url).pathname}/`;
+const DIST = `${Deno.env.get("ZS3_DIST") ?? fileURLToPath(new URL("../dist", import.meta.url))}/`;
 const BUNDLE = "zs3.js";
 const SUMS = "SHA256SUMS";
 const LICENSES = "LICENSES.txt";
@@ -32,7 +33,7 @@ async function main(words: readonly string[]): Promise<number> {
   await bundle(stage.dir, program);
   await Deno.copyFile(program, DIST + BUNDLE);
   await printSize(BUNDLE);
-  const root = new URL("../", import.meta.url).pathname;
+  const root = fileURLToPath(new URL("../", import.meta.url));
   await Deno.writeTextFile(DIST + LICENSES, await licenseTexts(root));
   const made = [BUNDLE];
   let code = 0;

@@ -3,6 +3,7 @@
  * scripts/operations_list.ts`. A test fails if the page is out of date.
  */
 
+import { fileURLToPath } from "node:url";
 import {
   BUCKET_OPERATIONS,
   COPIES,
@@ -92,7 +93,8 @@ export async function readList(): Promise<string> {
 
 async function writeList(): Promise<void> {
   await Deno.writeTextFile(LIST, HEAD + describeOperations());
-  await new Deno.Command(Deno.execPath(), { args: ["fmt", "--quiet", LIST.pathname] }).output();
+  await new Deno.Command(Deno.execPath(), { args: ["fmt", "--quiet", fileURLToPath(LIST)] })
+    .output();
 }
 
 if (import.meta.main) await writeList();

@@ -1,5 +1,6 @@
 /** Generates src/manual/settings.md from the flag table: `deno run -A scripts/settings_page.ts`. */
 
+import { fileURLToPath } from "node:url";
 import { COMMANDS } from "../src/server/config/arguments.ts";
 import {
   FLAG_NAMES,
@@ -94,6 +95,6 @@ function markCode(text: string): string {
 
 if (import.meta.main) {
   await Deno.writeTextFile(SETTINGS_PAGE, describeSettings());
-  const args = ["fmt", "--quiet", SETTINGS_PAGE.pathname];
+  const args = ["fmt", "--quiet", fileURLToPath(SETTINGS_PAGE)];
   await new Deno.Command(Deno.execPath(), { args }).output();
 }

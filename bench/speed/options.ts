@@ -1,5 +1,6 @@
 /** Parses the benchmark's command line. */
 
+import { fileURLToPath } from "node:url";
 import { parseArgs } from "@std/cli/parse-args";
 import { HEAP_FLAG } from "../../scripts/build/compile.ts";
 import { UsageError } from "../../src/server/config/usage_error.ts";
@@ -22,7 +23,7 @@ export interface Options {
   readonly keys: number;
 }
 
-export const ROOT = new URL("../../", import.meta.url).pathname;
+export const ROOT = fileURLToPath(new URL("../../", import.meta.url));
 const STRING_FLAGS = [
   "only",
   "rounds",

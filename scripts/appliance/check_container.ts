@@ -3,6 +3,7 @@
  */
 
 import { cp } from "node:fs/promises";
+import { fileURLToPath } from "node:url";
 import {
   DOCKERFILE,
   finalStage,
@@ -13,16 +14,16 @@ import {
 import { VARIABLES } from "./expect.ts";
 import { runTool, Skipped } from "./tool.ts";
 
-const ROOT = new URL("../../", import.meta.url).pathname;
+const ROOT = fileURLToPath(new URL("../../", import.meta.url));
 const DOCKERIGNORE = `${DOCKERFILE}.dockerignore`;
-const COMPOSE = new URL("compose.yaml", import.meta.url).pathname;
+const COMPOSE = fileURLToPath(new URL("compose.yaml", import.meta.url));
 
 export async function lintDockerfile(): Promise<void> {
   await runTool("hadolint", ["--failure-threshold=style", DOCKERFILE]);
 }
 
 export async function lintImageScripts(): Promise<void> {
-  const dir = new URL("image/", import.meta.url).pathname;
+  const dir = fileURLToPath(new URL("image/", import.meta.url));
   await runTool("shellcheck", [...Deno.readDirSync(dir)].map(({ name }) => dir + name));
 }
 

@@ -3,12 +3,13 @@
  * installed.
  */
 
+import { fileURLToPath } from "node:url";
 import { runDirectly } from "./run_directly.ts";
 import { INSTALLED, type StandIn } from "./stand_in.ts";
 import { runTool } from "./tool.ts";
 
-const SCRIPT = new URL("zs3.openrc", import.meta.url).pathname;
-const SETTINGS = new URL("zs3.confd", import.meta.url).pathname;
+const SCRIPT = fileURLToPath(new URL("zs3.openrc", import.meta.url));
+const SETTINGS = fileURLToPath(new URL("zs3.confd", import.meta.url));
 
 export async function lintOpenrc(): Promise<void> {
   // SC2034 reports unused variables, but OpenRC reads them.

@@ -1,6 +1,8 @@
 /** Reads the instructions of the Dockerfile. */
 
-export const DOCKERFILE = new URL("Dockerfile", import.meta.url).pathname;
+import { fileURLToPath } from "node:url";
+
+export const DOCKERFILE = fileURLToPath(new URL("Dockerfile", import.meta.url));
 
 export interface Instruction {
   readonly name: string;

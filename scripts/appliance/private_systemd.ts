@@ -1,5 +1,6 @@
 /** Boots a systemd in namespaces, which runs only the unit of zs3. */
 
+import { fileURLToPath } from "node:url";
 import { READY_LINE, VARIABLES } from "./expect.ts";
 import type { StandIn } from "./stand_in.ts";
 import { runTool, Skipped } from "./tool.ts";
@@ -31,10 +32,19 @@ export class Manager implements AsyncDisposable {
 
   constructor(standIn: StandIn, dir: string) {
     this.#dir = dir;
-    const script = new URL("boot_systemd.sh", import.meta.url).pathname;
+    const script = fileURLToPath(new URL("boot_systemd.sh", import.meta.url));
     const flags = ["--mount", "--pid", "--uts", "--ipc", "--cgroup", "--mount-proc"];
     this.#process = new Deno.Command("unshare", {
-      args: [...flags, "--fork", "--kill-child", "sh", script, UNIT.pathname, standIn.dir, dir],
+      args: [
+        ...flags,
+        "--fork",
+        "--kill-child",
+        "sh",
+        script,
+        fileURLToPath(UNIT),
+        standIn.dir,
+        dir,
+      ],
       env: VARIABLES,
       stdin: "null",
       stdout: "null",

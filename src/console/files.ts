@@ -4,7 +4,10 @@
  * (see scripts/build/stage.ts).
  */
 
-const APP = new URL("app/", import.meta.url);
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+
+const APP = fileURLToPath(new URL("app/", import.meta.url));
 
 /** Returns the contents of the files by name. Throws if bundling fails. */
 export async function consoleFiles(): Promise<Readonly<Record<string, string>>> {
@@ -13,8 +16,8 @@ export async function consoleFiles(): Promise<Readonly<Record<string, string>>> 
     await bundle(dir);
     return {
       ...Object.fromEntries(await readAll(dir)),
-      "style.css": (await readAll(new URL("style/", APP))).map(([, text]) => text).join(""),
-      "icon.svg": await Deno.readTextFile(new URL("icon.svg", APP)),
+      "style.css": (await readAll(join(APP, "style"))).map(([, text]) => text).join(""),
+      "icon.svg": await Deno.readTextFile(join(APP, "icon.svg")),
     };
   } finally {
     await Deno.remove(dir, { recursive: true });
@@ -43,9 +46,10 @@ async function bundle(dir: string): Promise<void> {
 }
 
 /** Reads all files in a directory, sorted by name, so that later style sheets take precedence. */
-async function readAll(folder: string | URL): Promise<(readonly [name: string, text: string])[]> {
+async function readAll(folder: string): Promise<(readonly [name: string, text: string])[]> {
   const names = (await Array.fromAsync(Deno.readDir(folder))).map(({ name }) => name).sort();
-  const path = folder instanceof URL ? folder.pathname : `${folder}/`;
-  const texts = names.map(async (name) => [name, await Deno.readTextFile(path + name)] as const);
+  const texts = names.map(async (name) =>
+    [name, await Deno.readTextFile(join(folder, name))] as const
+  );
   return await Promise.all(texts);
 }

@@ -1,5 +1,6 @@
 /** Runs the boto3 programs `boto3_session.py` and `iam_session.py`. */
 
+import { fileURLToPath } from "node:url";
 import { testOverBothSchemes } from "../support/schemes.ts";
 import { TempDir } from "../support/temp_dir.ts";
 import { findTool, runTool } from "../support/tools.ts";
@@ -23,7 +24,7 @@ for (const { name, script, usual } of SCRIPTS) {
       AWS_SHARED_CREDENTIALS_FILE: "/dev/null",
       ...(program.authorityFile === undefined ? {} : { AWS_CA_BUNDLE: program.authorityFile }),
     };
-    const { pathname } = new URL(script, import.meta.url);
-    await runTool(tool, [decodeURIComponent(pathname)], { environment, cwd: temp.path });
+    const path = fileURLToPath(new URL(script, import.meta.url));
+    await runTool(tool, [path], { environment, cwd: temp.path });
   }, { ignore: tool === undefined, usual });
 }

@@ -3,6 +3,7 @@
  * after the first is killed.
  */
 
+import { fileURLToPath } from "node:url";
 import { assertEquals, assertMatch } from "@std/assert";
 import { LocalCluster } from "../support/local_cluster.ts";
 import type { Program } from "../support/program.ts";
@@ -10,9 +11,9 @@ import { TempDir } from "../support/temp_dir.ts";
 import { findTool, runTool, type Tool } from "../support/tools.ts";
 import { assertSameTree, makeTree, SMALL_TREE } from "../support/tree.ts";
 
-const BOTO3_SCRIPT = new URL("boto3_session.py", import.meta.url).pathname;
-const CONDITIONS_SCRIPT = new URL("conditions_session.py", import.meta.url).pathname;
-const TABLES_SCRIPT = new URL("tables_session.py", import.meta.url).pathname;
+const BOTO3_SCRIPT = fileURLToPath(new URL("boto3_session.py", import.meta.url));
+const CONDITIONS_SCRIPT = fileURLToPath(new URL("conditions_session.py", import.meta.url));
+const TABLES_SCRIPT = fileURLToPath(new URL("tables_session.py", import.meta.url));
 const AWS_ENVIRONMENT = {
   AWS_ACCESS_KEY_ID: "minioadmin",
   AWS_SECRET_ACCESS_KEY: "minioadmin",

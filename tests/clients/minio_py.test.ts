@@ -3,6 +3,7 @@
  * extracts.
  */
 
+import { fileURLToPath } from "node:url";
 import { IS_EXHAUSTIVE } from "../support/exhaustive.ts";
 import { LocalCluster } from "../support/local_cluster.ts";
 import type { Program } from "../support/program.ts";
@@ -10,7 +11,7 @@ import { testOverBothSchemes } from "../support/schemes.ts";
 import { findTool, runTool } from "../support/tools.ts";
 
 const tool = findTool("python3", ["-c", "import minio; print('minio', minio.__version__)"]);
-const SCRIPT = decodeURIComponent(new URL("minio_py_session.py", import.meta.url).pathname);
+const SCRIPT = fileURLToPath(new URL("minio_py_session.py", import.meta.url));
 
 async function run({ url, authorityFile }: Program): Promise<void> {
   if (tool === undefined) return;

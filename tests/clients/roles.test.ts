@@ -2,6 +2,7 @@
  * Tests SDKs that assume roles automatically, with a profile's credentials or a web identity token.
  */
 
+import { fileURLToPath } from "node:url";
 import { administrator, allow, endpointOf, policy } from "../support/actions.ts";
 import { openProvider, type TestProvider } from "../support/identity_provider.ts";
 import { Program } from "../support/program.ts";
@@ -38,11 +39,11 @@ for (const { name, tool, script } of CLIENTS) {
       await using program = await Program.start({ isTls: true });
       await using temp = await TempDir.make();
       await using provider = await openProvider(Date.now());
-      const { pathname } = new URL(script, import.meta.url);
+      const path = fileURLToPath(new URL(script, import.meta.url));
       const ways = await makeRoles(program, provider, temp.path);
       for (const [way, environment] of Object.entries(ways)) {
         await test.step(way, async () => {
-          await runTool(tool, [decodeURIComponent(pathname)], { environment, cwd: temp.path });
+          await runTool(tool, [path], { environment, cwd: temp.path });
         });
       }
     },

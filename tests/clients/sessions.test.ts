@@ -3,6 +3,7 @@
  * at the first unexpected result.
  */
 
+import { fileURLToPath } from "node:url";
 import { testOverBothSchemes } from "../support/schemes.ts";
 import { findTool, runTool } from "../support/tools.ts";
 
@@ -36,7 +37,7 @@ const OBSTORE = new URL("obstore_session.py", import.meta.url);
 testOverBothSchemes("Rust's object_store", async ({ program }) => {
   if (obstore === undefined) return;
   const authority = program.authorityFile === undefined ? [] : [program.authorityFile];
-  await runTool(obstore, [decodeURIComponent(OBSTORE.pathname), program.url, ...authority]);
+  await runTool(obstore, [fileURLToPath(OBSTORE), program.url, ...authority]);
 }, { ignore: obstore === undefined, flags: ["--buckets=obstore"] });
 
 const python = findTool("python3", ["-c", "import deltalake, polars, pyarrow; print('found')"]);
@@ -49,5 +50,5 @@ testOverBothSchemes("deltalake, polars and pyarrow", async ({ program }) => {
     ENDPOINT: program.url,
     ...(authority !== undefined && { AWS_CA_BUNDLE: authority, SSL_CERT_FILE: authority }),
   };
-  await runTool(python, [decodeURIComponent(TABLES.pathname)], { environment });
+  await runTool(python, [fileURLToPath(TABLES)], { environment });
 }, { ignore: python === undefined, flags: ["--buckets=tables"], usual: "https" });

@@ -3,6 +3,7 @@
  * only that bundle.
  */
 
+import { fileURLToPath, pathToFileURL } from "node:url";
 import { assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { DENO_FLAGS } from "../../scripts/build/compile.ts";
 import { IS_EXHAUSTIVE } from "../support/exhaustive.ts";
@@ -10,7 +11,7 @@ import { type Outcome, Program } from "../support/program.ts";
 import { TempDir } from "../support/temp_dir.ts";
 import { until } from "../support/until.ts";
 
-const ROOT = new URL("../../", import.meta.url).pathname;
+const ROOT = fileURLToPath(new URL("../../", import.meta.url));
 
 Deno.test("the build makes a bundle, an executable and their checksums", async () => {
   await using temp = await TempDir.make();
@@ -64,9 +65,11 @@ Deno.test("a bundle has every module of src/ that the program loads, and no othe
   const words = ["bundle", "--quiet", "--minify", "--sourcemap=external", `--output=${bundle}`];
   await deno([...words, "main.ts"]);
   const { sources } = JSON.parse(await Deno.readTextFile(`${bundle}.map`));
-  const bundled = sources.map((source: string) => new URL(source, `file://${bundle}`).pathname);
+  const bundled = sources.map((source: string) =>
+    fileURLToPath(new URL(source, pathToFileURL(bundle)))
+  );
   const loaded = [...loadedModules(JSON.parse(await deno(["info", "--json", "main.ts"])))]
-    .map((specifier) => new URL(specifier).pathname);
+    .filter((specifier) => specifier.startsWith("file:")).map((url) => fileURLToPath(url));
   const own = (paths: readonly string[]) =>
     paths.filter((path) => path.startsWith(`${ROOT}src/`)).sort();
   assertEquals(own(bundled), own(loaded));

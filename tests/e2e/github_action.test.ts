@@ -1,12 +1,13 @@
 /** Runs the step of action.yml as a runner would, with files for GITHUB_ENV and GITHUB_OUTPUT. */
 
+import { fileURLToPath } from "node:url";
 import { assertEquals, assertMatch } from "@std/assert";
 import { AwsClient } from "aws4fetch";
 import { TempDir } from "../support/temp_dir.ts";
 import { ENVIRONMENT, tryTool } from "../support/tools.ts";
 import { until } from "../support/until.ts";
 
-const ROOT = new URL("../..", import.meta.url).pathname;
+const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 const ACTION = await Deno.readTextFile(`${ROOT}action.yml`);
 
 /** Returns the step's variables, with the defaults of action.yml for missing inputs. */

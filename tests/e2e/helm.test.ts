@@ -3,6 +3,7 @@
  * arguments, variables and configuration file of its pods.
  */
 
+import { fileURLToPath } from "node:url";
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { parseAll } from "@std/yaml/parse";
 import { administrator, endpointOf, TestUser } from "../support/actions.ts";
@@ -13,7 +14,7 @@ import { TempDir } from "../support/temp_dir.ts";
 import { findTool, type ToolRun, tryTool } from "../support/tools.ts";
 import { until } from "../support/until.ts";
 
-const CHART = new URL("../../scripts/helm/zs3", import.meta.url).pathname;
+const CHART = fileURLToPath(new URL("../../scripts/helm/zs3", import.meta.url));
 const helm = findTool("helm", ["version"], /BuildInfo/);
 const database = helm && await openTestDatabase();
 

@@ -2,11 +2,12 @@
 
 import { assertEquals, assertMatch, assertNotEquals } from "@std/assert";
 import { createHash } from "node:crypto";
+import { fileURLToPath } from "node:url";
 import { TARGETS } from "../../scripts/build/compile.ts";
 import { TempDir } from "../support/temp_dir.ts";
 import { ENVIRONMENT, findTool, tryTool } from "../support/tools.ts";
 
-const APPLIANCE = new URL("../../scripts/appliance/", import.meta.url).pathname;
+const APPLIANCE = fileURLToPath(new URL("../../scripts/appliance/", import.meta.url));
 const UNIT = await Deno.readTextFile(`${APPLIANCE}zs3.service`);
 const SH = { path: "/bin/sh", version: "" };
 const systemctl = findTool("systemctl");

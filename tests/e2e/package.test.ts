@@ -6,6 +6,7 @@
 import { IS_EXHAUSTIVE } from "../support/exhaustive.ts";
 import { existsSync, readdirSync, readFileSync, readlinkSync } from "node:fs";
 import { dirname } from "node:path";
+import { fileURLToPath } from "node:url";
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import config from "../../deno.json" with { type: "json" };
 import { VERSION_NUMBER } from "../../src/base/version.ts";
@@ -14,7 +15,7 @@ import { TempDir } from "../support/temp_dir.ts";
 import { findTool, runTool, tryTool } from "../support/tools.ts";
 import { until } from "../support/until.ts";
 
-const ROOT = new URL("../../", import.meta.url).pathname;
+const ROOT = fileURLToPath(new URL("../../", import.meta.url));
 const TOOLS = ["node", "npm", "npx", "git"].map((name) => findTool(name));
 /** The system's programs that npm, git and the library run. */
 const UTILITIES = ["/bin/sh", "/bin/rm", "/bin/sed", "/bin/uname", "/usr/bin/basename"];

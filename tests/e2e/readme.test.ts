@@ -1,5 +1,6 @@
 /** Runs the commands of the README and the manual in order, against one server. */
 
+import { fileURLToPath } from "node:url";
 import { assert, assertEquals } from "@std/assert";
 import { Program } from "../support/program.ts";
 import { TempDir } from "../support/temp_dir.ts";
@@ -37,7 +38,7 @@ const OWN_ENVIRONMENT = Object.fromEntries(
 async function makeShim(dir: string): Promise<string> {
   const bin = `${dir}/bin`;
   await Deno.mkdir(bin);
-  const main = new URL("main.ts", ROOT).pathname;
+  const main = fileURLToPath(new URL("main.ts", ROOT));
   const withoutServing = 'case "$1" in ""|--*) set -- config "$@";; esac\n';
   await Deno.writeTextFile(
     `${bin}/zs3`,

@@ -5,12 +5,13 @@
 
 import { assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import { cp } from "node:fs/promises";
+import { fileURLToPath } from "node:url";
 import { TARGETS } from "../../scripts/build/compile.ts";
 import { VERSION, VERSION_NUMBER } from "../../src/base/version.ts";
 import { TempDir } from "../support/temp_dir.ts";
 import { ENVIRONMENT, findTool, runTool, tryTool } from "../support/tools.ts";
 
-const ROOT = new URL("../..", import.meta.url).pathname;
+const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 const BASH = { path: "bash", version: "" };
 const REPOSITORY = "https://git.example/Owner/zs3";
 const actionlint = findTool("actionlint", ["-version"], /\d/);

@@ -1,5 +1,6 @@
 /** Tests that this program continues the replication that release 0.3.0 set up, and vice versa. */
 
+import { pathToFileURL } from "node:url";
 import { assertEquals, assertMatch } from "@std/assert";
 import { checksumOf } from "../../src/base/hashes/checksum.ts";
 import { MiB } from "../../src/base/limits.ts";
@@ -100,7 +101,7 @@ Deno.test("replication continues across an upgrade", { ignore: !main }, async ({
 
   await step("release 0.3.0 recognizes the new copies as replicas", async () => {
     const { findMarker } = await import(
-      new URL("src/store/remote/marker.ts", `file://${main}`).href
+      new URL("src/store/remote/marker.ts", pathToFileURL(main ?? "")).href
     );
     using remote = openRemote(mock.direct, "copy");
     for await (const { key, size, etag } of remote.list("new/")) {

@@ -1,3 +1,4 @@
+import { fileURLToPath } from "node:url";
 import { assertEquals } from "@std/assert";
 import { DENO_FLAGS } from "../../scripts/build/compile.ts";
 import { defaultThreads } from "../../src/server/workers/thread_count.ts";
@@ -41,7 +42,7 @@ async function countUnder(memoryBytes: number, cores: number, ...words: string[]
       echo 100000 > "$dir/cpu.cfs_period_us"
     done < /proc/self/cgroup
     exec "$@"`;
-  const program = new URL("thread_count_program.ts", import.meta.url).pathname;
+  const program = fileURLToPath(new URL("thread_count_program.ts", import.meta.url));
   const deno = [Deno.execPath(), "run", "--no-check", ...DENO_FLAGS, program, ...words];
   const args = ["--mount", "sh", "-c", mount, "sh", ...deno];
   const { stdout } = await new Deno.Command("unshare", { args, stderr: "inherit" }).output();

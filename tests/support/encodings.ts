@@ -1,6 +1,7 @@
 /** The encodings in which editors and shells save the same text. */
 
 import { Buffer } from "node:buffer";
+import { fileURLToPath } from "node:url";
 
 const utf16 = (text: string) => Buffer.from(text, "utf16le");
 
@@ -17,5 +18,5 @@ export const SAVED_FORMS: Readonly<Record<string, (text: string) => Uint8Array>>
 
 /** Returns the path of a sample input. The suffix `.bin` keeps formatters away from its bytes. */
 export function samplePath(name: string): string {
-  return new URL(`../fixtures/inputs/${name}.bin`, import.meta.url).pathname;
+  return fileURLToPath(new URL(`../fixtures/inputs/${name}.bin`, import.meta.url));
 }

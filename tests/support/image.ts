@@ -5,6 +5,7 @@
  */
 
 import { cp } from "node:fs/promises";
+import { fileURLToPath } from "node:url";
 import {
   execFormOf,
   finalStage,
@@ -16,7 +17,7 @@ import { ChildOutput, killChild } from "./child.ts";
 import { TempDir } from "./temp_dir.ts";
 import { findTool, runTool, skipUnlessRequired, tryTool } from "./tools.ts";
 
-const REPOSITORY = new URL("../../", import.meta.url).pathname;
+const REPOSITORY = fileURLToPath(new URL("../../", import.meta.url));
 const PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 
 export interface RunOptions {

@@ -3,10 +3,11 @@
  * of a short `aws` command.
  */
 
+import { fileURLToPath } from "node:url";
 import { TempDir } from "./temp_dir.ts";
 import { ENVIRONMENT, type Tool, type ToolOptions, type ToolRun } from "./tools.ts";
 
-const FORKS = new URL("python_forks.py", import.meta.url).pathname;
+const FORKS = fileURLToPath(new URL("python_forks.py", import.meta.url));
 
 /** Runs one command at a time. */
 export class PythonForks implements AsyncDisposable {

@@ -2,6 +2,7 @@
 
 import { assertEquals, assertRejects, assertStringIncludes, assertThrows } from "@std/assert";
 import { Buffer } from "node:buffer";
+import { fileURLToPath } from "node:url";
 import { configLines } from "../../../src/cli/commands/config_command.ts";
 import { bannerLines } from "../../../src/server/log/banner.ts";
 import { parseConfig } from "../../../src/server/config/config.ts";
@@ -12,7 +13,7 @@ import { samplePath, SAVED_FORMS } from "../../support/encodings.ts";
 import { TempDir } from "../../support/temp_dir.ts";
 
 const GiB = 1024 ** 3;
-const MAIN = new URL("../../../main.ts", import.meta.url).pathname;
+const MAIN = fileURLToPath(new URL("../../../main.ts", import.meta.url));
 
 /** Runs `zs3 config` in another directory, and returns what it prints. */
 async function configIn(cwd: string, assignments: string): Promise<string> {
