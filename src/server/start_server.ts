@@ -96,7 +96,7 @@ export async function openServer(
   const jobs = opened.use(openJobs(config, deployment, log, load, clock));
   opened.use(keepBlockingThread());
 
-  const { store, cooperation: { listening }, cluster, sharing, writer } = deployment;
+  const { store, cooperation: { listening }, cluster, sharing, openWriter } = deployment;
   const readChain = (): Validity[] => readValidities(main.tls?.cert ?? "");
   const findSources = (): StatusSources => ({
     dataDir: config.dataDir,
@@ -172,7 +172,7 @@ export async function openServer(
       count: countThreads(config) - 1,
       start: { config: { ...config, port }, tls: main.tls, load, sharing },
       handle: api.handle,
-      writer,
+      openWriter,
       log,
     }),
   );

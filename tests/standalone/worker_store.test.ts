@@ -5,6 +5,8 @@
 
 import { assertEquals, assertRejects } from "@std/assert";
 import { S3Error } from "../../src/base/errors.ts";
+import { openBodyMd5 } from "../../src/base/hashes/body_md5.ts";
+import { MD5_SLOTS } from "../../src/base/hashes/md5_memory.ts";
 import { MainThreadNeeded } from "../../src/base/main_thread_needed.ts";
 import { catalogPath } from "../../src/base/disk/data_dir.ts";
 import { openDatabase } from "../../src/base/disk/database.ts";
@@ -14,6 +16,7 @@ import type * as api from "../../src/store/object_store.ts";
 import { Changes, openSharedContext } from "../../src/standalone/workers/shared_store.ts";
 import { storeWriter } from "../../src/standalone/workers/store_writer.ts";
 import { openWorkerStore } from "../../src/standalone/workers/worker_store.ts";
+import { md5, patternBytes } from "../support/bytes.ts";
 import { mayMount, Mount } from "../support/mount.ts";
 import { TempDir } from "../support/temp_dir.ts";
 
@@ -121,6 +124,34 @@ Deno.test("the location of a refused part is released only once", async () => {
     );
     await take();
     assertEquals(new Set(places).size, 2);
+  });
+});
+
+Deno.test("the MD5 buffers of an ended worker are freed, and no others", async () => {
+  await withThreads(async ({ main }) => {
+    const target = { bucket: BUCKET, key: "key", sizeHint: SIZE };
+    const body = patternBytes(SIZE);
+    const [ended, alive] = [storeWriter(main, main.blobs), storeWriter(main, main.blobs)];
+    const [ofEnded, ofAlive] = [await ended.openPlace(target), await alive.openPlace(target)];
+    const open = ({ md5Memory, md5Owner }: typeof ofAlive) =>
+      openBodyMd5(md5Memory, SIZE, md5Owner);
+    using running = open(ofAlive);
+    await running.take(body);
+    // These bodies take all other slots, and some of them leave bytes that are not hashed yet.
+    const abandoned = Array.from({ length: MD5_SLOTS - 1 }, () => open(ofEnded));
+    for (const each of abandoned.slice(0, 3)) await each.take(body.subarray(0, 1000));
+    assertEquals(open(ofAlive).ring, undefined);
+
+    ended[Symbol.dispose]();
+    for (let count = 0; count < abandoned.length;) {
+      const next = open(ofAlive);
+      await next.take(body.subarray(0, 100));
+      assertEquals(await next.digest(), md5(body.subarray(0, 100)));
+      if (next.ring === undefined) await new Promise((resolve) => setTimeout(resolve));
+      else count++;
+    }
+    assertEquals(open(ofAlive).ring, undefined);
+    assertEquals(await running.digest(), md5(body));
   });
 });
 

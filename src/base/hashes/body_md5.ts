@@ -1,7 +1,7 @@
 /** Computes the MD5 of a body while it is received, in the MD5 worker if that is available. */
 
 import { createHash, type Hash } from "node:crypto";
-import { MD5_SLOT_BYTES, MD5_SLOTS, takeSlots } from "./md5_memory.ts";
+import { MD5_SLOT_BYTES, MD5_SLOTS, PARENT_OWNER, takeSlots } from "./md5_memory.ts";
 import { RingMd5 } from "./ring_md5.ts";
 
 // A body gets the first of these rings that is free and shorter than the body, or else one
@@ -23,12 +23,13 @@ export interface BodyMd5 extends Disposable {
 
 /**
  * Opens an MD5 on any thread. `memory` is the result of `Md5Thread.share`. Without it, or if all of
- * its slots are in use, the body is hashed on the calling thread. The slots of a request worker
- * that crashes stay in use until the MD5 worker is replaced.
+ * its slots are in use, the body is hashed on the calling thread. Each request worker passes its
+ * own `owner`, so that `releaseRings` can free its slots if it crashes.
  */
 export function openBodyMd5(
   memory: SharedArrayBuffer | undefined,
   sizeHint: number | undefined,
+  owner: number = PARENT_OWNER,
 ): BodyMd5 {
   if (memory === undefined) return new InlineMd5();
   const words = new Int32Array(memory);
@@ -38,7 +39,7 @@ export function openBodyMd5(
   for (const { slots, countMax } of [...fitting, { slots: 1, countMax: MD5_SLOTS }]) {
     // The lowest free slots are taken, so that as little memory as possible becomes resident.
     for (let first = 0; first < slots * countMax; first += slots) {
-      if (takeSlots(words, first, slots)) return new RingMd5(words, first, slots);
+      if (takeSlots(words, first, slots, owner)) return new RingMd5(words, first, slots);
     }
   }
   return new InlineMd5();

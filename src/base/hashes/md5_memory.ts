@@ -13,6 +13,9 @@ export const MD5_SLOT_BYTES = 256 * KiB;
 /** The MD5 worker's memory; a body that finds no free slot is hashed inline. */
 export const MD5_SLOTS = 256;
 
+/** The owner of the slots that the MD5 worker's parent thread takes. */
+export const PARENT_OWNER = 1;
+
 /** The positions of the control words, as indexes into an Int32Array over the whole memory. */
 export const MD5_WORDS = {
   /** A counter that is incremented to wake the worker. */
@@ -30,8 +33,8 @@ export const MD5_WORDS = {
  * `cursor` and `state`.
  */
 export const SLOT_WORDS = {
-  /** 1 while the slot is part of a ring. */
-  isTaken: 0,
+  /** The positive id of the thread whose ring includes the slot, or 0 if the slot is free. */
+  owner: 0,
   /** The number of bytes that wait to be hashed, which is a multiple of 64. */
   pending: 1,
   /** The value to which the worker must reduce `pending`. It hashes the rest if a lane is free. */
@@ -58,9 +61,10 @@ export function slotWords({ buffer }: Int32Array, slot: number): Int32Array {
 }
 
 /** Takes `count` consecutive slots. Returns false, and takes none, if one of them is in use. */
-export function takeSlots(words: Int32Array, first: number, count: number): boolean {
+export function takeSlots(words: Int32Array, first: number, count: number, owner: number): boolean {
   for (let taken = 0; taken < count; taken++) {
-    if (Atomics.exchange(slotWords(words, first + taken), SLOT_WORDS.isTaken, 1) === 0) continue;
+    const control = slotWords(words, first + taken);
+    if (Atomics.compareExchange(control, SLOT_WORDS.owner, 0, owner) === 0) continue;
     releaseSlots(words, first, taken);
     return false;
   }
@@ -69,7 +73,7 @@ export function takeSlots(words: Int32Array, first: number, count: number): bool
 
 export function releaseSlots(words: Int32Array, first: number, count: number): void {
   for (let slot = first; slot < first + count; slot++) {
-    Atomics.store(slotWords(words, slot), SLOT_WORDS.isTaken, 0);
+    Atomics.store(slotWords(words, slot), SLOT_WORDS.owner, 0);
   }
 }
 

@@ -17,7 +17,9 @@ export interface Md5Start {
  * Runs in the worker until it is stopped. The function is sent as source text, so it must not refer
  * to anything outside itself.
  */
-export function runMd5Program({ memory, kernels, layout, shared, slot }: Md5Start): void {
+export async function runMd5Program(start: Md5Start): Promise<void> {
+  const { memory, kernels, layout, shared, slot } = start;
+  const BLOCKING_WAIT_MS = 1000;
   type Run = (blocks: number, ...addresses: number[]) => void;
   /** A ring with pending bytes, and the amount by which they exceed its target. */
   interface Ring {
@@ -45,7 +47,10 @@ export function runMd5Program({ memory, kernels, layout, shared, slot }: Md5Star
     const kernel = runs.find(({ lanes }) => lanes <= rings.length);
     if (kernel !== undefined && rings.some(({ excess }) => excess > 0)) {
       hashSome(rings.slice(0, kernel.lanes), kernel.run);
-    } else Atomics.wait(words, shared.signal, signal);
+    } else if (Atomics.wait(words, shared.signal, signal, BLOCKING_WAIT_MS) === "timed-out") {
+      // If the parent thread has crashed, Deno ends this worker only from its event loop.
+      await Atomics.waitAsync(words, shared.signal, signal).value;
+    }
   }
 
   /**

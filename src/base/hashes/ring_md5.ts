@@ -1,6 +1,7 @@
 /** Passes one body to the MD5 worker through a ring in shared memory. */
 
 import {
+  MD5_SLOTS,
   MD5_WORDS,
   releaseSlots,
   SLOT_WORDS,
@@ -30,7 +31,7 @@ export class RingMd5 implements Disposable {
     const [start, end] = [slotAddress(first), slotAddress(first + count)];
     this.ring = new Uint8Array(words.buffer, start, end - start);
     this.#words = words;
-    this.#release = () => releaseSlots(words, first, count);
+    this.#release = () => releaseWhenHashed(words, first, count);
     const control = this.#control = slotWords(words, first);
     control[SLOT_WORDS.start] = control[SLOT_WORDS.cursor] = start;
     control[SLOT_WORDS.end] = end;
@@ -44,7 +45,9 @@ export class RingMd5 implements Disposable {
       const at = this.#size % ring.length;
       const partial = at % BLOCK_BYTES;
       const count = Math.min(rest.length, ring.length - at, ring.length / 4);
-      if (this.#loadPending() + partial + count > ring.length) await this.#drainTo(ring.length / 2);
+      if (loadPending(this.#words, this.#control) + partial + count > ring.length) {
+        await drainTo(this.#words, this.#control, ring.length / 2);
+      }
       copyToShared(rest.subarray(0, count), ring, at);
       this.#size += count;
       const whole = partial + count - (partial + count) % BLOCK_BYTES;
@@ -56,34 +59,52 @@ export class RingMd5 implements Disposable {
 
   async digest(): Promise<string> {
     await this.take(paddingOf(this.#size));
-    await this.#drainTo(0);
+    await drainTo(this.#words, this.#control, 0);
     const state = this.#control.slice(SLOT_WORDS.state, SLOT_WORDS.state + 4);
     return new Uint8Array(state.buffer).toHex();
   }
 
-  /** Releases the slots. After an aborted body, the worker must first be finished with them. */
   [Symbol.dispose](): void {
     if (this.#isDisposed) return;
     this.#isDisposed = true;
-    if (Atomics.load(this.#control, SLOT_WORDS.pending) === 0) return this.#release();
-    // The memory of a stopped worker is not used again, so its slots need no release.
-    this.#drainTo(0).then(this.#release, () => {});
+    this.#release();
   }
+}
 
-  /** Waits until at most `target` bytes are pending. */
-  async #drainTo(target: number): Promise<void> {
-    Atomics.store(this.#control, SLOT_WORDS.target, target);
-    wakeWorker(this.#words);
-    for (let pending = this.#loadPending(); pending > target; pending = this.#loadPending()) {
-      await Atomics.waitAsync(this.#control, SLOT_WORDS.pending, pending).value;
-    }
+/** Releases the slots of a thread that has ended without disposing of its rings. */
+export function releaseRings(memory: SharedArrayBuffer, owner: number): void {
+  const words = new Int32Array(memory);
+  for (let slot = 0; slot < MD5_SLOTS; slot++) {
+    // The worker may still read the later slots of a ring, but that ring's hash is never used.
+    const isOwned = Atomics.load(slotWords(words, slot), SLOT_WORDS.owner) === owner;
+    if (isOwned) releaseWhenHashed(words, slot, 1);
   }
+}
 
-  #loadPending(): number {
-    const pending = Atomics.load(this.#control, SLOT_WORDS.pending);
-    if (Atomics.load(this.#words, MD5_WORDS.isStopped) === 0) return pending;
-    throw new Error("the MD5 worker stopped during the upload");
+/** Releases slots. After an aborted body, the worker must first be finished with them. */
+function releaseWhenHashed(words: Int32Array, first: number, count: number): void {
+  const control = slotWords(words, first);
+  const release = () => releaseSlots(words, first, count);
+  if (Atomics.load(control, SLOT_WORDS.pending) === 0) return release();
+  // The memory of a stopped worker is not used again, so its slots need no release.
+  drainTo(words, control, 0).then(release, () => {});
+}
+
+/** Waits until at most `target` bytes of a ring are pending. */
+async function drainTo(words: Int32Array, control: Int32Array, target: number): Promise<void> {
+  Atomics.store(control, SLOT_WORDS.target, target);
+  wakeWorker(words);
+  for (;;) {
+    const pending = loadPending(words, control);
+    if (pending <= target) return;
+    await Atomics.waitAsync(control, SLOT_WORDS.pending, pending).value;
   }
+}
+
+function loadPending(words: Int32Array, control: Int32Array): number {
+  const pending = Atomics.load(control, SLOT_WORDS.pending);
+  if (Atomics.load(words, MD5_WORDS.isStopped) === 0) return pending;
+  throw new Error("the MD5 worker stopped during the upload");
 }
 
 /** Returns MD5's padding: a 1 bit, zeros up to the end of a block, and the length in bits. */

@@ -49,8 +49,8 @@ export interface Deployment extends AsyncDisposable {
   readonly cluster?: ClusterView;
   /** The state that workers need to answer requests. Absent if they forward every request. */
   readonly sharing?: Sharing | undefined;
-  /** Performs the writes of workers. Absent if they write for themselves. */
-  readonly writer?: StoreWriter;
+  /** Opens the service that writes for one worker. Absent if workers write for themselves. */
+  readonly openWriter?: () => StoreWriter & Disposable;
   /** Called once, when the port is open. Resolves when requests will succeed. */
   start(port: number): Promise<void>;
   /** Explains why `start` has not resolved yet, in a phrase that completes "this node …". */

@@ -85,7 +85,7 @@ async function open(config: Config, log: Log, objectClock?: Clock): Promise<Depl
       { name: "catalog sweep", intervalMs: UPLOAD_SWEEP_INTERVAL_MS, run: () => index.sweep() },
     ],
     sharing: files && { listeners: listeners.count, files },
-    writer: storeWriter(store, store.blobs),
+    openWriter: () => storeWriter(store, store.blobs),
     start: () => Promise.resolve(),
     endStreams: () => listeners.endAll(),
     status: (isRoutine) => readStatus(store, config, isRoutine),

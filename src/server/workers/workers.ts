@@ -23,8 +23,8 @@ export interface WorkersOptions {
   readonly start: WorkerStart;
   /** The handler for requests that workers forward. */
   readonly handle: Handler;
-  /** Performs the writes of workers. Undefined if the workers write for themselves. */
-  readonly writer: StoreWriter | undefined;
+  /** Opens the service that writes for one worker. Undefined if workers write for themselves. */
+  readonly openWriter: (() => StoreWriter & Disposable) | undefined;
   readonly log: ServerLog;
 }
 
@@ -105,7 +105,8 @@ export class Workers implements Disposable {
   }
 
   #run(worker: Worker): void {
-    const { start, handle, writer, log } = this.#options;
+    const { start, handle, openWriter, log } = this.#options;
+    const writer = openWriter?.();
     const restart = (reason: string): void => {
       if (!this.#workers.delete(worker)) return;
       const error = new Error(`a worker failed and will be restarted: ${reason}`);
@@ -113,6 +114,8 @@ export class Workers implements Disposable {
       this.#threads.delete(channel);
       worker.terminate();
       channel.close(error);
+      // `terminate` does not wait, but the worker has either crashed or never received a request.
+      writer?.[Symbol.dispose]();
       this.#addLater();
     };
     const main: Omit<MainThread, keyof StoreWriter> = {

@@ -61,6 +61,8 @@ export interface BodyPlace {
   readonly mtime: number;
   /** The result of `Md5Thread.share`. */
   readonly md5Memory?: SharedArrayBuffer | undefined;
+  /** The id under which the worker takes slots of that memory. */
+  readonly md5Owner?: number;
 }
 
 /** Converts a received file to a blob. */

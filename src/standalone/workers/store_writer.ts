@@ -1,5 +1,7 @@
 /** The main thread's service that commits writes on behalf of workers. */
 
+import { PARENT_OWNER } from "../../base/hashes/md5_memory.ts";
+import { releaseRings } from "../../base/hashes/ring_md5.ts";
 import type { BlobTarget } from "../../store/blobs.ts";
 import { type BodyPlace, type FileBlobs, receivedBlob } from "../files/file_blobs.ts";
 import { ReceivedFile } from "../files/part_places.ts";
@@ -26,8 +28,15 @@ type Whole<Request extends api.PutRequest | api.PutPartRequest> =
     readonly sealed: ReturnType<Request["seal"]>;
   };
 
-/** Creates the StoreWriter on the main thread. */
-export function storeWriter(store: api.ObjectStore, blobs: FileBlobs): StoreWriter {
+let lastMd5Owner = PARENT_OWNER;
+
+/**
+ * Creates one worker's StoreWriter on the main thread. Dispose of it when that worker has ended, to
+ * free the MD5 buffers of the bodies that it was receiving.
+ */
+export function storeWriter(store: api.ObjectStore, blobs: FileBlobs): StoreWriter & Disposable {
+  const md5Owner = ++lastMd5Owner;
+  let md5Memory: SharedArrayBuffer | undefined;
   const discard = async (target: BlobTarget, { place, mtime }: BodyPlace) => {
     const { blob } = receivedBlob(target, new ReceivedFile(place, mtime, { md5: "", size: 0 }));
     await blobs.discard(blob);
@@ -49,7 +58,11 @@ export function storeWriter(store: api.ObjectStore, blobs: FileBlobs): StoreWrit
     }
   };
   return {
-    openPlace: (target) => blobs.openPlace(target),
+    async openPlace(target) {
+      const at = await blobs.openPlace(target);
+      md5Memory = at.md5Memory ?? md5Memory;
+      return { ...at, md5Owner };
+    },
     closePlace: discard,
     put: ({ sealed, ...request }) =>
       write(
@@ -66,6 +79,7 @@ export function storeWriter(store: api.ObjectStore, blobs: FileBlobs): StoreWrit
           store.putPart({ ...request, body, sizeHint: request.digest.size, seal: () => sealed }),
       ),
     delete: (...args) => store.delete(...args),
+    [Symbol.dispose]: () => md5Memory && releaseRings(md5Memory, md5Owner),
   };
 }
 

@@ -68,8 +68,8 @@ function createReceiver(
   writer: StoreWriter,
 ) {
   return async (target: BlobTarget, body: api.Body) => {
-    const { md5Memory, ...at } = await writer.openPlace(target);
-    const openMd5 = () => openBodyMd5(md5Memory, target.sizeHint);
+    const { md5Memory, md5Owner, ...at } = await writer.openPlace(target);
+    const openMd5 = () => openBodyMd5(md5Memory, target.sizeHint, md5Owner);
     const { bucket } = target;
     // The temp name reveals whether the bucket is a mount point (see `TempFiles.newName`).
     if (at.place.temp.includes("/")) temps.mounts.add(bucket);

@@ -9,7 +9,7 @@ import {
 } from "../../../src/base/hashes/md5_memory.ts";
 import { runMd5Program } from "../../../src/base/hashes/md5_program.ts";
 
-Deno.test("a short body finishes first although long bodies could fill every lane", () => {
+Deno.test("a short body finishes first although long bodies could fill every lane", async () => {
   const memory = new WebAssembly.Memory({ initial: MD5_PAGES, maximum: MD5_PAGES, shared: true });
   const words = new Int32Array(memory.buffer);
   const addRing = (first: number, count: number, pending: number) => {
@@ -33,7 +33,7 @@ Deno.test("a short body finishes first although long bodies could fill every lan
   };
   try {
     const places = { layout: MD5_LAYOUT, shared: MD5_WORDS, slot: SLOT_WORDS };
-    runMd5Program({ memory, kernels: md5Kernels(MD5_PAGES), ...places });
+    await runMd5Program({ memory, kernels: md5Kernels(MD5_PAGES), ...places });
   } finally {
     Atomics.notify = notify;
   }
