@@ -18,7 +18,7 @@ const OPERATIONS = [...ACCESS, "api/s3", "api/iam"];
 const ADMIN = [...OPERATIONS, "api/admin"];
 const PARTS = [...ADMIN, "api/admission", "api/testing"];
 const STATE = [...PARTS, "api/server_state.ts"];
-/** The part of `api` that other layers may import. Only the dispatcher imports its two leaves. */
+/** The part of `api` that other layers may import. Only the dispatcher imports its three leaves. */
 const API = [...STATE, "api"];
 
 /** The layers that each layer may import, in addition to itself. */
@@ -33,7 +33,7 @@ const ALLOWED_IMPORTS: Readonly<Record<string, readonly string[]>> = {
   "cluster/blocks": MEMBERS,
   "cluster/peers": BLOCKS,
   "cluster/postgres": BLOCKS,
-  "api": [...STATE, "api/console", "api/minio"], // The dispatcher.
+  "api": [...STATE, "api/cache", "api/console", "api/minio"], // The dispatcher.
   "api/protocol": JOBS,
   "api/auth": [...JOBS, "api/protocol"],
   "api/admission": AUTH,
@@ -43,6 +43,7 @@ const ALLOWED_IMPORTS: Readonly<Record<string, readonly string[]>> = {
   "api/admin": OPERATIONS,
   "api/testing": ADMIN,
   "api/server_state.ts": PARTS,
+  "api/cache": STATE,
   "api/console": STATE,
   "api/minio": STATE,
   "console": ["base", ...API.filter((layer) => !JOBS.includes(layer))],

@@ -22,6 +22,7 @@ import { findHostBucket, parseAddress, recognize, type Recognized } from "./s3/r
 import { Reply } from "./protocol/reply.ts";
 import type { Exchange, Progress } from "./s3/request_log.ts";
 import { refuseForeignPage, refuseServiceWorker, sandboxObject } from "./s3/web_pages.ts";
+import type { CacheRequest } from "./cache/cache_request.ts";
 import type { ServerState } from "./server_state.ts";
 
 /**
@@ -37,19 +38,22 @@ export async function answerS3(
   const { raw, info, requestId, progress } = exchange;
   testing?.recorder.begin(exchange);
   state.admin?.cluster?.requireReady();
-  const sent = openIncomingRequest(raw, requestId, progress.sender);
-  progress.headers = sent.headers;
+  const received = openIncomingRequest(raw, requestId, progress.sender);
+  progress.headers = received.headers;
+  const cache = hasToken(received) ? await findCacheRequest(state, received, progress) : undefined;
+  const sent = cache?.request ?? received;
   // The signature is verified against `sent`. All other steps use the normalized `request`.
   const bucketRequest = isOtherApi ? findBucketRequest(sent) : undefined;
   const request = bucketRequest ?? applyHoistedHeaders(sent);
   const { keyring, clock, signedRegion } = services;
   const hostBucket = bucketRequest === undefined ? findHostBucket(sent, domains) : undefined;
-  const identify = (): Authentication =>
-    authenticate(sent, { keyring, clock, region: signedRegion }, hostBucket);
+  const identify = cache?.identify ??
+    (() => authenticate(sent, { keyring, clock, region: signedRegion }, hostBucket));
   const address = parseAddress(request, hostBucket);
   progress.address = address.kind === "object" ? withStoredKey(services.store, address) : address;
   if (services.accessLogs.isUsed) progress.copySource = request.headers.get("x-amz-copy-source");
-  const recognized = findOperation(request, progress, progress.address, identify);
+  const recognized = cache?.recognized ??
+    findOperation(request, progress, progress.address, identify);
   const { operation, need, handle } = recognized;
   if (state.isOwn?.(recognized, request) === false) needMainThread();
   progress.operation = operation.name;
@@ -117,6 +121,25 @@ export async function answerS3(
  * buffered completely.
  */
 const STREAMED: readonly string[] = ["PutObject", "UploadPart"];
+
+function hasToken({ headers }: IncomingRequest): boolean {
+  return /^(?:basic|bearer) /i.test(headers.get("authorization") ?? "");
+}
+
+/** The cache routes, which are imported on first use because most servers have no cache. */
+let cacheRoutes: typeof import("./cache/cache_request.ts") | undefined;
+
+/** Returns undefined outside a cache, where `authenticate` then refuses the token. */
+async function findCacheRequest(
+  state: ServerState,
+  request: IncomingRequest,
+  progress: Progress,
+): Promise<CacheRequest | undefined> {
+  // Only the main thread keeps the accounts of a quota.
+  if (state.isOwn !== undefined) needMainThread();
+  cacheRoutes ??= await import("./cache/cache_request.ts");
+  return await cacheRoutes.findCacheRequest(state, request, progress);
+}
 
 /** Translates a request for S3 Control into the equivalent bucket request. */
 function findBucketRequest(sent: IncomingRequest): IncomingRequest | undefined {

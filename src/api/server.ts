@@ -263,6 +263,7 @@ function answerError(
     progress.claimedKey = findClaimedKey(raw, state.services.keyring);
   }
   progress.cors ??= findConsoleDecision(raw, state.services.console);
+  if (progress.replyToError !== undefined) return progress.replyToError(error);
   const console = findConsole(raw, progress, state.services.console);
   if (console !== undefined) {
     return new Reply(null, { status: STATUS_CODE.SeeOther, headers: { location: console } });

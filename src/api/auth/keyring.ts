@@ -44,6 +44,8 @@ export interface SignedCaller {
   readonly role: Role | undefined;
   /** The IAM identity, or undefined for configured credentials. */
   readonly identity?: Identity;
+  /** Whether the caller sent a token instead of a signature, which only caches accept. */
+  readonly usesToken?: boolean;
 }
 
 /** The id of the only account, as it appears in ARNs. */

@@ -123,7 +123,10 @@ function unsupportedScheme(scheme: string): S3Error {
       message: `Signature Version 4A (${scheme}) is not implemented. Please use ${ALGORITHM}.`,
     });
   }
-  return invalidArgument("Unsupported Authorization Type", "Authorization");
+  const hint = /^(?:basic|bearer)$/i.test(scheme)
+    ? ". A token is accepted only for the entries of a cache. See `zs3 cache list`."
+    : "";
+  return invalidArgument(`Unsupported Authorization Type${hint}`, "Authorization");
 }
 
 interface Components {

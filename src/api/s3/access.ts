@@ -249,11 +249,13 @@ function isRestricted(bucket: BucketInfo): boolean {
 
 /**
  * Returns false if the key is missing and the caller may not list the bucket, so that the response
- * does not reveal whether the key exists.
+ * does not reveal whether the key exists. Tokens are exempt, because build tools stop using a cache
+ * that answers a miss with 403.
  */
 async function mayRevealExistence(asking: AuthorizationContext, access: Access): Promise<boolean> {
   const { need, bucket, key, versionId } = access;
   if (need === "write" || need === "own" || key === undefined) return true;
+  if (asking.caller.kind === "signed" && asking.caller.usesToken) return true;
   return await mayList(asking, bucket) ||
     await findObject(asking.services.store, { bucket, key, versionId }) !== undefined;
 }
