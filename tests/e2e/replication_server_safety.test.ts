@@ -13,6 +13,7 @@ import { listExpired } from "../../src/jobs/replication/server/server_state.ts";
 import { parseConfig } from "../../src/server/config/config.ts";
 import { administrator, allow, endpointOf, makeUserAs } from "../support/actions.ts";
 import { startProviderMock } from "../support/provider_mock.ts";
+import { errorReply } from "../support/provider_quirks.ts";
 import { createRemoteBucket, remoteCredentials } from "../support/remote_targets.ts";
 import { runInProcess } from "../support/run_in_process.ts";
 import { texts } from "../support/s3_client.ts";
@@ -149,6 +150,18 @@ Deno.test("only one server writes to a target", async ({ step }) => {
     assertEquals(world.writes(), []);
   });
 
+  await step("a failed search for an enclosing copy does not admit a target", async () => {
+    const other = await world.start("other");
+    target.faults.add(async (request, next) =>
+      request.key === ".zs3/owner" ? errorReply(500, "InternalError") : await next(request)
+    );
+    const add = () => other.replication(target, "add", "docs", `${world.to}/docs`);
+    await assertRejects(add, Error, "The target cannot be used");
+    target.faults.clear();
+    await other.close();
+    assertEquals(world.writes(), []);
+  });
+
   await step("the whole copy is not restored as one bucket", async () => {
     await using temp = await TempDir.make();
     const words = ["replication", "restore", "docs", `--data-dir=${temp.path}`];
@@ -171,6 +184,22 @@ Deno.test("only one server writes to a target", async ({ step }) => {
     await original.settle();
     assertEquals((await world.direct.must("GET", "/backup/docs/a")).text, "again");
   });
+});
+
+Deno.test("nothing is copied to a target that does not return the owner's token", async () => {
+  await using world = await openWorld();
+  world.target.faults.add(async (request, next) =>
+    request.key === ".zs3/owner" && request.method === "GET"
+      ? errorReply(404, "NoSuchKey")
+      : await next(request)
+  );
+  const source = await world.start("source", { buckets: ["docs"], flags: [world.declared] });
+  await source.must("PUT", "/docs/a", "a");
+  await source.settle("down");
+  assertMatch((await source.status()).problems.join(), /did not return .zs3.owner/);
+  assertEquals(await world.listKeys("docs/"), []);
+  world.target.faults.clear();
+  await until(async () => (await world.listKeys("docs/")).length === 1, "the copy");
 });
 
 Deno.test("secrets reach the target only encrypted, under the present credentials", async () => {

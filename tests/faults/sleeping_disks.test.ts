@@ -45,7 +45,7 @@ Deno.test({
   ignore: !strace || !isPrivileged,
   async fn() {
     await using temp = await TempDir.make();
-    await using target = await startZs3({ buckets: ["copy"] });
+    await using target = await startZs3({ buckets: ["copy", "whole"] });
     await using monitor = Deno.serve(
       { hostname: "127.0.0.1", port: 0, onListen() {} },
       () => new Response(),
@@ -60,7 +60,7 @@ Deno.test({
       dataDir: `${temp.path}/data`,
       flags: [
         `--buckets=photos:dir=${disk}:size=1G,other`,
-        `--replicate=photos=${remote}/copy,*=${mirror}`,
+        `--replicate=photos=${remote}/copy,*=${mirror},*=${remote}/whole`,
         ...["alert", "heartbeat"].map((kind) =>
           `--${kind}-url=http://127.0.0.1:${monitor.addr.port}/`
         ),
@@ -82,6 +82,10 @@ Deno.test({
     );
     assertEquals(await client.put("photos", "2019/new.jpg", "new"), "ok");
     await until(async () => (await copies.list("copy")).length === 2, "the copies");
+    await until(
+      async () => await copies.get("whole", "photos/2019/new.jpg") === "new",
+      "the whole",
+    );
     await until(() => Deno.stat(`${mirror}/photos/2019/new.jpg`).then(Boolean, () => false), "it");
     program.signal("SIGUSR2");
 

@@ -15,6 +15,7 @@ import {
   errorReply,
   type MockReply,
   type MockRequest,
+  type Quirk,
   type QuirkName,
   QUIRKS,
   type Send,
@@ -27,6 +28,8 @@ export interface ProviderMock extends OtherServer {
   readonly direct: OtherServer;
   /** The active switches, which a test may change. */
   readonly quirks: Set<QuirkName>;
+  /** Further behaviors that a test adds, which no provider documents. */
+  readonly faults: Set<Quirk>;
   /** The requests that the mock has received, without their bodies. */
   readonly requests: Omit<MockRequest, "body">[];
 }
@@ -34,6 +37,7 @@ export interface ProviderMock extends OtherServer {
 export async function startProviderMock(names: readonly QuirkName[] = []): Promise<ProviderMock> {
   const direct = await startZs3();
   const quirks = new Set(names);
+  const faults = new Set<Quirk>();
   const requests: ProviderMock["requests"] = [];
   const agent = new http.Agent({ keepAlive: true });
   const running = new Set<Promise<unknown>>();
@@ -43,8 +47,8 @@ export async function startProviderMock(names: readonly QuirkName[] = []): Promi
     const { body: _, ...logged } = request;
     requests.push(logged);
     if (!await isSigned(incoming, direct)) return errorReply(403, "SignatureDoesNotMatch");
-    const send = [...quirks].reduceRight<Send>(
-      (next, name) => (request) => QUIRKS[name](request, next, memory),
+    const send = [...faults, ...[...quirks].map((name) => QUIRKS[name])].reduceRight<Send>(
+      (next, quirk) => (request) => quirk(request, next, memory),
       (request) => forward(direct, agent, request),
     );
     return await send(request);
@@ -65,7 +69,7 @@ export async function startProviderMock(names: readonly QuirkName[] = []): Promi
   const { region, accessKey, secretKey } = direct;
   return {
     url: `http://${hasName ? "s3.localhost" : "127.0.0.1"}:${port}`,
-    ...{ region, accessKey, secretKey, direct, quirks, requests },
+    ...{ region, accessKey, secretKey, direct, quirks, faults, requests },
     ...(quirks.has("temporaryCredentials") && { sessionToken: SESSION_TOKEN }),
     async [Symbol.asyncDispose]() {
       const closed = once(server.close(), "close");

@@ -26,7 +26,11 @@ export interface MockReply {
 
 export type Send = (request: MockRequest) => Promise<MockReply>;
 /** Answers a request with the help of `next`. `memory` lasts as long as the mock. */
-type Quirk = (request: MockRequest, next: Send, memory: Map<string, number>) => Promise<MockReply>;
+export type Quirk = (
+  request: MockRequest,
+  next: Send,
+  memory: Map<string, number>,
+) => Promise<MockReply>;
 
 export const SESSION_TOKEN = "mock+session/token==";
 

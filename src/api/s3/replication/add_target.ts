@@ -39,7 +39,7 @@ export async function addTarget(
   }
   const known = await replication.targets.list(bucket);
   if (!known.some(({ url }) => url === normalizeUrl(spec.url))) {
-    await replication.serverCopies.requireOutsideOtherCopies(spec, remote);
+    await explainRemoteError(replication.serverCopies.requireOutsideOtherCopies(spec, remote));
   }
   const capabilities = await explainRemoteError(remote.check());
   const id = await replication.targets.add(bucket, { ...spec, capabilities });
@@ -68,7 +68,7 @@ export async function addServerTarget(
   await explainRemoteError(serverCopies.requireClaimable(id, remote, takesOver));
   const find = async () => (await serverTargets.list()).find((server) => server.id === id);
   if (!takesOver && await find() === undefined) {
-    await serverCopies.requireOutsideOtherCopies(spec, remote);
+    await explainRemoteError(serverCopies.requireOutsideOtherCopies(spec, remote));
   }
   const capabilities = await explainRemoteError(remote.check());
   // A target from the configuration can be taken over, but not changed.

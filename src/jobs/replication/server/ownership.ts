@@ -6,6 +6,7 @@
 
 import type { ObjectStore } from "../../../store/object_store.ts";
 import type { RemoteBucket } from "../../remote/remote_bucket.ts";
+import { RemoteError } from "../../remote/remote_error.ts";
 import { findBytes, putBytes, RESERVED } from "./reserved_objects.ts";
 import {
   changeSystemRecord,
@@ -24,7 +25,7 @@ export interface ServerProgress {
   readonly claimedFor?: number | undefined;
   /** Whether the target has another server's token. */
   readonly isTaken?: boolean | undefined;
-  /** The time of the last check that found this server's token. */
+  /** The time of the last check that found this server's token. Only clusters store it. */
   readonly checkedMs?: number | undefined;
   /** The reason why the last check or the last write of the state failed. */
   readonly outage?: string | undefined;
@@ -51,8 +52,13 @@ export async function findOwner(root: RemoteBucket): Promise<string | undefined>
   return (await findBytes(root, OWNER_KEY))?.toString();
 }
 
-export function putOwner(root: RemoteBucket, token: string): Promise<void> {
-  return putBytes(root, OWNER_KEY, new TextEncoder().encode(token));
+/** Writes a token and returns the one that the target then has, which may be another server's. */
+export async function claim(root: RemoteBucket, token: string): Promise<string> {
+  await putBytes(root, OWNER_KEY, new TextEncoder().encode(token));
+  const owner = await findOwner(root);
+  if (owner !== undefined) return owner;
+  const message = `the target did not return ${OWNER_KEY}, which was just written to it`;
+  throw new RemoteError("Unconfirmed", message, { isRetryable: true });
 }
 
 /** Lets this server replace the token of another one. */

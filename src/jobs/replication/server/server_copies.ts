@@ -14,15 +14,15 @@ import type { Log } from "../../../base/log.ts";
 import { SYSTEM_BUCKET } from "../../../store/names.ts";
 import type { BucketInfo } from "../../../store/object_store.ts";
 import { RemoteBucket, type RemoteTarget } from "../../remote/remote_bucket.ts";
-import { RemoteError } from "../../remote/remote_error.ts";
+import { RemoteError, unlessStatus } from "../../remote/remote_error.ts";
 import { reasonOf } from "../key_copier.ts";
 import { normalizeUrl, type TargetStore } from "../target_store.ts";
 import { type CaptureOptions, captureState } from "./capture_state.ts";
 import {
   allowOwner,
+  claim,
   findOwner,
   ProgressRecord,
-  putOwner,
   type ServerProgress,
   serverProgressKeyOf,
   TAKEN,
@@ -47,6 +47,8 @@ export interface ServerCopiesOptions extends CaptureOptions {
   readonly timers: Timers;
   readonly log: Log;
   readonly isOwn: (bucket: string) => boolean;
+  /** Whether no other node reads the results of the checks. */
+  readonly isAlone: boolean;
   /** Called when the right to write to a target has changed, or a new state was saved. */
   readonly onChange: () => Promise<void>;
 }
@@ -62,8 +64,8 @@ export interface ServerHealth {
 
 /** The work of this process for one target. */
 interface Schedule {
-  /** Whether this process has replaced the token. */
-  hasClaimed: boolean;
+  /** The time of this process's last successful check. The first check replaces the token. */
+  checkedMs: number | undefined;
   isRunning: boolean;
   failures: number;
   /** The elapsed time of the next check. */
@@ -112,15 +114,16 @@ export class ServerCopies implements AsyncDisposable {
     });
   }
 
-  /** Throws InvalidRequest if a new target is at or inside the prefix of another server's copy. */
+  /**
+   * Throws InvalidRequest if a new target is at or inside the prefix of another server's copy, and
+   * RemoteError if the target fails to answer.
+   */
   async requireOutsideOtherCopies(target: RemoteTarget, remote: RemoteBucket): Promise<void> {
     const { store } = this.#options;
     for (const url of listEnclosingUrls(normalizeUrl(target.url))) {
       using root = new RemoteBucket({ ...target, url }, { sharesWith: remote });
-      const owner = await findOwner(root).catch((error) => {
-        // The credentials may be limited to the target's own prefix.
-        if (!(error instanceof RemoteError)) throw error;
-      });
+      // The credentials may be limited to the target's own prefix.
+      const owner = await unlessStatus([403], findOwner(root));
       if (owner === undefined) continue;
       const key = serverProgressKeyOf(targetIdOf(url));
       const progress = (await findSystemRecord<ServerProgress>(store, key))?.value;
@@ -158,11 +161,12 @@ export class ServerCopies implements AsyncDisposable {
   async findHealth(server: ServerTarget, buckets?: readonly BucketInfo[]): Promise<ServerHealth> {
     const { store, timers, isOwn } = this.#options;
     const record = await findSystemRecord<ServerProgress>(store, serverProgressKeyOf(server.id));
-    const { claimedFor, isTaken, checkedMs = -Infinity, outage, savedMs, stateHash, stateKeys } =
-      record?.value ?? {};
+    const { claimedFor, isTaken, outage, savedMs, stateHash, stateKeys } = record?.value ?? {};
+    const { checkedMs = -Infinity } = isOwn(SYSTEM_BUCKET)
+      ? this.#scheduleOf(server)
+      : record?.value ?? {};
     const mayWrite = claimedFor === server.addedMs && !isTaken &&
-      Math.abs(timers.now() - checkedMs) < OWNER_STALE_MS &&
-      (this.#scheduleOf(server).hasClaimed || !isOwn(SYSTEM_BUCKET));
+      Math.abs(timers.now() - checkedMs) < OWNER_STALE_MS;
     const state = buckets && await captureState(this.#options, server, buckets);
     const key = state && stateKeys && await this.#options.secrets.requireStateKey(stateKeys);
     const isSaved = state?.hash === stateHash && key?.wrapped.join() === stateKeys?.join();
@@ -175,7 +179,7 @@ export class ServerCopies implements AsyncDisposable {
 
   #scheduleOf({ id }: ServerTarget): Schedule {
     const schedule = this.#schedules.get(id) ??
-      { hasClaimed: false, isRunning: false, failures: 0, dueMs: -Infinity };
+      { checkedMs: undefined, isRunning: false, failures: 0, dueMs: -Infinity };
     this.#schedules.set(id, schedule);
     return schedule;
   }
@@ -230,30 +234,33 @@ export class ServerCopies implements AsyncDisposable {
 
   /** Throws RemoteError unless this server owns the target. */
   async #check(server: ServerTarget, root: RemoteBucket, progress: ProgressRecord): Promise<void> {
+    const { serverTargets, timers, isAlone } = this.#options;
     const schedule = this.#scheduleOf(server);
+    const hasClaimed = schedule.checkedMs !== undefined;
     // The first request to a server discovers its region and its style of addressing.
-    if (!schedule.hasClaimed) await root.features();
+    if (!hasClaimed) await root.features();
     let owner = await findOwner(root);
     const wasClaimed = progress.value.claimedFor === server.addedMs;
     if (owner === undefined && wasClaimed) {
       // The target was emptied, so its objects must be compared and sent again.
-      await this.#options.serverTargets.restart(server.id);
+      await serverTargets.restart(server.id);
     }
     const isOurs = (): boolean => owner !== undefined && progress.value.tokens.includes(owner);
-    if (owner === undefined || (isOurs() && !(schedule.hasClaimed && wasClaimed))) {
+    if (owner === undefined || (isOurs() && !(hasClaimed && wasClaimed))) {
       const token = crypto.randomUUID();
       // The token is stored here first, so that a crash cannot leave an unknown one on the target.
       await progress.patch(withTokens(progress.value, token, ...owner ? [owner] : []));
-      await putOwner(root, token);
-      owner = await findOwner(root) ?? token;
+      owner = await claim(root, token);
     }
     if (!isOurs()) {
       await progress.patch({ isTaken: true });
       throw new RemoteError("Taken", TAKEN);
     }
-    const checkedMs = this.#options.timers.now();
-    await progress.patch({ isTaken: undefined, claimedFor: server.addedMs, checkedMs });
-    schedule.hasClaimed = true;
+    const checkedMs = timers.now();
+    // A single server does not store the time, because a write every minute keeps its disk awake.
+    const shared = isAlone ? {} : { checkedMs };
+    await progress.patch({ isTaken: undefined, claimedFor: server.addedMs, ...shared });
+    schedule.checkedMs = checkedMs;
   }
 }
 
