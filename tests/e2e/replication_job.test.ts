@@ -9,11 +9,8 @@ import { silentLog } from "../../src/base/log.ts";
 import { openFileStore } from "../../src/standalone/file_store.ts";
 import { ObjectStatuses } from "../../src/jobs/replication/object_status.ts";
 import { listProgress, loadProgress, ProgressWriter } from "../../src/jobs/replication/progress.ts";
-import {
-  Replication,
-  REPLICATION_QUEUE_STRETCH,
-  type ReplicationOptions,
-} from "../../src/jobs/replication/replication.ts";
+import { Replication, type ReplicationOptions } from "../../src/jobs/replication/replication.ts";
+import { REPLICATION_QUEUE_STRETCH } from "../../src/jobs/replication/queue_limits.ts";
 import { PROBE_INTERVAL_MS, PROBE_STALE_MS } from "../../src/jobs/replication/target_probes.ts";
 import type { TargetReport } from "../../src/jobs/replication/target_report.ts";
 import type { Store } from "../../src/store/store.ts";

@@ -6,7 +6,6 @@
 import { eachLimited } from "../../base/async/concurrency.ts";
 import { KeyedQueue } from "../../base/async/keyed_queue.ts";
 import { S3Error } from "../../base/errors.ts";
-import { LIMITS } from "../../base/limits.ts";
 import type { Pass } from "../scheduler.ts";
 import type { EventQueue } from "../../store/model.ts";
 import { SYSTEM_BUCKET } from "../../store/names.ts";
@@ -21,7 +20,7 @@ import { reasonOf } from "./key_copier.ts";
 import { recordLostBucket, recordLostCopies } from "./lost_copies.ts";
 import { Mirrors, type MirrorsOptions, NO_MIRRORS } from "./mirror/mirrors.ts";
 import { listProgress, loadProgress } from "./progress.ts";
-import { isReplicationQueue, parseEntry, queueOf } from "../../store/rules/replication_queue.ts";
+import { parseEntry } from "../../store/rules/replication_queue.ts";
 import type { ReplicatorOptions } from "./replicator.ts";
 import { type BucketTarget, nameOf, nameOfQueue, queueNameOf, Replicators } from "./replicators.ts";
 import { ServerCopies, type ServerHealth } from "./server/server_copies.ts";
@@ -48,7 +47,6 @@ import {
   type CredentialCipher,
   type DeclaredTarget,
   idOfName,
-  markChanged,
   TargetStore,
 } from "./target_store.ts";
 import {
@@ -57,7 +55,7 @@ import {
   ownTargets,
   targetsOf,
 } from "../../store/rules/replication_targets.ts";
-import { REPLICATION_BATCH_MAX } from "./queue_drain.ts";
+import { limitQueues } from "./queue_limits.ts";
 import type { DailyWindow } from "../daily_window.ts";
 
 /**
@@ -65,8 +63,6 @@ import type { DailyWindow } from "../daily_window.ts";
  * because listing them takes a cluster of peers about 40 ms of CPU time per node.
  */
 export const REPLICATION_POLLED_BUCKETS = 1000;
-/** The multiple of `LIMITS.replicationQueueMax` beyond which entries are dropped. */
-export const REPLICATION_QUEUE_STRETCH = 5;
 
 /** The buckets whose settings are changed concurrently, so that they share commits. */
 const APPLY_CONCURRENCY = 16;
@@ -214,7 +210,12 @@ export class Replication implements AsyncDisposable {
       const own = active.filter(({ bucket }) => isOwn(bucket));
       await this.#replicators.update(own, active, writable);
       await this.#mirrors?.update(buckets);
-      await this.#limitQueues(own);
+      this.#backlog = await limitQueues({
+        ...this.#options,
+        targets: this.targets,
+        replicators: this.#replicators,
+        isStopping: () => this.#isDisposed,
+      }, own);
       void this.#drills.update(active);
     });
   }
@@ -450,48 +451,6 @@ export class Replication implements AsyncDisposable {
     this.#declared.set(name, createdMs);
   }
 
-  /**
-   * Keeps the queues bounded. A full queue takes only deletions. When it has drained, it takes all
-   * changes again, and a comparison finds those that it missed.
-   */
-  async #limitQueues(own: readonly BucketTarget[]): Promise<void> {
-    const { store: { index }, isOwn, queueMax = LIMITS.replicationQueueMax } = this.#options;
-    const queues = (await index.listEventQueues())
-      .filter((queue) => isReplicationQueue(queue) && isOwn(queue.bucket));
-    this.#backlog = queues.reduce((sum, { waiting }) => sum + waiting, 0);
-    const unused = new Map(queues.map((queue) => [nameOfQueue(queue), queue]));
-    for (const each of own) {
-      const { bucket, target: { id, isOverflowed = false } } = each;
-      const waiting = unused.get(queueNameOf(each))?.waiting ?? 0;
-      unused.delete(queueNameOf(each));
-      if (isOverflowed ? waiting <= queueMax / 10 : waiting > queueMax) {
-        await this.targets.change(bucket, (targets, nowMs) =>
-          targets.map((target) => {
-            if (target.id !== id) return target;
-            return isOverflowed ? markChanged(target, nowMs) : { ...target, isOverflowed: true };
-          }));
-      }
-      // The comparison that follows an overflow covers the writes among the dropped entries.
-      const excess = waiting - queueMax * REPLICATION_QUEUE_STRETCH;
-      if (excess > 0) await this.#replicators.dropEntries(each, excess);
-    }
-    for (const queue of unused.values()) await this.#discardIfUnused(queue);
-  }
-
-  /** Empties the queue of a target that was removed or disabled. */
-  async #discardIfUnused(queue: EventQueue): Promise<void> {
-    const { store } = this.#options;
-    const { bucket } = queue;
-    while (!this.#isDisposed) {
-      const events = await store.index.listEvents(queue, REPLICATION_BATCH_MAX);
-      // The settings are read after the entries, because the target may just have been added.
-      const isUsed = targetsOf((await store.findBucket(bucket))?.settings)
-        .some((target) => isActive(target) && isQueueOf(queue, { bucket, target }));
-      if (events.length === 0 || isUsed) return;
-      await store.index.removeEvents(events);
-    }
-  }
-
   async #measure(queue: EventQueue | undefined): Promise<Backlog> {
     const { store, timers } = this.#options;
     const [oldest] = queue === undefined ? [] : await store.index.listEvents(queue, 1);
@@ -523,8 +482,4 @@ function listExpectedTargets(
 
 function isRemote(target: { readonly url: string }): boolean {
   return !isDirectory(target);
-}
-
-function isQueueOf(queue: EventQueue, { bucket, target }: BucketTarget): boolean {
-  return queue.bucket === bucket && queue.target === queueOf(bucket, target.id).target;
 }
