@@ -117,6 +117,17 @@ function answerOwnPath(
     progress.cors = findConsoleDecision(raw, services.console);
     return answerReplication(services, request);
   }
+  if (/^\/_zs3\/caches\/(?:create|clear|remove)$/.test(endpoint)) {
+    progress.cors = findConsoleDecision(raw, services.console);
+    cluster?.requireReady();
+    return import("./admin/caches/cache_endpoints.ts")
+      .then(({ answerCacheCommand }) => answerCacheCommand(admin.operator, services, request));
+  }
+  if (endpoint === "/_zs3/address") {
+    cluster?.requireReady();
+    return import("./admin/public_address.ts")
+      .then(({ answerAddress }) => answerAddress(admin.operator, services, request));
+  }
   if (OPERATOR_ENDPOINTS.has(rawPath)) {
     progress.cors = findConsoleDecision(raw, services.console);
     // The identities of IAM are in the store, which a node cannot read until it has joined.

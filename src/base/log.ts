@@ -11,6 +11,8 @@ export type EndpointName =
   | "Testing"
   | "ListFolders"
   | "Replication"
+  | "ChangeCache"
+  | "Address"
   | ClusterEndpointName;
 /** The endpoints that load balancers, Prometheus and the console poll every few seconds. */
 export const POLLED_ENDPOINTS: readonly (string | undefined)[] = [

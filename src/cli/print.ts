@@ -25,3 +25,8 @@ export interface Transfer {
   readonly log: Log;
   readonly print: (line: string) => void;
 }
+
+/** Prints to stderr, so that scripts can capture the result of a command on its own. */
+export function printWarning(text: string): void {
+  printLine(Deno.stderr, `warning: ${text}`);
+}

@@ -67,6 +67,11 @@ export async function runCommand(
     }
     case "nodes":
       return await (await import("./commands/nodes_command.ts")).runNodesCommand(config, print);
+    case "cache":
+      return await (await import("./commands/cache_command.ts")).runCacheCommand(config, print);
+    case "share":
+      await (await import("./commands/share_command.ts")).share(config, print);
+      return 0;
     case "user":
     case "key":
     case "policy":

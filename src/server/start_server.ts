@@ -15,6 +15,7 @@ import { splitUrl } from "../base/http/incoming_request.ts";
 import { LIMITS } from "../base/limits.ts";
 import { openJobs } from "./background/background_jobs.ts";
 import { baseUrl } from "./log/banner.ts";
+import { createCacheView, declareCaches } from "./caches.ts";
 import type { Config } from "./config/config.ts";
 import { createConfiguredServer } from "./configured_server.ts";
 import { openConsole } from "./ports/console_port.ts";
@@ -113,6 +114,10 @@ export async function openServer(
     status: () => readStatus(findSources()),
     startScrub: jobs.integrity.startScrub,
     reload,
+    findListener: () => (
+      { serverUrl: config.serverUrl, host: config.host, port, certificate: main.tls?.cert }
+    ),
+    caches: createCacheView(),
     findRecent: () => activity.findRecent(),
     findHistory: () => activity.findHistory(),
     async exposeMetrics(metrics) {
@@ -131,9 +136,11 @@ export async function openServer(
   const console = new ConsoleAddress(config.console?.url);
   const { accessLogs, events: readEvents } = jobs;
   const declareUsers = async (): Promise<void> => {
-    if (config.declared === undefined) return;
-    const { applyDeclared } = await import("../api/iam/declared_identities.ts");
-    await applyDeclared(config.declared, api.identities.store, clock ?? systemClock);
+    if (config.declared !== undefined) {
+      const { applyDeclared } = await import("../api/iam/declared_identities.ts");
+      await applyDeclared(config.declared, api.identities.store, clock ?? systemClock);
+    }
+    await declareCaches(config, { store, identities: api.identities, clock: clock ?? systemClock });
   };
   const refreshUsers = async (): Promise<void> => {
     await api.keyring.refresh?.().catch((error) => log.fault("-", error));

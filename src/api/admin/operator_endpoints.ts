@@ -15,6 +15,8 @@ import {
   requireLocalOrAdmin,
   requirePermission,
 } from "./admin_request.ts";
+import type { CacheView } from "./caches/cache_types.ts";
+import type { Listener } from "./public_address.ts";
 import type { RecentLog } from "./recent_log.ts";
 import type { HistoryPoint, Status } from "./status.ts";
 
@@ -27,6 +29,8 @@ export interface OperatorView {
   findRecent(): Promise<RecentLog>;
   /** Returns the request rates of the last hour, oldest first. */
   findHistory(): Promise<readonly HistoryPoint[]>;
+  findListener(): Listener;
+  readonly caches: CacheView;
   /** Starts a scrub pass. Returns false if one is already running. */
   startScrub(): boolean;
   /**

@@ -2,7 +2,6 @@
 
 import { describeFallbacks } from "../../jobs/remote/capabilities.ts";
 import { S3Error } from "../../base/errors.ts";
-import { openIncomingRequest } from "../../base/http/incoming_request.ts";
 import { LIMITS } from "../../base/limits.ts";
 import { isOperatorBucketName } from "../../store/names.ts";
 import type { VerifiedBatch } from "../../jobs/replication/verify_batch.ts";
@@ -12,20 +11,12 @@ import {
   type TargetSpec,
 } from "../../jobs/replication/target_store.ts";
 import { isActive, type ReplicationTarget } from "../../store/rules/replication_targets.ts";
-import {
-  type AdminRequest,
-  answerConsolePreflight,
-  COMMAND_HEADER,
-  requireAdmin,
-  requirePermission,
-} from "./admin_request.ts";
-import { openPayload, readSmallBody } from "../auth/body/payload.ts";
+import { type AdminRequest, requireAdmin, requirePermission } from "./admin_request.ts";
+import { answerJson, readCommandBody, requireCommand } from "./json_endpoint.ts";
 import { invalidArgument } from "../protocol/invalid_argument.ts";
-import { parseFields } from "../protocol/json_body.ts";
 import type { Services } from "../s3/call.ts";
-import { errorMessage, headersOf, statusOf, toS3Error } from "../protocol/error_reply.ts";
-import { jsonReply, type Reply, requireGetOrHead } from "../protocol/reply.ts";
-import { Fields } from "../protocol/json_fields.ts";
+import { type Reply, requireGetOrHead } from "../protocol/reply.ts";
+import type { Fields } from "../protocol/json_fields.ts";
 import {
   addServerTarget,
   addTarget,
@@ -36,16 +27,9 @@ import {
 export const REPLICATION_PATH = /^\/_zs3\/replication(?:\/(add|remove|verify))?$/;
 
 /** Answers a request whose path matches REPLICATION_PATH. Never rejects. */
-export async function answerReplication(services: Services, request: AdminRequest): Promise<Reply> {
-  const { raw, requestId, progress } = request;
-  progress.operation = "Replication";
-  try {
-    return answerConsolePreflight(request) ?? jsonReply(raw, await answer(services, request));
-  } catch (cause) {
-    const error = progress.error = toS3Error(cause, requestId, services.log);
-    const init = { status: statusOf(error), headers: headersOf(error) };
-    return jsonReply(raw, { error: errorMessage(error) }, init);
-  }
+export function answerReplication(services: Services, request: AdminRequest): Promise<Reply> {
+  request.progress.operation = "Replication";
+  return answerJson(services, request, () => answer(services, request));
 }
 
 async function answer(services: Services, request: AdminRequest): Promise<unknown> {
@@ -70,7 +54,7 @@ async function answer(services: Services, request: AdminRequest): Promise<unknow
       throw invalidArgument("all=true takes the place of the bucket in add, remove and verify.");
     }
     if (command === "verify") return { states: await replication.verifyStates(id) };
-    if (command === "add") return await addForAll(services, await readBody(request));
+    if (command === "add") return await addForAll(services, await readCommandBody(request));
     const removed = await replication.serverTargets.remove(id);
     await replication.refresh();
     return { removed };
@@ -81,7 +65,10 @@ async function answer(services: Services, request: AdminRequest): Promise<unknow
   if (bucket === undefined || !isOperatorBucketName(bucket)) throw new S3Error("InvalidBucketName");
   switch (command) {
     case "add": {
-      const spec = parseSpec(await readBody(request), await replication.targets.list(bucket));
+      const spec = parseSpec(
+        await readCommandBody(request),
+        await replication.targets.list(bucket),
+      );
       const { id, capabilities } = await addTarget(services, bucket, spec);
       const target = (await replication.report(bucket)).find((report) => report.id === id);
       return { target, capabilities, fallbacks: describeFallbacks(capabilities) };
@@ -98,19 +85,12 @@ async function answer(services: Services, request: AdminRequest): Promise<unknow
   }
 }
 
-async function readBody(request: AdminRequest): Promise<Fields> {
-  const incoming = openIncomingRequest(request.raw, request.requestId);
-  const payload = openPayload(incoming, requireAdmin(request));
-  return new Fields(parseFields(await readSmallBody(payload, LIMITS.actionBytesMax)), "the body");
-}
-
 async function addForAll(services: Services, fields: Fields): Promise<unknown> {
   const excluded = parseBucketNames(fields, "excluded");
   const included = parseBucketNames(fields, "included");
   const both = excluded.find((name) => included.includes(name));
   if (both !== undefined) throw invalidArgument(`${both} cannot be both excluded and included.`);
-  const takesOver = fields.take("takesOver") ?? false;
-  if (typeof takesOver !== "boolean") throw invalidArgument("takesOver must be true or false.");
+  const takesOver = fields.boolean("takesOver") ?? false;
   const spec = { ...parseSpec(fields, []), excluded, included };
   if (spec.rules.some(({ prefix }) => prefix !== "")) {
     throw invalidArgument("A target for all buckets cannot have a prefix rule.");
@@ -144,21 +124,12 @@ function isAdmin(request: AdminRequest): boolean {
   }
 }
 
-function requireCommand({ method, headers }: Request): void {
-  if (method !== "POST") throw new S3Error("MethodNotAllowed", { headers: { allow: "POST" } });
-  // A page on another site can make a browser send a POST, but cannot add a custom header.
-  if (!headers.has(COMMAND_HEADER)) throw new S3Error("AccessDenied");
-}
-
 /**
  * Parses the body of `add`. Without a prefix, a known target keeps its prefixes, so that it never
  * receives excluded keys. With a new prefix, it keeps its bandwidth limit unless another is given.
  */
 function parseSpec(fields: Fields, known: readonly ReplicationTarget[]): TargetSpec {
-  const copiesDeletions = fields.take("copiesDeletions") ?? false;
-  if (typeof copiesDeletions !== "boolean") {
-    throw invalidArgument("copiesDeletions must be true or false.");
-  }
+  const copiesDeletions = fields.boolean("copiesDeletions") ?? false;
   const url = fields.string("url") ?? "";
   const prefix = fields.string("prefix");
   const old = known.find((target) => target.url === normalizeUrl(url));

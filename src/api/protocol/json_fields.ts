@@ -29,6 +29,12 @@ export class Fields {
     throw invalidArgument(`${name} must be a string.`);
   }
 
+  boolean(name: string): boolean | undefined {
+    const value = this.take(name);
+    if (value === undefined || typeof value === "boolean") return value;
+    throw invalidArgument(`${name} must be true or false.`);
+  }
+
   number(name: string, min: number, max: number): number | undefined {
     const value = this.take(name);
     if (value === undefined || (typeof value === "number" && value >= min && value <= max)) {

@@ -22,13 +22,13 @@ const IDLE_TIMEOUT_MS = 60_000;
  * Returns the JSON response of an admin endpoint. Throws StartError if the server is unreachable or
  * rejects the request.
  */
-export async function callAdminEndpoint(
+export async function callAdminEndpoint<Answer = JsonObject>(
   config: Config,
   method: "GET" | "POST",
   path: string,
   body?: string,
   timeoutMs?: number,
-): Promise<JsonObject> {
+): Promise<Answer> {
   return JSON.parse(await ask(config, method, path, body, timeoutMs));
 }
 
@@ -51,6 +51,25 @@ async function ask(
   body?: string,
   timeoutMs?: number,
 ): Promise<string> {
+  const { status, text } = await sendSigned(config, method, path, body, timeoutMs);
+  const base = baseUrl(config, config.port);
+  if (status === 200) return text;
+  const [, message = `status ${status}`] =
+    /<Message>([^<]*)|"error":"((?:[^"\\]|\\.)*)"/.exec(text)?.filter((part) => part) ?? [];
+  const advice = status === 403
+    ? " Set the administrator's credentials in ZS3_ACCESS_KEY and ZS3_SECRET_KEY"
+    : "";
+  throw new StartError(`the server at ${base} rejected the request: ${message}${advice}`);
+}
+
+/** Returns the response, whatever its status. Throws StartError if the server is unreachable. */
+export async function sendSigned(
+  config: Config,
+  method: "GET" | "HEAD" | "POST",
+  path: string,
+  body?: string,
+  timeoutMs?: number,
+): Promise<ServerResponse> {
   const { host, port, keyPairs, region } = config;
   const base = baseUrl(config, port);
   // Falls back to HTTPS, so that client commands do not need the server's TLS flags.
@@ -86,14 +105,7 @@ async function ask(
       { cause: failure },
     );
   }
-  const { status, text } = answer;
-  if (status === 200) return text;
-  const [, message = `status ${status}`] =
-    /<Message>([^<]*)|"error":"((?:[^"\\]|\\.)*)"/.exec(text)?.filter((part) => part) ?? [];
-  const advice = status === 403
-    ? " Set the administrator's credentials in ZS3_ACCESS_KEY and ZS3_SECRET_KEY"
-    : "";
-  throw new StartError(`the server at ${base} rejected the request: ${message}${advice}`);
+  return answer;
 }
 
 /** Signs an IAM action, which is sent to the root path, or an admin request. */

@@ -6,6 +6,7 @@ import type { Config } from "../../server/config/config.ts";
 import { findText, parseXml, type XmlElement } from "../../api/protocol/xml_reader.ts";
 import { alignColumns, oneLine } from "../../base/one_line.ts";
 import { StartError, systemReason } from "../../base/start_error.ts";
+import { CANNED_POLICIES, fromMinio } from "../../api/access/named_policies.ts";
 import { callIamAction } from "./admin_client.ts";
 import { dropLineEnd, readTextFile } from "../../base/text.ts";
 import { JsonError, parseJsonText } from "../../base/json_syntax.ts";
@@ -22,6 +23,8 @@ type Command = (
   second: string,
   third: string,
 ) => Promise<readonly Row[] | string>;
+
+const CANNED_DESCRIPTION = "Canned policy of MinIO";
 
 const COMMANDS = {
   user: { list: listUsers, add: addUser, remove: removeUser },
@@ -147,12 +150,17 @@ async function removeKey(ask: Ask, UserName: string, AccessKeyId: string): Promi
   return `${AccessKeyId} is removed`;
 }
 
+/** Includes the canned policies, which IAM does not know until they are first attached. */
 async function listPolicies(ask: Ask): Promise<readonly Row[]> {
-  return itemsOf(await ask("ListPolicies"), "Policies").map((policy) => ({
+  const stored = itemsOf(await ask("ListPolicies"), "Policies").map((policy) => ({
     policy: textOf(policy, "PolicyName"),
     users: textOf(policy, "AttachmentCount"),
     description: textOf(policy, "Description"),
   }));
+  const canned = [...CANNED_POLICIES.keys()]
+    .filter((name) => !stored.some(({ policy }) => policy === name))
+    .map((policy) => ({ policy, users: "0", description: CANNED_DESCRIPTION }));
+  return [...stored, ...canned];
 }
 
 /**
@@ -167,10 +175,19 @@ async function findPolicy(ask: Ask, name: string): Promise<XmlElement | undefine
 async function arnOf(ask: Ask, name: string): Promise<string> {
   const policy = await findPolicy(ask, name);
   if (policy !== undefined) return textOf(policy, "Arn");
+  if (CANNED_POLICIES.has(name)) throw new StartError(`the canned policy ${name} is not in use`);
   throw new StartError(`there is no policy ${name}: \`zs3 policy list\` shows all`);
 }
 
+/** Returns the document of a canned policy, unless a policy of that name is stored. */
+async function findCannedDocument(ask: Ask, name: string): Promise<string | undefined> {
+  const source = CANNED_POLICIES.get(name);
+  return source && !await findPolicy(ask, name) ? fromMinio(source).document : undefined;
+}
+
 async function showPolicy(ask: Ask, name: string): Promise<string> {
+  const canned = await findCannedDocument(ask, name);
+  if (canned !== undefined) return JSON.stringify(JSON.parse(canned), null, 2);
   const PolicyArn = await arnOf(ask, name);
   const policy = await ask("GetPolicy", { PolicyArn });
   const VersionId = textOf(policy, "DefaultVersionId");
@@ -229,6 +246,15 @@ async function removePolicy(ask: Ask, name: string): Promise<string> {
 }
 
 async function attachPolicy(ask: Ask, name: string, UserName: string): Promise<string> {
+  const PolicyDocument = await findCannedDocument(ask, name);
+  if (PolicyDocument !== undefined) {
+    await ask("GetUser", { UserName }); // A misspelled user must not leave a stored policy behind.
+    await ask("CreatePolicy", {
+      PolicyName: name,
+      PolicyDocument,
+      Description: CANNED_DESCRIPTION,
+    });
+  }
   await ask("AttachUserPolicy", { UserName, PolicyArn: await arnOf(ask, name) });
   return `user ${UserName} has policy ${name} now`;
 }

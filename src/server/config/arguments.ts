@@ -27,6 +27,8 @@ export const COMMANDS = [
   "user",
   "key",
   "policy",
+  "cache",
+  "share",
   "replication",
   "help",
   "version",
@@ -107,9 +109,11 @@ export function parseArguments(given: readonly string[], environment: Environmen
       "usage: zs3 nodes remove|safe-to-stop ADDRESS (`zs3 status` lists the nodes)",
     );
   }
-  if (
-    command === "user" || command === "key" || command === "policy" || command === "replication"
-  ) {
+  if (command === "share") {
+    if (rest.length === 1) return { command, operands: rest, flags };
+    throw new UsageError("usage: zs3 share BUCKET/KEY");
+  }
+  if (hasActions(command)) {
     const isAll = command === "replication" && new Settings(flags, {}).value("all") === true;
     return { command, operands: requireAction(command, rest, isAll), flags };
   }
@@ -136,12 +140,17 @@ export const ACTIONS = {
     ...["list", "show NAME", "put NAME FILE", "remove NAME"],
     ...["attach NAME USER", "detach NAME USER"],
   ],
+  cache: ["create NAME", "list", "stats [NAME]", "clear NAME", "remove NAME"],
   replication: [
     ...["add BUCKET", "add --all", "list [BUCKET]", "status [BUCKET]"],
     ...["verify BUCKET", "verify --all", "restore BUCKET", "restore --all"],
     ...["remove BUCKET", "remove --all"],
   ],
 } as const;
+
+function hasActions(command: string | undefined): command is keyof typeof ACTIONS {
+  return command !== undefined && Object.hasOwn(ACTIONS, command);
+}
 
 function requireAction(
   command: keyof typeof ACTIONS,

@@ -37,6 +37,8 @@ const JSON_COMMANDS: readonly Command[] = [
   "user",
   "key",
   "policy",
+  "cache",
+  "share",
   "replication",
   "import",
   "backup",

@@ -5,11 +5,15 @@
 
 import { DEFAULT_KEY_PAIR, type KeyPair } from "../../api/auth/keyring.ts";
 import { type Command, type HelpRequest, parseArguments } from "./arguments.ts";
+import type { CacheRequest } from "../../api/admin/caches/cache_types.ts";
+import { parseCacheRequest, parseLinkLifetimeMs } from "./caches.ts";
 import { type CheckConfig, parseCheck } from "./check.ts";
 import type { ConfigFile } from "./config_file.ts";
 import { type ConsoleConfig, parseConsole } from "./console.ts";
 import { type ClusterConfig, parseCluster } from "./cluster.ts";
 import type { DeclaredIdentities } from "../../api/iam/declared_identities.ts";
+import type { CacheSpec } from "../../api/admin/caches/put_cache.ts";
+import { parseDeclaredCaches } from "./declared_caches.ts";
 import { parseDeclaredIdentities } from "./declared_identities.ts";
 import { type HttpConfig, parseHttp } from "./http.ts";
 import { REMOVED_FLAG_NAMES } from "./flags/flags.ts";
@@ -53,6 +57,8 @@ export interface Config {
   readonly port: number;
   readonly tls: { readonly certFile: string; readonly keyFile: string } | undefined;
   readonly http: HttpConfig;
+  /** The public origin of the S3 API, if one is configured. */
+  readonly serverUrl: string | undefined;
   /** The settings of the web console, or undefined if it is disabled. */
   readonly console: ConsoleConfig | undefined;
   /** The data directory as given. A relative path starts at the working directory. */
@@ -70,6 +76,8 @@ export interface Config {
   readonly usesDefaultKeys: boolean;
   /** The users and policies to apply at startup, if any. Secret keys must never be printed. */
   readonly declared: DeclaredIdentities | undefined;
+  /** The caches to apply at startup. Their secret keys must never be printed. */
+  readonly caches: readonly CacheSpec[];
   /** The provider for single sign-on, if any. Its client secret must never be printed. */
   readonly openId: OpenIdConfig | undefined;
   readonly buckets: readonly BucketSpec[];
@@ -139,6 +147,10 @@ export interface Config {
   /** Whether `replication verify` downloads every copy. */
   readonly readsCopies: boolean;
   readonly check: CheckConfig;
+  /** The request of `cache create`, or undefined for any other command. */
+  readonly cacheRequest: CacheRequest | undefined;
+  /** The time for which the link of `share` is valid. */
+  readonly linkLifetimeMs: number;
   /**
    * The command's action and its arguments, for example "remove" and a node's address or id prefix.
    */
@@ -158,7 +170,16 @@ export interface Config {
 }
 
 /** Commands that only send requests to a running server, and so ignore the cluster settings. */
-const CLIENT_COMMANDS: readonly Command[] = ["status", "scrub", "nodes", "user", "key", "policy"];
+const CLIENT_COMMANDS: readonly Command[] = [
+  "status",
+  "scrub",
+  "nodes",
+  "user",
+  "key",
+  "policy",
+  "cache",
+  "share",
+];
 /** Commands that recognize a node's data directory by its contents, without --distributed. */
 const DATA_COMMANDS: readonly Command[] = ["check", "backup", "index"];
 
@@ -188,6 +209,7 @@ export function parseConfig(
     port: settings.value("port"),
     tls: parseTls(settings),
     http: parseHttp(settings, minio !== undefined),
+    serverUrl: settings.value("server-url"),
     console: parseConsole(settings, environment),
     dataDir: parseDataDir(settings),
     requiresDataDir: settings.value("require-data-dir") ?? false,
@@ -197,6 +219,9 @@ export function parseConfig(
     declared: command === "serve" || command === "config"
       ? parseDeclaredIdentities(settings, environment, keys.keyPairs)
       : undefined,
+    caches: command === "serve" || command === "config"
+      ? parseDeclaredCaches(settings, environment)
+      : [],
     openId: command === "serve" || command === "config" ? parseOpenId(settings) : undefined,
     buckets: parseAllBuckets(settings, environment),
     replicate: settings.value("replicate") ?? [],
@@ -241,6 +266,8 @@ export function parseConfig(
     replicationTarget: command === "replication" ? parseTargetName(settings) : undefined,
     wholeServer: parseWholeServer(command, operands, settings),
     check: parseCheck(command, settings),
+    cacheRequest: parseCacheRequest(command, operands, settings),
+    linkLifetimeMs: parseLinkLifetimeMs(command, settings),
     operands,
     isForced: settings.value("force") ?? false,
     backupTo: parseSecondDirectory("backup", command, settings),

@@ -20,7 +20,7 @@ import type { Settings } from "./settings.ts";
 import type { Environment } from "./flags/flag.ts";
 import { UsageError, ValueError } from "./usage_error.ts";
 
-const SECRET_FIELDS = ["secretKey", "secretKeyFile", "secretKeyVariable"];
+export const SECRET_FIELDS = ["secretKey", "secretKeyFile", "secretKeyVariable"];
 const USER_FIELDS = ["accessKey", ...SECRET_FIELDS, "policies"];
 
 /** Returns undefined if nothing is declared. Reads the secret keys, and throws UsageError. */
@@ -45,9 +45,9 @@ export function parseDeclaredIdentities(
 }
 
 /** Parses each entry of a setting, and adds the setting and the entry's name to any error. */
-function parseEach<T>(
+export function parseEach<T>(
   settings: Settings,
-  setting: "users" | "policies",
+  setting: "users" | "policies" | "caches",
   parse: (name: string, fields: Fields) => T,
 ): T[] {
   return Object.entries(settings.value(setting) ?? {}).map(([name, fields]) => {
@@ -81,7 +81,8 @@ function parseUser(name: string, fields: Fields, environment: Environment): Decl
   return { name, accessKey, secretKey, policies };
 }
 
-function readSecretKey(fields: Fields, environment: Environment): string {
+/** Reads the secret key from the one of SECRET_FIELDS that is set. */
+export function readSecretKey(fields: Fields, environment: Environment): string {
   const [field = "", ...others] = SECRET_FIELDS.filter((name) => name in fields);
   const text = fields[field];
   if (typeof text !== "string" || others.length > 0) {

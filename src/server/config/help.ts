@@ -142,6 +142,18 @@ export const COMMAND_HELP: Readonly<Record<Command, CommandHelp>> = {
     example: "zs3 policy attach AmazonS3ReadOnlyAccess alice",
     flags: [...CLIENT, "json"],
   },
+  cache: {
+    summary: "Create a build cache with its tokens, show its statistics, clear it or remove it.",
+    forms: ACTIONS.cache,
+    example: "zs3 cache create ci --size=50G --unused=14d",
+    flags: ["size", "unused", "rotate", "force", "server-url", ...CLIENT, "json"],
+  },
+  share: {
+    summary: "Print a link with which anyone can download an object for a limited time.",
+    forms: ["BUCKET/KEY"],
+    example: "zs3 share artifacts/app.zip --expires=7d",
+    flags: ["expires", "server-url", ...CLIENT, "json"],
+  },
   replication: {
     summary: "Keep a copy of the server or a bucket elsewhere, verify it, or restore from it.",
     forms: ACTIONS.replication,

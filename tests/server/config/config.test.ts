@@ -52,6 +52,10 @@ const DEFAULTS: Config = {
   autoEncrypts: false,
   acceptsIncompleteImport: false,
   declared: undefined,
+  caches: [],
+  cacheRequest: undefined,
+  linkLifetimeMs: 86_400_000,
+  serverUrl: undefined,
   openId: undefined,
   replicationTarget: undefined,
   wholeServer: undefined,
@@ -324,6 +328,7 @@ const ACCEPTED: Readonly<Record<string, Accepted>> = {
       MINIO_SERVER_URL: "https://s3.example.com",
     },
     differs: {
+      serverUrl: "https://s3.example.com",
       console: {
         port: 9090,
         isPortChosen: true,
@@ -495,7 +500,7 @@ const REFUSED: readonly (readonly [words: readonly string[], message: string])[]
   [["sevre"], 'unknown command "sevre": did you mean serve?'],
   [
     ["/data"],
-    'unknown command "/data": the commands are serve, check, backup, index, import, rm-minio, config, doctor, status, health, alert, scrub, nodes, user, key, policy, replication, help, version',
+    'unknown command "/data": the commands are serve, check, backup, index, import, rm-minio, config, doctor, status, health, alert, scrub, nodes, user, key, policy, cache, share, replication, help, version',
   ],
   [["nodes"], "usage: zs3 nodes remove|safe-to-stop ADDRESS (`zs3 status` lists the nodes)"],
   [["server", "/data1", "/data2"], "server takes one directory: zs3 uses one data directory"],
@@ -746,6 +751,10 @@ Deno.test("every flag has its own variable, except command-line-only flags", () 
     "read",
     "bandwidth",
     "remote-region",
+    "size",
+    "unused",
+    "rotate",
+    "expires",
     "force",
     "help",
     "version",

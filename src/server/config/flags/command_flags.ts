@@ -1,9 +1,14 @@
-/**
- * The section of the flag table in flags.ts for `zs3 check`, `backup`, `import` and `replication`.
- */
+/** The section of the flag table in flags.ts for the commands other than `serve`. */
 
 import type { Flag } from "./flag.ts";
-import { integer, parseBandwidth, parseRemoteRegion, parseSwitch, parseText } from "./values.ts";
+import {
+  integer,
+  parseBandwidth,
+  parseDurationMs,
+  parseRemoteRegion,
+  parseSwitch,
+  parseText,
+} from "./values.ts";
 
 export const COMMAND_FLAGS = {
   "check-rate": {
@@ -172,5 +177,33 @@ export const COMMAND_FLAGS = {
     placeholder: "SECRET",
     parse: parseText,
     isSecret: true,
+  },
+  "size": {
+    group: "Caches",
+    help: "With create, the size of the cache, such as 50G. An existing cache is resized.",
+    placeholder: "SIZE",
+    parse: parseText,
+    isCommandLineOnly: true,
+  },
+  "unused": {
+    group: "Caches",
+    help:
+      "With create, the time after its last use at which an entry expires, such as 14d, or off.",
+    placeholder: "DURATION",
+    parse: parseText,
+    isCommandLineOnly: true,
+  },
+  "rotate": {
+    group: "Caches",
+    help: "With create, replace both tokens. The old tokens stop working immediately.",
+    parse: parseSwitch,
+    isCommandLineOnly: true,
+  },
+  "expires": {
+    group: "Caches",
+    help: "With share, the time for which the link is valid, up to 7d. The default is 1d.",
+    placeholder: "DURATION",
+    parse: parseDurationMs,
+    isCommandLineOnly: true,
   },
 } satisfies Record<string, Flag>;

@@ -13,6 +13,7 @@ export interface Flag {
     | "Backup"
     | "Import"
     | "Replication"
+    | "Caches"
     | "Other";
   readonly help: string;
   /** The name of the value in `--help`. A flag without a placeholder is a switch. */

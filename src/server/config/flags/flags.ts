@@ -78,7 +78,7 @@ export const FLAGS = {
   },
   "server-url": {
     group: "Server",
-    help: "Public URL of the S3 API, which the console uses for its requests and shared links.",
+    help: "Public URL of the S3 API, for the console, shared links and the settings of caches.",
     placeholder: "URL",
     parse: parseOrigin,
     aliases: ["MINIO_SERVER_URL"],
@@ -308,6 +308,14 @@ export const FLAGS = {
     placeholder: "LIST",
     parse: parseBuckets,
   },
+  "caches": {
+    group: "Storage",
+    help:
+      "Build caches to create or update at startup, as a JSON object by name. Each has a size, and optionally unused, write and read. The last two choose a secret key as in users.",
+    placeholder: "JSON",
+    parse: parseObject,
+    isSecret: true,
+  },
   "replicate": {
     group: "Storage",
     help:
@@ -463,7 +471,8 @@ export const FLAGS = {
   },
   "force": {
     group: "Other",
-    help: "Remove a node even if it is reachable, or MinIO's files even if zs3 lacks some objects.",
+    help:
+      "Remove a node even if it is reachable, or MinIO's files even if zs3 lacks some objects. With cache create, turn a bucket into a cache even if it has objects.",
     parse: parseSwitch,
     isCommandLineOnly: true,
   },

@@ -1,0 +1,78 @@
+/** The JSON of the endpoints that create, clear and remove caches. */
+
+export const CACHE_ACCESSES = ["write", "read"] as const;
+export type CacheAccess = typeof CACHE_ACCESSES[number];
+
+/** The body of `POST /_zs3/caches/create`. An existing cache keeps whatever is omitted. */
+export interface CacheRequest {
+  readonly name: string;
+  /** The size, such as "50G". A new cache requires it. */
+  readonly size?: string | undefined;
+  /** The time after its last use at which an entry expires, such as "14d", or "off". */
+  readonly unused?: string | undefined;
+  /** The origin to use in the response, instead of the one that the server chooses. */
+  readonly origin?: string | undefined;
+  /** Whether both secret keys are replaced. */
+  readonly rotates?: boolean | undefined;
+  /** Whether a bucket that already has objects may become a cache, which will evict them. */
+  readonly converts?: boolean | undefined;
+}
+
+export interface CacheLimits {
+  readonly bytes: number | undefined;
+  /** The expiry, or 0 for none. */
+  readonly unusedMs: number | undefined;
+}
+
+/** The parts of the endpoints that depend on the server's configuration. */
+export interface CacheView {
+  /** Accepts the same spellings as the command line. Throws InvalidArgument. */
+  parseLimits(request: Pick<CacheRequest, "size" | "unused">): CacheLimits;
+}
+
+/** The tokens, each in the form `ACCESS_KEY:SECRET_KEY`. */
+export interface CacheTokens {
+  readonly writeToken: string;
+  readonly readToken: string;
+}
+
+export interface Cache extends CacheTokens {
+  readonly name: string;
+  readonly bytes: number;
+  readonly unusedMs?: number | undefined;
+  /** The change to the bucket. "converted" means that an ordinary bucket became a cache. */
+  readonly outcome: "created" | "converted" | "updated" | "unchanged";
+  readonly warnings: readonly string[];
+}
+
+/** The response of `POST /_zs3/caches/create`. */
+export interface CreatedCache extends Cache {
+  readonly url: string;
+  readonly settings: readonly ToolSettings[];
+}
+
+export interface ToolSettings {
+  readonly tool: string;
+  /** The file or shell into which `text` is pasted. */
+  readonly place: string;
+  readonly text: string;
+}
+
+/** The response of `POST /_zs3/caches/clear`, which covers one batch of entries. */
+export interface ClearedBatch {
+  /** The number of deleted versions. */
+  readonly objects: number;
+  readonly bytes: number;
+  /** The number of versions that Object Lock protects. */
+  readonly locked: number;
+  /** The value of `after` for the next request, or undefined after the last batch. */
+  readonly next?: string | undefined;
+}
+
+/** The response of `POST /_zs3/caches/remove`. The last batch also deletes the bucket. */
+export interface RemovedBatch extends ClearedBatch {
+  /** The access keys that this request deleted. */
+  readonly accessKeys: readonly string[];
+  readonly isBucketDeleted: boolean;
+  readonly warnings: readonly string[];
+}

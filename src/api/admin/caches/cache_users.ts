@@ -1,0 +1,159 @@
+/**
+ * The two IAM users of a cache. Each has an access key of the same name and one inline policy. Its
+ * IAM path distinguishes it from an unrelated user that happens to have that name.
+ */
+
+import { S3Error } from "../../../base/errors.ts";
+import type { Keyring } from "../../auth/keyring.ts";
+import {
+  type Draft,
+  keyTaken,
+  newSecret,
+  putUserKey,
+} from "../../access/identities/access_keys.ts";
+import { type Identities, removeUser, type User } from "../../access/identities/identities.ts";
+import { unseal } from "../../access/identities/secret_box.ts";
+import { S3_ARN } from "../../access/policy/policy.ts";
+import { CACHE_ACCESSES, type CacheAccess, type CacheTokens } from "./cache_types.ts";
+
+/** The secret keys that the configuration chooses. The others are generated. */
+export type DeclaredSecrets = Readonly<Partial<Record<CacheAccess, string>>>;
+
+export interface UserChanges {
+  readonly rotates?: boolean | undefined;
+  /** Present only if the configuration declares the cache. */
+  readonly secrets?: DeclaredSecrets | undefined;
+}
+
+const PATH = "/zs3/caches/";
+const POLICY_NAME = "cache";
+
+/** Without ListBucket, S3 reports a missing entry as 403 instead of 404. */
+const READING = ["s3:GetObject", "s3:ListBucket", "s3:GetBucketLocation"];
+const ACTIONS: Readonly<Record<CacheAccess, readonly string[]>> = {
+  read: READING,
+  write: [
+    ...READING,
+    ...["s3:PutObject", "s3:DeleteObject", "s3:AbortMultipartUpload"],
+    ...["s3:ListMultipartUploadParts", "s3:ListBucketMultipartUploads"],
+  ],
+};
+
+/** Returns the name of the user, which is also its access key. */
+function cacheUserName(cache: string, access: CacheAccess): string {
+  return `cache-${cache}-${access}`;
+}
+
+/** Throws EntityAlreadyExists if other credentials have the name of one of the cache's users. */
+export function requireFreeNames(identities: Identities, configured: Keyring, cache: string): void {
+  const { users, serviceAccounts = [] } = identities;
+  for (const access of CACHE_ACCESSES) {
+    const name = cacheUserName(cache, access);
+    const others = users.filter((user) => !isCacheUser(user, name));
+    if (others.some((user) => user.name === name)) {
+      throw new S3Error("EntityAlreadyExists", {
+        message: `The user ${name} exists and does not belong to a cache. ` +
+          "Remove that user, or choose another name for the cache.",
+      });
+    }
+    const keys = [...others.flatMap(({ keys }) => keys), ...serviceAccounts];
+    if (keys.some(({ id }) => id === name) || configured.find(name)) throw keyTaken(name);
+  }
+}
+
+/** Creates whatever is missing of the users. An edited policy and other access keys are kept. */
+export function putCacheUsers(
+  draft: Draft,
+  cache: string,
+  changes: UserChanges,
+): CacheTokens & { readonly warnings: readonly string[] } {
+  const warnings: string[] = [];
+  const putUser = (access: CacheAccess): string => {
+    const name = cacheUserName(cache, access);
+    const old = findUser(draft.identities, name)?.keys.find(({ id }) => id === name);
+    const current = old && !changes.rotates ? unseal(draft.dataKey, old.secret, name) : undefined;
+    const declared = changes.secrets?.[access];
+    const secretKey = declared ?? current ?? newSecret(draft.random);
+    const { user, key } = putUserKey(draft, name, name, secretKey);
+    user.path = PATH;
+    if (!user.inline.some((policy) => policy.name === POLICY_NAME)) {
+      user.inline.push({ name: POLICY_NAME, document: policyOf(cache, access) });
+    }
+    if (declared !== undefined) key.isDeclared = true;
+    else if (changes.secrets !== undefined) delete key.isDeclared;
+    if (changes.rotates) {
+      Object.assign(key, { isActive: true, isSuspended: undefined });
+      if (key.isDeclared) warnings.push(restoredAtStartup(name));
+    }
+    if (!key.isActive) warnings.push(`the access key ${name} is disabled: --rotate replaces it`);
+    return `${name}:${secretKey}`;
+  };
+  return { writeToken: putUser("write"), readToken: putUser("read"), warnings };
+}
+
+/** Returns whether any user of the cache exists, which can outlive its bucket. */
+export function hasCacheUsers(identities: Identities, cache: string): boolean {
+  return CACHE_ACCESSES.some((access) => findUser(identities, cacheUserName(cache, access)));
+}
+
+/**
+ * Deletes the cache's users. A user that was given other access keys loses only the access key and
+ * the policy that the cache created.
+ */
+export function removeCacheUsers(
+  identities: Identities,
+  cache: string,
+): { readonly accessKeys: readonly string[]; readonly warnings: readonly string[] } {
+  const accessKeys: string[] = [];
+  const warnings: string[] = [];
+  for (const name of CACHE_ACCESSES.map((access) => cacheUserName(cache, access))) {
+    const user = findUser(identities, name);
+    if (user === undefined) continue;
+    if (user.keys.some(({ id }) => id === name)) accessKeys.push(name);
+    user.keys = user.keys.filter(({ id }) => id !== name);
+    user.inline = user.inline.filter((policy) => policy.name !== POLICY_NAME);
+    if (user.keys.length === 0) removeUser(identities, user);
+    else {
+      // A later cache of the same name must not grant its access to the remaining access keys.
+      user.path = "/";
+      warnings.push(`the user ${name} has other access keys, so it remains without its policy`);
+    }
+  }
+  return { accessKeys, warnings };
+}
+
+function findUser({ users }: Identities, name: string): User | undefined {
+  return users.find((user) => isCacheUser(user, name));
+}
+
+function isCacheUser(user: User, name: string): boolean {
+  return user.name === name && user.path === PATH;
+}
+
+function restoredAtStartup(accessKey: string): string {
+  return `the caches setting restores the secret key of ${accessKey} at the next start: ` +
+    "change it there too";
+}
+
+/**
+ * The first Deny holds even if a bucket policy, an ACL or an attached policy grants more. The
+ * others stop a token's holder from changing the secret key, and from deriving credentials that
+ * would survive a rotation. No policy can deny GetSessionToken, so its sessions are denied instead.
+ */
+function policyOf(cache: string, access: CacheAccess): string {
+  const Resource = [`${S3_ARN}${cache}`, `${S3_ARN}${cache}/*`];
+  return JSON.stringify({
+    Version: "2012-10-17",
+    Statement: [
+      { Effect: "Allow", Action: ACTIONS[access], Resource },
+      { Effect: "Deny", NotAction: ACTIONS[access], Resource },
+      { Effect: "Deny", Action: ["admin:*", "sts:*"], Resource: "*" },
+      {
+        Effect: "Deny",
+        Action: "*",
+        Resource: "*",
+        Condition: { Null: { "aws:TokenIssueTime": "false" } },
+      },
+    ],
+  });
+}

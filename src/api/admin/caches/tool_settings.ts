@@ -1,0 +1,76 @@
+/** The settings with which each build tool uses a cache. */
+
+import type { ToolSettings } from "./cache_types.ts";
+
+export interface CacheAddress {
+  /** The server's origin. */
+  readonly origin: string;
+  readonly name: string;
+  readonly region: string;
+  readonly token: string;
+}
+
+const SHELL = "in the environment";
+
+/** Returns the settings for builds that write. A comment in each says how a build only reads. */
+export function listToolSettings({ origin, name, region, token }: CacheAddress): ToolSettings[] {
+  const url = `${origin}/${name}`;
+  const accessKey = token.slice(0, token.indexOf(":"));
+  const secretKey = token.slice(accessKey.length + 1);
+  const isTls = origin.startsWith("https:");
+  const credentials = `export AWS_ACCESS_KEY_ID=${accessKey} AWS_SECRET_ACCESS_KEY=${secretKey}`;
+  return [
+    settings("Gradle", "in ~/.gradle/init.d/zs3.gradle", [
+      "gradle.settingsEvaluated { settings ->",
+      "  settings.buildCache.remote(HttpBuildCache) {",
+      `    url = "${url}/"`,
+      ...(isTls ? [] : ["    allowInsecureProtocol = true"]),
+      `    credentials.username = "${accessKey}"`,
+      `    credentials.password = "${secretKey}"`,
+      "    push = true // With the read token: false",
+      "  }",
+      "}",
+      "gradle.startParameter.buildCacheEnabled = true",
+    ]),
+    settings("Bazel", "in ~/.bazelrc", [
+      `build --remote_cache=${url}`,
+      `build --remote_header="Authorization=Bearer ${token}"`,
+      "# With the read token, add: build --noremote_upload_local_results",
+    ]),
+    settings("ccache", SHELL, [
+      `export CCACHE_REMOTE_STORAGE='${url}|bearer-token=${token}'`,
+      "# With the read token, append: |read-only",
+    ]),
+    settings("sccache", SHELL, [
+      `export SCCACHE_ENDPOINT=${origin} SCCACHE_BUCKET=${name} SCCACHE_REGION=${region}`,
+      credentials,
+    ]),
+    settings("Nx", SHELL, [
+      `export NX_SELF_HOSTED_REMOTE_CACHE_SERVER=${url}`,
+      `export NX_SELF_HOSTED_REMOTE_CACHE_ACCESS_TOKEN=${token}`,
+    ]),
+    settings("Turborepo", SHELL, [
+      `export TURBO_API=${url} TURBO_TEAM=${name}`,
+      `export TURBO_TOKEN=${token}`,
+      "# With the read token, add: export TURBO_CACHE=local:rw,remote:r",
+    ]),
+    settings("vcpkg", SHELL, [
+      `export VCPKG_BINARY_SOURCES='clear;http,${url}/{sha}.zip,readwrite,Authorization: Bearer ${token}'`,
+      "# With the read token, replace readwrite with read",
+    ]),
+    settings("BuildKit", "in a shell", [
+      credentials,
+      `cache=type=s3,endpoint_url=${origin},bucket=${name},region=${region},use_path_style=true`,
+      'docker buildx build --cache-from "$cache" --cache-to "$cache,mode=max" .',
+      "# With the read token, leave out --cache-to",
+    ]),
+    settings("S3 clients and cache actions", SHELL, [
+      `export AWS_ENDPOINT_URL=${origin} AWS_REGION=${region} # The bucket is ${name}.`,
+      credentials,
+    ]),
+  ];
+}
+
+function settings(tool: string, place: string, lines: readonly string[]): ToolSettings {
+  return { tool, place, text: lines.join("\n") };
+}

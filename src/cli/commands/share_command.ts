@@ -1,0 +1,53 @@
+/** `zs3 share BUCKET/KEY`: prints a presigned URL with which anyone can download an object. */
+
+import { AwsV4Signer } from "aws4fetch";
+import type { PublicAddress } from "../../api/admin/public_address.ts";
+import { StartError } from "../../base/start_error.ts";
+import { type Config, DEFAULT_REGION } from "../../server/config/config.ts";
+import { UsageError } from "../../server/config/usage_error.ts";
+import { isKey, isOperatorBucketName } from "../../store/names.ts";
+import { printWarning } from "../print.ts";
+import { callAdminEndpoint, sendSigned } from "./admin_client.ts";
+
+/** Throws StartError unless the credentials can read the object now. */
+export async function share(config: Config, print: (line: string) => void): Promise<void> {
+  const [operand = ""] = config.operands;
+  const path = pathOf(operand);
+  const pair = config.keyPairs.find(({ role }) => role === "admin");
+  if (pair === undefined) {
+    throw new UsageError("set the credentials for the link in ZS3_ACCESS_KEY and ZS3_SECRET_KEY");
+  }
+  const address = await callAdminEndpoint<PublicAddress>(config, "GET", "/_zs3/address");
+  const { status } = await sendSigned(config, "HEAD", path);
+  if (status !== 200) throw new StartError(describeRefusal(status, operand));
+  const seconds = Math.floor(config.linkLifetimeMs / 1000);
+  const { url } = await new AwsV4Signer({
+    accessKeyId: pair.accessKeyId,
+    secretAccessKey: pair.secretKey,
+    region: config.region ?? DEFAULT_REGION,
+    service: "s3",
+    url: `${config.serverUrl ?? address.url}${path}?X-Amz-Expires=${seconds}`,
+    signQuery: true,
+  }).sign();
+  const expires = new Date(Date.now() + seconds * 1000).toISOString();
+  print(config.check.isJson ? JSON.stringify({ url: url.href, expires }) : url.href);
+  if (config.serverUrl === undefined) address.warnings.forEach(printWarning);
+}
+
+/** Converts `BUCKET/KEY` or `s3://BUCKET/KEY` to the path of a URL. */
+function pathOf(operand: string): string {
+  const [bucket = "", ...parts] = operand.replace(/^s3:\/\//, "").split("/");
+  if (!isOperatorBucketName(bucket) || !isKey(parts.join("/"))) {
+    throw new UsageError(`${JSON.stringify(operand)} must name an object as BUCKET/KEY`);
+  }
+  if (parts.includes(".")) {
+    throw new UsageError('a key with the path component "." has no link that a browser can open');
+  }
+  return `/${bucket}/${parts.map(encodeURIComponent).join("/")}`;
+}
+
+function describeRefusal(status: number, operand: string): string {
+  if (status === 404) return `there is no object ${operand}`;
+  if (status === 403) return `these credentials may not read ${operand}, or it does not exist`;
+  return `a link cannot download ${operand}: the server answers with status ${status}`;
+}

@@ -1,0 +1,45 @@
+/** Applies the setting `caches`, and connects the admin endpoints for caches to the server. */
+
+import type { CacheView } from "../api/admin/caches/cache_types.ts";
+import type { CacheServices } from "../api/admin/caches/put_cache.ts";
+import { invalidArgument } from "../api/protocol/invalid_argument.ts";
+import { systemRandom } from "../base/async/clock.ts";
+import { S3Error } from "../base/errors.ts";
+import { StartError } from "../base/start_error.ts";
+import { parseCacheLimits } from "./config/caches.ts";
+import type { Config } from "./config/config.ts";
+import { ValueError } from "./config/usage_error.ts";
+
+/** Writes nothing if the caches are already in effect. Throws StartError for a conflict. */
+export async function declareCaches(
+  { caches, keyPairs }: Pick<Config, "caches" | "keyPairs">,
+  services: Omit<CacheServices, "random">,
+): Promise<void> {
+  const owner = keyPairs.find(({ role }) => role === "admin")?.accessKeyId;
+  for (const spec of caches) {
+    const { putCache } = await import("../api/admin/caches/put_cache.ts");
+    try {
+      await putCache({ ...services, random: systemRandom }, spec, owner);
+    } catch (cause) {
+      if (!(cause instanceof S3Error)) throw cause;
+      // The status reports a lockout, and the administrator can still use the server.
+      if (services.identities.store.findProblem() !== undefined) return;
+      const advice = `Remove ${spec.name} from the caches setting to start the server.`;
+      throw new StartError(`cannot create the cache ${spec.name}: ${cause.message} ${advice}`, {
+        cause,
+      });
+    }
+  }
+}
+
+export function createCacheView(): CacheView {
+  return {
+    parseLimits(request) {
+      try {
+        return parseCacheLimits(request);
+      } catch (error) {
+        throw error instanceof ValueError ? invalidArgument(`${error.message}.`) : error;
+      }
+    },
+  };
+}
