@@ -23,15 +23,17 @@ export async function listBuckets(): Promise<void> {
     /^plain 0 0 /,
     /^site Public 0 0 /,
   ];
+  const readRows = () =>
+    visit.page.$$eval(
+      "tbody tr",
+      (all) => all.map((row) => row.innerText.replace(/\s+/g, " ").trim()),
+    );
   let rows = [];
   let reloadMs = Date.now() + 5_000;
   await until(async () => {
     // The page shows the totals and the state of the copy as they were when it was loaded.
     if (Date.now() > reloadMs) [reloadMs] = [Date.now() + 10_000, await visit.page.reload()];
-    rows = await visit.page.$$eval(
-      "tbody tr",
-      (all) => all.map((row) => row.innerText.replace(/\s+/g, " ").trim()),
-    );
+    rows = await readRows();
     return expected.every((pattern, at) => pattern.test(rows[at]));
   }, () => `the rows: ${rows.join("\n")}`);
 
@@ -40,5 +42,31 @@ export async function listBuckets(): Promise<void> {
   await visit.press("Rename");
   await visit.sees("its date becomes today");
   await visit.sees("will take twice the space");
+  await visit.press("Cancel");
+
+  await visit.page.evaluate(failRequests, [
+    "/site?acl",
+    "/site?policyStatus",
+    "/kept?versioning",
+    "/kept?quota",
+    "/_zs3/replication",
+  ]);
+  await visit.follow("Buckets");
+  await visit.sees("Public access unknown");
+  await visit.sees("The state of replication is unknown");
+  await until(async () => {
+    rows = await readRows();
+    return /^kept Versioning unknown 1 .* Quota unknown/.test(rows[0]) &&
+      /^plain 0 0 /.test(rows[1]) && /^site Public access unknown 0 0 /.test(rows[2]);
+  }, () => `the rows: ${rows.join("\n")}`);
   assertEquals(visit.faults, []);
+}
+
+/** Runs in the page, and answers the requests whose URL contains one of `parts` with 503. */
+function failRequests(parts: string[]): void {
+  const send = globalThis.fetch;
+  globalThis.fetch = (url, init) =>
+    parts.some((part) => String(url).includes(part))
+      ? Promise.resolve(new Response(null, { status: 503 }))
+      : send(url, init);
 }

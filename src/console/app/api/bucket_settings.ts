@@ -55,12 +55,20 @@ export async function writeSetting(
   );
 }
 
-/** Parses the quota setting. A bucket without a quota has 0 bytes. */
-export function quotaOf(document: string | undefined): { bytes: number; whenFull: string } {
-  if (document === undefined) return { bytes: 0, whenFull: "refuse" };
+export interface QuotaSetting {
+  /** The limit, or 0 if there is none. */
+  readonly bytes: number;
+  readonly whenFull: string;
+  /** The expiry of unused objects as the server wrote it, or "" if there is none. */
+  readonly unusedSeconds: string;
+}
+
+export function quotaOf(document: string | undefined): QuotaSetting {
+  if (document === undefined) return { bytes: 0, whenFull: "refuse", unusedSeconds: "" };
   const root = parseXml(document);
   const bytes = Number(textOf(root, "StorageQuota"));
-  return { bytes, whenFull: textOf(root, "WhenFull") || "refuse" };
+  const whenFull = textOf(root, "WhenFull") || "refuse";
+  return { bytes, whenFull, unusedSeconds: textOf(root, "UnusedSeconds") };
 }
 
 /** Returns "Enabled", "Suspended", or "" for a bucket that has never been versioned. */

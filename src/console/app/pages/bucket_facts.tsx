@@ -1,33 +1,34 @@
 /** The facts that the list of buckets shows about each: its access, versions, copies and quota. */
 
 import type { TargetReport } from "../../../jobs/replication/target_report.ts";
-import { quotaOf, readSetting, readVersioning } from "../api/bucket_settings.ts";
+import { quotaOf, readSetting, type SettingName } from "../api/bucket_settings.ts";
 import type { BucketTotal } from "../api/buckets.ts";
 import type { Client } from "../api/client.ts";
 import { parseXml, textOf } from "../api/xml.ts";
 import { formatBytes } from "../parts/format.ts";
 
-/** A setting that the user may not read counts as absent. */
+/** A fact is "unknown" if its request failed or was refused. */
 export interface BucketFacts {
-  readonly isPublic: boolean;
-  readonly isVersioned: boolean;
+  readonly isPublic: boolean | "unknown";
+  readonly isVersioned: boolean | "unknown";
   /** The quota, or 0 if there is none. */
-  readonly quotaBytes: number;
+  readonly quotaBytes: number | "unknown";
 }
 
 export async function readFacts(client: Client, bucket: string): Promise<BucketFacts> {
-  const [acl, status, versioning, quota] = await Promise.all([
-    readSetting(client, bucket, "acl"),
-    readSetting(client, bucket, "policyStatus"),
-    readVersioning(client, bucket),
-    readSetting(client, bucket, "quota"),
-  ].map((request) => request.catch(() => undefined)));
-  return {
-    isPublic: acl?.includes("/groups/global/AllUsers") === true ||
-      (status !== undefined && textOf(parseXml(status), "IsPublic") === "true"),
-    isVersioned: versioning === "Enabled",
-    quotaBytes: quotaOf(quota).bytes,
-  };
+  const read = <Fact,>(name: SettingName, parse: (document: string | undefined) => Fact) =>
+    readSetting(client, bucket, name).then(parse).catch(() => "unknown" as const);
+  const fieldOf = (document: string | undefined, name: string) =>
+    document && textOf(parseXml(document), name);
+  const [byAcl, byPolicy, isVersioned, quotaBytes] = await Promise.all([
+    read("acl", (acl) => acl?.includes("/groups/global/AllUsers") === true),
+    read("policyStatus", (status) => fieldOf(status, "IsPublic") === "true"),
+    read("versioning", (versioning) => fieldOf(versioning, "Status") === "Enabled"),
+    read("quota", (quota) => quotaOf(quota).bytes),
+  ]);
+  // Either document can make a bucket public, but only both show that it is private.
+  const isPublic = byAcl === true || byPolicy === true || byAcl || byPolicy;
+  return { isPublic, isVersioned, quotaBytes };
 }
 
 interface BadgesProps {
@@ -42,8 +43,10 @@ export function BucketBadges({ facts, targets }: BadgesProps) {
   const isPartial = active.every(({ rules }) => rules.every((one) => !one.isEnabled || one.prefix));
   return (
     <span class="badges">
-      {facts?.isPublic && <span class="badge">Public</span>}
-      {facts?.isVersioned && <span class="badge plain">Versioned</span>}
+      {facts?.isPublic === true && <span class="badge">Public</span>}
+      {facts?.isPublic === "unknown" && <span class="badge">Public access unknown</span>}
+      {facts?.isVersioned === true && <span class="badge plain">Versioned</span>}
+      {facts?.isVersioned === "unknown" && <span class="badge plain">Versioning unknown</span>}
       {active.length > 0 && (isCopied
         ? <span class="badge plain">{isPartial ? "Partly copied" : "Copied"}</span>
         : <span class="badge">Copy needs attention</span>)}
@@ -58,19 +61,21 @@ interface SizeProps {
 
 export function BucketSize({ total: { bytes, noncurrentBytes, isLowerBound }, facts }: SizeProps) {
   const allBytes = bytes + (noncurrentBytes ?? 0);
-  const lacksVersions = noncurrentBytes === undefined && facts?.isVersioned === true;
+  const lacksVersions = noncurrentBytes === undefined && facts?.isVersioned !== false;
   const least = isLowerBound ? "> " : "";
-  const percent = facts?.quotaBytes ? Math.floor(100 * allBytes / facts.quotaBytes) : undefined;
+  const quotaBytes = facts?.quotaBytes ?? 0;
   return (
     <>
       {least + formatBytes(bytes)}
       {allBytes > bytes && <div class="hint">{least + formatBytes(allBytes)} with versions</div>}
-      {facts !== undefined && percent !== undefined && (
-        <div class="hint">
-          {lacksVersions ? "> " : least}
-          {percent}% of {formatBytes(facts.quotaBytes)}
-        </div>
-      )}
+      {quotaBytes === "unknown"
+        ? <div class="hint">Quota unknown</div>
+        : quotaBytes > 0 && (
+          <div class="hint">
+            {lacksVersions ? "> " : least}
+            {Math.floor(100 * allBytes / quotaBytes)}% of {formatBytes(quotaBytes)}
+          </div>
+        )}
     </>
   );
 }

@@ -11,6 +11,7 @@ import {
   readTotals,
 } from "../api/buckets.ts";
 import type { Client } from "../api/client.ts";
+import { hasCode, messageOf } from "../api/server_error.ts";
 import { Button } from "../parts/button.tsx";
 import { useClient } from "../parts/client_context.ts";
 import { Dialog } from "../parts/dialog.tsx";
@@ -43,7 +44,8 @@ export function BucketsPage() {
   const named = useLoad((signal) => findFolders(client, signal), []).value;
   const shown = (buckets ?? []).filter(({ name }) => name.includes(search.trim().toLowerCase()));
   const facts = useFacts(shown.slice(0, COUNTED_MAX));
-  const targets = useLoad((signal) => listTargets(client, signal), []).value?.targets ?? [];
+  const replication = useLoad((signal) => listTargets(client, signal), []);
+  const targets = replication.value?.targets ?? [];
   if (error !== undefined) return <Failure error={error} onRetry={reload} />;
   if (buckets === undefined || (buckets.length === 0 && named === undefined)) return <Loading />;
   const folders = (named ?? []).filter(({ bucket, prefix }) =>
@@ -77,6 +79,17 @@ export function BucketsPage() {
         </Empty>
       )}
       {buckets.length > 0 && <BucketTable buckets={shown} {...{ totals, facts, targets }} />}
+      {shown.length > COUNTED_MAX && (
+        <p class="toolbar hint">
+          Public access, versioning and quotas are shown only for the first {COUNTED_MAX}{" "}
+          buckets. Search for a bucket to see its own.
+        </p>
+      )}
+      {!isEmpty && replication.error !== undefined && !hasCode(replication.error, "403") && (
+        <p class="toolbar hint">
+          The state of replication is unknown. {messageOf(replication.error)}
+        </p>
+      )}
       {ageSeconds >= STALE_SECONDS && (
         <p class="toolbar hint">The objects were counted {formatAge(ageSeconds)}.</p>
       )}
@@ -110,6 +123,7 @@ function useFacts(buckets: readonly Bucket[]): ReadonlyMap<string, BucketFacts> 
 }
 
 function BucketTable({ buckets, totals, facts, targets }: BucketTableProps) {
+  const unknown = totals && <span class="hint">Unknown</span>;
   return (
     <table class="list">
       <thead>
@@ -139,9 +153,9 @@ function BucketTable({ buckets, totals, facts, targets }: BucketTableProps) {
                   targets={targets.filter(({ bucket }) => bucket === name)}
                 />
               </td>
-              <td class="number">{total && least + formatCount(total.objects)}</td>
+              <td class="number">{total ? least + formatCount(total.objects) : unknown}</td>
               <td class="number">
-                {total && <BucketSize total={total} facts={facts.get(name)} />}
+                {total ? <BucketSize total={total} facts={facts.get(name)} /> : unknown}
               </td>
               <td class="wide-only" title={formatDateTime(created)}>{formatDate(created)}</td>
               <td class="actions">

@@ -47,7 +47,9 @@ function QuotaDialog({ setting, onClose }: DialogProps) {
     const bytes = Math.round(Number(size) * GB);
     if (!(bytes >= 0)) throw new Error("The size must be a number.");
     const limit = leaf("StorageQuota", String(bytes));
-    await setting.write(element("Quota", limit, leaf("WhenFull", whenFull)));
+    const keepsExpiry = whenFull === "evict" && before.unusedSeconds !== "";
+    const expiry = keepsExpiry ? [leaf("UnusedSeconds", before.unusedSeconds)] : [];
+    await setting.write(element("Quota", limit, leaf("WhenFull", whenFull), ...expiry));
   };
   return (
     <Dialog title="Size limit" action="Save" onClose={onClose} onSubmit={submit}>
