@@ -45,6 +45,7 @@ export const LIMITS = {
   postFieldsBytesMax: 20 * KiB, // the form fields that precede the file in a browser POST
   postFieldsMsMax: 30_000, // the time allowed for those fields to arrive
   archiveEntriesMax: 100_000,
+  bazelMessageBytesMax: 16 * MiB, // the result of one action, with the trees of its directories
   grantsMax: 100,
   policyBytesMax: 20 * KiB,
   // Users, temporary credentials, and tokens of identity providers.

@@ -1,14 +1,32 @@
 /** The HTTP cache of Bazel: https://bazel.build/remote/caching#http-caching */
 
+import { eachLimited, TimeSlice } from "../../base/async/concurrency.ts";
 import { S3Error } from "../../base/errors.ts";
+import { LIMITS } from "../../base/limits.ts";
+import { findObject } from "../../store/find_object.ts";
+import type { BodyMemory } from "../admission/body_memory.ts";
+import type { ObjectOperation } from "../protocol/operation.ts";
+import type { Call } from "../s3/call.ts";
+import {
+  ACTION_RESULT,
+  type BlobReference,
+  findReferences,
+  type Schema,
+  TREE,
+} from "./action_result.ts";
 import type { Protocol } from "./protocol.ts";
+
+const SHA256 = /^[0-9a-f]{64}$/;
+const CONCURRENT_LOOKUPS = 16;
+/** The memory for a message and its parsed references, as a multiple of the message's size. */
+const MEMORY_FACTOR = 3;
 
 /** The content-addressable store, whose entries are named after their SHA-256. */
 export const BAZEL_BLOBS: Protocol = {
   keys: /(?:^|\/)cas\/[^/]+$/,
   prepareWrite(headers, key) {
     const name = key.slice(key.lastIndexOf("/") + 1);
-    if (!/^[0-9a-f]{64}$/.test(name)) {
+    if (!SHA256.test(name)) {
       throw new S3Error("InvalidDigest", {
         message: "The name of an entry in cas/ must be its SHA-256, as 64 lowercase hex digits.",
       });
@@ -16,3 +34,74 @@ export const BAZEL_BLOBS: Protocol = {
     headers.set("x-amz-checksum-sha256", Uint8Array.fromHex(name).toBase64());
   },
 };
+
+/**
+ * The action cache, whose entries name blobs. Bazel may download those blobs much later in the
+ * build, and must then start again if one is gone. An entry is therefore a miss unless all its
+ * blobs exist. Looking them up counts as a use, which makes them the last to be evicted.
+ */
+export const BAZEL_ACTIONS: Protocol = {
+  keys: /(?:^|\/)ac\/[0-9a-f]{64}$/,
+  checkRead: (call, memory) => new BlobCheck(call, memory).run(),
+};
+
+/** Checks the blobs of one action, and reads at most LIMITS.bazelMessageBytesMax to do so. */
+class BlobCheck {
+  readonly #call: Call<ObjectOperation>;
+  readonly #memory: BodyMemory;
+  /** The prefix of the blobs' keys, which is next to the action's `ac/`. */
+  readonly #prefix: string;
+  readonly #trees = new Set<string>();
+  readonly #turn = new TimeSlice();
+  #bytesLeft: number = LIMITS.bazelMessageBytesMax;
+
+  constructor(call: Call<ObjectOperation>, memory: BodyMemory) {
+    this.#call = call;
+    this.#memory = memory;
+    this.#prefix = call.operation.key.replace(/ac\/[^/]+$/, "cas/");
+  }
+
+  /** Throws NoSuchKey unless the action and all of its blobs exist. */
+  async run(): Promise<void> {
+    await this.#checkMessage(this.#call.operation.key, ACTION_RESULT);
+    for (const key of this.#trees) await this.#checkMessage(key, TREE);
+  }
+
+  async #checkMessage(key: string, schema: Schema): Promise<void> {
+    const { operation: { bucket }, services: { store }, caller } = this.#call;
+    using object = await store.open({ bucket, key });
+    this.#bytesLeft -= object.info.size;
+    if (this.#bytesLeft < 0) throw miss("The action's result is too large to be checked.");
+    const bytes = object.info.size * MEMORY_FACTOR;
+    using _reservation = await this.#memory.take(bytes, caller, bytes);
+    const body = object.body();
+    const message = body instanceof Uint8Array ? body : await new Response(body).bytes();
+    const references = findReferences(message, schema);
+    if (references === undefined && schema === TREE) throw miss("The action names a broken tree.");
+    // Other tools, such as ccache with layout=bazel, store data in ac/ that names no blobs.
+    await this.#requireAll(references ?? []);
+  }
+
+  async #requireAll(references: readonly BlobReference[]): Promise<void> {
+    let failure: { readonly error: unknown } | undefined;
+    await eachLimited(references, CONCURRENT_LOOKUPS, async (reference) => {
+      if (failure === undefined) {
+        await this.#require(reference).catch((error) => failure ??= { error });
+      }
+    });
+    if (failure !== undefined) throw failure.error;
+  }
+
+  async #require({ kind, hash, size }: BlobReference): Promise<void> {
+    const { operation: { bucket }, services: { store } } = this.#call;
+    while (this.#turn.isOver) await this.#turn.rest();
+    const key = this.#prefix + hash;
+    const blob = SHA256.test(hash) ? await findObject(store, { bucket, key }) : undefined;
+    if (blob?.size !== size) throw miss("The action names a blob that is not in the cache.");
+    if (kind === "tree") this.#trees.add(key);
+  }
+}
+
+function miss(message: string): S3Error {
+  return new S3Error("NoSuchKey", { message });
+}

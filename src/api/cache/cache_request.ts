@@ -16,7 +16,7 @@ import { USER_METADATA_PREFIX } from "../s3/objects/object_meta.ts";
 import { findHostBucket, parseAddress, recognize, type Recognized } from "../s3/recognize.ts";
 import type { Progress } from "../s3/request_log.ts";
 import type { ServerState } from "../server_state.ts";
-import { BAZEL_BLOBS } from "./bazel.ts";
+import { BAZEL_ACTIONS, BAZEL_BLOBS } from "./bazel.ts";
 import { NX } from "./nx.ts";
 import { type Protocol, SHARED_STATUSES } from "./protocol.ts";
 import { TURBOREPO } from "./turborepo.ts";
@@ -30,7 +30,7 @@ export interface CacheRequest {
 
 type ObjectAddress = Extract<Address, { kind: "object" }>;
 
-const PROTOCOLS: readonly Protocol[] = [BAZEL_BLOBS, NX, TURBOREPO];
+const PROTOCOLS: readonly Protocol[] = [BAZEL_ACTIONS, BAZEL_BLOBS, NX, TURBOREPO];
 /** The protocol of Gradle, ccache and vcpkg, which applies to all other keys. */
 const PLAIN: Protocol = { keys: /./ };
 const METHODS: readonly string[] = ["GET", "HEAD", "PUT", "DELETE"];
