@@ -15,8 +15,8 @@ export async function copy<Blob>(
   core: StoreCore<Blob>,
   request: api.CopyRequest,
 ): Promise<api.ObjectInfo> {
-  core.quotas?.noteRead(request.from);
   return await core.withObject(request.from, async (source) => {
+    core.quotas?.noteRead(source.info);
     const old = source.info.meta.encryption;
     requireCustomerKey(old, request.sourceKey);
     const plan = request.plan(source.info);

@@ -6,6 +6,7 @@
 import { minioMetadata } from "./minio_metadata.ts";
 import type { Change, KeyState, Rule, Stamp, Version } from "./model.ts";
 import type { Cause, ObjectInfo, ObjectMeta, Target } from "./object_store.ts";
+import type { KeyChange } from "./quota.ts";
 import { versionIdOf } from "./version_id.ts";
 
 export const EVENT_NAMES = [
@@ -105,8 +106,8 @@ export interface ChangeEffects {
   /** Whether a live listener needs `event` even if no notification rule matches. */
   readonly isListening: boolean;
   event?: ObjectEvent | undefined;
-  /** The bytes freed by the change. It is set only if the bucket has a quota. */
-  freed?: number;
+  /** The change in size. It is set only if the bucket has a quota. */
+  resized?: KeyChange | undefined;
 }
 
 /**
@@ -123,7 +124,7 @@ export function withEvents<Blob, Answer>(
   return (state, stamp) => {
     const decision = rule(state, stamp);
     const { settings } = state.bucket;
-    if (settings?.quota !== undefined) effects.freed = freedBy(state, decision.change);
+    if (settings?.quota !== undefined) effects.resized = findResize(state, stamp, decision.change);
     const text = settings?.notification;
     if (text === undefined && !effects.isListening) return decision;
     const event = findEvent(state, stamp, decision.change, name, cause);
@@ -154,9 +155,20 @@ function findRemoved<Blob>(
   );
 }
 
-function freedBy<Blob>(state: KeyState, change: Change<Blob>): number {
+function findResize<Blob>(
+  state: KeyState,
+  { timeMs }: Stamp,
+  change: Change<Blob>,
+): KeyChange | undefined {
   const removed = findRemoved(state, change);
-  return removed?.kind === "object" ? removed.info.size : 0;
+  const key = (change.add ?? removed)?.info.key;
+  return key === undefined ? undefined : {
+    key,
+    ...(change.add?.kind === "object" && { addedBytes: change.add.info.size }),
+    freedBytes: removed?.kind === "object" ? removed.info.size : 0,
+    isVersioned: state.bucket.versioning !== undefined,
+    timeMs: Math.max(timeMs, change.add?.info.modifiedMs ?? timeMs),
+  };
 }
 
 function changedObject<Blob>({ add, update }: Change<Blob>): ObjectInfo | undefined {

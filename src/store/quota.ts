@@ -1,6 +1,6 @@
 /** Defines bucket quotas, and the interface through which a store enforces them. */
 
-import type { BucketSettings, Target } from "./object_store.ts";
+import type { BucketSettings, ObjectInfo, UploadTarget } from "./object_store.ts";
 
 export interface Quota {
   /** The limit on the total size of all versions and of the parts of incomplete uploads. */
@@ -17,14 +17,28 @@ export interface Reservation extends Disposable {
   fill(): void;
 }
 
+/** The effect of a write or deletion on the size of a key. An interface would not be JSON. */
+export type KeyChange = {
+  readonly key: string;
+  /** The size of the new object, if there is one. */
+  readonly addedBytes?: number;
+  readonly freedBytes: number;
+  /** Whether the key may have other versions. */
+  readonly isVersioned: boolean;
+  readonly timeMs: number;
+};
+
 /** The quota accounting that a store consults before it accepts bytes. */
 export interface QuotaTracker {
   /** Reserves space in a bucket that has a quota. Throws XMinioAdminBucketQuotaExceeded. */
   reserve(bucket: string, quota: Quota, bytes: number): Promise<Reservation>;
-  /** Records that bytes were deleted from a bucket that has a quota. */
-  free(bucket: string, bytes: number): void;
+  /** Records a change in a bucket that has a quota. */
+  noteChange(bucket: string, change: KeyChange): void;
   /** Records that an object was read. */
-  noteRead(target: Target): void;
+  noteRead(object: ObjectInfo): void;
+  /** Records a new part, or with undefined the end of the upload. */
+  noteUpload(upload: UploadTarget, partBytes: number | undefined): void;
+  noteBucketDeleted(bucket: string): void;
 }
 
 /**

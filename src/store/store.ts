@@ -80,13 +80,15 @@ export class Store<Blob, Index extends KeyIndex<Blob> = KeyIndex<Blob>> implemen
 
   async deleteBucket(bucket: string): Promise<void> {
     await this.index.deleteBucket(bucket);
+    this.#core.quotas?.noteBucketDeleted(bucket);
     this.#notifyBucketEvent("BucketRemoved:*", bucket, undefined);
   }
 
   async head(target: api.VersionTarget): Promise<api.ObjectInfo> {
-    if (!target.isBackground) this.#core.quotas?.noteRead(target);
     const stored = await withStoredVersionId(this.index, target);
-    return rules.requireObject(await this.index.find(stored), target);
+    const info = rules.requireObject(await this.index.find(stored), target);
+    if (!target.isBackground) this.#core.quotas?.noteRead(info);
+    return info;
   }
 
   isDamaged(target: api.VersionTarget): Promise<boolean> {
@@ -97,11 +99,10 @@ export class Store<Blob, Index extends KeyIndex<Blob> = KeyIndex<Blob>> implemen
   }
 
   open(target: api.VersionTarget, customerKey?: CustomerKey): Promise<api.OpenObject> {
-    if (!target.isBackground) this.#core.quotas?.noteRead(target);
-    return this.#core.withObject(
-      target,
-      ({ info, blob }) => this.#core.sealed.open(info, blob, customerKey),
-    );
+    return this.#core.withObject(target, ({ info, blob }) => {
+      if (!target.isBackground) this.#core.quotas?.noteRead(info);
+      return this.#core.sealed.open(info, blob, customerKey);
+    });
   }
 
   /**

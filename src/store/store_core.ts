@@ -47,7 +47,7 @@ export class StoreCore<Blob> {
     const queuing = withReplication(withEvents(rule, name, cause, effects), target.key);
     const answer = await this.index.change(target, queuing);
     if (effects.event !== undefined) this.listeners.notify(effects.event);
-    if (effects.freed !== undefined) this.quotas?.free(target.bucket, effects.freed);
+    if (effects.resized !== undefined) this.quotas?.noteChange(target.bucket, effects.resized);
     return answer;
   }
 

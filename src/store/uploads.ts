@@ -50,7 +50,9 @@ export async function putPart<Blob>(
     const { size, etag } = plainBytes(written);
     const mark = stored !== undefined && encryption === undefined ? OWN_KEY_MARK : "";
     const part = { number, size, etag: etag + mark, ...facts };
-    return unmarked(await core.index.putPart(request, part, blob));
+    const info = await core.index.putPart(request, part, blob);
+    core.quotas?.noteUpload(request, size);
+    return unmarked(info);
   });
 }
 
@@ -106,6 +108,7 @@ export async function completeUpload<Blob>(
       const rule = rules.completeUpload(draft, request);
       const event = "ObjectCreated:CompleteMultipartUpload";
       const info = await core.change(request, rule, event, request.cause);
+      core.quotas?.noteUpload(request, undefined);
       await core.blobs.discard(draft.blob); // no effect unless a concurrent completion won
       return info;
     };
@@ -119,6 +122,7 @@ export async function abortUpload<Blob>(
   target: api.UploadTarget,
 ): Promise<void> {
   if (!await core.index.removeUpload(target)) throw new S3Error("NoSuchUpload");
+  core.quotas?.noteUpload(target, undefined);
 }
 
 /**

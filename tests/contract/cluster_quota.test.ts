@@ -24,11 +24,11 @@ async function openNodes(whenFull: "evict" | "refuse") {
         timers: systemTimers,
         log: silentLog,
         folder: `${temp.path}/${index}`,
-        fetchPeerReads: (bucket) => node.reads.ask(bucket),
+        fetchPeerReads: (bucket, keys) => node.reads.ask(bucket, keys),
       }),
     );
     node.store.quotas = quotas;
-    node.reads.own = (bucket) => quotas.readsOf(bucket);
+    node.reads.own = (bucket, keys) => quotas.readsOf(bucket, keys);
     return node.store;
   });
   const [first, second, third] = stores;
@@ -56,7 +56,6 @@ async function keysOf(store: ObjectStore): Promise<string[]> {
 Deno.test("eviction considers the reads on all three nodes", async () => {
   await using nodes = await openNodes("evict");
   const { first, second, third, time } = nodes;
-  // A node tracks reads only after it has learned of the bucket's quota.
   await put(third, "a");
   for (const key of ["b", "c", "d"]) await put(first, key);
   time.nowMs += 5000;

@@ -1,34 +1,58 @@
 /**
- * Exchanges the nodes' records of recent reads, so that a full bucket evicts the objects that are
+ * Carries the nodes' records of the use of caches, so that a full cache evicts the objects that are
  * least recently used across the whole cluster.
  */
 
-import type { Reply } from "../transport/transport.ts";
 import type { JsonObject } from "../../base/json.ts";
-import type { Peers } from "./peers.ts";
+import type { KeyChange } from "../../store/quota.ts";
+import type { Reply } from "../transport/transport.ts";
 import type { MemberKey } from "./member.ts";
+import type { Peers } from "./peers.ts";
 
 export class PeerReads {
-  /** Returns this node's encoded record of the reads in a bucket. */
-  own: (bucket: string) => Uint8Array<ArrayBuffer> | undefined = () => undefined;
-  readonly #peers: Pick<Peers, "ask">;
+  /** Returns this node's encoded last uses of the keys. Release 0.3.0 names no keys. */
+  own: (bucket: string, keys?: readonly string[]) => Uint8Array<ArrayBuffer> | undefined = () =>
+    undefined;
+  /** Receives the changes that another node has announced. */
+  onChanges: (bucket: string, changes: readonly KeyChange[]) => void = () => {};
+  readonly #peers: Pick<Peers, "ask" | "isSuspect">;
   readonly #others: () => readonly MemberKey[];
 
-  constructor(peers: Pick<Peers, "ask">, others: () => readonly MemberKey[]) {
+  constructor(peers: Pick<Peers, "ask" | "isSuspect">, others: () => readonly MemberKey[]) {
     this.#peers = peers;
     this.#others = others;
   }
 
   /** Returns the records of the other nodes that respond. */
-  async ask(bucket: string): Promise<readonly Uint8Array[]> {
-    const ask = (member: MemberKey) => this.#peers.ask(member, "bucket.reads", { bucket });
-    return (await Promise.all(this.#others().map(ask))).map((reply) => reply?.body).filter((body) =>
-      body !== undefined
+  async ask(bucket: string, keys?: readonly string[]): Promise<readonly Uint8Array[]> {
+    const data = { bucket, ...(keys && { keys }) };
+    // Writers may be waiting, so a node that has just failed to answer is not asked.
+    const asked = this.#others().filter((member) => !this.#peers.isSuspect(member));
+    const replies = await Promise.all(
+      asked.map((one) => this.#peers.ask(one, "bucket.reads", data)),
     );
+    return replies.map((reply) => reply?.body).filter((body) => body !== undefined);
   }
 
-  answer(data: JsonObject): Reply {
-    const body = this.own(String(data["bucket"]));
+  /** Sends changes to the other nodes. Nodes of release 0.3.0 refuse the call. */
+  async announce(bucket: string, changes: readonly KeyChange[]): Promise<void> {
+    const data = { bucket, changes };
+    await Promise.all(this.#others().map((one) => this.#peers.ask(one, "cache.changed", data)));
+  }
+
+  answer({ bucket, keys }: JsonObject): Reply {
+    const body = this.own(String(bucket), Array.isArray(keys) ? keys.map(String) : undefined);
     return { data: {}, ...(body && { body }) };
   }
+
+  answerChanges({ bucket, changes }: JsonObject): Reply {
+    if (Array.isArray(changes)) this.onChanges(String(bucket), changes.filter(isKeyChange));
+    return { data: {} };
+  }
+}
+
+function isKeyChange(value: unknown): value is KeyChange {
+  const { key, addedBytes = 0, freedBytes, isVersioned, timeMs } = Object(value);
+  return typeof key === "string" && typeof isVersioned === "boolean" &&
+    [addedBytes, freedBytes, timeMs].every((number) => Number.isFinite(number) && number >= 0);
 }

@@ -95,6 +95,10 @@ export function peerRequests(options: PeerRequestsOptions): PeerRequests {
       requireMember(as);
       return Promise.resolve(reads.answer(data));
     },
+    "cache.changed": ({ data }, as) => {
+      requireMember(as);
+      return Promise.resolve(reads.answerChanges(data));
+    },
     "events.listen": (_, as) => {
       requireMember(as);
       return listening.answer(as);

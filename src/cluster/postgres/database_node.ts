@@ -315,6 +315,7 @@ export class DatabaseNode implements AsyncDisposable {
     },
     "node.moved": () => this.registry.refresh(),
     "bucket.reads": ({ data }) => this.reads.answer(data),
+    "cache.changed": ({ data }) => this.reads.answerChanges(data),
     "events.listen": ({ data }) => {
       const { as } = data;
       if (!isMemberKey(as)) throw malformed("the sender's member key");

@@ -1,174 +1,264 @@
 /**
- * Frees space in a bucket by evicting the least recently used objects. Objects that are locked or
- * not yet replicated are skipped.
+ * Deletes the least recently used objects of a cache, a batch at a time. The table only proposes
+ * keys: each is checked against the store, and against the reads on the other nodes. Objects that
+ * are locked or not yet replicated are skipped.
  */
 
+import type { Clock } from "../../base/async/clock.ts";
+import { nextTurn } from "../../base/async/concurrency.ts";
+import { Semaphore } from "../../base/async/semaphore.ts";
+import type { Timers } from "../../base/async/timers.ts";
 import { S3Error } from "../../base/errors.ts";
 import { allVersions, infoOf } from "../../store/all_versions.ts";
-import { NULL_VERSION } from "../../store/version_id.ts";
+import { findObject } from "../../store/find_object.ts";
 import type { ListedVersionEntry, ObjectStore } from "../../store/object_store.ts";
+import { NULL_VERSION } from "../../store/version_id.ts";
 import { BEING_COPIED, COPY_CHECK_BATCH, type CopyGuard } from "../replication/copy_guard.ts";
+import { sizeOf } from "./bucket_size.ts";
+import type { Use } from "./use_file.ts";
+import type { UseTable } from "./use_table.ts";
+
+/** The keys per batch, unless keys are being skipped. Writers to a full cache wait for a batch. */
+const EVICTION_BATCH = 128;
+/** The keys that are looked up, checked or deleted concurrently. */
+const EVICTION_GROUP = 32;
+/** The pause before skipped keys are examined again, as a multiple of the time that they took. */
+const SKIPPED_RETRY_SHARE = 20;
+const SKIPPED_RETRY_MS_MIN = 100;
+const CAUSE = { by: "lifecycle" } as const;
 
 export interface EvictionOptions {
   readonly store: ObjectStore;
   readonly bucket: string;
+  readonly table: UseTable;
+  readonly clock: Clock;
+  readonly timers: Timers;
   readonly copies?: Pick<CopyGuard, "open"> | undefined;
-  /** Returns the time of the key's last read, or 0 if it is unknown. */
-  readonly findReadMs: (key: string) => number;
+  /** Returns the time of each key's last use on the other nodes, or 0 if it is unknown. */
+  readonly findPeerUses: (keys: readonly string[]) => Promise<readonly number[]>;
 }
 
-export interface Evicted {
-  objects: number;
-  bytes: number;
-  /** The number of keys that were kept until they are replicated, and the first one's reason. */
+export interface Goal {
+  /** Returns the bytes that are still to be freed. */
+  readonly findBytes: () => number;
+  /** The time before which objects expire. Without it, objects of any age are evicted. */
+  readonly expiresBeforeMs?: number;
+  /** The minimum pause before skipped keys are examined again, which spares idle disks. */
+  readonly retryMs?: number;
+}
+
+/** The keys at the old end of the table that had to be kept. Batches begin after them. */
+export interface Skipped {
+  last: Use;
+  readonly startMs: number;
+  retryAtMs: number;
+  keys: number;
+  /** The number of keys that wait for replication, and the first one's reason. */
   held: number;
   holdReason?: string;
   /** Whether a key was kept only because its copy is under way. */
   isCopying?: boolean;
+  /** The first error for which a key was kept. */
+  error?: unknown;
 }
 
-/** A key with all its versions, newest first. */
 interface Candidate {
+  readonly use: Use;
+  /** All versions of the key, newest first. */
   readonly versions: readonly [ListedVersionEntry, ...ListedVersionEntry[]];
-  readonly usedMs: number;
-  readonly bytes: number;
 }
 
-/** A range of the minutes in which keys were last used. */
-interface Window {
-  readonly first: number;
-  readonly last: number;
-  /** The size of the keys that were used before the last minute. */
-  readonly olderBytes: number;
+/** A key that must be kept for now: for the sake of replication, after an error, or for a lock. */
+interface Kept {
+  readonly use: Use;
+  readonly hold?: string;
+  readonly error?: unknown;
 }
 
-const MINUTE_MS = 60_000;
-/** Bounds the memory. A minute with more keys than this is evicted in batches, by key. */
-const SORTED_KEYS_MAX = 10_000;
-/** The range of concurrent checks for copies. Writes wait for each round trip to the target. */
-const CHECKS_MIN = 16;
-const CHECKS_MAX = 128;
-const CAUSE = { by: "lifecycle" } as const;
+export class Eviction {
+  readonly counts = {
+    evictedObjects: 0,
+    evictedBytes: 0,
+    evictedAgeMsSum: 0,
+    lastEvictedAgeMs: undefined as number | undefined,
+    expiredObjects: 0,
+  };
+  readonly #options: EvictionOptions;
+  readonly #turn = new Semaphore(1);
+  #skipped: Skipped | undefined;
 
-/**
- * Evicts about `bytes` or more, as far as locks and replication allow. The bucket is not held in
- * memory: the first scan divides it into windows of about `bytes`, and each further scan deletes
- * from one window. The oldest window is enough unless some of its objects must be kept.
- */
-export async function evict(options: EvictionOptions, bytes: number): Promise<Evicted> {
-  const evicted: Evicted = { objects: 0, bytes: 0, held: 0 };
-  for (const window of await listWindows(options, bytes)) {
-    if (evicted.bytes >= bytes) break;
-    let olderLeft = window.olderBytes;
-    const older: Candidate[] = [];
-    const last: Candidate[] = [];
-    const removeOldest = async (from: Candidate[], pendingBytes: number): Promise<void> => {
-      const sorted = from.splice(0).sort((a, b) => a.usedMs - b.usedMs);
-      await removeUntil(options, sorted, evicted, bytes - pendingBytes);
+  constructor(options: EvictionOptions) {
+    this.#options = options;
+  }
+
+  get skipped(): Readonly<Skipped> | undefined {
+    return this.#skipped;
+  }
+
+  /** Makes the next batch begin with the skipped keys. */
+  retrySkipped(): void {
+    this.#skipped = undefined;
+  }
+
+  /** Works on one batch. Returns false if the goal is not reached, and no key is left to examine. */
+  async runBatch(goal: Goal): Promise<boolean> {
+    using _turn = await this.#turn.acquire(1);
+    const { table, timers } = this.#options;
+    const { retryAtMs = 0, startMs = 0 } = this.#skipped ?? {};
+    if (timers.elapsed() >= Math.max(retryAtMs, startMs + (goal.retryMs ?? SKIPPED_RETRY_MS_MIN))) {
+      this.retrySkipped();
+    }
+    for (let examined = 0; examined < EVICTION_BATCH && goal.findBytes() > 0;) {
+      await table.flush();
+      const uses = this.#select(goal);
+      if (uses.length === 0) return examined > 0 || goal.findBytes() <= 0;
+      await this.#examine(uses, goal);
+      examined += uses.length;
+    }
+    return true;
+  }
+
+  /** Lists the oldest keys that reach the goal, and as many more as have been skipped. */
+  #select({ findBytes, expiresBeforeMs = Infinity }: Goal): Use[] {
+    let [bytes, spare] = [findBytes(), this.#skipped?.keys ?? 0];
+    const limit = Math.min(EVICTION_BATCH + spare, COPY_CHECK_BATCH);
+    const selected: Use[] = [];
+    for (const use of this.#options.table.oldest(this.#skipped?.last).take(limit)) {
+      if (use.usedMs >= expiresBeforeMs || (bytes <= 0 && spare-- <= 0)) break;
+      selected.push(use);
+      bytes -= use.bytes;
+    }
+    return selected;
+  }
+
+  async #examine(uses: readonly Use[], goal: Goal): Promise<void> {
+    const startMs = this.#options.timers.elapsed();
+    const kept = new Map<Use, Kept>();
+    await this.#evict(await this.#confirm(uses, kept), goal, kept);
+    this.#skip(uses.flatMap((use) => kept.get(use) ?? []), startMs);
+    // A few unreadable objects must not stop the eviction, but an outage must.
+    const failed = kept.values().filter((one) => "error" in one).toArray();
+    if (failed.length >= EVICTION_GROUP) throw failed[0]?.error;
+  }
+
+  /** Finds the versions of the keys, and corrects the entries that prove to be out of date. */
+  async #confirm(uses: readonly Use[], kept: Map<Use, Kept>): Promise<Candidate[]> {
+    const { store, bucket, table, findPeerUses } = this.#options;
+    const [found, peerUses] = await Promise.all([
+      store.findBucket(bucket),
+      findPeerUses(uses.map(({ key }) => key)),
+    ]);
+    if (found === undefined) throw new S3Error("NoSuchBucket");
+    const confirm = async (use: Use, peerUsedMs: number): Promise<Candidate[]> => {
+      const { key } = use;
+      const [newest, ...noncurrent] = await this.#findVersions(key, found.versioning !== undefined);
+      if (!this.#isUnchanged(use)) return [];
+      if (newest === undefined) return table.set(key, undefined), [];
+      const versions = [newest, ...noncurrent] as const;
+      const usedMs = Math.max(use.usedMs, peerUsedMs, infoOf(newest).modifiedMs);
+      const bytes = sizeOf(versions);
+      if (usedMs === use.usedMs && bytes === use.bytes) return [{ use, versions }];
+      return table.set(key, { key, bytes, usedMs }), [];
     };
-    for await (const candidate of candidates(options)) {
-      const minute = Math.floor(candidate.usedMs / MINUTE_MS);
-      if (minute < window.first || minute > window.last) continue;
-      if (minute < window.last) olderLeft -= candidate.bytes;
-      (minute < window.last ? older : last).push(candidate);
-      if (older.length + last.length < SORTED_KEYS_MAX) continue;
-      await removeOldest(older, 0);
-      await removeOldest(last, Math.max(0, olderLeft));
+    const candidates: Candidate[] = [];
+    for (let at = 0; at < uses.length; at += EVICTION_GROUP) {
+      if (at > 0) await nextTurn();
+      const group = uses.slice(at, at + EVICTION_GROUP).map((use, index) =>
+        confirm(use, peerUses[at + index] ?? 0).catch((
+          error,
+        ) => (kept.set(use, { use, error }), []))
+      );
+      candidates.push(...(await Promise.all(group)).flat());
     }
-    await removeOldest([...older, ...last], 0);
+    return candidates;
   }
-  return evicted;
-}
 
-async function listWindows(options: EvictionOptions, bytes: number): Promise<Window[]> {
-  const byMinute = new Map<number, number>();
-  for await (const { usedMs, bytes } of candidates(options)) {
-    const minute = Math.floor(usedMs / MINUTE_MS);
-    byMinute.set(minute, (byMinute.get(minute) ?? 0) + bytes);
-  }
-  const windows: Window[] = [];
-  let first = -Infinity;
-  let olderBytes = 0;
-  for (const [minute, inMinute] of [...byMinute].sort(([a], [b]) => a - b)) {
-    if (olderBytes + inMinute < bytes) olderBytes += inMinute;
-    else {
-      windows.push({ first, last: minute, olderBytes });
-      [first, olderBytes] = [minute + 1, 0];
+  async #findVersions(key: string, isVersioned: boolean): Promise<ListedVersionEntry[]> {
+    const { store, bucket } = this.#options;
+    if (!isVersioned) {
+      const object = await findObject(store, { bucket, key, isBackground: true });
+      return object === undefined ? [] : [{ kind: "object", object, isLatest: true }];
     }
+    for await (const versions of allVersions(store, bucket, { prefix: key })) {
+      return versions.filter((version) => infoOf(version).key === key);
+    }
+    return [];
   }
-  return olderBytes === 0 ? windows : [...windows, { first, last: Infinity, olderBytes }];
-}
 
-async function* candidates(options: EvictionOptions): AsyncGenerator<Candidate> {
-  const { store, bucket, findReadMs } = options;
-  for await (const [newest, ...noncurrent] of allVersions(store, bucket)) {
-    if (newest === undefined) continue;
-    const { key, modifiedMs } = infoOf(newest);
-    const versions = [newest, ...noncurrent] as const;
-    yield { versions, usedMs: Math.max(modifiedMs, findReadMs(key)), bytes: sizeOf(versions) };
-  }
-}
-
-export function sizeOf(versions: readonly ListedVersionEntry[]): number {
-  return versions.reduce((sum, one) => sum + (one.kind === "object" ? one.object.size : 0), 0);
-}
-
-/** Evicts candidates from the front of `sorted` until `evicted.bytes` reaches `goal`. */
-async function removeUntil(
-  options: EvictionOptions,
-  sorted: Candidate[],
-  evicted: Evicted,
-  goal: number,
-): Promise<void> {
-  while (sorted.length > 0 && evicted.bytes < goal) {
-    const batch = sorted.splice(0, COPY_CHECK_BATCH);
-    await using check = await options.copies?.open(options.bucket);
-    while (batch.length > 0 && evicted.bytes < goal) {
-      let bytes = evicted.bytes;
-      const needed = batch.slice(0, CHECKS_MAX).filter((one) => (bytes += one.bytes) <= goal);
-      const group = batch.splice(0, Math.max(CHECKS_MIN, needed.length));
+  /** Evicts candidates from the front of the list until the goal is reached. */
+  async #evict(candidates: Candidate[], goal: Goal, kept: Map<Use, Kept>): Promise<void> {
+    const { bucket, copies } = this.#options;
+    if (candidates.length === 0) return;
+    await using check = await copies?.open(bucket);
+    while (candidates.length > 0 && goal.findBytes() > 0) {
+      const group = candidates.splice(0, EVICTION_GROUP);
       const holds = await Promise.all(
         group.map(({ versions: [newest] }) =>
           newest.kind === "object" ? check?.findHold(newest.object) : undefined
         ),
       );
-      for (const [index, candidate] of group.entries()) {
-        const hold = holds[index];
-        if (evicted.bytes >= goal) return;
-        if (hold === undefined) await remove(options, candidate, evicted);
-        else if (evicted.held++ === 0) evicted.holdReason = hold;
-        if (hold === BEING_COPIED) evicted.isCopying = true;
-      }
+      let bytes = goal.findBytes();
+      await Promise.all(group.map(async (candidate, index) => {
+        const [{ use }, hold] = [candidate, holds[index]];
+        if (bytes <= 0) return void (candidates.length = 0);
+        if (hold !== undefined) return void kept.set(use, { use, hold });
+        bytes -= use.bytes;
+        await this.#remove(candidate, goal).catch((error) => {
+          const isKept = error instanceof S3Error && KEPT_ERRORS.has(error.code);
+          kept.set(use, isKept ? { use } : { use, error });
+        });
+      }));
     }
   }
-}
 
-/** Deletes a key's versions oldest first, so that a noncurrent version never becomes current. */
-async function remove(
-  { store, bucket, findReadMs }: EvictionOptions,
-  { versions, usedMs }: Candidate,
-  evicted: Evicted,
-): Promise<void> {
-  const ifCurrent = infoOf(versions[0]);
-  for (const version of versions.toReversed()) {
-    const { key, versionId } = infoOf(version);
-    if (findReadMs(key) > usedMs) return; // the key was read after it was selected
-    const isReplaceable = version.kind === "object" && (versionId ?? NULL_VERSION) === NULL_VERSION;
-    const condition = { ifCurrent, ...(isReplaceable && { ifMatch: version.object.etag }) };
-    try {
+  /** Deletes a key's versions oldest first, so that a noncurrent version never becomes current. */
+  async #remove({ use, versions }: Candidate, goal: Goal): Promise<void> {
+    const { store, bucket, table, clock } = this.#options;
+    const ifCurrent = infoOf(versions[0]);
+    const isUsed = () => (table.find(use.key)?.usedMs ?? use.usedMs) > use.usedMs;
+    for (const version of versions.toReversed()) {
+      if (isUsed()) return;
+      const { key, versionId } = infoOf(version);
+      const isReplaceable = version.kind === "object" &&
+        (versionId ?? NULL_VERSION) === NULL_VERSION;
+      const condition = { ifCurrent, ...(isReplaceable && { ifMatch: version.object.etag }) };
       await store.delete({ bucket, key, versionId }, condition, CAUSE);
-    } catch (error) {
-      if (error instanceof S3Error && SKIPPED_ERRORS.has(error.code)) return;
-      throw error;
+      if (version.kind === "marker") continue;
+      if (goal.expiresBeforeMs !== undefined) this.counts.expiredObjects++;
+      else this.#countEvicted(version.object.size, Math.max(0, clock.now() - use.usedMs));
     }
-    if (version.kind === "marker") continue;
-    evicted.objects++;
-    evicted.bytes += version.object.size;
+    if (this.#isUnchanged(use)) table.set(use.key, undefined);
+  }
+
+  #countEvicted(bytes: number, ageMs: number): void {
+    this.counts.evictedObjects++;
+    this.counts.evictedBytes += bytes;
+    this.counts.evictedAgeMsSum += ageMs;
+    this.counts.lastEvictedAgeMs = ageMs;
+  }
+
+  #skip(kept: readonly Kept[], startMs: number): void {
+    const last = kept.at(-1)?.use;
+    if (last === undefined) return;
+    const skipped = this.#skipped ??= { last, startMs, retryAtMs: startMs, keys: 0, held: 0 };
+    skipped.last = last;
+    skipped.keys += kept.length;
+    skipped.retryAtMs += SKIPPED_RETRY_SHARE * (this.#options.timers.elapsed() - startMs);
+    for (const { hold, error } of kept) {
+      skipped.error ??= error;
+      if (hold !== undefined && skipped.held++ === 0) skipped.holdReason = hold;
+      if (hold === BEING_COPIED) skipped.isCopying = true;
+    }
+  }
+
+  #isUnchanged({ key, bytes, usedMs }: Use): boolean {
+    const current = this.#options.table.find(key);
+    return current?.usedMs === usedMs && current.bytes === bytes;
   }
 }
 
 /** The errors that mean that a version is locked, was replaced, or is already deleted. */
-const SKIPPED_ERRORS: ReadonlySet<string> = new Set([
+const KEPT_ERRORS: ReadonlySet<string> = new Set([
   "AccessDenied",
   "PreconditionFailed",
   "NoSuchKey",

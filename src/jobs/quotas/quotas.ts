@@ -1,294 +1,243 @@
-/**
- * Enforces bucket quotas. A bucket's usage is counted on first use, when it appears full, and
- * periodically. The interval between counts is at least a fixed multiple of their duration.
- *
- * Between counts, this server's writes and deletions adjust the usage. The estimate errs on the
- * high side, so a single server never exceeds the quota. Files added by hand and writes through
- * other cluster nodes are noticed at the next count.
- */
+/** Enforces bucket quotas, with a `HardQuota` or a `Cache` for each bucket that has one. */
 
-import type { Clock } from "../../base/async/clock.ts";
-import { sleep, type Timers } from "../../base/async/timers.ts";
-import { S3Error } from "../../base/errors.ts";
-import { LIMITS } from "../../base/limits.ts";
+import { type Background, storeBackground } from "../../base/async/background.ts";
+import { allSettled } from "../../base/async/concurrency.ts";
+import { diskFiles } from "../../base/disk/files.ts";
 import type { Log } from "../../base/log.ts";
-import { count } from "../../base/quantities.ts";
-import { allUploads, allVersions } from "../../store/all_versions.ts";
-import type { Target } from "../../store/object_store.ts";
-import { parseQuota, type Quota, type QuotaTracker, type Reservation } from "../../store/quota.ts";
-import type { Pass } from "../scheduler.ts";
-import { evict, type Evicted, type EvictionOptions, sizeOf } from "./eviction.ts";
-import { ReadTimes } from "./read_times.ts";
+import { formatBytes } from "../../base/quantities.ts";
 import type { FileChanges, FileSearch } from "../../store/key_index.ts";
+import type { ObjectInfo, UploadTarget } from "../../store/object_store.ts";
+import {
+  findQuota,
+  type KeyChange,
+  type Quota,
+  type QuotaTracker,
+  type Reservation,
+} from "../../store/quota.ts";
+import type { Pass } from "../scheduler.ts";
+import { quotaExceeded } from "./bucket_size.ts";
+import { Cache, type CacheOptions } from "./cache.ts";
+import { CachePeers, type CachePeersOptions, encodeUses } from "./cache_peers.ts";
+import type { CacheState } from "./cache_state.ts";
+import type { DiskRoom } from "./disk_room.ts";
+import { HardQuota } from "./hard_quota.ts";
+import { removeUseFile } from "./use_file.ts";
 
-const QUOTA_FILLED_AFTER_EVICTION = 0.9; // eviction frees space down to this fraction
-/** The minimum interval between counts, as a multiple of their duration. */
-const QUOTA_COUNT_SHARE = 20;
-const QUOTA_IDLE_SHARE = 200; // the corresponding multiple for background counts
-const QUOTA_COUNT_WAIT_MS = 500; // the longest that a write waits for the next count to be due
-const QUOTA_COPY_WAIT_MS = 10_000; // the longest that a write waits for replication to free space
-const QUOTA_COPY_POLL_MS = 100;
+/** Ends the file name of a cache's table. No bucket name contains an at sign. */
+const TABLE_SUFFIX = "@uses.db";
 
-export interface QuotasOptions extends Pick<EvictionOptions, "store" | "copies"> {
-  readonly clock: Clock;
-  readonly timers: Timers;
+export interface QuotasOptions
+  extends Pick<CacheOptions, "store" | "copies" | "clock">, CachePeersOptions {
   readonly log: Log;
   readonly fileChanges?: FileChanges | undefined;
-  /** The directory in which read times are saved. It is created on demand. */
+  /** The directory of the caches' tables. It is created on demand. */
   readonly folder: string;
-  /** Fetches the read times that the other cluster nodes have recorded. */
-  readonly fetchPeerReads?: ((bucket: string) => Promise<readonly Uint8Array[]>) | undefined;
-}
-
-interface Usage {
-  /** The bytes found by the last count, less those freed since. */
-  counted: number;
-  /** The bytes written since the last count began. */
-  written: number;
-  /** The bytes reserved by writes in flight. */
-  reserved: number;
-  isCounting: boolean;
-  countedAt: number;
-  tookMs: number;
-  /** The time until which eviction is suspended, because the last one could not free enough. */
-  stuckUntil: number;
-  /** The last write that was refused because eviction has to wait for replication. */
-  refused: { readonly bytes: number; readonly reason: string } | undefined;
-  /** The count or eviction in progress. Other writers that need space wait for it. */
-  working: Promise<unknown> | undefined;
-  /** Skips a background count while the files are unchanged. */
-  readonly search: FileSearch;
+  readonly room?: DiskRoom | undefined;
 }
 
 export class Quotas implements QuotaTracker, AsyncDisposable {
   readonly #options: QuotasOptions;
-  readonly #usages = new Map<string, Usage>();
-  /** The read times of the buckets whose quota evicts. */
-  readonly #reads = new Map<string, ReadTimes>();
-  readonly #evicted = new Map<string, number>();
+  readonly #background: Background;
+  readonly #peers: CachePeers;
+  readonly #hardQuotas = new Map<string, HardQuota>();
+  readonly #caches = new Map<string, Cache>();
+  /** The state of each cache at the last run, so that only changes are logged. */
+  readonly #logged = new WeakMap<Cache, CacheState & { readonly quota: Quota }>();
+  #isFirstRun = true;
 
   constructor(options: QuotasOptions) {
     this.#options = options;
+    this.#background = storeBackground(options.timers, options.log);
+    this.#peers = new CachePeers(options, (what, work) => this.#background.run(what, work));
+    if (options.room !== undefined) options.room.listCaches = () => [...this.#caches.values()];
   }
 
   /** The number of evicted objects, by bucket. */
   get evicted(): ReadonlyMap<string, number> {
-    return this.#evicted;
+    const counts = this.#caches.values().map((cache) =>
+      [cache.bucket, cache.describe().evictedObjects] as const
+    );
+    return new Map(counts.filter(([, objects]) => objects > 0));
+  }
+
+  /** Describes a bucket if it is a cache. */
+  describeCache(bucket: string): CacheState | undefined {
+    return this.#findCache(bucket)?.describe();
+  }
+
+  /** Returns a warning if a cache of this size cannot fit on the bucket's disks. */
+  findSizeWarning(bucket: string, bytes: number): string | undefined {
+    const capacity = this.#options.room?.findCapacity(bucket);
+    if (capacity === undefined || bytes <= capacity) return undefined;
+    return `the cache ${bucket} has a size of ${formatBytes(bytes)}, but its disk space is only ` +
+      `${formatBytes(capacity)}: it will evict objects when the disk is nearly full`;
   }
 
   /** Names the buckets in which this server refuses writes until objects are replicated. */
   listProblems(): string[] {
-    return [...this.#usages].flatMap(([bucket, { refused }]) =>
-      refused === undefined ? [] : `${bucket} is full and refuses writes: ${refused.reason}. ` +
+    return [...this.#caches].flatMap(([bucket, { refusal }]) =>
+      refusal === undefined ? [] : `${bucket} is full and refuses writes: ${refusal}. ` +
         "See zs3 replication status, or raise the quota"
     );
   }
 
-  /** Picks up changed quotas, recounts the buckets that are due, and saves the times of reads. */
+  /** Picks up changed quotas, and lists the buckets that are due. */
   async run(pass: Pass): Promise<void> {
-    const quotas = new Map<string, Quota>();
-    for (const { name, settings } of await pass.listBuckets()) {
-      if (settings?.quota !== undefined) quotas.set(name, parseQuota(settings.quota));
+    const buckets = await pass.listBuckets();
+    const quotas = new Map(buckets.map(({ name, settings }) => [name, findQuota(settings)]));
+    for (const name of this.#hardQuotas.keys()) {
+      if (quotas.get(name)?.whenFull !== "refuse") this.#hardQuotas.delete(name);
     }
-    for (const name of [...this.#reads.keys(), ...this.#usages.keys()]) {
-      if (quotas.get(name)?.whenFull !== "evict") this.#reads.delete(name);
-      if (!quotas.has(name)) this.#usages.delete(name);
+    for (const name of this.#listTables()) {
+      // The bucket may have become a cache since it was listed.
+      const known = findQuota(this.#options.store.knownSettings(name));
+      if (![quotas.get(name), known].some((one) => one?.whenFull === "evict")) this.#drop(name);
     }
+    // All caches are opened before any is listed, so that each can give way on a full disk.
+    for (const [name, quota] of quotas) {
+      if (quota?.whenFull === "evict") this.#log(this.#openCache(name, quota));
+    }
+    using _closing = this.#closeOnAbort(pass.signal);
     await pass.eachBucket(async ({ name }) => {
-      const quota = quotas.get(name);
-      if (quota === undefined) return;
-      if (quota.whenFull === "evict") await this.#readsOf(name);
-      const usage = this.#usageOf(name);
-      // Retrying the refused write ends the problem even if no client tries again.
-      if (usage.refused !== undefined && usage.working === undefined) {
-        await this.#makeRoom(name, usage, quota, Math.min(usage.refused.bytes, quota.bytes));
-      }
-      const dueAt = usage.countedAt + usage.tookMs * QUOTA_IDLE_SHARE;
-      const isDue = dueAt < this.#options.timers.elapsed();
-      if (usage.working === undefined && isDue) {
-        await usage.search(() => this.#recount(name, usage));
-      }
+      if (quotas.get(name)?.whenFull === "refuse") await this.#openHardQuota(name).refresh();
+      else await this.#caches.get(name)?.refresh();
     });
-    await this.#saveReads();
+  }
+
+  /** Saves the last uses, expires unused objects, and applies lowered quotas. */
+  async maintainCaches({ signal }: Pick<Pass, "signal">): Promise<void> {
+    using _closing = this.#closeOnAbort(signal);
+    const caches = [...this.#caches.keys()].flatMap((name) => this.#findCache(name) ?? []);
+    await allSettled(caches.map((cache) => cache.maintain()));
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await this.#saveReads();
-  }
-
-  noteRead({ bucket, key }: Target): void {
-    if (this.#reads.size > 0) this.#reads.get(bucket)?.note(key, this.#options.clock.now());
-  }
-
-  /** Returns this server's read times, serialized for other nodes. */
-  readsOf(bucket: string): Uint8Array<ArrayBuffer> | undefined {
-    return this.#reads.get(bucket)?.toBytes();
-  }
-
-  free(bucket: string, bytes: number): void {
-    const usage = this.#usages.get(bucket);
-    // A running count may already exclude these bytes, so they must not be subtracted twice.
-    if (usage !== undefined && !usage.isCounting) usage.counted -= bytes;
+    this.#peers[Symbol.dispose]();
+    this.#closeCaches();
+    await this.#background[Symbol.asyncDispose]();
+    this.#peers[Symbol.dispose](); // The last evictions may have started its timer.
   }
 
   async reserve(bucket: string, quota: Quota, bytes: number): Promise<Reservation> {
-    if (bytes > quota.bytes) throw exceeded(quota);
-    if (quota.whenFull === "evict" && !this.#reads.has(bucket)) await this.#readsOf(bucket);
-    const usage = this.#usageOf(bucket);
-    while (sum(usage) + bytes > quota.bytes || usage.countedAt === -Infinity) {
-      if (usage.working !== undefined) await usage.working;
-      else if (!await this.#makeRoom(bucket, usage, quota, bytes)) {
-        throw exceeded(quota, usage.refused?.reason);
-      }
-    }
-    usage.reserved += bytes;
-    let isFilled = false;
-    return {
-      fill: () => void (isFilled = true),
-      [Symbol.dispose]: () => {
-        usage.reserved -= bytes;
-        if (isFilled) usage.written += bytes;
-      },
-    };
+    if (bytes > quota.bytes) throw quotaExceeded(quota);
+    return quota.whenFull === "evict"
+      ? await this.#openCache(bucket, quota).reserve(bytes)
+      : await this.#openHardQuota(bucket).reserve(quota, bytes);
   }
 
-  /** Recounts the bucket, and evicts if the quota allows it. Returns whether the write fits. */
-  async #makeRoom(bucket: string, usage: Usage, quota: Quota, bytes: number): Promise<boolean> {
-    const { timers } = this.#options;
-    const work = async () => {
-      const isFull = () => sum(usage) + bytes > quota.bytes;
-      await this.#recount(bucket, usage);
-      const isStuck = usage.stuckUntil > timers.elapsed();
-      // After one wait in vain, writes fail immediately until an eviction succeeds.
-      const deadlineMs = timers.elapsed() + (usage.refused === undefined ? QUOTA_COPY_WAIT_MS : 0);
-      while (isFull() && quota.whenFull === "evict" && !isStuck) {
-        const goal = quota.bytes * QUOTA_FILLED_AFTER_EVICTION;
-        const evicted = await this.#evict(bucket, sum(usage) + bytes - Math.max(goal, bytes));
-        usage.countedAt = -Infinity;
-        await this.#recount(bucket, usage);
-        if (isFull() && evicted.isCopying && timers.elapsed() < deadlineMs) {
-          await sleep(timers, QUOTA_COPY_POLL_MS);
-          continue;
-        }
-        usage.refused = evicted.held === 0 ? undefined : { bytes, reason: explainHold(evicted) };
-        if (isFull()) usage.stuckUntil = usage.countedAt + usage.tookMs * QUOTA_COUNT_SHARE;
-        break;
-      }
-      if (!isFull() || quota.whenFull !== "evict") usage.refused = undefined;
-      return !isFull();
-    };
-    const working = work();
-    usage.working = working.catch(() => {}).finally(() => usage.working = undefined);
-    return await working;
+  noteRead({ bucket, key, size }: ObjectInfo): void {
+    const cache = this.#caches.get(bucket) ?? this.#findCache(bucket);
+    cache?.table.touch(key, size, this.#options.clock.now());
   }
 
-  /**
-   * Recounts the bucket. If the next count is not due yet, waits for a short delay or else skips
-   * it.
-   */
-  async #recount(bucket: string, usage: Usage): Promise<void> {
-    const { timers } = this.#options;
-    const waitMs = usage.countedAt + usage.tookMs * QUOTA_COUNT_SHARE - timers.elapsed();
-    if (waitMs > QUOTA_COUNT_WAIT_MS) return;
-    if (waitMs > 0) await sleep(timers, waitMs);
-    const startMs = timers.elapsed();
-    const before = usage.written;
-    usage.isCounting = true;
-    try {
-      usage.counted = await this.#count(bucket);
-    } finally {
-      usage.isCounting = false;
-    }
-    usage.written -= before;
-    usage.countedAt = timers.elapsed();
-    usage.tookMs = usage.countedAt - startMs;
+  noteChange(bucket: string, change: KeyChange): void {
+    this.#hardQuotas.get(bucket)?.free(change.freedBytes);
+    const cache = this.#caches.get(bucket) ?? this.#findCache(bucket);
+    if (cache === undefined) return;
+    cache.noteChange(change);
+    this.#peers.announce(bucket, change);
   }
 
-  async #count(bucket: string): Promise<number> {
-    const { store } = this.#options;
-    let bytes = 0;
-    for await (const upload of allUploads(store, bucket)) {
-      const { parts } = await store.listParts(upload, 0, LIMITS.partNumberMax)
-        .catch((error) => {
-          if (error instanceof S3Error && error.code === "NoSuchUpload") return { parts: [] };
-          throw error;
-        });
-      bytes += parts.reduce((sum, { size }) => sum + size, 0);
-    }
-    // Versions are counted last, so an upload that completes in between is never missed.
-    for await (const versions of allVersions(store, bucket, { skipsHashing: true })) {
-      bytes += sizeOf(versions);
-    }
-    return bytes;
+  noteUpload({ bucket, uploadId }: UploadTarget, partBytes: number | undefined): void {
+    this.#caches.get(bucket)?.noteUpload(uploadId, partBytes);
   }
 
-  async #evict(bucket: string, bytes: number): Promise<Evicted> {
-    const { store, copies, log, fetchPeerReads } = this.#options;
-    const reads = await this.#readsOf(bucket);
-    for (const others of await fetchPeerReads?.(bucket) ?? []) reads.merge(others);
-    const findReadMs = (key: string) => reads.find(key);
-    const evicted = await evict({ store, bucket, copies, findReadMs }, bytes);
-    if (evicted.objects === 0) return evicted;
-    this.#evicted.set(bucket, (this.#evicted.get(bucket) ?? 0) + evicted.objects);
-    log.notice(
-      `${bucket} is full: ${evicted.objects} objects of ${evicted.bytes} bytes were evicted`,
+  noteBucketDeleted(bucket: string): void {
+    this.#hardQuotas.delete(bucket);
+    if (this.#caches.has(bucket)) this.#drop(bucket);
+  }
+
+  /** Records the changes that another node has announced. */
+  notePeerChanges(bucket: string, changes: readonly KeyChange[]): void {
+    const cache = this.#findCache(bucket);
+    for (const change of changes) cache?.noteChange(change);
+  }
+
+  /** Returns the last uses of the keys on this server, encoded for another node. */
+  readsOf(bucket: string, keys?: readonly string[]): Uint8Array<ArrayBuffer> | undefined {
+    const cache = this.#findCache(bucket);
+    return cache && encodeUses(cache.table, keys);
+  }
+
+  #findCache(bucket: string): Cache | undefined {
+    const quota = findQuota(this.#options.store.knownSettings(bucket));
+    const isOpen = quota?.whenFull === "evict" && !this.#background.isStopping;
+    return isOpen ? this.#openCache(bucket, quota) : undefined;
+  }
+
+  #openCache(bucket: string, quota: Quota): Cache {
+    const known = this.#caches.get(bucket);
+    const cache = known ?? this.#createCache(bucket, quota);
+    cache.quota = quota;
+    if (known !== undefined) return cache;
+    this.#caches.set(bucket, cache);
+    this.#background.run("listing a cache", () => cache.scan());
+    return cache;
+  }
+
+  #createCache(bucket: string, quota: Quota): Cache {
+    const { folder, log } = this.#options;
+    return new Cache({
+      ...this.#options,
+      bucket,
+      tablePath: `${folder}/${bucket}${TABLE_SUFFIX}`,
+      savedReadsPath: `${folder}/${bucket}`,
+      search: this.#openSearch(bucket),
+      findPeerUses: (keys) => this.#peers.findUses(bucket, keys),
+      runInBackground: (work) => this.#background.run("eviction", work),
+      onFault: (error) => log.notice(`the last uses of ${bucket} could not be recorded: ${error}`),
+    }, quota);
+  }
+
+  #openHardQuota(bucket: string): HardQuota {
+    return this.#hardQuotas.getOrInsertComputed(
+      bucket,
+      () => new HardQuota({ ...this.#options, bucket, search: this.#openSearch(bucket) }),
     );
-    return evicted;
   }
 
-  #usageOf(bucket: string): Usage {
-    const usage = this.#usages.get(bucket) ?? {
-      counted: 0,
-      written: 0,
-      reserved: 0,
-      isCounting: false,
-      countedAt: -Infinity,
-      tookMs: 0,
-      stuckUntil: -Infinity,
-      refused: undefined,
-      working: undefined,
-      search: this.#options.fileChanges?.openSearch(bucket) ?? ((count) => count()),
-    };
-    this.#usages.set(bucket, usage);
-    return usage;
+  #openSearch(bucket: string): FileSearch {
+    return this.#options.fileChanges?.openSearch(bucket) ?? ((search) => search());
   }
 
-  async #readsOf(bucket: string): Promise<ReadTimes> {
-    const known = this.#reads.get(bucket);
-    if (known !== undefined) return known;
-    const reads = new ReadTimes();
-    this.#reads.set(bucket, reads);
-    try {
-      reads.merge(await Deno.readFile(`${this.#options.folder}/${bucket}`));
-    } catch (error) {
-      if (!(error instanceof Deno.errors.NotFound)) throw error;
+  /** Names the buckets that have a table. Only the first run reads the directory. */
+  #listTables(): string[] {
+    const files = this.#isFirstRun ? diskFiles.readDirectorySync(this.#options.folder) : [];
+    this.#isFirstRun = false;
+    const stored = files.filter(({ name }) => name.endsWith(TABLE_SUFFIX))
+      .map(({ name }) => name.slice(0, -TABLE_SUFFIX.length));
+    return [...stored, ...this.#caches.keys()];
+  }
+
+  #drop(bucket: string): void {
+    this.#caches.get(bucket)?.[Symbol.dispose]();
+    this.#caches.delete(bucket);
+    removeUseFile(`${this.#options.folder}/${bucket}${TABLE_SUFFIX}`);
+  }
+
+  /** Ends the listings and evictions of a job at shutdown, which would otherwise wait for them. */
+  #closeOnAbort(signal: AbortSignal): Disposable {
+    const close = () => this.#closeCaches();
+    signal.addEventListener("abort", close);
+    return { [Symbol.dispose]: () => signal.removeEventListener("abort", close) };
+  }
+
+  #closeCaches(): void {
+    for (const cache of this.#caches.values()) cache[Symbol.dispose]();
+  }
+
+  #log(cache: Cache): void {
+    const { log } = this.#options;
+    const { bucket, quota } = cache;
+    const [before, state] = [this.#logged.get(cache), cache.describe()];
+    this.#logged.set(cache, { ...state, quota });
+    const warning = before?.quota.bytes !== quota.bytes &&
+      this.findSizeWarning(bucket, quota.bytes);
+    if (warning) log.notice(warning);
+    const objects = state.evictedObjects - (before?.evictedObjects ?? 0);
+    const bytes = state.evictedBytes - (before?.evictedBytes ?? 0);
+    if (objects > 0) {
+      log.notice(`${bucket} is full: ${objects} objects of ${bytes} bytes were evicted`);
     }
-    return reads;
   }
-
-  async #saveReads(): Promise<void> {
-    const { folder } = this.#options;
-    for (const [bucket, reads] of this.#reads) {
-      if (!reads.isChanged) continue;
-      reads.isChanged = false;
-      await Deno.mkdir(folder, { recursive: true });
-      await Deno.writeFile(`${folder}/${bucket}.new`, reads.toBytes());
-      await Deno.rename(`${folder}/${bucket}.new`, `${folder}/${bucket}`);
-    }
-  }
-}
-
-function sum({ counted, written, reserved }: Usage): number {
-  return counted + written + reserved;
-}
-
-function explainHold({ held, holdReason }: Evicted): string {
-  return `its objects are not evicted until they are replicated, and ${count(held, "object")} ` +
-    `must wait (the oldest because ${holdReason})`;
-}
-
-function exceeded({ bytes }: Quota, reason?: string): S3Error {
-  const limit = `Bucket quota exceeded: the bucket may hold ${bytes} bytes`;
-  const message = reason === undefined ? `${limit}.` : `${limit}; ${reason}.`;
-  return new S3Error("XMinioAdminBucketQuotaExceeded", { message });
 }

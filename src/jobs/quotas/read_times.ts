@@ -1,23 +1,25 @@
 /**
- * Tracks the last read time of keys in a fixed-size hash table. Keys that collide share the later
- * time, so an object may be evicted too late but never too early.
+ * The format in which release 0.3.0 saves read times and exchanges them between nodes. It is a
+ * fixed-size hash table, in which keys that collide share the later time.
  */
 
+import { diskFiles } from "../../base/disk/files.ts";
 import { KiB } from "../../base/limits.ts";
 
-const READ_TIME_SLOTS = 512 * KiB; // slots in a bucket's table of last read times
+const READ_TIME_SLOTS = 512 * KiB;
 
 export class ReadTimes {
   /** The read times, in seconds since the Unix epoch. */
   readonly #seconds = new Uint32Array(READ_TIME_SLOTS);
-  isChanged = false;
 
-  note(key: string, nowMs: number): void {
-    const seconds = Math.floor(nowMs / 1000);
+  /** A table of another size is ignored. */
+  constructor(bytes?: Uint8Array) {
+    if (bytes?.length === this.#seconds.byteLength) this.toBytes().set(bytes);
+  }
+
+  note(key: string, timeMs: number): void {
     const slot = slotOf(key);
-    if ((this.#seconds[slot] ?? 0) >= seconds) return;
-    this.#seconds[slot] = seconds;
-    this.isChanged = true;
+    this.#seconds[slot] = Math.max(this.#seconds[slot] ?? 0, Math.floor(timeMs / 1000));
   }
 
   /** Returns the time of the last read in milliseconds, or 0 if it is unknown. */
@@ -26,17 +28,13 @@ export class ReadTimes {
   }
 
   toBytes(): Uint8Array<ArrayBuffer> {
-    return new Uint8Array(this.#seconds.buffer.slice(0));
+    return new Uint8Array(this.#seconds.buffer);
   }
+}
 
-  /** Merges the table of another node or an earlier process. A table of another size is ignored. */
-  merge(bytes: Uint8Array): void {
-    if (bytes.length !== this.#seconds.byteLength) return;
-    const others = new Uint32Array(new Uint8Array(bytes).buffer);
-    for (const [slot, seconds] of others.entries()) {
-      if (seconds > (this.#seconds[slot] ?? 0)) this.#seconds[slot] = seconds;
-    }
-  }
+/** Reads a saved table. Returns undefined if there is none. */
+export async function loadReadTimes(path: string): Promise<ReadTimes | undefined> {
+  return diskFiles.stat(path) === undefined ? undefined : new ReadTimes(await Deno.readFile(path));
 }
 
 /** Hashes a key with FNV-1a over its code units, which takes 0.1 µs for a typical key. */

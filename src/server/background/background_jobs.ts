@@ -29,6 +29,7 @@ const EVENTS_POLL_MS = 500; // the polling interval of the event queues
 const READ_NOTIFICATIONS_MS = 30_000; // the interval for reloading notification rules
 const REPLICATION_INTERVAL_MS = 5_000; // the interval for noticing takeovers and full queues
 const QUOTA_INTERVAL_MS = 60_000;
+const CACHE_INTERVAL_MS = 5_000; // the interval for saving uses, and for noticing a full disk
 
 export interface BackgroundJobs extends AsyncDisposable {
   readonly scheduler: Scheduler;
@@ -79,10 +80,20 @@ export function openJobs(
   const { targets, copies } = replication;
   const folder = `${config.dataDir}/.index/reads`;
   const quotas = opened.use(
-    new Quotas({ ...common, copies, fileChanges, folder, fetchPeerReads: reads?.ask.bind(reads) }),
+    new Quotas({
+      ...common,
+      copies,
+      fileChanges,
+      folder,
+      fetchPeerReads: reads?.ask.bind(reads),
+      announce: reads?.announce.bind(reads),
+    }),
   );
   store.quotas = quotas;
-  if (reads !== undefined) reads.own = (bucket) => quotas.readsOf(bucket);
+  if (reads !== undefined) {
+    reads.own = (bucket, keys) => quotas.readsOf(bucket, keys);
+    reads.onChanges = (bucket, changes) => quotas.notePeerChanges(bucket, changes);
+  }
   // A test expects expiry as soon as it has advanced the clock.
   const window = config.isTesting ? undefined : windowFor(config.maintenanceWindow, dayMs);
   const lifecycle = new Lifecycle({
@@ -110,6 +121,11 @@ export function openJobs(
         expireUploads({ ...common, ageMsMax: config.uploadAgeMsMax, isOwn: ownsLifecycle }, pass),
     },
     { name: "quotas", intervalMs: QUOTA_INTERVAL_MS, run: (pass) => quotas.run(pass) },
+    {
+      name: "caches",
+      intervalMs: CACHE_INTERVAL_MS,
+      run: (pass) => quotas.maintainCaches(pass),
+    },
     {
       name: "access logs",
       intervalMs: ACCESS_LOG_INTERVAL_MS,

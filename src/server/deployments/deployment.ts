@@ -66,8 +66,8 @@ export interface Deployment extends AsyncDisposable {
 export interface Cooperation {
   ownsLifecycle(bucket: string): boolean;
   ownsEvents(bucket: string): boolean;
-  /** Exchanges the times of reads with the other nodes, for eviction. */
-  readonly reads?: Pick<PeerReads, "own" | "ask">;
+  /** Exchanges the uses of caches with the other nodes, for eviction. */
+  readonly reads?: Pick<PeerReads, "own" | "ask" | "onChanges" | "announce">;
   /** Reports the changes that are made through any node. */
   readonly listening: EventSource;
 }

@@ -62,7 +62,7 @@ async function resetStore(config: Config, parts: ServerParts): Promise<void> {
 
 async function finishDueWork(scheduler: Scheduler): Promise<void> {
   for (let pass = 0; pass < LIFECYCLE_PASSES; pass++) await scheduler.runNow("lifecycle");
-  await scheduler.runNow("upload expiry", "access logs");
+  await scheduler.runNow("upload expiry", "caches", "access logs");
 }
 
 function findDurationMs(text: string): number | undefined {

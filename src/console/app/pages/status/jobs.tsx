@@ -14,6 +14,7 @@ const PURPOSES: Readonly<Record<string, string>> = {
   "lifecycle": "Applies lifecycle rules",
   "upload expiry": "Removes abandoned uploads",
   "quotas": "Enforces bucket quotas",
+  "caches": "Saves the last uses, and removes unused objects",
   "access logs": "Writes access logs to buckets",
   "replication": "Copies changes to other servers",
   "events": "Delivers event notifications",

@@ -1,0 +1,288 @@
+/**
+ * Keeps one cache within its quota. Every change updates the table of uses, so neither a write nor
+ * an eviction needs a listing. Eviction begins in the background shortly before the cache is full,
+ * and a writer waits only if it outruns the eviction.
+ */
+
+import { sleep } from "../../base/async/timers.ts";
+import { S3Error } from "../../base/errors.ts";
+import { MiB } from "../../base/limits.ts";
+import { count } from "../../base/quantities.ts";
+import type { FileSearch } from "../../store/key_index.ts";
+import type { KeyChange, Quota, Reservation } from "../../store/quota.ts";
+import { measureUploads, quotaExceeded } from "./bucket_size.ts";
+import { CacheScan } from "./cache_scan.ts";
+import type { CacheState } from "./cache_state.ts";
+import type { Evictable } from "./disk_room.ts";
+import { Eviction, type EvictionOptions, type Goal, type Skipped } from "./eviction.ts";
+import { loadReadTimes } from "./read_times.ts";
+import { UseTable } from "./use_table.ts";
+
+/** The share of the quota that eviction keeps free, rounded down to whole mebibytes. */
+const HEADROOM_SHARE = 0.02;
+/** The further space that an eviction frees once it has begun, and its limit. */
+const SLACK_SHARE = 0.1;
+const SLACK_BYTES_MAX = 1 * MiB;
+/** The time for which writers wait for the first listing. Later writes may exceed the quota. */
+const FIRST_SCAN_WAIT_MS = 2_000;
+const SCAN_SHARE = 200; // the interval between listings, as a multiple of their duration
+const SKIPPED_WAIT_MS = 500; // the longest that a write waits for skipped keys to be due again
+const ROOM_WAIT_MS = 10_000; // the longest that a write waits for replication or for other writes
+const ROOM_POLL_MS = 100;
+const IDLE_RETRY_MS = 3_600_000; // the pause before skipped keys are examined without a writer
+
+export interface CacheOptions extends Omit<EvictionOptions, "table"> {
+  readonly tablePath: string;
+  /** The file in which release 0.3.0 saved the read times. */
+  readonly savedReadsPath: string;
+  /** Skips a listing while the files are unchanged. */
+  readonly search: FileSearch;
+  readonly runInBackground: (work: () => Promise<void>) => void;
+  readonly onFault: (error: unknown) => void;
+}
+
+export class Cache implements Evictable, Disposable {
+  quota: Quota;
+  readonly table: UseTable;
+  /** The bytes that were deleted through any node since this server started. */
+  freedBytes = 0;
+  readonly #options: CacheOptions;
+  readonly #eviction: Eviction;
+  readonly #closing = new AbortController();
+  /** The size of the parts of each incomplete upload. */
+  readonly #uploads = new Map<string, number>();
+  #uploadBytes = 0;
+  #reservedBytes = 0;
+  #waitingBytes = 0;
+  /** The number of changes so far. */
+  #revision = 0;
+  #scan: CacheScan | undefined;
+  #scanning: Promise<void> | undefined;
+  #scanDueMs = -Infinity;
+  #firstScan: Promise<unknown> | undefined;
+  /** The batch that makes room. It resolves to its revision if it found nothing to evict. */
+  #batch: Promise<number | undefined> | undefined;
+  #isTrimming = false;
+  /** The last write that was refused because eviction has to wait for replication. */
+  #refused: { readonly bytes: number; readonly reason: string } | undefined;
+
+  constructor(options: CacheOptions, quota: Quota) {
+    this.#options = options;
+    this.quota = quota;
+    this.table = new UseTable({ path: options.tablePath, onFault: options.onFault });
+    this.#eviction = new Eviction({ ...options, table: this.table });
+  }
+
+  get bucket(): string {
+    return this.#options.bucket;
+  }
+
+  get bytes(): number {
+    return this.table.totals.bytes + this.#uploadBytes;
+  }
+
+  /** The reason why writes are refused until objects are replicated. */
+  get refusal(): string | undefined {
+    return this.#refused?.reason;
+  }
+
+  describe(): CacheState {
+    return { ...this.table.totals, bytes: this.bytes, ...this.#eviction.counts };
+  }
+
+  findOldestMs(): number {
+    const [oldest] = this.table.oldest(this.#eviction.skipped?.last);
+    return oldest?.usedMs ?? Number.MAX_SAFE_INTEGER;
+  }
+
+  noteChange(change: KeyChange): void {
+    this.#revision++;
+    this.freedBytes += change.freedBytes;
+    this.#scan?.noteChange(change.key);
+    this.table.apply(change);
+  }
+
+  /** Records a new part, or with undefined the end of the upload. */
+  noteUpload(uploadId: string, partBytes: number | undefined): void {
+    const before = this.#uploads.get(uploadId) ?? 0;
+    this.#setUpload(uploadId, partBytes === undefined ? 0 : before + partBytes);
+  }
+
+  async reserve(bytes: number): Promise<Reservation> {
+    if (!this.table.totals.isCounted) await (this.#firstScan ??= this.#awaitFirstScan());
+    // In a cache that is above its quota, a write waits only until it has made room for itself.
+    await this.#take(bytes, Math.max(this.quota.bytes, this.bytes));
+    if (this.#needsTrim()) this.#options.runInBackground(() => this.#trim());
+    return { fill() {}, [Symbol.dispose]: () => void (this.#reservedBytes -= bytes) };
+  }
+
+  /** Evicts about `bytes` for the sake of the disk. Returns the bytes that the cache has lost. */
+  async giveWay(bytes: number): Promise<number> {
+    const before = this.freedBytes;
+    await this.#evictAll({ findBytes: () => bytes - (this.freedBytes - before) });
+    return this.freedBytes - before;
+  }
+
+  /** Saves the table, expires unused objects, and applies a quota that was lowered. */
+  async maintain(): Promise<void> {
+    await this.table.flush();
+    const { unusedMs } = this.quota;
+    if (unusedMs !== undefined) {
+      const expiresBeforeMs = this.#options.clock.now() - unusedMs;
+      const retryMs = Math.min(unusedMs, IDLE_RETRY_MS);
+      await this.#evictAll({ findBytes: () => Infinity, expiresBeforeMs, retryMs });
+    }
+    if (this.#needsTrim()) await this.#trim(IDLE_RETRY_MS);
+  }
+
+  /** Lists the bucket if that is due, and retries a refused write, which may end the refusal. */
+  async refresh(): Promise<void> {
+    const { timers, search } = this.#options;
+    if (!this.table.totals.isCounted) await this.scan();
+    else if (this.#scanDueMs < timers.elapsed()) await search(() => this.scan());
+    else if (this.#uploads.size > 0) await this.#countUploads(); // Another node may end an upload.
+    if (this.#refused === undefined) return;
+    const bytes = Math.min(this.#refused.bytes, this.quota.bytes);
+    try {
+      await this.#take(bytes, this.quota.bytes);
+      this.#reservedBytes -= bytes;
+      this.#refused = undefined;
+    } catch (error) {
+      if (!(error instanceof S3Error)) throw error;
+    }
+  }
+
+  /** Corrects the table from a listing, or joins the listing in progress. */
+  scan(): Promise<void> {
+    return this.#scanning ??= this.#runScan().catch((error) => {
+      if (!this.#closing.signal.aborted) throw error;
+    }).finally(() => this.#scanning = this.#scan = undefined);
+  }
+
+  [Symbol.dispose](): void {
+    this.#closing.abort();
+    this.table[Symbol.dispose]();
+  }
+
+  async #runScan(): Promise<void> {
+    const { timers, savedReadsPath } = this.#options;
+    const startMs = timers.elapsed();
+    const savedReads = await loadReadTimes(savedReadsPath);
+    await this.#countUploads();
+    const { signal } = this.#closing;
+    this.#scan = new CacheScan({ ...this.#options, table: this.table, savedReads, signal });
+    await this.#scan.run();
+    if (savedReads !== undefined) await Deno.remove(savedReadsPath);
+    this.#scanDueMs = startMs + SCAN_SHARE * (timers.elapsed() - startMs);
+  }
+
+  async #awaitFirstScan(): Promise<void> {
+    const ended = new AbortController();
+    const end = () => ended.abort();
+    this.scan().then(end, end); // The job repeats a listing that has failed, and reports the error.
+    await sleep(this.#options.timers, FIRST_SCAN_WAIT_MS, ended.signal);
+  }
+
+  async #countUploads(): Promise<void> {
+    const { store, bucket } = this.#options;
+    const ended = new Set(this.#uploads.keys());
+    for await (const [uploadId, bytes] of measureUploads(store, bucket)) {
+      ended.delete(uploadId);
+      this.#setUpload(uploadId, bytes);
+    }
+    for (const uploadId of ended) this.#setUpload(uploadId, 0);
+  }
+
+  #setUpload(uploadId: string, bytes: number): void {
+    this.#uploadBytes += bytes - (this.#uploads.get(uploadId) ?? 0);
+    if (bytes === 0) this.#uploads.delete(uploadId);
+    else this.#uploads.set(uploadId, bytes);
+  }
+
+  /** Evicts until `bytes` fit below `limit`, and adds them to the reserved bytes. */
+  async #take(bytes: number, limit: number): Promise<void> {
+    const isFull = () => this.#isEnforced() && this.bytes + this.#reservedBytes + bytes > limit;
+    if (bytes > 0 && isFull()) {
+      const arrivedMs = this.#options.timers.elapsed();
+      this.#waitingBytes += bytes;
+      try {
+        do {
+          const exhaustedAt = await this.#runBatch();
+          if (exhaustedAt === this.#revision && isFull()) {
+            await this.#waitOrRefuse(bytes, arrivedMs);
+          }
+        } while (isFull());
+      } finally {
+        this.#waitingBytes -= bytes;
+      }
+      this.#refused = undefined;
+    }
+    this.#reservedBytes += bytes;
+  }
+
+  /** Waits if objects may become evictable soon. Throws XMinioAdminBucketQuotaExceeded otherwise. */
+  async #waitOrRefuse(bytes: number, arrivedMs: number): Promise<void> {
+    const { timers } = this.#options;
+    const { skipped } = this.#eviction;
+    const isStale = skipped !== undefined && skipped.startMs < arrivedMs;
+    const dueInMs = (skipped?.retryAtMs ?? 0) - timers.elapsed();
+    // After one wait in vain for replication, writes fail immediately until an eviction succeeds.
+    const isCopying = skipped?.isCopying && this.#refused === undefined;
+    const mayWait = timers.elapsed() < arrivedMs + ROOM_WAIT_MS;
+    if (mayWait && (isCopying || (isStale && dueInMs <= SKIPPED_WAIT_MS))) {
+      await sleep(timers, isCopying ? ROOM_POLL_MS : Math.max(0, dueInMs));
+      if (this.#eviction.skipped === skipped) this.#eviction.retrySkipped();
+    } else if (mayWait && this.#reservedBytes > 0) await sleep(timers, ROOM_POLL_MS);
+    else {
+      this.#refused = skipped?.held ? { bytes, reason: explainHold(skipped) } : undefined;
+      throw skipped?.error ?? quotaExceeded(this.quota, this.refusal);
+    }
+  }
+
+  /** Runs a batch towards the low mark, or joins the one in progress. */
+  #runBatch(retryMs = 0): Promise<number | undefined> {
+    const revision = this.#revision;
+    return this.#batch ??= this.#eviction.runBatch({ findBytes: () => this.#findExcess(), retryMs })
+      .then((isBusy) => isBusy ? undefined : revision)
+      .finally(() => this.#batch = undefined);
+  }
+
+  async #trim(retryMs = 0): Promise<void> {
+    this.#isTrimming = true;
+    try {
+      while (this.#findExcess() > 0 && await this.#runBatch(retryMs) === undefined);
+    } finally {
+      this.#isTrimming = false;
+    }
+  }
+
+  async #evictAll(goal: Goal): Promise<void> {
+    while (goal.findBytes() > 0 && await this.#eviction.runBatch(goal));
+  }
+
+  /** Returns whether the table knows which objects are the oldest. */
+  #isEnforced(): boolean {
+    return this.table.totals.isCounted && !this.#closing.signal.aborted;
+  }
+
+  #needsTrim(): boolean {
+    return !this.#isTrimming && this.#isEnforced() &&
+      this.bytes + this.#reservedBytes > highMark(this.quota);
+  }
+
+  /** Returns the bytes above the low mark, including those of the writes in flight. */
+  #findExcess(): number {
+    const slackBytes = Math.min(this.quota.bytes * SLACK_SHARE, SLACK_BYTES_MAX);
+    const lowMark = highMark(this.quota) - slackBytes;
+    return this.bytes + this.#reservedBytes + this.#waitingBytes - lowMark;
+  }
+}
+
+function highMark({ bytes }: Quota): number {
+  return bytes - Math.floor(bytes * HEADROOM_SHARE / MiB) * MiB;
+}
+
+function explainHold({ held, holdReason }: Skipped): string {
+  return `its objects are not evicted until they are replicated, and ${count(held, "object")} ` +
+    `must wait (the oldest because ${holdReason})`;
+}

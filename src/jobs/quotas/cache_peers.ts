@@ -1,0 +1,91 @@
+/**
+ * Shares the use of caches between the nodes of a cluster. Every node has its own table of each
+ * cache. Writes and deletions are announced to the other nodes in batches. Reads are not: a node
+ * asks the others about the keys that it is about to evict.
+ */
+
+import type { RunInBackground } from "../../base/async/background.ts";
+import type { Timers } from "../../base/async/timers.ts";
+import type { KeyChange } from "../../store/quota.ts";
+import { ReadTimes } from "./read_times.ts";
+import type { UseTable } from "./use_table.ts";
+
+const ANNOUNCE_DELAY_MS = 50;
+const ANNOUNCED_MAX = 500; // the changes per announcement
+/** The most recently used keys that are reported to a node of release 0.3.0, in about 50 ms. */
+const REPORTED_KEYS_MAX = 50_000;
+
+export interface CachePeersOptions {
+  readonly timers: Timers;
+  /** Fetches what `encodeUses` returns on each of the other nodes. */
+  readonly fetchPeerReads?:
+    | ((bucket: string, keys: readonly string[]) => Promise<readonly Uint8Array[]>)
+    | undefined;
+  /** Sends changes to the other nodes. A node that misses them finds them in its next listing. */
+  readonly announce?:
+    | ((bucket: string, changes: readonly KeyChange[]) => Promise<void>)
+    | undefined;
+}
+
+export class CachePeers implements Disposable {
+  readonly #options: CachePeersOptions;
+  readonly #run: RunInBackground;
+  readonly #unsent = new Map<string, KeyChange[]>();
+  #cancelSend: (() => void) | undefined;
+
+  constructor(options: CachePeersOptions, run: RunInBackground) {
+    this.#run = run;
+    this.#options = options;
+  }
+
+  announce(bucket: string, change: KeyChange): void {
+    if (this.#options.announce === undefined) return;
+    if (this.#unsent.getOrInsert(bucket, []).push(change) >= ANNOUNCED_MAX) this.#send();
+    else this.#cancelSend ??= this.#options.timers.after(ANNOUNCE_DELAY_MS, () => this.#send());
+  }
+
+  /** Returns each key's last use on the nodes that answer, or 0. */
+  async findUses(bucket: string, keys: readonly string[]): Promise<number[]> {
+    const answers = await this.#options.fetchPeerReads?.(bucket, keys) ?? [];
+    const times = answers.map((answer) => decodeUses(answer, keys));
+    return keys.map((_, index) => Math.max(0, ...times.map((node) => node[index] || 0)));
+  }
+
+  [Symbol.dispose](): void {
+    this.#send();
+  }
+
+  #send(): void {
+    this.#cancelSend?.();
+    this.#cancelSend = undefined;
+    for (const [bucket, changes] of this.#unsent) {
+      this.#run("announcing changes", async () => await this.#options.announce?.(bucket, changes));
+    }
+    this.#unsent.clear();
+  }
+}
+
+/**
+ * Encodes the last use of each key as a big-endian double. A node of release 0.3.0 names no keys,
+ * and gets a table in its own format.
+ */
+export function encodeUses(table: UseTable, keys?: readonly string[]): Uint8Array<ArrayBuffer> {
+  if (keys === undefined) {
+    const reads = new ReadTimes();
+    for (const { key, usedMs } of table.listNewest(REPORTED_KEYS_MAX)) reads.note(key, usedMs);
+    return reads.toBytes();
+  }
+  const view = new DataView(new ArrayBuffer(8 * keys.length));
+  keys.forEach((key, index) => view.setFloat64(8 * index, table.find(key)?.usedMs ?? 0));
+  return new Uint8Array(view.buffer);
+}
+
+/** Decodes the result of `encodeUses`, or the table with which a node of release 0.3.0 answers. */
+function decodeUses(bytes: Uint8Array, keys: readonly string[]): number[] {
+  if (bytes.length !== 8 * keys.length) {
+    const reads = new ReadTimes(bytes);
+    return keys.map((key) => reads.find(key));
+  }
+  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
+  return keys.map((_, index) => view.getFloat64(8 * index));
+}

@@ -1,0 +1,111 @@
+/**
+ * Enforces a quota that refuses writes. The bucket's usage is counted on first use, when it appears
+ * full, and periodically. The interval between counts is a multiple of their duration.
+ *
+ * Between counts, this server's writes and deletions adjust the usage. The estimate errs on the
+ * high side, so a single server never exceeds the quota. Files added by hand and writes through
+ * other cluster nodes are noticed at the next count.
+ */
+
+import { sleep, type Timers } from "../../base/async/timers.ts";
+import { allVersions } from "../../store/all_versions.ts";
+import type { FileSearch } from "../../store/key_index.ts";
+import type { ObjectStore } from "../../store/object_store.ts";
+import type { Quota, Reservation } from "../../store/quota.ts";
+import { measureUploads, quotaExceeded, sizeOf } from "./bucket_size.ts";
+
+/** The minimum interval between counts, as a multiple of their duration. */
+const QUOTA_COUNT_SHARE = 20;
+const QUOTA_IDLE_SHARE = 200; // the corresponding multiple for background counts
+const QUOTA_COUNT_WAIT_MS = 500; // the longest that a write waits for the next count to be due
+
+export interface HardQuotaOptions {
+  readonly store: ObjectStore;
+  readonly bucket: string;
+  readonly timers: Timers;
+  /** Skips a background count while the files are unchanged. */
+  readonly search: FileSearch;
+}
+
+export class HardQuota {
+  readonly #options: HardQuotaOptions;
+  /** The bytes found by the last count, less those freed since. */
+  #counted = 0;
+  /** The bytes written since the last count began. */
+  #written = 0;
+  /** The bytes reserved by writes in flight. */
+  #reserved = 0;
+  #isCounting = false;
+  #countedAt = -Infinity;
+  #tookMs = 0;
+  /** The count that a writer has started. Other writers that need space wait for it. */
+  #working: Promise<unknown> | undefined;
+
+  constructor(options: HardQuotaOptions) {
+    this.#options = options;
+  }
+
+  async reserve(quota: Quota, bytes: number): Promise<Reservation> {
+    const isFull = () => this.#counted + this.#written + this.#reserved + bytes > quota.bytes;
+    while (isFull() || this.#countedAt === -Infinity) {
+      if (this.#working !== undefined) await this.#working;
+      else {
+        const working = this.#recount();
+        this.#working = working.catch(() => {}).finally(() => this.#working = undefined);
+        await working;
+        if (isFull()) throw quotaExceeded(quota);
+      }
+    }
+    this.#reserved += bytes;
+    let isFilled = false;
+    return {
+      fill: () => void (isFilled = true),
+      [Symbol.dispose]: () => {
+        this.#reserved -= bytes;
+        if (isFilled) this.#written += bytes;
+      },
+    };
+  }
+
+  free(bytes: number): void {
+    // A running count may already exclude these bytes, so they must not be subtracted twice.
+    if (!this.#isCounting) this.#counted -= bytes;
+  }
+
+  /** Counts the bucket in the background, if that is due. */
+  async refresh(): Promise<void> {
+    const { timers, search } = this.#options;
+    const isDue = this.#countedAt + this.#tookMs * QUOTA_IDLE_SHARE < timers.elapsed();
+    if (this.#working === undefined && isDue) await search(() => this.#recount());
+  }
+
+  /** Counts the bucket. If that is not due yet, waits for a short delay or else skips it. */
+  async #recount(): Promise<void> {
+    const { timers } = this.#options;
+    const waitMs = this.#countedAt + this.#tookMs * QUOTA_COUNT_SHARE - timers.elapsed();
+    if (waitMs > QUOTA_COUNT_WAIT_MS) return;
+    if (waitMs > 0) await sleep(timers, waitMs);
+    const startMs = timers.elapsed();
+    const before = this.#written;
+    this.#isCounting = true;
+    try {
+      this.#counted = await this.#count();
+    } finally {
+      this.#isCounting = false;
+    }
+    this.#written -= before;
+    this.#countedAt = timers.elapsed();
+    this.#tookMs = this.#countedAt - startMs;
+  }
+
+  async #count(): Promise<number> {
+    const { store, bucket } = this.#options;
+    let bytes = 0;
+    for await (const [, partBytes] of measureUploads(store, bucket)) bytes += partBytes;
+    // Versions are counted last, so an upload that completes in between is never missed.
+    for await (const versions of allVersions(store, bucket, { skipsHashing: true })) {
+      bytes += sizeOf(versions);
+    }
+    return bytes;
+  }
+}
