@@ -7,14 +7,16 @@ import {
   PutObjectCommand,
   type S3Client,
 } from "@aws-sdk/client-s3";
-import { assertEquals, assertMatch, assertRejects } from "@std/assert";
+import { assertEquals, assertMatch, assertRejects, fail } from "@std/assert";
 import { Readable } from "node:stream";
+import { readTls } from "../../src/server/ports/tls_files.ts";
 import { AwsClient } from "../support/aws_client.ts";
 import { LocalCluster } from "../support/local_cluster.ts";
-import { makeCertificate, type TestCertificate } from "../support/certificate.ts";
+import { makeCertificate, type TestCertificate, writeCertificate } from "../support/certificate.ts";
 import { Program } from "../support/program.ts";
 import { untilReceiving } from "../support/receiving.ts";
 import { TempDir } from "../support/temp_dir.ts";
+import { openFetch } from "../support/trusting_fetch.ts";
 import { until } from "../support/until.ts";
 
 const ROOT = { accessKeyId: "root", secretAccessKey: "a long secret" };
@@ -237,4 +239,26 @@ Deno.test({
     await client.send(new ListBucketsCommand());
     assertMatch((await program.stop()).stderr, /ListBuckets/);
   },
+});
+
+Deno.test("the certificate is renewed on macOS, where Deno cannot share a port", async () => {
+  const { build } = Deno;
+  const pretend = (value) => Object.defineProperty(Deno, "build", { value, configurable: true });
+  pretend({ ...build, os: "darwin" });
+  const { listen } = await import("../../src/server/ports/listen.ts?darwin")
+    .finally(() => pretend(build));
+  await using temp = await TempDir.make();
+  await writeCertificate(temp.path, makeCertificate());
+  const tls = { certFile: `${temp.path}/cert.pem`, keyFile: `${temp.path}/key.pem` };
+  const port = await listen(
+    { host: "127.0.0.1", port: 0, tls },
+    (options, handler) => Deno.serve({ ...options, reusePort: false }, handler),
+    () => Promise.resolve(new Response("hello")),
+    (error) => fail(String(error)),
+  );
+  await using _port = { [Symbol.asyncDispose]: () => port.http.shutdown() };
+  await writeCertificate(temp.path, makeCertificate());
+  await port.renewTls(readTls(tls));
+  using renewed = openFetch({ authorityFile: `${temp.path}/authority.pem` });
+  assertEquals((await renewed.text(`https://127.0.0.1:${port.http.addr.port}`)).text, "hello");
 });

@@ -24,10 +24,11 @@ export type Serve = (
 ) => Deno.HttpServer<Deno.NetAddr>;
 
 /**
- * Whether two servers can listen on one port. Without `--unstable-net`, Deno terminates a process
- * that tries. `listenDatagram` exists only with that flag, so it serves as the test.
+ * Whether two servers can listen on one port. Deno ignores `reusePort` on macOS and Windows.
+ * Without `--unstable-net`, it terminates a process that uses the option. `listenDatagram` exists
+ * only with that flag, so it serves as the test.
  */
-export const CAN_SHARE_PORT = Deno.build.os !== "windows" && "listenDatagram" in Deno;
+export const CAN_SHARE_PORT = Deno.build.os === "linux" && "listenDatagram" in Deno;
 
 /** The operations that both listeners provide. */
 interface Listener extends Pick<HttpPort, "addr" | "shutdown" | "cutConnections"> {
@@ -57,7 +58,7 @@ export class OpenPort {
     const listener = await NodePort.open({
       hostname: config.host,
       port: config.port,
-      reusePort: CAN_SHARE_PORT && Deno.build.os === "linux",
+      reusePort: CAN_SHARE_PORT,
       tls,
       limits: config.http,
       counts,

@@ -12,7 +12,7 @@ import { CAN_SHARE_PORT } from "../ports/listen.ts";
 export function countThreads({ threads, cluster, isTesting }: Config): number {
   // The faults, the clock and the recorded requests exist only in the main thread.
   if (isTesting) return 1;
-  if (!CAN_SHARE_PORT || Deno.build.os !== "linux") return 1;
+  if (!CAN_SHARE_PORT) return 1;
   if (threads !== undefined) return threads;
   // Deno's core count already reflects the CPU affinity and the CPU quota of the cgroup.
   return cluster === undefined ? defaultThreads(navigator.hardwareConcurrency, memoryLimit()) : 1;
