@@ -8,6 +8,8 @@ const START_MS_MAX = 300_000;
 export const ENVIRONMENT_KEPT = [
   ...["PATH", "HOME", "DENO_DIR", "TMPDIR", "NO_COLOR"],
   ...["DENO_CERT", "DENO_TLS_CA_STORE", "NODE_EXTRA_CA_CERTS", "NPM_CONFIG_REGISTRY"],
+  // Windows has no sockets, temporary directory or cache directory without these.
+  ...["SYSTEMROOT", "TEMP", "TMP", "USERPROFILE", "LOCALAPPDATA"],
 ];
 
 /**

@@ -16,6 +16,30 @@ import type { Files } from "./files.ts";
  */
 export type DiskNames = "exact" | "folding" | "rewriting";
 
+/**
+ * Directories in which operating systems and storage appliances keep indexes, trash or snapshots.
+ */
+export const SYSTEM_FOLDERS: ReadonlySet<string> = new Set([
+  "lost+found",
+  "$RECYCLE.BIN",
+  "System Volume Information",
+  "@eaDir",
+  "#recycle",
+  "#snapshot",
+  "@Recycle",
+  "@Recently-Snapshot",
+  ".@__thumb",
+  ".AppleDouble",
+  ".DocumentRevisions-V100",
+  ".fseventsd",
+  ".Spotlight-V100",
+  ".TemporaryItems",
+  ".Trashes",
+  ".recycle",
+  ".snapshots",
+  ".zfs",
+]);
+
 /** A name that is invalid on Windows, where it denotes an alternate data stream of the file `a`. */
 const ODD = "a:b";
 const LETTER = "\u00c9";

@@ -6,6 +6,7 @@
 import { existsSync, rmdirSync, statfsSync } from "node:fs";
 import { S3Error } from "../errors.ts";
 import { KiB } from "../limits.ts";
+import { withSlashes } from "./system_paths.ts";
 
 export const WRITE_BUFFER_BYTES = 512 * KiB; // the buffer size for copying files
 export const READ_BUFFER_BYTES = 256 * KiB;
@@ -19,7 +20,7 @@ export interface FileStat {
   readonly mtimeMs: number;
   /**
    * The device and inode, which together distinguish an entry from a replacement with the same
-   * name. The inode is null on Windows.
+   * name. The inode may be unknown, or rounded (see `identityOf`).
    */
   readonly dev: number;
   readonly ino: number | null;
@@ -67,7 +68,7 @@ export interface OpenFile extends Disposable {
 }
 
 /**
- * All paths are absolute. A path is "missing" if it does not exist or if one of its parents is not
+ * All paths are absolute, and separated by "/" on every system. A path is "missing" if it does not exist or if one of its parents is not
  * a directory.
  */
 export interface Files {
@@ -146,7 +147,7 @@ export const diskFiles: Files = {
     return existsSync(path) ? ifPresent(() => toStat(Deno.lstatSync(path))) : undefined;
   },
   statExpected: (path) => ifPresent(() => toStat(Deno.lstatSync(path))),
-  realPath: (path) => ifPresent(() => Deno.realPathSync(path)),
+  realPath: (path) => ifPresent(() => withSlashes(Deno.realPathSync(path))),
   open(path, toSync = false) {
     // Windows can only flush files that are open for writing.
     const file = ifPresent(() => Deno.openSync(path, { read: true, write: toSync }));
@@ -224,8 +225,8 @@ export const diskFiles: Files = {
     }),
   async sync(path) {
     const isWindows = Deno.build.os === "windows";
-    // Windows cannot open directories, and NTFS journals their changes anyway.
-    if (isWindows && diskFiles.stat(path)?.kind === "directory") return;
+    // Windows documents no way to flush a directory. NTFS journals its changes.
+    if (isWindows && diskFiles.stat(path)?.kind !== "file") return;
     // The entry was modified recently, so opening it does not wait for the disk.
     using file = ifPresent(() => Deno.openSync(path, { read: true, write: isWindows }));
     if (file !== undefined) await guardAsync(file.sync());
@@ -239,14 +240,26 @@ export const diskFiles: Files = {
     }
     return {
       [Symbol.dispose]() {
-        // Closing alone may release the lock late, because a forked child shares it until it calls
-        // exec.
-        file.unlockSync();
+        try {
+          // Closing alone may release the lock late, because a forked child shares it until it
+          // calls exec.
+          file.unlockSync();
+        } catch {
+          // Wine reports an error although it has unlocked the file.
+        }
         file.close();
       },
     };
   },
 };
+
+/**
+ * Returns a string that is equal for all paths to one entry, or undefined if there is none. An
+ * inode number above 2^53, as on NTFS, has been rounded and may equal that of another entry.
+ */
+export function identityOf(stat: FileStat | undefined): string | undefined {
+  return stat?.ino && Number.isSafeInteger(stat.ino) ? `${stat.dev}:${stat.ino}` : undefined;
+}
 
 /** The fields of statfs(2) that describe capacity. */
 interface FileSystemStat {
@@ -366,7 +379,8 @@ function ifPresent<T>(operation: () => T): T | undefined {
 
 /** Returns whether the error means that a path does not exist. */
 export function isMissing(error: unknown): boolean {
-  return error instanceof Deno.errors.NotFound || error instanceof Deno.errors.NotADirectory;
+  return error instanceof Deno.errors.NotFound || error instanceof Deno.errors.NotADirectory ||
+    errorCodeOf(error) === "ENOENT"; // A name that Windows forbids has only this code.
 }
 
 /**

@@ -23,3 +23,8 @@ export function parentsOf(path: string): string[] {
   }
   return parents;
 }
+
+/** Returns whether the absolute `path` is `folder` or lies inside it. `folder` may be a root. */
+export function isWithin(folder: string, path: string): boolean {
+  return path === folder || path.startsWith(folder.endsWith("/") ? folder : `${folder}/`);
+}

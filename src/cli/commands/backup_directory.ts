@@ -4,12 +4,13 @@
  * replaced or removed.
  */
 
+import { basename, dirname } from "node:path";
 import { PRIVATE_FOLDER } from "../../base/disk/file_access.ts";
-import { isMissing } from "../../base/disk/files.ts";
+import { diskFiles, isMissing } from "../../base/disk/files.ts";
+import { realPath, resolveAbsolute } from "../../base/disk/system_paths.ts";
 import { exists, refuseOverlap } from "../../server/deployments/data_dir.ts";
 import { StartError, systemReason } from "../../base/start_error.ts";
 import { BucketPlaces } from "../../standalone/files/bucket_places.ts";
-import { diskFiles } from "../../base/disk/files.ts";
 
 /**
  * The marker file of a backup. It records the source, and the size and mtime of the database, which
@@ -68,11 +69,11 @@ export class BackupDirectory {
     await Deno.writeTextFile(`${this.partial}/${MARK}`, `${JSON.stringify(mark, undefined, 2)}\n`);
     await Deno.remove(`${this.partial}/${UNFINISHED}`);
     for (const path of [`${this.partial}/${MARK}`, `${this.partial}/.index`, this.partial]) {
-      await sync(path);
+      await diskFiles.sync(path);
     }
     if (this.hasPrevious) await Deno.rename(this.path, oldOf(this.path));
     await Deno.rename(this.partial, this.path);
-    await sync(parentOf(this.path));
+    await diskFiles.sync(dirname(this.path));
     if (this.hasPrevious) await Deno.remove(oldOf(this.path), { recursive: true });
   }
 
@@ -83,15 +84,11 @@ export class BackupDirectory {
 }
 
 async function absolute(to: string): Promise<string> {
-  const path = to.replace(/(?<=.)\/+$/, "");
-  const slash = path.lastIndexOf("/");
-  const [parent, name] = slash < 0
-    ? [".", path]
-    : [path.slice(0, slash) || "/", path.slice(slash + 1)];
+  const [parent, name] = [dirname(to), basename(to)];
   if (["", ".", ".."].includes(name)) throw new StartError(`--to=${to} does not name a directory`);
   try {
     await Deno.mkdir(parent, { recursive: true });
-    return `${(await Deno.realPath(parent)).replace(/\/$/, "")}/${name}`;
+    return resolveAbsolute(await realPath(parent), name);
   } catch (cause) {
     throw new StartError(`${parent} can't hold a backup: ${systemReason(cause)}`, { cause });
   }
@@ -157,15 +154,6 @@ async function isEmpty(path: string): Promise<boolean> {
   return true;
 }
 
-async function sync(path: string): Promise<void> {
-  using file = await Deno.open(path);
-  await file.sync();
-}
-
 function oldOf(path: string): string {
   return `${path}.old`;
-}
-
-function parentOf(path: string): string {
-  return path.slice(0, path.lastIndexOf("/")) || "/";
 }

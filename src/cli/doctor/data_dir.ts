@@ -3,7 +3,8 @@
  * using it. Makes no lasting changes.
  */
 
-import { dirname, resolve } from "node:path";
+import { dirname } from "node:path";
+import { realPath, resolveAbsolute } from "../../base/disk/system_paths.ts";
 import type { Config } from "../../server/config/config.ts";
 import { findMinioFormat } from "../../server/deployments/data_dir.ts";
 import { checkDataDir } from "../../server/deployments/required_data_dir.ts";
@@ -32,7 +33,7 @@ const CLUSTER_NOT_EXAMINED: Finding = {
 };
 
 export async function examineDataDir(config: Config): Promise<DataDirReport> {
-  const path = resolve(config.dataDir);
+  const path = resolveAbsolute(config.dataDir);
   const stat = await statOf(path);
   if (stat instanceof Error) {
     return failedReport(`${path} is not accessible: ${systemReason(stat)}`);
@@ -41,7 +42,7 @@ export async function examineDataDir(config: Config): Promise<DataDirReport> {
   const refusal = await checkDataDir(config).then(() => undefined, systemReason);
   if (refusal !== undefined) return failedReport(refusal);
   const isInUse = stat !== undefined && isLocked(path);
-  const folder = stat === undefined ? await nearestFolder(path) : await Deno.realPath(path);
+  const folder = stat === undefined ? await nearestFolder(path) : await realPath(path);
   return {
     findings: [
       joinFindings("data directory", [

@@ -1,6 +1,7 @@
 /** Identifies the file system of a directory and assesses its durability. */
 
 import { statfsSync } from "node:fs";
+import { isWithin } from "../../base/disk/paths.ts";
 import type { Finding } from "./finding.ts";
 
 export interface FileSystem {
@@ -150,10 +151,6 @@ export function findMountOf(table: string, path: string): Mount | undefined {
 /** Decodes octal escapes, such as \040 for a space. */
 function unescapeMount(text: string): string {
   return text.replace(/\\([0-7]{3})/g, (_, digits) => String.fromCharCode(parseInt(digits, 8)));
-}
-
-function isWithin(folder: string, path: string): boolean {
-  return folder === "/" || path === folder || path.startsWith(`${folder}/`);
 }
 
 async function hasJournal(device: string): Promise<boolean | undefined> {

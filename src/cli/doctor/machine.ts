@@ -106,7 +106,9 @@ async function countOpenable(enough: number): Promise<number> {
 
 export function examineMemory(): Finding {
   const total = memoryLimit();
-  const available = Math.min(total, Deno.systemMemoryInfo().available);
+  const system = Deno.systemMemoryInfo();
+  // On Windows, Deno reports the available memory as free, and 0 as available.
+  const available = Math.min(total, system.available || system.free);
   const text = `${mib(available)} of ${mib(total)} available`;
   return {
     subject: "memory",

@@ -3,6 +3,7 @@
  * cluster.
  */
 
+import { realPath } from "../../base/disk/system_paths.ts";
 import type { ImportSource } from "../../jobs/import/import_contract.ts";
 import {
   describeImport,
@@ -53,7 +54,7 @@ export async function importData(transfer: Transfer): Promise<number> {
   const paths = (config.importFrom ?? "").split(",");
   if ((await Promise.all(paths.map(findMinioFormat))).some(Boolean)) {
     // A failed drive may be empty or gone, so the directories need not all be MinIO's.
-    const drives = await Promise.all(paths.map((path) => Deno.realPath(path).catch(() => path)));
+    const drives = await Promise.all(paths.map((path) => realPath(path).catch(() => path)));
     for (const drive of drives) refuseOverlap(drive, target);
     const { importMinio } = await import("./minio/minio_import.ts");
     return await importMinio(drives, kind, transfer);

@@ -1,7 +1,8 @@
 /** Reads and changes the replication targets in the settings of buckets. */
 
-import { isAbsolute, resolve } from "node:path";
+import { isAbsolute } from "node:path";
 import { LRUCache } from "lru-cache";
+import { resolveAbsolute } from "../../base/disk/system_paths.ts";
 import { S3Error } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
 import type { BucketInfo, Target } from "../../store/object_store.ts";
@@ -319,7 +320,7 @@ export function requireTarget(targets: Targets, name: string | undefined): Repli
 
 /** Returns the canonical form of a target's URL. Throws InvalidArgument. */
 export function normalizeUrl(url: string): string {
-  if (isAbsolute(url)) return resolve(url);
+  if (isAbsolute(url)) return resolveAbsolute(url);
   try {
     const { origin, bucket, prefix } = parseTargetUrl(url);
     const path = prefix.split("/").map(encodeURIComponent).join("/");

@@ -1,6 +1,6 @@
 /** Checks the configured mirrors, and gives the replication job the standalone engine for them. */
 
-import { resolve } from "node:path";
+import { resolveAbsolute } from "../../base/disk/system_paths.ts";
 import type { Log } from "../../base/log.ts";
 import { StartError } from "../../base/start_error.ts";
 import { overlaps, wasServed } from "../../jobs/replication/mirror/mirror_identity.ts";
@@ -36,7 +36,7 @@ export function mirrorSettings(
   return {
     declared,
     mirroring: {
-      dataDir: resolve(dataDir),
+      dataDir: resolveAbsolute(dataDir),
       folders,
       // A change leaves the queue only when it is durable, whatever the server's own durability.
       openStore: (path, files) =>

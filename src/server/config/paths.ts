@@ -1,6 +1,7 @@
 /** Resolves the paths in settings, and recognizes those that a shell was expected to process. */
 
 import { join } from "node:path";
+import { withSlashes } from "../../base/disk/system_paths.ts";
 import type { Environment } from "./flags/flag.ts";
 import { ValueError } from "./usage_error.ts";
 
@@ -38,7 +39,7 @@ export function isLiteralTilde(path: string): boolean {
 /** Reports whether the global `pattern` matches in a component of the path that does not exist. */
 export function isNewPathWith(pattern: RegExp, path: string): boolean {
   return path.matchAll(pattern).some(({ index }) => {
-    const end = path.indexOf("/", index);
+    const end = withSlashes(path).indexOf("/", index);
     return !pathExists(end === -1 ? path : path.slice(0, end));
   });
 }

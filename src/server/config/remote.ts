@@ -1,6 +1,6 @@
 /** Parses the settings of the commands that name another S3 server: `replication` and `import`. */
 
-import { resolve } from "node:path";
+import { resolveAbsolute } from "../../base/disk/system_paths.ts";
 import { isOperatorBucketName } from "../../store/names.ts";
 import type { RemoteTarget } from "../../jobs/remote/remote_bucket.ts";
 import { findTargetParts } from "../../jobs/remote/target_url.ts";
@@ -95,7 +95,7 @@ function parseMirror(path: string, settings: Settings): RemoteConfig {
     throw new UsageError("a mirror always copies deletions: use zs3 backup to keep old states");
   }
   return {
-    target: { url: resolve(path), accessKeyId: "", secretKey: "" },
+    target: { url: resolveAbsolute(path), accessKeyId: "", secretKey: "" },
     prefix: settings.value("prefix"),
     copiesDeletions: true,
     bytesPerSecond: settings.value("bandwidth"),
@@ -105,7 +105,7 @@ function parseMirror(path: string, settings: Settings): RemoteConfig {
 /** Returns the id, URL or absolute path with which `--to` selects a target. */
 export function parseTargetName(settings: Settings): string | undefined {
   const text = settings.find("to")?.text;
-  return isPath(text) ? resolve(settings.value("to") ?? "") : text;
+  return isPath(text) ? resolveAbsolute(settings.value("to") ?? "") : text;
 }
 
 /** A relative path needs a leading `./`, so that a URL without its scheme is not taken for one. */

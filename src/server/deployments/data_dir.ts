@@ -2,6 +2,8 @@
 
 import { catalogPath, clusterPath, databaseIdPath } from "../../base/disk/data_dir.ts";
 import { isMissing } from "../../base/disk/files.ts";
+import { isWithin } from "../../base/disk/paths.ts";
+import { realPath } from "../../base/disk/system_paths.ts";
 import { StartError, systemReason } from "../../base/start_error.ts";
 
 /**
@@ -18,7 +20,7 @@ export async function prepareDataDir(dataDir: string): Promise<string> {
   try {
     await Deno.mkdir(dataDir, { recursive: true });
     await Deno.remove(await Deno.makeTempFile({ dir: dataDir, prefix: ".zs3-probe-" }));
-    return await Deno.realPath(dataDir);
+    return await realPath(dataDir);
   } catch (error) {
     if (error instanceof Deno.errors.AlreadyExists || error instanceof Deno.errors.NotADirectory) {
       throw new StartError(
@@ -63,7 +65,7 @@ export async function findMinioFormat(dataDir: string): Promise<"xl" | "fs" | un
 
 /** Returns the absolute path of an existing zs3 data directory, or throws StartError. */
 export async function findDataDir(dataDir: string): Promise<string> {
-  const path = await Deno.realPath(dataDir).catch((error) => {
+  const path = await realPath(dataDir).catch((error) => {
     throw new StartError(`the data directory ${dataDir} can't be read: ${systemReason(error)}`, {
       cause: error,
     });
@@ -96,7 +98,7 @@ export async function isPeerDataDir(dataDir: string): Promise<boolean> {
  * zs3 or MinIO, or if the source and the target overlap.
  */
 export async function findImportSource(from: string, target: string | undefined): Promise<string> {
-  const source = await Deno.realPath(from).catch((error) => {
+  const source = await realPath(from).catch((error) => {
     throw new StartError(`the data directory ${from} can't be read: ${systemReason(error)}`, {
       cause: error,
     });
@@ -114,11 +116,6 @@ export function refuseOverlap(source: string, target: string | undefined): void 
   throw new StartError(
     `${source} and ${target} must be separate directories, and neither may contain the other`,
   );
-}
-
-/** Returns whether the absolute `path` is `folder` or lies inside it. */
-export function isWithin(folder: string, path: string): boolean {
-  return path === folder || path.startsWith(`${folder}/`);
 }
 
 /** Returns whether the path exists. A dangling symbolic link counts as existing. */

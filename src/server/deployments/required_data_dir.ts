@@ -3,8 +3,10 @@
  * an empty directory, which a server would otherwise take for a new store.
  */
 
-import { dirname, resolve, sep } from "node:path";
+import { dirname } from "node:path";
 import { diskFiles } from "../../base/disk/files.ts";
+import { isWithin } from "../../base/disk/paths.ts";
+import { realPath, resolveAbsolute } from "../../base/disk/system_paths.ts";
 import { StartError, systemReason } from "../../base/start_error.ts";
 import type { Config } from "../config/config.ts";
 import { exists, isDataDir } from "./data_dir.ts";
@@ -41,7 +43,7 @@ export async function markDataDir({ dataDirMarker: marker }: Settings): Promise<
   if (marker === undefined || await exists(marker)) return;
   try {
     await Deno.writeTextFile(marker, MARKER_TEXT);
-    for (const path of [marker, dirname(marker)]) await diskFiles.sync(resolve(path));
+    for (const path of [marker, dirname(marker)]) await diskFiles.sync(resolveAbsolute(path));
   } catch (cause) {
     throw new StartError(`the marker ${marker} cannot be created: ${systemReason(cause)}`, {
       cause,
@@ -50,9 +52,9 @@ export async function markDataDir({ dataDirMarker: marker }: Settings): Promise<
 }
 
 async function checkMarker(marker: string, dataDir: string): Promise<void> {
-  const folder = await Deno.realPath(dirname(resolve(marker))).catch(() => undefined);
-  const data = await Deno.realPath(dataDir).catch(() => resolve(dataDir));
-  if (`${folder ?? resolve(marker)}${sep}`.startsWith(`${data}${sep}`)) {
+  const folder = await realPath(dirname(resolveAbsolute(marker))).catch(() => undefined);
+  const data = await realPath(dataDir).catch(() => resolveAbsolute(dataDir));
+  if (isWithin(data, folder ?? resolveAbsolute(marker))) {
     throw new StartError(
       `the marker ${marker} must be outside the data directory, so that it remains when the disk is not mounted`,
     );

@@ -1,7 +1,8 @@
 /** Validates the folders that `--buckets` names, before the store is opened. */
 
-import { dirname, resolve } from "node:path";
-import { diskFiles, isUnreadable } from "../../base/disk/files.ts";
+import { dirname } from "node:path";
+import { diskFiles, identityOf, isUnreadable } from "../../base/disk/files.ts";
+import { resolveAbsolute } from "../../base/disk/system_paths.ts";
 import { StartError } from "../../base/start_error.ts";
 import {
   BucketPlaces,
@@ -21,7 +22,8 @@ export function resolveFolders(buckets: readonly BucketSpec[], dataDir: string):
   for (const { name, folder } of buckets) {
     if (folder === undefined) continue;
     // The disk of a known folder may be unplugged, which must not keep the other buckets down.
-    const path = findDirectory(folder.path) ?? (known.has(name) ? resolve(folder.path) : undefined);
+    const path = findDirectory(folder.path) ??
+      (known.has(name) ? resolveAbsolute(folder.path) : undefined);
     if (path === undefined) {
       throw new StartError(
         `${folder.path}, the dir of the bucket ${name}, is not a directory that can be read: ` +
@@ -59,14 +61,12 @@ function isMountedWithin(folder: string, path: string): boolean {
 }
 
 function findIdentity(path: string): string | undefined {
-  const stat = findDirectory(path) === undefined ? undefined : diskFiles.stat(path);
-  // A larger inode number has been rounded, and may equal that of another directory.
-  return stat?.ino && Number.isSafeInteger(stat.ino) ? `${stat.dev} ${stat.ino}` : undefined;
+  return findDirectory(path) === undefined ? undefined : identityOf(diskFiles.stat(path));
 }
 
 function findDirectory(path: string): string | undefined {
   try {
-    const real = diskFiles.realPath(resolve(path));
+    const real = diskFiles.realPath(resolveAbsolute(path));
     return real !== undefined && diskFiles.stat(real)?.kind === "directory" ? real : undefined;
   } catch (error) {
     if (!isUnreadable(error)) throw error;

@@ -1,5 +1,6 @@
 /** Keeps `--testing` away from real data, which `reset` and `advanceClock` would destroy. */
 
+import { SYSTEM_FOLDERS } from "../../base/disk/disk_names.ts";
 import { StartError, systemReason } from "../../base/start_error.ts";
 import { exists, prepareDataDir } from "../deployments/data_dir.ts";
 
@@ -15,8 +16,8 @@ export async function claimTestingDataDir(dataDir: string): Promise<void> {
   try {
     if (await exists(`${path}/${MARKER}`)) return;
     const entries = await Array.fromAsync(Deno.readDir(path));
-    // The root of an empty ext4 volume contains lost+found, which is not a valid bucket name.
-    if (entries.every(({ name }) => name === "lost+found")) {
+    // The root of an empty volume contains system folders, which are not valid bucket names.
+    if (entries.every(({ name }) => SYSTEM_FOLDERS.has(name))) {
       await Deno.mkdir(`${path}/.index`, { recursive: true });
       return await Deno.writeTextFile(`${path}/${MARKER}`, "");
     }

@@ -3,12 +3,12 @@
  * buckets in `TempFiles.mounts`.
  */
 
+import { SYSTEM_FOLDERS } from "../../base/disk/disk_names.ts";
 import { PRIVATE_FOLDER } from "../../base/disk/file_access.ts";
 import { type Files, type FileStat, isMissing, isOtherFileSystem } from "../../base/disk/files.ts";
 import type { BucketPlaces } from "./bucket_places.ts";
 import { keyToPath } from "./key_path.ts";
 import { BUCKET_TEMP, type TempFiles } from "./temp_files.ts";
-import { SYSTEM_FOLDERS } from "./tree_walk.ts";
 
 export interface BucketDisksOptions {
   readonly dataDir: string;

@@ -5,6 +5,7 @@
  */
 
 import { type Files, isMissing } from "../../base/disk/files.ts";
+import { isWithin } from "../../base/disk/paths.ts";
 import { replaceFile } from "../../base/disk/replace_file.ts";
 import { readOnlyFiles } from "../../base/disk/read_only_files.ts";
 import { isStoredBucketName } from "../../store/names.ts";
@@ -75,8 +76,7 @@ export async function recordFolders(
 /** Returns a view of the file system that refuses every change in the read-only folders. */
 export function protectFolders(files: Files, folders: ServedFolders): Files {
   const roots = [...folders.values()].flatMap(({ path, isReadOnly }) => isReadOnly ? path : []);
-  const isProtected = (path: string): boolean =>
-    roots.some((root) => path === root || path.startsWith(`${root}/`));
+  const isProtected = (path: string): boolean => roots.some((root) => isWithin(root, path));
   return roots.length === 0 ? files : readOnlyFiles(files, isProtected);
 }
 

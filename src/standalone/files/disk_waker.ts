@@ -6,7 +6,8 @@
  */
 
 import { Semaphore } from "../../base/async/semaphore.ts";
-import { join, parentOf } from "../../base/disk/paths.ts";
+import { isWithin, join, parentOf } from "../../base/disk/paths.ts";
+import { realPath } from "../../base/disk/system_paths.ts";
 import { READ_WHOLE_BYTES_MAX } from "../../store/hashed_body.ts";
 import type { FileTree } from "./file_tree.ts";
 import { keyToPath } from "./key_path.ts";
@@ -99,8 +100,8 @@ export class DiskWaker {
     return (async () => {
       using _turn = await disk.prefetches.acquire(1);
       try {
-        const real = await Deno.realPath(join(root, path));
-        if (real.startsWith(root) && /^[\\/]|^$/.test(real.slice(root.length))) await read(real);
+        const real = await realPath(join(root, path));
+        if (isWithin(root, real)) await read(real);
       } catch {
         // The request itself finds out why.
       }

@@ -3,6 +3,7 @@
  * served never ends a walk: it is returned with the reason, so that the caller can report it.
  */
 
+import { SYSTEM_FOLDERS } from "../../base/disk/disk_names.ts";
 import { type DirectoryEntry, type Files, isUnreadable } from "../../base/disk/files.ts";
 import { join, nameOf } from "../../base/disk/paths.ts";
 import { systemReason } from "../../base/start_error.ts";
@@ -29,30 +30,6 @@ export type TreeEntry =
     | { readonly kind: "folder" }
     | SkippedEntry
   );
-
-/**
- * Directories in which operating systems and storage appliances keep indexes, trash or snapshots.
- */
-export const SYSTEM_FOLDERS: ReadonlySet<string> = new Set([
-  "lost+found",
-  "$RECYCLE.BIN",
-  "System Volume Information",
-  "@eaDir",
-  "#recycle",
-  "#snapshot",
-  "@Recycle",
-  "@Recently-Snapshot",
-  ".@__thumb",
-  ".AppleDouble",
-  ".DocumentRevisions-V100",
-  ".fseventsd",
-  ".Spotlight-V100",
-  ".TemporaryItems",
-  ".Trashes",
-  ".recycle",
-  ".snapshots",
-  ".zfs",
-]);
 
 /** The empty file that holds a folder's custom icon on macOS. No key maps to this name. */
 const FOLDER_ICON = "Icon\r";

@@ -1,8 +1,8 @@
 /** Compares `--block-dirs` with the disks that a node already has. It changes nothing on disk. */
 
-import { resolve } from "node:path";
 import type { Random } from "../../../base/async/clock.ts";
-import { type Files, isUnreadable } from "../../../base/disk/files.ts";
+import { type Files, identityOf, isUnreadable } from "../../../base/disk/files.ts";
+import { resolveAbsolute } from "../../../base/disk/system_paths.ts";
 import { StartError } from "../../../base/start_error.ts";
 import { DATA_DIR_ID, type DiskEntry, findMismatch, MARKER, readMarker } from "./disk_list.ts";
 
@@ -29,7 +29,7 @@ export function planDisks(
   options: PlanOptions,
 ): DiskPlan {
   const { dataDir, nodeId, files, random } = options;
-  const paths = blockDirs.map((dir) => resolve(dir));
+  const paths = blockDirs.map((dir) => resolveAbsolute(dir));
   const identities = paths.map((path) => findIdentity(path, files));
   const dataDirIdentity = findIdentity(dataDir, files);
   const ids = paths.map((path, index) =>
@@ -115,8 +115,7 @@ function requireUnused(path: string, files: Files): void {
 function findIdentity(path: string, files: Files): string {
   try {
     const realPath = files.realPath(path) ?? path;
-    const stat = files.stat(realPath);
-    return stat?.ino ? `${stat.dev}:${stat.ino}` : realPath;
+    return identityOf(files.stat(realPath)) ?? realPath;
   } catch (error) {
     if (!isUnreadable(error)) throw error;
     return path; // A failed disk must not keep the node from starting.

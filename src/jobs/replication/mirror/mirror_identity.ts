@@ -5,11 +5,14 @@
  */
 
 import { hash } from "node:crypto";
-import { basename, dirname, join, resolve, sep } from "node:path";
+import { basename, dirname } from "node:path";
 import { catalogPath } from "../../../base/disk/data_dir.ts";
+import { SYSTEM_FOLDERS } from "../../../base/disk/disk_names.ts";
 import { PRIVATE_FOLDER } from "../../../base/disk/file_access.ts";
 import { diskFiles, type FileStat } from "../../../base/disk/files.ts";
+import { isWithin } from "../../../base/disk/paths.ts";
 import { readSmallFile, replaceSmallFile } from "../../../base/disk/small_files.ts";
+import { resolveAbsolute } from "../../../base/disk/system_paths.ts";
 import { RemoteError } from "../../remote/remote_error.ts";
 
 /**
@@ -18,7 +21,7 @@ import { RemoteError } from "../../remote/remote_error.ts";
  */
 export const MIRROR_REQUEST = "%~mirror-request";
 /** The entries that do not count as contents of a new mirror. */
-const IGNORED = [MIRROR_REQUEST, ".index", "lost+found"];
+const IGNORED = [MIRROR_REQUEST, ".index", ".DS_Store", ...SYSTEM_FOLDERS];
 
 export interface SourcePaths {
   readonly dataDir: string;
@@ -115,8 +118,8 @@ export async function inheritMirror(dataDir: string, path: string): Promise<void
 
 /** Returns whether one directory contains the other, after resolving symbolic links. */
 export function overlaps(first: string, second: string): boolean {
-  const [a = "", b = ""] = [first, second].map((path) => join(resolveLinks(resolve(path)), sep));
-  return a.startsWith(b) || b.startsWith(a);
+  const [a = "", b = ""] = [first, second].map((path) => resolveLinks(resolveAbsolute(path)));
+  return isWithin(a, b) || isWithin(b, a);
 }
 
 /** Throws if requests to this or another server could reach the files of a mirror at `path`. */
@@ -136,7 +139,7 @@ function refuseNesting({ dataDir, folders }: SourcePaths, path: string): void {
 function resolveLinks(path: string): string {
   const parent = dirname(path);
   return diskFiles.realPath(path) ??
-    (parent === path ? path : join(resolveLinks(parent), basename(path)));
+    (parent === path ? path : resolveAbsolute(resolveLinks(parent), basename(path)));
 }
 
 function refusal(message: string): RemoteError {

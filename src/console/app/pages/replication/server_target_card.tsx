@@ -33,7 +33,7 @@ export function ServerTargetCard({ server, buckets, canChange, onChange }: Serve
     Backlog: counted(sum("backlog"), "change"),
     Failed: counted(sum("failedObjects"), "object"),
     Copied: `${counted(sum("copiedObjects"), "object")}, ${formatBytes(sum("copiedBytes"))}`,
-    ...(!url.startsWith("/") && { "Users and settings copied": timeOf(savedAt) }),
+    ...(/^https?:/.test(url) && { "Users and settings copied": timeOf(savedAt) }),
     "Proved restorable": timeOf(provedAt),
     ...(bytesPerSecond && { Limit: `${formatBytes(bytesPerSecond)}/s` }),
   };
