@@ -1,7 +1,7 @@
 /**
  * Runs one tier of the tests in concurrent processes, and prints a short report.
  *
- *     deno run -A scripts/test.ts quick|all|node|soak [--times] [PATH_PREFIX...]
+ *     deno run -A scripts/test.ts quick|all|node|platform|soak [--times] [PATH_PREFIX...]
  *
  * The output of a process is shown only if it fails. `--times` lists the duration of every process.
  */

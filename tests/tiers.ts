@@ -113,6 +113,19 @@ const NODE_LISTENER = [
   "clients/minio_js.test.ts",
 ];
 
+/** The smoke test for Windows and macOS. It adds nothing to the other tests on Linux. */
+const NATIVE_PATHS = "e2e/native_paths.test.ts";
+
+/** Files that run on other systems and under Wine: the HTTP contract, commands and the library. */
+const PLATFORM = [
+  NATIVE_PATHS,
+  "e2e/object_store_http.test.ts",
+  "e2e/backup.test.ts",
+  "e2e/command_line.test.ts",
+  "e2e/commands.test.ts",
+  "server/library.test.ts",
+];
+
 /**
  * Below these paths, the files of one folder run in one process, except those in `NOT_QUICK`.
  * Loading and compiling the modules takes longer than the tests of most of these files.
@@ -205,13 +218,18 @@ export function rankOf(path: string, { order = ORDER }: Tier): number {
 export const TIERS: Readonly<Record<string, Tier>> = {
   quick: { includes: isQuick, environment: {}, processTimeoutMinutes: 5 },
   all: {
-    includes: (file) => !isQuick(file) && !isIn(ONLY_SOAK, file),
+    includes: (file) => !isQuick(file) && !isIn(ONLY_SOAK, file) && file !== NATIVE_PATHS,
     environment: {},
     processTimeoutMinutes: 10,
   },
   node: {
     includes: (file) => isIn(NODE_LISTENER, file),
     environment: { ZS3_TEST_HTTP: "node" },
+    processTimeoutMinutes: 10,
+  },
+  platform: {
+    includes: (file) => isIn(PLATFORM, file),
+    environment: {},
     processTimeoutMinutes: 10,
   },
   soak: {
