@@ -1,10 +1,10 @@
 /** The deployment of a single server: metadata in SQLite, and objects as plain files. */
 
-import { resolve } from "node:path";
 import type { BucketDisk, Status } from "../../api/admin/status.ts";
 import type { Clock } from "../../base/async/clock.ts";
 import { findSpace, findSpaceProblem, measureMounts } from "../../base/disk/disk_usage.ts";
 import { diskFiles, type DiskSpace } from "../../base/disk/files.ts";
+import { realPath, resolveAbsolute } from "../../base/disk/system_paths.ts";
 import type { Log } from "../../base/log.ts";
 import { StartError } from "../../base/start_error.ts";
 import {
@@ -69,7 +69,7 @@ async function open(config: Config, log: Log, objectClock?: Clock): Promise<Depl
   const { index, listeners } = store;
   const { integrity } = index;
   const files = changes?.share({
-    dataDir: resolve(config.dataDir),
+    dataDir: resolveAbsolute(config.dataDir),
     diskNames: index.diskNames,
     isStrict: config.durability === "strict",
     verifiesReads: config.verifiesReads,
@@ -192,7 +192,7 @@ async function openStore(
 /** Opens an existing data directory for a command that must not change it. Throws StartError. */
 export async function openSnapshot(config: Config): Promise<OfflineStore & { store: FileStore }> {
   const { openStoreSnapshot } = await import("../../standalone/store_snapshot.ts");
-  const dataDir = await Deno.realPath(config.dataDir);
+  const dataDir = await realPath(config.dataDir);
   const snapshot = await openStoreSnapshot({ dataDir, encryptionKeys: config.encryptionKeys });
   return await requireTimes(snapshot.store, snapshot, config);
 }
