@@ -121,17 +121,12 @@ jobs:
       - uses: actions/setup-node@v6
         with:
           node-version: 24 # Trusted publishing needs npm 11.5.1 or later.
+          package-manager-cache: false
       - uses: actions/download-artifact@v7
         with:
           name: release
           path: release
-      - name: Let npm read its token from the environment
-        run: |
-          registry="$(npm config get registry)"
-          echo "${registry#https:}:_authToken=\${NODE_AUTH_TOKEN}" >>~/.npmrc
       - run: scripts/release/publish.sh npm "$TAG" release
-        env:
-          NODE_AUTH_TOKEN: ${{ secrets.NPM_TOKEN }}
 
   github:
     needs: image
