@@ -11,6 +11,7 @@
 
 import { parseArgs } from "@std/cli/parse-args";
 import { printLine } from "../src/cli/print.ts";
+import { HEAP_FLAG } from "./build/compile.ts";
 import { findPostgres, LocalPostgres, POSTGRES_MISSING } from "./local_postgres.ts";
 
 const MAIN = new URL("../main.ts", import.meta.url).href;
@@ -101,9 +102,9 @@ class Node {
       ...flags,
     ];
     const database = index === undefined ? "" : "ZS3_INDEX=URL ";
-    this.command = `${database}deno -A main.ts ${words.join(" ")}`;
+    this.command = `${database}deno -A ${HEAP_FLAG} main.ts ${words.join(" ")}`;
     this.#process = new Deno.Command(Deno.execPath(), {
-      args: ["run", "-A", MAIN, ...words],
+      args: ["run", "-A", HEAP_FLAG, MAIN, ...words],
       env: index === undefined ? {} : { ZS3_INDEX: index },
       stdin: "null",
       stdout: "piped",
