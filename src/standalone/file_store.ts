@@ -42,6 +42,7 @@ import {
 import { DirectoryProbe } from "../base/disk/directory_probe.ts";
 import type { DailyWindow } from "../jobs/daily_window.ts";
 import { FolderWatches } from "./catalog/folder_watches.ts";
+import { CacheRoom } from "./files/cache_room.ts";
 import { DiskWaker } from "./files/disk_waker.ts";
 
 export interface FileStoreOptions extends Partial<OutageLog> {
@@ -73,7 +74,10 @@ export interface FileStoreOptions extends Partial<OutageLog> {
   readonly snapshot?: { readonly catalogPath: string; readonly diskNames: DiskNames };
 }
 
-export type FileStore = Store<FileBlob, FileIndex> & { readonly blobs: FileBlobs };
+export type FileStore = Store<FileBlob, FileIndex> & {
+  readonly blobs: FileBlobs;
+  readonly room: CacheRoom;
+};
 
 /**
  * Opens the store and replays the journal. Throws if the data directory is locked by another
@@ -95,7 +99,7 @@ export async function openFileStore(options: FileStoreOptions): Promise<FileStor
     const index = new FileIndex({ context, buckets, lock });
     await index.sweep().catch((error) => context.onFault("removing expired catalog rows", error));
     const blobs = new FileBlobs(context, buckets);
-    return Object.assign(new Store(index, blobs, masterKeys), { blobs });
+    return Object.assign(new Store(index, blobs, masterKeys), { blobs, room: context.room });
   } catch (error) {
     lock[Symbol.dispose]();
     throw explainFailure(error, catalogPath(dataDir));
@@ -157,6 +161,7 @@ async function openContext(
     const context = {
       ...shared,
       folders,
+      room: new CacheRoom({ ...shared, folders, onFault }),
       md5Thread,
       waker: new DiskWaker(tree),
       probe: new DirectoryProbe(files, dataDir, ".tmp"),

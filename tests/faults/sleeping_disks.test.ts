@@ -59,7 +59,7 @@ Deno.test({
       main: import.meta.resolve("../support/hurried_server.ts"),
       dataDir: `${temp.path}/data`,
       flags: [
-        `--buckets=photos:dir=${disk}:size=1G,other`,
+        `--buckets=photos:dir=${disk}:size=1G,other:size=1G:evict:unused=30d`,
         `--replicate=photos=${remote}/copy,*=${mirror},*=${remote}/whole`,
         ...["alert", "heartbeat"].map((kind) =>
           `--${kind}-url=http://127.0.0.1:${monitor.addr.port}/`
@@ -81,6 +81,8 @@ Deno.test({
       }),
     );
     assertEquals(await client.put("photos", "2019/new.jpg", "new"), "ok");
+    assertEquals(await client.put("other", "entry", "cached"), "ok");
+    assertEquals(await client.get("other", "entry"), "cached");
     await until(async () => (await copies.list("copy")).length === 2, "the copies");
     await until(
       async () => await copies.get("whole", "photos/2019/new.jpg") === "new",

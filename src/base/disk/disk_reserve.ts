@@ -22,6 +22,7 @@ export class DiskReserve {
   #freeBytes = 0;
   #freeFiles = 0;
   #measuredAt = -Infinity;
+  #grantedBytes = 0;
 
   /** `findExtraBytes` enlarges the reserve, which leaves that space to the disk's other users. */
   constructor(files: Files, path: string, findExtraBytes = () => 0) {
@@ -59,12 +60,23 @@ export class DiskReserve {
     return !this.#fits(0, 2);
   }
 
+  /**
+   * Returns the bytes that must be freed for `reserves` times the reserve to remain after writing
+   * `bytes`. The result is at most 0 if there is room, and at least 1 if inodes are short.
+   */
+  findShortfall(bytes: number, reserves: number): number {
+    this.#measureIfNeeded(bytes);
+    const missing = reserves * this.#reserve.freeBytes + bytes - this.#freeBytes;
+    return this.#fits(bytes, reserves) ? missing : Math.max(missing, 1);
+  }
+
   /** Accounts for a new file of `bytes`. Throws StorageFull if the file would use the reserve. */
   require(bytes: number): void {
     this.#measureIfNeeded(bytes);
     if (!this.#fits(bytes, 1)) throw new S3Error("StorageFull");
     this.#freeBytes -= bytes;
     this.#freeFiles--;
+    this.#grantedBytes += bytes;
   }
 
   /** Returns whether `reserves` times the reserve would remain free after writing `bytes`. */
@@ -75,14 +87,16 @@ export class DiskReserve {
 
   /**
    * Reuses a recent measurement while space is ample, because statfs costs as much as inserting the
-   * row of a small PUT.
+   * row of a small PUT. Other threads write too, so heavy writing renews the measurement sooner.
    */
   #measureIfNeeded(bytes: number): void {
-    const isOld = performance.now() - this.#measuredAt > DISK_RESERVE_RECHECK_MS;
+    const isOld = performance.now() - this.#measuredAt > DISK_RESERVE_RECHECK_MS ||
+      this.#grantedBytes > this.#reserve.freeBytes / 2;
     if (!isOld && this.#fits(2 * bytes, 2)) return;
     const { freeBytes, freeFiles } = this.#files.space(this.#path);
     this.#freeBytes = freeBytes - this.#findExtraBytes();
     this.#freeFiles = freeFiles;
     this.#measuredAt = performance.now();
+    this.#grantedBytes = 0;
   }
 }

@@ -21,10 +21,11 @@ export type DiskStatus = {
   readonly damagedBlocks?: number;
 };
 
-/** Returns the free space of the disks that accept new blocks. */
-export function sumFreeBytes(disks: readonly DiskStatus[]): number {
-  return disks.filter(({ state }) => state === "online")
-    .reduce((sum, { freeBytes = 0 }) => sum + freeBytes, 0);
+/** Returns the free space of the disks that accept new blocks, or null if any of it is unknown. */
+export function sumFreeBytes(disks: readonly DiskStatus[]): number | null {
+  const sum = disks.filter(({ state }) => state === "online")
+    .reduce((sum, { freeBytes = NaN }) => sum + freeBytes, 0);
+  return Number.isNaN(sum) ? null : sum;
 }
 
 /** Returns a sentence for each disk of the node at `address` that needs attention. */

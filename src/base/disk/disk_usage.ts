@@ -52,7 +52,7 @@ function usedPercent(free: number, total: number): number {
   return Math.floor(100 * (total - free) / total);
 }
 
-function findDevice(path: string): number | undefined {
+export function findDevice(path: string): number | undefined {
   try {
     return Deno.statSync(path).dev;
   } catch {

@@ -10,6 +10,7 @@ import { ObjectDamaged } from "../../store/damaged_objects.ts";
 import { hashBytes } from "../../store/hashed_body.ts";
 import { isInlineDamaged } from "./inline_hash.ts";
 import type { Body, BodyDigest, ObjectInfo, OpenObject } from "../../store/object_store.ts";
+import { ignoreUnavailable } from "../members/unavailable.ts";
 import type { BlockExchange } from "./block_exchange.ts";
 import { blockBytesFor, countBlocksToMerge } from "./block_sizes.ts";
 import { readBlocks } from "./block_stream.ts";
@@ -84,6 +85,7 @@ export class BlockBlobs implements Blobs<BlockBlob> {
   async open(info: ObjectInfo, blob: BlockBlob, mustVerify = false): Promise<OpenObject> {
     const { exchange } = this.#options;
     const { blocks, inline } = blob;
+    const openedMs = this.#options.intake.timers.elapsed();
     if (mustVerify) this.requireSound(info, blob);
     const [first] = blocks;
     // A single-block object is fetched before the response starts, so that an unavailable block
@@ -98,7 +100,7 @@ export class BlockBlobs implements Blobs<BlockBlob> {
       info,
       body: (range) =>
         whole === undefined
-          ? readBlocks(blocks, exchange, range)
+          ? readBlocks(blocks, mustVerify ? exchange : this.#leasing(blob, openedMs), range)
           : range === undefined
           ? whole
           : whole.subarray(range.start, range.end + 1),
@@ -124,6 +126,25 @@ export class BlockBlobs implements Blobs<BlockBlob> {
 
   discard(): Promise<void> {
     return Promise.resolve();
+  }
+
+  /**
+   * Returns a fetcher that leases the blocks of a slow download, so that they outlast the grace
+   * period if the object is deleted or evicted in the meantime.
+   */
+  #leasing(blob: BlockBlob, openedMs: number): Pick<BlockExchange, "fetch"> {
+    const { exchange, intake } = this.#options;
+    let renewedMs = openedMs;
+    return {
+      fetch: async (...args) => {
+        const nowMs = intake.timers.elapsed();
+        if (nowMs - renewedMs >= intake.leaseMs / 4) {
+          renewedMs = nowMs;
+          await renewAll(intake.exchange, blob.blocks).catch(ignoreUnavailable);
+        }
+        return await exchange.fetch(...args);
+      },
+    };
   }
 }
 

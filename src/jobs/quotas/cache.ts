@@ -6,7 +6,7 @@
 
 import { sleep } from "../../base/async/timers.ts";
 import { S3Error } from "../../base/errors.ts";
-import { MiB } from "../../base/limits.ts";
+import { KiB, MiB } from "../../base/limits.ts";
 import { count } from "../../base/quantities.ts";
 import type { FileSearch } from "../../store/key_index.ts";
 import type { KeyChange, Quota, Reservation } from "../../store/quota.ts";
@@ -29,6 +29,7 @@ const SCAN_SHARE = 200; // the interval between listings, as a multiple of their
 const SKIPPED_WAIT_MS = 500; // the longest that a write waits for skipped keys to be due again
 const ROOM_WAIT_MS = 10_000; // the longest that a write waits for replication or for other writes
 const ROOM_POLL_MS = 100;
+const OBJECT_OVERHEAD_BYTES = 2 * KiB; // the average unused part of a file's last block
 const IDLE_RETRY_MS = 3_600_000; // the pause before skipped keys are examined without a writer
 
 export interface CacheOptions extends Omit<EvictionOptions, "table"> {
@@ -44,7 +45,7 @@ export interface CacheOptions extends Omit<EvictionOptions, "table"> {
 export class Cache implements Evictable, Disposable {
   quota: Quota;
   readonly table: UseTable;
-  /** The bytes that were deleted through any node since this server started. */
+  writtenBytes = 0;
   freedBytes = 0;
   readonly #options: CacheOptions;
   readonly #eviction: Eviction;
@@ -97,6 +98,7 @@ export class Cache implements Evictable, Disposable {
 
   noteChange(change: KeyChange): void {
     this.#revision++;
+    this.writtenBytes += change.addedBytes ?? 0;
     this.freedBytes += change.freedBytes;
     this.#scan?.noteChange(change.key);
     this.table.apply(change);
@@ -116,11 +118,18 @@ export class Cache implements Evictable, Disposable {
     return { fill() {}, [Symbol.dispose]: () => void (this.#reservedBytes -= bytes) };
   }
 
-  /** Evicts about `bytes` for the sake of the disk. Returns the bytes that the cache has lost. */
   async giveWay(bytes: number): Promise<number> {
-    const before = this.freedBytes;
-    await this.#evictAll({ findBytes: () => bytes - (this.freedBytes - before) });
-    return this.freedBytes - before;
+    const { counts } = this.#eviction;
+    const measure = () => this.freedBytes + counts.evictedObjects * OBJECT_OVERHEAD_BYTES;
+    const before = measure();
+    const goal = { findBytes: () => bytes - (measure() - before) };
+    await this.#evictAll(goal);
+    // The objects of a new cache may not have been listed yet.
+    while (goal.findBytes() > 0 && this.#scanning !== undefined && !this.table.totals.isCounted) {
+      await sleep(this.#options.timers, ROOM_POLL_MS);
+      await this.#evictAll(goal);
+    }
+    return measure() - before;
   }
 
   /** Saves the table, expires unused objects, and applies a quota that was lowered. */

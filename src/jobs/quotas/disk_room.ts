@@ -3,17 +3,18 @@
 import { MiB } from "../../base/limits.ts";
 
 /** The most that one cache loses before the oldest objects of all caches are compared again. */
-const GIVEN_BYTES_MAX = 16 * MiB;
+const GIVEN_BYTES_MAX = 4 * MiB;
 
 /** A cache, as the owner of its disk sees it. */
 export interface Evictable {
   readonly bucket: string;
   readonly bytes: number;
-  /** The bytes that were deleted through any node since this server started. */
+  /** The bytes that were written and deleted through any node since this server started. */
+  readonly writtenBytes: number;
   readonly freedBytes: number;
   /** Returns the last use of the least recently used object. */
   findOldestMs(): number;
-  /** Evicts about `bytes`. Returns the bytes that the cache has lost. */
+  /** Evicts objects that take about `bytes` on the disk. Returns the space that they took. */
   giveWay(bytes: number): Promise<number>;
 }
 

@@ -85,6 +85,7 @@ export function openJobs(
       copies,
       fileChanges,
       folder,
+      room: deployment.room,
       fetchPeerReads: reads?.ask.bind(reads),
       announce: reads?.announce.bind(reads),
     }),
@@ -126,6 +127,7 @@ export function openJobs(
       intervalMs: CACHE_INTERVAL_MS,
       run: (pass) => quotas.maintainCaches(pass),
     },
+    { name: "cache space", intervalMs: CACHE_INTERVAL_MS, run: () => deployment.room.maintain() },
     {
       name: "access logs",
       intervalMs: ACCESS_LOG_INTERVAL_MS,

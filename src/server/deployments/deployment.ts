@@ -7,6 +7,7 @@ import type { Log } from "../../base/log.ts";
 import type { Exposition } from "../../base/metrics/exposition.ts";
 import type { PeerReads } from "../../cluster/members/peer_reads.ts";
 import type { StoreWriter } from "../../standalone/workers/store_writer.ts";
+import type { DiskRoom } from "../../jobs/quotas/disk_room.ts";
 import type { Job } from "../../jobs/scheduler.ts";
 import type { EventSource } from "../../store/listeners.ts";
 import type { BackupJob, BackupSummary } from "../../jobs/maintenance/backup.ts";
@@ -42,6 +43,7 @@ export interface DeploymentKind {
 export interface Deployment extends AsyncDisposable {
   readonly store: Store<unknown>;
   readonly integrity: Integrity;
+  readonly room: DiskRoom;
   readonly cooperation: Cooperation;
   /** The background jobs that only this kind has. */
   readonly jobs?: readonly Job[];

@@ -9,6 +9,7 @@ import type { Log } from "../../base/log.ts";
 import type { Exposition } from "../../base/metrics/exposition.ts";
 import { StartError } from "../../base/start_error.ts";
 import { openLedgerFile } from "../../cluster/blocks/ledger.ts";
+import { NodeRoom } from "../../cluster/blocks/node_room.ts";
 import { nodeOf } from "../../cluster/members/member.ts";
 import { requireNamed } from "../../cluster/members/named_node.ts";
 import { findFailuresLeft, findProblems } from "../../cluster/members/problems.ts";
@@ -129,6 +130,12 @@ async function open(config: Config, log: Log): Promise<Deployment> {
           aside,
         ),
     },
+    room: new NodeRoom({
+      measure: () => measureBlockSpace(dataDir, content.blocks),
+      countNodes: () => node.members().filter(({ stage }) => isStaying(stage)).length,
+      replicas: cluster.replicas,
+      graceMs: cluster.gcGraceMs,
+    }),
     cooperation: {
       ownsLifecycle: (bucket) => node.isNearestTo(bucket),
       ownsEvents: (bucket) => node.isNearestReachableTo(bucket),

@@ -10,6 +10,7 @@ import { formatDuration } from "../../base/quantities.ts";
 import { StartError } from "../../base/start_error.ts";
 import { VERSION } from "../../base/version.ts";
 import { NO_BLOCKS } from "../../cluster/blocks/block.ts";
+import { NodeRoom } from "../../cluster/blocks/node_room.ts";
 import { openNodeBlocks } from "../../cluster/blocks/node_blocks.ts";
 import { checkSharedObjects } from "../../cluster/blocks/object_search.ts";
 import { checkLastCopies, requireNamed, stillReachable } from "../../cluster/members/named_node.ts";
@@ -105,6 +106,12 @@ async function open(config: Config, log: Log): Promise<Deployment> {
         await checkSharedObjects(node, owns, watch, from);
       },
     },
+    room: new NodeRoom({
+      measure: () => measureBlockSpace(dataDir, blocks),
+      countNodes: () => members().length,
+      replicas,
+      graceMs: 2 * cluster.gcGraceMs, // The grace period begins when the last lease has ended.
+    }),
     cooperation: { ownsLifecycle: owns, ownsEvents: owns, reads, listening },
     cluster: {
       ...port.view(node),

@@ -79,6 +79,7 @@ async function open(config: Config, log: Log, objectClock?: Clock): Promise<Depl
   return {
     store,
     integrity,
+    room: store.room,
     cooperation: { ownsLifecycle: () => true, ownsEvents: () => true, listening: listeners },
     jobs: [
       index.indexer,

@@ -111,6 +111,7 @@ async function openStore(
   if (sharing === undefined) return undefined;
   return await (await findDeploymentKind(config)).openForWorker?.(config, sharing, {
     openPlace: (target) => channel.call("openPlace", target),
+    makeRoom: (bucket, bytes) => channel.call("makeRoom", bucket, bytes),
     closePlace: (target, at) => channel.call("closePlace", target, at),
     put: (request) => channel.call("put", request),
     putPart: (request) => channel.call("putPart", request),

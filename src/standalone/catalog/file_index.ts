@@ -292,6 +292,7 @@ export class FileIndex implements KeyIndex<FileBlob> {
     const { catalog, objectClock, folders, random, reserve } = this.#context;
     await this.#buckets.get(init.bucket);
     await this.#context.waker.forWrite(init.bucket);
+    await this.#context.room.admit(init.bucket);
     await folders.prepareWrite(init.bucket, init.key);
     reserve.require(0);
     const initiatedMs = objectClock.now();

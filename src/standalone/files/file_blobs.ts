@@ -122,6 +122,11 @@ export class FileBlobs implements Blobs<FileBlob> {
     return { place, mtime: backdatedMtime(clock), md5Memory };
   }
 
+  /** See `CacheRoom.make`. */
+  makeRoom(bucket: string, bytes: number): Promise<void> {
+    return this.#context.room.make(bucket, bytes);
+  }
+
   async copy(source: FileBlob, to: Target): Promise<FileBlob> {
     await this.#prepare(to);
     if (source.kind === "bytes") return source;
@@ -133,7 +138,7 @@ export class FileBlobs implements Blobs<FileBlob> {
     if (size <= INLINE_BODY_BYTES_MAX) {
       return { kind: "bytes", bytes: this.#readSmall({ ...to, size }, source, file) };
     }
-    this.#context.folders.reserveOf(to.bucket).require(size);
+    await this.#requireRoom(to.bucket, size);
     return await this.#newFile(to, async (temp) => {
       if (files.stat(temp) === undefined) files.create(temp).close();
       const inherited = files.findAccess(temp);
@@ -176,7 +181,7 @@ export class FileBlobs implements Blobs<FileBlob> {
     const size = rows.reduce((sum, row) => sum + row.size, 0);
     const link = (temp: string) => this.#linkJoined(to.uploadId, rows, size, temp);
     return await this.#newFile(to, async (temp) => {
-      this.#context.folders.reserveOf(to.bucket).require(size);
+      await this.#requireRoom(to.bucket, size);
       using target = await this.#context.files.openWritable(temp);
       for (const row of rows) await this.#append(row, target);
     }, link);
@@ -230,11 +235,12 @@ export class FileBlobs implements Blobs<FileBlob> {
    * Fails fast before the body is read, and applies backpressure while the journal is full or disk
    * space is low.
    */
-  async #prepare({ bucket, key, part }: BlobTarget): Promise<void> {
-    const { folders, journal, reserve, tree, waker } = this.#context;
+  async #prepare({ bucket, key, part, sizeHint }: BlobTarget): Promise<void> {
+    const { folders, journal, reserve, room, tree, waker } = this.#context;
     await this.#buckets.get(bucket);
     const waking = waker.forWrite(bucket);
     if (waking !== undefined) await waking;
+    if (room.isUsed) await room.admit(bucket, sizeHint);
     await folders.prepareWrite(bucket, key);
     if (tree.isBehindLink(bucket, key)) {
       const message =
@@ -243,6 +249,13 @@ export class FileBlobs implements Blobs<FileBlob> {
     }
     if (part === undefined) await journal.admit();
     if (reserve.isShort) await tree.temps.waitForDeletions();
+  }
+
+  /** Accounts for a file of `bytes`, for which caches give way. Throws StorageFull. */
+  async #requireRoom(bucket: string, bytes: number): Promise<void> {
+    await this.#context.room.admit(bucket, bytes);
+    await this.makeRoom(bucket, bytes);
+    this.#context.folders.reserveOf(bucket).require(bytes);
   }
 
   async #writePart(
@@ -273,6 +286,7 @@ export class FileBlobs implements Blobs<FileBlob> {
       temps,
       files,
       reserve,
+      makeRoom: (bytes) => this.makeRoom(bucket, bytes),
       bucket,
       openMd5: () => partSizes ? openPartsMd5(partSizes, openMd5) : openMd5(sizeHint),
       mtime: backdatedMtime(clock),

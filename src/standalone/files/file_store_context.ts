@@ -15,6 +15,7 @@ import type { VersionFiles } from "./version_files.ts";
 import type { WriteFaults } from "./write_faults.ts";
 import type { DirectoryProbe } from "../../base/disk/directory_probe.ts";
 import type { FolderWatches } from "../catalog/folder_watches.ts";
+import type { CacheRoom } from "./cache_room.ts";
 import type { DiskWaker } from "./disk_waker.ts";
 
 export interface FileStoreContext {
@@ -33,6 +34,7 @@ export interface FileStoreContext {
   readonly versions: VersionFiles;
   readonly partFiles: PartFiles;
   readonly reserve: DiskReserve;
+  readonly room: CacheRoom;
   readonly md5Thread: Md5Thread;
   readonly damaged: DamagedObjects;
   /** Whether every read of a whole object is verified. Small objects always are. */

@@ -6,6 +6,7 @@ import type { Files, OpenFile } from "../../base/disk/files.ts";
 import type { BodyMd5 } from "../../base/hashes/body_md5.ts";
 import { type PartPlace, WHOLE_FILE } from "./part_places.ts";
 import type { DiskReserve } from "../../base/disk/disk_reserve.ts";
+import { isShortOfRoom } from "./cache_room.ts";
 import type { TempFiles } from "./temp_files.ts";
 
 const SYNC_AHEAD_BYTES = 8 * MiB; // a large write starts an fsync after this many new bytes
@@ -16,6 +17,8 @@ export interface SpoolOptions {
   readonly temps: TempFiles;
   readonly files: Files;
   readonly reserve: DiskReserve;
+  /** Lets caches give way for the next bytes. It is called only while the disk is nearly full. */
+  readonly makeRoom?: (bytes: number) => Promise<void>;
   /** The target bucket, which determines the temp directory. */
   readonly bucket: string;
   readonly openMd5: () => BodyMd5;
@@ -119,7 +122,9 @@ export class Spool {
     if (bytes.length === 0) return;
     this.#written += bytes.length;
     if (this.#written > this.#place.sizeMax) throw new S3Error("IncompleteBody");
-    this.#options.reserve.require(bytes.length);
+    const { reserve, makeRoom } = this.#options;
+    if (isShortOfRoom(reserve, bytes.length)) await makeRoom?.(bytes.length);
+    reserve.require(bytes.length);
     this.#writing = file.write(bytes);
     this.#writing.catch(() => {});
     this.#syncAhead();

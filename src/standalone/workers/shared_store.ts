@@ -26,6 +26,7 @@ import { objectId } from "../../store/names.ts";
 import { needMainThread, onlyListed } from "../../base/main_thread_needed.ts";
 import { DirectoryProbe } from "../../base/disk/directory_probe.ts";
 import { FolderWatches } from "../catalog/folder_watches.ts";
+import { CacheRoom } from "../files/cache_room.ts";
 import { DiskWaker } from "../files/disk_waker.ts";
 
 /** The information that a worker needs to read the store concurrently with the main thread. */
@@ -100,6 +101,7 @@ export function openSharedContext(shared: SharedStore): FileStoreContext {
     folders,
     partFiles,
     reserve,
+    room: new CacheRoom({ tree, journal, folders, reserve, onFault }),
     md5Thread: new Md5Thread(),
     waker: new DiskWaker(tree),
     probe: new DirectoryProbe(files, dataDir, ".tmp"),

@@ -12,6 +12,8 @@ import type * as api from "../../store/object_store.ts";
 export interface StoreWriter {
   /** See `FileBlobs.openPlace`. */
   openPlace(target: BlobTarget): Promise<BodyPlace>;
+  /** See `CacheRoom.make`. */
+  makeRoom(bucket: string, bytes: number): Promise<void>;
   /** Releases the destination of a body that was not received completely. */
   closePlace(target: BlobTarget, at: BodyPlace): Promise<void>;
   put(request: Whole<api.PutRequest>): Promise<api.ObjectInfo>;
@@ -63,6 +65,7 @@ export function storeWriter(store: api.ObjectStore, blobs: FileBlobs): StoreWrit
       md5Memory = at.md5Memory ?? md5Memory;
       return { ...at, md5Owner };
     },
+    makeRoom: (bucket, bytes) => blobs.makeRoom(bucket, bytes),
     closePlace: discard,
     put: ({ sealed, ...request }) =>
       write(

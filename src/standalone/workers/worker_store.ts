@@ -76,8 +76,9 @@ function createReceiver(
     else temps.mounts.delete(bucket);
     const reserve = folders.reserveOf(bucket);
     const options = { temps, files, reserve, openMd5, bucket, isSynced: isStrict, bytesMax: -1 };
+    const makeRoom = (bytes: number) => writer.makeRoom(bucket, bytes);
     try {
-      const { digest } = await receiveBody(body, { ...options, ...at });
+      const { digest } = await receiveBody(body, { ...options, ...at, makeRoom });
       return { body: at, digest };
     } catch (error) {
       await writer.closePlace(target, at);

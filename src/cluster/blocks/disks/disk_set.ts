@@ -162,9 +162,9 @@ export class DiskSet implements BlockStore {
     );
   }
 
-  /** The free space of the disks that accept new blocks, as last measured. */
+  /** The free space of the disks that accept new blocks, as last measured, or 0 if it is unknown. */
   get freeBytes(): number {
-    return sumFreeBytes(this.#disks.map(describeDisk));
+    return sumFreeBytes(this.#disks.map(describeDisk)) ?? 0;
   }
 
   /** Inspects the disks, and returns the state of each. */

@@ -1,0 +1,136 @@
+/**
+ * Evicts from the caches on a disk before a write to any of its buckets fails for lack of space.
+ * Eviction begins when less than twice the disk's reserve would remain. A write waits for it only
+ * when it would come close to the reserve.
+ */
+
+import type { DiskReserve } from "../../base/disk/disk_reserve.ts";
+import { findDevice, findSpace } from "../../base/disk/disk_usage.ts";
+import { S3Error } from "../../base/errors.ts";
+import { LIMITS, MiB } from "../../base/limits.ts";
+import { type DiskRoom, type Evictable, evictOldest } from "../../jobs/quotas/disk_room.ts";
+import { SYSTEM_BUCKET } from "../../store/names.ts";
+import type { BucketFolders } from "../catalog/bucket_folders.ts";
+import type { Journal } from "../journal/journal.ts";
+import type { FileTree } from "./file_tree.ts";
+
+/** The multiples of the reserve below which eviction begins, and below which a write waits. */
+const EVICTING_RESERVES = 2;
+const WAITING_RESERVES = 1.5;
+/** The further space that stays free. Without it, the health check would report a full disk. */
+const MARGIN_BYTES = LIMITS.partBytesMin;
+/** The limits of one round of eviction, after which the disk is measured again. */
+const ROUND_BYTES_MIN = 1 * MiB;
+const ROUND_BYTES_MAX = 8 * MiB;
+
+export interface CacheRoomOptions {
+  readonly folders: BucketFolders;
+  readonly journal: Journal;
+  readonly tree: FileTree;
+  /** The reserve of the data directory's disk. */
+  readonly reserve: DiskReserve;
+  readonly onFault: (what: string, error: unknown) => void;
+}
+
+/** Returns whether a write of `bytes` should call `CacheRoom.make` first. */
+export function isShortOfRoom(reserve: DiskReserve, bytes: number): boolean {
+  return reserve.findShortfall(bytes + MARGIN_BYTES, EVICTING_RESERVES) > 0;
+}
+
+export class CacheRoom implements DiskRoom {
+  listCaches: DiskRoom["listCaches"] = () => [];
+  readonly #options: CacheRoomOptions;
+  /** The round in progress on each disk. It resolves to whether it has evicted anything. */
+  readonly #rounds = new Map<DiskReserve, Promise<boolean>>();
+
+  constructor(options: CacheRoomOptions) {
+    this.#options = options;
+  }
+
+  /** Whether the server has any cache. */
+  get isUsed(): boolean {
+    return this.listCaches().length > 0;
+  }
+
+  findCapacity(bucket: string): number | undefined {
+    return findSpace(this.#pathOf(bucket))?.totalBytes;
+  }
+
+  async maintain(): Promise<void> {
+    for (const { bucket } of this.listCaches()) {
+      if (!this.#options.folders.exists(bucket)) continue;
+      const reserve = this.#options.folders.reserveOf(bucket);
+      while (isShortOfRoom(reserve, 0) && await this.#runRound(bucket, 0));
+    }
+  }
+
+  /**
+   * Prepares for a write that is expected to have `sizeBytes`. Throws StorageFull if it could not
+   * fit even without the caches, so that it does not empty them in vain.
+   */
+  async admit(bucket: string, sizeBytes = 0): Promise<void> {
+    // Eviction itself may write to the system bucket, and would wait for itself.
+    if (bucket === SYSTEM_BUCKET || !this.isUsed) return;
+    const { folders } = this.#options;
+    const reserve = folders.reserveOf(bucket);
+    if (sizeBytes > MARGIN_BYTES && reserve.findShortfall(sizeBytes, 1) > 0) {
+      const cachedBytes = this.#listCachesBeside(bucket).reduce((sum, { bytes }) => sum + bytes, 0);
+      if (cachedBytes > 0) await this.#releaseDeleted();
+      const isHopeless = cachedBytes > 0 && reserve.findShortfall(sizeBytes, 1) > cachedBytes;
+      if (isHopeless) throw new S3Error("StorageFull");
+    }
+    await this.make(bucket, 0);
+    if (folders.isMountPoint(bucket)) await this.#makeOnDiskOf(SYSTEM_BUCKET, 0); // for the catalog
+  }
+
+  /** Makes room for `bytes` on the bucket's disk, as far as its caches allow. */
+  async make(bucket: string, bytes: number): Promise<void> {
+    if (bucket !== SYSTEM_BUCKET) await this.#makeOnDiskOf(bucket, bytes);
+  }
+
+  async #makeOnDiskOf(bucket: string, bytes: number): Promise<void> {
+    const reserve = this.#options.folders.reserveOf(bucket);
+    while (this.isUsed && isShortOfRoom(reserve, bytes)) {
+      const round = this.#runRound(bucket, bytes);
+      const mustWait = reserve.findShortfall(bytes + MARGIN_BYTES, WAITING_RESERVES) > 0;
+      if (!mustWait || !await round) return;
+    }
+  }
+
+  /** Runs a round of eviction, or joins the one in progress. Never rejects. */
+  #runRound(bucket: string, bytes: number): Promise<boolean> {
+    const reserve = this.#options.folders.reserveOf(bucket);
+    const evict = async () => {
+      await this.#options.tree.temps.waitForDeletions();
+      const shortBytes = reserve.findShortfall(bytes + MARGIN_BYTES, EVICTING_RESERVES);
+      if (shortBytes <= 0) return true;
+      const goal = Math.min(shortBytes + ROUND_BYTES_MIN, ROUND_BYTES_MAX);
+      if (await evictOldest(this.#listCachesBeside(bucket), goal) === 0) return false;
+      await this.#releaseDeleted();
+      return true;
+    };
+    return this.#rounds.getOrInsertComputed(reserve, () =>
+      evict().catch((error) => {
+        if (!(error instanceof S3Error)) this.#options.onFault("evicting for disk space", error);
+        return false;
+      }).finally(() => this.#rounds.delete(reserve)));
+  }
+
+  /** Waits until the files of deleted objects no longer take space. */
+  async #releaseDeleted(): Promise<void> {
+    await this.#options.journal.flush();
+    await this.#options.tree.temps.waitForDeletions();
+  }
+
+  /** Lists the caches on the bucket's disk. A served folder may share the data directory's disk. */
+  #listCachesBeside(bucket: string): Evictable[] {
+    const device = findDevice(this.#pathOf(bucket));
+    return this.listCaches().filter((cache) => findDevice(this.#pathOf(cache.bucket)) === device);
+  }
+
+  /** Returns a directory on the bucket's disk. The bucket need not exist. */
+  #pathOf(bucket: string): string {
+    const { folders, tree } = this.#options;
+    return folders.isMountPoint(bucket) ? tree.bucketPath(bucket) : tree.temps.folder();
+  }
+}
