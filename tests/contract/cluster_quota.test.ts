@@ -7,15 +7,25 @@ import { silentLog } from "../../src/base/log.ts";
 import { Quotas } from "../../src/jobs/quotas/quotas.ts";
 import type { ObjectStore } from "../../src/store/object_store.ts";
 import { openMemoryCluster } from "../support/memory_cluster.ts";
+import { openTestDatabase } from "../support/postgres.ts";
+import { openPostgresStores } from "../support/postgres_store.ts";
 import { TempDir } from "../support/temp_dir.ts";
+import { until } from "../support/until.ts";
 
 const ALL = { prefix: "", delimiter: "", after: { kind: "start" }, limit: 100 } as const;
 
-async function openNodes(whenFull: "evict" | "refuse") {
+const url = await openTestDatabase();
+const CLUSTERS = {
+  peers: () => openMemoryCluster(3),
+  ...(url !== undefined && { PostgreSQL: () => openPostgresStores(url, 3) }),
+};
+
+async function openNodes(whenFull: "evict" | "refuse", openCluster = CLUSTERS.peers) {
   const stack = new AsyncDisposableStack();
-  const cluster = stack.use(await openMemoryCluster(3));
+  const cluster = stack.use(await openCluster());
   const temp = stack.use(await TempDir.make());
   const time = { nowMs: Date.now() };
+  const trackers: Quotas[] = [];
   const stores = cluster.nodes.map((node, index) => {
     const quotas = stack.use(
       new Quotas({
@@ -25,17 +35,25 @@ async function openNodes(whenFull: "evict" | "refuse") {
         log: silentLog,
         folder: `${temp.path}/${index}`,
         fetchPeerReads: (bucket, keys) => node.reads.ask(bucket, keys),
+        announce: (bucket, changes) => node.reads.announce(bucket, changes),
       }),
     );
     node.store.quotas = quotas;
     node.reads.own = (bucket, keys) => quotas.readsOf(bucket, keys);
+    node.reads.onChanges = (bucket, changes) => quotas.notePeerChanges(bucket, changes);
+    trackers.push(quotas);
     return node.store;
   });
   const [first, second, third] = stores;
   if (first === undefined || second === undefined || third === undefined) throw new Error();
   const settings = { quota: JSON.stringify({ bytes: 40, whenFull }) };
   await first.createBucket("bkt", { owner: "me", acl: "private", settings });
-  return { first, second, third, time, [Symbol.asyncDispose]: () => stack.disposeAsync() };
+  for (const store of stores) await store.findBucket("bkt");
+  /** Waits until every node knows that the cache has this size. */
+  const awaitFill = (bytes: number) =>
+    until(() => trackers.every((one) => one.describeCache("bkt")?.bytes === bytes), `${bytes}`);
+  const close = () => stack.disposeAsync();
+  return { first, second, third, time, trackers, awaitFill, [Symbol.asyncDispose]: close };
 }
 
 function put(store: ObjectStore, key: string) {
@@ -63,6 +81,28 @@ Deno.test("eviction considers the reads on all three nodes", async () => {
   await put(first, "e");
   assertEquals(await keysOf(second), ["a", "d", "e"]);
 });
+
+for (const [name, open] of Object.entries(CLUSTERS)) {
+  Deno.test(`${name}: nodes track each other's changes without a listing`, async () => {
+    await using nodes = await openNodes("evict", open);
+    const { first, second, third, time, trackers, awaitFill } = nodes;
+    await until(() => trackers.every((one) => one.describeCache("bkt")?.isCounted), "the listings");
+    for (const store of [first, second, third]) {
+      store.listVersions = () => Promise.reject(new Error("the bucket was listed"));
+    }
+    for (const key of ["a", "b", "gone"]) await put(first, key);
+    await awaitFill(30);
+    await second.delete({ bucket: "bkt", key: "gone" });
+    await awaitFill(20);
+    for (const key of ["c", "d"]) await put(second, key);
+    await awaitFill(40);
+    time.nowMs = Date.now() + 5000;
+    await second.head({ bucket: "bkt", key: "a" });
+    await put(third, "e");
+    assertEquals(await keysOf(first), ["a", "d", "e"]);
+    await awaitFill(30);
+  });
+}
 
 Deno.test("a node counts writes through other nodes against the quota", async () => {
   await using nodes = await openNodes("refuse");

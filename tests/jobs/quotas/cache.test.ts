@@ -1,0 +1,206 @@
+/** The table of last uses, and eviction and expiry from it, on a single server. */
+
+import { assert, assertEquals, assertRejects } from "@std/assert";
+import { Buffer } from "node:buffer";
+import { systemTimers } from "../../../src/base/async/timers.ts";
+import { silentLog } from "../../../src/base/log.ts";
+import { Quotas } from "../../../src/jobs/quotas/quotas.ts";
+import { allVersions, infoOf } from "../../../src/store/all_versions.ts";
+import { patternBytes } from "../../support/bytes.ts";
+import { openLocalBucket, readAll } from "../../support/local_bucket.ts";
+import { withSeed } from "../../support/seed.ts";
+import { runJob } from "../../support/run_job.ts";
+import { until } from "../../support/until.ts";
+
+const MiB = 1024 * 1024;
+const HOUR_MS = 3_600_000;
+const TEN = "0123456789";
+
+async function openCache(quota: object, init = {}, timers = systemTimers) {
+  const stack = new AsyncDisposableStack();
+  const local = stack.use(await openLocalBucket(init));
+  const { store, bucket } = local;
+  const folder = `${local.dataDir}/.index/reads`;
+  // Reads are stamped later than all writes, which carry the store's real time.
+  const time = { nowMs: Date.now() + HOUR_MS };
+  const options = { store, folder, timers, log: silentLog, clock: { now: () => time.nowMs } };
+  const cache = {
+    ...local,
+    time,
+    folder,
+    quotas: undefined,
+    async restart(meanwhile = async () => {}) {
+      await cache.quotas?.[Symbol.asyncDispose]();
+      await meanwhile();
+      store.quotas = cache.quotas = new Quotas(options);
+    },
+    limit: (quota: object) =>
+      store.updateBucket(bucket, {
+        settings: { quota: JSON.stringify({ whenFull: "evict", ...quota }) },
+      }),
+    read(key: string) {
+      time.nowMs++;
+      return store.head({ bucket, key });
+    },
+    maintain: () => cache.quotas.maintainCaches({ signal: new AbortController().signal }),
+    describe: () => cache.quotas.describeCache(bucket),
+    keys: () => Array.fromAsync(allVersions(store, bucket), ([newest]) => infoOf(newest).key),
+    [Symbol.asyncDispose]: () => stack.disposeAsync(),
+  };
+  stack.defer(() => cache.quotas[Symbol.asyncDispose]());
+  await cache.restart();
+  await cache.limit(quota);
+  return cache;
+}
+
+Deno.test("eviction follows the exact order of use, and does not list the bucket", async () => {
+  await using cache = await openCache({ bytes: 2000 });
+  // The first two keys have the same FNV-1a hash, and the next two differ only after a NUL.
+  const keys = ["costarring", "liquid", "n\0a", "n\0b", "\ufeffé"];
+  while (keys.length < 200) keys.push(`k${keys.length * 7919 % 200}`);
+  await Promise.all(keys.map((key) => cache.put(key, TEN)));
+  await runJob(cache.quotas, cache.store);
+  const used = [...keys.filter((_, at) => at % 2), ...keys.filter((_, at) => at % 2 === 0)];
+  for (const key of used) await cache.read(key);
+  const { listVersions } = cache.store;
+  cache.store.listVersions = () => Promise.reject(new Error("the bucket was listed"));
+  await cache.put("new", TEN.repeat(80));
+  cache.store.listVersions = listVersions;
+  assertEquals(new Set(await cache.keys()), new Set([...used.slice(100), "new"]));
+  const { bytes, entries, evictedObjects, evictedBytes, lastEvictedAgeMs } = cache.describe();
+  assertEquals([bytes, entries, evictedObjects, evictedBytes], [1800, 101, 100, 1000]);
+  assert(lastEvictedAgeMs >= 100 && lastEvictedAgeMs < 200, `${lastEvictedAgeMs}`);
+});
+
+for (const versioning of [undefined, "Enabled", "Suspended"]) {
+  Deno.test(`the fill stays exact under concurrent changes (versioning ${versioning})`, () =>
+    withSeed(import.meta.url, async (random) => {
+      await using cache = await openCache({ bytes: 300 }, { versioning });
+      const { store, bucket } = cache;
+      for (let round = 0; round < 12; round++) {
+        await Promise.all(Array.from({ length: 6 }, () => {
+          const key = `k${random.below(12)}`;
+          if (random.below(4) === 0) return store.delete({ bucket, key });
+          return cache.put(key, "x".repeat(random.below(40)));
+        }));
+        const versions = (await Array.fromAsync(allVersions(store, bucket))).flat();
+        const bytes = versions.reduce((sum, { object }) => sum + (object?.size ?? 0), 0);
+        assert(bytes <= 300, `${bytes} bytes`);
+        assertEquals(cache.describe().bytes, bytes);
+      }
+    }));
+}
+
+Deno.test("a listing does not undo the changes that happen during it", async () => {
+  await using cache = await openCache({ bytes: 100 });
+  const { store, bucket } = cache;
+  for (const key of "ab") await cache.put(key, TEN);
+  await cache.restart();
+  const list = store.listVersions.bind(store);
+  store.listVersions = async (...query) => {
+    const page = await list(...query);
+    store.listVersions = list;
+    await store.delete({ bucket, key: "a" });
+    for (const key of "bc") await cache.put(key, TEN.repeat(2));
+    return page;
+  };
+  await runJob(cache.quotas, store);
+  assertEquals([cache.describe().bytes, cache.describe().entries], [40, 2]);
+});
+
+Deno.test("a writer does not wait for a slow first listing", async () => {
+  const hurried = { ...systemTimers, after: (ms, run) => systemTimers.after(ms / 100, run) };
+  await using cache = await openCache({ bytes: 20 }, {}, hurried);
+  const { store } = cache;
+  const [list, listing] = [store.listVersions.bind(store), Promise.withResolvers<void>()];
+  store.listVersions = (...query) => listing.promise.then(() => list(...query));
+  for (const key of "abc") await cache.put(key, TEN);
+  await cache.read("a");
+  assertEquals(cache.describe().isCounted, false);
+  listing.resolve();
+  await runJob(cache.quotas, store);
+  await cache.maintain();
+  assertEquals(await cache.keys(), ["a"]);
+});
+
+Deno.test("eviction begins in the background before a large cache is full", async () => {
+  await using cache = await openCache({ bytes: 50 * MiB });
+  await cache.put("a", new Uint8Array(MiB));
+  await Deno.writeFile(`${cache.dataDir}/${cache.bucket}/sparse`, new Uint8Array());
+  await Deno.truncate(`${cache.dataDir}/${cache.bucket}/sparse`, 47.5 * MiB);
+  await Deno.utime(`${cache.dataDir}/${cache.bucket}/sparse`, 4e9, 4e9);
+  await cache.restart();
+  await runJob(cache.quotas, cache.store);
+  assertEquals(cache.describe().bytes, 48.5 * MiB);
+  await cache.put("b", new Uint8Array(0.5 * MiB));
+  assertEquals(cache.describe().evictedObjects, 0);
+  await cache.put("c", TEN);
+  await until(() => cache.describe().bytes < 48.5 * MiB, "the eviction");
+  assertEquals((await cache.keys()).includes("a"), false);
+});
+
+Deno.test("objects expire by their last use, unless they are locked", async () => {
+  const lock = { settings: { lock: "{}" }, versioning: "Enabled" };
+  await using cache = await openCache({ bytes: 1000, unusedMs: 3 * HOUR_MS }, lock);
+  await cache.put("locked", TEN, { lock: { isHeld: true } });
+  for (const key of ["read", "unused", "unused"]) await cache.put(key, TEN);
+  await cache.read("read");
+  await cache.maintain();
+  assertEquals(await cache.keys(), ["locked", "read", "unused"]);
+  await cache.restart();
+  cache.time.nowMs += 2.5 * HOUR_MS;
+  await runJob(cache.quotas, cache.store);
+  await cache.maintain();
+  assertEquals(await cache.keys(), ["locked", "read"]);
+  const { expiredObjects, evictedObjects } = cache.describe();
+  assertEquals([expiredObjects, evictedObjects], [2, 0]);
+});
+
+Deno.test("a download finishes although its object is evicted", async () => {
+  await using cache = await openCache({ bytes: 3 * MiB });
+  const bytes = patternBytes(2 * MiB, 1);
+  await cache.put("a", bytes);
+  using object = await cache.store.open({ bucket: cache.bucket, key: "a" });
+  await cache.put("b", bytes);
+  assertEquals(await cache.keys(), ["b"]);
+  assert(Buffer.compare(await readAll(object.body()), bytes) === 0);
+});
+
+Deno.test("the parts of an upload count until it ends", async () => {
+  await using cache = await openCache({ bytes: 30 });
+  const { store, bucket } = cache;
+  const meta = { headers: {}, user: {}, tags: {}, acl: "private" };
+  const upload = await store.createUpload({ bucket, key: "u", meta });
+  const body = ReadableStream.from([new Uint8Array(25)]);
+  await store.putPart({ ...upload, number: 1, body, seal() {} });
+  await assertRejects(() => cache.put("a", TEN), Error, "quota exceeded");
+  await store.abortUpload(upload);
+  await cache.putParts("a", [new Uint8Array(25)], "CRC32");
+  assertEquals(cache.describe().bytes, 25);
+});
+
+Deno.test("a corrupt or outdated table is rebuilt from a listing", async () => {
+  await using cache = await openCache({ bytes: 100 });
+  const [files, table] = [`${cache.dataDir}/photos`, `${cache.folder}/photos@uses.db`];
+  for (const key of "abc") await cache.put(key, TEN);
+  const corrupt = (from: number) => async () =>
+    await Deno.writeFile(table, (await Deno.readFile(table)).fill(0x55, from));
+  const changeFiles = async () => {
+    await Deno.remove(`${files}/a`);
+    await Deno.writeTextFile(`${files}/by-hand`, TEN.repeat(2));
+  };
+  for (const meanwhile of [changeFiles, corrupt(0), corrupt(4096)]) {
+    await cache.restart(meanwhile);
+    await runJob(cache.quotas, cache.store);
+    const { bytes, entries, isCounted } = cache.describe();
+    assertEquals([bytes, entries, isCounted], [40, 3, true]);
+  }
+});
+
+Deno.test("the table is deleted when the bucket stops being a cache", async () => {
+  await using cache = await openCache({ bytes: 100 });
+  await cache.put("a", TEN);
+  await cache.restart(() => cache.limit({ bytes: 100, whenFull: "refuse" }));
+  await runJob(cache.quotas, cache.store);
+  assertEquals([cache.describe(), [...Deno.readDirSync(cache.folder)]], [undefined, []]);
+});
