@@ -3,6 +3,7 @@
 import { S3Error } from "../../base/errors.ts";
 import { Buffer } from "node:buffer";
 import { streamResponse } from "../../base/http/chunk_stream.ts";
+import { memoryResponse } from "../../base/http/memory_response.ts";
 import { KiB } from "../../base/limits.ts";
 import type { Random } from "../../base/async/clock.ts";
 
@@ -67,7 +68,7 @@ export class Reply {
     const { body, status, headers } = this;
     if (body instanceof ReadableStream) return streamResponse(body, { status, headers });
     const size = this.heldBytes;
-    if (size === undefined) return new Response(body, { status, headers });
+    if (size === undefined) return memoryResponse(body, { status, headers });
     const chunks = ReadableStream.from(chunksOf(Buffer.from(String(body))));
     return new Response(chunks, {
       status,

@@ -60,5 +60,8 @@ function latin1(bytes: Uint8Array): string {
  * this spelling.
  */
 export function listHeaders({ headers }: Response): [name: string, value: string][] {
-  return Array.from(headers, ([name, value]) => [name === "etag" ? "ETag" : name, value]);
+  const list: [string, string][] = [];
+  // `forEach` takes a third of the time of an iterator.
+  headers.forEach((value, name) => list.push([name === "etag" ? "ETag" : name, value]));
+  return list;
 }

@@ -30,7 +30,7 @@ export interface Sender {
 export interface RequestContent {
   /** The body as a stream, or null if the request has none. The first access creates the stream. */
   readonly body: ReadableStream<Uint8Array<ArrayBuffer>> | null;
-  /** Reads the whole body in one call. Only the requests of `Deno.serve` have this method. */
+  /** Reads the whole body in one call. */
   bytes?(): Promise<Uint8Array>;
 }
 

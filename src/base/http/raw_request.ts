@@ -1,30 +1,61 @@
 /** A request that did not come from `Deno.serve`. `new Request` would normalize ".." in the URL. */
 
-type Body = ReadableStream<Uint8Array<ArrayBuffer>> | null;
+type ByteStream = ReadableStream<Uint8Array<ArrayBuffer>>;
+
+/** The two ways to read a body. Only one of them may be used, and only once. */
+export interface BodySource {
+  /** Creates a stream, which reads nothing until it is read itself. */
+  stream(): ByteStream;
+  bytes(): Promise<Uint8Array<ArrayBuffer>>;
+  /** Whether reading has begun. */
+  readonly isUsed: boolean;
+}
 
 /** Returns the part of `Request` that handlers use, with the URL exactly as given. */
-export function rawRequest(method: string, url: string, headers: Headers, body: Body): Request {
-  return new RawRequest(method, url, headers, body) as unknown as Request;
+export function rawRequest(
+  method: string,
+  url: string,
+  headers: Headers,
+  source: BodySource | undefined,
+): Request {
+  return new RawRequest(method, url, headers, source) as unknown as Request;
+}
+
+/** Returns the source of a body that is already a stream. */
+export function streamSource(stream: ByteStream): BodySource {
+  // A response provides the Fetch API's rules for consuming a body.
+  const content = new Response(stream);
+  return {
+    stream: () => stream,
+    bytes: () => content.bytes(),
+    get isUsed() {
+      return content.bodyUsed;
+    },
+  };
 }
 
 class RawRequest {
-  /** Provides the Fetch API's rules for consuming a body. */
-  readonly #content: Response;
+  readonly #source: BodySource | undefined;
+  #stream: ByteStream | undefined;
 
   constructor(
     readonly method: string,
     readonly url: string,
     readonly headers: Headers,
-    readonly body: Body,
+    source: BodySource | undefined,
   ) {
-    this.#content = new Response(body);
+    this.#source = source;
+  }
+
+  get body(): ByteStream | null {
+    return (this.#stream ??= this.#source?.stream()) ?? null;
   }
 
   get bodyUsed(): boolean {
-    return this.#content.bodyUsed;
+    return this.#source?.isUsed ?? false;
   }
 
-  arrayBuffer(): Promise<ArrayBuffer> {
-    return this.#content.arrayBuffer();
+  bytes(): Promise<Uint8Array<ArrayBuffer>> {
+    return this.#source?.bytes() ?? Promise.resolve(new Uint8Array());
   }
 }

@@ -11,7 +11,7 @@ export const PEER_READ_WHOLE_BYTES_MAX = 64 * KiB;
 const READ_BYTES_MIN = 1 * KiB;
 
 /** A Request or a Response. */
-export type Incoming = Pick<Request, "headers" | "body" | "arrayBuffer">;
+export type Incoming = Pick<Request, "headers" | "body" | "bytes">;
 
 /**
  * Reads a body of exactly `length` bytes. Returns undefined if the length differs, the connection
@@ -43,7 +43,7 @@ async function readWhole(
   incoming: Incoming,
   signal: AbortSignal,
 ): Promise<Uint8Array<ArrayBuffer>> {
-  return new Uint8Array(await abortable(incoming.arrayBuffer(), signal));
+  return await abortable(incoming.bytes(), signal);
 }
 
 async function readPieces(

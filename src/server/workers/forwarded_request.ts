@@ -4,7 +4,7 @@
  */
 
 import type { Handler, RequestInfo } from "../../base/http/http_port.ts";
-import { rawRequest } from "../../base/http/raw_request.ts";
+import { rawRequest, streamSource } from "../../base/http/raw_request.ts";
 import { listHeaders } from "../../base/http/header_text.ts";
 import { type Channel, Transfer } from "./channel.ts";
 import {
@@ -89,10 +89,10 @@ export function answeringThread(
     ...streams.methods,
     answer: async (id, { method, url, headers, body, info }) => {
       const channel = findChannel();
-      const stream = body === undefined ? null : openStream(channel, body);
+      const source = body === undefined ? undefined : streamSource(openStream(channel, body));
       const ended = Promise.withResolvers<void>();
       completed.set(id, ended.resolve);
-      const request = rawRequest(method, url, new Headers(headers), stream);
+      const request = rawRequest(method, url, new Headers(headers), source);
       const response = await handle(request, { ...info, completed: ended.promise });
       const { status } = response;
       const reply = { status, headers: listHeaders(response) };

@@ -4,6 +4,7 @@ import type { ServerResponse } from "node:http";
 import { nextTurn } from "../../async/concurrency.ts";
 import { recycleChunks } from "../chunk_stream.ts";
 import { listHeaders } from "../header_text.ts";
+import { findContent } from "../memory_response.ts";
 
 export interface ResponseOptions {
   /** Resolves when the response is sent or the connection is closed. */
@@ -18,24 +19,32 @@ export async function writeResponse(
   outgoing: ServerResponse,
   { completed, onLength }: ResponseOptions,
 ): Promise<void> {
-  const reader = response.body?.getReader();
-  let onDrain = () => {};
-  let isClosed = false;
-  void completed.then(() => {
-    isClosed = true;
-    onDrain();
-    // A body that has failed rejects again here. Its error has been reported already.
-    reader?.cancel().catch(() => {});
-  });
   outgoing.statusCode = response.status;
   for (const [name, value] of listHeaders(response)) outgoing.appendHeader(name, value);
   const end = (bytes?: Uint8Array) => {
     onLength(bytes?.length ?? 0);
     outgoing.end(bytes);
   };
-  if (reader === undefined || outgoing.req.method === "HEAD") return end();
-
   const length = response.headers.get("content-length");
+  const isHead = outgoing.req.method === "HEAD";
+  const content = isHead ? undefined : findContent(response);
+  if (content !== undefined) {
+    requireLength(length, content.length);
+    return end(content);
+  }
+
+  const reader = response.body?.getReader();
+  if (reader === undefined) return end();
+  let onDrain = () => {};
+  let isClosed = false;
+  void completed.then(() => {
+    isClosed = true;
+    onDrain();
+    // A body that has failed rejects again here. Its error has been reported already.
+    reader.cancel().catch(() => {});
+  });
+  if (isHead) return end();
+
   const isReused = length !== null && recycleChunks(response, "reuse");
   let next = reader.read();
   if (length === null) {
@@ -65,8 +74,11 @@ export async function writeResponse(
     });
   }
   if (isClosed) return;
-  if (length !== null && sentBytes !== Number(length)) {
-    throw new Error(`a response declared ${length} bytes, but its body has ${sentBytes}`);
-  }
+  requireLength(length, sentBytes);
   outgoing.end();
+}
+
+function requireLength(declared: string | null, bytes: number): void {
+  if (declared === null || bytes === Number(declared)) return;
+  throw new Error(`a response declared ${declared} bytes, but its body has ${bytes}`);
 }
