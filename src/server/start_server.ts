@@ -8,6 +8,7 @@ import { RequestGate } from "../api/admission/request_gate.ts";
 import type { OperatorView } from "../api/admin/operator_endpoints.ts";
 import { createKeyring } from "../api/auth/keyring.ts";
 import { ConsoleAddress } from "../api/protocol/console_address.ts";
+import type { TestingApi } from "../api/testing/testing_api.ts";
 import { systemClock } from "../base/async/clock.ts";
 import { sleep, systemTimers } from "../base/async/timers.ts";
 import { findSpace } from "../base/disk/disk_usage.ts";
@@ -53,6 +54,8 @@ export interface RunningServer extends AsyncDisposable {
   readonly url: string;
   readonly consoleUrl: string | undefined;
   readonly reloadable: Reloadable;
+  /** Present only with `--testing`. */
+  readonly testing: TestingApi | undefined;
   /** Drains the running requests, then closes the ports and the store. Idempotent. */
   close(): Promise<void>;
 }
@@ -223,6 +226,7 @@ export async function openServer(
     url,
     consoleUrl: console.find(scheme, authority),
     reloadable: { keyring, threads: workers, ports },
+    testing,
     ready,
     findObstacle: () => deployment.findObstacle?.(),
     close,

@@ -5,7 +5,7 @@ import { createPresignedPost } from "@aws-sdk/s3-presigned-post";
 import { getSignedUrl } from "@aws-sdk/s3-request-presigner";
 import { assert, assertEquals, assertNotEquals, assertRejects } from "@std/assert";
 import { AwsClient as Signer } from "aws4fetch";
-import { createTestingClient } from "../../src/server/library/testing_client.ts";
+import { createTestingClient } from "../support/testing_client.ts";
 import { administrator, allow, endpointOf, makeUserAs, policy } from "../support/actions.ts";
 import { AwsClient, DEFAULT_KEYS } from "../support/aws_client.ts";
 import { Program } from "../support/program.ts";

@@ -1,6 +1,7 @@
 /** Tests the library in Deno. tests/e2e/package.test.ts tests it in Node.js. */
 
 import { existsSync } from "node:fs";
+import { request } from "node:http";
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { AwsClient } from "aws4fetch";
 import manifest from "../../package.json" with { type: "json" };
@@ -62,6 +63,49 @@ Deno.test("the testing methods reach the server, whatever its region", async () 
   assertEquals((await send(s3, "/uploads/a")).status, 404);
 });
 
+Deno.test("the testing methods do not use fetch, and are refused after close", async () => {
+  const s3 = await startServer({ buckets: ["uploads"] });
+  await send(s3, "/uploads/a");
+  const { fetch } = globalThis;
+  globalThis.fetch = () => Promise.resolve(Response.json({}));
+  try {
+    const [{ requestId: _, ...recorded }] = await s3.requests();
+    const object = { operation: "GetObject", bucket: "uploads", key: "a" };
+    assertEquals(recorded, { ...object, status: 404, error: "NoSuchKey", method: "GET" });
+    await assertRejects(() => s3.advanceClock("soon"), Error, "refused advance-clock: duration");
+  } finally {
+    globalThis.fetch = fetch;
+    await Promise.all([s3.reset(), s3.close()]);
+  }
+  await assertRejects(() => s3.reset(), Error, "the server is closed");
+});
+
+Deno.test("BUCKET.localhost addresses a bucket, unless a flag claims such names", async () => {
+  for (
+    const [flags, host, path] of [
+      [[], "uploads.localhost", "/photos"],
+      [[], "localhost", "/uploads/photos"],
+      [["--domain=s3.test"], "uploads.localhost", "/photos"],
+      [["--domain=s3.test"], "uploads.s3.test", "/photos"],
+      [["--domain=s3.localhost"], "s3.localhost", "/uploads/photos"],
+      [["--website-domain=web.localhost"], "uploads.localhost", "/photos"],
+      [["--website-domain=localhost"], "localhost", "/uploads/photos"],
+    ]
+  ) {
+    await using s3 = await startServer({ buckets: ["uploads"], flags });
+    const client = new AwsClient({ ...s3.clientConfig.credentials, service: "s3" });
+    const signed = await client.sign(`http://${host}${path}`, { method: "PUT" });
+    const headers = { ...Object.fromEntries(signed.headers), host, "content-length": 0 };
+    await new Promise((resolve, reject) => {
+      request(s3.url + path, { method: "PUT", headers, agent: false })
+        .on("response", (response) => response.resume()).on("close", resolve).on("error", reject)
+        .end();
+    });
+    const [{ operation, bucket, key, status }] = await s3.requests();
+    assertEquals([operation, bucket, key, status], ["PutObject", "uploads", "photos", 200], host);
+  }
+});
+
 Deno.test("a failed start rejects with the server's message", async () => {
   await using s3 = await startServer();
   const port = Number(new URL(s3.url).port);
@@ -78,7 +122,8 @@ Deno.test("a failed start rejects with the server's message", async () => {
 Deno.test("package.json has the program's version and the Deno version of CI", async () => {
   assertEquals(manifest.version, VERSION_NUMBER);
   const ci = await Deno.readTextFile(new URL("../../.ci/run", import.meta.url));
-  const { deno } = manifest.optionalDependencies;
+  const [deno, ...others] = new Set(Object.values(manifest.optionalDependencies));
+  assertEquals(others, []);
   assert(ci.includes(`deno_version=${deno}\n`));
   assert(manifest.scripts.prepare.includes(` deno@${deno} `));
 });

@@ -3,7 +3,7 @@
 import { assertEquals, assertRejects, assertStringIncludes, assertThrows } from "@std/assert";
 import { StartError } from "../../src/base/start_error.ts";
 import { parseConfig } from "../../src/server/config/config.ts";
-import { createTestingClient } from "../../src/server/library/testing_client.ts";
+import { createTestingClient } from "../support/testing_client.ts";
 import { startServer } from "../../src/server/start_server.ts";
 import { TempDir } from "../support/temp_dir.ts";
 

@@ -65,17 +65,18 @@ export class TestingApi {
     if (raw.headers.has("origin")) {
       throw new S3Error("AccessDenied", { message: "Web pages may not use the testing API." });
     }
-    const endpoint = this.#endpoints.get(name);
-    if (endpoint === undefined) {
-      const message = `The testing endpoints are ${[...this.#endpoints.keys()].join(", ")}.`;
-      throw new S3Error("NoSuchKey", { message });
-    }
-    if (raw.method !== endpoint.method) {
-      throw new S3Error("MethodNotAllowed", { headers: { allow: endpoint.method } });
+    const { method } = this.#endpointOf(name);
+    if (raw.method !== method) {
+      throw new S3Error("MethodNotAllowed", { headers: { allow: method } });
     }
     const payload = openPayload(openIncomingRequest(raw, requestId), authentication);
     const input = parseJson(await readSmallBody(payload, LIMITS.testingInputBytesMax));
-    return jsonReply(raw, await this.#changes.run("", async () => await endpoint.run(input)));
+    return jsonReply(raw, await this.call(name, input));
+  }
+
+  /** Runs the endpoint `name` for a caller that is already authorized. Throws S3Error. */
+  call(name: string, input: unknown): Promise<object> {
+    return this.#changes.run("", async () => await this.#endpointOf(name).run(input));
   }
 
   /** Runs the handler of an authorized request, under a fault if a rule selects the request. */
@@ -96,6 +97,13 @@ export class TestingApi {
     const message = "The server was reset or stopped during an injected fault.";
     this.#interruption.abort(new S3Error("InvalidRequest", { message }));
     this.#interruption = new AbortController();
+  }
+
+  #endpointOf(name: string): Endpoint {
+    const endpoint = this.#endpoints.get(name);
+    if (endpoint !== undefined) return endpoint;
+    const message = `The testing endpoints are ${[...this.#endpoints.keys()].join(", ")}.`;
+    throw new S3Error("NoSuchKey", { message });
   }
 
   async #reset(input: unknown): Promise<object> {

@@ -1,7 +1,7 @@
 /** Runs a server for tests in this Deno process. */
 
 import { resolve } from "node:path";
-import { DEFAULT_REGION } from "../config/config.ts";
+import { type Config, DEFAULT_REGION } from "../config/config.ts";
 import { loadConfig } from "../config/load.ts";
 import { UsageError } from "../config/usage_error.ts";
 import { LineWriter } from "../log/line_writer.ts";
@@ -40,7 +40,9 @@ export async function launchInProcess(options: ServerOptions): Promise<LaunchedS
   }
   const stderr = opened.use(new LineWriter(Deno.stderr));
   const log = createServerLog(config, (line) => stderr.line(line));
-  const { url } = opened.use(await startServer(config, { log }));
+  const { url, testing } = opened.use(await startServer(withLocalDomain(config), { log }));
+  let lastCall: Promise<unknown> | undefined;
+  opened.defer(async () => void await lastCall?.catch(() => {})); // Calls finish in order.
   const resources = opened.move();
   let closing: Promise<void> | undefined;
   return {
@@ -51,6 +53,20 @@ export async function launchInProcess(options: ServerOptions): Promise<LaunchedS
       accessKeyId: admin.accessKeyId,
       secretAccessKey: admin.secretKey,
     },
+    async call(name, input) {
+      if (closing !== undefined) throw new Error("the server is closed");
+      if (testing === undefined) throw new Error("the server was not started with --testing");
+      // As in the HTTP API, the result is JSON, which omits the undefined fields.
+      return JSON.parse(JSON.stringify(await (lastCall = testing.call(name, input))));
+    },
     close: () => closing ??= resources.disposeAsync(),
   };
+}
+
+/** Makes `BUCKET.localhost` address a bucket, unless the flags give such names another meaning. */
+function withLocalDomain(config: Config): Config {
+  const { domains, websiteDomains } = config;
+  const isTaken = websiteDomains.includes("localhost") ||
+    domains.some((domain) => /(?:^|\.)localhost$/.test(domain));
+  return isTaken ? config : { ...config, domains: [...domains, "localhost"] };
 }

@@ -5,7 +5,7 @@ import { createInterface } from "node:readline";
 import { systemReason } from "../../base/start_error.ts";
 import { lineLog } from "../log/log.ts";
 import { catchStrayErrors } from "../log/stray_errors.ts";
-import type { Report } from "./child_process.ts";
+import type { Answer, Call, Report } from "./child_process.ts";
 import { launchInProcess } from "./in_process.ts";
 
 /** Serves with the options from stdin until stdin closes. */
@@ -22,12 +22,20 @@ export async function serveParent(): Promise<void> {
   if (server === undefined) return;
   try {
     report({ endpoint: server.endpoint });
-    await lines.next();
+    for await (const line of lines) {
+      const { name, input }: Call = JSON.parse(line);
+      report(
+        await server.call(name, input).then(
+          (result) => ({ result }),
+          (error) => ({ error: systemReason(error) }),
+        ),
+      );
+    }
   } finally {
     await server.close();
   }
 }
 
-function report(message: Report): void {
+function report(message: Report | Answer): void {
   process.stdout.write(`${JSON.stringify(message)}\n`);
 }

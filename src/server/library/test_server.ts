@@ -1,7 +1,6 @@
 /** Builds the object that `startServer` returns. This module runs in Node.js as well as in Deno. */
 
-import { createTestingClient } from "./testing_client.ts";
-import type { TestServer } from "./types.d.ts";
+import type { RecordedRequest, TestingClient, TestServer } from "./types.d.ts";
 
 /** The facts about a running server. They are JSON, so that a child process can report them. */
 export interface Endpoint {
@@ -12,16 +11,23 @@ export interface Endpoint {
   readonly secretAccessKey: string;
 }
 
+/**
+ * Runs an endpoint of the testing API, and rejects with the server's message. The library does not
+ * use HTTP for this, because test suites replace `fetch`, `node:http` and the clock.
+ */
+export type TestingCall = (name: string, input: object) => Promise<object>;
+
 export interface LaunchedServer {
   readonly endpoint: Endpoint;
+  readonly call: TestingCall;
   /** Stops the server and removes its temporary directory. Idempotent. */
   close(): Promise<void>;
 }
 
-export function createTestServer({ endpoint, close }: LaunchedServer): TestServer {
+export function createTestServer({ endpoint, call, close }: LaunchedServer): TestServer {
   const { url, dataDir, region, accessKeyId, secretAccessKey } = endpoint;
   return {
-    ...createTestingClient(endpoint),
+    ...createTestingMethods(call),
     url,
     dataDir,
     clientConfig: {
@@ -42,4 +48,35 @@ export function createTestServer({ endpoint, close }: LaunchedServer): TestServe
     close,
     [Symbol.asyncDispose]: close,
   };
+}
+
+export function createTestingMethods(call: TestingCall): TestingClient {
+  async function send<Result>(name: string, input: object = {}): Promise<Result> {
+    const json = JSON.parse(JSON.stringify(input, refuseNonFinite));
+    try {
+      return await call(name, json) as Result;
+    } catch (cause) {
+      throw new Error(`zs3 refused ${name}: ${(cause as Error).message}`, { cause });
+    }
+  }
+  return {
+    async reset() {
+      await send("reset");
+    },
+    async inject(rule) {
+      await send("inject", rule);
+    },
+    async advanceClock(duration) {
+      return new Date((await send<{ now: string }>("advance-clock", { duration })).now);
+    },
+    async requests() {
+      return (await send<{ requests: RecordedRequest[] }>("requests")).requests;
+    },
+  };
+}
+
+/** JSON would turn NaN and Infinity into null, and the server would then use the default. */
+function refuseNonFinite(name: string, value: unknown): unknown {
+  if (typeof value !== "number" || Number.isFinite(value)) return value;
+  throw new TypeError(`${name} must be a finite number, not ${value}`);
 }

@@ -1,10 +1,8 @@
-/**
- * The client of the HTTP API under `/_zs3/testing/`, which a server offers with `--testing`. It
- * uses only `fetch`, so that it runs in Node.js as well as in Deno.
- */
+/** A client of the HTTP API under `/_zs3/testing/`, which a server offers with `--testing`. */
 
 import { AwsV4Signer } from "aws4fetch";
-import type { RecordedRequest, TestingClient } from "./types.d.ts";
+import { createTestingMethods } from "../../src/server/library/test_server.ts";
+import type { TestingClient } from "../../src/server/library/types.d.ts";
 
 export interface TestingClientOptions {
   /** The address of the server, such as `http://127.0.0.1:9000`. */
@@ -18,31 +16,16 @@ export interface TestingClientOptions {
 }
 
 export function createTestingClient(options: TestingClientOptions): TestingClient {
-  return {
-    async reset() {
-      await call(options, "POST", "reset");
-    },
-    async inject(rule) {
-      await call(options, "POST", "inject", rule);
-    },
-    async advanceClock(duration) {
-      const { now } = await call<{ now: string }>(options, "POST", "advance-clock", { duration });
-      return new Date(now);
-    },
-    async requests() {
-      return (await call<{ requests: RecordedRequest[] }>(options, "GET", "requests")).requests;
-    },
-  };
+  return createTestingMethods((name, input) => call(options, name, input));
 }
 
-async function call<Result>(
+async function call(
   { url, accessKeyId, secretAccessKey, region = "us-east-1" }: TestingClientOptions,
-  method: "GET" | "POST",
   name: string,
-  input?: object,
-): Promise<Result> {
+  input: object,
+): Promise<object> {
   const target = new URL(`/_zs3/testing/${name}`, url).href;
-  const body = input === undefined ? null : JSON.stringify(input, refuseNonFinite);
+  const [method, body] = name === "requests" ? ["GET", null] : ["POST", JSON.stringify(input)];
   const signing = { accessKeyId, secretAccessKey, region, service: "s3" };
   const { headers } = await new AwsV4Signer({ ...signing, method, url: target, body }).sign();
   const response = await fetch(target, { method, headers, body });
@@ -51,13 +34,7 @@ async function call<Result>(
   const reason = response.status === 404
     ? "the server was not started with --testing"
     : findMessage(text) ?? `status ${response.status}`;
-  throw new Error(`zs3 refused ${name}: ${reason}`);
-}
-
-/** JSON would turn NaN and Infinity into null, and the server would then use the default. */
-function refuseNonFinite(name: string, value: unknown): unknown {
-  if (typeof value !== "number" || Number.isFinite(value)) return value;
-  throw new TypeError(`${name} must be a finite number, not ${value}`);
+  throw new Error(reason);
 }
 
 const ENTITIES: Readonly<Record<string, string>> = {
