@@ -5,7 +5,8 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { constants } from "node:os";
 import process from "node:process";
-import { DENO_RUN, locateBundle, locateDeno } from "./runtime.cjs";
+import { fileURLToPath } from "node:url";
+import { DENO_RUN, denoEnvironment, locateDeno, requireBuild } from "./runtime.cjs";
 
 const IS_WINDOWS = process.platform === "win32";
 const PERMISSIONS = ["net", "read", "write", "env", "sys"].map((name) => `--allow-${name}`);
@@ -15,14 +16,15 @@ const FORWARDED = ["SIGINT", "SIGTERM", "SIGHUP", "SIGQUIT", "SIGCONT"];
 
 try {
   const watch = new URL("watch_launcher.js", import.meta.url).href;
-  const program = await locateBundle("zs3.js");
+  await requireBuild();
+  const program = fileURLToPath(new URL("../../dist/npm/zs3.js", import.meta.url));
   const args = [...DENO_RUN, ...PERMISSIONS, HEAP_FLAG, `--preload=${watch}`, program];
   // In the launcher's process group, the server would get Ctrl-C twice, from the terminal and from
   // the launcher, and a second signal makes it exit without draining its requests.
   const child = spawn(locateDeno(), [...args, ...process.argv.slice(2)], {
     stdio: "inherit",
     detached: !IS_WINDOWS,
-    env: { ...process.env, LAUNCHER_PID: String(process.pid) },
+    env: { ...denoEnvironment(), LAUNCHER_PID: String(process.pid) },
   });
   forwardSignals(child);
   const [code, signal] = await once(child, "exit");

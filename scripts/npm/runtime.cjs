@@ -1,27 +1,20 @@
-/** Locates the Deno executable and the bundles of the installed package. */
+/**
+ * Locates the Deno executable and the bundles of the installed package. It uses `require.resolve`
+ * instead of `node:fs` and `node:path`, which test suites often replace.
+ */
 
-const { execFile } = require("node:child_process");
-const { cpSync, existsSync, mkdirSync, mkdtempSync, renameSync, rmSync } = require("node:fs");
-const { createRequire } = require("node:module");
-const { tmpdir } = require("node:os");
-const { dirname, join } = require("node:path");
 const process = require("node:process");
-const { promisify } = require("node:util");
-
-const ROOT = join(__dirname, "..", "..");
-const BUNDLES = join(ROOT, "dist", "npm");
 
 /** The arguments that make Deno ignore the configuration of the user's project. */
 const DENO_RUN = ["run", "--no-config", "--no-lock", "--no-prompt", "--unstable-net"];
 
-/** Returns the executable in Deno's package for this platform, which needs no install script. */
+/** Returns the executable in Deno's package for this platform. */
 function locateDeno() {
   const { platform, arch } = process;
   const name = `@deno/${platform}-${arch}${platform === "linux" ? "-glibc" : ""}`;
   try {
-    const manifest = createRequire(require.resolve("deno/package.json"))
-      .resolve(`${name}/package.json`);
-    return join(dirname(manifest), platform === "win32" ? "deno.exe" : "deno");
+    return require.resolve(`${name}/package.json`)
+      .replace(/package\.json$/, platform === "win32" ? "deno.exe" : "deno");
   } catch (cause) {
     throw new Error(
       `the package ${name} is not installed. Install zs3 from a tarball or a git URL, with its ` +
@@ -31,34 +24,25 @@ function locateDeno() {
   }
 }
 
-let building;
-
-/** Returns the path of a bundle. An installation from git without scripts builds them first. */
-async function locateBundle(name) {
-  if (!existsSync(BUNDLES)) await (building ??= build());
-  return join(BUNDLES, name);
+/**
+ * Returns the environment without NODE_OPTIONS. Deno would load the modules that it names, such as
+ * the loader of Yarn's Plug'n'Play, which are meant for Node.js.
+ */
+function denoEnvironment() {
+  const variables = Object.entries(process.env).filter(([name]) => !/^NODE_OPTIONS$/i.test(name));
+  return Object.fromEntries(variables);
 }
 
-async function build() {
-  process.stderr.write("zs3: building the program once, because its install script did not run\n");
-  mkdirSync(dirname(BUNDLES), { recursive: true });
-  const output = mkdtempSync(`${BUNDLES}-`);
-  // Deno refuses to run TypeScript inside node_modules, so the build uses a copy.
-  const copy = mkdtempSync(join(tmpdir(), "zs3-sources-"));
+let building;
+
+/** Resolves when `dist/npm` exists. An installation from git without scripts builds it first. */
+async function requireBuild() {
   try {
-    for (const name of ["LICENSE", ...require("../../package.json").files]) {
-      if (name !== "dist/npm") cpSync(join(ROOT, name), join(copy, name), { recursive: true });
-    }
-    const built = join(output, "npm"); // Unlike `output`, it is readable by all users.
-    const args = ["run", "-A", "scripts/npm/build.ts", built];
-    await promisify(execFile)(locateDeno(), args, { cwd: copy });
-    renameSync(built, BUNDLES);
-  } catch (error) {
-    // Test runners start several processes at once, and only the first rename succeeds.
-    if (!existsSync(BUNDLES)) throw error;
-  } finally {
-    for (const dir of [copy, output]) rmSync(dir, { recursive: true, force: true });
+    require.resolve("../../dist/npm/zs3.js");
+  } catch {
+    building ??= require("./build_installed.cjs").buildInstalled(locateDeno(), denoEnvironment());
+    await building;
   }
 }
 
-module.exports = { DENO_RUN, locateBundle, locateDeno };
+module.exports = { DENO_RUN, denoEnvironment, locateDeno, requireBuild };

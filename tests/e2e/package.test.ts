@@ -1,93 +1,169 @@
 /**
- * Installs the package in each documented way, outside the checkout and with no Deno on the PATH,
- * and uses the command, the library and the examples as a user would.
+ * Installs the package in each documented way, and uses the command, the library and the examples
+ * as a user would. Every project starts as an empty folder outside the checkout, in a path with a
+ * space and a non-ASCII letter, and has no Deno on its PATH.
  */
 
-import { IS_EXHAUSTIVE } from "../support/exhaustive.ts";
-import { existsSync, readdirSync, readFileSync, readlinkSync } from "node:fs";
+import { copyFileSync, existsSync, readdirSync, readFileSync, readlinkSync } from "node:fs";
+import { realpathSync } from "node:fs";
 import { dirname } from "node:path";
-import { fileURLToPath } from "node:url";
+import { fileURLToPath, pathToFileURL } from "node:url";
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import config from "../../deno.json" with { type: "json" };
 import { VERSION_NUMBER } from "../../src/base/version.ts";
-import { ChildOutput } from "../support/child.ts";
+import { IS_EXHAUSTIVE } from "../support/exhaustive.ts";
 import { TempDir } from "../support/temp_dir.ts";
-import { findTool, runTool, tryTool } from "../support/tools.ts";
+import { findTool, tryTool } from "../support/tools.ts";
 import { until } from "../support/until.ts";
+import { commitWorkingTree } from "../support/working_tree.ts";
+import { checkCommand, isListening, serve, spawn } from "./package/command.ts";
+import { listLeftovers, makeProject, run, withVariables } from "./package/workspace.ts";
 
 const ROOT = fileURLToPath(new URL("../../", import.meta.url));
-const TOOLS = ["node", "npm", "npx", "git"].map((name) => findTool(name));
-/** The system's programs that npm, git and the library run. */
-const UTILITIES = ["/bin/sh", "/bin/rm", "/bin/sed", "/bin/uname", "/usr/bin/basename"];
-const PYTEST = findTool("pytest");
-const DENO = { path: Deno.execPath() };
+const README = readFileSync(`${ROOT}README.md`, "utf8");
+const [PACK, INSTALL] = README.match(/(?<=^ {4})npm .*/gm);
+const TARBALL = `zs3-${VERSION_NUMBER}.tgz`;
 const SDK = config.imports["@aws-sdk/client-s3"].replace("npm:", "");
 /** The newest major versions that run on every release of Node.js 20. */
-const TEST_PACKAGES = [SDK, "vitest@3", "vite@6", "typescript@5", "@types/node@20"];
-const NPM_INSTALL = ["install", "--no-audit", "--no-fund", "--prefer-offline"];
-/** The variables that locate registries, proxies, certificates and caches. */
-const INHERITED = /^(?:HOME|DENO_.*|NODE_EXTRA_CA_CERTS|npm_config_(?:registry|cache)|.*_proxy)$/i;
+const TEST_PACKAGES = "vitest@3 vite@6 typescript@5 @types/node@20 jest@30 " +
+  "jest-environment-jsdom@30 dotenv@17";
 
-Deno.test("the package", { ignore: TOOLS.includes(undefined) }, async (t) => {
+const DENO = { path: Deno.execPath() };
+const [NODE, NPM, GIT] = ["node", "npm", "git"].map((name) => findTool(name));
+/** The programs on the PATH for each package manager. .ci/install_clients names them. */
+const NPM_10 = withNpx(NODE, findTool("npm-10"));
+const NPM_12 = withNpx(findTool("node-24"), findTool("npm-12"));
+const OWN_NPM = withNpx(NODE, NPM);
+const OTHER_MANAGERS = [
+  { name: "pnpm 10", programs: { node: NODE, pnpm: findTool("pnpm-10") } },
+  { name: "pnpm 12", programs: { node: NODE, pnpm: findTool("pnpm-12") } },
+  { name: "Yarn 1", programs: { node: NODE, yarn: findTool("yarn-1") } },
+  { name: "Yarn 4", programs: { node: NODE, yarn: findTool("yarn-4") }, isPlugAndPlay: true },
+  { name: "Bun", programs: { bun: findTool("bun-1") } },
+];
+
+Deno.test("the package", { ignore: !isInstalled({ ...OWN_NPM, GIT }) }, async (t) => {
   await using temp = await TempDir.make();
-  const [node, npm, npx, git] = TOOLS;
-  const bin = `${temp.path}/bin`;
-  await Deno.mkdir(bin);
-  for (const path of [...TOOLS.map(({ path }) => path), ...UTILITIES]) {
-    await Deno.symlink(path, `${bin}/${path.split("/").at(-1)}`);
-  }
-  const environment = {
-    ...Object.fromEntries(Object.entries(Deno.env.toObject()).filter(([n]) => INHERITED.test(n))),
-    PATH: bin,
-    NO_COLOR: "1",
-    DENO_NO_UPDATE_CHECK: "1",
-    npm_config_update_notifier: "false",
-  };
-  const clone = await commitWorkingTree(git, `${temp.path}/clone`);
+  const dir = `${temp.path}/Zoë Doe`;
+  const clone = await commitWorkingTree(GIT, `${dir}/zs3`);
 
-  async function install(name, ...words) {
-    const cwd = `${temp.path}/${name}`;
-    await Deno.mkdir(`${cwd}/tmp`, { recursive: true });
-    await Deno.writeTextFile(`${cwd}/package.json`, "{}");
-    await runTool(npm, [...NPM_INSTALL, ...words], { cwd, environment });
-    const PATH = `${cwd}/node_modules/.bin:${bin}`;
-    return { cwd, environment: { ...environment, PATH, TMPDIR: `${cwd}/tmp` } };
-  }
-  const commandOf = ({ cwd }) => ({ path: `${cwd}/node_modules/.bin/zs3` });
-  const leftovers = ({ cwd }) => readdirSync(`${cwd}/tmp`).filter((name) => /^zs3-/.test(name));
+  // The README's commands build the one tarball that all package managers install.
+  const project = await makeProject(`${dir}/first`, isInstalled(NPM_12) ? NPM_12 : OWN_NPM);
+  await run(project, PACK.replace("/path/to/zs3", '"$1"'), clone);
+  await run(project, `${pinSdk(INSTALL)} ${TEST_PACKAGES}`);
 
-  const project = await install("git", `git+file://${clone}`, ...TEST_PACKAGES);
-  const zs3 = commandOf(project);
-  const isBuilt = ({ cwd }) => existsSync(`${cwd}/node_modules/zs3/dist/npm`);
+  /** Runs `fn` in a new, empty project with only these programs, and then removes the project. */
+  const inProject = (name, programs, fn) =>
+    t.step({
+      name,
+      ignore: !isInstalled(programs),
+      async fn() {
+        try {
+          await fn(await makeProject(`${dir}/other`, programs));
+        } finally {
+          await Deno.remove(`${dir}/other`, { recursive: true });
+        }
+      },
+    });
+  const copyTarball = ({ cwd }) => copyFileSync(`${project.cwd}/${TARBALL}`, `${cwd}/${TARBALL}`);
 
-  await t.step("npm install git+file:// works", async () => {
-    assert(isBuilt(project));
-    await checkCommand(zs3, project);
+  await t.step("npm 12 builds and installs it", () => checkWithNpm(project));
+
+  await inProject("npm 10 installs it, also without scripts", NPM_10, async (other) => {
+    copyTarball(other);
+    await run(other, `${pinSdk(INSTALL)} --ignore-scripts`);
+    await checkWithNpm(other);
   });
 
-  await t.step("a tarball works without install scripts", async () => {
-    // npm has built and packed the installed files, so only the soak tier builds them again.
-    const installed = ["-cf", "zs3.tar", "-C", `${project.cwd}/node_modules`, "zs3"];
-    if (IS_EXHAUSTIVE) await runTool(npm, ["pack"], { cwd: clone, environment });
-    else await runTool({ path: "tar" }, installed, { cwd: clone });
-    const tarball = `${clone}/${IS_EXHAUSTIVE ? `zs3-${VERSION_NUMBER}.tgz` : "zs3.tar"}`;
-    const fromTarball = await install("tarball", "--ignore-scripts", tarball);
-    assert(isBuilt(fromTarball));
-    await checkCommand(commandOf(fromTarball), fromTarball);
+  for (const { name, programs, isPlugAndPlay = false } of OTHER_MANAGERS) {
+    await inProject(`${name} installs it`, programs, async (other) => {
+      const manager = Object.keys(programs).at(-1);
+      copyTarball(other);
+      if (isPlugAndPlay) await Deno.writeTextFile(`${other.cwd}/package.json`, "{}");
+      await run(other, pinSdk(INSTALL).replace("npm install", `${manager} add`));
+      assertEquals(existsSync(`${other.cwd}/node_modules`), !isPlugAndPlay);
+      const node = isPlugAndPlay ? "yarn node" : "node";
+      await checkReadmeTest(manager === "bun" ? "bun test" : `${node} --test`, other);
+      await checkCommand([manager, "zs3"], other);
+      if (manager === "bun") await checkReplacedGlobals("bun", other);
+    });
+  }
+
+  await inProject("npm installs it globally", NPM_10, async (other) => {
+    copyTarball(other);
+    await run(other, `npm install --global --prefix=global ./${TARBALL}`);
+    assertEquals(await checkCommand([`${other.cwd}/global/bin/zs3`], other), 0);
   });
+
+  // The remaining steps use the oldest supported Node.js, if that is the machine's.
+  const { environment } = await makeProject(`${dir}/runners`, { ...OWN_NPM, deno: DENO });
+  await testLauncher(t, { ...project, environment });
+  await testLibrary(t, { ...project, environment });
+
+  // Each of the remaining steps builds the program again.
+  if (!IS_EXHAUSTIVE) return;
+
+  // npm 10 does not decode the path of a git URL.
+  const url = `git+${pathToFileURL(clone)}`;
+  for (
+    const [name, programs, flags, isBuilt] of [
+      ["npm 10", NPM_10, "", true],
+      ["npm 12", NPM_12, "--allow-git=root", true],
+      ["npm without scripts", OWN_NPM, "--ignore-scripts", false],
+    ]
+  ) {
+    await inProject(`${name} installs it from git`, { ...programs, git: GIT }, async (other) => {
+      await run(other, `npm install ${flags} "$1" ${SDK}`, url);
+      assertEquals(existsSync(`${other.cwd}/node_modules/zs3/dist/npm`), isBuilt);
+      await checkWithNpm(other);
+    });
+  }
+
+  const withGit = { ...OWN_NPM, git: GIT };
+  await inProject(
+    "a global installation from git needs --install-links",
+    withGit,
+    async (other) => {
+      const install = 'npm install --global --prefix="$PWD/global" "$1"';
+      await assertRejects(() => run(other, install, url), Error, "add --install-links");
+      await run(other, `${install} --install-links`, url);
+      assertEquals(await checkCommand([`${other.cwd}/global/bin/zs3`], other), 0);
+    },
+  );
+
+  await inProject("npm 10 builds the tarball", NPM_10, async (other) => {
+    await Deno.remove(`${clone}/dist`, { recursive: true });
+    await run(other, `${PACK.replace("/path/to/zs3", '"$1"')}; ${pinSdk(INSTALL)}`, clone);
+    await checkWithNpm(other);
+  });
+
+  await inProject("deno task install works", { deno: DENO }, async (other) => {
+    const root = `${other.cwd}/deno`;
+    await run(
+      withVariables({ ...other, cwd: clone }, { DENO_INSTALL_ROOT: root }),
+      "deno task install",
+    );
+    await checkCommand([`${root}/bin/zs3`], other);
+  });
+});
+
+async function testLauncher(t, project) {
+  const zs3 = `${project.cwd}/node_modules/.bin/zs3`;
 
   await t.step("exit codes and streams pass through the launcher", async () => {
-    const refused = await tryTool(zs3, ["--nonsense"], project);
+    const refused = await tryTool({ path: zs3 }, ["--nonsense"], project);
     assertEquals([refused.code, refused.stdout], [2, ""]);
     assertMatch(refused.stderr, /^zs3: .*--nonsense/);
-    await using server = await serve(zs3, project);
+    await using server = await serve([zs3], project);
     const { pid } = server.child;
     const denoPid = readFileSync(`/proc/${pid}/task/${pid}/children`, "utf8").trim();
     assertEquals(readlinkSync(`/proc/${denoPid}/fd/0`), readlinkSync(`/proc/${pid}/fd/0`));
+    server.child.kill("SIGTERM");
+    assertEquals((await server.child.status).code, 0, server.output.stderr);
   });
 
   await t.step("Ctrl-C reaches the server once, and SIGHUP does not end it", async () => {
-    await using server = await serve(zs3, project);
+    await using server = await serve([zs3], project);
     server.child.kill("SIGHUP");
     assert(await isListening(server.url));
     Deno.kill(-server.child.pid, "SIGINT");
@@ -95,34 +171,43 @@ Deno.test("the package", { ignore: TOOLS.includes(undefined) }, async (t) => {
   });
 
   await t.step("killing the launcher leaves no server", async () => {
-    await using server = await serve(zs3, project);
+    await using server = await serve([zs3], project);
     server.child.kill("SIGKILL");
     await until(async () => !await isListening(server.url), "the server to stop");
   });
 
-  const readme = /^```js\n(.*?)^```$/ms.exec(await Deno.readTextFile(`${ROOT}README.md`))[1];
-  await Deno.writeTextFile(`${project.cwd}/upload.test.mjs`, readme);
-  for (const name of readdirSync(`${ROOT}scripts/examples`)) {
-    await Deno.copyFile(`${ROOT}scripts/examples/${name}`, `${project.cwd}/${name}`);
+  await t.step("NODE_OPTIONS does not reach Deno", async () => {
+    const preloading = withVariables(project, { NODE_OPTIONS: "-r dotenv/config" });
+    assertEquals(await checkCommand([zs3], preloading), 0);
+    await checkReadmeTest("node --test", preloading);
+  });
+}
+
+async function testLibrary(t, project) {
+  for (const name of readdirSync(`${ROOT}scripts/examples`).filter((n) => /\.(mjs|ts)$/.test(n))) {
+    copyFileSync(`${ROOT}scripts/examples/${name}`, `${project.cwd}/${name}`);
   }
-  const pythonPath = `${project.environment.PATH}:${Deno.env.get("PATH")}`;
+  for (const name of ["jest_jsdom.cjs", "jest_sdk.cjs"]) {
+    copyFileSync(new URL(`package/${name}`, import.meta.url), `${project.cwd}/${name}`);
+  }
   for (
-    const [tool, words, passed, PATH = project.environment.PATH] of [
-      [node, ["--test", "upload.test.mjs", "with_node.mjs"], /pass 2\n/],
-      [npx, ["--no", "vitest", "run", "with_vitest.spec.mjs"], /2 passed/],
-      [DENO, ["test", "-A", "with_deno.ts"], /1 passed/],
-      [PYTEST, ["with_pytest.py"], /1 passed/, pythonPath],
+    const [line, passed] of [
+      ["node --test with_node.mjs", /pass 1\n/],
+      ["npx --no vitest run with_vitest.spec.mjs", /2 passed/],
+      ["npx --no -- jest --runInBand --testRegex='jest_\\w+.cjs' 2>&1", /Tests: +2 passed/],
+      ["deno test -A with_deno.ts", /1 passed/],
+      ["deno test -NRWES --no-check with_deno.ts", /1 passed/], // The server runs in the process.
     ]
   ) {
-    await t.step({
-      name: `the example ${words.at(-1)} passes and leaves nothing`,
-      ignore: tool === undefined,
-      async fn() {
-        const options = { ...project, environment: { ...project.environment, PATH } };
-        assertMatch((await runTool(tool, words, options)).stdout, passed);
-        assertEquals(leftovers(project), []);
-      },
+    await t.step(`${line} passes and leaves nothing`, async () => {
+      assertMatch((await run(project, line)).stdout, passed);
+      assertEquals(listLeftovers(project), []);
     });
+  }
+
+  for (const runtime of ["node", "deno run -A"]) {
+    const name = `the library ignores replaced globals and variables in ${runtime}`;
+    await t.step(name, () => checkReplacedGlobals(runtime, project));
   }
 
   await t.step("TypeScript finds the declarations", async () => {
@@ -134,139 +219,63 @@ Deno.test("the package", { ignore: TOOLS.includes(undefined) }, async (t) => {
       // @ts-expect-error The port is a number.
       await startServer({ port: "1" });`,
     );
-    const options = [
-      "--noEmit",
-      "--strict",
-      "--module",
-      "nodenext",
-      "--lib",
-      "es2022",
-      "--typeRoots",
-      "none",
-    ];
-    await runTool({ path: `${project.cwd}/node_modules/.bin/tsc` }, [
-      ...options,
-      "typed.mts",
-    ], project);
+    const options = "--noEmit --strict --module nodenext --lib es2022 --typeRoots none";
+    await run(project, `node_modules/.bin/tsc ${options} typed.mts`);
   });
 
-  await t.step("CommonJS can require the library without loading an ES module", async () => {
-    // Like Jest, a script in a VM has no import().
-    const script = `const vm = require("node:vm");
-      const file = require.resolve("zs3");
-      const entry = {};
-      vm.compileFunction(require("node:fs").readFileSync(file, "utf8"), ["module", "require", "__dirname"])(
-        entry, require("node:module").createRequire(file), require("node:path").dirname(file));
-      entry.exports.startServer().then((s3) => s3.requests().then(console.log).finally(s3.close));`;
-    assertEquals((await runTool(node, ["-e", script], project)).stdout, "[]\n");
-  });
-
-  await t.step("in Node.js, a failed start rejects with the server's message", async () => {
+  await t.step("a failed start rejects with the server's message", async () => {
     const script = `import { startServer } from "zs3";
       await startServer({ buckets: ["Not Valid"] }).catch((error) => console.log(error.message));`;
-    const { stdout } = await runTool(node, ["--input-type=module", "-e", script], project);
+    const { stdout } = await run(project, 'node --input-type=module -e "$1"', script);
     assertMatch(stdout, /Not Valid/);
-    assertEquals(leftovers(project), []);
+    assertEquals(listLeftovers(project), []);
   });
 
   await Deno.writeTextFile(
     `${project.cwd}/forgetful.mjs`,
     'import { startServer } from "zs3"; console.log("zs3 ready", (await startServer()).url);',
   );
-  for (const [name, tool, words] of [["Node.js", node, []], ["Deno", DENO, ["run", "-A"]]]) {
-    await t.step(`killing ${name} removes the library's server and its directory`, async () => {
-      await using parent = await spawn(tool, [...words, "forgetful.mjs"], project);
-      assertEquals(leftovers(project).length, 1);
+  for (const runtime of [["node"], ["deno", "run", "-A"]]) {
+    await t.step(`killing ${runtime[0]} removes the library's server and directory`, async () => {
+      await using parent = await spawn([...runtime, "forgetful.mjs"], project);
+      assertEquals(listLeftovers(project).length, 1);
       Deno.kill(-parent.child.pid, "SIGKILL");
-      await until(() => leftovers(project).length === 0, "the directory to be removed");
+      await until(() => listLeftovers(project).length === 0, "the directory to be removed");
       await until(async () => !await isListening(parent.url), "the server to stop");
     });
   }
-
-  // Each of the remaining steps installs all dependencies again.
-  if (!IS_EXHAUSTIVE) return;
-
-  await t.step("npm install --ignore-scripts git+file:// works", async () => {
-    const unbuilt = await install("unbuilt", "--ignore-scripts", `git+file://${clone}`);
-    assertEquals(isBuilt(unbuilt), false);
-    await checkCommand(commandOf(unbuilt), unbuilt);
-  });
-
-  await t.step("a global installation from git without --install-links is refused", async () => {
-    const words = [...NPM_INSTALL, "--global", `--prefix=${temp.path}/global`];
-    const options = { cwd: temp.path, environment };
-    const { code, stderr } = await tryTool(npm, [...words, `git+file://${clone}`], options);
-    assertEquals(code, 1);
-    assertMatch(stderr, /add --install-links/);
-  });
-
-  await t.step("deno task install works", async () => {
-    const root = `${temp.path}/deno`;
-    const PATH = `${dirname(DENO.path)}:${bin}`;
-    const withDeno = { ...environment, PATH, DENO_INSTALL_ROOT: root };
-    await runTool(DENO, ["task", "install"], { cwd: clone, environment: withDeno });
-    await checkCommand({ path: `${root}/bin/zs3` }, { cwd: temp.path, environment: withDeno });
-  });
-});
-
-/** Copies the checkout, with its uncommitted changes, into a new repository. */
-async function commitWorkingTree(git, clone) {
-  await runTool(git, ["init", "--quiet", clone]);
-  // Each clone that npm makes would otherwise compress all files again.
-  const settings = "[core]\ncompression = 0\n[pack]\nwindow = 0\n";
-  await Deno.writeTextFile(`${clone}/.git/config`, settings, { append: true });
-  const identity = ["-c", "user.name=test", "-c", "user.email=test@example.com"];
-  await runTool(git, [`--work-tree=${ROOT}`, `--git-dir=${clone}/.git`, "add", "--all"], {
-    cwd: ROOT,
-  });
-  await runTool(git, [...identity, "commit", "--no-gpg-sign", "--message=test"], { cwd: clone });
-  await runTool(git, ["checkout", "--", "."], { cwd: clone });
-  return clone;
 }
 
-/** Checks that the command serves the S3 API and the console, and exits with 0 on SIGTERM. */
-async function checkCommand(zs3, options) {
-  await using server = await serve(zs3, options, "--console-port=0");
-  assert(await isListening(server.url));
-  const [, consoleUrl] = /console +(http\S+)/.exec(server.output.stdout);
-  const page = await (await fetch(consoleUrl)).text();
-  const script = await fetch(new URL(/<script[^>]* src="([^"]+)"/.exec(page)[1], consoleUrl));
-  assertEquals([script.status, (await script.text()).length > 0], [200, true]);
-  server.child.kill("SIGTERM");
-  assertEquals((await server.child.status).code, 0, server.output.stderr);
-  await assertRejects(() => fetch(server.url), TypeError);
+async function checkWithNpm(project) {
+  await checkReadmeTest("node --test", project);
+  await checkCommand(["npx", "--no", "--", "zs3"], project);
 }
 
-function serve(zs3, options, ...flags) {
-  return spawn(zs3, ["--port=0", "--threads=2", ...flags], options);
+/** Runs the README's example, which uploads an object. */
+async function checkReadmeTest(runner, project) {
+  await Deno.writeTextFile(
+    `${project.cwd}/upload.test.mjs`,
+    /^```js\n(.*?)^```$/ms.exec(README)[1],
+  );
+  assertMatch((await run(project, `${runner} 2>&1`)).stdout, /\b(?:pass 1|1 pass)\n/);
+  assertEquals(listLeftovers(project), []);
 }
 
-/** Starts a program in its own process group, and waits for its ready line. */
-async function spawn({ path }, args, { cwd, environment }) {
-  const child = new Deno.Command(path, {
-    args,
-    cwd,
-    env: environment,
-    clearEnv: true,
-    detached: true,
-    stdin: "piped",
-    stdout: "piped",
-    stderr: "piped",
-  }).spawn();
-  const output = new ChildOutput(child, /^zs3 ready (\S+)\n/m);
-  const [, url] = await output.ready;
-  return {
-    child,
-    output,
-    url,
-    async [Symbol.asyncDispose]() {
-      await child.stdin.close();
-      await child[Symbol.asyncDispose]();
-      await output.ended;
-    },
-  };
+async function checkReplacedGlobals(runtime, project) {
+  const name = "replaced_globals.mjs";
+  copyFileSync(new URL(`package/${name}`, import.meta.url), `${project.cwd}/${name}`);
+  assertEquals((await run(project, `${runtime} ${name}`)).stdout, "passed\n");
+  assertEquals(listLeftovers(project), []);
 }
 
-function isListening(url) {
-  return fetch(url).then((response) => response.bytes()).then(() => true, () => false);
+function pinSdk(line) {
+  return line.replace("@aws-sdk/client-s3", SDK);
+}
+
+function withNpx(node, npm) {
+  return { node, npm, npx: npm && { path: `${dirname(realpathSync(npm.path))}/npx-cli.js` } };
+}
+
+function isInstalled(programs) {
+  return !Object.values(programs).includes(undefined);
 }
