@@ -56,12 +56,12 @@ async function openNodes(whenFull: "evict" | "refuse", openCluster = CLUSTERS.pe
   return { first, second, third, time, trackers, awaitFill, [Symbol.asyncDispose]: close };
 }
 
-function put(store: ObjectStore, key: string) {
+function put(store: ObjectStore, key: string, bytes = 10) {
   return store.put({
     bucket: "bkt",
     key,
-    sizeHint: 10,
-    body: ReadableStream.from([new Uint8Array(10)]),
+    sizeHint: bytes,
+    body: ReadableStream.from([new Uint8Array(bytes)]),
     seal: () => ({ headers: {}, user: {}, tags: {}, acl: "private" }),
   });
 }
@@ -101,6 +101,18 @@ for (const [name, open] of Object.entries(CLUSTERS)) {
     await put(third, "e");
     assertEquals(await keysOf(first), ["a", "d", "e"]);
     await awaitFill(30);
+  });
+
+  Deno.test(`${name}: writes succeed while all nodes evict the same objects`, async () => {
+    await using nodes = await openNodes("evict", open);
+    const { first, second, third, trackers } = nodes;
+    await Promise.all([first, second, third].map(async (store, node) => {
+      for (let round = 0; round < 10; round++) await put(store, `${node}-${round}`, 25);
+    }));
+    await until(async () => {
+      await trackers[0].maintainCaches({ signal: new AbortController().signal });
+      return (await keysOf(first)).length <= 1;
+    }, "the quota");
   });
 }
 

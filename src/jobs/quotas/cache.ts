@@ -28,6 +28,7 @@ const FIRST_SCAN_WAIT_MS = 2_000;
 const SCAN_SHARE = 200; // the interval between listings, as a multiple of their duration
 const SKIPPED_WAIT_MS = 500; // the longest that a write waits for skipped keys to be due again
 const ROOM_WAIT_MS = 10_000; // the longest that a write waits for replication or for other writes
+const EVICTION_WAIT_MS = 300_000; // the longest that a write waits for a running eviction
 const ROOM_POLL_MS = 100;
 const OBJECT_OVERHEAD_BYTES = 2 * KiB; // the average unused part of a file's last block
 const IDLE_RETRY_MS = 3_600_000; // the pause before skipped keys are examined without a writer
@@ -212,10 +213,12 @@ export class Cache implements Evictable, Disposable {
   async #take(bytes: number, limit: number): Promise<void> {
     const isFull = () => this.#isEnforced() && this.bytes + this.#reservedBytes + bytes > limit;
     if (bytes > 0 && isFull()) {
-      const arrivedMs = this.#options.timers.elapsed();
+      const { timers } = this.#options;
+      const arrivedMs = timers.elapsed();
       this.#waitingBytes += bytes;
       try {
         do {
+          if (timers.elapsed() > arrivedMs + EVICTION_WAIT_MS) throw new S3Error("SlowDown");
           const exhaustedAt = await this.#runBatch();
           if (exhaustedAt === this.#revision && isFull()) {
             await this.#waitOrRefuse(bytes, arrivedMs);
@@ -238,10 +241,13 @@ export class Cache implements Evictable, Disposable {
     // After one wait in vain for replication, writes fail immediately until an eviction succeeds.
     const isCopying = skipped?.isCopying && this.#refused === undefined;
     const mayWait = timers.elapsed() < arrivedMs + ROOM_WAIT_MS;
+    // Objects that were neither evicted nor skipped are in use at this moment.
+    const isBusy = this.#reservedBytes > 0 ||
+      (skipped === undefined && this.table.totals.bytes > 0);
     if (mayWait && (isCopying || (isStale && dueInMs <= SKIPPED_WAIT_MS))) {
       await sleep(timers, isCopying ? ROOM_POLL_MS : Math.max(0, dueInMs));
       if (this.#eviction.skipped === skipped) this.#eviction.retrySkipped();
-    } else if (mayWait && this.#reservedBytes > 0) await sleep(timers, ROOM_POLL_MS);
+    } else if (mayWait && isBusy) await sleep(timers, ROOM_POLL_MS);
     else {
       this.#refused = skipped?.held ? { bytes, reason: explainHold(skipped) } : undefined;
       throw skipped?.error ?? quotaExceeded(this.quota, this.refusal);
@@ -251,7 +257,8 @@ export class Cache implements Evictable, Disposable {
   /** Runs a batch towards the low mark, or joins the one in progress. */
   #runBatch(retryMs = 0): Promise<number | undefined> {
     const revision = this.#revision;
-    return this.#batch ??= this.#eviction.runBatch({ findBytes: () => this.#findExcess(), retryMs })
+    const [findBytes, findUrgency] = [() => this.#findExcess(), () => this.#findUrgency()];
+    return this.#batch ??= this.#eviction.runBatch({ findBytes, findUrgency, retryMs })
       .then((isBusy) => isBusy ? undefined : revision)
       .finally(() => this.#batch = undefined);
   }
@@ -277,6 +284,13 @@ export class Cache implements Evictable, Disposable {
   #needsTrim(): boolean {
     return !this.#isTrimming && this.#isEnforced() &&
       this.bytes + this.#reservedBytes > highMark(this.quota);
+  }
+
+  /** Returns the used share of the headroom, so that eviction settles at the pace of the writes. */
+  #findUrgency(): number {
+    const mark = highMark(this.quota);
+    if (this.#waitingBytes > 0 || mark === this.quota.bytes) return 1;
+    return Math.min(Math.max(0, (this.bytes - mark) / (this.quota.bytes - mark)), 1);
   }
 
   /** Returns the bytes above the low mark, including those of the writes in flight. */

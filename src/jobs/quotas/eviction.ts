@@ -20,8 +20,10 @@ import type { UseTable } from "./use_table.ts";
 
 /** The keys per batch, unless keys are being skipped. Writers to a full cache wait for a batch. */
 const EVICTION_BATCH = 128;
-/** The keys that are looked up, checked or deleted concurrently. */
-const EVICTION_GROUP = 32;
+const LOOKUP_GROUP = 32; // the keys that are looked up concurrently
+/** The range of keys that are deleted concurrently. They delay the writes in their commit. */
+const DELETIONS_MIN = 4;
+const DELETIONS_MAX = 64;
 /** The pause before skipped keys are examined again, as a multiple of the time that they took. */
 const SKIPPED_RETRY_SHARE = 20;
 const SKIPPED_RETRY_MS_MIN = 100;
@@ -41,6 +43,8 @@ export interface EvictionOptions {
 export interface Goal {
   /** Returns the bytes that are still to be freed. */
   readonly findBytes: () => number;
+  /** Returns a number from 0 to 1 that sets the pace. The default is 1, which is the fastest. */
+  readonly findUrgency?: () => number;
   /** The time before which objects expire. Without it, objects of any age are evicted. */
   readonly expiresBeforeMs?: number;
   /** The minimum pause before skipped keys are examined again, which spares idle disks. */
@@ -135,10 +139,15 @@ export class Eviction {
     const startMs = this.#options.timers.elapsed();
     const kept = new Map<Use, Kept>();
     await this.#evict(await this.#confirm(uses, kept), goal, kept);
-    this.#skip(uses.flatMap((use) => kept.get(use) ?? []), startMs);
+    // A deletion also fails if another node has evicted the key first. Such a key is not kept.
+    const refused = kept.values().filter((one) => !("hold" in one || "error" in one));
+    const unsure = refused.map(({ use }) => use).toArray();
+    if (unsure.length > 0) await this.#confirm(unsure, kept);
+    const unchanged = uses.filter((use) => kept.has(use) && this.#isUnchanged(use));
+    this.#skip(unchanged.flatMap((use) => kept.get(use) ?? []), startMs);
     // A few unreadable objects must not stop the eviction, but an outage must.
     const failed = kept.values().filter((one) => "error" in one).toArray();
-    if (failed.length >= EVICTION_GROUP) throw failed[0]?.error;
+    if (failed.length >= LOOKUP_GROUP) throw failed[0]?.error;
   }
 
   /** Finds the versions of the keys, and corrects the entries that prove to be out of date. */
@@ -161,9 +170,9 @@ export class Eviction {
       return table.set(key, { key, bytes, usedMs }), [];
     };
     const candidates: Candidate[] = [];
-    for (let at = 0; at < uses.length; at += EVICTION_GROUP) {
+    for (let at = 0; at < uses.length; at += LOOKUP_GROUP) {
       if (at > 0) await nextTurn();
-      const group = uses.slice(at, at + EVICTION_GROUP).map((use, index) =>
+      const group = uses.slice(at, at + LOOKUP_GROUP).map((use, index) =>
         confirm(use, peerUses[at + index] ?? 0).catch((
           error,
         ) => (kept.set(use, { use, error }), []))
@@ -191,7 +200,8 @@ export class Eviction {
     if (candidates.length === 0) return;
     await using check = await copies?.open(bucket);
     while (candidates.length > 0 && goal.findBytes() > 0) {
-      const group = candidates.splice(0, EVICTION_GROUP);
+      const urgency = goal.findUrgency?.() ?? 1;
+      const group = candidates.splice(0, DELETIONS_MIN + urgency * (DELETIONS_MAX - DELETIONS_MIN));
       const holds = await Promise.all(
         group.map(({ versions: [newest] }) =>
           newest.kind === "object" ? check?.findHold(newest.object) : undefined
