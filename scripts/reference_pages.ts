@@ -20,6 +20,7 @@ export const METRIC_GROUPS: Readonly<Record<string, string>> = {
   "server_metrics.ts": "Requests",
   "connection_metrics.ts": "Connections, with `--http=node`",
   "store_metrics.ts": "Storage and background jobs",
+  "cache_metrics.ts": "Build caches and access keys, counted by each server since its start",
   "replication_metrics.ts": "Replication",
   "scrub_metrics.ts": "Scrub and repair",
   "cluster_metrics.ts": "Clusters",
@@ -71,6 +72,7 @@ const USER_LIMITS: Readonly<Record<string, readonly (readonly [string, string])[
   "Users": [
     ["All users, groups, roles and policies together", size(LIMITS.identitiesBytesMax)],
     ["Access keys per user", count(LIMITS.userKeysMax)],
+    ["Access keys with statistics of their own", count(LIMITS.accessKeysMeasuredMax)],
     ["Session token", `${count(LIMITS.sessionTokenCharsMax)} characters`],
   ],
   "Console": [

@@ -92,6 +92,7 @@ export const LIMITS = {
   listMsMax: 30_000, // the time budget of one listing
   pathComponentBytesMax: 255,
   bucketsMeasuredMax: 100, // buckets that have metrics of their own
+  accessKeysMeasuredMax: 200, // access keys that have statistics and metrics of their own
 
   // Multipart uploads.
   uploadAgeMsMax: 7 * 24 * 3_600_000,

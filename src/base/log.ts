@@ -7,6 +7,7 @@ export type EndpointName =
   | "Status"
   | "RecentLog"
   | "History"
+  | "CacheStats"
   | "Scrub"
   | "Testing"
   | "ListFolders"
@@ -21,6 +22,7 @@ export const POLLED_ENDPOINTS: readonly (string | undefined)[] = [
   "Status",
   "RecentLog",
   "History",
+  "CacheStats",
 ] satisfies EndpointName[];
 export type ClusterEndpointName = "Ping" | "Peers" | "Providers" | "RemoveNode" | "SafeToStop";
 
@@ -39,6 +41,10 @@ export interface RequestRecord {
   readonly key: string | undefined;
   /** The caller's access key, or undefined if the caller is anonymous or failed to authenticate. */
   readonly accessKeyId: string | undefined;
+  /** The IAM user or role behind the access key. Like `keyGroup`, it is only for statistics. */
+  readonly userName?: string | undefined;
+  /** The name under which the statistics count the request, if it is not the access key. */
+  readonly keyGroup?: "(temporary)" | "(administrator)" | undefined;
   /** The unverified access key named by a request that failed authentication. */
   readonly claimedKeyId?: string;
   /** The remote IP address of the connection, which may belong to a proxy. */
@@ -53,10 +59,12 @@ export interface RequestRecord {
    * or 405, or the cause of a 403.
    */
   readonly reason?: string | undefined;
-  /** The request's Content-Length, if it has one. */
+  /** The declared length of the request body, if it has one. */
   readonly receivedBytes: number | undefined;
   /** The length of the response body, or undefined for a stream of unknown length. */
   readonly sentBytes: number | undefined;
+  /** Whether the response is a range that starts after the first byte, as in a parallel download. */
+  readonly isLaterRange?: boolean;
   /** The time until the response headers were ready. It excludes sending the body. */
   readonly durationMs: number;
 }

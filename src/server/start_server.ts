@@ -25,7 +25,8 @@ import { checkDataDir, markDataDir } from "./deployments/required_data_dir.ts";
 import { findExpiryMs, readValidities, type Validity } from "./ports/certificate_expiry.ts";
 import { drain } from "./ports/drain.ts";
 import { listen, type Serve } from "./ports/listen.ts";
-import { watchActivity } from "./metrics/activity.ts";
+import { type Activity, watchActivity } from "./metrics/activity.ts";
+import { CacheStatistics } from "./metrics/cache_statistics.ts";
 import { exposeConnections } from "./metrics/connection_metrics.ts";
 import { exposeCertificate } from "./metrics/process_metrics.ts";
 import { exposeDisk } from "./metrics/store_metrics.ts";
@@ -123,12 +124,17 @@ export async function openServer(
     caches: createCacheView(),
     findRecent: () => activity.findRecent(),
     findHistory: () => activity.findHistory(),
+    async reportCaches(bucket) {
+      cluster?.requireReady();
+      return await statistics.report(bucket);
+    },
     async exposeMetrics(metrics) {
       log.metrics.expose(metrics, gate.inFlight, await activity.count());
       if (config.http.listener === "node") exposeConnections(metrics, load.connections);
       exposeCertificate(metrics, findExpiryMs(readChain()));
       exposeDisk(metrics, findSpace(config.dataDir));
       jobs.exposeMetrics(metrics);
+      await statistics.expose(metrics, config.metrics !== "public");
       exposeReplication(metrics, (await jobs.replication.status()).replication ?? []);
       await deployment.exposeMetrics(metrics);
       await monitoring.exposeMetrics(metrics);
@@ -187,7 +193,16 @@ export async function openServer(
     }),
   );
   const measure = async () => [...await workers.measure(), log.metrics.measure()];
-  const activity = opened.use(watchActivity(measure, systemTimers));
+  const statistics = new CacheStatistics({
+    store,
+    quotas: jobs.quotas,
+    peers: deployment.cooperation.usage,
+    collect: () => activity.count(),
+    timers: systemTimers,
+  });
+  const activity: Activity = opened.use(
+    watchActivity(measure, systemTimers, (batches) => void statistics.add(batches).catch(onFault)),
+  );
   opened.defer(async () => {
     if (await drain(main.http, gate, LIMITS.drainMsMax, workers)) return;
     onFault(

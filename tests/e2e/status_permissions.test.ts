@@ -7,13 +7,14 @@ import { administrator, allow, makeUser, policy, sessionOf, TestUser } from "../
 import { adminClient } from "../support/minio_admin.ts";
 import { KEY_PAIRS, openTestServer } from "../support/s3_client.ts";
 
-const REPORTS = ["status", "history", "log"];
+const REPORTS = ["status", "history", "cache-stats", "log"];
 const ALL = [...REPORTS, "metrics", "scrub"];
 
-Deno.test("policies grant the status, the history and the log, and nothing else", async () => {
+Deno.test("policies grant the reports and the log, and nothing else", async () => {
   const operator = {
     status: () => Promise.resolve({ version: "1", problems: [] }),
     findHistory: () => Promise.resolve([]),
+    reportCaches: () => Promise.resolve({ caches: [] }),
     findRecent: () => Promise.resolve(new RecentLog()),
     exposeMetrics: () => Promise.resolve(),
     startScrub: () => true,
@@ -38,12 +39,12 @@ Deno.test("policies grant the status, the history and the log, and nothing else"
     [[], []],
     [[allow("s3:*")], []],
     [[allow("iam:*")], []],
-    [[allow("admin:ServerInfo")], ["status", "history"]],
+    [[allow("admin:ServerInfo")], ["status", "history", "cache-stats"]],
     [[allow("admin:ServerTrace")], []],
     [[allow(["admin:ServerTrace", "admin:ConsoleLog"])], ["log"]],
     [[allow("admin:*")], REPORTS],
     [[allow("*")], REPORTS],
-    [[allow("*"), deny("admin:ServerTrace")], ["status", "history"]],
+    [[allow("*"), deny("admin:ServerTrace")], ["status", "history", "cache-stats"]],
     [[allow("*"), deny("iam:*")], []],
     [[{ Effect: "Allow", NotAction: "iam:*", Resource: "*" }], []],
     [[from("10.0.0.0/24")], REPORTS],

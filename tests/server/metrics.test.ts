@@ -52,7 +52,8 @@ Deno.test("requests are labeled only by operation and status", () => {
   }
   log.request({ ...RECORD, status: 404 });
   log.request({ ...RECORD, operation: undefined, status: 400, sentBytes: undefined });
-  assertEquals(told.length, 102);
+  log.request({ ...RECORD, method: "HEAD", operation: "HeadObject" });
+  assertEquals(told.length, 103);
   const page = new Exposition();
   metrics.expose(page, 7);
   const lines = page.text.split("\n");
@@ -61,6 +62,7 @@ Deno.test("requests are labeled only by operation and status", () => {
     'zs3_requests_total{operation="GetObject",status="200"} 100',
     'zs3_requests_total{operation="GetObject",status="404"} 1',
     'zs3_requests_total{operation="Unknown",status="400"} 1',
+    'zs3_requests_total{operation="HeadObject",status="200"} 1',
   ]);
   assertEquals(starting("zs3_received_bytes_total"), ["zs3_received_bytes_total 200"]);
   assertEquals(starting("zs3_sent_bytes_total"), ["zs3_sent_bytes_total 1010"]);

@@ -48,9 +48,9 @@ export interface CacheStats {
 }
 
 export interface AccessKeyStats {
-  /** The access key, or one of the groups "(temporary)", "(anonymous)" and "(others)". */
+  /** The access key, or one of "(administrator)", "(temporary)", "(anonymous)" and "(others)". */
   readonly accessKey: string;
-  /** The IAM user or role, or null for configured credentials and for the last two groups. */
+  /** The IAM user or role, or null if there is none. */
   readonly user: string | null;
   readonly requests: number;
   readonly receivedBytes: number;

@@ -1,4 +1,4 @@
-/** The endpoints that every server offers its operator: metrics, status, history, log and scrub. */
+/** The endpoints that every server offers its operator: metrics, reports, the log and the scrub. */
 
 import { S3Error } from "../../base/errors.ts";
 import { isSameString } from "../../base/hashes/constant_time.ts";
@@ -17,6 +17,7 @@ import {
 } from "./admin_request.ts";
 import type { CacheView } from "./caches/cache_types.ts";
 import type { Listener } from "./public_address.ts";
+import { CACHE_STATS_PATH, type CacheStatsReport } from "./cache_stats.ts";
 import type { RecentLog } from "./recent_log.ts";
 import type { HistoryPoint, Status } from "./status.ts";
 
@@ -31,6 +32,8 @@ export interface OperatorView {
   findHistory(): Promise<readonly HistoryPoint[]>;
   findListener(): Listener;
   readonly caches: CacheView;
+  /** Reports one cache or all. Throws NoSuchBucket if the named bucket is not a cache. */
+  reportCaches(bucket: string | undefined): Promise<CacheStatsReport>;
   /** Starts a scrub pass. Returns false if one is already running. */
   startScrub(): boolean;
   /**
@@ -43,11 +46,12 @@ export const OPERATOR_ENDPOINTS: ReadonlyMap<string, EndpointName> = new Map([
   ["/_zs3/metrics", "Metrics"],
   ["/_zs3/status", "Status"],
   ["/_zs3/history", "History"],
+  [CACHE_STATS_PATH, "CacheStats"],
   ["/_zs3/log", "RecentLog"],
   ["/_zs3/scrub", "Scrub"],
 ]);
 
-/** Answers a request for one of OPERATOR_ENDPOINTS. Policies can grant only the three reports. */
+/** Answers a request for one of OPERATOR_ENDPOINTS. Policies can grant only the reports and the log. */
 export async function answerOperator(
   view: OperatorView,
   services: Services,
@@ -58,8 +62,12 @@ export async function answerOperator(
   if (name === "Scrub") return answerConsolePreflight(request) ?? answerScrub(view, request);
   requireGetOrHead(raw);
   if (name === "Metrics") return await answerMetrics(view, request);
-  if (name === "Status" || name === "History") {
+  if (name === "Status" || name === "History" || name === "CacheStats") {
     if (!isFromThisMachine(raw, remote)) await requirePermission(services, request, ["ServerInfo"]);
+    if (name === "CacheStats") {
+      const bucket = new URL(raw.url).searchParams.get("bucket") ?? undefined;
+      return jsonReply(raw, await view.reportCaches(bucket));
+    }
     const report = name === "Status" ? await view.status() : { points: await view.findHistory() };
     return jsonReply(raw, report);
   }

@@ -1,6 +1,6 @@
 /** Builds a request's log record: its operation, its caller and the reason for any rejection. */
 
-import type { Caller, Keyring } from "../auth/keyring.ts";
+import type { Caller, Keyring, SignedCaller } from "../auth/keyring.ts";
 import type { S3Error } from "../../base/errors.ts";
 import type { RequestInfo } from "../../base/http/http_port.ts";
 import type { IncomingRequest, Sender } from "../../base/http/incoming_request.ts";
@@ -46,22 +46,42 @@ type Measured = Pick<
 
 export function describeRequest(
   measured: Measured,
-  { sender, address, operation, caller, claimedKey, error }: Progress,
+  { sender, address, operation, caller, claimedKey, error, headers }: Progress,
   reply: Reply,
 ): RequestRecord {
+  const signer = caller?.kind === "signed" ? caller : undefined;
   return {
     ...measured,
+    receivedBytes: measured.receivedBytes ?? findDecodedLength(headers),
     clientAddress: sender.address,
     operation: operation ?? error?.details["Operation"],
     bucket: address === undefined || address.kind === "service" ? undefined : address.bucket,
     key: address?.kind === "object" ? address.key : undefined,
-    accessKeyId: caller?.kind === "signed" ? caller.accessKeyId : undefined,
+    accessKeyId: signer?.accessKeyId,
+    userName: signer?.identity && (signer.role === "admin" ? ADMINISTRATOR : signer.identity.name),
+    keyGroup: signer && findKeyGroup(signer),
     ...(claimedKey !== undefined && { claimedKeyId: claimedKey }),
     status: reply.status,
     errorCode: error?.code,
     reason: error && findReason(error, caller),
     sentBytes: reply.size,
+    isLaterRange: reply.status === 206 && !reply.headers["content-range"]?.startsWith("bytes 0-"),
   };
+}
+
+/** Replaces an administrator's access key in the statistics, which any local process can read. */
+const ADMINISTRATOR = "(administrator)";
+
+function findKeyGroup({ identity, role }: SignedCaller): RequestRecord["keyGroup"] {
+  // Each session has a new access key, so sessions would soon fill any table of access keys.
+  if (identity?.issuedMs !== undefined) return "(temporary)";
+  return identity === undefined && role === "admin" ? ADMINISTRATOR : undefined;
+}
+
+/** Returns the length that SDKs declare for a chunked upload, which has no Content-Length. */
+function findDecodedLength(headers: Progress["headers"]): number | undefined {
+  const length = headers?.get("x-amz-decoded-content-length");
+  return length !== undefined && /^\d{1,15}$/.test(length) ? Number(length) : undefined;
 }
 
 /**

@@ -37,6 +37,7 @@ import type { MemberInfo } from "./membership_view.ts";
 import { PeerBuckets } from "./index/peer_buckets.ts";
 import { PeerEvents } from "./index/peer_events.ts";
 import { PeerReads } from "../members/peer_reads.ts";
+import { PeerUsage } from "../members/peer_usage.ts";
 import { PeersIndex } from "./index/peers_index.ts";
 import { Promises } from "./consensus/promises.ts";
 import { Quorum } from "./consensus/quorum.ts";
@@ -114,6 +115,7 @@ export class ClusterNode implements AsyncDisposable {
   /** The subscriptions to changes made through any node. */
   readonly listening: EventSubscriptions;
   readonly reads: PeerReads;
+  readonly usage: PeerUsage;
   readonly dht: Kademlia;
   readonly #options: ClusterNodeOptions;
   readonly #membership: Membership;
@@ -161,6 +163,7 @@ export class ClusterNode implements AsyncDisposable {
     this.#membership = membership;
     this.#placement = placement;
     this.reads = new PeerReads(peers, () => membership.others());
+    this.usage = new PeerUsage(peers, () => membership.others());
     const { goneAfterMs, tombstoneAgeMs = TOMBSTONE_AGE_MS_MIN, onNotice = () => {} } = options;
     this.#watch = new FailureDetector({ membership, peers, timers, goneAfterMs, onNotice });
     this.#discovery = new Discovery({ ...options, membership, dht: this.dht });
@@ -221,6 +224,7 @@ export class ClusterNode implements AsyncDisposable {
       rangeSync: this.#rangeSync,
       exchange,
       reads: this.reads,
+      usage: this.usage,
       listening: this.listening,
       report: (isProbe) => this.#report(isProbe),
     });

@@ -7,6 +7,7 @@ import type { Joining } from "./joining.ts";
 import type { EventSubscriptions } from "../members/event_subscriptions.ts";
 import type { Membership } from "./membership.ts";
 import type { PeerReads } from "../members/peer_reads.ts";
+import type { PeerUsage } from "../members/peer_usage.ts";
 import type { RangeSync } from "./consensus/range_sync.ts";
 import type { Replica } from "./consensus/replica.ts";
 import type { Sync } from "./consensus/sync.ts";
@@ -27,6 +28,7 @@ export interface PeerRequestsOptions {
   readonly rangeSync: RangeSync;
   readonly exchange: BlockExchange;
   readonly reads: PeerReads;
+  readonly usage: PeerUsage;
   readonly listening: EventSubscriptions;
   /** Returns this node's status report. A probe does not wait for the count of missing copies. */
   readonly report: (isProbe: boolean) => Promise<JsonObject>;
@@ -46,7 +48,7 @@ export function isRetired({ records }: Pick<ContentStore, "records">): boolean {
 
 export function peerRequests(options: PeerRequestsOptions): PeerRequests {
   const { membership, joining, records, replica, sync, rangeSync, exchange } = options;
-  const { reads, listening, report } = options;
+  const { reads, usage, listening, report } = options;
   const requireMember = (as: MemberKey) => {
     const stage = membership.stageOf(as);
     if (stage === undefined) throw new PeerFault("unknownMember", "the member isn't known here");
@@ -60,6 +62,10 @@ export function peerRequests(options: PeerRequestsOptions): PeerRequests {
     "node.report": ({ data }, as) => {
       requireMember(as);
       return report(data["isProbe"] === true);
+    },
+    "node.usage": ({ data }, as) => {
+      requireMember(as);
+      return usage.answer(data);
     },
     "node.retire": async (_, as) => {
       requireMember(as);

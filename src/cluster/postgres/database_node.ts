@@ -7,6 +7,7 @@ import { sleep } from "../../base/async/timers.ts";
 import type { Counters } from "../members/counters.ts";
 import type { EventSubscriptions } from "../members/event_subscriptions.ts";
 import { PeerReads } from "../members/peer_reads.ts";
+import { PeerUsage } from "../members/peer_usage.ts";
 import { followingTransport } from "./following_transport.ts";
 import { PostgresReferences } from "./references.ts";
 import { Registry, type RegistryOptions } from "./registry.ts";
@@ -61,6 +62,7 @@ export class DatabaseNode implements AsyncDisposable {
   /** The subscriptions to changes made through any node. */
   readonly listening: EventSubscriptions;
   readonly reads: PeerReads;
+  readonly usage: PeerUsage;
   readonly #options: DatabaseNodeOptions;
   readonly #core: NodeCore;
   readonly #handlers: Handlers;
@@ -92,6 +94,7 @@ export class DatabaseNode implements AsyncDisposable {
     this.upkeep = upkeep;
     this.#notices = new ChangeNotices({ ...options, membership: registry, peers, upkeep });
     this.reads = new PeerReads(peers, () => registry.liveOthers());
+    this.usage = new PeerUsage(peers, () => registry.registeredOthers());
     this.#handlers = { ...this.#ownHandlers, ...exchange.local.handlers };
     const notifyPeers = (name: string) => this.#notifyBucketChanged(name);
     const buckets = this.#buckets = new PostgresBuckets({ ...options, notifyPeers });
@@ -314,6 +317,7 @@ export class DatabaseNode implements AsyncDisposable {
       await this.#buckets.find(String(data["name"]));
     },
     "node.moved": () => this.registry.refresh(),
+    "node.usage": ({ data }) => this.usage.answer(data),
     "bucket.reads": ({ data }) => this.reads.answer(data),
     "cache.changed": ({ data }) => this.reads.answerChanges(data),
     "events.listen": ({ data }) => {

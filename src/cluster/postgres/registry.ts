@@ -173,6 +173,12 @@ export class Registry implements Members, BlockPlacement {
     return this.#nodes.map(memberOf).filter((member) => member !== self);
   }
 
+  /** Returns the other nodes that have not been removed, whether or not they are reachable. */
+  registeredOthers(): MemberKey[] {
+    return this.#nodes.filter(({ isRemoved }) => !isRemoved).map(memberOf)
+      .filter((member) => member !== this.self);
+  }
+
   /** Returns the other nodes with a recent heartbeat. */
   liveOthers(): MemberKey[] {
     return this.#nodes.filter(({ silentMs }) => silentMs < LIMITS.nodeUnreachableMs).map(memberOf)

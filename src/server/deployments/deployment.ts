@@ -6,6 +6,7 @@ import type { Clock } from "../../base/async/clock.ts";
 import type { Log } from "../../base/log.ts";
 import type { Exposition } from "../../base/metrics/exposition.ts";
 import type { PeerReads } from "../../cluster/members/peer_reads.ts";
+import type { PeerUsage } from "../../cluster/members/peer_usage.ts";
 import type { StoreWriter } from "../../standalone/workers/store_writer.ts";
 import type { DiskRoom } from "../../jobs/quotas/disk_room.ts";
 import type { Job } from "../../jobs/scheduler.ts";
@@ -70,6 +71,8 @@ export interface Cooperation {
   ownsEvents(bucket: string): boolean;
   /** Exchanges the uses of caches with the other nodes, for eviction. */
   readonly reads?: Pick<PeerReads, "own" | "ask" | "onChanges" | "announce">;
+  /** Exchanges request counts with the other nodes, for the cache statistics. */
+  readonly usage?: Pick<PeerUsage, "own" | "ask">;
   /** Reports the changes that are made through any node. */
   readonly listening: EventSource;
 }

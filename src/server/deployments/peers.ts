@@ -140,6 +140,7 @@ async function open(config: Config, log: Log): Promise<Deployment> {
       ownsLifecycle: (bucket) => node.isNearestTo(bucket),
       ownsEvents: (bucket) => node.isNearestReachableTo(bucket),
       reads: node.reads,
+      usage: node.usage,
       listening: node.listening,
     },
     cluster: {

@@ -83,7 +83,7 @@ async function open(config: Config, log: Log): Promise<Deployment> {
     onDamaged: (info) => damaged.add(info, WRONG_HASH),
   });
   const integrity = nodeIntegrity({ node, damaged, dataDir, hasRecords: false });
-  const { store, registry, upkeep, listening, reads } = node;
+  const { store, registry, upkeep, listening, reads, usage } = node;
   const owns = (bucket: string) => node.isNearestTo(bucket);
   const members = () =>
     registry.nodes.filter(({ isRemoved }) => !isRemoved)
@@ -112,7 +112,7 @@ async function open(config: Config, log: Log): Promise<Deployment> {
       replicas,
       graceMs: 2 * cluster.gcGraceMs, // The grace period begins when the last lease has ended.
     }),
-    cooperation: { ownsLifecycle: owns, ownsEvents: owns, reads, listening },
+    cooperation: { ownsLifecycle: owns, ownsEvents: owns, reads, usage, listening },
     cluster: {
       ...port.view(node),
       isDegraded: () => upkeep.knownMissing !== 0,

@@ -87,7 +87,7 @@ const formatSecond = memoizeLast((second: number) =>
 );
 
 function requestJson(record: RequestRecord): string {
-  const { timeMs, ...rest } = record;
+  const { timeMs, userName: _user, keyGroup: _group, isLaterRange: _range, ...rest } = record;
   return JSON.stringify({ time: new Date(timeMs).toISOString(), ...rest });
 }
 

@@ -9,22 +9,28 @@ import { Background } from "../../base/async/background.ts";
 import type { Timers } from "../../base/async/timers.ts";
 import { HISTORY_INTERVAL_MS, RequestHistory } from "./request_history.ts";
 import type { RequestCounts, WorkerMeasurements } from "./server_metrics.ts";
+import type { UsageBatch } from "./usage_counter.ts";
 
 export interface Activity extends Pick<OperatorView, "findRecent" | "findHistory">, Disposable {
   /** Returns the current counters of each thread. */
   count(): Promise<RequestCounts[]>;
 }
 
-/** Samples the counters until it is disposed. `measure` returns one result for each thread. */
+/**
+ * Samples the counters until it is disposed. `measure` returns one result for each thread, and
+ * `onUsage` receives their usage counts, which each measurement resets.
+ */
 export function watchActivity(
   measure: () => Promise<readonly WorkerMeasurements[]>,
   timers: Timers,
+  onUsage?: (batches: readonly UsageBatch[]) => void,
 ): Activity {
   const recent = new RecentLog();
   const history = new RequestHistory();
   const count = async () => {
     const threads = await measure();
     recent.add(threads.flatMap((thread) => thread.recent));
+    onUsage?.(threads.map(({ usage }) => usage));
     return threads.map(({ requests }) => requests);
   };
   // Sampling fails only when a worker fails, which is logged where the worker is restarted.

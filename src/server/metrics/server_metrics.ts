@@ -7,6 +7,7 @@ import type { Exposition, Sample } from "../../base/metrics/exposition.ts";
 import { Histogram } from "../../base/metrics/histogram.ts";
 import { exposeProcess } from "./process_metrics.ts";
 import { LineBuffer, type RecentLine } from "../../api/admin/recent_log.ts";
+import { type UsageBatch, UsageCounter } from "./usage_counter.ts";
 
 /** The measurements of one thread, which the main thread collects. */
 export interface WorkerMeasurements {
@@ -14,12 +15,15 @@ export interface WorkerMeasurements {
   readonly requests: RequestCounts;
   /** The log entries since the previous measurement. */
   readonly recent: readonly RecentLine[];
+  /** The counts by access key and bucket since the previous measurement. */
+  readonly usage: UsageBatch;
 }
 
 export class ServerMetrics {
   readonly #recent = new LineBuffer();
   readonly #recentOfConsole = new LineBuffer();
   readonly #requests = new RequestMetrics();
+  readonly #usage = new UsageCounter();
   /** The counts for POLLED_ENDPOINTS, which only the main thread answers. */
   readonly #polls = new RequestMetrics();
   readonly #startedMs = Date.now();
@@ -32,6 +36,7 @@ export class ServerMetrics {
           this.#polls.count(record);
         } else {
           this.#requests.count(record);
+          this.#usage.count(record);
           (record.isConsole ? this.#recentOfConsole : this.#recent).add(record);
         }
         log.request(record);
@@ -50,7 +55,7 @@ export class ServerMetrics {
 
   measure(): WorkerMeasurements {
     const recent = [...this.#recent.take(), ...this.#recentOfConsole.take()];
-    return { requests: this.#requests.counts, recent };
+    return { requests: this.#requests.counts, recent, usage: this.#usage.take() };
   }
 
   /**
@@ -128,7 +133,7 @@ class RequestMetrics {
     statuses.set(record.status, (statuses.get(record.status) ?? 0) + 1);
     latency.observe(record.durationMs / 1000);
     this.#receivedBytes += record.receivedBytes ?? 0;
-    this.#sentBytes += record.sentBytes ?? 0;
+    if (record.method !== "HEAD") this.#sentBytes += record.sentBytes ?? 0;
   }
 
   get counts(): RequestCounts {

@@ -1,0 +1,85 @@
+/** Counts one thread's requests by access key and by bucket, until the main thread collects them. */
+
+import type { AccessKeyStats } from "../../api/admin/cache_stats.ts";
+import { LIMITS } from "../../base/limits.ts";
+import type { RequestRecord } from "../../base/log.ts";
+import { AccessKeyTable } from "./access_key_table.ts";
+
+/** The counts since the previous collection. */
+export interface UsageBatch {
+  readonly accessKeys: readonly AccessKeyStats[];
+  readonly buckets: readonly BucketBatch[];
+}
+
+export interface BucketBatch {
+  readonly bucket: string;
+  /** The time at which the latest request ended. */
+  readonly lastMs: number;
+  readonly hits: number;
+  readonly misses: number;
+  readonly servedBytes: number;
+  readonly accessKeys: readonly AccessKeyStats[];
+}
+
+interface BucketCounts {
+  lastMs: number;
+  hits: number;
+  misses: number;
+  servedBytes: number;
+  readonly accessKeys: AccessKeyTable;
+}
+
+/**
+ * Matches the keys whose downloads are neither hits nor misses. Bazel fetches many blobs for one
+ * action that it found under `ac/`, and sccache probes its storage when it starts.
+ */
+const NOT_A_LOOKUP = /(?:^|\/)(?:cas\/[0-9a-f]{32,128}|\.sccache_check)$/;
+
+/**
+ * Counts all buckets, because finding out which ones are caches would cost each request a query.
+ * The collector discards the others.
+ */
+export class UsageCounter {
+  #accessKeys = new AccessKeyTable();
+  #buckets = new Map<string, BucketCounts>();
+
+  count(record: RequestRecord): void {
+    this.#accessKeys.count(record);
+    const { bucket, key, status } = record;
+    const isMissing = record.errorCode === "NoSuchKey";
+    // Only these responses prove that the bucket exists, so invented names take no memory.
+    const isAnswered = (status < 400 || isMissing) && record.method !== "OPTIONS";
+    if (bucket === undefined || key === undefined || !isAnswered) return;
+    const counts = this.#buckets.get(bucket) ?? this.#addBucket(bucket);
+    if (counts === undefined) return;
+    counts.lastMs = record.timeMs + record.durationMs;
+    counts.accessKeys.count(record);
+    if (record.operation !== "GetObject") return;
+    if (!isMissing) counts.servedBytes += record.sentBytes ?? 0;
+    if (record.isLaterRange || record.isConsole || NOT_A_LOOKUP.test(key)) return;
+    if (isMissing) counts.misses++;
+    else counts.hits++;
+  }
+
+  /** Returns the counts and resets them. */
+  take(): UsageBatch {
+    const batch = {
+      accessKeys: this.#accessKeys.list(),
+      buckets: Array.from(
+        this.#buckets,
+        ([bucket, counts]) => ({ ...counts, bucket, accessKeys: counts.accessKeys.list() }),
+      ),
+    };
+    this.#accessKeys = new AccessKeyTable();
+    this.#buckets = new Map();
+    return batch;
+  }
+
+  #addBucket(bucket: string): BucketCounts | undefined {
+    if (this.#buckets.size >= LIMITS.bucketsMax) return undefined;
+    const accessKeys = new AccessKeyTable();
+    const counts = { lastMs: 0, hits: 0, misses: 0, servedBytes: 0, accessKeys };
+    this.#buckets.set(bucket, counts);
+    return counts;
+  }
+}
