@@ -10,6 +10,7 @@ import { watchStatus } from "./status.ts";
 import { manageUsers } from "./users.ts";
 import { restoreVersions } from "./versions.ts";
 import { listBuckets } from "./bucket_list.ts";
+import { manageCaches } from "./caches.ts";
 
 const PARTS = {
   "buckets and objects": useObjects,
@@ -17,6 +18,7 @@ const PARTS = {
   "previews": lookAtObjects,
   "versions": restoreVersions,
   "settings": changeSettings,
+  "caches": manageCaches,
   "status": watchStatus,
   "users": manageUsers,
   "remote access": visitRemotely,

@@ -97,6 +97,10 @@ export async function tourConsole(
   await dialog("EditPolicy");
   await dialog("Delete");
 
+  await screen("caches", "All requests by access key");
+  await dialog("Create cache");
+  await screen(`cache/${Bucket}-cache`, "Hit rate");
+  await dialog("Remove");
   await screen("status", "Background jobs");
   await screen("replication", `${Bucket}-copy`);
   await dialog("Add rule");
@@ -120,7 +124,7 @@ export async function tourConsole(
   await look("own access keys");
 }
 
-/** Creates objects, a replication rule and identities, and returns the user. */
+/** Creates objects, a replication rule, a cache and identities, and returns the user. */
 async function addData(t: Deno.TestContext, visit: ConsoleVisit, client: AwsClient) {
   const { admin, makeUser } = adminVisitOf(t, visit);
   for (const name of [Bucket, `${Bucket}-copy`]) {
@@ -133,6 +137,8 @@ async function addData(t: Deno.TestContext, visit: ConsoleVisit, client: AwsClie
   }
   const rule = JSON.stringify({ url: `${visit.program.url}/${Bucket}-copy`, ...admin.keys });
   await admin.s3("POST", `/_zs3/replication/add?bucket=${Bucket}`, rule, { "x-zs3-command": "1" });
+  const cache = JSON.stringify({ name: `${Bucket}-cache`, size: "1G" });
+  await admin.s3("POST", "/_zs3/caches/create", cache, { "x-zs3-command": "1" });
   const bob = await makeUser("bob");
   await admin.do("CreateGroup", { GroupName: "staff" });
   await admin.do("AddUserToGroup", { GroupName: "staff", UserName: "bob" });

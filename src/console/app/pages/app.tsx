@@ -26,6 +26,8 @@ import { SignIn } from "./sign_in.tsx";
 import { StatusBanner } from "./status_banner.tsx";
 
 const StatusPage = lazy(async () => (await import("./status/status_page.tsx")).StatusPage);
+const CachesPage = lazy(async () => (await import("./caches/caches_page.tsx")).CachesPage);
+const CachePage = lazy(async () => (await import("./caches/cache_page.tsx")).CachePage);
 const IamPage = lazy(async () => (await import("./users/iam_page.tsx")).IamPage);
 const OwnKeysPage = lazy(async () => (await import("./users/own_keys_page.tsx")).OwnKeysPage);
 const ReplicationPage = lazy(async () =>
@@ -36,6 +38,7 @@ const ReplicationPage = lazy(async () =>
 const SECTIONS: Partial<Record<Route["page"], PageName>> = {
   objects: "buckets",
   settings: "buckets",
+  cache: "caches",
   groups: "users",
   policies: "users",
 };
@@ -81,6 +84,7 @@ function Frame(
           <img src={import.meta.resolve("./icon.svg")} alt="" />zs3
         </a>
         <NavLink page="buckets" icon="bucket" text="Buckets" route={route} />
+        <NavLink page="caches" icon="cache" text="Caches" route={route} />
         <NavLink page="status" icon="status" text="Status" route={route} />
         <NavLink page="users" icon="users" text="Users" route={route} />
         <NavLink page="replication" icon="copy" text="Replication" route={route} />
@@ -131,6 +135,10 @@ function Page({ route }: { readonly route: Route }) {
     }
     case "settings":
       return <SettingsPage key={route.bucket} bucket={route.bucket} />;
+    case "caches":
+      return <CachesPage />;
+    case "cache":
+      return <CachePage key={route.bucket} bucket={route.bucket} />;
     case "status":
       return <StatusPage />;
     case "users":
@@ -150,6 +158,8 @@ function titleOf(route: Route): string {
       return `${route.bucket}/${route.prefix} · zs3`;
     case "settings":
       return `${route.bucket}: settings · zs3`;
+    case "cache":
+      return `${route.bucket}: cache · zs3`;
     default:
       return `${route.page[0]?.toUpperCase()}${route.page.slice(1)} · zs3`;
   }

@@ -5,8 +5,15 @@ import { Icon } from "./icon.tsx";
 
 const CONFIRMATION_MS = 2_000;
 
-export function CopyText({ label, text }: { readonly label: string; readonly text: string }) {
-  const field = useRef<HTMLInputElement>(null);
+interface CopyTextProps {
+  readonly label: string;
+  readonly text: string;
+  /** The number of rows. If it is set, the field is a textarea. */
+  readonly rows?: number;
+}
+
+export function CopyText({ label, text, rows }: CopyTextProps) {
+  const field = useRef<HTMLInputElement & HTMLTextAreaElement>(null);
   const [isCopied, setCopied] = useState(false);
   const copy = async () => {
     field.current?.select();
@@ -16,15 +23,11 @@ export function CopyText({ label, text }: { readonly label: string; readonly tex
     setCopied(true);
     setTimeout(() => setCopied(false), CONFIRMATION_MS);
   };
+  const onFocus = () => field.current?.select();
+  const common = { ref: field, readOnly: true, value: text, "aria-label": label, onFocus };
   return (
     <div class="copy-text">
-      <input
-        ref={field}
-        readOnly
-        value={text}
-        aria-label={label}
-        onFocus={(event) => event.currentTarget.select()}
-      />
+      {rows === undefined ? <input {...common} /> : <textarea {...common} rows={rows} />}
       <button type="button" class="button main" onClick={copy}>
         <Icon name={isCopied ? "check" : "copy"} />
         <span aria-live="polite">{isCopied ? "Copied" : "Copy"}</span>

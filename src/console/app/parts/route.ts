@@ -5,7 +5,16 @@
 import { useLayoutEffect, useState } from "preact/hooks";
 
 /** The screens whose route has no parameters. */
-const PAGES = ["buckets", "status", "users", "groups", "policies", "replication", "keys"] as const;
+const PAGES = [
+  "buckets",
+  "caches",
+  "status",
+  "users",
+  "groups",
+  "policies",
+  "replication",
+  "keys",
+] as const;
 
 export type PageName = (typeof PAGES)[number];
 
@@ -20,7 +29,7 @@ export type Route =
     /** The earlier time at which the bucket is shown. */
     readonly at?: Date | undefined;
   }
-  | { readonly page: "settings"; readonly bucket: string };
+  | { readonly page: "settings" | "cache"; readonly bucket: string };
 
 export function linkTo(route: Route): string {
   switch (route.page) {
@@ -34,7 +43,8 @@ export function linkTo(route: Route): string {
       return `#/objects/${route.bucket}/${encodePath(route.prefix)}${query && `?${query}`}`;
     }
     case "settings":
-      return `#/settings/${route.bucket}`;
+    case "cache":
+      return `#/${route.page}/${route.bucket}`;
     default:
       return `#/${route.page}`;
   }
@@ -50,7 +60,7 @@ export function parseRoute(hash: string): Route {
   const name = PAGES.find((each) => each === page);
   if (name !== undefined) return { page: name };
   if (bucket === "") return { page: "buckets" };
-  if (page === "settings") return { page, bucket };
+  if (page === "settings" || page === "cache") return { page, bucket };
   const [path = "", query] = rest.split("?");
   const parameters = new URLSearchParams(query);
   const key = parameters.get("key");

@@ -1,4 +1,4 @@
-/** A line chart of up to an hour, with the latest values in its legend and an accessible label. */
+/** A line chart of up to a day, with the latest values in its legend and an accessible label. */
 
 import { useEffect, useRef } from "preact/hooks";
 import type uPlot from "uplot";
@@ -18,12 +18,13 @@ export interface ChartProps {
   readonly format: (value: number) => string;
   /** The minimum top of the y axis, so that small values also look small. */
   readonly topMin: number;
+  /** The minimum period in seconds, so that a new chart is not a single point. Defaults to 60. */
+  readonly periodMin?: number;
 }
 
 const HEIGHT = 150;
-const SHOWN_SECONDS_MIN = 60;
 
-export function Chart({ title, times, lines, format, topMin }: ChartProps) {
+export function Chart({ title, times, lines, format, topMin, periodMin = 60 }: ChartProps) {
   const place = useRef<HTMLDivElement>(null);
   const plot = useRef<uPlot | undefined>(undefined);
   // The library may load after newer data has arrived, and a change of theme draws the chart again.
@@ -38,7 +39,7 @@ export function Chart({ title, times, lines, format, topMin }: ChartProps) {
       plot.current?.destroy();
       if (!element.isConnected) return;
       plot.current = new Plot(
-        optionsOf(element, { lines, format, topMin }),
+        optionsOf(element, { lines, format, topMin, periodMin }),
         data.current,
         element,
       );
@@ -94,7 +95,7 @@ function describe({ title, times, lines, format }: Omit<ChartProps, "topMin">): 
 
 function optionsOf(
   element: HTMLElement,
-  { lines, format, topMin }: Pick<ChartProps, "lines" | "format" | "topMin">,
+  { lines, format, topMin, periodMin }: Required<Omit<ChartProps, "title" | "times">>,
 ): uPlot.Options {
   const [text, grid] = [colorOf("--text-soft"), colorOf("--line")];
   const axis = { stroke: text, grid: { stroke: grid, width: 1 }, ticks: { show: false } };
@@ -106,7 +107,7 @@ function optionsOf(
     cursor: { show: false },
     padding: [8, 8, 0, 0],
     scales: {
-      x: { range: ({ data: [times] }) => shownTimes(times[0] ?? 0, times[times.length - 1] ?? 0) },
+      x: { range: ({ data: [times] }) => shownTimes(times, periodMin) },
       y: { range: (_plot, _min, max) => [0, Math.max(topMin, 1.15 * (max ?? 0))] },
     },
     axes: [
@@ -115,7 +116,7 @@ function optionsOf(
         font,
         size: 26,
         space: 70,
-        incrs: [60, 120, 300, 600, 900, 1200, 1800],
+        incrs: [60, 120, 300, 600, 900, 1200, 1800, 3600, 7200, 10_800, 21_600, 43_200],
         grid: { show: false },
         values: (plot, at) => plot.data[0].length === 0 ? [] : at.map(clock),
       },
@@ -139,9 +140,9 @@ function findIsolated(plot: uPlot, series: number): number[] {
   return [...isKnown.keys()].filter((at) => isKnown[at] && !isKnown[at - 1] && !isKnown[at + 1]);
 }
 
-/** Returns the x range. It spans at least a minute, so that a new chart is not a single point. */
-function shownTimes(first: number, last: number): [from: number, to: number] {
-  return [Math.min(first, last - SHOWN_SECONDS_MIN), last];
+function shownTimes(times: ArrayLike<number>, periodMin: number): [from: number, to: number] {
+  const [first, last] = [times[0] ?? 0, times[times.length - 1] ?? 0];
+  return [Math.min(first, last - periodMin), last];
 }
 
 function clock(seconds: number): string {

@@ -1,0 +1,111 @@
+/** The parts that the list of caches and the screen of one cache share. */
+
+import type { ComponentChildren } from "preact";
+import type { AccessKeyStats, CacheStatsReport } from "../../../../api/admin/cache_stats.ts";
+import { readCacheStats } from "../../api/caches.ts";
+import { hasCode, messageOf } from "../../api/server_error.ts";
+import { useClient } from "../../parts/client_context.ts";
+import { formatBytes, formatCount } from "../../parts/format.ts";
+import { linkTo } from "../../parts/route.ts";
+import { Empty, Failure, Loading } from "../../parts/states.tsx";
+import { isRefusal, usePolling } from "../../parts/use_polling.ts";
+import { withLocalTimes } from "../status/time.tsx";
+
+const EVERY_MS = 5_000;
+
+interface CacheReportProps {
+  /** The cache to report. Without one, all caches are reported. */
+  readonly bucket?: string;
+  readonly header: (report: CacheStatsReport, reload: () => void) => ComponentChildren;
+  readonly children: (report: CacheStatsReport) => ComponentChildren;
+}
+
+/** Polls the statistics, and shows them below a line that says what they cover. */
+export function CacheReport({ bucket, header, children }: CacheReportProps) {
+  const client = useClient();
+  const { value: report, error, reload } = usePolling<CacheStatsReport>(
+    (signal) => readCacheStats(client, bucket, signal),
+    EVERY_MS,
+  );
+  if (isRefusal(error)) {
+    return (
+      <Empty icon="lock" title="For administrators">
+        <p>
+          Sign in as an administrator, or ask for a policy that allows{" "}
+          <code>admin:ServerInfo</code>.
+        </p>
+      </Empty>
+    );
+  }
+  if (hasCode(error, "NoSuchBucket")) {
+    return (
+      <Empty icon="cache" title="This cache does not exist">
+        <a href={linkTo({ page: "caches" })}>Show all caches</a>
+      </Empty>
+    );
+  }
+  if (report === undefined) {
+    return error === undefined ? <Loading /> : <Failure error={error} onRetry={reload} />;
+  }
+  const isPartial = report.nodes !== undefined && report.nodes.counted < report.nodes.total;
+  return (
+    <>
+      <header class="page-head">{header(report, reload)}</header>
+      <div class="status-page caches">
+        {error !== undefined && (
+          <p class="health bad" role="alert">This screen is out of date. {messageOf(error)}</p>
+        )}
+        <p class={isPartial ? "health bad" : "hint"}>{withLocalTimes(report.scope)}</p>
+        {children(report)}
+      </div>
+    </>
+  );
+}
+
+interface AccessKeysProps {
+  readonly title: string;
+  readonly rows: readonly AccessKeyStats[];
+}
+
+export function AccessKeys({ title, rows }: AccessKeysProps) {
+  return (
+    <section class="access-keys">
+      <h2>{title}</h2>
+      {rows.length === 0
+        ? <p class="hint">There have been no requests yet.</p>
+        : (
+          <table class="list">
+            <thead>
+              <tr>
+                <th>Access key</th>
+                <th class="number">Requests</th>
+                <th class="number">Uploaded</th>
+                <th class="number">Downloaded</th>
+              </tr>
+            </thead>
+            <tbody>
+              {rows.map(({ accessKey, user, ...row }) => {
+                const least = row.unmeasuredRequests > 0 ? "≥ " : "";
+                return (
+                  <tr key={`${accessKey} ${user}`}>
+                    <td>
+                      {accessKey} {user !== null && user !== accessKey && <small>{user}</small>}
+                    </td>
+                    <td class="number">{formatCount(row.requests)}</td>
+                    <td class="number">{least + formatBytes(row.receivedBytes)}</td>
+                    <td class="number">{least + formatBytes(row.sentBytes)}</td>
+                  </tr>
+                );
+              })}
+            </tbody>
+          </table>
+        )}
+    </section>
+  );
+}
+
+/** Formats a share from 0 to 1. Only exactly none and all are shown as 0% and 100%. */
+export function formatShare(share: number): string {
+  if (share > 0 && share < 0.01) return "< 1%";
+  return `${Math.min(Math.round(100 * share), share < 1 ? 99 : Infinity)}%`;
+}
