@@ -1,5 +1,6 @@
-/** Runs `zs3 replication` and `zs3 import` in this process, which is cheaper than a child. */
+/** Runs `zs3 cache`, `replication` and `import` in this process, which is cheaper than a child. */
 
+import { runCacheCommand } from "../../src/cli/commands/cache_command.ts";
 import { runReplicationCommand } from "../../src/cli/commands/replication_command.ts";
 import { importData } from "../../src/cli/import/transfer.ts";
 import { parseConfig } from "../../src/server/config/config.ts";
@@ -13,6 +14,8 @@ export async function runInProcess(
   const print = (line: string) => void lines.push(line);
   const config = parseConfig(words, environment);
   const run = config.command === "import" ? importData : runReplicationCommand;
-  const code = await run({ config, log: lineLog("text", print), print });
+  const code = config.command === "cache"
+    ? await runCacheCommand(config, print)
+    : await run({ config, log: lineLog("text", print), print });
   return { code, output: lines.join("\n") };
 }
