@@ -10,7 +10,8 @@ import type { OwnOperation, Protocol } from "./protocol.ts";
 const DURATION = "x-artifact-duration";
 
 export const TURBOREPO: Protocol = {
-  keys: /(?:^|\/)v8\/artifacts\/[^/]+$/,
+  // A dry run first posts a query for many artifacts. It falls back to HEAD when that is refused.
+  keys: /(?:^|\/)v8\/artifacts(?:\/[^/]+)?$/,
   // The bucket identifies the team.
   ignoredParameters: ["teamId", "slug"],
   storedHeaders: [DURATION, "x-artifact-tag", "x-artifact-sha", "x-artifact-dirty-hash"],

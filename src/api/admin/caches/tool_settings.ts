@@ -38,6 +38,9 @@ export function listToolSettings({ origin, name, region, token }: CacheAddress):
       "# With the read token, add: build --noremote_upload_local_results",
     ]),
     settings("ccache", SHELL, [
+      ...(isTls
+        ? ["# HTTPS needs ccache 4.13 or later, and its helper ccache-storage-https."]
+        : []),
       `export CCACHE_REMOTE_STORAGE='${url}|bearer-token=${token}'`,
       "# With the read token, append: |read-only",
     ]),
