@@ -3,6 +3,7 @@ import { Buffer } from "node:buffer";
 import { JsonError, parseJsonText } from "../../src/base/json_syntax.ts";
 import { decodeText, parseForm, readTextFile, TextError } from "../../src/base/text.ts";
 import { SAVED_FORMS } from "../support/encodings.ts";
+import { POSIX_ONLY } from "../support/platform.ts";
 import { TempDir } from "../support/temp_dir.ts";
 
 Deno.test("every saved form of a file reads as the same text", async () => {
@@ -14,16 +15,20 @@ Deno.test("every saved form of a file reads as the same text", async () => {
   }
 });
 
-Deno.test("a file that cannot be read as text is refused with its path and the cause", async () => {
-  await using temp = await TempDir.make();
-  const path = `${temp.path}/file`;
-  assertThrows(() => readTextFile(path), TextError, `${path} can't be read: No such file`);
-  assertThrows(() => readTextFile(temp.path), TextError, "can't be read: Is a directory");
-  Deno.writeFileSync(path, Buffer.concat([Buffer.from("é\n\n"), Buffer.from("é\nx", "latin1")]));
-  assertThrows(() => readTextFile(path), TextError, `${path} is not UTF-8: line 3 `);
-  Deno.truncateSync(path, 5 * 1024 * 1024);
-  assertThrows(() => readTextFile(path), TextError, `${path} is larger than 4 MiB`);
-});
+Deno.test(
+  "a file that cannot be read as text is refused with its path and the cause",
+  POSIX_ONLY,
+  async () => {
+    await using temp = await TempDir.make();
+    const path = `${temp.path}/file`;
+    assertThrows(() => readTextFile(path), TextError, `${path} can't be read: No such file`);
+    assertThrows(() => readTextFile(temp.path), TextError, "can't be read: Is a directory");
+    Deno.writeFileSync(path, Buffer.concat([Buffer.from("é\n\n"), Buffer.from("é\nx", "latin1")]));
+    assertThrows(() => readTextFile(path), TextError, `${path} is not UTF-8: line 3 `);
+    Deno.truncateSync(path, 5 * 1024 * 1024);
+    assertThrows(() => readTextFile(path), TextError, `${path} is larger than 4 MiB`);
+  },
+);
 
 Deno.test("invalid bytes are never replaced", () => {
   const inputs = {

@@ -13,6 +13,7 @@ import {
 import { assertEquals } from "@std/assert";
 import { AwsClient } from "../support/aws_client.ts";
 import { patternBytes, sha256 } from "../support/bytes.ts";
+import { IS_WINDOWS } from "../support/platform.ts";
 import { Program } from "../support/program.ts";
 
 const Bucket = "smoke";
@@ -39,5 +40,6 @@ Deno.test("objects can be written, read, listed and deleted", async () => {
     await client.send(new DeleteObjectCommand({ Bucket, Key: String(size) }));
   }
   assertEquals(await list(), []);
-  assertEquals((await program.stop()).code, 0);
+  // Windows has no SIGTERM, so the process is killed there.
+  if (!IS_WINDOWS) assertEquals((await program.stop()).code, 0);
 });

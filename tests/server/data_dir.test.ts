@@ -8,6 +8,7 @@ import {
 import { StartError } from "../../src/base/start_error.ts";
 import { openDiskContent } from "../../src/cluster/peers/records/disk_content.ts";
 import { openFileStore } from "../../src/standalone/file_store.ts";
+import { POSIX_ONLY } from "../support/platform.ts";
 import { TempDir } from "../support/temp_dir.ts";
 
 async function makeStandalone(dataDir: string): Promise<void> {
@@ -29,30 +30,34 @@ Deno.test("a node's data directory is recognized by the files of its store", asy
   assertEquals(await isPeerDataDir(`${temp.path}/node`), true);
 });
 
-Deno.test("an import accepts a standalone data directory that does not overlap the target", async () => {
-  await using temp = await TempDir.make();
-  const path = await Deno.realPath(temp.path);
-  await makeStandalone(`${path}/old`);
-  await makeStandalone(`${path}/old/nested`);
-  for (const name of ["folder/photos", "new", "old/new"]) {
-    await Deno.mkdir(`${path}/${name}`, { recursive: true });
-  }
-  await Deno.symlink(`${path}/old`, `${path}/link`);
-  assertEquals(await findImportSource(`${path}/old`, `${path}/new`), `${path}/old`);
-  assertEquals(await findImportSource(`${path}/link`, `${path}/new`), `${path}/old`);
-  const refused: readonly (readonly [from: string, target: string])[] = [
-    ["none", "new"],
-    ["folder", "new"],
-    ["old", "old"],
-    ["link", "old"],
-    ["old", "old/new"],
-    ["old/nested", "old"],
-  ];
-  for (const [from, target] of refused) {
-    const find = () => findImportSource(`${path}/${from}`, `${path}/${target}`);
-    await assertRejects(find, StartError, undefined, `${from} into ${target}`);
-  }
-});
+Deno.test(
+  "an import accepts a standalone data directory that does not overlap the target",
+  POSIX_ONLY,
+  async () => {
+    await using temp = await TempDir.make();
+    const path = temp.path;
+    await makeStandalone(`${path}/old`);
+    await makeStandalone(`${path}/old/nested`);
+    for (const name of ["folder/photos", "new", "old/new"]) {
+      await Deno.mkdir(`${path}/${name}`, { recursive: true });
+    }
+    await Deno.symlink(`${path}/old`, `${path}/link`);
+    assertEquals(await findImportSource(`${path}/old`, `${path}/new`), `${path}/old`);
+    assertEquals(await findImportSource(`${path}/link`, `${path}/new`), `${path}/old`);
+    const refused: readonly (readonly [from: string, target: string])[] = [
+      ["none", "new"],
+      ["folder", "new"],
+      ["old", "old"],
+      ["link", "old"],
+      ["old", "old/new"],
+      ["old/nested", "old"],
+    ];
+    for (const [from, target] of refused) {
+      const find = () => findImportSource(`${path}/${from}`, `${path}/${target}`);
+      await assertRejects(find, StartError, undefined, `${from} into ${target}`);
+    }
+  },
+);
 
 Deno.test("a MinIO data directory is rejected unless its objects are plain files", async () => {
   await using temp = await TempDir.make();
@@ -64,12 +69,12 @@ Deno.test("a MinIO data directory is rejected unless its objects are plain files
   }
   assertEquals([...Deno.readDirSync(temp.path)].map(({ name }) => name), [".minio.sys"]);
   await Deno.writeTextFile(formatFile, '{"version":"1","format":"fs","id":"a"}');
-  assertEquals(await prepareDataDir(temp.path), await Deno.realPath(temp.path));
+  assertEquals(await prepareDataDir(temp.path), temp.path);
 });
 
 Deno.test("both MinIO formats are detected until zs3 has used the directory", async () => {
   await using temp = await TempDir.make();
-  const path = await Deno.realPath(temp.path);
+  const path = temp.path;
   await Deno.mkdir(`${path}/old/.minio.sys`, { recursive: true });
   const find = () => findImportSource(`${path}/old`, `${path}/new`);
   await assertRejects(find, StartError, "not a data directory");
@@ -90,7 +95,7 @@ Deno.test("the error for a data directory that is a file says so", async () => {
   }
 });
 
-Deno.test("the error for an unwritable data directory includes the uid", async () => {
+Deno.test("the error for an unwritable data directory includes the uid", POSIX_ONLY, async () => {
   await using temp = await TempDir.make();
   const { makeTempFile } = Deno; // The failure is simulated, because root can write everywhere.
   Deno.makeTempFile = () => Promise.reject(new Deno.errors.PermissionDenied("Permission denied"));

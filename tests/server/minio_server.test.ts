@@ -12,6 +12,7 @@ import { announce } from "../../src/cli/announce.ts";
 import { parseConfig } from "../../src/server/config/config.ts";
 import { createServerLog } from "../../src/server/log/server_log.ts";
 import { openServer, startServer } from "../../src/server/start_server.ts";
+import { LINUX_ONLY } from "../support/platform.ts";
 import { TempDir } from "../support/temp_dir.ts";
 
 const ROOT = { MINIO_ROOT_USER: "root", MINIO_ROOT_PASSWORD: "longsecret" };
@@ -81,7 +82,7 @@ Deno.test("MINIO_KMS_AUTO_ENCRYPTION leaves no plain text on disk", async () => 
   }
 });
 
-Deno.test("CORS origins, and a console with its own address and a path", async (t) => {
+Deno.test("CORS origins, and a console with its own address and a path", LINUX_ONLY, async (t) => {
   await using dir = await TempDir.make();
   const config = configure(dir.path, {
     MINIO_API_CORS_ALLOW_ORIGIN: "https://app.example.com, https://*.example.org",

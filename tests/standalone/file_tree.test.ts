@@ -4,12 +4,13 @@ import { openFileTree } from "../../src/standalone/files/file_tree.ts";
 import { TreeWriter } from "../../src/standalone/files/tree_writer.ts";
 import { diskFiles } from "../../src/base/disk/files.ts";
 import { otherDisk } from "../support/other_disk.ts";
+import { POSIX_ONLY } from "../support/platform.ts";
 import { filesBelow } from "../support/tree.ts";
 import { TempDir } from "../support/temp_dir.ts";
 
 const BODY = new TextEncoder().encode("body");
 
-Deno.test("no change follows a symlink in any component of the path", async () => {
+Deno.test("no change follows a symlink in any component of the path", POSIX_ONLY, async () => {
   for (const linked of ["bucket", "bucket/a", "bucket/a/b"]) {
     await using temp = await TempDir.make();
     const files = diskFiles;

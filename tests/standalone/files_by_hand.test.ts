@@ -19,6 +19,8 @@ import {
 } from "../contract/object_store/support.ts";
 import { FILE_RECHECK_MS } from "../../src/standalone/files/folder_names.ts";
 import { FOLDER_RECHECK_MS } from "../../src/standalone/files/verified_folders.ts";
+import { POSIX_ONLY } from "../support/platform.ts";
+import { TempDir } from "../support/temp_dir.ts";
 
 /** A clock that a test can advance. */
 class TestClock implements Clock {
@@ -70,8 +72,9 @@ function testOn(
   system: OtherSystem | undefined,
   run: (fixture: Fixture) => Promise<void>,
 ): void {
-  Deno.test(name, async () => {
-    const dataDir = await Deno.makeTempDir({ prefix: "zs3-hand-" });
+  Deno.test(name, /symlink|special file/.test(name) ? POSIX_ONLY : {}, async () => {
+    await using temp = await TempDir.make();
+    const dataDir = temp.path;
     const clock = new TestClock();
     const files = system === undefined ? diskFiles : otherDisk(dataDir, system);
     const open = () => openFileStore({ dataDir, durability: "relaxed", clock, files });
@@ -92,7 +95,6 @@ function testOn(
       await run({ store, clock, dataDir, path, drop, reopen });
     } finally {
       await store[Symbol.asyncDispose]();
-      await Deno.remove(dataDir, { recursive: true });
     }
   });
 }

@@ -17,6 +17,7 @@ import {
   put,
   readText,
 } from "../contract/object_store/support.ts";
+import { POSIX_ONLY } from "../support/platform.ts";
 import { TempDir } from "../support/temp_dir.ts";
 
 const OWNER = "owner";
@@ -38,8 +39,9 @@ function test(
   name: string,
   run: (fixture: Fixture) => Promise<void>,
 ): void {
-  Deno.test(`missing: ${name}`, async () => {
-    const root = await Deno.makeTempDir({ prefix: "zs3-missing-" });
+  Deno.test(`missing: ${name}`, name.includes(" link ") ? POSIX_ONLY : {}, async () => {
+    await using temp = await TempDir.make();
+    const root = temp.path;
     const dataDir = `${root}/data`;
     await Deno.mkdir(dataDir);
     const open = () => openFileStore({ dataDir, durability: "relaxed" });
@@ -56,7 +58,6 @@ function test(
       await run({ store, dataDir, folder: `${dataDir}/${BUCKET}`, away: `${root}/away`, reopen });
     } finally {
       await store[Symbol.asyncDispose]();
-      await Deno.remove(root, { recursive: true });
     }
   });
 }

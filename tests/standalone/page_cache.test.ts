@@ -13,6 +13,7 @@ function countReads(): number {
 }
 
 function canCountReads(): boolean {
+  if (Deno.build.os !== "linux") return false;
   try {
     return countReads() > 0;
   } catch {

@@ -8,6 +8,7 @@ import { diskFiles, type Files } from "../../src/base/disk/files.ts";
 import { StoreCheck } from "../../src/standalone/maintenance/store_check.ts";
 import { flipByte } from "../support/flip_byte.ts";
 import { otherDisk } from "../support/other_disk.ts";
+import { LINUX_ONLY, POSIX_ONLY } from "../support/platform.ts";
 import { TempDir } from "../support/temp_dir.ts";
 import {
   at,
@@ -157,25 +158,29 @@ Deno.test("a check distinguishes damaged, modified and missing files without cha
   assertEquals(summary.kind === "files" && [summary.objects, summary.unrecorded], [7, 0]);
 });
 
-Deno.test("files behind a directory that became a symlink are missing, and a repair does not touch them", async () => {
-  await using temp = await TempDir.make();
-  await filled(temp.path, ["moved/a", "stays"]);
-  await Deno.rename(`${temp.path}/${BUCKET}/moved`, `${temp.path}/Outside`);
-  await Deno.symlink(`${temp.path}/Outside`, `${temp.path}/${BUCKET}/moved`);
-  await Deno.utime(`${temp.path}/Outside/a`, 1, 1);
-  assertEquals((await check(temp.path)).problems, [["skipped", "Outside", false], [
-    "missing",
-    `${BUCKET}/moved/a`,
-    false,
-  ], ["skipped", "bucket/moved", false]]);
-  await using store = await open(temp.path);
-  assertEquals((await repair(store)).problems, [["skipped", "Outside", false], [
-    "missing",
-    `${BUCKET}/moved/a`,
-    true,
-  ], ["skipped", "bucket/moved", false]]);
-  assertEquals((await Deno.stat(`${temp.path}/Outside/a`)).mtime, new Date(1000));
-});
+Deno.test(
+  "files behind a directory that became a symlink are missing, and a repair does not touch them",
+  POSIX_ONLY,
+  async () => {
+    await using temp = await TempDir.make();
+    await filled(temp.path, ["moved/a", "stays"]);
+    await Deno.rename(`${temp.path}/${BUCKET}/moved`, `${temp.path}/Outside`);
+    await Deno.symlink(`${temp.path}/Outside`, `${temp.path}/${BUCKET}/moved`);
+    await Deno.utime(`${temp.path}/Outside/a`, 1, 1);
+    assertEquals((await check(temp.path)).problems, [["skipped", "Outside", false], [
+      "missing",
+      `${BUCKET}/moved/a`,
+      false,
+    ], ["skipped", "bucket/moved", false]]);
+    await using store = await open(temp.path);
+    assertEquals((await repair(store)).problems, [["skipped", "Outside", false], [
+      "missing",
+      `${BUCKET}/moved/a`,
+      true,
+    ], ["skipped", "bucket/moved", false]]);
+    assertEquals((await Deno.stat(`${temp.path}/Outside/a`)).mtime, new Date(1000));
+  },
+);
 
 Deno.test("repairing an mtime preserves metadata, and damaged data is accepted only on request", async () => {
   await using temp = await TempDir.make();
@@ -238,23 +243,30 @@ Deno.test("an interrupted check resumes at the next object", async () => {
   }
 });
 
-Deno.test("damaged and missing noncurrent versions are reported, and a repair removes the missing ones", async () => {
-  await using temp = await TempDir.make();
-  await using store = await open(temp.path);
-  await createBucket(store, BUCKET);
-  await store.updateBucket(BUCKET, { versioning: "Enabled" });
-  const ids: (string | undefined)[] = [];
-  for (const body of ["one", "two", "three"]) ids.push((await put(store, "k", body)).versionId);
-  assertEquals((await check(temp.path)).problems, []);
-  const folder = `${temp.path}/.versions/${BUCKET}/%~=k`;
-  await flipByte(`${folder}/${ids[0]}`, 0);
-  await Deno.remove(`${folder}/${ids[1]}`);
-  const subjects = ids.map((id) => `${BUCKET}/k (version ${id})`);
-  const found = [["missing", subjects[1], false], ["damaged", subjects[0], false]];
-  assertEquals((await check(temp.path)).problems, found);
-  assertEquals((await repair(store)).problems.map(([, , isRepaired]) => isRepaired), [true, false]);
-  assertEquals((await check(temp.path)).problems, found.slice(1));
-});
+Deno.test(
+  "damaged and missing noncurrent versions are reported, and a repair removes the missing ones",
+  LINUX_ONLY,
+  async () => {
+    await using temp = await TempDir.make();
+    await using store = await open(temp.path);
+    await createBucket(store, BUCKET);
+    await store.updateBucket(BUCKET, { versioning: "Enabled" });
+    const ids: (string | undefined)[] = [];
+    for (const body of ["one", "two", "three"]) ids.push((await put(store, "k", body)).versionId);
+    assertEquals((await check(temp.path)).problems, []);
+    const folder = `${temp.path}/.versions/${BUCKET}/%~=k`;
+    await flipByte(`${folder}/${ids[0]}`, 0);
+    await Deno.remove(`${folder}/${ids[1]}`);
+    const subjects = ids.map((id) => `${BUCKET}/k (version ${id})`);
+    const found = [["missing", subjects[1], false], ["damaged", subjects[0], false]];
+    assertEquals((await check(temp.path)).problems, found);
+    assertEquals((await repair(store)).problems.map(([, , isRepaired]) => isRepaired), [
+      true,
+      false,
+    ]);
+    assertEquals((await check(temp.path)).problems, found.slice(1));
+  },
+);
 
 Deno.test("noncurrent versions are recovered after the catalog is lost", async () => {
   await using temp = await TempDir.make();

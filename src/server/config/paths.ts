@@ -57,6 +57,6 @@ export function pathExists(path: string): boolean {
 function expandHome(path: string, environment: Environment): string {
   if (isLiteralTilde(path)) return path;
   const home = environment["HOME"] || environment["USERPROFILE"];
-  if (home) return join(home, path.slice(1));
+  if (home) return withSlashes(join(home, path.slice(1)));
   throw new ValueError("must be spelled out (HOME is not set, so ~ cannot be expanded)");
 }

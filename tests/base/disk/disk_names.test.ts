@@ -13,7 +13,7 @@ Deno.test("probing a file system's name handling leaves no files behind", async 
     },
   };
   const table = [
-    [diskFiles, "exact"],
+    [diskFiles, Deno.build.os === "linux" ? "exact" : "folding"],
     [otherDisk(temp.path, "apfs"), "folding"],
     [otherDisk(temp.path, "windows"), "folding"],
     [otherDisk(temp.path, "hfs"), "rewriting"],

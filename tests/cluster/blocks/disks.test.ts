@@ -10,6 +10,7 @@ import { GiB } from "../../../src/base/limits.ts";
 import { StartError } from "../../../src/base/start_error.ts";
 import { openDisks } from "../../../src/cluster/blocks/disks/open_disks.ts";
 import { flipByte } from "../../support/flip_byte.ts";
+import { POSIX_ONLY } from "../../support/platform.ts";
 import { TempDir } from "../../support/temp_dir.ts";
 import { until } from "../../support/until.ts";
 
@@ -307,31 +308,35 @@ Deno.test("writes avoid a full or failing disk, whose blocks can still be read",
   await node.reach("online,online,online");
 });
 
-Deno.test("a directory that cannot be a disk is refused, and nothing changes", async () => {
-  await using node = await Node.make("a");
-  await using other = await Node.make("a");
-  await node.writeAll();
-  Deno.symlinkSync(node.path("a"), node.path("link"));
-  Deno.symlinkSync(other.path("a"), node.path("foreign"));
-  Deno.symlinkSync(other.path("data"), node.path("used"));
-  for (
-    const [name, reason] of [
-      ["typo", "is not a directory"],
-      ["link", "are the same disk"],
-      ["b", "are the same disk"],
-      ["foreign", "belongs to another node"],
-      ["used", "already contains .index"],
-    ]
-  ) {
-    await assertRejects(() => node.restart("a", "b", name), StartError, reason);
-    assert(!existsSync(node.path("b/.disk_id")));
-  }
-  await node.restart();
-  assertEquals(node.states(), "online");
-  await node.assertWhole();
-  Deno.writeTextFileSync(node.path("data/.index/disks.json"), "[{");
-  await assertRejects(() => node.restart(), StartError, "is damaged");
-  Deno.removeSync(node.path("data/.index/disks.json"));
-  await node.restart("a");
-  await node.assertWhole();
-});
+Deno.test(
+  "a directory that cannot be a disk is refused, and nothing changes",
+  POSIX_ONLY,
+  async () => {
+    await using node = await Node.make("a");
+    await using other = await Node.make("a");
+    await node.writeAll();
+    Deno.symlinkSync(node.path("a"), node.path("link"));
+    Deno.symlinkSync(other.path("a"), node.path("foreign"));
+    Deno.symlinkSync(other.path("data"), node.path("used"));
+    for (
+      const [name, reason] of [
+        ["typo", "is not a directory"],
+        ["link", "are the same disk"],
+        ["b", "are the same disk"],
+        ["foreign", "belongs to another node"],
+        ["used", "already contains .index"],
+      ]
+    ) {
+      await assertRejects(() => node.restart("a", "b", name), StartError, reason);
+      assert(!existsSync(node.path("b/.disk_id")));
+    }
+    await node.restart();
+    assertEquals(node.states(), "online");
+    await node.assertWhole();
+    Deno.writeTextFileSync(node.path("data/.index/disks.json"), "[{");
+    await assertRejects(() => node.restart(), StartError, "is damaged");
+    Deno.removeSync(node.path("data/.index/disks.json"));
+    await node.restart("a");
+    await node.assertWhole();
+  },
+);

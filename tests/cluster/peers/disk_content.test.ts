@@ -124,8 +124,8 @@ Deno.test("an unreadable block is treated as damaged", async () => {
     Promise.reject(Object.assign(new Error("input/output error"), { code: "EIO" }));
   const files: Files = {
     ...diskFiles,
-    open(path) {
-      const file = diskFiles.open(path);
+    open(path, toSync) {
+      const file = diskFiles.open(path, toSync);
       if (file !== undefined && path.endsWith(".blob")) file.read = fail;
       return file;
     },

@@ -18,6 +18,7 @@ import {
   TEST_GROUP,
 } from "../../support/beacons.ts";
 import { LONG_TIMEOUT_MS, PeerNode, testKey } from "../../support/peer_node.ts";
+import { LINUX_ONLY } from "../../support/platform.ts";
 
 /** A beacon that records the addresses and errors that it reports. */
 class Finder implements AsyncDisposable {
@@ -93,28 +94,32 @@ Deno.test("a node ignores its own beacon, but discovers another process with its
   assertEquals(finder.found, ["127.0.0.1:7"]);
 });
 
-Deno.test("noise, forged beacons and replays from another address are ignored", async () => {
-  const port = freeUdpPort();
-  await using group = await GroupSocket.open(port);
-  await using finder = new Finder(self("a"), port);
-  await group.untilReceived(1);
-  const genuine = signedPacket(inventedPacket("b", 7));
-  const text = new TextDecoder().decode(genuine);
-  const noise = [
-    new Uint8Array(),
-    new Uint8Array(9000),
-    signedPacket(inventedPacket("b", 8), "other secret"),
-    new TextEncoder().encode(text.replace(" 7 ", " 9 ")),
-    new TextEncoder().encode(`${text} x`),
-    new TextEncoder().encode(text + "\0".repeat(BEACON_BYTES_MAX)),
-    genuine.slice(0, -1),
-  ];
-  for (const bytes of noise) await group.send(bytes);
-  await group.send(genuine, "127.0.0.2");
-  await group.send(signedPacket(inventedPacket("c", 10)));
-  await finder.until(({ found }) => found.length > 0);
-  assertEquals(finder.found, ["127.0.0.1:10"]);
-});
+Deno.test(
+  "noise, forged beacons and replays from another address are ignored",
+  LINUX_ONLY,
+  async () => {
+    const port = freeUdpPort();
+    await using group = await GroupSocket.open(port);
+    await using finder = new Finder(self("a"), port);
+    await group.untilReceived(1);
+    const genuine = signedPacket(inventedPacket("b", 7));
+    const text = new TextDecoder().decode(genuine);
+    const noise = [
+      new Uint8Array(),
+      new Uint8Array(9000),
+      signedPacket(inventedPacket("b", 8), "other secret"),
+      new TextEncoder().encode(text.replace(" 7 ", " 9 ")),
+      new TextEncoder().encode(`${text} x`),
+      new TextEncoder().encode(text + "\0".repeat(BEACON_BYTES_MAX)),
+      genuine.slice(0, -1),
+    ];
+    for (const bytes of noise) await group.send(bytes);
+    await group.send(genuine, "127.0.0.2");
+    await group.send(signedPacket(inventedPacket("c", 10)));
+    await finder.until(({ found }) => found.length > 0);
+    assertEquals(finder.found, ["127.0.0.1:10"]);
+  },
+);
 
 Deno.test("a node is reported at a limited rate, but immediately after its restart", async () => {
   const port = freeUdpPort();

@@ -26,7 +26,7 @@ Deno.test("a missing or empty secret file is an error instead of enabling the de
   await using temp = await TempDir.make();
   await Deno.writeTextFile(`${temp.path}/empty`, "\n");
   const cases = [
-    [`${temp.path}/none`, `${temp.path}/none can't be read: No such file or directory`],
+    [`${temp.path}/none`, `${temp.path}/none can't be read: `],
     [`${temp.path}/empty`, `${temp.path}/empty is empty`],
     ["zs3-no-such-secret", "zs3-no-such-secret is neither in /run/secrets nor in the working"],
   ] as const;

@@ -10,6 +10,7 @@ import { parseBytes, parseDurationMs } from "../../../src/server/config/flags/va
 import { loadConfig } from "../../../src/server/config/load.ts";
 import { UsageError, ValueError } from "../../../src/server/config/usage_error.ts";
 import { samplePath, SAVED_FORMS } from "../../support/encodings.ts";
+import { POSIX_ONLY } from "../../support/platform.ts";
 import { TempDir } from "../../support/temp_dir.ts";
 
 const GiB = 1024 ** 3;
@@ -118,7 +119,7 @@ Deno.test("~ is the home directory in every path", async () => {
   assertThrows(() => parseConfig(["--data-dir=~/s3"], {}), UsageError, "HOME is not set");
 });
 
-Deno.test("a data directory with an odd name is refused unless it exists", async () => {
+Deno.test("a data directory with an odd name is refused unless it exists", POSIX_ONLY, async () => {
   await using temp = await TempDir.make();
   const cases = [
     ["a,b,c,d", "must be one directory, not the list"],
@@ -196,17 +197,21 @@ Deno.test("the sample files from PowerShell are read", async () => {
   assertEquals(config.keyPairs[0].secretKey, "an-example-secret");
 });
 
-Deno.test("a bare name in a _FILE variable is found in the working directory", async () => {
-  await using temp = await TempDir.make();
-  Deno.writeTextFileSync(`${temp.path}/zs3-test-user.txt`, "from-file\n");
-  const output = await configIn(
-    temp.path,
-    "ZS3_ACCESS_KEY_FILE=zs3-test-user.txt ZS3_SECRET_KEY=x",
-  );
-  assertStringIncludes(output, "from-file");
-});
+Deno.test(
+  "a bare name in a _FILE variable is found in the working directory",
+  POSIX_ONLY,
+  async () => {
+    await using temp = await TempDir.make();
+    Deno.writeTextFileSync(`${temp.path}/zs3-test-user.txt`, "from-file\n");
+    const output = await configIn(
+      temp.path,
+      "ZS3_ACCESS_KEY_FILE=zs3-test-user.txt ZS3_SECRET_KEY=x",
+    );
+    assertStringIncludes(output, "from-file");
+  },
+);
 
-Deno.test("a variable that is not UTF-8 is refused instead of ignored", async () => {
+Deno.test("a variable that is not UTF-8 is refused instead of ignored", POSIX_ONLY, async () => {
   assertEquals(
     await configIn(".", `ZS3_ACL="admin:root:$(printf 'caf\\351')"`),
     "zs3: ZS3_ACL is not UTF-8: save the file that sets it as UTF-8\n",

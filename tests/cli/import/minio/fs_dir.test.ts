@@ -4,6 +4,7 @@
  */
 
 import { assertEquals } from "@std/assert";
+import { POSIX_ONLY } from "../../../support/platform.ts";
 import { TempDir } from "../../../support/temp_dir.ts";
 import { pattern, read, run, writeFiles } from "./support.ts";
 import files from "./fs_data_dir.json" with { type: "json" };
@@ -45,26 +46,30 @@ Deno.test("plain files are imported with MinIO's metadata", async () => {
   assertEquals(plain?.policy, undefined);
 });
 
-Deno.test("externally added files are imported, and damaged files are reported", async () => {
-  await using temp = await TempDir.make();
-  await makeDataDir(temp.path);
-  await Deno.writeTextFile(`${temp.path}/photos/own.txt`, "mine");
-  await Deno.writeTextFile(`${temp.path}/photos/dir/a.txt`, "jello");
-  await Deno.writeTextFile(`${temp.path}/${SYSTEM}/deep/er/k/fs.json`, "{");
-  await Deno.symlink("/etc/hostname", `${temp.path}/photos/link`);
-  const { store, lines } = await run(temp.path, "fs");
-  // Objects are imported concurrently, so their lines have no order.
-  assertEquals([...lines.slice(0, -1).sort(), lines.at(-1)], [
-    "photos/deep/er/k: its fs.json is damaged",
-    "photos/dir/a.txt: its content is corrupt",
-    "photos/link: it is a symbolic link, and its target is not imported",
-    "photos/own.txt: not verified: its ETag is not a hash of its content, and MinIO has no other hash of the whole",
-    "imported 5 objects of 5243890 bytes into 2 buckets: 3 problems (10 verified, 1 not verified, 1 left out, 2 failed)",
-  ]);
-  const { info, bytes } = await read(store, "photos", "own.txt");
-  assertEquals(new TextDecoder().decode(bytes), "mine");
-  assertEquals([/^[0-9a-f]{32}-1$/.test(info.etag), info.partCount], [true, undefined]);
-});
+Deno.test(
+  "externally added files are imported, and damaged files are reported",
+  POSIX_ONLY,
+  async () => {
+    await using temp = await TempDir.make();
+    await makeDataDir(temp.path);
+    await Deno.writeTextFile(`${temp.path}/photos/own.txt`, "mine");
+    await Deno.writeTextFile(`${temp.path}/photos/dir/a.txt`, "jello");
+    await Deno.writeTextFile(`${temp.path}/${SYSTEM}/deep/er/k/fs.json`, "{");
+    await Deno.symlink("/etc/hostname", `${temp.path}/photos/link`);
+    const { store, lines } = await run(temp.path, "fs");
+    // Objects are imported concurrently, so their lines have no order.
+    assertEquals([...lines.slice(0, -1).sort(), lines.at(-1)], [
+      "photos/deep/er/k: its fs.json is damaged",
+      "photos/dir/a.txt: its content is corrupt",
+      "photos/link: it is a symbolic link, and its target is not imported",
+      "photos/own.txt: not verified: its ETag is not a hash of its content, and MinIO has no other hash of the whole",
+      "imported 5 objects of 5243890 bytes into 2 buckets: 3 problems (10 verified, 1 not verified, 1 left out, 2 failed)",
+    ]);
+    const { info, bytes } = await read(store, "photos", "own.txt");
+    assertEquals(new TextDecoder().decode(bytes), "mine");
+    assertEquals([/^[0-9a-f]{32}-1$/.test(info.etag), info.partCount], [true, undefined]);
+  },
+);
 
 Deno.test("a second import applies changed tags", async () => {
   await using temp = await TempDir.make();
@@ -80,15 +85,19 @@ Deno.test("a second import applies changed tags", async () => {
   assertEquals((await read(store, "photos", "dir/a.txt")).info.meta.tags, { x: "9", y: "2" });
 });
 
-Deno.test("a settings file from before 2021 is reported even if it cannot be read", async () => {
-  await using temp = await TempDir.make();
-  await makeDataDir(temp.path);
-  const folder = `${temp.path}/.minio.sys/buckets/plain`;
-  await Deno.remove(`${folder}/.metadata.bin`);
-  await Deno.symlink("policy.json", `${folder}/policy.json`); // Not even root can read a loop.
-  const { lines, code } = await run(temp.path, "fs");
-  assertEquals(
-    [lines[0], code],
-    ["plain: its policy.json is not imported, because a MinIO from before 2021 wrote it", 1],
-  );
-});
+Deno.test(
+  "a settings file from before 2021 is reported even if it cannot be read",
+  POSIX_ONLY,
+  async () => {
+    await using temp = await TempDir.make();
+    await makeDataDir(temp.path);
+    const folder = `${temp.path}/.minio.sys/buckets/plain`;
+    await Deno.remove(`${folder}/.metadata.bin`);
+    await Deno.symlink("policy.json", `${folder}/policy.json`); // Not even root can read a loop.
+    const { lines, code } = await run(temp.path, "fs");
+    assertEquals(
+      [lines[0], code],
+      ["plain: its policy.json is not imported, because a MinIO from before 2021 wrote it", 1],
+    );
+  },
+);

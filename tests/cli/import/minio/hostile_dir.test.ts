@@ -5,6 +5,7 @@
 
 import { assertEquals } from "@std/assert";
 import { encode } from "@msgpack/msgpack";
+import { POSIX_ONLY } from "../../../support/platform.ts";
 import { openTestServer, texts } from "../../../support/s3_client.ts";
 import { TempDir } from "../../../support/temp_dir.ts";
 import { run, withBitrotHash } from "./support.ts";
@@ -112,7 +113,7 @@ Deno.test("an object whose ETag is not a valid header value is not imported", as
   assertEquals((await (await openTestServer({ store })).as("admin")("GET", "/bkt/a")).status, 404);
 });
 
-Deno.test("symbolic links are not followed", async () => {
+Deno.test("symbolic links are not followed", POSIX_ONLY, async () => {
   await using temp = await TempDir.make();
   const [root, outside] = [`${temp.path}/minio`, `${temp.path}/outside`];
   await Deno.mkdir(outside);
