@@ -165,6 +165,15 @@ Deno.test("a cache that is created again does not inherit any counts", async () 
   assertEquals((await node.cache()).hits, 1);
 });
 
+Deno.test("a cache is counted although the clock that created it is ahead", async () => {
+  const node = new Node();
+  node.buckets = [cacheBucket("ci", 10 * STEP_MS)];
+  node.count();
+  await node.collect();
+  await node.timers.pass(STEP_MS);
+  assertEquals((await node.cache()).history.map(({ hits }) => hits), [1, 0]);
+});
+
 Deno.test("the history starts with the counting, and covers at most 24 hours", async () => {
   const node = new Node();
   node.count();

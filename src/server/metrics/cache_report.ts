@@ -46,7 +46,9 @@ export function reportCaches(sources: ReportSources): CacheStatsReport {
       const parts = byBucket.get(cache.name) ?? [];
       const stats = sumCache(cache, parts);
       if (historyEndMs === undefined) return stats;
-      const startMs = Math.min(Math.max(firstMs, cache.createdMs), historyEndMs);
+      // The creation time is in the future if the clock that set it is ahead.
+      const createdMs = cache.createdMs <= historyEndMs ? cache.createdMs : 0;
+      const startMs = Math.min(Math.max(firstMs, createdMs), historyEndMs);
       return { ...stats, history: sumHistory(parts, startMs, historyEndMs) };
     }),
     accessKeys: sumAccessKeys(snapshots),

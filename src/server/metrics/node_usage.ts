@@ -110,7 +110,10 @@ export class NodeUsage {
 
   #addBucket(nowMs: number, batch: BucketBatch): void {
     const totals = this.#caches.get(batch.bucket);
-    if (totals === undefined || batch.lastMs < totals.createdMs) return;
+    if (totals === undefined) return;
+    // These requests went to an earlier bucket of the same name. A creation time in the future
+    // proves nothing, because it comes from another node's clock or from that of `--testing`.
+    if (batch.lastMs < totals.createdMs && totals.createdMs <= nowMs) return;
     totals.accessKeys.add(batch.accessKeys);
     for (const counts of [totals, stepAt(totals, nowMs)]) {
       counts.hits += batch.hits;
