@@ -1,6 +1,7 @@
 import { assert, assertEquals } from "@std/assert";
 import {
   HeapTrimmer,
+  SWEEP_GROWTH_BYTES_MIN,
   TRIM_GROWTH_BYTES_MIN,
   TRIM_LIVE_BYTES_MAX,
   TRIM_SHARE,
@@ -16,6 +17,8 @@ function simulate(liveBytes: number) {
   const state = { garbage: 0, resident: 0, nowMs: 0 };
   const trimmer = new HeapTrimmer(TARGET, {
     size: () => liveBytes + state.garbage,
+    bufferBytes: () => 0,
+    collectYoung: () => {},
     residentBytes: () => state.resident,
     nowMs: () => state.nowMs,
     collect: () => Object.assign(state, { garbage: 0, nowMs: state.nowMs + PAUSE_MS }),
@@ -44,6 +47,25 @@ Deno.test("trimming takes a bounded share of the time", () => {
 
 Deno.test("a heap with much live data is never trimmed", () => {
   assertEquals(simulate(TRIM_LIVE_BYTES_MAX + 1)(100 * MiB, 2 * TARGET), false);
+});
+
+Deno.test("buffers are swept when they have grown, but not again if they are still in use", () => {
+  const state = { live: MiB, garbage: 0, sweeps: 0, nowMs: 0 };
+  const trimmer = new HeapTrimmer(TARGET, {
+    ...v8Heap,
+    bufferBytes: () => state.live + state.garbage,
+    nowMs: () => state.nowMs,
+    collectYoung: () => Object.assign(state, { garbage: 0, sweeps: state.sweeps + 1 }),
+  });
+  const sweep = (change: Partial<typeof state>) => {
+    Object.assign(state, change);
+    return { isBusy: trimmer.sweepBuffers(), sweeps: state.sweeps };
+  };
+  assertEquals(sweep({}), { isBusy: false, sweeps: 0 });
+  assertEquals(sweep({ garbage: SWEEP_GROWTH_BYTES_MIN - 1 }), { isBusy: false, sweeps: 0 });
+  assertEquals(sweep({ garbage: SWEEP_GROWTH_BYTES_MIN }), { isBusy: true, sweeps: 1 });
+  assertEquals(sweep({ live: 50 * MiB }), { isBusy: true, sweeps: 2 });
+  assertEquals(sweep({ nowMs: 1000 }), { isBusy: false, sweeps: 2 });
 });
 
 Deno.test("the runtime counts dead buffers, and collects them on request", () => {

@@ -6,11 +6,14 @@
  * pauses the thread for tens of milliseconds, so it runs only while the process exceeds its target.
  */
 
-import { getHeapStatistics, setFlagsFromString } from "node:v8";
-import { runInNewContext } from "node:vm";
+import { getHeapStatistics } from "node:v8";
+import { collectGarbage, collectYoungGarbage } from "../../base/collect_garbage.ts";
 import { MiB } from "../../base/limits.ts";
+import { isMemoryTight } from "../../base/memory.ts";
 
 const TRIM_INTERVAL_MS = 100;
+const SWEEP_INTERVAL_MS = 10; // the interval while buffers are being allocated, if memory is tight
+export const SWEEP_GROWTH_BYTES_MIN = 2 * MiB;
 export const TRIM_GROWTH_BYTES_MIN = 10 * MiB; // a heap that has grown less is not worth a pause
 export const TRIM_LIVE_BYTES_MAX = 128 * MiB;
 export const TRIM_SHARE = 5; // the minimum interval between trims, as a multiple of their duration
@@ -19,18 +22,29 @@ export const TRIM_SHARE = 5; // the minimum interval between trims, as a multipl
 export interface Heap {
   /** Returns the bytes of the heap and of its buffers, including garbage. */
   size(): number;
+  /** Returns the bytes of the buffers alone, including garbage. */
+  bufferBytes(): number;
   /** Returns the resident memory of the whole process. */
   residentBytes(): number;
   collect(): void;
+  collectYoung(): void;
   nowMs(): number;
 }
 
 /** Trims the calling thread's heap until the result is disposed. */
 export function startHeapTrimmer(targetBytes: number): Disposable {
   const trimmer = new HeapTrimmer(targetBytes, v8Heap);
-  const timer = setInterval(() => trimmer.check(), TRIM_INTERVAL_MS);
-  Deno.unrefTimer(timer);
-  return { [Symbol.dispose]: () => clearInterval(timer) };
+  const schedule = (delayMs: number) => {
+    const next = setTimeout(() => {
+      const isBusy = isMemoryTight() && trimmer.sweepBuffers();
+      trimmer.check();
+      timer = schedule(isBusy ? SWEEP_INTERVAL_MS : TRIM_INTERVAL_MS);
+    }, delayMs);
+    Deno.unrefTimer(next);
+    return next;
+  };
+  let timer = schedule(TRIM_INTERVAL_MS);
+  return { [Symbol.dispose]: () => clearTimeout(timer) };
 }
 
 export class HeapTrimmer {
@@ -39,10 +53,29 @@ export class HeapTrimmer {
   /** The smallest size since the last collection, which approximates the live data. */
   #liveBytes = Infinity;
   #restUntilMs = -Infinity;
+  /** The smallest size of the buffers since the last sweep. */
+  #sweptBytes = Infinity;
+  #sweptAtMs = -Infinity;
 
   constructor(targetBytes: number, heap: Heap) {
     this.#targetBytes = targetBytes;
     this.#heap = heap;
+  }
+
+  /**
+   * Frees short-lived buffers with a cheap collection if they have accumulated. Returns whether
+   * that was recently necessary, so that it will probably soon be necessary again.
+   */
+  sweepBuffers(): boolean {
+    const heap = this.#heap;
+    const bytes = heap.bufferBytes();
+    this.#sweptBytes = Math.min(this.#sweptBytes, bytes);
+    if (bytes - this.#sweptBytes >= SWEEP_GROWTH_BYTES_MIN) {
+      heap.collectYoung();
+      this.#sweptBytes = heap.bufferBytes();
+      this.#sweptAtMs = heap.nowMs();
+    }
+    return heap.nowMs() - this.#sweptAtMs < TRIM_INTERVAL_MS;
   }
 
   /** Collects garbage if the process exceeds its target and this thread can release enough. */
@@ -61,26 +94,16 @@ export class HeapTrimmer {
   }
 }
 
-/** V8's own function, which exists if the launcher has passed `--expose-gc`. */
-const { gc } = globalThis as { gc?: (options?: { type: "minor" }) => void };
-let emulatedGc: (() => void) | undefined;
-
 export const v8Heap: Heap = {
   size() {
-    const { total_physical_size, external_memory } = getHeapStatistics();
-    return total_physical_size + external_memory;
+    const { used_heap_size, total_physical_size, external_memory } = getHeapStatistics();
+    // A collection leaves many pages partly used. If only new pages count as growth, each cycle
+    // adds some, until the old generation is three times as large as its live data.
+    return (isMemoryTight() ? used_heap_size : total_physical_size) + external_memory;
   },
+  bufferBytes: () => getHeapStatistics().external_memory,
   residentBytes: () => Deno.memoryUsage().rss,
-  collect() {
-    if (gc !== undefined) {
-      gc();
-      // Dead buffers are freed concurrently, and count in `size` until the next collection.
-      return gc({ type: "minor" });
-    }
-    // Deno emulates this one flag. Its `gc` tells V8 that memory is low, which also shrinks the
-    // young generation, but takes five times as long and discards optimized code.
-    if (emulatedGc === undefined) setFlagsFromString("--expose-gc");
-    (emulatedGc ??= runInNewContext("gc") as () => void)();
-  },
+  collect: collectGarbage,
+  collectYoung: collectYoungGarbage,
   nowMs: () => performance.now(),
 };

@@ -4,7 +4,8 @@
  * changes.
  */
 
-import { createCipheriv, createDecipheriv, randomBytes, scrypt } from "node:crypto";
+import { createCipheriv, createDecipheriv, randomBytes } from "node:crypto";
+import { deriveScryptKey } from "../../../base/hashes/scrypt.ts";
 
 /** The encrypted data key. Both fields are base64. */
 export interface WrappedKey {
@@ -62,16 +63,7 @@ export async function unwrapKey(
   return text === undefined ? undefined : Uint8Array.fromBase64(text);
 }
 
-/**
- * Derives a key with scrypt, off the main thread. It is deliberately slow, because people choose
- * these secrets.
- */
+/** Derives a key with scrypt, which is deliberately slow, because people choose these secrets. */
 function deriveKey(secret: string, salt: string): Promise<Uint8Array> {
-  const { promise, resolve, reject } = Promise.withResolvers<Uint8Array>();
-  const cost = { N: 2 ** 14, r: 8, p: 1 };
-  scrypt(secret, `zs3 users ${salt}`, KEY_BYTES, cost, (error, key) => {
-    if (error === null) resolve(key);
-    else reject(error);
-  });
-  return promise;
+  return deriveScryptKey(secret, `zs3 users ${salt}`, KEY_BYTES);
 }

@@ -1,0 +1,44 @@
+/** Derives keys from secrets with scrypt (RFC 7914). One derivation needs 16 MiB of memory. */
+
+import { scrypt } from "node:crypto";
+import { scrypt as wasmScrypt } from "hash-wasm";
+import { nextTurn } from "../async/concurrency.ts";
+import { KeyedQueue } from "../async/keyed_queue.ts";
+import { collectGarbage } from "../collect_garbage.ts";
+import { isMemoryTight } from "../memory.ts";
+
+const COST = { N: 2 ** 14, r: 8, p: 1 } as const;
+
+const derivations = new KeyedQueue();
+
+/** Derives a key of `length` bytes, off the main thread unless memory is tight. */
+export function deriveScryptKey(secret: string, salt: string, length: number): Promise<Uint8Array> {
+  if (isMemoryTight()) return derivations.run("", () => deriveInWasm(secret, salt, length));
+  return new Promise((resolve, reject) =>
+    scrypt(
+      secret,
+      salt,
+      length,
+      COST,
+      (error, key) => error === null ? resolve(key) : reject(error),
+    )
+  );
+}
+
+/**
+ * Derives the key in WebAssembly memory, which does not come from `malloc`. Once glibc has freed a
+ * block of 16 MiB, it retains up to twice as much free memory in every arena (see M_MMAP_THRESHOLD
+ * in mallopt(3)). The native scrypt therefore adds about 40 MB to the process for good.
+ */
+async function deriveInWasm(
+  password: string,
+  salt: string,
+  hashLength: number,
+): Promise<Uint8Array> {
+  const cost = { costFactor: COST.N, blockSize: COST.r, parallelism: COST.p };
+  const key = await wasmScrypt({ password, salt, hashLength, ...cost, outputType: "binary" });
+  // Each call has a memory of its own, which must be released before the next one starts.
+  await nextTurn();
+  collectGarbage();
+  return key;
+}

@@ -1,0 +1,24 @@
+import { assert, assertEquals } from "@std/assert";
+import { getHeapStatistics } from "node:v8";
+import { deriveScryptKey } from "../../../src/base/hashes/scrypt.ts";
+import { MiB } from "../../../src/base/limits.ts";
+import { TIGHT_BUDGET_BYTES } from "../../../src/base/memory.ts";
+import { useMemoryBudget } from "../../support/memory_budget.ts";
+
+/** The third test vector of RFC 7914, section 12. */
+const RFC_KEY = "7023bdcb3afd7348461c06cd81fd38ebfda8fbba904f8e3ea9b543f6545da1f2";
+
+Deno.test("scrypt derives the same keys if memory is tight, and then releases its memory", async () => {
+  const deriveAll = async () => {
+    const secrets = ["pleaseletmein", "", "pässwörd 🔑".repeat(10)];
+    const keys = secrets.map((secret) => deriveScryptKey(secret, "SodiumChloride", 32));
+    return (await Promise.all(keys)).map((key) => key.toHex());
+  };
+  const native = await deriveAll();
+  assertEquals(native[0], RFC_KEY);
+
+  using _budget = useMemoryBudget(TIGHT_BUDGET_BYTES);
+  const before = getHeapStatistics().external_memory;
+  assertEquals(await deriveAll(), native);
+  assert(getHeapStatistics().external_memory < before + 32 * MiB);
+});
