@@ -38,6 +38,16 @@ export async function bundle(sourceDir: string, file: string): Promise<void> {
   // `import.meta.main` with false in every other module.
   await Deno.writeTextFile(`${dir}/${ENTRY}`, shared.exports(), { append: true });
   await runDeno(["bundle", "--quiet", "--minify", `--output=${file}`, ENTRY], dir);
+  await Deno.writeTextFile(file, escapeWideCharacters(await Deno.readTextFile(file)));
+}
+
+/**
+ * Escapes the characters beyond Latin-1, which the bundler leaves in regular expressions. One of
+ * them makes V8 store the whole source with two bytes per character, in every thread.
+ */
+function escapeWideCharacters(source: string): string {
+  const escape = (unit: string) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, "0")}`;
+  return source.replace(/[\u0100-\uffff]/g, escape);
 }
 
 async function readChunks(dir: string): Promise<Chunks> {

@@ -38,6 +38,10 @@ Deno.test("the build makes a bundle, an executable and their checksums", async (
   const licenses = await Deno.readTextFile(`${temp.path}/LICENSES.txt`);
   assertMatch(licenses, /^zs3\n[^]*\n\nhash-wasm@[\d.]+\n\nMIT License\n[^]*Permission is hereby/);
 
+  // V8 stores this source with one byte per character.
+  const source = await Deno.readTextFile(`${temp.path}/zs3.js`);
+  assertEquals(source.match(/[\u0100-\uffff].{0,40}/g), null);
+
   await Deno.mkdir(`${temp.path}/alone`);
   await Deno.rename(`${temp.path}/zs3.js`, `${temp.path}/alone/zs3.js`);
   const args = ["run", ...DENO_FLAGS, "zs3.js", "--version"];

@@ -7,12 +7,8 @@
  */
 
 import { constants, verify, X509Certificate } from "node:crypto";
-import {
-  checkServerIdentity,
-  type DetailedPeerCertificate,
-  getCACertificates,
-  type PeerCertificate,
-} from "node:tls";
+import type { DetailedPeerCertificate, PeerCertificate } from "node:tls";
+import { loadTls } from "./node_network.ts";
 
 const PEM_BLOCK = /-----BEGIN [\w ]*CERTIFICATE-----([^-]+)-----END/g;
 /** The DER tag of a certificate's version field, which version 1 omits. */
@@ -22,6 +18,7 @@ let publicRoots: readonly X509Certificate[] | undefined;
 
 /** Returns Deno's and the system's root certificates. They are cached: parsing takes 40 ms. */
 export function listPublicRoots(): readonly X509Certificate[] {
+  const { getCACertificates } = loadTls();
   return publicRoots ??= [...getCACertificates("default"), ...getCACertificates("system")]
     .flatMap(parseCertificates);
 }
@@ -39,7 +36,7 @@ export function parseCertificates(pem: string): X509Certificate[] {
 
 /** Checks a server's chain against the public roots, and its name. Fits `checkServerIdentity`. */
 export function checkPublicServer(host: string, peer: PeerCertificate): Error | undefined {
-  return findChainError(peer, listPublicRoots()) ?? checkServerIdentity(host, peer);
+  return findChainError(peer, listPublicRoots()) ?? loadTls().checkServerIdentity(host, peer);
 }
 
 /** Returns an error unless a chain of valid signatures leads from `peer` to one of the roots. */

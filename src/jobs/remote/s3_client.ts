@@ -5,10 +5,10 @@
 
 import { Buffer } from "node:buffer";
 import { hash } from "node:crypto";
-import http from "node:http";
-import https from "node:https";
+import type http from "node:http";
 import { pipeline } from "node:stream/promises";
 import { checkPublicServer, listPublicRoots } from "../../base/http/certificate_chain.ts";
+import { loadHttp, loadHttps } from "../../base/http/node_network.ts";
 import { hostOf } from "../../base/http/this_machine.ts";
 import { MiB } from "../../base/limits.ts";
 import { systemReason } from "../../base/start_error.ts";
@@ -216,7 +216,7 @@ export class S3Client implements Disposable {
     if (this.#isClosed) throw this.#unreachable(new Error("the client was closed"));
     const { promise, resolve, reject } = Promise.withResolvers<StreamedResponse | "stale">();
     const agent = this.#agent ??= openAgent(this.#url);
-    const { request: send } = agent instanceof https.Agent ? https : http;
+    const { request: send } = this.#url.protocol === "http:" ? loadHttp() : loadHttps();
     const request = send({ ...options, agent, timeout: this.#idleMs });
     const abort = (reason: Error) => {
       reject(this.#unreachable(reason));
@@ -278,7 +278,7 @@ export class S3Client implements Disposable {
 
 function openAgent(server: URL): http.Agent {
   const options = { keepAlive: true, proxyEnv: findProxyEnv(server) };
-  return server.protocol === "http:" ? new http.Agent(options) : new https.Agent({
+  return server.protocol === "http:" ? new (loadHttp().Agent)(options) : new (loadHttps().Agent)({
     ...options,
     ca: listPublicRoots().map(String),
     rejectUnauthorized: true,
