@@ -6,7 +6,7 @@ import type { Loaded } from "../server/config/load.ts";
 import { lineLog } from "../server/log/log.ts";
 import { callAdminEndpoint } from "./commands/admin_client.ts";
 import { showStatus } from "./commands/status_command.ts";
-import { printLine, printOut as print } from "./print.ts";
+import { printLine, printOut as print, printWarning } from "./print.ts";
 
 /** Returns the exit code. */
 export async function runCommand(
@@ -68,9 +68,13 @@ export async function runCommand(
     case "nodes":
       return await (await import("./commands/nodes_command.ts")).runNodesCommand(config, print);
     case "cache":
-      return await (await import("./commands/cache_command.ts")).runCacheCommand(config, print);
+      return await (await import("./commands/cache_command.ts")).runCacheCommand(
+        config,
+        print,
+        printWarning,
+      );
     case "share":
-      await (await import("./commands/share_command.ts")).share(config, print);
+      await (await import("./commands/share_command.ts")).share(config, print, printWarning);
       return 0;
     case "user":
     case "key":

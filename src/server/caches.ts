@@ -32,8 +32,17 @@ export async function declareCaches(
   }
 }
 
-export function createCacheView(): CacheView {
+export function createCacheView(
+  { caches, buckets }: Pick<Config, "caches" | "buckets">,
+): CacheView {
   return {
+    findFolder: (name) => buckets.find((bucket) => bucket.name === name)?.folder,
+    findDeclaration(name) {
+      const { secrets } = caches.find((cache) => cache.name === name) ?? {};
+      if (secrets) return { setting: "caches", hasSecrets: Object.keys(secrets).length > 0 };
+      const hasQuota = buckets.some((bucket) => bucket.name === name && bucket.quota);
+      return hasQuota ? { setting: "buckets", hasSecrets: false } : undefined;
+    },
     parseLimits(request) {
       try {
         return parseCacheLimits(request);

@@ -29,9 +29,9 @@ class Client {
     try {
       const config = parseConfig([...words, `--port=${new URL(this.url).port}`], environment);
       const code = config.command === "cache"
-        ? await runCacheCommand(config, print)
+        ? await runCacheCommand(config, print, () => {})
         : config.command === "share"
-        ? await share(config, print)
+        ? await share(config, print, () => {})
         : await runUserCommand(config.command, config, print);
       return (code ? `${code} ` : "") + lines.join("\n");
     } catch (error) {
@@ -253,7 +253,7 @@ Deno.test("the caches setting is applied at every start, and spares other bucket
     await using client = await start(dir, declare({ ci: { size: "1G", unused: "1d", write } }));
     assertEquals(await client.status("cache-ci-write:chosen-secret", "PUT", "/ci/entry", "x"), 200);
     const rotated = await client.json("cache create ci --rotate");
-    assertMatch(rotated.warnings[0], /restores the secret key of cache-ci-write/);
+    assertMatch(rotated.warnings[0], /caches setting will restore its own secret keys/);
     ({ readToken } = rotated);
     await client.send(ADMIN, "PUT", "/photos");
     await client.send(ADMIN, "PUT", "/photos/beach.jpg", "x");
@@ -268,13 +268,29 @@ Deno.test("the caches setting is applied at every start, and spares other bucket
   );
 });
 
+Deno.test("a served folder can be a cache, unless it is read-only", async () => {
+  await using dir = await TempDir.make();
+  await using disk = await TempDir.make();
+  for (const name of ["ssd", "fixed"]) await Deno.mkdir(`${disk.path}/${name}`);
+  await using client = await start(dir, {
+    ZS3_BUCKETS: `ssd:dir=${disk.path}/ssd,fixed:dir=${disk.path}/fixed:readonly`,
+    ZS3_CACHES: '{"ssd": {"size": "1G"}}',
+  });
+  assertMatch(await client.run("cache create fixed --size=1G --force"), /^error.*read-only/);
+  const { writeToken } = await client.json("cache create ssd");
+  assertEquals(await client.status(writeToken, "PUT", "/ssd/entry", "x"), 200);
+  const { objects, isBucketDeleted, warnings } = await client.json("cache remove ssd");
+  assertEquals([objects, isBucketDeleted], [1, false]);
+  assertMatch(warnings[0], /remains until you remove its folder/);
+});
+
 const DECLARED = '--caches={"declared":{"size":"10M"}}';
 
 async function useCluster(nodes: readonly Program[]): Promise<void> {
   const [first, second] = nodes.map(({ url }) => new Client(url));
   const { writeToken } = await first.json("cache create declared");
   assertEquals(await second.status(writeToken, "PUT", "/declared/entry", "x"), 200);
-  assertMatch(await second.run("cache remove declared"), /^removed the cache/);
+  assertMatch((await second.json("cache remove declared")).warnings[0], /create the cache again/);
   await useCache(first, second);
 }
 

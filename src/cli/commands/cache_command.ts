@@ -8,14 +8,13 @@ import type {
 } from "../../api/admin/caches/cache_types.ts";
 import { count, formatBytes } from "../../base/quantities.ts";
 import type { Config } from "../../server/config/config.ts";
-import { printWarning } from "../print.ts";
 import { callAdminEndpoint } from "./admin_client.ts";
 import { createdLines, listLines, statsLines } from "./cache_lines.ts";
 
 type Print = (line: string) => void;
 
 /** Returns the exit code. Throws StartError if the server refuses the action. */
-export async function runCacheCommand(config: Config, print: Print): Promise<number> {
+export async function runCacheCommand(config: Config, print: Print, warn: Print): Promise<number> {
   const [action, name] = config.operands;
   const show = (json: unknown, lines: readonly string[]) =>
     print(config.check.isJson ? JSON.stringify(json) : lines.join("\n"));
@@ -23,7 +22,7 @@ export async function runCacheCommand(config: Config, print: Print): Promise<num
     const request = { ...config.cacheRequest, origin: config.serverUrl };
     const cache = await post<CreatedCache>(config, "create", request);
     show(cache, createdLines(cache));
-    cache.warnings.forEach(printWarning);
+    cache.warnings.forEach(warn);
     return 0;
   }
   if (action === "clear") {
@@ -40,12 +39,12 @@ export async function runCacheCommand(config: Config, print: Print): Promise<num
     const isBucketDeleted = batches.some((batch) => batch.isBucketDeleted);
     const warnings = batches.flatMap((batch) => batch.warnings);
     show({ name, objects, bytes, accessKeys, isBucketDeleted, warnings }, [
-      ...(isBucketDeleted
-        ? [`removed the cache ${name} with ${describeEntries(objects, bytes)}`]
-        : []),
+      isBucketDeleted
+        ? `removed the cache ${name} with ${describeEntries(objects, bytes)}`
+        : `deleted ${describeEntries(objects, bytes)}`,
       ...accessKeys.map((key) => `removed the access key ${key}`),
     ]);
-    warnings.forEach(printWarning);
+    warnings.forEach(warn);
     return 0;
   }
   const query = name === undefined ? "" : `?bucket=${encodeURIComponent(name)}`;

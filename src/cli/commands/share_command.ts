@@ -6,11 +6,14 @@ import { StartError } from "../../base/start_error.ts";
 import { type Config, DEFAULT_REGION } from "../../server/config/config.ts";
 import { UsageError } from "../../server/config/usage_error.ts";
 import { isKey, isOperatorBucketName } from "../../store/names.ts";
-import { printWarning } from "../print.ts";
 import { callAdminEndpoint, sendSigned } from "./admin_client.ts";
 
 /** Throws StartError unless the credentials can read the object now. */
-export async function share(config: Config, print: (line: string) => void): Promise<void> {
+export async function share(
+  config: Config,
+  print: (line: string) => void,
+  warn: (line: string) => void,
+): Promise<void> {
   const [operand = ""] = config.operands;
   const path = pathOf(operand);
   const pair = config.keyPairs.find(({ role }) => role === "admin");
@@ -31,7 +34,7 @@ export async function share(config: Config, print: (line: string) => void): Prom
   }).sign();
   const expires = new Date(Date.now() + seconds * 1000).toISOString();
   print(config.check.isJson ? JSON.stringify({ url: url.href, expires }) : url.href);
-  if (config.serverUrl === undefined) address.warnings.forEach(printWarning);
+  if (config.serverUrl === undefined) address.warnings.forEach(warn);
 }
 
 /** Converts `BUCKET/KEY` or `s3://BUCKET/KEY` to the path of a URL. */

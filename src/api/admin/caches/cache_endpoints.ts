@@ -33,35 +33,62 @@ export function answerCacheCommand(
         "The name of a cache must be a bucket name: up to 63 lowercase letters, digits, dots and hyphens.",
       );
     }
-    if (rawPath.endsWith("/create")) return await create(name, fields, accessKeyId);
+    if (rawPath.endsWith("/create")) {
+      return await create(view, services, request, { name, fields, owner: accessKeyId });
+    }
     const cause = { accessKeyId, address: progress.sender.address, requestId };
     const batch = { name, after: fields.string("after"), cause };
     fields.refuseOthers();
-    return rawPath.endsWith("/clear")
-      ? await clearCache(services.store, batch)
-      : await removeCache(services, batch);
+    if (rawPath.endsWith("/clear")) return await clearCache(services.store, batch);
+    const removed = await removeCache(services, batch, view.caches.findFolder(name) !== undefined);
+    const undone = removed.isBucketDeleted
+      ? warnIfDeclared(view, name, "create the cache again")
+      : [];
+    return { ...removed, warnings: [...removed.warnings, ...undone] };
   });
+}
 
-  async function create(name: string, fields: Fields, owner?: string): Promise<CreatedCache> {
-    const spec = {
-      name,
-      ...view.caches.parseLimits({ size: fields.string("size"), unused: fields.string("unused") }),
-      rotates: fields.boolean("rotates"),
-      converts: fields.boolean("converts"),
-    };
-    const origin = fields.string("origin");
-    fields.refuseOthers();
-    if (origin !== undefined && URL.parse(origin)?.origin !== origin) {
-      throw invalidArgument("origin must be a URL without a path.");
-    }
-    const address = origin ? { url: origin, warnings: [] } : findPublicAddress(view, request);
-    const cache = await putCache(services, spec, owner);
-    const { region } = services;
-    return {
-      ...cache,
-      url: `${address.url}/${name}`,
-      settings: listToolSettings({ origin: address.url, name, region, token: cache.writeToken }),
-      warnings: [...cache.warnings, ...address.warnings],
-    };
+async function create(
+  view: OperatorView,
+  services: Services,
+  request: AdminRequest,
+  { name, fields, owner }: { name: string; fields: Fields; owner: string | undefined },
+): Promise<CreatedCache> {
+  const spec = {
+    name,
+    ...view.caches.parseLimits({ size: fields.string("size"), unused: fields.string("unused") }),
+    rotates: fields.boolean("rotates"),
+    converts: fields.boolean("converts"),
+  };
+  const origin = fields.string("origin");
+  fields.refuseOthers();
+  if (origin !== undefined && URL.parse(origin)?.origin !== origin) {
+    throw invalidArgument("origin must be a URL without a path.");
   }
+  if (view.caches.findFolder(name)?.isReadOnly) {
+    throw invalidArgument(`The bucket ${name} is read-only, so it cannot be a cache.`);
+  }
+  const address = origin ? { url: origin, warnings: [] } : findPublicAddress(view, request);
+  const cache = await putCache(services, spec, owner);
+  const losesTokens = spec.rotates && view.caches.findDeclaration(name)?.hasSecrets;
+  const { region } = services;
+  return {
+    ...cache,
+    url: `${address.url}/${name}`,
+    settings: listToolSettings({ origin: address.url, name, region, token: cache.writeToken }),
+    warnings: [
+      ...cache.warnings,
+      ...(cache.outcome === "unchanged"
+        ? []
+        : warnIfDeclared(view, name, "restore its own limits")),
+      ...(losesTokens ? warnIfDeclared(view, name, "restore its own secret keys") : []),
+      ...address.warnings,
+    ],
+  };
+}
+
+function warnIfDeclared({ caches }: OperatorView, name: string, effect: string): string[] {
+  const { setting } = caches.findDeclaration(name) ?? {};
+  if (setting === undefined) return [];
+  return [`the ${setting} setting will ${effect} at the next start: change ${name} there too`];
 }

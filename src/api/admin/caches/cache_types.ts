@@ -28,6 +28,10 @@ export interface CacheLimits {
 export interface CacheView {
   /** Accepts the same spellings as the command line. Throws InvalidArgument. */
   parseLimits(request: Pick<CacheRequest, "size" | "unused">): CacheLimits;
+  /** Returns the setting that applies the cache at every start, if there is one. */
+  findDeclaration(name: string): { setting: string; hasSecrets: boolean } | undefined;
+  /** Returns the folder that the configuration serves as this bucket, if there is one. */
+  findFolder(name: string): { readonly isReadOnly: boolean } | undefined;
 }
 
 /** The tokens, each in the form `ACCESS_KEY:SECRET_KEY`. */

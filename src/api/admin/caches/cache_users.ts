@@ -21,7 +21,6 @@ export type DeclaredSecrets = Readonly<Partial<Record<CacheAccess, string>>>;
 
 export interface UserChanges {
   readonly rotates?: boolean | undefined;
-  /** Present only if the configuration declares the cache. */
   readonly secrets?: DeclaredSecrets | undefined;
 }
 
@@ -72,19 +71,17 @@ export function putCacheUsers(
     const name = cacheUserName(cache, access);
     const old = findUser(draft.identities, name)?.keys.find(({ id }) => id === name);
     const current = old && !changes.rotates ? unseal(draft.dataKey, old.secret, name) : undefined;
-    const declared = changes.secrets?.[access];
-    const secretKey = declared ?? current ?? newSecret(draft.random);
+    const secretKey = changes.secrets?.[access] ?? current ?? newSecret(draft.random);
     const { user, key } = putUserKey(draft, name, name, secretKey);
     user.path = PATH;
     if (!user.inline.some((policy) => policy.name === POLICY_NAME)) {
       user.inline.push({ name: POLICY_NAME, document: policyOf(cache, access) });
     }
-    if (declared !== undefined) key.isDeclared = true;
-    else if (changes.secrets !== undefined) delete key.isDeclared;
-    if (changes.rotates) {
-      Object.assign(key, { isActive: true, isSuspended: undefined });
-      if (key.isDeclared) warnings.push(restoredAtStartup(name));
-    }
+    if (changes.rotates) Object.assign(key, { isActive: true, isSuspended: undefined });
+    const others = changes.rotates ? user.keys.filter((other) => other !== key) : [];
+    warnings.push(
+      ...others.map(({ id }) => `the other access key of ${name}, ${id}, is unchanged`),
+    );
     if (!key.isActive) warnings.push(`the access key ${name} is disabled: --rotate replaces it`);
     return `${name}:${secretKey}`;
   };
@@ -128,11 +125,6 @@ function findUser({ users }: Identities, name: string): User | undefined {
 
 function isCacheUser(user: User, name: string): boolean {
   return user.name === name && user.path === PATH;
-}
-
-function restoredAtStartup(accessKey: string): string {
-  return `the caches setting restores the secret key of ${accessKey} at the next start: ` +
-    "change it there too";
 }
 
 /**

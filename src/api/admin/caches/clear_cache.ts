@@ -56,11 +56,13 @@ export async function clearCache(store: ObjectStore, request: BatchRequest): Pro
 
 /**
  * Deletes the users first, so that builds stop writing, and the bucket after the last batch. If the
- * bucket was deleted or stopped being a cache, only the users are deleted.
+ * bucket was deleted or stopped being a cache, only the users are deleted. A bucket that `isFolder`
+ * of the configuration cannot be deleted, and is left empty.
  */
 export async function removeCache(
   { store, identities: { store: identityStore } }: CacheServices,
   request: BatchRequest,
+  isFolder: boolean,
 ): Promise<RemovedBatch> {
   const { name } = request;
   const bucket = await store.findBucket(name);
@@ -75,9 +77,14 @@ export async function removeCache(
     return { objects: 0, bytes: 0, locked: 0, ...users, warnings, isBucketDeleted: false };
   }
   const cleared = await clearCache(store, request);
-  const isLast = cleared.next === undefined;
-  if (isLast) await deleteBucket(store, name);
-  return { ...cleared, ...users, isBucketDeleted: isLast };
+  const batch = { ...cleared, ...users, isBucketDeleted: false };
+  if (cleared.next !== undefined) return batch;
+  if (isFolder) {
+    const kept = `the bucket ${name} remains until you remove its folder from the buckets setting`;
+    return { ...batch, warnings: [...batch.warnings, kept] };
+  }
+  await deleteBucket(store, name);
+  return { ...batch, isBucketDeleted: true };
 }
 
 async function deleteUnlessLocked(

@@ -32,7 +32,10 @@ export async function putCache(
     requireFreeNames(identities, configured, name);
     return putCacheUsers({ identities, dataKey, nowMs: clock.now(), random }, name, spec);
   });
-  return { name, bytes, unusedMs, outcome, ...users };
+  const locks = store.knownSettings(name)?.lock === undefined
+    ? []
+    : [`the bucket ${name} has Object Lock, and locked entries are never evicted`];
+  return { name, bytes, unusedMs, outcome, ...users, warnings: [...users.warnings, ...locks] };
 }
 
 async function putBucket(
