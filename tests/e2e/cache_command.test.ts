@@ -74,6 +74,16 @@ async function useCache(client: Client, other: Client): Promise<void> {
   assertEquals((await client.send(readToken, "GET", "/ci/entry")).text, "built");
   assertEquals(await (await fetch(await client.run("share ci/entry"))).text(), "built");
 
+  const listed = await other.json("cache list");
+  assertEquals(listed.map(({ name, sizeBytes }) => [name, sizeBytes]), [["ci", 50 * 2 ** 20]]);
+  assertMatch(await other.run("cache list"), /^ci +52\.4 MB .* 14 days$/m);
+  const stats = () => other.run("cache stats ci");
+  await until(
+    async () => /hits +2\n +misses +1\n[^]*cache-ci-read/.test(await stats()),
+    "the hits",
+  );
+  assertMatch(await other.run("cache stats absent"), /^error/);
+
   const resized = await other.json("cache create ci --size=60M");
   assertEquals(
     [resized.outcome, resized.bytes, resized.unusedMs, resized.writeToken, resized.readToken],
@@ -86,6 +96,7 @@ async function useCache(client: Client, other: Client): Promise<void> {
   assertEquals(await other.status(writeToken, "PUT", "/ci/entry", "late"), 403);
   await until(async () => await other.status(ADMIN, "HEAD", "/ci") === 404, "the removal");
   assertEquals(await other.json("user list"), []);
+  assertMatch(await client.run("cache list"), /^there is no cache/);
 }
 
 Deno.test("a cache on a single server", async (t) => {

@@ -1,7 +1,7 @@
 /** Runs the commands of the README and the manual in order, against one server. */
 
 import { fileURLToPath } from "node:url";
-import { assert, assertEquals } from "@std/assert";
+import { assert, assertEquals, assertMatch } from "@std/assert";
 import { Program } from "../support/program.ts";
 import { TempDir } from "../support/temp_dir.ts";
 import { findTool } from "../support/tools.ts";
@@ -19,6 +19,8 @@ const TOOLS = {
   rclone: ["version"],
   restic: ["version"],
   openssl: ["version"],
+  ccache: ["--version"],
+  cc: ["--version"],
 };
 /** The flags with which the examples tell the reader to start the server. */
 const FLAGS = [
@@ -96,7 +98,8 @@ Deno.test("the commands of the README and the manual succeed", async (t) => {
   let exports = "";
   for (const block of blocks) {
     const ignore = missing.some((tool) => new RegExp(`(?:^|[ (])${tool} `, "m").test(block)) ||
-      (missing.includes("aws") && /^(?:mc|rclone) /m.test(block));
+      (missing.includes("aws") && /^(?:mc|rclone) /m.test(block)) ||
+      (missing.some((tool) => tool === "aws" || tool === "mc") && block.includes("zs3 share"));
     await t.step({ name: block.trim().split("\n").at(-1) ?? "", ignore, fn: () => run(block) });
     exports += (block.match(/^export .*\n/gm) ?? []).join("");
   }
@@ -119,6 +122,7 @@ Deno.test("the commands of the README and the manual succeed", async (t) => {
     }).output();
     const said = new TextDecoder().decode(stdout) + new TextDecoder().decode(stderr);
     assertEquals(code, 0, said);
+    if (block.includes("zs3 cache stats")) assertMatch(said, /^ +hits +[1-9]/m);
     assert(!said.includes("a-long-secret") && !said.includes("its-long-secret"), said);
   }
 });

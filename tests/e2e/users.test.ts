@@ -106,6 +106,8 @@ Deno.test("zs3 user, key and policy manage the users of a running server", async
   assertMatch(await run("key add ann chosen its-secret"), /\nchosen +its-secret\n/);
   const chosen = new TestUser(server, { accessKeyId: "chosen", secretKey: "its-secret" });
   assertEquals((await chosen.s3("GET", "/")).status, 200);
+  assertMatch(await run("policy attach readwrite ann"), /^user ann has policy readwrite/);
+  assertEquals((await chosen.s3("PUT", "/made-by-ann")).status, 200);
   assertMatch(await run("policy remove buckets"), /^1 zs3: .*attached/);
   assertMatch(await run("user remove ann"), /^removed user ann/);
   assertMatch(await run("policy remove buckets"), /^policy buckets is removed/);
