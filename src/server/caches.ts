@@ -6,6 +6,7 @@ import { invalidArgument } from "../api/protocol/invalid_argument.ts";
 import { systemRandom } from "../base/async/clock.ts";
 import { S3Error } from "../base/errors.ts";
 import { StartError } from "../base/start_error.ts";
+import type { Quotas } from "../jobs/quotas/quotas.ts";
 import { parseCacheLimits } from "./config/caches.ts";
 import type { Config } from "./config/config.ts";
 import { ValueError } from "./config/usage_error.ts";
@@ -34,8 +35,10 @@ export async function declareCaches(
 
 export function createCacheView(
   { caches, buckets }: Pick<Config, "caches" | "buckets">,
+  quotas: Pick<Quotas, "findSizeWarning">,
 ): CacheView {
   return {
+    findSizeWarning: (name, bytes) => quotas.findSizeWarning(name, bytes),
     findFolder: (name) => buckets.find((bucket) => bucket.name === name)?.folder,
     findDeclaration(name) {
       const { secrets } = caches.find((cache) => cache.name === name) ?? {};

@@ -121,7 +121,7 @@ export async function openServer(
     findListener: () => (
       { serverUrl: config.serverUrl, host: config.host, port, certificate: main.tls?.cert }
     ),
-    caches: createCacheView(config),
+    caches: createCacheView(config, jobs.quotas),
     findRecent: () => activity.findRecent(),
     findHistory: () => activity.findHistory(),
     async reportCaches(bucket) {

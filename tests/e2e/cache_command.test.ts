@@ -89,6 +89,7 @@ async function useCache(client: Client, other: Client): Promise<void> {
     [resized.outcome, resized.bytes, resized.unusedMs, resized.writeToken, resized.readToken],
     ["updated", 60 * 2 ** 20, 14 * 86_400_000, writeToken, readToken],
   );
+  assertMatch((await client.json("cache create ci --size=4P")).warnings[0], /disk space is only/);
   assertEquals(await other.run("cache clear ci"), "deleted 1 entry (5 bytes) from the cache ci");
   assertEquals(await client.status(readToken, "GET", "/ci/entry"), 404);
   assertEquals(await client.status(writeToken, "PUT", "/ci/entry", "again"), 200);
@@ -108,7 +109,7 @@ Deno.test("a cache on a single server", async (t) => {
   await t.step(
     "is printed with the settings of every tool, and warnings go to stderr",
     async () => {
-      const words = ["cache", "create", "shown", "--size=1G", `--port=${new URL(client.url).port}`];
+      const words = ["cache", "create", "shown", "--size=9M", `--port=${new URL(client.url).port}`];
       const { code, stdout, stderr } = await runProgram(words);
       assertEquals(code, 0, stderr);
       const { writeToken, readToken, settings } = await client.json("cache create shown");
@@ -118,13 +119,15 @@ Deno.test("a cache on a single server", async (t) => {
         assert(stdout.includes(text) && text.includes(writeToken.split(":")[1]), tool);
       }
       assertMatch(stderr, /^warning: only this machine can reach /m);
-      const proxied = await client.json("cache create shown --server-url=https://s3.example.com");
+      const proxied = await client.json(
+        "cache create shown --size=1M --server-url=https://s3.example.com",
+      );
       assertEquals([proxied.url, proxied.warnings], ["https://s3.example.com/shown", []]);
     },
   );
 
   await t.step("has keys that change no setting, even if other policies allow it", async () => {
-    const { writeToken, readToken } = await client.json("cache create keys --size=1G");
+    const { writeToken, readToken } = await client.json("cache create keys --size=9M");
     assertEquals(await client.status(ADMIN, "PUT", "/elsewhere"), 200);
     assertEquals(await client.status(writeToken, "PUT", "/elsewhere/key", "x"), 403);
     assertEquals(await client.status(writeToken, "PUT", "/keys/entry", "x"), 200);
@@ -145,7 +148,9 @@ Deno.test("a cache on a single server", async (t) => {
       ];
       assertEquals(statuses, statuses.map(() => 403));
       const [ZS3_ACCESS_KEY, ZS3_SECRET_KEY] = token.split(":");
-      for (const line of ["cache create keys --size=9G", "cache clear keys", "cache remove keys"]) {
+      for (
+        const line of ["cache create keys --size=10M", "cache clear keys", "cache remove keys"]
+      ) {
         assertMatch(await client.run(line, { ZS3_ACCESS_KEY, ZS3_SECRET_KEY }), /^error.*rejected/);
       }
     }
@@ -154,7 +159,7 @@ Deno.test("a cache on a single server", async (t) => {
   });
 
   await t.step("has tokens that a rotation revokes with everything derived from them", async () => {
-    const old = await client.json("cache create rotated --size=1G");
+    const old = await client.json("cache create rotated --size=9M");
     const { text } = await client.send(old.writeToken, "POST", "/", "Action=GetSessionToken", {
       aws: { service: "sts" },
       headers: { "content-type": "application/x-www-form-urlencoded" },
@@ -198,13 +203,13 @@ Deno.test("a cache on a single server", async (t) => {
     const before = await client.json("user list");
     for (
       const [line, message] of [
-        ["create bad --size=1G", /user cache-bad-read exists/],
-        ["create worse --size=1G", /cache-worse-write is already in use/],
+        ["create bad --size=9M", /user cache-bad-read exists/],
+        ["create worse --size=9M", /cache-worse-write is already in use/],
         ["create new", /needs a size/],
         ["create new --size=10", /--size must be a size/],
-        ["create new --size=1G --unused=14", /--unused must be a duration/],
-        ["create New --size=1G", /must be a bucket name/],
-        ["clear new --size=1G", /flag of cache create/],
+        ["create new --size=9M --unused=14", /--unused must be a duration/],
+        ["create New --size=9M", /must be a bucket name/],
+        ["clear new --size=9M", /flag of cache create/],
         ["remove bad", /no cache bad/],
       ]
     ) assertMatch(await client.run(`cache ${line}`), message);
@@ -215,7 +220,7 @@ Deno.test("a cache on a single server", async (t) => {
   });
 
   await t.step("is removed without the access keys that it did not create", async () => {
-    await client.json("cache create extra --size=1G");
+    await client.json("cache create extra --size=9M");
     await client.run("key add cache-extra-write second its-own-secret");
     assertMatch((await client.json("cache remove extra")).warnings[0], /other access keys/);
     assertEquals((await client.json("key list cache-extra-write")).map(({ key }) => key), [
@@ -226,7 +231,7 @@ Deno.test("a cache on a single server", async (t) => {
   await t.step("is cleared in batches, with all versions except the locked ones", async () => {
     const lock = { "x-amz-bucket-object-lock-enabled": "true" };
     await client.send(ADMIN, "PUT", "/large", undefined, { headers: lock });
-    await client.json("cache create large --size=1G");
+    await client.json("cache create large --size=9M");
     const headers = { "x-amz-object-lock-legal-hold": "ON" };
     assertEquals(await client.status(ADMIN, "PUT", "/large/held", "x", { headers }), 200);
     for (const text of ["1", "2"]) await client.send(ADMIN, "PUT", "/large/twice", text);
@@ -239,7 +244,7 @@ Deno.test("a cache on a single server", async (t) => {
   });
 
   await t.step("shares only an object that exists, under any key", async () => {
-    const { writeToken, readToken } = await client.json("cache create links --size=1G");
+    const { writeToken, readToken } = await client.json("cache create links --size=9M");
     const key = "a b/ü+%41?#&(1)*//x.zip";
     const path = key.split("/").map(encodeURIComponent).join("/");
     assertEquals(await client.status(writeToken, "PUT", `/links/${path}`, "zip"), 200);
@@ -261,7 +266,7 @@ Deno.test("the caches setting is applied at every start, and spares other bucket
   const write = { secretKeyVariable: "W" };
   let readToken: string;
   {
-    await using client = await start(dir, declare({ ci: { size: "1G", unused: "1d", write } }));
+    await using client = await start(dir, declare({ ci: { size: "1M", unused: "1d", write } }));
     assertEquals(await client.status("cache-ci-write:chosen-secret", "PUT", "/ci/entry", "x"), 200);
     const rotated = await client.json("cache create ci --rotate");
     assertMatch(rotated.warnings[0], /caches setting will restore its own secret keys/);
@@ -271,11 +276,11 @@ Deno.test("the caches setting is applied at every start, and spares other bucket
   }
   const refusal = await start(dir, declare({ photos: { size: "1M" } })).catch((error) => error);
   assertMatch(refusal.message, /^cannot create the cache photos: .*would evict/);
-  await using client = await start(dir, declare({ ci: { size: "2G", write } }));
+  await using client = await start(dir, declare({ ci: { size: "2M", write } }));
   const cache = await client.json("cache create ci");
   assertEquals(
     [cache.outcome, cache.bytes, cache.unusedMs, cache.writeToken, cache.readToken],
-    ["unchanged", 2 ** 31, undefined, "cache-ci-write:chosen-secret", readToken],
+    ["unchanged", 2 ** 21, undefined, "cache-ci-write:chosen-secret", readToken],
   );
 });
 
@@ -285,9 +290,9 @@ Deno.test("a served folder can be a cache, unless it is read-only", async () => 
   for (const name of ["ssd", "fixed"]) await Deno.mkdir(`${disk.path}/${name}`);
   await using client = await start(dir, {
     ZS3_BUCKETS: `ssd:dir=${disk.path}/ssd,fixed:dir=${disk.path}/fixed:readonly`,
-    ZS3_CACHES: '{"ssd": {"size": "1G"}}',
+    ZS3_CACHES: '{"ssd": {"size": "9M"}}',
   });
-  assertMatch(await client.run("cache create fixed --size=1G --force"), /^error.*read-only/);
+  assertMatch(await client.run("cache create fixed --size=9M --force"), /^error.*read-only/);
   const { writeToken } = await client.json("cache create ssd");
   assertEquals(await client.status(writeToken, "PUT", "/ssd/entry", "x"), 200);
   const { objects, isBucketDeleted, warnings } = await client.json("cache remove ssd");

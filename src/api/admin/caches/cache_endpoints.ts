@@ -71,6 +71,7 @@ async function create(
   const address = origin ? { url: origin, warnings: [] } : findPublicAddress(view, request);
   const cache = await putCache(services, spec, owner);
   const losesTokens = spec.rotates && view.caches.findDeclaration(name)?.hasSecrets;
+  const sizeWarning = view.caches.findSizeWarning(name, cache.bytes);
   const { region } = services;
   return {
     ...cache,
@@ -78,6 +79,7 @@ async function create(
     settings: listToolSettings({ origin: address.url, name, region, token: cache.writeToken }),
     warnings: [
       ...cache.warnings,
+      ...(sizeWarning === undefined ? [] : [sizeWarning]),
       ...(cache.outcome === "unchanged"
         ? []
         : warnIfDeclared(view, name, "restore its own limits")),

@@ -24,12 +24,13 @@ export interface CacheLimits {
   readonly unusedMs: number | undefined;
 }
 
-/** The parts of the endpoints that depend on the server's configuration. */
+/** The parts of the endpoints that depend on the server's configuration and disks. */
 export interface CacheView {
   /** Accepts the same spellings as the command line. Throws InvalidArgument. */
   parseLimits(request: Pick<CacheRequest, "size" | "unused">): CacheLimits;
   /** Returns the setting that applies the cache at every start, if there is one. */
   findDeclaration(name: string): { setting: string; hasSecrets: boolean } | undefined;
+  findSizeWarning(name: string, bytes: number): string | undefined;
   /** Returns the folder that the configuration serves as this bucket, if there is one. */
   findFolder(name: string): { readonly isReadOnly: boolean } | undefined;
 }
