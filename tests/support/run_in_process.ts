@@ -15,7 +15,7 @@ export async function runInProcess(
   const config = parseConfig(words, environment);
   const run = config.command === "import" ? importData : runReplicationCommand;
   const code = config.command === "cache"
-    ? await runCacheCommand(config, print)
+    ? await runCacheCommand(config, print, () => {})
     : await run({ config, log: lineLog("text", print), print });
   return { code, output: lines.join("\n") };
 }
