@@ -8,7 +8,7 @@ import { diskFiles, type Files } from "../../src/base/disk/files.ts";
 import { StoreCheck } from "../../src/standalone/maintenance/store_check.ts";
 import { flipByte } from "../support/flip_byte.ts";
 import { otherDisk } from "../support/other_disk.ts";
-import { LINUX_ONLY, POSIX_ONLY } from "../support/platform.ts";
+import { POSIX_ONLY } from "../support/platform.ts";
 import { TempDir } from "../support/temp_dir.ts";
 import {
   at,
@@ -18,6 +18,7 @@ import {
   put,
   readText,
 } from "../contract/object_store/support.ts";
+import { versionFile } from "../support/version_file.ts";
 
 interface Outcome {
   readonly summary: CheckSummary;
@@ -245,7 +246,6 @@ Deno.test("an interrupted check resumes at the next object", async () => {
 
 Deno.test(
   "damaged and missing noncurrent versions are reported, and a repair removes the missing ones",
-  LINUX_ONLY,
   async () => {
     await using temp = await TempDir.make();
     await using store = await open(temp.path);
@@ -254,9 +254,8 @@ Deno.test(
     const ids: (string | undefined)[] = [];
     for (const body of ["one", "two", "three"]) ids.push((await put(store, "k", body)).versionId);
     assertEquals((await check(temp.path)).problems, []);
-    const folder = `${temp.path}/.versions/${BUCKET}/%~=k`;
-    await flipByte(`${folder}/${ids[0]}`, 0);
-    await Deno.remove(`${folder}/${ids[1]}`);
+    await flipByte(versionFile(temp.path, ids[0]), 0);
+    await Deno.remove(versionFile(temp.path, ids[1]));
     const subjects = ids.map((id) => `${BUCKET}/k (version ${id})`);
     const found = [["missing", subjects[1], false], ["damaged", subjects[0], false]];
     assertEquals((await check(temp.path)).problems, found);

@@ -23,6 +23,7 @@ import {
 } from "../../contract/object_store/support.ts";
 import { flipByte } from "../../support/flip_byte.ts";
 import { TempDir } from "../../support/temp_dir.ts";
+import { versionFile } from "../../support/version_file.ts";
 
 const open = (dataDir) => openFileStore({ dataDir, durability: "relaxed" });
 const unpaced = () => Promise.resolve();
@@ -101,7 +102,7 @@ test("everything in a healthy store is verified", async ({ data, to }) => {
 test("each item has one outcome", async ({ data, to, versionId, uploadId }) => {
   await flipByte(`${data}/${BUCKET}/a`, 0);
   await Deno.remove(`${data}/${BUCKET}/b`);
-  await Deno.remove(`${data}/.versions/${BUCKET}/%~=a/${versionId}`);
+  await Deno.remove(versionFile(data, versionId));
   for (const { name } of Deno.readDirSync(`${data}/.tmp`)) {
     await flipByte(`${data}/.tmp/${name}`, 0);
   }
@@ -132,7 +133,7 @@ test("each item has one outcome", async ({ data, to, versionId, uploadId }) => {
 });
 
 test("a noncurrent version whose file has grown cannot be read, so it fails", async ({ data, versionId }) => {
-  await Deno.writeTextFile(`${data}/.versions/${BUCKET}/%~=a/${versionId}`, "!", { append: true });
+  await Deno.writeTextFile(versionFile(data, versionId), "!", { append: true });
   assertEquals(await accountOf("check", data), {
     code: 1,
     verified: 3,
@@ -193,7 +194,7 @@ test("a backup keeps the good copy of a damaged noncurrent version", async ({ da
   }
   for (const id of [versionId, newer]) {
     // The file gets its own inode, as if the backup were on another disk.
-    const path = `${data}/.versions/${BUCKET}/%~=a/${id}`;
+    const path = versionFile(data, id);
     const { mtime } = await Deno.stat(path);
     await Deno.copyFile(path, `${path}.new`);
     await Deno.utime(`${path}.new`, mtime, mtime);
@@ -201,7 +202,7 @@ test("a backup keeps the good copy of a damaged noncurrent version", async ({ da
     await flipByte(path, 0);
   }
   assertEquals(await accountOf("backup", data, to), { code: 0, verified: 5 });
-  assertEquals(await Deno.readTextFile(`${backup}/.versions/${BUCKET}/%~=a/${versionId}`), "old");
+  assertEquals(await Deno.readTextFile(versionFile(backup, versionId)), "old");
 });
 
 test("the index names the entries that it cannot list", async ({ data }) => {
