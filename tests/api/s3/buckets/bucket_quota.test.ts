@@ -115,7 +115,8 @@ Deno.test("read times survive a restart", async () => {
   await send("GET", "/bkt/a");
   await quotas[Symbol.asyncDispose]();
   const store = server.store as FileStore;
-  store.quotas = new Quotas(limited.options);
+  await using restarted = new Quotas(limited.options);
+  store.quotas = restarted;
   await send("PUT", "/bkt/d", { body: TEN });
   assertEquals(await keys(server), ["a", "d"]);
 });
