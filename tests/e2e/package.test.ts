@@ -4,10 +4,16 @@
  * space and a non-ASCII letter, and has no Deno on its PATH.
  */
 
-import { copyFileSync, existsSync, readdirSync, readFileSync, readlinkSync } from "node:fs";
-import { realpathSync } from "node:fs";
+import {
+  copyFileSync,
+  existsSync,
+  readdirSync,
+  readFileSync,
+  readlinkSync,
+  realpathSync,
+} from "node:fs";
 import { dirname } from "node:path";
-import { fileURLToPath, pathToFileURL } from "node:url";
+import { fileURLToPath } from "node:url";
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import config from "../../deno.json" with { type: "json" };
 import { VERSION_NUMBER } from "../../src/base/version.ts";
@@ -21,9 +27,13 @@ import { listLeftovers, makeProject, run, withVariables } from "./package/worksp
 
 const ROOT = fileURLToPath(new URL("../../", import.meta.url));
 const README = readFileSync(`${ROOT}README.md`, "utf8");
-const [PACK, INSTALL] = README.match(/(?<=^ {4})npm .*/gm);
 const TARBALL = `zs3-${VERSION_NUMBER}.tgz`;
 const SDK = config.imports["@aws-sdk/client-s3"].replace("npm:", "");
+/** The README's commands. `PACK` takes the path of the clone as its argument. */
+const [PACK, INSTALL] = README.match(/(?<=^ {4})npm .*/gm)
+  .map((line) => line.replace("/path/to/zs3", '"$1"').replace("@aws-sdk/client-s3", SDK));
+const RUN_FROM_CLONE = /(?<=^ {4})npx .* main\.ts$/m.exec(README)[0];
+const AWKWARD_NAME = "Zoë Doe";
 /** The newest major versions that run on every release of Node.js 20. */
 const TEST_PACKAGES = "vitest@3 vite@6 typescript@5 @types/node@20 jest@30 " +
   "jest-environment-jsdom@30 dotenv@17";
@@ -44,13 +54,13 @@ const OTHER_MANAGERS = [
 
 Deno.test("the package", { ignore: !isInstalled({ ...OWN_NPM, GIT }) }, async (t) => {
   await using temp = await TempDir.make();
-  const dir = `${temp.path}/Zoë Doe`;
+  const dir = `${temp.path}/${AWKWARD_NAME}`;
   const clone = await commitWorkingTree(GIT, `${dir}/zs3`);
 
   // The README's commands build the one tarball that all package managers install.
   const project = await makeProject(`${dir}/first`, isInstalled(NPM_12) ? NPM_12 : OWN_NPM);
-  await run(project, PACK.replace("/path/to/zs3", '"$1"'), clone);
-  await run(project, `${pinSdk(INSTALL)} ${TEST_PACKAGES}`);
+  await run(project, PACK, clone);
+  await run(project, `${INSTALL} ${TEST_PACKAGES}`);
 
   /** Runs `fn` in a new, empty project with only these programs, and then removes the project. */
   const inProject = (name, programs, fn) =>
@@ -69,10 +79,16 @@ Deno.test("the package", { ignore: !isInstalled({ ...OWN_NPM, GIT }) }, async (t
 
   await t.step("npm 12 builds and installs it", () => checkWithNpm(project));
 
-  await inProject("npm 10 installs it, also without scripts", NPM_10, async (other) => {
+  await t.step("npm 12 runs the server from the clone", async () => {
+    await checkCommand(RUN_FROM_CLONE.split(" "), { ...project, cwd: clone });
+  });
+
+  await inProject("npm 10 installs it without scripts, and globally", NPM_10, async (other) => {
     copyTarball(other);
-    await run(other, `${pinSdk(INSTALL)} --ignore-scripts`);
+    await run(other, `${INSTALL} --ignore-scripts`);
     await checkWithNpm(other);
+    await run(other, `npm install --global --prefix=global ./${TARBALL}`);
+    assertEquals(await checkCommand([`${other.cwd}/global/bin/zs3`], other), 0);
   });
 
   for (const { name, programs, isPlugAndPlay = false } of OTHER_MANAGERS) {
@@ -80,7 +96,7 @@ Deno.test("the package", { ignore: !isInstalled({ ...OWN_NPM, GIT }) }, async (t
       const manager = Object.keys(programs).at(-1);
       copyTarball(other);
       if (isPlugAndPlay) await Deno.writeTextFile(`${other.cwd}/package.json`, "{}");
-      await run(other, pinSdk(INSTALL).replace("npm install", `${manager} add`));
+      await run(other, INSTALL.replace("npm install", `${manager} add`));
       assertEquals(existsSync(`${other.cwd}/node_modules`), !isPlugAndPlay);
       const node = isPlugAndPlay ? "yarn node" : "node";
       await checkReadmeTest(manager === "bun" ? "bun test" : `${node} --test`, other);
@@ -89,63 +105,57 @@ Deno.test("the package", { ignore: !isInstalled({ ...OWN_NPM, GIT }) }, async (t
     });
   }
 
-  await inProject("npm installs it globally", NPM_10, async (other) => {
-    copyTarball(other);
-    await run(other, `npm install --global --prefix=global ./${TARBALL}`);
-    assertEquals(await checkCommand([`${other.cwd}/global/bin/zs3`], other), 0);
-  });
-
-  // The remaining steps use the oldest supported Node.js, if that is the machine's.
+  // The remaining steps use the machine's Node.js, which may be older.
   const { environment } = await makeProject(`${dir}/runners`, { ...OWN_NPM, deno: DENO });
   await testLauncher(t, { ...project, environment });
   await testLibrary(t, { ...project, environment });
-
-  // Each of the remaining steps builds the program again.
-  if (!IS_EXHAUSTIVE) return;
-
-  // npm 10 does not decode the path of a git URL.
-  const url = `git+${pathToFileURL(clone)}`;
-  for (
-    const [name, programs, flags, isBuilt] of [
-      ["npm 10", NPM_10, "", true],
-      ["npm 12", NPM_12, "--allow-git=root", true],
-      ["npm without scripts", OWN_NPM, "--ignore-scripts", false],
-    ]
-  ) {
-    await inProject(`${name} installs it from git`, { ...programs, git: GIT }, async (other) => {
-      await run(other, `npm install ${flags} "$1" ${SDK}`, url);
-      assertEquals(existsSync(`${other.cwd}/node_modules/zs3/dist/npm`), isBuilt);
-      await checkWithNpm(other);
-    });
-  }
-
-  const withGit = { ...OWN_NPM, git: GIT };
-  await inProject(
-    "a global installation from git needs --install-links",
-    withGit,
-    async (other) => {
-      const install = 'npm install --global --prefix="$PWD/global" "$1"';
-      await assertRejects(() => run(other, install, url), Error, "add --install-links");
-      await run(other, `${install} --install-links`, url);
-      assertEquals(await checkCommand([`${other.cwd}/global/bin/zs3`], other), 0);
-    },
-  );
-
-  await inProject("npm 10 builds the tarball", NPM_10, async (other) => {
-    await Deno.remove(`${clone}/dist`, { recursive: true });
-    await run(other, `${PACK.replace("/path/to/zs3", '"$1"')}; ${pinSdk(INSTALL)}`, clone);
-    await checkWithNpm(other);
-  });
-
-  await inProject("deno task install works", { deno: DENO }, async (other) => {
-    const root = `${other.cwd}/deno`;
-    await run(
-      withVariables({ ...other, cwd: clone }, { DENO_INSTALL_ROOT: root }),
-      "deno task install",
-    );
-    await checkCommand([`${root}/bin/zs3`], other);
-  });
 });
+
+for (
+  const [name, programs, flags, isBuilt] of [
+    ["npm 10", NPM_10, "", true],
+    ["npm 12", NPM_12, "--allow-git=root", true],
+    ["npm without scripts", OWN_NPM, "--ignore-scripts", false],
+  ]
+) {
+  testRebuild(`${name} installs the package from git`, programs, async (project, clone) => {
+    await run(project, `npm install ${flags} "$1" ${SDK}`, `git+file://${clone}`);
+    assertEquals(existsSync(`${project.cwd}/node_modules/zs3/dist/npm`), isBuilt);
+    await checkWithNpm(project);
+  });
+}
+
+testRebuild("npm needs --install-links for --global and git", OWN_NPM, async (project, clone) => {
+  const install = 'npm install --global --prefix="$PWD/global" "git+file://$1"';
+  await assertRejects(() => run(project, install, clone), Error, "add --install-links");
+  await run(project, `${install} --install-links`, clone);
+  assertEquals(await checkCommand([`${project.cwd}/global/bin/zs3`], project), 0);
+});
+
+testRebuild("npm 10 builds the tarball", NPM_10, async (project, clone) => {
+  await run(project, `${PACK}; ${INSTALL}`, clone);
+  await checkWithNpm(project);
+});
+
+testRebuild("deno task install works", { deno: DENO }, async (project, clone) => {
+  const root = `${project.cwd}/deno`;
+  await run(
+    withVariables({ ...project, cwd: clone }, { DENO_INSTALL_ROOT: root }),
+    "deno task install",
+  );
+  await checkCommand([`${root}/bin/zs3`], project);
+});
+
+/** Tests a route that builds the program again, which only the soak tier has time for. */
+function testRebuild(name, programs, fn) {
+  if (!IS_EXHAUSTIVE) return;
+  const withGit = { ...programs, git: GIT };
+  Deno.test(name, { ignore: !isInstalled(withGit) }, async () => {
+    await using temp = await TempDir.make();
+    const dir = `${temp.path}/${AWKWARD_NAME}`;
+    await fn(await makeProject(dir, withGit), await commitWorkingTree(GIT, `${dir}/zs3`));
+  });
+}
 
 async function testLauncher(t, project) {
   const zs3 = `${project.cwd}/node_modules/.bin/zs3`;
@@ -266,10 +276,6 @@ async function checkReplacedGlobals(runtime, project) {
   copyFileSync(new URL(`package/${name}`, import.meta.url), `${project.cwd}/${name}`);
   assertEquals((await run(project, `${runtime} ${name}`)).stdout, "passed\n");
   assertEquals(listLeftovers(project), []);
-}
-
-function pinSdk(line) {
-  return line.replace("@aws-sdk/client-s3", SDK);
 }
 
 function withNpx(node, npm) {
