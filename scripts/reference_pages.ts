@@ -41,6 +41,7 @@ const USER_LIMITS: Readonly<Record<string, readonly (readonly [string, string])[
     ["Tag key", `${LIMITS.tagKeyCharsMax} characters`],
     ["Tag value", `${LIMITS.tagValueCharsMax} characters`],
     ["Files in an auto-extracted archive", count(LIMITS.archiveEntriesMax)],
+    ["Bazel action result with its directory trees, for a hit", size(LIMITS.bazelMessageBytesMax)],
   ],
   "Buckets": [
     ["Buckets", count(LIMITS.bucketsMax)],
