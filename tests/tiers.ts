@@ -83,6 +83,7 @@ const SOAK = [
   "e2e/placement_upgrade.test.ts",
   "e2e/postgres_http.test.ts",
   "e2e/providers.test.ts",
+  "e2e/python.test.ts",
   "e2e/replication_evidence.test.ts",
   "e2e/replication_upgrade.test.ts",
   "e2e/replication_whole_server.test.ts",
@@ -149,6 +150,7 @@ const SHARED_PROCESS = [
  */
 const ORDER = [
   "e2e/package.test.ts",
+  "e2e/python.test.ts",
   "console/",
   "server/",
   "contract/",

@@ -7,6 +7,7 @@ Deno.test("the launchers that cannot import the heap flag have the same one", as
     "deno.json",
     "scripts/start_action.sh",
     "scripts/npm/launcher.js",
+    "scripts/python/zs3/__main__.py",
     "scripts/appliance/zs3.confd",
     "src/manual/installation.md",
   ];
