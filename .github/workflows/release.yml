@@ -17,6 +17,7 @@ defaults:
 env:
   DENO_VERSION: 2.9.6
   IMAGE: ghcr.io/${{ github.repository }}
+  PYTHON_VERSION: "3.13"
   TAG: ${{ github.ref_name }}
 
 jobs:
@@ -33,6 +34,9 @@ jobs:
       - uses: denoland/setup-deno@v2
         with:
           deno-version: ${{ env.DENO_VERSION }}
+      - uses: actions/setup-python@v6
+        with:
+          python-version: ${{ env.PYTHON_VERSION }}
       - run: scripts/release/build.sh "$TAG" "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY" "$RUNNER_TEMP/release"
       - uses: actions/upload-artifact@v6
         with:
@@ -68,6 +72,14 @@ jobs:
       - run: chmod +x "$PROGRAM" && deno run -A scripts/release/smoke.ts "$TAG" "$PROGRAM"
         env:
           PROGRAM: ./release/${{ matrix.executable }}
+      - uses: actions/setup-python@v6
+        with:
+          python-version: ${{ env.PYTHON_VERSION }}
+      - name: Test the wheel
+        run: |
+          python -m pip install release/*.whl pytest
+          python -m pytest scripts/examples/with_pytest.py
+          deno run -A scripts/release/smoke.ts "$TAG" python -m zs3
 
   image:
     needs: [ci, smoke]
@@ -127,6 +139,21 @@ jobs:
           name: release
           path: release
       - run: scripts/release/publish.sh npm "$TAG" release
+
+  pypi:
+    needs: image
+    runs-on: ubuntu-24.04
+    timeout-minutes: 10
+    permissions:
+      id-token: write # For trusted publishing and attestations.
+    steps:
+      - uses: actions/download-artifact@v7
+        with:
+          name: release
+          path: release
+      # The action uploads every file in dist.
+      - run: cd release && sha256sum --check --quiet SHA256SUMS && install -D -t ../dist ./*.whl
+      - uses: pypa/gh-action-pypi-publish@release/v1
 
   github:
     needs: image

@@ -24,6 +24,7 @@ cp package.json "$manifest"
 trap 'cat "$manifest" >package.json && rm "$manifest"' EXIT
 npm pkg set repository.type=git "repository.url=git+$repository.git"
 npm pack --pack-destination "$out"
+python3 -m pip wheel --no-deps --wheel-dir "$out" .
 
 sed "s|^base_url=''\$|base_url='$repository/releases/download/$tag'|" \
   scripts/appliance/install.sh >"$out/install.sh"

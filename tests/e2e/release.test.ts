@@ -40,7 +40,7 @@ async function setUp(version, packageVersion = version) {
         mode: 0o755,
       },
     );
-  for (const name of ["deno", "docker", "gh", "npm"]) await standIn(name);
+  for (const name of ["deno", "docker", "gh", "npm", "python3"]) await standIn(name);
   return {
     dir,
     manifest,
@@ -78,6 +78,8 @@ Deno.test("the release smoke-tests every target, with the Deno version of CI", a
   assertEquals(tested, Object.values(TARGETS));
   const [, version] = /deno_version=(\S+)/.exec(await read(".ci/run"));
   assertStringIncludes(workflow, `DENO_VERSION: ${version}\n`);
+  const pins = (await read("pyproject.toml")).match(/(?<="deno==)[^"]+/g);
+  assertEquals(pins, [version, version]);
   assertStringIncludes(await read("scripts/start_action.sh"), `deno_version=${version}\n`);
   assertStringIncludes(await read("scripts/appliance/Dockerfile"), `denoland/deno:${version} `);
 });
@@ -97,7 +99,7 @@ Deno.test("nothing is built or published unless the tag matches both versions", 
   }
 });
 
-Deno.test("a release has a stamped install script, a package and checksums", {
+Deno.test("a release has a stamped install script, both packages and checksums", {
   ignore: !npm,
 }, async () => {
   await using repository = await setUp("1.2.3");
@@ -105,16 +107,18 @@ Deno.test("a release has a stamped install script, a package and checksums", {
   await Deno.remove(`${dir}/bin/npm`);
   const compiler = 'cd "$ZS3_DIST" && echo "$ZS3_COMMIT" >zs3-x86_64-linux && touch SHA256SUMS';
   await repository.standIn("deno", compiler);
+  await repository.standIn("python3", 'echo "$ZS3_COMMIT" >"$6/zs3.whl"');
   const { code, stderr, calls } = await repository.run("build.sh", "v1.2.3", REPOSITORY, "out");
-  assertEquals([code, calls], [0, "deno task release\n"], stderr);
+  const wheel = `python3 -m pip wheel --no-deps --wheel-dir ${dir}/out .`;
+  assertEquals([code, calls], [0, `deno task release\n${wheel}\n`], stderr);
 
   const inRelease = async (command) =>
     (await runTool(BASH, ["-c", command], { cwd: `${dir}/out` })).stdout;
   assertEquals(
     await inRelease("sha256sum --check SHA256SUMS"),
-    "install.sh: OK\nzs3-1.2.3.tgz: OK\nzs3-x86_64-linux: OK\nzs3.service: OK\n",
+    "install.sh: OK\nzs3-1.2.3.tgz: OK\nzs3-x86_64-linux: OK\nzs3.service: OK\nzs3.whl: OK\n",
   );
-  assertEquals(await inRelease("cat zs3-x86_64-linux"), "v1.2.3\n");
+  assertEquals(await inRelease("cat zs3-x86_64-linux zs3.whl"), "v1.2.3\nv1.2.3\n");
   assertEquals(
     await inRelease("grep ^base_url= install.sh"),
     `base_url='${REPOSITORY}/releases/download/v1.2.3'\n`,
