@@ -6,7 +6,6 @@ import os
 import warnings
 from collections.abc import Sequence
 from datetime import datetime, timedelta
-from functools import cached_property
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -72,6 +71,8 @@ class Server:
     """The address of the S3 API, such as `http://127.0.0.1:40123`."""
     data_dir: Path
     """The absolute path of the data directory."""
+    client: S3Client
+    """A boto3 client for S3, with the administrator's credentials."""
 
     def __init__(self, child: Child) -> None:
         # boto3 loads while the server starts, and not at all for the `zs3` command.
@@ -85,6 +86,7 @@ class Server:
             self.url, report["region"], report["accessKeyId"], report["secretAccessKey"]
         )
         self._clients = Clients(self._endpoint)
+        self.client = self.create_client()
 
     def __enter__(self) -> Server:
         return self
@@ -94,12 +96,6 @@ class Server:
 
     def __repr__(self) -> str:
         return f"<zs3.Server {self.url}>"
-
-    @cached_property
-    def client(self) -> S3Client:
-        """A boto3 client for S3, with the administrator's credentials."""
-        client: S3Client = self.create_client()
-        return client
 
     def create_client(self, service: str = "s3", *, config: Config | None = None) -> Any:
         """Returns a new boto3 client for "s3", "iam" or "sts"."""
@@ -189,8 +185,7 @@ class Server:
 
     def close(self) -> None:
         """Stops the server and removes its temporary directory. Idempotent."""
-        if "client" in vars(self):
-            self.client.close()
+        self.client.close()
         self._child.close()
 
 
