@@ -223,6 +223,10 @@ Deno.test("a cache on a single server", async (t) => {
   await t.step("is removed without the access keys that it did not create", async () => {
     await client.json("cache create extra --size=9M");
     await client.run("key add cache-extra-write second its-own-secret");
+    assertMatch(
+      (await client.json("cache create extra --rotate")).warnings[0],
+      /second, is unchanged/,
+    );
     assertMatch((await client.json("cache remove extra")).warnings[0], /other access keys/);
     assertEquals((await client.json("key list cache-extra-write")).map(({ key }) => key), [
       "second",

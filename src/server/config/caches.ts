@@ -28,7 +28,7 @@ export function parseCacheLimits(
   };
 }
 
-/** Returns the request of `zs3 cache create`. Throws UsageError if another command has its flags. */
+/** Returns the request of `zs3 cache create`. Throws UsageError if its flags are misplaced. */
 export function parseCacheRequest(
   command: Command,
   [action, name = ""]: readonly string[],

@@ -11,7 +11,12 @@ import {
   newSecret,
   putUserKey,
 } from "../../access/identities/access_keys.ts";
-import { type Identities, removeUser, type User } from "../../access/identities/identities.ts";
+import {
+  type AccessKey,
+  type Identities,
+  removeUser,
+  type User,
+} from "../../access/identities/identities.ts";
 import { unseal } from "../../access/identities/secret_box.ts";
 import { S3_ARN } from "../../access/policy/policy.ts";
 import { CACHE_ACCESSES, type CacheAccess, type CacheTokens } from "./cache_types.ts";
@@ -78,7 +83,7 @@ export function putCacheUsers(
       user.inline.push({ name: POLICY_NAME, document: policyOf(cache, access) });
     }
     if (changes.rotates) Object.assign(key, { isActive: true, isSuspended: undefined });
-    const others = changes.rotates ? user.keys.filter((other) => other !== key) : [];
+    const others = changes.rotates ? listOtherKeys(draft.identities, user) : [];
     warnings.push(
       ...others.map(({ id }) => `the other access key of ${name}, ${id}, is unchanged`),
     );
@@ -109,7 +114,7 @@ export function removeCacheUsers(
     if (user.keys.some(({ id }) => id === name)) accessKeys.push(name);
     user.keys = user.keys.filter(({ id }) => id !== name);
     user.inline = user.inline.filter((policy) => policy.name !== POLICY_NAME);
-    if (user.keys.length === 0) removeUser(identities, user);
+    if (listOtherKeys(identities, user).length === 0) removeUser(identities, user);
     else {
       // A later cache of the same name must not grant its access to the remaining access keys.
       user.path = "/";
@@ -117,6 +122,14 @@ export function removeCacheUsers(
     }
   }
   return { accessKeys, warnings };
+}
+
+/** Returns the access keys and service accounts that an administrator has added to the user. */
+function listOtherKeys({ serviceAccounts = [] }: Identities, user: User): AccessKey[] {
+  return [
+    ...user.keys.filter(({ id }) => id !== user.name),
+    ...serviceAccounts.filter(({ parent }) => parent.kind === "user" && parent.id === user.id),
+  ];
 }
 
 function findUser({ users }: Identities, name: string): User | undefined {
