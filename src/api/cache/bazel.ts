@@ -4,6 +4,7 @@ import { eachLimited, TimeSlice } from "../../base/async/concurrency.ts";
 import { S3Error } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
 import { findObject } from "../../store/find_object.ts";
+import { READ_WHOLE_BYTES_MAX } from "../../store/hashed_body.ts";
 import type { BodyMemory } from "../admission/body_memory.ts";
 import type { ObjectOperation } from "../protocol/operation.ts";
 import type { Call } from "../s3/call.ts";
@@ -72,7 +73,8 @@ class BlobCheck {
     using object = await store.open({ bucket, key });
     this.#bytesLeft -= object.info.size;
     if (this.#bytesLeft < 0) throw miss("The action's result is too large to be checked.");
-    const bytes = object.info.size * MEMORY_FACTOR;
+    // Like any GET, a small message is read without a reservation, and never waits for uploads.
+    const bytes = object.info.size > READ_WHOLE_BYTES_MAX ? object.info.size * MEMORY_FACTOR : 0;
     using _reservation = await this.#memory.take(bytes, caller, bytes);
     const body = object.body();
     const message = body instanceof Uint8Array ? body : await new Response(body).bytes();

@@ -87,3 +87,35 @@ Deno.test("an action that is too large to check is a miss", async () => {
   assertEquals(status, 404);
   assertStringIncludes(text, "too large");
 });
+
+Deno.test("a hit counts as a use of the action's blobs", async () => {
+  const { server, write } = await openCacheWorld();
+  const blob = bytesOf("output");
+  await write("PUT", `/cache/cas/${sha256(blob)}`, blob);
+  await write("PUT", `/cache/${ACTION}`, field(2, file(blob)));
+  const used = new Set<string>();
+  server.store.quotas = { noteRead: ({ key }) => used.add(key) };
+  assertEquals((await write("GET", `/cache/${ACTION}`)).status, 200);
+  assertEquals(used, new Set([ACTION, `cas/${sha256(blob)}`]));
+});
+
+Deno.test("a small action is served while uploads hold all the memory for bodies", async () => {
+  const { server, write, writeToken } = await openCacheWorld({ bodyMemoryBytesMax: 1024 });
+  await write("PUT", `/cache/${ACTION}`, field(9));
+  const [started, finished] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+  const body = new ReadableStream({
+    async pull(controller) {
+      started.resolve();
+      await finished.promise;
+      controller.close();
+    },
+  }, { highWaterMark: 0 });
+  const headers = { authorization: `Bearer ${writeToken}`, "transfer-encoding": "chunked" };
+  const upload = server.fetch(
+    new Request("http://localhost:9000/cache/slow", { method: "PUT", headers, body }),
+  );
+  await started.promise;
+  const { status } = await write("GET", `/cache/${ACTION}`);
+  finished.resolve();
+  assertEquals([status, (await upload).status], [200, 200]);
+});
