@@ -21,6 +21,8 @@ export interface Sample {
   readonly seconds: number;
   /** The server's CPU time from the start of the job until the server is idle again. */
   readonly cpuSeconds: number;
+  /** The part of `cpuSeconds` that the server's main thread used. */
+  readonly mainSeconds: number;
   /** The server's peak resident memory in the same period. */
   readonly peakMb: number;
 }
@@ -101,13 +103,19 @@ async function measure(
   touchMemory(TOUCHED_PER_JOB_BYTE * jobBytes + PROCESS_BYTES);
   // This value resets the peak to the current size. See proc_pid_clear_refs(5).
   Deno.writeTextFileSync(`/proc/${subject.pid}/clear_refs`, "5");
-  const [cpuBeforeMs, startMs] = [subject.cpuMs(), performance.now()];
+  const [cpuBeforeMs, mainBefore] = [subject.cpuMs(), mainThreadSeconds(subject.pid)];
+  const startMs = performance.now();
   const { stdout } = await runTool(s5cmd, [...flags, ...commandOf(job)], { environment, cwd: dir });
   const seconds = (performance.now() - startMs) / 1000;
   await subject.rest(job.action === "download" || job.action === "list" ? READ_REST_MS : undefined);
   const cpuSeconds = (subject.cpuMs() - cpuBeforeMs) / 1000;
-  const sample = { seconds, cpuSeconds, peakMb: memoryMb(subject.pid, "VmHWM") };
+  const mainSeconds = mainThreadSeconds(subject.pid) - mainBefore;
+  const sample = { seconds, cpuSeconds, mainSeconds, peakMb: memoryMb(subject.pid, "VmHWM") };
   return { sample, lineCount: stdout.split("\n").length - 1 };
+}
+
+function mainThreadSeconds(pid: number): number {
+  return parseInt(Deno.readTextFileSync(`/proc/${pid}/task/${pid}/schedstat`)) / 1e9;
 }
 
 async function verifyDownload({ files: { name } }: Job, { dir }: Workload): Promise<void> {

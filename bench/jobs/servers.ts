@@ -9,6 +9,7 @@ const VARIANTS: Readonly<Record<string, readonly string[]>> = {
   zs3: [],
   relaxed: ["--durability=relaxed"],
   two: ["--threads=2"],
+  four: ["--threads=4"],
   node: ["--http=node"],
   small: ["--threads=1", "--max-body-memory=32M"],
 };
@@ -24,6 +25,7 @@ export const DEFAULT_SERVER_NAMES: readonly string[] = [
   "relaxed",
   "node",
   "small",
+  "four",
   "floor",
   "zs3",
   ...PEER_NAMES,

@@ -40,7 +40,11 @@ export function replaceTables(page: string, tables: string): string {
 /** Shows the times of all servers, followed by the ratios if the run has any. */
 export function resultTables(run: JobsRecord): string {
   const baselines = findBaselines(run);
-  return secondsTable(run) + (baselines.length === 0 ? "" : `\n${ratioTable(run, baselines)}`);
+  return [
+    secondsTable(run),
+    ...baselines.length === 0 ? [] : [ratioTable(run, baselines)],
+    ..."zs3" in run.rounds && "four" in run.rounds ? [ceilingTable(run)] : [],
+  ].join("\n");
 }
 
 /** Shows the peak memory of every server in every job. */
@@ -88,6 +92,18 @@ function ratioTable(run: JobsRecord, baselines: readonly Baseline[]): string {
       title,
       ...baselines.map((baseline) => cell(name, baseline)),
     ]),
+  ]);
+}
+
+/** Shows how far workers relieve the main thread, which limits the speed on a large machine. */
+function ceilingTable(run: JobsRecord): string {
+  return markdownTable([
+    ["CPU seconds of the main thread", "One thread", "Four threads", "Ratio"],
+    ...jobsOf(run).map(({ name, title }) => {
+      const one = medianOf(run, "zs3", name, "mainSeconds");
+      const four = medianOf(run, "four", name, "mainSeconds");
+      return [title, format(one), format(four), (one / four).toFixed(1)];
+    }),
   ]);
 }
 
