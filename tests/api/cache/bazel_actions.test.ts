@@ -94,7 +94,7 @@ Deno.test("a hit counts as a use of the action's blobs", async () => {
   await write("PUT", `/cache/cas/${sha256(blob)}`, blob);
   await write("PUT", `/cache/${ACTION}`, field(2, file(blob)));
   const used = new Set<string>();
-  server.store.quotas = { noteRead: ({ key }) => used.add(key) };
+  server.store.quotas = { noteRead: ({ bucket, key }) => bucket === "cache" && used.add(key) };
   assertEquals((await write("GET", `/cache/${ACTION}`)).status, 200);
   assertEquals(used, new Set([ACTION, `cas/${sha256(blob)}`]));
 });
