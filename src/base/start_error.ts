@@ -16,5 +16,8 @@ export function systemReason(error: unknown): string {
   if (/^Requires all access to "\/(?:dev|proc|sys)\b/.test(message)) {
     return "zs3 has no access to /dev, /proc and /sys: choose a path outside them";
   }
+  if (message.startsWith('Requires all access to "\\\\')) {
+    return "zs3 has no access to network shares and devices: choose a path on a local drive";
+  }
   return message.replace(/ \(os error \d+\).*$/s, "");
 }
