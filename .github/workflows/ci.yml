@@ -91,7 +91,7 @@ jobs:
       - name: Install with pip, and upload an object
         run: |
           cd "Zoë's project"
-          python -m pip install "../Zoë's clone" boto3 pytest
+          python -m pip install "../Zoë's clone" pytest
           cp "../Zoë's clone/scripts/examples/with_pytest.py" .
           zs3 --version
           python -m pytest with_pytest.py

@@ -7,6 +7,7 @@ import { GetObjectCommand, PutObjectCommand } from "@aws-sdk/client-s3";
 import { assertEquals, assertMatch } from "@std/assert";
 import { AwsClient } from "../support/aws_client.ts";
 import { patternBytes } from "../support/bytes.ts";
+import { POSIX_ONLY } from "../support/platform.ts";
 import { type Outcome, Program, runProgram } from "../support/program.ts";
 import { TempDir } from "../support/temp_dir.ts";
 
@@ -117,21 +118,25 @@ Deno.test("a copy that lost its mtimes is not served until it is repaired", asyn
   assertEquals([await get(client, "a"), await get(client, "b/c")], [["one", "a"], ["two", "b/c"]]);
 });
 
-Deno.test("a file that was rewritten with the same content does not prevent startup", async () => {
-  await using temp = await TempDir.make();
-  {
+Deno.test(
+  "a file that was rewritten with the same content does not prevent startup",
+  POSIX_ONLY,
+  async () => {
+    await using temp = await TempDir.make();
+    {
+      const [program, client] = await start(temp.path);
+      await using _program = program;
+      using _client = client;
+      await put(client, "a", "one");
+      assertEquals((await program.stop()).code, 0);
+    }
+    await Deno.writeTextFile(`${temp.path}/${Bucket}/a`, "one");
     const [program, client] = await start(temp.path);
     await using _program = program;
     using _client = client;
-    await put(client, "a", "one");
-    assertEquals((await program.stop()).code, 0);
-  }
-  await Deno.writeTextFile(`${temp.path}/${Bucket}/a`, "one");
-  const [program, client] = await start(temp.path);
-  await using _program = program;
-  using _client = client;
-  assertEquals((await get(client, "a"))[0], "one");
-});
+    assertEquals((await get(client, "a"))[0], "one");
+  },
+);
 
 /** Copies a tree as `cp -r` does, without preserving mtimes. */
 async function copyTree(from: string, to: string): Promise<void> {

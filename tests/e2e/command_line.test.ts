@@ -1,6 +1,7 @@
 /** Tests the output and exit codes for help, version and command-line errors. */
 
 import { assertEquals, assertMatch } from "@std/assert";
+import { systemReason } from "../../src/base/start_error.ts";
 import { runProgram } from "../support/program.ts";
 import { TempDir } from "../support/temp_dir.ts";
 
@@ -59,6 +60,7 @@ Deno.test("a startup failure prints one error line and exits with 1", async () =
   await Deno.writeTextFile(`${path}/file`, "not a folder, not a certificate");
   using taken = Deno.listen({ hostname: "127.0.0.1", port: 0 });
   const { port } = taken.addr;
+  const missing = await Deno.stat(`${path}/none`).catch((error) => error);
   const usual = [`--data-dir=${path}/data`, "--host=127.0.0.1"];
   const cases: readonly (readonly [words: readonly string[], line: string])[] = [
     [[...usual, `--port=${port}`], `port ${port} on 127.0.0.1 is taken by another program`],
@@ -68,7 +70,7 @@ Deno.test("a startup failure prints one error line and exits with 1", async () =
     ],
     [
       [...usual, "--port=0", `--tls-cert=${path}/none`, `--tls-key=${path}/file`],
-      `the TLS certificate ${path}/none can't be read: No such file or directory`,
+      `the TLS certificate ${path}/none can't be read: ${systemReason(missing)}`,
     ],
     [
       [...usual, "--port=0", `--tls-cert=${path}/file`, `--tls-key=${path}/file`],

@@ -17,6 +17,7 @@ import { globSync } from "node:fs";
 import { AwsClient } from "../support/aws_client.ts";
 import { md5, patternBytes } from "../support/bytes.ts";
 import { flipByte } from "../support/flip_byte.ts";
+import { POSIX_ONLY } from "../support/platform.ts";
 import { Program, runProgram, spawnProgram } from "../support/program.ts";
 import { TempDir } from "../support/temp_dir.ts";
 import { until } from "../support/until.ts";
@@ -69,36 +70,40 @@ Deno.test("check finds corrupt content, and passes once a good copy is restored"
   assertEquals(await check(), { code: 0, stdout: SOUND, stderr: "" });
 });
 
-Deno.test("check runs while the server is running, and resumes after an interruption", async () => {
-  await using temp = await TempDir.make();
-  await using program = await Program.start({ dataDir: temp.path, flags: ["--buckets=stuff"] });
-  using client = new AwsClient(program);
-  // At the rate below, the check takes 30 seconds, so it can be interrupted even on a busy machine.
-  const large = new Uint8Array(30_000_000);
-  for (const [Key, Body] of Object.entries({ ...BODIES, large })) {
-    await client.send(new PutObjectCommand({ Bucket: "stuff", Key, Body }));
-  }
-  const sound =
-    "checked 4 objects of 33000010 bytes in 1 bucket: no problems \\(4 verified, .*\\)\n";
-  const state = `${temp.path}/state.json`;
-  const words = ["check", `--data-dir=${temp.path}`, `--check-state=${state}`];
-  const child = spawnProgram([...words, "--check-rate=1"]);
-  await until(() => exists(state), "the check to note how far it is");
-  child.kill("SIGINT");
-  const { code, stdout } = await child.output();
-  const told = new TextDecoder().decode(stdout);
-  assertEquals(code, 1);
-  assertMatch(
-    told,
-    /^interrupted \(so far \d verified, .* 0 failed\): the next check resumes here\n$/,
-  );
-  const resumed = await runProgram(words);
-  assertEquals([resumed.code, resumed.stderr], [0, ""]);
-  assertMatch(resumed.stdout, new RegExp(`^resuming the check that began at .*\\n${sound}$`));
-  assertEquals(await exists(state), false);
-  const json = await runProgram([...words, "--json"]);
-  assertEquals([json.code, JSON.parse(json.stdout).summary.objects], [0, 4]);
-});
+Deno.test(
+  "check runs while the server is running, and resumes after an interruption",
+  POSIX_ONLY,
+  async () => {
+    await using temp = await TempDir.make();
+    await using program = await Program.start({ dataDir: temp.path, flags: ["--buckets=stuff"] });
+    using client = new AwsClient(program);
+    // At the rate below, the check takes 30 seconds, so it can be interrupted even on a busy machine.
+    const large = new Uint8Array(30_000_000);
+    for (const [Key, Body] of Object.entries({ ...BODIES, large })) {
+      await client.send(new PutObjectCommand({ Bucket: "stuff", Key, Body }));
+    }
+    const sound =
+      "checked 4 objects of 33000010 bytes in 1 bucket: no problems \\(4 verified, .*\\)\n";
+    const state = `${temp.path}/state.json`;
+    const words = ["check", `--data-dir=${temp.path}`, `--check-state=${state}`];
+    const child = spawnProgram([...words, "--check-rate=1"]);
+    await until(() => exists(state), "the check to note how far it is");
+    child.kill("SIGINT");
+    const { code, stdout } = await child.output();
+    const told = new TextDecoder().decode(stdout);
+    assertEquals(code, 1);
+    assertMatch(
+      told,
+      /^interrupted \(so far \d verified, .* 0 failed\): the next check resumes here\n$/,
+    );
+    const resumed = await runProgram(words);
+    assertEquals([resumed.code, resumed.stderr], [0, ""]);
+    assertMatch(resumed.stdout, new RegExp(`^resuming the check that began at .*\\n${sound}$`));
+    assertEquals(await exists(state), false);
+    const json = await runProgram([...words, "--json"]);
+    assertEquals([json.code, JSON.parse(json.stdout).summary.objects], [0, 4]);
+  },
+);
 
 Deno.test("check rejects a directory that is not a data directory, and creates nothing", async () => {
   await using temp = await TempDir.make();

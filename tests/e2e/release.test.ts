@@ -67,7 +67,7 @@ Deno.test("actionlint accepts the workflows", { ignore: !actionlint }, async () 
 
 Deno.test("shellcheck accepts the scripts", { ignore: !shellcheck }, async () => {
   const files = "scripts/release/*.sh scripts/start_action.sh scripts/appliance/install.sh";
-  await runTool(BASH, ["-c", `shellcheck ${files} .ci/{run,soak,newcomer}`], {
+  await runTool(BASH, ["-c", `shellcheck ${files} .ci/{run,soak,newcomer,wine}`], {
     cwd: ROOT,
   });
 });
@@ -80,7 +80,10 @@ Deno.test("the release smoke-tests every target, with the Deno version of CI", a
   assertStringIncludes(workflow, `DENO_VERSION: ${version}\n`);
   const pins = (await read("pyproject.toml")).match(/(?<="deno==)[^"]+/g);
   assertEquals(pins, [version, version]);
-  assertStringIncludes(await read("scripts/start_action.sh"), `deno_version=${version}\n`);
+  assertStringIncludes(await read(".github/workflows/ci.yml"), `deno-version: ${version}\n`);
+  for (const script of ["scripts/start_action.sh", ".ci/wine"]) {
+    assertStringIncludes(await read(script), `deno_version=${version}\n`);
+  }
   assertStringIncludes(await read("scripts/appliance/Dockerfile"), `denoland/deno:${version} `);
 });
 
