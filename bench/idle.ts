@@ -25,8 +25,14 @@ interface Sample {
   readonly anonymousMb: number;
 }
 
-function denoCommand(path: string): string[] {
-  return [Deno.execPath(), "run", ...DENO_FLAGS, fileURLToPath(new URL(path, import.meta.url))];
+function denoCommand(path: string, ...flags: string[]): string[] {
+  return [
+    Deno.execPath(),
+    "run",
+    ...DENO_FLAGS,
+    ...flags,
+    fileURLToPath(new URL(path, import.meta.url)),
+  ];
 }
 
 async function measure(server: Peer, idleMs: number): Promise<Sample> {
@@ -46,7 +52,10 @@ if (!(Number.isInteger(rounds) && rounds > 0 && idleSeconds >= 0)) {
   throw new RangeError("--rounds must be a positive integer, and --idle a number of seconds");
 }
 const servers: Peer[] = [
-  { name: "bare", start: (dir) => startZs3("bare", denoCommand("speed/bare.js"), dir) },
+  {
+    name: "bare",
+    start: (dir) => startZs3("bare", denoCommand("speed/bare.js", "--no-config"), dir),
+  },
   ...await findServers(["zs3"], flags.zs3?.split(" ") ?? denoCommand("../main.ts"), undefined),
   ...await findPeers("auto"),
 ];
