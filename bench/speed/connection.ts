@@ -4,9 +4,10 @@
  */
 
 import type { Draft, Endpoint } from "./requests.ts";
-import { NO_PAYLOAD, signHead } from "./requests.ts";
+import { NO_PAYLOAD, signHead, signWhole } from "./requests.ts";
 
 const READ_BYTES = 64 * 1024;
+const JOINED_BYTES_MAX = 64 * 1024;
 
 export class Connection implements Disposable {
   readonly #conn: Deno.Conn;
@@ -33,8 +34,12 @@ export class Connection implements Disposable {
    */
   async ask(draft: Draft): Promise<string> {
     const { bytes } = draft.payload ?? NO_PAYLOAD;
-    await this.#write(signHead(draft, this.#addressee));
-    await this.#write(bytes);
+    // Nagle's algorithm would hold back a small second write until the delayed ACK, for 40 ms.
+    if (bytes.length <= JOINED_BYTES_MAX) await this.#write(signWhole(draft, this.#addressee));
+    else {
+      await this.#write(signHead(draft, this.#addressee));
+      await this.#write(bytes);
+    }
     const reply = await this.#read();
     if (/^HTTP\/1\.1 2/.test(reply)) return reply;
     throw new Error(`${draft.method} ${draft.path} failed: ${reply.slice(0, 1000)}`);
