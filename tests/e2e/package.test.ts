@@ -122,7 +122,7 @@ for (
     await run(project, `npm install ${flags} "$1" ${SDK}`, `git+file://${clone}`);
     assertEquals(existsSync(`${project.cwd}/node_modules/zs3/dist/npm`), isBuilt);
     await checkWithNpm(project);
-  });
+  }, IS_EXHAUSTIVE || programs === NPM_10);
 }
 
 testRebuild("npm needs --install-links for --global and git", OWN_NPM, async (project, clone) => {
@@ -146,9 +146,9 @@ testRebuild("deno task install works", { deno: DENO }, async (project, clone) =>
   await checkCommand([`${root}/bin/zs3`], project);
 });
 
-/** Tests a route that builds the program again, which only the soak tier has time for. */
-function testRebuild(name, programs, fn) {
-  if (!IS_EXHAUSTIVE) return;
+/** Tests a route that builds the program again. By default, only the soak tier runs it. */
+function testRebuild(name, programs, fn, isRun = IS_EXHAUSTIVE) {
+  if (!isRun) return;
   const withGit = { ...programs, git: GIT };
   Deno.test(name, { ignore: !isInstalled(withGit) }, async () => {
     await using temp = await TempDir.make();
