@@ -33,7 +33,7 @@ const ROOM_POLL_MS = 100;
 const OBJECT_OVERHEAD_BYTES = 2 * KiB; // the average unused part of a file's last block
 const IDLE_RETRY_MS = 3_600_000; // the pause before skipped keys are examined without a writer
 
-export interface CacheOptions extends Omit<EvictionOptions, "table"> {
+export interface CacheOptions extends Omit<EvictionOptions, "table" | "onQuota"> {
   readonly tablePath: string;
   /** The file in which release 0.3.0 saved the read times. */
   readonly savedReadsPath: string;
@@ -65,6 +65,8 @@ export class Cache implements Evictable, Disposable {
   /** The batch that makes room. It resolves to its revision if it found nothing to evict. */
   #batch: Promise<number | undefined> | undefined;
   #isTrimming = false;
+  /** Whether the bucket is still a cache. The job closes a former cache only at its next run. */
+  #isCache = true;
   /** The last write that was refused because eviction has to wait for replication. */
   #refused: { readonly bytes: number; readonly reason: string } | undefined;
 
@@ -72,7 +74,8 @@ export class Cache implements Evictable, Disposable {
     this.#options = options;
     this.quota = quota;
     this.table = new UseTable({ path: options.tablePath, onFault: options.onFault });
-    this.#eviction = new Eviction({ ...options, table: this.table });
+    const onQuota = (stored: Quota | undefined) => this.noteQuota(stored);
+    this.#eviction = new Eviction({ ...options, table: this.table, onQuota });
   }
 
   get bucket(): string {
@@ -95,6 +98,12 @@ export class Cache implements Evictable, Disposable {
   findOldestMs(): number {
     const [oldest] = this.table.oldest(this.#eviction.skipped?.last);
     return oldest?.usedMs ?? Number.MAX_SAFE_INTEGER;
+  }
+
+  /** Records the bucket's quota. Evictions in progress follow it, and end unless it evicts. */
+  noteQuota(quota: Quota | undefined): void {
+    this.#isCache = quota?.whenFull === "evict";
+    if (quota?.whenFull === "evict") this.quota = quota;
   }
 
   noteChange(change: KeyChange): void {
@@ -123,7 +132,7 @@ export class Cache implements Evictable, Disposable {
     const { counts } = this.#eviction;
     const measure = () => this.freedBytes + counts.evictedObjects * OBJECT_OVERHEAD_BYTES;
     const before = measure();
-    const goal = { findBytes: () => bytes - (measure() - before) };
+    const goal = { findBytes: () => this.#isCache ? bytes - (measure() - before) : 0 };
     await this.#evictAll(goal);
     // The objects of a new cache may not have been listed yet.
     while (goal.findBytes() > 0 && this.#scanning !== undefined && !this.table.totals.isCounted) {
@@ -140,7 +149,8 @@ export class Cache implements Evictable, Disposable {
     if (unusedMs !== undefined) {
       const expiresBeforeMs = this.#options.clock.now() - unusedMs;
       const retryMs = Math.min(unusedMs, IDLE_RETRY_MS);
-      await this.#evictAll({ findBytes: () => Infinity, expiresBeforeMs, retryMs });
+      const findBytes = () => this.#isCache && this.quota.unusedMs === unusedMs ? Infinity : 0;
+      await this.#evictAll({ findBytes, expiresBeforeMs, retryMs });
     }
     if (this.#needsTrim()) await this.#trim(IDLE_RETRY_MS);
   }
@@ -211,7 +221,10 @@ export class Cache implements Evictable, Disposable {
 
   /** Evicts until `bytes` fit below `limit`, and adds them to the reserved bytes. */
   async #take(bytes: number, limit: number): Promise<void> {
-    const isFull = () => this.#isEnforced() && this.bytes + this.#reservedBytes + bytes > limit;
+    // If the quota is raised during the wait, eviction stops before it reaches `limit`.
+    const isFull = () =>
+      this.#isEnforced() &&
+      this.bytes + this.#reservedBytes + bytes > Math.max(limit, this.quota.bytes);
     if (bytes > 0 && isFull()) {
       const { timers } = this.#options;
       const arrivedMs = timers.elapsed();
@@ -276,9 +289,9 @@ export class Cache implements Evictable, Disposable {
     while (goal.findBytes() > 0 && await this.#eviction.runBatch(goal));
   }
 
-  /** Returns whether the table knows which objects are the oldest. */
+  /** Returns whether the bucket is a cache whose table knows which objects are the oldest. */
   #isEnforced(): boolean {
-    return this.table.totals.isCounted && !this.#closing.signal.aborted;
+    return this.#isCache && this.table.totals.isCounted && !this.#closing.signal.aborted;
   }
 
   #needsTrim(): boolean {
@@ -295,6 +308,7 @@ export class Cache implements Evictable, Disposable {
 
   /** Returns the bytes above the low mark, including those of the writes in flight. */
   #findExcess(): number {
+    if (!this.#isCache) return 0;
     const slackBytes = Math.min(this.quota.bytes * SLACK_SHARE, SLACK_BYTES_MAX);
     const lowMark = highMark(this.quota) - slackBytes;
     return this.bytes + this.#reservedBytes + this.#waitingBytes - lowMark;

@@ -12,6 +12,7 @@ import { S3Error } from "../../base/errors.ts";
 import { allVersions, infoOf } from "../../store/all_versions.ts";
 import { findObject } from "../../store/find_object.ts";
 import type { ListedVersionEntry, ObjectStore } from "../../store/object_store.ts";
+import { findQuota, type Quota } from "../../store/quota.ts";
 import { NULL_VERSION } from "../../store/version_id.ts";
 import { BEING_COPIED, COPY_CHECK_BATCH, type CopyGuard } from "../replication/copy_guard.ts";
 import { sizeOf } from "./bucket_size.ts";
@@ -38,6 +39,8 @@ export interface EvictionOptions {
   readonly copies?: Pick<CopyGuard, "open"> | undefined;
   /** Returns the time of each key's last use on the other nodes, or 0 if it is unknown. */
   readonly findPeerUses: (keys: readonly string[]) => Promise<readonly number[]>;
+  /** Receives the bucket's stored quota before each batch is deleted, so that goals can follow it. */
+  readonly onQuota: (quota: Quota | undefined) => void;
 }
 
 export interface Goal {
@@ -152,12 +155,13 @@ export class Eviction {
 
   /** Finds the versions of the keys, and corrects the entries that prove to be out of date. */
   async #confirm(uses: readonly Use[], kept: Map<Use, Kept>): Promise<Candidate[]> {
-    const { store, bucket, table, findPeerUses } = this.#options;
+    const { store, bucket, table, findPeerUses, onQuota } = this.#options;
     const [found, peerUses] = await Promise.all([
       store.findBucket(bucket),
       findPeerUses(uses.map(({ key }) => key)),
     ]);
     if (found === undefined) throw new S3Error("NoSuchBucket");
+    onQuota(findQuota(found.settings));
     const confirm = async (use: Use, peerUsedMs: number): Promise<Candidate[]> => {
       const { key } = use;
       const [newest, ...noncurrent] = await this.#findVersions(key, found.versioning !== undefined);

@@ -168,7 +168,7 @@ export class Quotas implements QuotaTracker, AsyncDisposable {
   #openCache(bucket: string, quota: Quota): Cache {
     const known = this.#caches.get(bucket);
     const cache = known ?? this.#createCache(bucket, quota);
-    cache.quota = quota;
+    cache.noteQuota(quota);
     if (known !== undefined) return cache;
     this.#caches.set(bucket, cache);
     this.#background.run("listing a cache", () => cache.scan());

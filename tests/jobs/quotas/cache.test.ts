@@ -4,6 +4,7 @@ import { assert, assertEquals, assertRejects } from "@std/assert";
 import { Buffer } from "node:buffer";
 import { systemTimers } from "../../../src/base/async/timers.ts";
 import { silentLog } from "../../../src/base/log.ts";
+import { evictOldest } from "../../../src/jobs/quotas/disk_room.ts";
 import { Quotas } from "../../../src/jobs/quotas/quotas.ts";
 import { allVersions, infoOf } from "../../../src/store/all_versions.ts";
 import { patternBytes } from "../../support/bytes.ts";
@@ -23,11 +24,14 @@ async function openCache(quota: object, init = {}, timers = systemTimers) {
   const folder = `${local.dataDir}/.index/reads`;
   // Reads are stamped later than all writes, which carry the store's real time.
   const time = { nowMs: Date.now() + HOUR_MS };
-  const options = { store, folder, timers, log: silentLog, clock: { now: () => time.nowMs } };
+  const room = { listCaches: () => [], findCapacity() {} };
+  const clock = { now: () => time.nowMs };
+  const options = { store, folder, timers, log: silentLog, clock, room };
   const cache = {
     ...local,
     time,
     folder,
+    room,
     quotas: undefined,
     async restart(meanwhile = async () => {}) {
       await cache.quotas?.[Symbol.asyncDispose]();
@@ -38,6 +42,15 @@ async function openCache(quota: object, init = {}, timers = systemTimers) {
       store.updateBucket(bucket, {
         settings: { quota: JSON.stringify({ whenFull: "evict", ...quota }) },
       }),
+    /** Runs `change` after an eviction has selected its keys, and before it looks up the bucket. */
+    beforeNextBatch(change: () => Promise<unknown>) {
+      const { findBucket } = store;
+      store.findBucket = async (name) => {
+        store.findBucket = findBucket;
+        await change();
+        return await store.findBucket(name);
+      };
+    },
     read(key: string) {
       time.nowMs++;
       return store.head({ bucket, key });
@@ -203,4 +216,44 @@ Deno.test("the table is deleted when the bucket stops being a cache", async () =
   await cache.restart(() => cache.limit({ bytes: 100, whenFull: "refuse" }));
   await runJob(cache.quotas, cache.store);
   assertEquals([cache.describe(), [...Deno.readDirSync(cache.folder)]], [undefined, []]);
+});
+
+Deno.test("a bucket that has stopped being a cache does not give way on a full disk", async () => {
+  await using cache = await openCache({ bytes: 100 });
+  for (const key of "ab") await cache.put(key, TEN);
+  await cache.store.updateBucket(cache.bucket, { settings: { quota: null } });
+  assertEquals(await evictOldest(cache.room.listCaches(), MiB), 0);
+  assertEquals(await cache.keys(), ["a", "b"]);
+  await cache.limit({ bytes: 100 });
+  await cache.maintain();
+  await evictOldest(cache.room.listCaches(), MiB);
+  assertEquals(await cache.keys(), []);
+});
+
+for (const mistake of [{ bytes: 1 }, { bytes: 100, unusedMs: 1 }]) {
+  for (const correction of [{ bytes: 100 }, { bytes: 1, whenFull: "refuse" }]) {
+    const change = `${JSON.stringify(mistake)} becomes ${JSON.stringify(correction)}`;
+    Deno.test(`an eviction in progress ends when ${change}`, async () => {
+      await using cache = await openCache({ bytes: 100 });
+      for (const key of "ab") await cache.put(key, TEN);
+      await cache.limit(mistake);
+      cache.beforeNextBatch(() => cache.limit(correction));
+      await cache.maintain();
+      assertEquals(await cache.keys(), ["a", "b"]);
+    });
+  }
+}
+
+Deno.test("a writer that waits for eviction proceeds when the quota is raised", async () => {
+  // A writer that spins would block the event loop. With this clock, it gets SlowDown instead.
+  let elapsedMs = 0;
+  const timers = { ...systemTimers, elapsed: () => elapsedMs += 10 };
+  await using cache = await openCache({ bytes: 20 }, {}, timers);
+  for (const key of "ab") await cache.put(key, TEN);
+  cache.beforeNextBatch(async () => {
+    await cache.limit({ bytes: 100 });
+    await cache.put("c", TEN);
+  });
+  await cache.put("d", TEN);
+  assertEquals(await cache.keys(), ["a", "b", "c", "d"]);
 });
