@@ -32,9 +32,11 @@ export function deriveScryptKey(secret: string, salt: string, length: number): P
  */
 async function deriveInWasm(
   password: string,
-  salt: string,
+  saltText: string,
   hashLength: number,
 ): Promise<Uint8Array> {
+  // Given a string with non-ASCII characters as the salt, hash-wasm derives a wrong key.
+  const salt = new TextEncoder().encode(saltText);
   const cost = { costFactor: COST.N, blockSize: COST.r, parallelism: COST.p };
   const key = await wasmScrypt({ password, salt, hashLength, ...cost, outputType: "binary" });
   // Each call has a memory of its own, which must be released before the next one starts.

@@ -22,3 +22,9 @@ Deno.test("scrypt derives the same keys if memory is tight, and then releases it
   assertEquals(await deriveAll(), native);
   assert(getHeapStatistics().external_memory < before + 32 * MiB);
 });
+
+Deno.test("scrypt encodes a salt in the same way if memory is tight", async () => {
+  const native = await deriveScryptKey("secret", "sält", 32);
+  using _budget = useMemoryBudget(TIGHT_BUDGET_BYTES);
+  assertEquals((await deriveScryptKey("secret", "sält", 32)).toHex(), native.toHex());
+});
