@@ -19,8 +19,6 @@ export async function writeResponse(
   outgoing: ServerResponse,
   { completed, onLength }: ResponseOptions,
 ): Promise<void> {
-  outgoing.statusCode = response.status;
-  for (const [name, value] of listHeaders(response)) outgoing.appendHeader(name, value);
   const end = (bytes?: Uint8Array) => {
     onLength(bytes?.length ?? 0);
     outgoing.end(bytes);
@@ -28,22 +26,22 @@ export async function writeResponse(
   const length = response.headers.get("content-length");
   const isHead = outgoing.req.method === "HEAD";
   const content = isHead ? undefined : findContent(response);
-  if (content !== undefined) {
-    requireLength(length, content.length);
-    return end(content);
-  }
-
-  const reader = response.body?.getReader();
-  if (reader === undefined) return end();
+  const reader = content === undefined ? response.body?.getReader() : undefined;
   let onDrain = () => {};
   let isClosed = false;
-  void completed.then(() => {
-    isClosed = true;
-    onDrain();
-    // A body that has failed rejects again here. Its error has been reported already.
-    reader.cancel().catch(() => {});
-  });
-  if (isHead) return end();
+  // This precedes the headers, so that the body is also released if one of them is refused.
+  if (reader !== undefined) {
+    void completed.then(() => {
+      isClosed = true;
+      onDrain();
+      // A body that has failed rejects again here. Its error has been reported already.
+      reader.cancel().catch(() => {});
+    });
+  }
+  outgoing.statusCode = response.status;
+  for (const [name, value] of listHeaders(response)) outgoing.appendHeader(name, value);
+  if (content !== undefined) requireLength(length, content.length);
+  if (reader === undefined || isHead) return end(content);
 
   const isReused = length !== null && recycleChunks(response, "reuse");
   let next = reader.read();
