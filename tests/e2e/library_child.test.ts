@@ -44,3 +44,14 @@ Deno.test("calls fail if the child ends, and close still resolves", async () => 
   await assertRejects(() => s3.requests(), Error, "exit code 3");
   await assertRejects(() => s3.reset(), Error, "exit code 3");
 });
+
+Deno.test({
+  name: "the child has no home directory, whose .npmrc could stop Deno",
+  ignore: Deno.build.os === "windows",
+  async fn() {
+    const script = `import { existsSync } from "node:fs"; import { homedir } from "node:os";
+      console.log(JSON.stringify({ error: "home exists: " + existsSync(homedir()) }));`;
+    const start = () => startChildServer(Deno.execPath(), ["eval", script + NEVER_ENDS], {});
+    await assertRejects(start, Error, "home exists: false");
+  },
+});

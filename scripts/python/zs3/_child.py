@@ -26,12 +26,13 @@ INHERITED = {
     name: os.environ[name]
     for name in (
         *("PATH", "SYSTEMROOT", "TZ", "LD_LIBRARY_PATH", "NIX_LD", "NIX_LD_LIBRARY_PATH"),
-        *("HOME", "USERPROFILE", "LOCALAPPDATA", "XDG_CACHE_HOME", "DENO_DIR"),
+        *("USERPROFILE", "LOCALAPPDATA", "XDG_CACHE_HOME", "DENO_DIR"),
         *("TMPDIR", "TEMP", "TMP"),
         *("DENO_CERT", "DENO_TLS_CA_STORE", "SSL_CERT_DIR", "SSL_CERT_FILE"),
     )
     if name in os.environ
 }
+HOME = os.environ.get("HOME", "/dev/null")
 
 # The open pipes to all children. This set also keeps a server running that has no other reference.
 _pipes: set[FileIO] = set()
@@ -103,14 +104,22 @@ def _spawn() -> Popen[bytes]:
         detached = {"creationflags": subprocess.CREATE_NO_WINDOW}
     else:
         detached = {"start_new_session": True}
+    deno = locate_deno()
     return Popen(
-        [locate_deno(), *DENO_RUN, "-A", str(PACKAGE / "child.js")],
+        [deno, *DENO_RUN, "-A", str(PACKAGE / "child.js")],
         bufsize=0,
         stdin=PIPE,
         stdout=PIPE,
-        env={**INHERITED, "DENO_NO_UPDATE_CHECK": "1", "NO_COLOR": "1"},
+        env={**_home_variables(deno), **INHERITED, "DENO_NO_UPDATE_CHECK": "1", "NO_COLOR": "1"},
         **detached,
     )
+
+
+def _home_variables(deno: str) -> dict[str, str]:
+    """Hides `~/.npmrc` from Deno, as `childEnvironment` in child_process.ts does."""
+    caches = "Library/Caches" if sys.platform == "darwin" else ".cache"
+    variables = {"HOME": f"{deno}.no-home", "XDG_CACHE_HOME": f"{HOME}/{caches}"}
+    return {} if sys.platform == "win32" else variables
 
 
 def _close_pipes() -> None:

@@ -90,7 +90,7 @@ export async function startChildServer(
 function spawnChild(deno: string, args: readonly string[]): Child {
   const child = spawn(deno, args, {
     stdio: ["pipe", "pipe", "inherit"],
-    env: childEnvironment(),
+    env: childEnvironment(deno),
     detached: true, // Ctrl-C must not kill the child before it has cleaned up.
     windowsHide: true,
   });
@@ -135,14 +135,18 @@ function spawnChild(deno: string, args: readonly string[]): Child {
   };
 }
 
-function childEnvironment(): Record<string, string | undefined> {
+function childEnvironment(deno: string): Record<string, string | undefined> {
   const inherited = Object.entries(process.env)
     .filter(([name]) => INHERITED.some((pattern) => pattern.test(name)));
-  // HOME is withheld, because Deno stops if it cannot read `.npmrc` there. A container's user may
-  // have no other home, and Deno needs a path for its cache, although not a writable one.
-  const home = process.env["HOME"] ?? "/dev/null";
-  const cache = process.platform === "linux" ? { XDG_CACHE_HOME: `${home}/.cache` } : {};
-  return { ...cache, ...Object.fromEntries(inherited), DENO_NO_UPDATE_CHECK: "1" };
+  // Deno stops if `~/.npmrc` is unreadable, or takes a registry's URL from a variable that is not
+  // inherited. Without HOME it would use the user database, so HOME names a missing directory.
+  // Deno also needs a path for its cache, although not a writable one.
+  const caches = process.platform === "darwin" ? "Library/Caches" : ".cache";
+  const home = process.platform === "win32" ? {} : {
+    HOME: `${deno}.no-home`,
+    XDG_CACHE_HOME: `${process.env["HOME"] ?? "/dev/null"}/${caches}`,
+  };
+  return { ...home, ...Object.fromEntries(inherited), DENO_NO_UPDATE_CHECK: "1" };
 }
 
 function onLines(stream: childProcess.ChildProcess["stdout"], take: (line: string) => void): void {

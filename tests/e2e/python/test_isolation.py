@@ -3,6 +3,8 @@
 import io
 import os
 import socket
+import subprocess
+import sys
 from datetime import datetime, timezone
 from unittest import mock
 
@@ -47,6 +49,13 @@ def test_variables_and_project_files_are_ignored(tmp_path, monkeypatch):
         }
         with mock.patch.dict(os.environ, variables, clear=True), start_server() as zs3:
             check_round_trip(zs3)
+
+
+def test_the_users_npmrc_is_ignored(tmp_path):
+    (tmp_path / ".npmrc").write_text("registry=${REGISTRY}")
+    variables = {**os.environ, "HOME": str(tmp_path), "REGISTRY": "http://127.0.0.1/"}
+    script = "import zs3; zs3.start_server().close()"
+    subprocess.run([sys.executable, "-c", script], env=variables, check=True, timeout=120)
 
 
 def test_moto_and_mocks_of_the_standard_library_do_not_intercept():
