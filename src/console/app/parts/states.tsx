@@ -52,3 +52,14 @@ export function lazy<Props extends object>(
     return <Failure error={message} onRetry={() => location.reload()} />;
   };
 }
+
+/** Replaces a screen that needs the permission to read the server's reports. */
+export function ServerInfoRefused() {
+  return (
+    <Empty icon="lock" title="For administrators">
+      <p>
+        Sign in as an administrator, or ask for a policy that allows <code>admin:ServerInfo</code>.
+      </p>
+    </Empty>
+  );
+}

@@ -7,7 +7,7 @@ import { hasCode, messageOf } from "../../api/server_error.ts";
 import { useClient } from "../../parts/client_context.ts";
 import { formatBytes, formatCount } from "../../parts/format.ts";
 import { linkTo } from "../../parts/route.ts";
-import { Empty, Failure, Loading } from "../../parts/states.tsx";
+import { Empty, Failure, Loading, ServerInfoRefused } from "../../parts/states.tsx";
 import { isRefusal, usePolling } from "../../parts/use_polling.ts";
 import { withLocalTimes } from "../status/time.tsx";
 
@@ -27,16 +27,7 @@ export function CacheReport({ bucket, header, children }: CacheReportProps) {
     (signal) => readCacheStats(client, bucket, signal),
     EVERY_MS,
   );
-  if (isRefusal(error)) {
-    return (
-      <Empty icon="lock" title="For administrators">
-        <p>
-          Sign in as an administrator, or ask for a policy that allows{" "}
-          <code>admin:ServerInfo</code>.
-        </p>
-      </Empty>
-    );
-  }
+  if (isRefusal(error)) return <ServerInfoRefused />;
   if (hasCode(error, "NoSuchBucket")) {
     return (
       <Empty icon="cache" title="This cache does not exist">

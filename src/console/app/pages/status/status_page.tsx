@@ -6,7 +6,7 @@ import { messageOf } from "../../api/server_error.ts";
 import { useClient } from "../../parts/client_context.ts";
 import { counted, formatBytes, formatCount } from "../../parts/format.ts";
 import { Icon } from "../../parts/icon.tsx";
-import { Empty, Failure, Loading } from "../../parts/states.tsx";
+import { Failure, Loading, ServerInfoRefused } from "../../parts/states.tsx";
 import { Chart } from "./chart.tsx";
 import { Jobs, Scrub } from "./jobs.tsx";
 import { LogTable } from "./log_table.tsx";
@@ -22,16 +22,7 @@ export function StatusPage() {
     (signal) => readStatus(client, signal),
     EVERY_MS,
   );
-  if (isRefusal(error)) {
-    return (
-      <Empty icon="lock" title="For administrators">
-        <p>
-          Sign in as an administrator, or ask for a policy that allows{" "}
-          <code>admin:ServerInfo</code>.
-        </p>
-      </Empty>
-    );
-  }
+  if (isRefusal(error)) return <ServerInfoRefused />;
   if (status === undefined) {
     return error === undefined ? <Loading /> : <Failure error={error} onRetry={reload} />;
   }
