@@ -7,7 +7,8 @@ import { KeyedQueue } from "../async/keyed_queue.ts";
 import { collectGarbage } from "../collect_garbage.ts";
 import { isMemoryTight } from "../memory.ts";
 
-const COST = { N: 2 ** 14, r: 8, p: 1 } as const;
+/** The cost parameters. Stored data and the peer protocol depend on them. */
+export const SCRYPT_COST = { N: 2 ** 14, r: 8, p: 1 } as const;
 
 const derivations = new KeyedQueue();
 
@@ -19,7 +20,7 @@ export function deriveScryptKey(secret: string, salt: string, length: number): P
       secret,
       salt,
       length,
-      COST,
+      SCRYPT_COST,
       (error, key) => error === null ? resolve(key) : reject(error),
     )
   );
@@ -37,7 +38,7 @@ async function deriveInWasm(
 ): Promise<Uint8Array> {
   // Given a string with non-ASCII characters as the salt, hash-wasm derives a wrong key.
   const salt = new TextEncoder().encode(saltText);
-  const cost = { costFactor: COST.N, blockSize: COST.r, parallelism: COST.p };
+  const cost = { costFactor: SCRYPT_COST.N, blockSize: SCRYPT_COST.r, parallelism: SCRYPT_COST.p };
   const key = await wasmScrypt({ password, salt, hashLength, ...cost, outputType: "binary" });
   // Each call has a memory of its own, which must be released before the next one starts.
   await nextTurn();

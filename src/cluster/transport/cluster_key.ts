@@ -1,6 +1,7 @@
 /** Derives the key that all nodes of a cluster share. */
 
 import { scryptSync } from "node:crypto";
+import { SCRYPT_COST } from "../../base/hashes/scrypt.ts";
 import { ProofKey } from "./proof_key.ts";
 
 /** The shared secret of a cluster: either a dedicated secret or the root credentials. */
@@ -24,5 +25,5 @@ export function deriveClusterKey(from: ClusterSecret): ProofKey {
     ? JSON.stringify([from.secret])
     : JSON.stringify([from.accessKeyId, from.secretKey]);
   const salt = `zs3 cluster key from ${from.kind}`;
-  return new ProofKey(scryptSync(material, salt, KEY_BYTES, { N: 2 ** 14, r: 8, p: 1 }));
+  return new ProofKey(scryptSync(material, salt, KEY_BYTES, SCRYPT_COST));
 }
