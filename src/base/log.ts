@@ -63,7 +63,7 @@ export interface RequestRecord {
   readonly receivedBytes: number | undefined;
   /** The length of the response body, or undefined for a stream of unknown length. */
   readonly sentBytes: number | undefined;
-  /** Whether the response is a range that starts after the first byte, as in a parallel download. */
+  /** Whether the response is a range after the first byte, as in a parallel download. */
   readonly isLaterRange?: boolean;
   /** The time until the response headers were ready. It excludes sending the body. */
   readonly durationMs: number;

@@ -3,7 +3,7 @@
  * A figure that is unknown is null, never 0.
  */
 
-/** With `?bucket=NAME` the document has only that cache, and NoSuchBucket is returned without it. */
+/** `?bucket=NAME` selects one cache. If that cache does not exist, the error is NoSuchBucket. */
 export const CACHE_STATS_PATH = "/_zs3/cache-stats";
 
 export interface CacheStatsReport {

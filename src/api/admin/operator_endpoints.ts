@@ -51,7 +51,9 @@ export const OPERATOR_ENDPOINTS: ReadonlyMap<string, EndpointName> = new Map([
   ["/_zs3/scrub", "Scrub"],
 ]);
 
-/** Answers a request for one of OPERATOR_ENDPOINTS. Policies can grant only the reports and the log. */
+/**
+ * Answers a request for one of OPERATOR_ENDPOINTS. Policies can grant only the reports and the log.
+ */
 export async function answerOperator(
   view: OperatorView,
   services: Services,

@@ -68,8 +68,8 @@ export interface OpenFile extends Disposable {
 }
 
 /**
- * All paths are absolute, and separated by "/" on every system. A path is "missing" if it does not exist or if one of its parents is not
- * a directory.
+ * All paths are absolute, and separated by "/" on every system. A path is "missing" if it does not
+ * exist or if one of its parents is not a directory.
  */
 export interface Files {
   /**

@@ -245,7 +245,7 @@ export class Cache implements Evictable, Disposable {
     this.#reservedBytes += bytes;
   }
 
-  /** Waits if objects may become evictable soon. Throws XMinioAdminBucketQuotaExceeded otherwise. */
+  /** Waits if objects may become evictable soon, or throws XMinioAdminBucketQuotaExceeded. */
   async #waitOrRefuse(bytes: number, arrivedMs: number): Promise<void> {
     const { timers } = this.#options;
     const { skipped } = this.#eviction;

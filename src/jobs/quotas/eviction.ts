@@ -39,7 +39,7 @@ export interface EvictionOptions {
   readonly copies?: Pick<CopyGuard, "open"> | undefined;
   /** Returns the time of each key's last use on the other nodes, or 0 if it is unknown. */
   readonly findPeerUses: (keys: readonly string[]) => Promise<readonly number[]>;
-  /** Receives the bucket's stored quota before each batch is deleted, so that goals can follow it. */
+  /** Receives the bucket's stored quota before each batch, so that goals can follow it. */
   readonly onQuota: (quota: Quota | undefined) => void;
 }
 
@@ -107,7 +107,7 @@ export class Eviction {
     this.#skipped = undefined;
   }
 
-  /** Works on one batch. Returns false if the goal is not reached, and no key is left to examine. */
+  /** Runs one batch. Returns false if the goal is not reached and no key is left to examine. */
   async runBatch(goal: Goal): Promise<boolean> {
     using _turn = await this.#turn.acquire(1);
     const { table, timers } = this.#options;
@@ -166,20 +166,25 @@ export class Eviction {
       const { key } = use;
       const [newest, ...noncurrent] = await this.#findVersions(key, found.versioning !== undefined);
       if (!this.#isUnchanged(use)) return [];
-      if (newest === undefined) return table.set(key, undefined), [];
+      if (newest === undefined) {
+        table.set(key, undefined);
+        return [];
+      }
       const versions = [newest, ...noncurrent] as const;
       const usedMs = Math.max(use.usedMs, peerUsedMs, infoOf(newest).modifiedMs);
       const bytes = sizeOf(versions);
       if (usedMs === use.usedMs && bytes === use.bytes) return [{ use, versions }];
-      return table.set(key, { key, bytes, usedMs }), [];
+      table.set(key, { key, bytes, usedMs });
+      return [];
     };
     const candidates: Candidate[] = [];
     for (let at = 0; at < uses.length; at += LOOKUP_GROUP) {
       if (at > 0) await nextTurn();
       const group = uses.slice(at, at + LOOKUP_GROUP).map((use, index) =>
-        confirm(use, peerUses[at + index] ?? 0).catch((
-          error,
-        ) => (kept.set(use, { use, error }), []))
+        confirm(use, peerUses[at + index] ?? 0).catch((error) => {
+          kept.set(use, { use, error });
+          return [];
+        })
       );
       candidates.push(...(await Promise.all(group)).flat());
     }

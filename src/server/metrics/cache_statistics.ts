@@ -92,7 +92,7 @@ export class CacheStatistics {
     return await this.#queue.run("", () => this.#findCaches());
   }
 
-  /** Lists the caches. Returns undefined during an outage of the store, which the status reports. */
+  /** Lists the caches. Returns undefined during a store outage, which the status reports. */
   async #findCaches(): Promise<ReportedCache[] | undefined> {
     const { store, timers } = this.#options;
     const timeout = Promise.withResolvers<undefined>();

@@ -1,4 +1,4 @@
-/** Counts one thread's requests by access key and by bucket, until the main thread collects them. */
+/** Counts one thread's requests by access key and bucket, until the main thread collects them. */
 
 import type { AccessKeyStats } from "../../api/admin/cache_stats.ts";
 import { LIMITS } from "../../base/limits.ts";

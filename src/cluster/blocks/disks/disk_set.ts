@@ -162,7 +162,7 @@ export class DiskSet implements BlockStore {
     );
   }
 
-  /** The free space of the disks that accept new blocks, as last measured, or 0 if it is unknown. */
+  /** The last measured free space of the disks that accept new blocks, or 0 if it is unknown. */
   get freeBytes(): number {
     return sumFreeBytes(this.#disks.map(describeDisk)) ?? 0;
   }
