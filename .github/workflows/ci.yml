@@ -83,7 +83,7 @@ jobs:
           mkdir "Zoë's project"
           (cd "Zoë's clone" && npm pack --pack-destination ..)
           cd "Zoë's project"
-          npm init --yes
+          echo '{}' >package.json # `npm init` refuses the name of this folder.
           npm install ../zs3-*.tgz @aws-sdk/client-s3
           cp "../Zoë's clone/scripts/examples/with_node.mjs" .
           npx --no -- zs3 --version

@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { dirname, relative } from "node:path";
+import { dirname, relative } from "node:path/posix";
 import { fileURLToPath } from "node:url";
 import plugin from "../../scripts/lint/layers.ts";
 
