@@ -29,6 +29,7 @@ import { errorReply, toS3Error } from "./protocol/error_reply.ts";
 import { bucketOfHost, findWebsite } from "./s3/recognize.ts";
 import { sandboxForeignLink } from "./s3/web_pages.ts";
 import { serveWebsite } from "./s3/website/website.ts";
+import { isLocalBucketHost } from "./local_hosts.ts";
 import { isObjectRequest } from "./shared_paths.ts";
 import type { ServerOptions, ServerState } from "./server_state.ts";
 import { answerFolders } from "./console/folders.ts";
@@ -57,7 +58,13 @@ export function createServer(
   const forms = new UnsignedForms(requestsMax);
   const health = new HealthCheck(options.services.store);
   const state = { ...options, memory, users, forms, health };
-  return (request, info) => respond(state, request, info, nextId());
+  if (!options.hasLocalHosts) return (request, info) => respond(state, request, info, nextId());
+  const virtualHosted = { ...state, domains: [...state.domains, "localhost"] };
+  return async (request, info) => {
+    // If the lookup fails, so does the request's own, which reports the error.
+    const isBucket = await isLocalBucketHost(request, state.services.store).catch(() => true);
+    return await respond(isBucket ? virtualHosted : state, request, info, nextId());
+  };
 }
 
 /** Selects the API that answers. A `Response` is sent as it is, and is not logged. */

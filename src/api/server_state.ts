@@ -47,6 +47,8 @@ export interface ServerOptions {
   readonly isTls?: boolean;
   /** The domains for virtual-hosted-style requests, in lowercase and without a port. */
   readonly domains: readonly string[];
+  /** Whether `BUCKET.localhost` also addresses a bucket, as local_hosts.ts describes. */
+  readonly hasLocalHosts?: boolean | undefined;
   /** The domains under which `bucket.domain` serves a website, in lowercase and without a port. */
   readonly websiteDomains?: readonly string[];
 }

@@ -78,6 +78,7 @@ export function createConfiguredServer(
       signedRegion: config.region,
     },
     domains: config.domains,
+    hasLocalHosts: config.hasLocalHosts,
     websiteDomains: config.websiteDomains,
     requestsMax: config.requestsMax,
     ...bodyMemoryOptions(config),

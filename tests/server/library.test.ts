@@ -93,18 +93,44 @@ Deno.test("BUCKET.localhost addresses a bucket, unless a flag claims such names"
     ]
   ) {
     await using s3 = await startServer({ buckets: ["uploads"], flags });
-    const client = new AwsClient({ ...s3.clientConfig.credentials, service: "s3" });
-    const signed = await client.sign(`http://${host}${path}`, { method: "PUT" });
-    const headers = { ...Object.fromEntries(signed.headers), host, "content-length": 0 };
-    await new Promise((resolve, reject) => {
-      request(s3.url + path, { method: "PUT", headers, agent: false })
-        .on("response", (response) => response.resume()).on("close", resolve).on("error", reject)
-        .end();
-    });
-    const [{ operation, bucket, key, status }] = await s3.requests();
+    const { operation, bucket, key, status } = await sendToHost(s3, "PUT", host, path);
     assertEquals([operation, bucket, key, status], ["PutObject", "uploads", "photos", 200], host);
   }
 });
+
+Deno.test("NAME.localhost is a path-style endpoint unless it names a bucket", async () => {
+  await using s3 = await startServer();
+  for (
+    const [method, name, path, ...expected] of [
+      ["PUT", "minio", "/uploads", "CreateBucket", "uploads", 200],
+      ["PUT", "s3", "/uploads/a", "PutObject", "uploads", 200],
+      ["GET", "minio", "/uploads?list-type=2", "ListObjectsV2", "uploads", 200],
+      ["GET", "s3", "/?x-id=ListBuckets", "ListBuckets", undefined, 200],
+      ["GET", "minio", "/", "ListBuckets", undefined, 200],
+      ["GET", "s3", "/missing/a", "GetObject", "missing", 404],
+      ["PUT", "missing", "/photos?x-id=PutObject", "PutObject", "missing", 404],
+      ["GET", "missing", "/?list-type=2", "ListObjectsV2", "missing", 404],
+      ["PUT", "created", "/", "CreateBucket", "created", 200],
+      ["PUT", "created", "/uploads/a", "PutObject", "created", 200],
+    ]
+  ) {
+    const { operation, bucket, status } = await sendToHost(s3, method, `${name}.localhost`, path);
+    assertEquals([operation, bucket, status], expected, `${method} ${name} ${path}`);
+  }
+});
+
+/** Sends a signed request with this Host header, and returns the server's record of it. */
+async function sendToHost(s3, method, host, path) {
+  const client = new AwsClient({ ...s3.clientConfig.credentials, service: "s3" });
+  const signed = await client.sign(`http://${host}${path}`, { method });
+  const headers = { ...Object.fromEntries(signed.headers), host, "content-length": 0 };
+  await new Promise((resolve, reject) => {
+    request(s3.url + path, { method, headers, agent: false })
+      .on("response", (response) => response.resume()).on("close", resolve).on("error", reject)
+      .end();
+  });
+  return (await s3.requests()).at(-1);
+}
 
 Deno.test("a failed start rejects with the server's message", async () => {
   await using s3 = await startServer();

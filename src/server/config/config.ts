@@ -90,6 +90,8 @@ export interface Config {
   readonly region: string | undefined;
   /** The lowercase domains for virtual-hosted-style requests. */
   readonly domains: readonly string[];
+  /** Whether `BUCKET.localhost` also addresses a bucket. Only the library sets this. */
+  readonly hasLocalHosts?: boolean;
   /** The lowercase domains for static websites. They never overlap with `domains`. */
   readonly websiteDomains: readonly string[];
   readonly logLevel: "error" | "info" | "access";
@@ -209,7 +211,10 @@ export function parseConfig(
     port: settings.value("port"),
     tls: parseTls(settings),
     http: parseHttp(settings, minio !== undefined),
-    serverUrl: settings.value("server-url"),
+    // Only these two commands and the console fail for an invalid URL. See `serverUrlWarning`.
+    serverUrl: command === "cache" || command === "share"
+      ? settings.value("server-url")
+      : settings.valueIfValid("server-url"),
     console: parseConsole(settings, environment),
     dataDir: parseDataDir(settings),
     requiresDataDir: settings.value("require-data-dir") ?? false,

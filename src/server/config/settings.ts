@@ -45,6 +45,16 @@ export class Settings {
     return this.#parse(name) as FlagValue<Name>;
   }
 
+  /** Works like `value`, but returns undefined for an invalid value. */
+  valueIfValid<Name extends FlagName>(name: Name): FlagValue<Name> | undefined {
+    try {
+      return this.value(name);
+    } catch (error) {
+      if (error instanceof UsageError) return undefined;
+      throw error;
+    }
+  }
+
   /** Returns the source of a setting, or undefined if its default applies. */
   findOrigin(name: FlagName): string | undefined {
     return this.find(name)?.origin;

@@ -68,5 +68,5 @@ function withLocalDomain(config: Config): Config {
   const { domains, websiteDomains } = config;
   const isTaken = websiteDomains.includes("localhost") ||
     domains.some((domain) => /(?:^|\.)localhost$/.test(domain));
-  return isTaken ? config : { ...config, domains: [...domains, "localhost"] };
+  return { ...config, hasLocalHosts: !isTaken };
 }
