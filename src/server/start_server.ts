@@ -128,13 +128,13 @@ export async function openServer(
       cluster?.requireReady();
       return await statistics.report(bucket);
     },
-    async exposeMetrics(metrics) {
+    async exposeMetrics(metrics, namesAccessKeys = false) {
       log.metrics.expose(metrics, gate.inFlight, await activity.count());
       if (config.http.listener === "node") exposeConnections(metrics, load.connections);
       exposeCertificate(metrics, findExpiryMs(readChain()));
       exposeDisk(metrics, findSpace(config.dataDir));
       jobs.exposeMetrics(metrics);
-      await statistics.expose(metrics, config.metrics !== "public");
+      await statistics.expose(metrics, namesAccessKeys);
       exposeReplication(metrics, (await jobs.replication.status()).replication ?? []);
       await deployment.exposeMetrics(metrics);
       await monitoring.exposeMetrics(metrics);

@@ -1,6 +1,13 @@
 /** The cache statistics and metrics of real servers: with workers, and in both kinds of cluster. */
 
-import { assert, assertEquals, assertMatch, assertObjectMatch } from "@std/assert";
+import {
+  assert,
+  assertEquals,
+  assertMatch,
+  assertNotMatch,
+  assertObjectMatch,
+  assertStringIncludes,
+} from "@std/assert";
 import { allow, endpointOf, makeUserAs, sessionOf, TestUser } from "../support/actions.ts";
 import { LocalCluster } from "../support/local_cluster.ts";
 import { readMetric } from "../support/metric.ts";
@@ -10,6 +17,7 @@ import { ThreadConnections, THREADS } from "../support/thread_connections.ts";
 import { until } from "../support/until.ts";
 
 const ROOT = { accessKeyId: "minioadmin", secretKey: "minioadmin" };
+const METRICS_TOKEN = "a-token-for-prometheus";
 const ENTRY = "x".repeat(100_000);
 
 async function createCache(program: Program) {
@@ -27,17 +35,21 @@ async function createCache(program: Program) {
 }
 
 /** Returns the report, or an empty object if it is unavailable. */
-async function readReport({ url }: Program) {
-  const response = await fetch(`${url}/_zs3/cache-stats?bucket=builds`);
-  const text = await response.text();
-  return response.ok ? JSON.parse(text) : {};
+async function readReport(program: Program) {
+  const root = new TestUser(endpointOf(program), ROOT);
+  const { status, text } = await root.s3("GET", "/_zs3/cache-stats?bucket=builds");
+  return status === 200 ? JSON.parse(text) : {};
 }
 
 Deno.test("the statistics cover all threads", { ignore: Deno.build.os !== "linux" }, async () => {
-  await using program = await Program.start({ flags: [`--threads=${THREADS}`, "--buckets=plain"] });
+  await using program = await Program.start({
+    flags: [`--threads=${THREADS}`, "--buckets=plain"],
+    environment: { ZS3_METRICS_TOKEN: METRICS_TOKEN },
+  });
   using threads = await ThreadConnections.open(program);
   const send = await createCache(program);
-  assertObjectMatch((await readReport(program)).caches[0], { hitRate: null, usedBytes: 0 });
+  await until(async () => (await readReport(program)).caches?.[0].usedBytes === 0, "the size");
+  assertEquals((await readReport(program)).caches[0].hitRate, null);
 
   const server = endpointOf(program);
   const root = new TestUser(server, ROOT);
@@ -67,7 +79,15 @@ Deno.test("the statistics cover all threads", { ignore: Deno.build.os !== "linux
   assertEquals(rowOf(ann.keys.accessKeyId).requests, 12);
   assertObjectMatch(rowOf("(temporary)"), { user: "ann", requests: 3, sentBytes: 15 });
   const sessions = 'zs3_access_key_requests_total{access_key="(temporary)",user="ann"}';
-  assertEquals(await readMetric(program, sessions), 3);
+  const headers = { authorization: `Bearer ${METRICS_TOKEN}` };
+  const scraped = await (await fetch(`${program.url}/_zs3/metrics`, { headers })).text();
+  assertStringIncludes(scraped, `\n${sessions} 3\n`);
+  // A local process without credentials learns no access key or user name.
+  for (const [path, status] of [["cache-stats", 403], ["metrics", 200], ["status", 200]]) {
+    const response = await fetch(`${program.url}/_zs3/${path}`);
+    assertNotMatch(await response.text(), /"ann"|cache-builds-write/);
+    assertEquals(response.status, status);
+  }
   assertEquals(await readMetric(program, 'zs3_cache_hits_total{bucket="builds"}'), 6);
 
   for (let n = 3; n < 20; n++) await send(server, "PUT", `${n}`, { body: ENTRY });

@@ -25,7 +25,8 @@ export interface OperatorView {
   readonly areMetricsPublic: boolean;
   /** A bearer token that grants access to the metrics. */
   readonly metricsToken: string | undefined;
-  exposeMetrics(metrics: Exposition): Promise<void>;
+  /** Omits the series of the access keys unless `namesAccessKeys` is set. */
+  exposeMetrics(metrics: Exposition, namesAccessKeys?: boolean): Promise<void>;
   status(): Promise<Status>;
   findRecent(): Promise<RecentLog>;
   /** Returns the request rates of the last hour, oldest first. */
@@ -64,12 +65,14 @@ export async function answerOperator(
   if (name === "Scrub") return answerConsolePreflight(request) ?? answerScrub(view, request);
   requireGetOrHead(raw);
   if (name === "Metrics") return await answerMetrics(view, request);
-  if (name === "Status" || name === "History" || name === "CacheStats") {
+  if (name === "CacheStats") {
+    // The report names access keys and users, so other users of this machine must not read it.
+    await requirePermission(services, request, ["ServerInfo"]);
+    const bucket = new URL(raw.url).searchParams.get("bucket") ?? undefined;
+    return jsonReply(raw, await view.reportCaches(bucket));
+  }
+  if (name === "Status" || name === "History") {
     if (!isFromThisMachine(raw, remote)) await requirePermission(services, request, ["ServerInfo"]);
-    if (name === "CacheStats") {
-      const bucket = new URL(raw.url).searchParams.get("bucket") ?? undefined;
-      return jsonReply(raw, await view.reportCaches(bucket));
-    }
     const report = name === "Status" ? await view.status() : { points: await view.findHistory() };
     return jsonReply(raw, report);
   }
@@ -93,15 +96,18 @@ async function answerMetrics(view: OperatorView, request: AdminRequest): Promise
   const { raw } = request;
   if (!mayScrape(view, raw)) requireLocalOrAdmin(request);
   const metrics = new Exposition();
-  await view.exposeMetrics(metrics);
+  await view.exposeMetrics(metrics, hasMetricsToken(view, raw));
   return metricsReply(raw, metrics);
 }
 
 /** Returns whether the metrics are public or the request has the configured token. */
-export function mayScrape({ areMetricsPublic, metricsToken }: OperatorView, raw: Request): boolean {
+export function mayScrape(view: OperatorView, raw: Request): boolean {
+  return view.areMetricsPublic || hasMetricsToken(view, raw);
+}
+
+function hasMetricsToken({ metricsToken }: OperatorView, raw: Request): boolean {
   const sent = raw.headers.get("authorization") ?? "";
-  return areMetricsPublic ||
-    (metricsToken !== undefined && isSameString(`Bearer ${metricsToken}`, sent));
+  return metricsToken !== undefined && isSameString(`Bearer ${metricsToken}`, sent);
 }
 
 export function metricsReply(raw: Request, metrics: Exposition): Reply {

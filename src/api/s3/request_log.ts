@@ -69,7 +69,7 @@ export function describeRequest(
   };
 }
 
-/** Replaces an administrator's access key in the statistics, which any local process can read. */
+/** Replaces an administrator's access key in the statistics, which other users may read. */
 const ADMINISTRATOR = "(administrator)";
 
 function findKeyGroup({ identity, role }: SignedCaller): RequestRecord["keyGroup"] {

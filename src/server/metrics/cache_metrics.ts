@@ -75,7 +75,7 @@ export function exposeAccessKeys(metrics: Exposition, rows: readonly AccessKeySt
     rows.map((row) => [{ access_key: row.accessKey, user: row.user ?? "" }, row[name]]);
   metrics.counter(
     "zs3_access_key_requests_total",
-    "Number of requests, by access key and user. The first 200 access keys have their own series, and the rest share `(others)`. With `--metrics=public`, no access key is reported.",
+    "Number of requests, by access key and user. The first 200 access keys have their own series, and the rest share `(others)`. Only a request with the `--metrics-token` receives the series of the access keys.",
     samples("requests"),
   );
   metrics.counter(
