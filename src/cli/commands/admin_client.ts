@@ -11,6 +11,14 @@ import { baseUrl } from "../../server/log/banner.ts";
 import { StartError, systemReason } from "../../base/start_error.ts";
 import type { KeyPair } from "../../api/auth/keyring.ts";
 
+interface ServerRequest {
+  readonly url: URL;
+  readonly method: string;
+  readonly headers: Record<string, string>;
+  readonly body?: string | undefined;
+  readonly timeoutMs?: number | undefined;
+}
+
 interface ServerResponse {
   readonly status: number;
   readonly text: string;
@@ -51,7 +59,14 @@ async function ask(
   body?: string,
   timeoutMs?: number,
 ): Promise<string> {
-  const { status, text } = await sendSigned(config, method, path, body, timeoutMs);
+  const administrator = config.keyPairs.find(({ role }) => role === "admin");
+  const { status, text } = await sendToServer(config, path, async (url) => {
+    const headers = {
+      [COMMAND_HEADER]: "1",
+      ...(administrator && await signHeaders(administrator, config.region, method, url, body)),
+    };
+    return { url, method, headers, body, timeoutMs };
+  });
   const base = baseUrl(config, config.port);
   if (status === 200) return text;
   const [, message = `status ${status}`] =
@@ -62,29 +77,26 @@ async function ask(
   throw new StartError(`the server at ${base} rejected the request: ${message}${advice}`);
 }
 
-/** Returns the response, whatever its status. Throws StartError if the server is unreachable. */
-export async function sendSigned(
+/**
+ * Sends the request that `sign` builds for the URL of `path`, and returns the response, whatever
+ * its status. Throws StartError if the server is unreachable.
+ */
+export async function sendToServer(
   config: Config,
-  method: "GET" | "HEAD" | "POST",
   path: string,
-  body?: string,
-  timeoutMs?: number,
+  sign: (url: URL) => Promise<ServerRequest>,
 ): Promise<ServerResponse> {
-  const { host, port, keyPairs, region } = config;
+  const { host, port } = config;
   const base = baseUrl(config, port);
   // Falls back to HTTPS, so that client commands do not need the server's TLS flags.
   const bases = config.tls === undefined ? [base, base.replace("http:", "https:")] : [base];
-  const administrator = keyPairs.find(({ role }) => role === "admin");
   let answer: ServerResponse | undefined;
   let failure: unknown;
   for (const url of bases.map((origin) => new URL(path, origin))) {
-    const headers = {
-      [COMMAND_HEADER]: "1",
-      ...(administrator && await signHeaders(administrator, region, method, url, body)),
-    };
+    const request = await sign(url);
     try {
       const isLocal = isThisMachine(host) || host === "0.0.0.0";
-      answer = await send({ url, method, headers, isLocal, body, timeoutMs });
+      answer = await send({ ...request, isLocal });
       break;
     } catch (cause) {
       if (isCertificateError(cause)) {
@@ -135,14 +147,10 @@ async function signHeaders(
  * Sends one request. A local server's certificate is not verified, because it is issued for the
  * public host name and not for the loopback address.
  */
-export async function send({ url, method, headers, isLocal, body, timeoutMs = IDLE_TIMEOUT_MS }: {
-  readonly url: URL;
-  readonly method: string;
-  readonly headers: Record<string, string>;
-  readonly isLocal: boolean;
-  readonly body: string | undefined;
-  readonly timeoutMs?: number | undefined;
-}): Promise<ServerResponse> {
+export async function send(
+  options: ServerRequest & { readonly isLocal: boolean },
+): Promise<ServerResponse> {
+  const { url, method, headers, isLocal, body, timeoutMs = IDLE_TIMEOUT_MS } = options;
   const { request } =
     await (url.protocol === "https:" ? import("node:https") : import("node:http"));
   const { checkPublicServer } = await import("../../base/http/certificate_chain.ts");
@@ -150,8 +158,7 @@ export async function send({ url, method, headers, isLocal, body, timeoutMs = ID
     ? { rejectUnauthorized: false }
     : { rejectUnauthorized: true, checkServerIdentity: checkPublicServer };
   const response = await new Promise<IncomingMessage>((resolve, reject) => {
-    const options = { method, headers, ...verification };
-    const sent = request(url, options, resolve).on("error", reject);
+    const sent = request(url, { method, headers, ...verification }, resolve).on("error", reject);
     sent.setTimeout(timeoutMs, () => sent.destroy(new Error("the request timed out")));
     sent.end(body);
   });

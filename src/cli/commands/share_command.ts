@@ -6,9 +6,12 @@ import { StartError } from "../../base/start_error.ts";
 import { type Config, DEFAULT_REGION } from "../../server/config/config.ts";
 import { UsageError } from "../../server/config/usage_error.ts";
 import { isKey, isOperatorBucketName } from "../../store/names.ts";
-import { callAdminEndpoint, sendSigned } from "./admin_client.ts";
+import { callAdminEndpoint, sendToServer } from "./admin_client.ts";
 
-/** Throws StartError unless the credentials can read the object now. */
+/** The shortest lifetime of the probe, which must not expire on its way to the server. */
+const PROBE_SECONDS_MIN = 60;
+
+/** Throws StartError unless a link with these credentials can read the object now. */
 export async function share(
   config: Config,
   print: (line: string) => void,
@@ -21,17 +24,26 @@ export async function share(
     throw new UsageError("set the credentials for the link in ZS3_ACCESS_KEY and ZS3_SECRET_KEY");
   }
   const address = await callAdminEndpoint<PublicAddress>(config, "GET", "/_zs3/address");
-  const { status } = await sendSigned(config, "HEAD", path);
-  if (status !== 200) throw new StartError(describeRefusal(status, operand));
+  const presign = async (method: string, target: string, seconds: number): Promise<URL> => {
+    const { url } = await new AwsV4Signer({
+      accessKeyId: pair.accessKeyId,
+      secretAccessKey: pair.secretKey,
+      region: config.region ?? DEFAULT_REGION,
+      service: "s3",
+      method,
+      url: `${target}?X-Amz-Expires=${seconds}`,
+      signQuery: true,
+    }).sign();
+    return url;
+  };
   const seconds = Math.floor(config.linkLifetimeMs / 1000);
-  const { url } = await new AwsV4Signer({
-    accessKeyId: pair.accessKeyId,
-    secretAccessKey: pair.secretKey,
-    region: config.region ?? DEFAULT_REGION,
-    service: "s3",
-    url: `${config.serverUrl ?? address.url}${path}?X-Amz-Expires=${seconds}`,
-    signQuery: true,
-  }).sign();
+  // The probe is presigned too, because a policy can refuse links and admit signed headers.
+  const { status } = await sendToServer(config, path, async ({ href }) => {
+    const url = await presign("HEAD", href, Math.max(seconds, PROBE_SECONDS_MIN));
+    return { url, method: "HEAD", headers: {} };
+  });
+  if (status !== 200) throw new StartError(describeRefusal(status, operand));
+  const url = await presign("GET", (config.serverUrl ?? address.url) + path, seconds);
   const expires = new Date(Date.now() + seconds * 1000).toISOString();
   print(config.check.isJson ? JSON.stringify({ url: url.href, expires }) : url.href);
   if (config.serverUrl === undefined) address.warnings.forEach(warn);
@@ -51,6 +63,8 @@ function pathOf(operand: string): string {
 
 function describeRefusal(status: number, operand: string): string {
   if (status === 404) return `there is no object ${operand}`;
-  if (status === 403) return `these credentials may not read ${operand}, or it does not exist`;
+  if (status === 403) {
+    return `a link with these credentials may not read ${operand}, or it does not exist`;
+  }
   return `a link cannot download ${operand}: the server answers with status ${status}`;
 }

@@ -52,6 +52,5 @@ export function parseCacheRequest(
 export function parseLinkLifetimeMs(command: Command, settings: Settings): number {
   const ms = settings.value("expires");
   if (ms !== undefined && command !== "share") throw new UsageError("--expires is a flag of share");
-  if (ms === undefined || ms <= 7 * DAY_MS) return ms ?? DAY_MS;
-  throw new UsageError("--expires must be at most 7d, which is the limit of a presigned URL");
+  return ms ?? DAY_MS;
 }

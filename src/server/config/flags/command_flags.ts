@@ -4,7 +4,7 @@ import type { Flag } from "./flag.ts";
 import {
   integer,
   parseBandwidth,
-  parseDurationMs,
+  parseLinkDurationMs,
   parseRemoteRegion,
   parseSwitch,
   parseText,
@@ -203,7 +203,7 @@ export const COMMAND_FLAGS = {
     group: "Caches",
     help: "With share, the time for which the link is valid, up to 7d. The default is 1d.",
     placeholder: "DURATION",
-    parse: parseDurationMs,
+    parse: parseLinkDurationMs,
     isCommandLineOnly: true,
   },
 } satisfies Record<string, Flag>;

@@ -359,14 +359,25 @@ function pairs<Value>(
 
 /** Parses a duration of at least one second, such as `90s`, `1h30m`, `1.5h` or `7 days`. */
 export function parseDurationMs(text: string): number {
+  return parseDurationUpTo(text, DURATION_MS_MAX);
+}
+
+/** Parses the lifetime of a presigned URL, which Signature Version 4 limits to seven days. */
+export function parseLinkDurationMs(text: string): number {
+  return parseDurationUpTo(text, 7 * DAY_MS);
+}
+
+function parseDurationUpTo(text: string, msMax: number): number {
   let ms = 0;
   const rest = text.replace(/(\d+(?:\.\d+)?) *([a-z]+) */giy, (_, number: string, unit: string) => {
     const [, unitMs = NaN] = DURATION_UNITS.find(([spelling]) => spelling.test(unit)) ?? [];
     ms += Number(number) * unitMs;
     return "";
   });
-  if (rest === "" && ms >= SECOND_MS && ms <= DURATION_MS_MAX) return Math.round(ms);
-  throw new ValueError("must be a duration from 1s to 3650d, such as 90s, 1h30m or 7d");
+  if (rest === "" && ms >= SECOND_MS && ms <= msMax) return Math.round(ms);
+  throw new ValueError(
+    `must be a duration from 1s to ${msMax / DAY_MS}d, such as 90s, 1h30m or 7d`,
+  );
 }
 
 /** Parses a node address of the form `host:port` or `[v6]:port`. Port 0 is rejected. */
