@@ -1,6 +1,6 @@
 /** `zs3 cache`, `zs3 share` and the setting `caches`, on each deployment. */
 
-import { assert, assertEquals, assertMatch, assertNotEquals } from "@std/assert";
+import { assert, assertEquals, assertMatch, assertNotEquals, assertNotMatch } from "@std/assert";
 import { AwsClient } from "aws4fetch";
 import { runCacheCommand } from "../../src/cli/commands/cache_command.ts";
 import { share } from "../../src/cli/commands/share_command.ts";
@@ -168,7 +168,9 @@ Deno.test("a cache on a single server", async (t) => {
     const field = (name: string) => new RegExp(`<${name}>([^<]+)`).exec(text)[1];
     await client.run("key disable cache-rotated-read cache-rotated-read");
     assertMatch((await client.json("cache create rotated")).warnings[0], /is disabled/);
-    const next = await client.json("cache create rotated --rotate");
+    assertMatch(await client.run("cache create rotated --rotate"), /^replaced both tokens/m);
+    assertNotMatch(await client.run("cache create rotated"), /replaced/);
+    const next = await client.json("cache create rotated");
     for (const name of ["writeToken", "readToken"]) {
       assertNotEquals(next[name], old[name]);
       assertEquals(await client.status(old[name], "GET", "/rotated/entry"), 403);
@@ -182,7 +184,10 @@ Deno.test("a cache on a single server", async (t) => {
   await t.step("never takes over, clears or removes a bucket with data unasked", async () => {
     await client.send(ADMIN, "PUT", "/photos");
     await client.send(ADMIN, "PUT", "/photos/beach.jpg", "x");
-    assertMatch(await client.run("cache create photos --size=1M"), /^error.*would evict.*--force/);
+    assertMatch(
+      await client.run("cache create photos --size=1M"),
+      /^error.*would evict.*cache create photos --size=SIZE --force/,
+    );
     assertMatch(await client.run("cache clear photos"), /^error.*photos is not a cache/);
     assertMatch(await client.run("cache remove photos"), /^error.*photos is not a cache/);
     assertMatch(await client.run("cache remove absent"), /^error.*no cache absent/);
@@ -261,7 +266,29 @@ Deno.test("a cache on a single server", async (t) => {
     assertMatch(await client.run("share links/absent"), /^error: there is no object links\/absent/);
     assertMatch(await client.run("share photos/beach.jpg", reader), /^error.*may not read/);
     assertMatch(await client.run("share links"), /^error.*BUCKET\/KEY/);
-    assertMatch(await client.run("share links/a --expires=8d"), /^error.*at most 7d/);
+    for (const time of ["8d", "0", "7"]) {
+      assertMatch(await client.run(`share links/a --expires=${time}`), /^error.*from 1s to 7d,/);
+    }
+  });
+
+  await t.step("shares no link that a policy would refuse", async () => {
+    const { writeToken } = await client.json("cache create private --size=9M");
+    const Statement = [{
+      Effect: "Deny",
+      Principal: "*",
+      Action: "s3:GetObject",
+      Resource: "arn:aws:s3:::private/*",
+      Condition: { StringEquals: { "s3:authType": "REST-QUERY-STRING" } },
+    }];
+    const policy = JSON.stringify({ Version: "2012-10-17", Statement });
+    assertEquals(await client.status(ADMIN, "PUT", "/private?policy", policy), 204);
+    assertEquals(await client.status(writeToken, "PUT", "/private/entry", "x"), 200);
+    assertEquals(await client.status(writeToken, "GET", "/private/entry"), 200);
+    const [ZS3_ACCESS_KEY, ZS3_SECRET_KEY] = writeToken.split(":");
+    assertMatch(
+      await client.run("share private/entry", { ZS3_ACCESS_KEY, ZS3_SECRET_KEY }),
+      /^error.*may not read/,
+    );
   });
 });
 

@@ -21,7 +21,7 @@ export async function runCacheCommand(config: Config, print: Print, warn: Print)
   if (action === "create") {
     const request = { ...config.cacheRequest, origin: config.serverUrl };
     const cache = await post<CreatedCache>(config, "create", request);
-    show(cache, createdLines(cache));
+    show(cache, createdLines(cache, request.rotates === true && cache.outcome !== "created"));
     cache.warnings.forEach(warn);
     return 0;
   }

@@ -7,7 +7,7 @@ import { count, formatBytes, formatDuration } from "../../base/quantities.ts";
 
 const NO_CACHE = "there is no cache: `zs3 cache create NAME --size=50G` creates one";
 
-export function createdLines(cache: CreatedCache): string[] {
+export function createdLines(cache: CreatedCache, isRotated: boolean): string[] {
   const { name, url, bytes, unusedMs, outcome, writeToken, readToken, settings } = cache;
   const change = {
     created: `created the cache ${name}`,
@@ -20,6 +20,7 @@ export function createdLines(cache: CreatedCache): string[] {
     : "";
   return [
     `${change}: ${formatBytes(bytes)}${expiry}`,
+    ...(isRotated ? ["replaced both tokens: the old ones no longer work"] : []),
     "",
     `URL          ${url}`,
     `write token  ${writeToken}  (for trusted builds)`,

@@ -82,6 +82,7 @@ async function requireEmpty(store: ObjectStore, { name }: BucketInfo): Promise<v
   if (versions.entries.length + uploads.entries.length === 0) return;
   throw new S3Error("BucketNotEmpty", {
     message: `The bucket ${name} is not a cache, and has objects that a cache would evict. ` +
-      `Choose another name, or accept their loss with \`zs3 cache create ${name} --force\`.`,
+      "Choose another name, or accept their loss with " +
+      `\`zs3 cache create ${name} --size=SIZE --force\`.`,
   });
 }
