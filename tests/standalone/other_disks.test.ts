@@ -240,3 +240,40 @@ Deno.test({
     await assertAll(store, KEYS.filter((_, n) => n % 2 === 1));
   },
 });
+
+test("a key whose path would be too long for macOS is refused", async ({ path }) => {
+  const disk = otherDisk(path, "apfs");
+  const files = { ...disk, pathBytesMax: 1023 };
+  // These methods throw on macOS. The others are only called for entries that exist.
+  for (const name of ["statExpected", "makeDirectory", "rename", "remove", "removeDirectory"]) {
+    files[name] = (...values) => {
+      if (values.some((value) => new TextEncoder().encode(value).length > 1023)) {
+        throw Object.assign(new Error("File name too long"), { code: "ENAMETOOLONG" });
+      }
+      return disk[name](...values);
+    };
+  }
+  const faults = [];
+  const onFault = (what) => faults.push(what);
+  const plain = "日".repeat(200); // Only its portable path is too long.
+  const open = () => openFileStore({ dataDir: path, durability: "relaxed", files, onFault });
+  {
+    await using store = await open();
+    await createBucket(store, BUCKET);
+    for (const key of ["x".repeat(1024), "y/".repeat(500), `${plain}?`]) {
+      await assertCode(put(store, key, "text"), "KeyTooLongError");
+      await assertCode(store.head(at(key)), "NoSuchKey");
+      await store.delete(at(key));
+    }
+    await put(store, plain, "first");
+    await put(store, plain, `of ${plain}`);
+  }
+  {
+    await using store = await open();
+    await assertAll(store, [plain]);
+    await store.delete(at(plain));
+    await store.updateBucket(BUCKET, { versioning: "Enabled" });
+    await assertCode(put(store, plain, "text"), "KeyTooLongError");
+  }
+  assertEquals(faults, []);
+});

@@ -72,6 +72,8 @@ export interface OpenFile extends Disposable {
  * exist or if one of its parents is not a directory.
  */
 export interface Files {
+  /** The length of the longest path, on a system where the path of a valid key can exceed it. */
+  readonly pathBytesMax?: number | undefined;
   /**
    * Returns the entry's status without following a symlink, or undefined if the path is missing.
    */
@@ -142,6 +144,7 @@ export interface Files {
 }
 
 export const diskFiles: Files = {
+  pathBytesMax: Deno.build.os === "darwin" ? 1023 : undefined, // PATH_MAX counts the final NUL.
   stat(path) {
     // Detecting a missing entry costs 1.4 µs with this check, and 15 µs with an exception.
     return existsSync(path) ? ifPresent(() => toStat(Deno.lstatSync(path))) : undefined;

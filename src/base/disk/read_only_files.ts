@@ -12,6 +12,7 @@ export function readOnlyFiles(
     throw Object.assign(new Error(`${path} is opened for reading only`), { code: "EROFS" });
   };
   return {
+    pathBytesMax: files.pathBytesMax,
     stat: (path) => files.stat(path),
     statExpected: (path) => files.statExpected(path),
     findAccess: (path) => files.findAccess(path),

@@ -237,11 +237,12 @@ export class FileBlobs implements Blobs<FileBlob> {
    */
   async #prepare({ bucket, key, part, sizeHint }: BlobTarget): Promise<void> {
     const { folders, journal, reserve, room, tree, waker } = this.#context;
-    await this.#buckets.get(bucket);
+    const { versioning } = await this.#buckets.get(bucket);
     const waking = waker.forWrite(bucket);
     if (waking !== undefined) await waking;
     if (room.isUsed) await room.admit(bucket, sizeHint);
     await folders.prepareWrite(bucket, key);
+    tree.checkPathLength(bucket, key, versioning !== undefined);
     if (tree.isBehindLink(bucket, key)) {
       const message =
         "A directory in the path of this key is a symbolic link; zs3 doesn't write through links.";

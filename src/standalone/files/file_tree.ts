@@ -3,6 +3,7 @@
  * only to probe the file system. tree_writer.ts creates and removes the files.
  */
 
+import { Buffer } from "node:buffer";
 import type { Clock, Random } from "../../base/async/clock.ts";
 import { S3Error } from "../../base/errors.ts";
 import { type DiskNames, isPortableName, probeDiskNames } from "../../base/disk/disk_names.ts";
@@ -23,10 +24,11 @@ import { FolderNames } from "./folder_names.ts";
 import { keyToAliasPath, keyToPath, keyToPortablePath } from "./key_path.ts";
 import { SkippedFiles } from "./skipped_files.ts";
 import { hasInvalidName, isInSystemFolder } from "./tree_walk.ts";
-import { NEW_FILE, TempFiles } from "./temp_files.ts";
+import { BUCKET_VERSIONS, NEW_FILE, TempFiles } from "./temp_files.ts";
 import { VerifiedFolders } from "./verified_folders.ts";
 
 const RECHECKED_DEPTH_MAX = 32;
+const VERSION_ID_BYTES_MAX = 64;
 
 /** A regular file that holds an object's bytes. */
 export interface FoundFile {
@@ -424,6 +426,28 @@ export class FileTree {
       ? this.#files.stat(this.#absolute(bucket, plain))?.kind !== "directory"
       : this.#isFree(bucket, plain);
     return isFree ? plain : this.fallbackPath(bucket, key);
+  }
+
+  /**
+   * Throws KeyTooLongError if the path of the key's file, or of its noncurrent versions, would
+   * exceed the system's limit. Such a write would be acknowledged but never materialized.
+   */
+  checkPathLength(bucket: string, key: string, isVersioned: boolean): void {
+    const { pathBytesMax } = this.#files;
+    if (pathBytesMax === undefined) return;
+    const root = this.bucketPath(bucket);
+    const fallback = this.fallbackPath(bucket, key);
+    const fits = (path: string, extraBytes = 0) =>
+      Buffer.byteLength(path) + extraBytes <= pathBytesMax;
+    const isAllowed = isVersioned
+      ? [`${root}/${BUCKET_VERSIONS}`, `${this.dataDir}/.versions/${bucket}`]
+        .every((versions) => fits(`${versions}/${fallback}/`, VERSION_ID_BYTES_MAX))
+      : fits(`${root}/${fallback}`) || fits(`${root}/${this.choosePath(bucket, key)}`);
+    if (isAllowed) return;
+    throw new S3Error("KeyTooLongError", {
+      message: "Your key is too long for this server, whose operating system limits the path of " +
+        `a file to ${pathBytesMax} bytes.`,
+    });
   }
 
   /** Returns the fallback path for a key whose plain path is taken. */

@@ -195,7 +195,9 @@ function permutations<T>(items: readonly T[]): T[][] {
   );
 }
 
-async function assertDistinct(store: ObjectStore, keys: readonly string[]): Promise<void> {
+async function assertDistinct(store: ObjectStore, all: readonly string[]): Promise<void> {
+  // On macOS, a standalone server refuses the keys whose paths would be too long.
+  const keys = Deno.build.os === "darwin" ? all.filter((key) => key.length < 512) : all;
   for (const key of keys) {
     const info = await put(store, key, `of ${key}`);
     assertEquals(info.key, key);
