@@ -33,7 +33,10 @@ async function main([tag, ...command]: readonly string[]): Promise<void> {
     await checkFirstRun(command, dataDir);
     await checkRestart(command, dataDir);
   } finally {
-    await Deno.remove(dataDir, { recursive: true });
+    // On Windows, the wheel's Deno ends shortly after its killed launcher, and until then its
+    // database cannot be removed.
+    await Deno.remove(dataDir, { recursive: true })
+      .catch((error) => printLine(Deno.stderr, `${dataDir} was not removed: ${error}`));
   }
   printLine(Deno.stdout, `${version.trim()} passed the smoke test on ${Deno.build.target}.`);
 }
