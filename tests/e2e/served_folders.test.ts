@@ -245,6 +245,23 @@ Deno.test("unplugged and swapped disks are outages, also at a start", { ignore }
   assertEquals([await client.put("one", "new", "text"), (await status(program)).code], ["ok", 0]);
 });
 
+Deno.test("the status explains a disk that hides earlier uploads", { ignore }, async () => {
+  await using temp = await TempDir.make();
+  await using disk = await SmallDisk.mount("tmpfs", 16);
+  write(disk.path, ["old"]);
+  await using program = await Program.start({ flags: [`--buckets=photos:dir=${temp.path}`] });
+  using client = new ObjectClient(program);
+  assertEquals(await client.put("photos", "new", LARGE), "ok");
+  await using mount = await Mount.at(temp.path, ["--bind", disk.path]);
+  assertEquals(await client.put("photos", "other", "text"), "ServiceUnavailable");
+  assertStringIncludes((await status(program)).stdout, "it hides the bucket's files");
+  await mount.unmount();
+  await runTool(findTool("cp"), ["-a", `${temp.path}/.`, disk.path]);
+  await mount.again();
+  assertEquals(await client.get("photos", "new"), LARGE);
+  assertEquals([await client.get("photos", "old"), (await status(program)).code], ["old", 0]);
+});
+
 Deno.test("an unfinished copy of a folder is not served until it is marked", async () => {
   await using temp = await TempDir.make();
   const folder = `${temp.path}/Photos`;

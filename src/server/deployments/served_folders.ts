@@ -2,6 +2,7 @@
 
 import { dirname } from "node:path";
 import { diskFiles, identityOf, isUnreadable } from "../../base/disk/files.ts";
+import { findUnmounted, FSTAB_PATH } from "../../base/disk/fstab.ts";
 import { resolveAbsolute } from "../../base/disk/system_paths.ts";
 import { StartError } from "../../base/start_error.ts";
 import {
@@ -14,9 +15,13 @@ import { refuseOverlap } from "./data_dir.ts";
 
 /**
  * Resolves the folders. Throws StartError if one overlaps another or the data directory, or if it
- * is missing and has never been served. `dataDir` is a real path.
+ * has never been served and is missing or lacks its disk. `dataDir` is a real path.
  */
-export function resolveFolders(buckets: readonly BucketSpec[], dataDir: string): ServedFolders {
+export function resolveFolders(
+  buckets: readonly BucketSpec[],
+  dataDir: string,
+  fstabPath = FSTAB_PATH,
+): ServedFolders {
   const known = new BucketPlaces(diskFiles, dataDir).folders;
   const folders = new Map<string, ServedFolder>();
   for (const { name, folder } of buckets) {
@@ -30,6 +35,7 @@ export function resolveFolders(buckets: readonly BucketSpec[], dataDir: string):
           "mount its disk, or create it",
       );
     }
+    if (known.get(name)?.path !== path) refuseUnmounted(name, path, fstabPath);
     for (const other of [{ path: dataDir }, ...folders.values()]) {
       refuseOverlap(other.path, path);
       if (isMountedWithin(other.path, path) || isMountedWithin(path, other.path)) {
@@ -48,6 +54,16 @@ export function resolveFolders(buckets: readonly BucketSpec[], dataDir: string):
     folders.set(name, { ...folder, path });
   }
   return folders;
+}
+
+/** Throws StartError for an empty folder whose uploads would be hidden when its disk is mounted. */
+function refuseUnmounted(bucket: string, path: string, fstabPath: string): void {
+  const mountPoint = findUnmounted(path, fstabPath);
+  if (mountPoint === undefined || diskFiles.readDirectorySync(path).length > 0) return;
+  throw new StartError(
+    `${path}, the dir of the bucket ${bucket}, is empty, and its disk is not mounted: ` +
+      `mount ${mountPoint}, or remove it from ${fstabPath}`,
+  );
 }
 
 /** Returns whether `path` or one of its parents is the directory `folder`, as by a bind mount. */

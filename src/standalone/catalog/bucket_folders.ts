@@ -12,6 +12,7 @@ import type { Journal } from "../journal/journal.ts";
 import { missingBucket } from "../../store/find_object.ts";
 import type { Outages } from "../../base/disk/outages.ts";
 import { DiskReserve } from "../../base/disk/disk_reserve.ts";
+import { findDevice } from "../../base/disk/disk_usage.ts";
 import type { WriteFaults } from "../files/write_faults.ts";
 import type { FolderWatches } from "./folder_watches.ts";
 
@@ -85,9 +86,14 @@ export class BucketFolders {
     const { files, tree } = this.#options;
     const [path, marker] = [tree.bucketPath(bucket), tree.temps.marker(bucket)];
     if (tree.places.folders.has(bucket)) {
+      const isOtherDisk = ![undefined, findDevice(tree.dataDir)].includes(findDevice(path));
+      const hidden = isOtherDisk
+        ? ". If a disk was mounted there after the first start, it hides the bucket's files: " +
+          "mount it elsewhere, copy everything in the folder to it with cp -a, and mount it back"
+        : "";
       const remedy = tree.places.isReadOnly(bucket)
         ? ""
-        : `. Only if that path already holds the complete folder, create the directory ${marker}`;
+        : `${hidden}. Only if that path already holds the complete folder, create the directory ${marker}`;
       return `is missing: its requests get 503 until its disk is back at ${path}${remedy}`;
     }
     const state = this.isMountPoint(bucket) && files.stat(path) !== undefined
