@@ -54,7 +54,7 @@ export class NodeRoom implements DiskRoom {
     if (caches.length === 0) return;
     this.#takeSample(caches);
     const { totalBytes, freeBytes } = this.#options.measure();
-    if (totalBytes === 0) return; // The file system does not report its space.
+    if (totalBytes === 0) return; // No disk is in service, or none reports its space.
     const share = this.#findShare();
     const sum = (values: readonly number[]) => share * values.reduce((a, b) => a + b, 0);
     const refusingBytes = Math.min(totalBytes * REFUSING_SHARE, REFUSING_BYTES_MAX);

@@ -44,6 +44,7 @@ import {
   describeMember,
   describeTotals,
   measureBlockSpace,
+  measureUsableSpace,
 } from "./status_parts.ts";
 
 const DISCOVERY_MS = 2_000; // how long a starting node looks for others on the LAN
@@ -131,7 +132,7 @@ async function open(config: Config, log: Log): Promise<Deployment> {
         ),
     },
     room: new NodeRoom({
-      measure: () => measureBlockSpace(dataDir, content.blocks),
+      measure: () => measureUsableSpace(dataDir, content.blocks),
       countNodes: () => node.members().filter(({ stage }) => isStaying(stage)).length,
       replicas: cluster.replicas,
       graceMs: cluster.gcGraceMs,

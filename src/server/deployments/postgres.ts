@@ -42,7 +42,12 @@ import {
   requireCluster,
 } from "./node_settings.ts";
 import { PeerPort } from "./peer_port.ts";
-import { describeMachine, describeMember, measureBlockSpace } from "./status_parts.ts";
+import {
+  describeMachine,
+  describeMember,
+  measureBlockSpace,
+  measureUsableSpace,
+} from "./status_parts.ts";
 
 export const POSTGRES: DeploymentKind = {
   isOfflineLocal: false,
@@ -107,7 +112,7 @@ async function open(config: Config, log: Log): Promise<Deployment> {
       },
     },
     room: new NodeRoom({
-      measure: () => measureBlockSpace(dataDir, blocks),
+      measure: () => measureUsableSpace(dataDir, blocks),
       countNodes: () => members().length,
       replicas,
       graceMs: 2 * cluster.gcGraceMs, // The grace period begins when the last lease has ended.

@@ -39,6 +39,15 @@ export function measureBlockSpace(
   return { totalBytes: blocks.capacityBytes, freeBytes: blocks.freeBytes };
 }
 
+/** Returns the space of the disks that are in service. Evicting cannot free any on the others. */
+export function measureUsableSpace(
+  dataDir: string,
+  blocks: BlockStore,
+): Pick<DiskSpace, "totalBytes" | "freeBytes"> {
+  if (!(blocks instanceof DiskSet)) return diskFiles.space(dataDir);
+  return { totalBytes: blocks.onlineBytes, freeBytes: blocks.freeBytes };
+}
+
 /** Returns a node's entry in the status. A node that did not answer has no current figures. */
 export function describeMember(
   { address, silentMs, report, rejection }: MemberView,

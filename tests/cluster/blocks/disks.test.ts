@@ -9,6 +9,8 @@ import { blake3Hex } from "../../../src/base/hashes/blake3.ts";
 import { GiB } from "../../../src/base/limits.ts";
 import { StartError } from "../../../src/base/start_error.ts";
 import { openDisks } from "../../../src/cluster/blocks/disks/open_disks.ts";
+import { NodeRoom } from "../../../src/cluster/blocks/node_room.ts";
+import { measureUsableSpace } from "../../../src/server/deployments/status_parts.ts";
 import { flipByte } from "../../support/flip_byte.ts";
 import { POSIX_ONLY } from "../../support/platform.ts";
 import { TempDir } from "../../support/temp_dir.ts";
@@ -138,6 +140,32 @@ Deno.test("inspecting idle disks writes nothing", async () => {
   for (const folder of folders) Deno.utimeSync(folder, 0, 0);
   assertEquals([node.states(), node.blocks.findOutage()], ["online,online", undefined]);
   assertEquals(folders.map((folder) => Deno.statSync(folder).mtime.getTime()), [0, 0, 0, 0]);
+});
+
+Deno.test("caches do not give way to disks that are out of service", async () => {
+  await using node = await Node.make("a", "b");
+  node.sizes.b = 20;
+  await node.restart("a", "b");
+  const room = new NodeRoom({
+    measure: () => measureUsableSpace(node.path("data"), node.blocks),
+    countNodes: () => 3,
+    replicas: 3,
+    graceMs: 600_000,
+  });
+  const giveWay = () => Promise.reject(new Error("the cache was evicted"));
+  const cache = {
+    bytes: 100 * GiB,
+    writtenBytes: 0,
+    freedBytes: 0,
+    findOldestMs: () => 0,
+    giveWay,
+  };
+  room.listCaches = () => [cache];
+  for (const [name, states] of [["b", "online,failed"], ["a", "failed,failed"]]) {
+    node.unmount(name);
+    await node.reach(states);
+    await room.maintain();
+  }
 });
 
 Deno.test("an unmounted disk is an outage, and its mount point stays empty", async () => {

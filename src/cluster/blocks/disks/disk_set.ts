@@ -162,6 +162,12 @@ export class DiskSet implements BlockStore {
     );
   }
 
+  /** The total size of the disks that accept new blocks. */
+  get onlineBytes(): number {
+    return this.#disks.map(describeDisk).filter(({ state }) => state === "online")
+      .reduce((sum, { totalBytes = 0 }) => sum + totalBytes, 0);
+  }
+
   /** The last measured free space of the disks that accept new blocks, or 0 if it is unknown. */
   get freeBytes(): number {
     return sumFreeBytes(this.#disks.map(describeDisk)) ?? 0;
