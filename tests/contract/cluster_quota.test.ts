@@ -116,6 +116,31 @@ for (const [name, open] of Object.entries(CLUSTERS)) {
   });
 }
 
+for (const [name, open] of Object.entries(CLUSTERS)) {
+  Deno.test(`${name}: nothing expires while the reads on a node are unknown`, async () => {
+    await using nodes = await openNodes("evict", open);
+    const { first, third, time, trackers, awaitFill } = nodes;
+    for (const key of ["idle", "read"]) await put(first, key);
+    await awaitFill(20);
+    const quota = JSON.stringify({ bytes: 40, whenFull: "evict", unusedMs: 60_000 });
+    await first.updateBucket("bkt", { settings: { quota } });
+    await first.findBucket("bkt");
+    time.nowMs = Date.now() + 3_600_000;
+    await third.head({ bucket: "bkt", key: "read" });
+    const expire = async () => {
+      await trackers[0].maintainCaches({ signal: new AbortController().signal });
+      return await keysOf(first);
+    };
+    const { readsOf } = trackers[2];
+    trackers[2].readsOf = () => {
+      throw new S3Error("ServiceUnavailable");
+    };
+    assertEquals(await expire(), ["idle", "read"]);
+    trackers[2].readsOf = readsOf;
+    await until(async () => (await expire()).join() === "read", "the expiry");
+  });
+}
+
 Deno.test("a node counts writes through other nodes against the quota", async () => {
   await using nodes = await openNodes("refuse");
   const { first, second, third } = nodes;

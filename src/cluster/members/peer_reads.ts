@@ -17,21 +17,27 @@ export class PeerReads {
   onChanges: (bucket: string, changes: readonly KeyChange[]) => void = () => {};
   readonly #peers: Pick<Peers, "ask" | "isSuspect">;
   readonly #others: () => readonly MemberKey[];
+  readonly #allOthers: () => readonly MemberKey[];
 
-  constructor(peers: Pick<Peers, "ask" | "isSuspect">, others: () => readonly MemberKey[]) {
+  /** `allOthers` also lists the nodes that `others` omits because they are unreachable. */
+  constructor(
+    peers: Pick<Peers, "ask" | "isSuspect">,
+    others: () => readonly MemberKey[],
+    allOthers = others,
+  ) {
     this.#peers = peers;
     this.#others = others;
+    this.#allOthers = allOthers;
   }
 
-  /** Returns the records of the other nodes that respond. */
-  async ask(bucket: string, keys?: readonly string[]): Promise<readonly Uint8Array[]> {
+  /** Returns the record of each other node, or undefined for a node that does not provide one. */
+  async ask(bucket: string, keys?: readonly string[]): Promise<(Uint8Array | undefined)[]> {
     const data = { bucket, ...(keys && { keys }) };
     // Writers may be waiting, so a node that has just failed to answer is not asked.
-    const asked = this.#others().filter((member) => !this.#peers.isSuspect(member));
-    const replies = await Promise.all(
-      asked.map((one) => this.#peers.ask(one, "bucket.reads", data)),
-    );
-    return replies.map((reply) => reply?.body).filter((body) => body !== undefined);
+    const asked = new Set(this.#others().filter((member) => !this.#peers.isSuspect(member)));
+    const ask = async (one: MemberKey) =>
+      asked.has(one) ? (await this.#peers.ask(one, "bucket.reads", data))?.body : undefined;
+    return await Promise.all([...asked.union(new Set(this.#allOthers()))].map(ask));
   }
 
   /** Sends changes to the other nodes. Nodes of release 0.3.0 refuse the call. */

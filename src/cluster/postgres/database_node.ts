@@ -93,7 +93,11 @@ export class DatabaseNode implements AsyncDisposable {
     this.counters = counters;
     this.upkeep = upkeep;
     this.#notices = new ChangeNotices({ ...options, membership: registry, peers, upkeep });
-    this.reads = new PeerReads(peers, () => registry.liveOthers());
+    this.reads = new PeerReads(
+      peers,
+      () => registry.liveOthers(),
+      () => registry.registeredOthers(),
+    );
     this.usage = new PeerUsage(peers, () => registry.registeredOthers());
     this.#handlers = { ...this.#ownHandlers, ...exchange.local.handlers };
     const notifyPeers = (name: string) => this.#notifyBucketChanged(name);

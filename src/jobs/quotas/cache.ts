@@ -40,6 +40,7 @@ export interface CacheOptions extends Omit<EvictionOptions, "table" | "onQuota">
   /** Skips a listing while the files are unchanged. */
   readonly search: FileSearch;
   readonly runInBackground: (work: () => Promise<void>) => void;
+  readonly onExpiryPaused: () => void;
   readonly onFault: (error: unknown) => void;
 }
 
@@ -65,6 +66,7 @@ export class Cache implements Evictable, Disposable {
   /** The batch that makes room. It resolves to its revision if it found nothing to evict. */
   #batch: Promise<number | undefined> | undefined;
   #isTrimming = false;
+  #isExpiryPaused = false;
   /** Whether the bucket is still a cache. The job closes a former cache only at its next run. */
   #isCache = true;
   /** The last write that was refused because eviction has to wait for replication. */
@@ -146,12 +148,7 @@ export class Cache implements Evictable, Disposable {
   async maintain(): Promise<void> {
     await this.table.flush();
     const { unusedMs } = this.quota;
-    if (unusedMs !== undefined) {
-      const expiresBeforeMs = this.#options.clock.now() - unusedMs;
-      const retryMs = Math.min(unusedMs, IDLE_RETRY_MS);
-      const findBytes = () => this.#isCache && this.quota.unusedMs === unusedMs ? Infinity : 0;
-      await this.#evictAll({ findBytes, expiresBeforeMs, retryMs });
-    }
+    if (unusedMs !== undefined) await this.#expire(unusedMs);
     if (this.#needsTrim()) await this.#trim(IDLE_RETRY_MS);
   }
 
@@ -182,6 +179,21 @@ export class Cache implements Evictable, Disposable {
   [Symbol.dispose](): void {
     this.#closing.abort();
     this.table[Symbol.dispose]();
+  }
+
+  /** Deletes the unused objects. Stops if a node does not answer, because it may have read them. */
+  async #expire(unusedMs: number): Promise<void> {
+    const eviction = this.#eviction;
+    eviction.lacksPeerUses = false;
+    const isDue = () =>
+      this.#isCache && this.quota.unusedMs === unusedMs && !eviction.lacksPeerUses;
+    await this.#evictAll({
+      findBytes: () => isDue() ? Infinity : 0,
+      expiresBeforeMs: this.#options.clock.now() - unusedMs,
+      retryMs: Math.min(unusedMs, IDLE_RETRY_MS),
+    });
+    if (eviction.lacksPeerUses && !this.#isExpiryPaused) this.#options.onExpiryPaused();
+    this.#isExpiryPaused = eviction.lacksPeerUses;
   }
 
   async #runScan(): Promise<void> {

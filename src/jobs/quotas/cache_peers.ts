@@ -17,14 +17,21 @@ const REPORTED_KEYS_MAX = 50_000;
 
 export interface CachePeersOptions {
   readonly timers: Timers;
-  /** Fetches what `encodeUses` returns on each of the other nodes. */
+  /** Fetches what `encodeUses` returns on each other node, or undefined if that is unknown. */
   readonly fetchPeerReads?:
-    | ((bucket: string, keys: readonly string[]) => Promise<readonly Uint8Array[]>)
+    | ((bucket: string, keys: readonly string[]) => Promise<readonly (Uint8Array | undefined)[]>)
     | undefined;
   /** Sends changes to the other nodes. A node that misses them finds them in its next listing. */
   readonly announce?:
     | ((bucket: string, changes: readonly KeyChange[]) => Promise<void>)
     | undefined;
+}
+
+export interface PeerUses {
+  /** Each key's last use on the nodes that answered, or 0. */
+  readonly timesMs: readonly number[];
+  /** Whether all other nodes answered. */
+  readonly isComplete: boolean;
 }
 
 export class CachePeers implements Disposable {
@@ -44,11 +51,13 @@ export class CachePeers implements Disposable {
     else this.#cancelSend ??= this.#options.timers.after(ANNOUNCE_DELAY_MS, () => this.#send());
   }
 
-  /** Returns each key's last use on the nodes that answer, or 0. */
-  async findUses(bucket: string, keys: readonly string[]): Promise<number[]> {
+  async findUses(bucket: string, keys: readonly string[]): Promise<PeerUses> {
     const answers = await this.#options.fetchPeerReads?.(bucket, keys) ?? [];
-    const times = answers.map((answer) => decodeUses(answer, keys));
-    return keys.map((_, index) => Math.max(0, ...times.map((node) => node[index] || 0)));
+    const times = answers.flatMap((answer) => answer ? [decodeUses(answer, keys)] : []);
+    return {
+      timesMs: keys.map((_, index) => Math.max(0, ...times.map((node) => node[index] || 0))),
+      isComplete: times.length === answers.length,
+    };
   }
 
   [Symbol.dispose](): void {

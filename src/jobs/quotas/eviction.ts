@@ -16,6 +16,7 @@ import { findQuota, type Quota } from "../../store/quota.ts";
 import { NULL_VERSION } from "../../store/version_id.ts";
 import { BEING_COPIED, COPY_CHECK_BATCH, type CopyGuard } from "../replication/copy_guard.ts";
 import { sizeOf } from "./bucket_size.ts";
+import type { PeerUses } from "./cache_peers.ts";
 import type { Use } from "./use_file.ts";
 import type { UseTable } from "./use_table.ts";
 
@@ -37,8 +38,7 @@ export interface EvictionOptions {
   readonly clock: Clock;
   readonly timers: Timers;
   readonly copies?: Pick<CopyGuard, "open"> | undefined;
-  /** Returns the time of each key's last use on the other nodes, or 0 if it is unknown. */
-  readonly findPeerUses: (keys: readonly string[]) => Promise<readonly number[]>;
+  readonly findPeerUses: (keys: readonly string[]) => Promise<PeerUses>;
   /** Receives the bucket's stored quota before each batch, so that goals can follow it. */
   readonly onQuota: (quota: Quota | undefined) => void;
 }
@@ -90,6 +90,8 @@ export class Eviction {
     lastEvictedAgeMs: undefined as number | undefined,
     expiredObjects: 0,
   };
+  /** Whether a node did not report its reads for the latest batch. */
+  lacksPeerUses = false;
   readonly #options: EvictionOptions;
   readonly #turn = new Semaphore(1);
   #skipped: Skipped | undefined;
@@ -162,6 +164,7 @@ export class Eviction {
     ]);
     if (found === undefined) throw new S3Error("NoSuchBucket");
     onQuota(findQuota(found.settings));
+    this.lacksPeerUses = !peerUses.isComplete;
     const confirm = async (use: Use, peerUsedMs: number): Promise<Candidate[]> => {
       const { key } = use;
       const [newest, ...noncurrent] = await this.#findVersions(key, found.versioning !== undefined);
@@ -181,7 +184,7 @@ export class Eviction {
     for (let at = 0; at < uses.length; at += LOOKUP_GROUP) {
       if (at > 0) await nextTurn();
       const group = uses.slice(at, at + LOOKUP_GROUP).map((use, index) =>
-        confirm(use, peerUses[at + index] ?? 0).catch((error) => {
+        confirm(use, peerUses.timesMs[at + index] ?? 0).catch((error) => {
           kept.set(use, { use, error });
           return [];
         })

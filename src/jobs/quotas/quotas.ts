@@ -119,10 +119,12 @@ export class Quotas implements QuotaTracker, AsyncDisposable {
   }
 
   async reserve(bucket: string, quota: Quota, bytes: number): Promise<Reservation> {
-    if (bytes > quota.bytes) throw quotaExceeded(quota);
-    return quota.whenFull === "evict"
-      ? await this.#openCache(bucket, quota).reserve(bytes)
-      : await this.#openHardQuota(bucket).reserve(quota, bytes);
+    // `quota` dates from the start of the upload, and must not replace a cache's current one.
+    const cache = quota.whenFull === "evict" ? this.#findCache(bucket) : undefined;
+    const current = cache?.quota ?? quota;
+    if (bytes > current.bytes) throw quotaExceeded(current);
+    if (quota.whenFull !== "evict") return await this.#openHardQuota(bucket).reserve(quota, bytes);
+    return await cache?.reserve(bytes) ?? { fill() {}, [Symbol.dispose]() {} };
   }
 
   noteRead({ bucket, key, size }: ObjectInfo): void {
@@ -185,6 +187,8 @@ export class Quotas implements QuotaTracker, AsyncDisposable {
       search: this.#openSearch(bucket),
       findPeerUses: (keys) => this.#peers.findUses(bucket, keys),
       runInBackground: (work) => this.#background.run("eviction", work),
+      onExpiryPaused: () =>
+        log.notice(`unused objects of ${bucket} do not expire until all nodes report their reads`),
       onFault: (error) => log.notice(`the last uses of ${bucket} could not be recorded: ${error}`),
     }, quota);
   }

@@ -257,3 +257,25 @@ Deno.test("a writer that waits for eviction proceeds when the quota is raised", 
   await cache.put("d", TEN);
   assertEquals(await cache.keys(), ["a", "b", "c", "d"]);
 });
+
+for (const quota of [null, JSON.stringify({ bytes: 100, whenFull: "evict" })]) {
+  Deno.test(`a slow upload does not restore the quota that preceded ${quota}`, async () => {
+    await using cache = await openCache({ bytes: 20 });
+    const { store, bucket } = cache;
+    for (const key of "ab") await cache.put(key, TEN);
+    await runJob(cache.quotas, store);
+    const old = { bytes: 20, whenFull: "evict" };
+    await store.updateBucket(bucket, { settings: { quota } });
+    // A second upload ends while the first one's eviction looks up its keys.
+    const uploads = [];
+    const { head } = store;
+    store.head = (target) => {
+      store.head = head;
+      uploads.push(cache.quotas.reserve(bucket, old, 10));
+      return store.head(target);
+    };
+    (await cache.quotas.reserve(bucket, old, 10))[Symbol.dispose]();
+    await Promise.all(uploads);
+    assertEquals(await cache.keys(), ["a", "b"]);
+  });
+}
