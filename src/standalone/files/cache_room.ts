@@ -125,7 +125,11 @@ export class CacheRoom implements DiskRoom {
   /** Lists the caches on the bucket's disk. A served folder may share the data directory's disk. */
   #listCachesBeside(bucket: string): Evictable[] {
     const device = findDevice(this.#pathOf(bucket));
-    return this.listCaches().filter((cache) => findDevice(this.#pathOf(cache.bucket)) === device);
+    return this.listCaches().filter((cache) =>
+      // The empty mount point of a missing disk has the device number of the disk below it.
+      findDevice(this.#pathOf(cache.bucket)) === device &&
+      this.#options.folders.exists(cache.bucket)
+    );
   }
 
   /** Returns a directory on the bucket's disk. The bucket need not exist. */
