@@ -10,6 +10,7 @@ import { Program, runProgram } from "../support/program.ts";
 import { SmallDisk } from "../support/small_disk.ts";
 import { TempDir } from "../support/temp_dir.ts";
 import { findTool, runTool } from "../support/tools.ts";
+import { until } from "../support/until.ts";
 
 const LARGE = "x".repeat(300_000);
 const ignore = !await mayMount();
@@ -155,6 +156,26 @@ Deno.test("a readonly folder is never changed", async () => {
   assertEquals(snapshot(folder), before);
 });
 
+Deno.test("links in a served folder are logged, and need no attention", async () => {
+  await using temp = await TempDir.make();
+  const [folder, dataDir] = [`${temp.path}/Photos`, `${temp.path}/data`];
+  write(folder, ["a.jpg"]);
+  for (let n = 0; n < 25; n++) await Deno.symlink(temp.path, `${folder}/link${n}`);
+  const flags = [`--buckets=photos:dir=${folder}:readonly`];
+  await using program = await Program.start({ dataDir, flags });
+  using client = new ObjectClient(program);
+  assertEquals(await client.list("photos"), ["a.jpg"]);
+  const check = await runProgram(["check", `--data-dir=${dataDir}`]);
+  assertMatch(check.stdout, /photos\/link\d+: it is a symbolic link/);
+  const { code, stdout } = await status(program);
+  assertEquals([check.code, code], [1, 0], stdout);
+  await until(() => /photos\/link\d+ is not served/.test(program.stderr), "the log line");
+
+  write(folder, ["%~ needs a new name"]);
+  await client.list("photos");
+  assertStringIncludes((await status(program)).stdout, "needs a new name is not served");
+});
+
 Deno.test("folders that overlap, are missing or hide a bucket are refused", async () => {
   await using temp = await TempDir.make();
   const [a, dataDir] = [`${temp.path}/a`, `${temp.path}/data`];
@@ -249,15 +270,22 @@ Deno.test("the status explains a disk that hides earlier uploads", { ignore }, a
   await using temp = await TempDir.make();
   await using disk = await SmallDisk.mount("tmpfs", 16);
   write(disk.path, ["old"]);
-  await using program = await Program.start({ flags: [`--buckets=photos:dir=${temp.path}`] });
-  using client = new ObjectClient(program);
-  assertEquals(await client.put("photos", "new", LARGE), "ok");
-  await using mount = await Mount.at(temp.path, ["--bind", disk.path]);
-  assertEquals(await client.put("photos", "other", "text"), "ServiceUnavailable");
-  assertStringIncludes((await status(program)).stdout, "it hides the bucket's files");
+  const folder = `${temp.path}/mount`;
+  await Deno.mkdir(folder);
+  const options = { dataDir: `${temp.path}/data`, flags: [`--buckets=photos:dir=${folder}`] };
+  await using first = await Program.start(options);
+  using early = new ObjectClient(first);
+  assertEquals(await early.put("photos", "new", LARGE), "ok");
+  await until(() => existsSync(`${folder}/new`), "the file");
+  await using mount = await Mount.at(folder, ["--bind", disk.path]);
+  assertEquals(await early.put("photos", "other", "text"), "ServiceUnavailable");
+  assertStringIncludes((await status(first)).stdout, "it hides the bucket's files");
+  await first.stop();
   await mount.unmount();
-  await runTool(findTool("cp"), ["-a", `${temp.path}/.`, disk.path]);
+  await runTool(findTool("cp"), ["-a", `${folder}/.`, disk.path]);
   await mount.again();
+  await using program = await Program.start(options);
+  using client = new ObjectClient(program);
   assertEquals(await client.get("photos", "new"), LARGE);
   assertEquals([await client.get("photos", "old"), (await status(program)).code], ["old", 0]);
 });

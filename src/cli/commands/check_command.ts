@@ -186,6 +186,7 @@ class Check {
     const state = this.#state;
     state.problemCount++;
     if (problem.isRepaired) state.repairedCount++;
+    if (problem.isForeign) state.foreignCount = (state.foreignCount ?? 0) + 1;
     if (state.problems.length >= LIMITS.checkProblemsMax) return;
     if (isTracked) (state.tracked ??= []).push(state.problems.length);
     state.problems.push(problem);

@@ -38,6 +38,8 @@ export interface CheckProblem {
   readonly isRepaired: boolean;
   /** Whether the running server reports the problem itself for as long as it lasts. */
   readonly isTracked?: boolean;
+  /** Whether the item is a link or a special file in a served folder. The status omits those. */
+  readonly isForeign?: boolean;
   /** Whether the item's bytes have the recorded hash, so that a repair leaves no doubt. */
   readonly isIntact?: boolean;
 }

@@ -25,6 +25,8 @@ export interface CheckState {
   endedMs?: number;
   problemCount: number;
   repairedCount: number;
+  /** The number of problems with `isForeign`. */
+  foreignCount?: number;
   /** The first LIMITS.checkProblemsMax problems. */
   readonly problems: CheckProblem[];
   /** The indexes of the problems that were recorded in `DamagedObjects`. */
@@ -40,15 +42,16 @@ export function checkStatePath(dataDir: string): string {
  * omits damaged objects, which the server reports itself until they are repaired.
  */
 export function findUnrepairedProblems(dataDir: string): string | undefined {
-  const { endedMs, problemCount = 0, repairedCount = 0, problems = [], tracked = [] } =
-    new CheckStateFile(checkStatePath(dataDir)).find() ?? {};
+  const state = new CheckStateFile(checkStatePath(dataDir)).find();
+  if (state?.endedMs === undefined) return undefined;
+  const { endedMs, problemCount, repairedCount, foreignCount = 0, problems, tracked } = state;
   const omitted = new Set(tracked);
-  const first = problems.find(({ isRepaired }, index) => !isRepaired && !omitted.has(index));
-  if (endedMs === undefined || first === undefined) return undefined;
-  const others = problemCount - repairedCount - omitted.size - 1;
-  return `the check of ${
-    new Date(endedMs).toISOString()
-  } found a problem with ${first.subject}: ${first.what}${
+  const first = problems.find((one, at) => !one.isRepaired && !one.isForeign && !omitted.has(at));
+  const others = problemCount - repairedCount - foreignCount - omitted.size - 1;
+  // Foreign entries may have filled the list before the first other problem was found.
+  if (first === undefined && (foreignCount === 0 || others < 0)) return undefined;
+  const problem = first === undefined ? "" : ` with ${first.subject}: ${first.what}`;
+  return `the check of ${new Date(endedMs).toISOString()} found a problem${problem}${
     others > 0 ? ` (and ${count(others, "other problem")})` : ""
   }. After you fix it, run zs3 check again`;
 }

@@ -89,7 +89,8 @@ export class BucketFolders {
       const isOtherDisk = ![undefined, findDevice(tree.dataDir)].includes(findDevice(path));
       const hidden = isOtherDisk
         ? ". If a disk was mounted there after the first start, it hides the bucket's files: " +
-          "mount it elsewhere, copy everything in the folder to it with cp -a, and mount it back"
+          "stop zs3, mount the disk elsewhere, copy the folder's contents to it with cp -a, and " +
+          "mount it back"
         : "";
       const remedy = tree.places.isReadOnly(bucket)
         ? ""

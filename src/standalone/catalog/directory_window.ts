@@ -63,7 +63,7 @@ export async function readWindow(
       if (isPortablePath(entry.path) || from.startsWith(prefix)) {
         enclosing.push({ prefix, path: entry.path });
       } else if (contains(range, prefix)) entries.push({ place: prefix, path: entry.path });
-    } else tree.skipped.note(bucket, entry.path);
+    } else if (!entry.isForeign) tree.skipped.note(bucket, entry.path);
     if (entries.length < 2 * size) continue;
     const following = entries.filter(({ place }) => compareUtf8(place, from) >= 0).sort(byPlace);
     range = { from, to: following[size]?.place ?? range.to };

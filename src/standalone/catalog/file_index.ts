@@ -59,6 +59,7 @@ import { StoreCheck } from "../maintenance/store_check.ts";
 import { createStoreRepair } from "../maintenance/store_repair.ts";
 import { StoreSurvey, type Survey } from "../maintenance/store_survey.ts";
 import type { BucketPlaces } from "../files/bucket_places.ts";
+import { SKIPPED_ENTRIES_NAMED_MAX } from "../files/skipped_files.ts";
 
 /** Files that one status request opens to find unreadable ones, at about 20 µs each. */
 const STATUS_WALK_ENTRIES_MAX = 1_000;
@@ -87,6 +88,8 @@ export class FileIndex implements KeyIndex<FileBlob> {
   readonly #survey: StoreSurvey;
   /** The last walk of `listProblems` through each bucket. */
   readonly #walks = new Map<string, { readonly ms: number; readonly revision: number }>();
+  /** The links and special files in served folders that have been logged. */
+  readonly #logged = new Set<string>();
 
   constructor(options: FileIndexOptions) {
     const { context, buckets } = options;
@@ -139,9 +142,14 @@ export class FileIndex implements KeyIndex<FileBlob> {
       this.#walks.set(bucket, { ms: performance.now(), revision });
       return true;
     };
+    const logOnce = (sentence: string): void => {
+      if (this.#logged.has(sentence) || this.#logged.size >= SKIPPED_ENTRIES_NAMED_MAX) return;
+      this.#logged.add(sentence);
+      this.#context.onFault(sentence, undefined);
+    };
     return [
       ...folders.listProblems(),
-      ...await tree.skipped.list(STATUS_WALK_ENTRIES_MAX, isWalked),
+      ...await tree.skipped.list(STATUS_WALK_ENTRIES_MAX, isWalked, logOnce),
     ];
   }
 

@@ -20,7 +20,7 @@ import {
 } from "./tree_walk.ts";
 
 /** Unserved files that `status` and `doctor` name. `check` names all of them. */
-const SKIPPED_ENTRIES_NAMED_MAX = 20;
+export const SKIPPED_ENTRIES_NAMED_MAX = 20;
 
 /** Opening a directory costs about as much as opening this many files. */
 const FILES_PER_BUCKET = 10;
@@ -46,15 +46,20 @@ export class SkippedFiles {
 
   /**
    * Returns one sentence for each entry. Walks at most `entriesMax` files of the buckets for which
-   * `isWalked` holds.
+   * `isWalked` holds. If `onForeign` is given, it receives the sentences of foreign entries instead.
    */
   async list(
     entriesMax: number,
     isWalked: (bucket: string) => boolean = () => true,
+    onForeign?: (sentence: string) => void,
   ): Promise<string[]> {
     const sentences = new Set<string>();
-    for await (const { subject, what } of this.#find(entriesMax, isWalked)) {
-      sentences.add(`${subject} is not served: ${what}`);
+    for await (const { subject, what, isForeign } of this.#find(entriesMax, isWalked)) {
+      const sentence = `${subject} is not served: ${what}`;
+      if (isForeign && onForeign !== undefined) {
+        this.#noted.delete(subject);
+        onForeign(sentence);
+      } else sentences.add(sentence);
       if (sentences.size < SKIPPED_ENTRIES_NAMED_MAX) continue;
       return [...sentences, "more files may be affected; run zs3 check for the complete list"];
     }

@@ -20,6 +20,8 @@ export interface SkippedEntry {
   readonly subject: string;
   /** The reason and the remedy, which complete "subject: …". */
   readonly what: string;
+  /** Whether it is a link or a special file in a served folder, which other programs may need. */
+  readonly isForeign?: boolean;
 }
 
 /** A classified directory entry. `path` is relative to the bucket's directory. */
@@ -94,10 +96,13 @@ export function classifyEntry(
   const skipped = (what: string): TreeEntry => {
     return { kind: "skipped", path, subject: join(root.bucket, path), what };
   };
+  const special = (what: string): TreeEntry => {
+    return { ...skipped(what), ...(root.isServedFolder && { isForeign: true }) };
+  };
   if (hasInvalidName(root.files, absolutePath(root, path))) {
     return skipped("its name is not valid UTF-8; rename it");
   }
-  if (kind === "other") return skipped("it is a device, socket or pipe, not a regular file");
+  if (kind === "other") return special("it is a device, socket or pipe, not a regular file");
   if (kind === "directory") {
     return directoryToPrefix(path) === undefined
       ? skipped("no object key maps to this directory; rename it")
@@ -106,7 +111,7 @@ export function classifyEntry(
   const key = pathToKey(path)?.key;
   if (key === undefined) return skipped("no object key maps to this path; rename or move the file");
   if (kind === "symlink" && !leadsToOwnFile(root, path)) {
-    return skipped("it is a symbolic link that does not lead to a file in the same bucket");
+    return special("it is a symbolic link that does not lead to a file in the same bucket");
   }
   return { kind: "file", path, key };
 }

@@ -442,8 +442,9 @@ export class StoreCheck {
   }
 
   /** The scrub only counts such entries, because `zs3 status` already reports them. */
-  #reportSkipped({ kind, subject, what }: SkippedEntry): void {
+  #reportSkipped({ kind, subject, what, isForeign }: SkippedEntry): void {
     if (this.#store.isScrub) this.#watch.skipped({ outcome: "leftOut", subject, reason: what });
+    else if (isForeign) this.#watch.problem({ kind, subject, what, isRepaired: false, isForeign });
     else this.#report(subject, { kind, what }, false);
   }
 
