@@ -160,6 +160,7 @@ const ASYNCHRONOUS: readonly string[] = ["openWritable", "discard", "copy", "syn
  */
 function guardFiles(check: () => void): Files {
   const guarded = Object.entries(diskFiles).map(([name, operation]) => {
+    if (typeof operation !== "function") return [name, operation];
     const run = (...values: unknown[]): unknown => (check(), operation(...values));
     const runAsync = async (...values: unknown[]): Promise<unknown> => await run(...values);
     return [name, ASYNCHRONOUS.includes(name) ? runAsync : run];
