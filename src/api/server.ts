@@ -238,7 +238,7 @@ async function respond(
     const { copySource } = progress;
     accessLogs.add(access, info.completed, { copySource, deleted: reply.deleted });
   }
-  return reply.toResponse();
+  return reply.toResponse(info.createResponse);
 }
 
 /**

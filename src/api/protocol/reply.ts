@@ -3,7 +3,7 @@
 import { S3Error } from "../../base/errors.ts";
 import { Buffer } from "node:buffer";
 import { streamResponse } from "../../base/http/chunk_stream.ts";
-import { memoryResponse } from "../../base/http/memory_response.ts";
+import type { CreateResponse } from "../../base/http/http_port.ts";
 import { KiB } from "../../base/limits.ts";
 import type { Random } from "../../base/async/clock.ts";
 
@@ -64,11 +64,11 @@ export class Reply {
    * client reads nothing. A large string is therefore streamed in chunks, which keeps the request
    * in flight until the last chunk.
    */
-  toResponse(): Response {
+  toResponse(create: CreateResponse = newResponse): Response {
     const { body, status, headers } = this;
     if (body instanceof ReadableStream) return streamResponse(body, { status, headers });
     const size = this.heldBytes;
-    if (size === undefined) return memoryResponse(body, { status, headers });
+    if (size === undefined) return create(body, { status, headers });
     const chunks = ReadableStream.from(chunksOf(Buffer.from(String(body))));
     return new Response(chunks, {
       status,
@@ -76,6 +76,8 @@ export class Reply {
     });
   }
 }
+
+const newResponse: CreateResponse = (content, head) => new Response(content, head);
 
 function* chunksOf(bytes: Uint8Array): Generator<Uint8Array<ArrayBuffer>> {
   for (let at = 0; at < bytes.length; at += REPLY_CHUNK_BYTES) {

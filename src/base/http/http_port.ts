@@ -24,6 +24,18 @@ export interface RequestInfo {
   readonly listener?: "node" | undefined;
   /** Closes the connection after the data written so far. Only the node listener can do this. */
   readonly disconnect?: () => void;
+  /** A cheaper `new Response`. The handler must return its result without inspecting it. */
+  readonly createResponse?: CreateResponse | undefined;
+}
+
+export type CreateResponse = (content: ResponseContent, head: ResponseHead) => Response;
+
+export type ResponseContent = string | Uint8Array<ArrayBuffer> | null;
+
+export interface ResponseHead {
+  readonly status: number;
+  /** The headers by name. All names except `ETag` are in lowercase. */
+  readonly headers: Readonly<Record<string, string>>;
 }
 
 export type Handler = (request: Request, info: RequestInfo) => Promise<Response>;

@@ -97,13 +97,14 @@ export function createWorkerHandler(
   return {
     keyring: configured,
     handle: async (request, info) => {
-      const { remoteAddr, completed, tlsVersion, listener } = info;
+      const { remoteAddr, completed, tlsVersion, listener, createResponse } = info;
       // A forwarded request releases its admission slot here, because the main thread admits it
       // again.
       const { promise, resolve } = Promise.withResolvers<void>();
       completed.then(resolve, resolve);
       try {
-        return await handle(request, { remoteAddr, tlsVersion, listener, completed: promise });
+        const own = { remoteAddr, tlsVersion, listener, createResponse, completed: promise };
+        return await handle(request, own);
       } catch (error) {
         if (!(error instanceof MainThreadNeeded)) throw error;
         resolve();

@@ -18,6 +18,7 @@ import { type Handler, LINGER_MS, type RequestInfo } from "../http_port.ts";
 import type { Connection } from "./connection.ts";
 import { type ConnectionLimits, Connections } from "./connections.ts";
 import { keepAccepting } from "./keep_accepting.ts";
+import { memoryResponse } from "./memory_response.ts";
 import { readRequest } from "./read_request.ts";
 import { correctTlsSocket, refusePlainHttp, type ServerTlsSocket } from "./tls_socket.ts";
 import { writeResponse } from "./write_response.ts";
@@ -119,6 +120,7 @@ export class NodePort {
         const info = {
           remoteAddr: { transport: "tcp", hostname, port },
           listener: "node",
+          createResponse: memoryResponse,
         } as const;
         this.#register(socket, { connection, info });
         const start = () => this.#http.emit("connection", socket);
@@ -144,8 +146,12 @@ export class NodePort {
     client.info = { ...client.info, disconnect };
     this.#clients.set(socket, client);
     socket.once("close", () => this.#connections.release(client.connection));
-    // Deno's parser does not report that the input ended inside a body (2.9.6).
-    socket.once("end", () => client.latest?.complete === false && socket.destroy());
+    socket.once("end", () => {
+      // Deno's parser does not report that the input ended inside a body (2.9.6).
+      const isCutShort = client.latest?.complete === false;
+      // An idle connection has nothing left to send, and closing it costs less than a shutdown.
+      if (isCutShort || client.connection.idleMs !== undefined) socket.destroy();
+    });
   }
 
   #enqueue(
@@ -192,7 +198,7 @@ export class NodePort {
       : await handle();
     // The client may or may not send the body now, so the start of its next request is unknown.
     if (owesContinue) outgoing.shouldKeepAlive = false;
-    deferClose(incoming);
+    if (!incoming.complete) deferClose(incoming);
     const onLength = (bytes: number) => connection.onReply(bytes);
     await writeResponse(response, outgoing, { completed, onLength });
   }

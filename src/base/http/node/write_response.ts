@@ -4,7 +4,7 @@ import type { ServerResponse } from "node:http";
 import { nextTurn } from "../../async/concurrency.ts";
 import { recycleChunks } from "../chunk_stream.ts";
 import { listHeaders } from "../header_text.ts";
-import { findContent } from "../memory_response.ts";
+import { MemoryResponse } from "./memory_response.ts";
 
 export interface ResponseOptions {
   /** Resolves when the response is sent or the connection is closed. */
@@ -15,7 +15,7 @@ export interface ResponseOptions {
 
 /** Rejects if the body fails or contradicts its Content-Length. The caller must then disconnect. */
 export async function writeResponse(
-  response: Response,
+  response: Response | MemoryResponse,
   outgoing: ServerResponse,
   { completed, onLength }: ResponseOptions,
 ): Promise<void> {
@@ -23,10 +23,18 @@ export async function writeResponse(
     onLength(bytes?.length ?? 0);
     outgoing.end(bytes);
   };
-  const length = response.headers.get("content-length");
   const isHead = outgoing.req.method === "HEAD";
-  const content = isHead ? undefined : findContent(response);
-  const reader = content === undefined ? response.body?.getReader() : undefined;
+  outgoing.statusCode = response.status;
+  if (response instanceof MemoryResponse) {
+    const { headers, content } = response;
+    for (const name in headers) outgoing.setHeader(name, headers[name] ?? "");
+    if (isHead || content === undefined) return end();
+    requireLength(headers["content-length"] ?? null, content.length);
+    return end(content);
+  }
+
+  const length = response.headers.get("content-length");
+  const reader = response.body?.getReader();
   let onDrain = () => {};
   let isClosed = false;
   // This precedes the headers, so that the body is also released if one of them is refused.
@@ -38,10 +46,8 @@ export async function writeResponse(
       reader.cancel().catch(() => {});
     });
   }
-  outgoing.statusCode = response.status;
   for (const [name, value] of listHeaders(response)) outgoing.appendHeader(name, value);
-  if (content !== undefined) requireLength(length, content.length);
-  if (reader === undefined || isHead) return end(content);
+  if (reader === undefined || isHead) return end();
 
   const isReused = length !== null && recycleChunks(response, "reuse");
   let next = reader.read();

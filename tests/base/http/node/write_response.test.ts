@@ -1,5 +1,8 @@
-import { type IncomingMessage, ServerResponse } from "node:http";
-import { assertRejects } from "@std/assert";
+import { once } from "node:events";
+import { createServer, type IncomingMessage, ServerResponse } from "node:http";
+import { assertEquals, assertRejects } from "@std/assert";
+import type { ResponseContent, ResponseHead } from "../../../../src/base/http/http_port.ts";
+import { memoryResponse } from "../../../../src/base/http/node/memory_response.ts";
 import { writeResponse } from "../../../../src/base/http/node/write_response.ts";
 import { until } from "../../../support/until.ts";
 
@@ -13,4 +16,39 @@ Deno.test("a response's body is cancelled if node:http refuses one of its header
   await assertRejects(() => writing, TypeError, "x-control");
   complete();
   await until(() => isCancelled, "the body to be cancelled");
+});
+
+Deno.test("a response in memory is sent as Deno.serve would send it", async () => {
+  const cases: [ResponseContent, ResponseHead][] = [
+    ["Zoë", { status: 200, headers: { ETag: '"1"', "x-amz-meta-name": "Zo\xc3\xab" } }],
+    ["<a/>", { status: 404, headers: { "content-type": "application/xml" } }],
+    [new Uint8Array([1, 2]), { status: 206, headers: { "content-length": "2" } }],
+    [null, { status: 200, headers: {} }],
+    [null, { status: 204, headers: {} }],
+  ];
+  const options = { completed: new Promise<void>(() => {}), onLength: () => {} };
+  await using node = createServer(({ url }, outgoing) =>
+    writeResponse(memoryResponse(...cases[Number(url?.slice(1))]), outgoing, options)
+  );
+  await once(node.listen(0, "127.0.0.1"), "listening");
+  await using deno = Deno.serve(
+    { hostname: "127.0.0.1", port: 0, onListen() {} },
+    ({ url }) => new Response(...cases[Number(url.at(-1))]),
+  );
+  const ask = async ({ port }, index: number) => {
+    const headers = { "accept-encoding": "identity" };
+    const response = await fetch(`http://127.0.0.1:${port}/${index}`, { headers });
+    const names = ["content-type", "content-length", "etag", "x-amz-meta-name"];
+    return [response.status, names.map((one) => response.headers.get(one)), await response.bytes()];
+  };
+  for (const index of cases.keys()) {
+    assertEquals(await ask(node.address(), index), await ask(deno.addr, index));
+  }
+});
+
+Deno.test("a response in memory must have its declared length", async () => {
+  const response = memoryResponse("abc", { status: 200, headers: { "content-length": "4" } });
+  const outgoing = new ServerResponse({ method: "GET" } as IncomingMessage);
+  const options = { completed: new Promise<void>(() => {}), onLength: () => {} };
+  await assertRejects(() => writeResponse(response, outgoing, options), Error, "declared 4 bytes");
 });

@@ -1,0 +1,25 @@
+/**
+ * A response whose body is in memory, as plain data. Building a `Response` and reading its headers
+ * and its body back would add about a tenth to the CPU time of a small request.
+ */
+
+import { Buffer } from "node:buffer";
+import type { CreateResponse, ResponseContent, ResponseHead } from "../http_port.ts";
+
+export class MemoryResponse {
+  readonly status: number;
+  readonly headers: ResponseHead["headers"];
+  readonly content: Uint8Array | undefined;
+
+  constructor(content: ResponseContent, { status, headers }: ResponseHead) {
+    const isText = typeof content === "string";
+    this.status = status;
+    // `Response` gives a string the same default type.
+    this.headers = isText ? { "content-type": "text/plain;charset=UTF-8", ...headers } : headers;
+    this.content = isText ? Buffer.from(content) : content ?? undefined;
+  }
+}
+
+/** Returns a stand-in for a `Response`, which only `writeResponse` can use. */
+export const memoryResponse: CreateResponse = (content, head) =>
+  new MemoryResponse(content, head) as unknown as Response;
