@@ -4,12 +4,11 @@
  */
 
 import { parseArgs } from "@std/cli/parse-args";
-import { HEAP_FLAG } from "../scripts/build/compile.ts";
 import { printLine, printOut } from "../src/cli/print.ts";
 import { UsageError } from "../src/server/config/usage_error.ts";
 import { selectJobs, writeFiles } from "./jobs/jobs.ts";
 import { runRound, type Sample, type Workload } from "./jobs/run_jobs.ts";
-import { DEFAULT_SERVER_NAMES, findServers } from "./jobs/servers.ts";
+import { DEFAULT_SERVER_NAMES, findServers, START_COMMAND } from "./jobs/servers.ts";
 import {
   type JobsRecord,
   memoryTable,
@@ -41,7 +40,7 @@ async function main(words: string[]): Promise<void> {
   if (path === undefined) throw new UsageError("s5cmd is not installed: see bench/README.md");
   const servers = await findServers(
     given.servers?.split(",") ?? DEFAULT_SERVER_NAMES,
-    toWords(given.zs3 ?? `${Deno.execPath()} run -A ${HEAP_FLAG} ${ROOT}main.ts`),
+    given.zs3 === undefined ? START_COMMAND : toWords(given.zs3),
     given.before === undefined ? undefined : toWords(given.before),
   );
 

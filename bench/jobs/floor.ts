@@ -4,13 +4,22 @@
  * before it responds. It has no metadata, no users, and no handling of errors or concurrent writes.
  * Parts must have s5cmd's default size.
  *
- *     deno run -A --unstable-net bench/jobs/floor.ts --data-dir=DIR
+ *     deno run -A --unstable-net bench/jobs/floor.ts --data-dir=DIR [--threads=1 [--http=node]]
  */
 
 import { createHash, createHmac } from "node:crypto";
+import { once } from "node:events";
 import fs from "node:fs";
+import http from "node:http";
+import type { AddressInfo } from "node:net";
 import { dirname } from "node:path";
+import { text } from "node:stream/consumers";
 import { printLine } from "../../src/cli/print.ts";
+
+/** The part of a request that both listeners provide. */
+interface Received extends Pick<Request, "method" | "url" | "headers" | "text"> {
+  readonly body: AsyncIterable<Uint8Array> | null;
+}
 
 const SECRET_KEY = "minioadmin";
 const PART_BYTES = 50 * 1024 * 1024;
@@ -28,16 +37,38 @@ const signingKeys = new Map<string, Uint8Array>();
 /** The sorted paths of the latest listing, from which its later pages are served. */
 let listed = { prefix: "", keys: [] as string[] };
 
-const server = Deno.serve({ hostname: "127.0.0.1", port, reusePort: true, onListen() {} }, handle);
+const openedPort = Deno.args.includes("--http=node")
+  ? await listenWithNode()
+  : Deno.serve({ hostname: "127.0.0.1", port, reusePort: true, onListen() {} }, handle).addr.port;
 if (!isWorker) {
-  const name = JSON.stringify({ port: server.addr.port, root });
-  for (let thread = 1; thread < navigator.hardwareConcurrency; thread++) {
+  const name = JSON.stringify({ port: openedPort, root });
+  const threads = Deno.args.includes("--threads=1") ? 1 : navigator.hardwareConcurrency;
+  for (let thread = 1; thread < threads; thread++) {
     new Worker(import.meta.url, { type: "module", name });
   }
-  printLine(Deno.stdout, `floor ready http://127.0.0.1:${server.addr.port}`);
+  printLine(Deno.stdout, `floor ready http://127.0.0.1:${openedPort}`);
 }
 
-async function handle(request: Request): Promise<Response> {
+/** Serves `handle` with `node:http`, and returns the port. */
+async function listenWithNode(): Promise<number> {
+  const server = http.createServer(async (incoming, outgoing) => {
+    const { status, headers, body } = await handle({
+      method: incoming.method ?? "",
+      url: `http://${incoming.headers.host}${incoming.url}`,
+      headers: new Headers(incoming.headers as Record<string, string>),
+      body: incoming,
+      text: () => text(incoming),
+    });
+    outgoing.statusCode = status;
+    headers.forEach((value, name) => outgoing.setHeader(name, value));
+    for await (const chunk of body ?? []) if (!outgoing.write(chunk)) await once(outgoing, "drain");
+    outgoing.end();
+  });
+  await once(server.listen(port, "127.0.0.1"), "listening");
+  return (server.address() as AddressInfo).port;
+}
+
+async function handle(request: Received): Promise<Response> {
   const url = new URL(request.url);
   if (!isSigned(request, url)) return new Response(null, { status: 403 });
   const { pathname, searchParams: query } = url;
@@ -51,7 +82,7 @@ async function handle(request: Request): Promise<Response> {
   return await put(path, request, (Number(query.get("partNumber") ?? 1) - 1) * PART_BYTES);
 }
 
-function isSigned({ method, headers }: Request, { pathname, search }: URL): boolean {
+function isSigned({ method, headers }: Received, { pathname, search }: URL): boolean {
   const [, scope = "", names = "", signature] =
     /Credential=[^/]+\/([^,]+), ?SignedHeaders=([^,]+), ?Signature=(\w+)/
       .exec(headers.get("authorization") ?? "") ?? [];
@@ -73,7 +104,7 @@ function isSigned({ method, headers }: Request, { pathname, search }: URL): bool
   return createHmac("sha256", key).update(signed).digest("hex") === signature;
 }
 
-async function put(path: string, request: Request, offset: number): Promise<Response> {
+async function put(path: string, request: Received, offset: number): Promise<Response> {
   const [sha256, md5] = [createHash("sha256"), createHash("md5")];
   Deno.mkdirSync(dirname(path), { recursive: true });
   using file = Deno.openSync(path, { write: true, create: true });

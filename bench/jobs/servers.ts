@@ -1,6 +1,8 @@
 /** The servers that the jobs run against. */
 
+import config from "../../deno.json" with { type: "json" };
 import { UsageError } from "../../src/server/config/usage_error.ts";
+import { ROOT } from "../speed/options.ts";
 import { findPeers, type Peer, PEER_NAMES } from "../speed/peers.ts";
 import { startZs3 } from "../speed/subject.ts";
 
@@ -16,16 +18,33 @@ const VARIANTS: Readonly<Record<string, readonly string[]>> = {
 
 const FLOOR = [Deno.execPath(), "run", "-A", "--unstable-net", `${import.meta.dirname}/floor.ts`];
 
-const SERVER_NAMES: readonly string[] = [...Object.keys(VARIANTS), "floor", ...PEER_NAMES];
+/** The command of `deno task start`, which the README documents. */
+export const START_COMMAND: readonly string[] = config.tasks.start.split(" ").map((word) =>
+  word === "deno" ? Deno.execPath() : word === "main.ts" ? ROOT + word : word
+);
+
+/** The servers whose commands do not depend on `--zs3`. */
+const COMMANDS: Readonly<Record<string, readonly string[]>> = {
+  source: START_COMMAND,
+  floor: FLOOR,
+  "floor-node": [...FLOOR, "--threads=1", "--http=node"],
+  "floor-small": [...FLOOR, "--threads=1"],
+};
+
+const SERVER_NAMES: readonly string[] = [
+  ...Object.keys({ ...VARIANTS, ...COMMANDS }),
+  ...PEER_NAMES,
+];
+
+/** The ways in which people commonly run zs3, other than the default. */
+export const CONFIGURATIONS: readonly string[] = ["source", "node", "small", "four"];
+
 /**
  * The servers of a run without `--servers`, in running order. zs3 runs between the floor and the
- * peers, which keeps their samples close in time. `two` serves only to check the memory target.
+ * peers, which keeps their samples close in time.
  */
 export const DEFAULT_SERVER_NAMES: readonly string[] = [
-  "relaxed",
-  "node",
-  "small",
-  "four",
+  ...CONFIGURATIONS,
   "floor",
   "zs3",
   ...PEER_NAMES,
@@ -48,8 +67,8 @@ export async function findServers(
   const servers: Peer[] = [];
   for (const name of names) {
     const flags = VARIANTS[name];
-    if (flags !== undefined) servers.push(ofCommand(name, [...zs3, ...flags]));
-    else if (name === "floor") servers.push(ofCommand(name, FLOOR));
+    const command = flags === undefined ? COMMANDS[name] : [...zs3, ...flags];
+    if (command !== undefined) servers.push(ofCommand(name, command));
     else if (PEER_NAMES.includes(name)) servers.push(...await findPeers([name]));
     else throw new UsageError(`unknown server ${name}: choose from ${SERVER_NAMES.join(", ")}`);
   }

@@ -8,6 +8,7 @@ import { median } from "../speed/median.ts";
 import { PEER_NAMES } from "../speed/peers.ts";
 import { JOBS } from "./jobs.ts";
 import type { Sample } from "./run_jobs.ts";
+import { CONFIGURATIONS } from "./servers.ts";
 
 export interface JobsRecord {
   readonly machine: Machine;
@@ -40,9 +41,13 @@ export function replaceTables(page: string, tables: string): string {
 /** Shows the times of all servers, followed by the ratios if the run has any. */
 export function resultTables(run: JobsRecord): string {
   const baselines = findBaselines(run);
+  const configurations = CONFIGURATIONS.filter((name) =>
+    name in run.rounds && "minio" in run.rounds
+  );
   return [
     secondsTable(run),
     ...baselines.length === 0 ? [] : [ratioTable(run, baselines)],
+    ...configurations.length === 0 ? [] : [configurationTable(run, configurations)],
     ..."zs3" in run.rounds && "four" in run.rounds ? [ceilingTable(run)] : [],
   ].join("\n");
 }
@@ -77,20 +82,27 @@ function secondsTable(run: JobsRecord): string {
 
 /** Shows the speed of zs3 relative to each baseline: the median and the range of the rounds. */
 function ratioTable(run: JobsRecord, baselines: readonly Baseline[]): string {
-  const cell = (job: string, { servers }: Baseline) => {
-    const own = valuesOf(run, "zs3", job, "seconds");
-    const ratiosByServer = servers.map((server) =>
-      valuesOf(run, server, job, "seconds").map((seconds, n) => seconds / (own[n] ?? NaN))
+  const cell = (job: string, { servers }: Baseline) =>
+    formatRatios(
+      servers.map((server) => speedRatios(run, job, "zs3", server))
+        .reduce((a, b) => median(a) <= median(b) ? a : b),
     );
-    const ratios = ratiosByServer.reduce((a, b) => median(a) <= median(b) ? a : b);
-    const [middle, low, high] = [median(ratios), Math.min(...ratios), Math.max(...ratios)];
-    return `${middle.toFixed(2)} (${low.toFixed(2)} to ${high.toFixed(2)})`;
-  };
   return markdownTable([
     ["Speed of zs3 relative to", ...baselines.map(({ title }) => title)],
     ...jobsOf(run).map(({ name, title }) => [
       title,
       ...baselines.map((baseline) => cell(name, baseline)),
+    ]),
+  ]);
+}
+
+/** Shows the speed of other configurations of zs3 relative to MinIO. */
+function configurationTable(run: JobsRecord, servers: readonly string[]): string {
+  return markdownTable([
+    ["Speed relative to MinIO", ...servers],
+    ...jobsOf(run).map(({ name, title }) => [
+      title,
+      ...servers.map((server) => formatRatios(speedRatios(run, name, server, "minio"))),
     ]),
   ]);
 }
@@ -153,6 +165,17 @@ function valuesOf(run: JobsRecord, server: string, job: string, field: keyof Sam
 
 function medianOf(run: JobsRecord, server: string, job: string, field: keyof Sample): number {
   return median(valuesOf(run, server, job, field));
+}
+
+/** Returns the speed of `server` relative to `baseline` in each round. */
+function speedRatios(run: JobsRecord, job: string, server: string, baseline: string): number[] {
+  const own = valuesOf(run, server, job, "seconds");
+  return valuesOf(run, baseline, job, "seconds").map((seconds, n) => seconds / (own[n] ?? NaN));
+}
+
+function formatRatios(ratios: number[]): string {
+  const [middle, low, high] = [median(ratios), Math.min(...ratios), Math.max(...ratios)];
+  return `${middle.toFixed(2)} (${low.toFixed(2)} to ${high.toFixed(2)})`;
 }
 
 function titleOf(server: string): string {

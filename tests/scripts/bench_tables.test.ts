@@ -34,3 +34,9 @@ Deno.test("the best peer is the fastest one in each job", () => {
 Deno.test("a run without all peers has no ratio to the best one", () => {
   assertNotMatch(tablesOf({ zs3: [1], minio: [2] }), /best peer/);
 });
+
+Deno.test("each configuration is compared with MinIO", () => {
+  const tables = tablesOf({ node: [2], small: [4], minio: [3] });
+  assertMatch(tables, /\| Speed relative to MinIO +\| node +\| small +\|\n/);
+  assertMatch(tables, /\| Delete everything +\| 1\.50 \(.*\) \| 0\.75 \(.*\) \|/);
+});
