@@ -1,6 +1,6 @@
 /**
  * A response whose body is in memory, as plain data. Building a `Response` and reading its headers
- * and its body back would add about a tenth to the CPU time of a small request.
+ * and its body back would add several percent to the CPU time of a small download.
  */
 
 import { Buffer } from "node:buffer";
