@@ -8,12 +8,9 @@
  */
 
 import { createHash, createHmac } from "node:crypto";
-import { once } from "node:events";
 import fs from "node:fs";
-import http from "node:http";
 import type { AddressInfo } from "node:net";
 import { dirname } from "node:path";
-import { text } from "node:stream/consumers";
 import { printLine } from "../../src/cli/print.ts";
 
 /** The part of a request that both listeners provide. */
@@ -51,7 +48,11 @@ if (!isWorker) {
 
 /** Serves `handle` with `node:http`, and returns the port. */
 async function listenWithNode(): Promise<number> {
-  const server = http.createServer(async (incoming, outgoing) => {
+  // Static imports would add to the memory of the floor on `Deno.serve`.
+  const { default: { once } } = await import("node:events");
+  const { createServer } = await import("node:http");
+  const { text } = await import("node:stream/consumers");
+  const server = createServer(async (incoming, outgoing) => {
     const { status, headers, body } = await handle({
       method: incoming.method ?? "",
       url: `http://${incoming.headers.host}${incoming.url}`,
