@@ -24,7 +24,10 @@ export interface RequestInfo {
   readonly listener?: "node" | undefined;
   /** Closes the connection after the data written so far. Only the node listener can do this. */
   readonly disconnect?: () => void;
-  /** A cheaper `new Response`. The handler must return its result without inspecting it. */
+  /**
+   * The node listener's cheaper replacement for `new Response`. The handler must return the
+   * created response without reading or changing it.
+   */
   readonly createResponse?: CreateResponse | undefined;
 }
 
