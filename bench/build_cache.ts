@@ -6,7 +6,6 @@
 import { concat } from "@std/bytes/concat";
 import { parseArgs } from "@std/cli/parse-args";
 import { randomBytes } from "node:crypto";
-import { HEAP_FLAG } from "../scripts/build/compile.ts";
 import { isSameBytes } from "../src/base/hashes/constant_time.ts";
 import { KiB } from "../src/base/limits.ts";
 import { printOut } from "../src/cli/print.ts";
@@ -14,7 +13,7 @@ import { TempDir } from "../tests/support/temp_dir.ts";
 import { type CacheServer, startNginx, startZs3Cache } from "./build_cache/servers.ts";
 import { checkWrk, type Load, runLoad } from "./speed/load.ts";
 import { median } from "./speed/median.ts";
-import { parseCount, ROOT, toWords } from "./speed/options.ts";
+import { parseCount, SOURCE_COMMAND, toWords } from "./speed/options.ts";
 import { BUCKET } from "./speed/subject.ts";
 
 interface Entry {
@@ -31,7 +30,7 @@ interface Sample {
 const CONNECTIONS = 16;
 
 const given = parseArgs(Deno.args, { string: ["rounds", "seconds", "servers", "zs3"] });
-const zs3 = toWords(given.zs3 ?? `${Deno.execPath()} run -A ${HEAP_FLAG} ${ROOT}main.ts`);
+const zs3 = toWords(given.zs3 ?? SOURCE_COMMAND);
 const rounds = parseCount("rounds", given.rounds ?? "3");
 const seconds = parseCount("seconds", given.seconds ?? "2");
 

@@ -4,11 +4,10 @@
  */
 
 import { parseArgs } from "@std/cli/parse-args";
-import { HEAP_FLAG } from "../scripts/build/compile.ts";
 import { printOut } from "../src/cli/print.ts";
 import { startGarageCluster } from "./cluster/garage_cluster.ts";
 import { type Load, LOADS } from "./cluster/loads.ts";
-import { parseOnly, ROOT, toWords } from "./speed/options.ts";
+import { parseOnly, SOURCE_COMMAND, toWords } from "./speed/options.ts";
 import { memoryMb } from "./speed/processes.ts";
 import { startCluster, startScale, type Subject } from "./speed/subject.ts";
 
@@ -17,7 +16,7 @@ const NODES = 3;
 const REST_MS = 500;
 
 const given = parseArgs(Deno.args, { string: ["only", "servers", "scale", "zs3"] });
-const zs3 = toWords(given.zs3 ?? `${Deno.execPath()} run -A ${HEAP_FLAG} ${ROOT}main.ts`);
+const zs3 = toWords(given.zs3 ?? SOURCE_COMMAND);
 const only = parseOnly(given.only ?? "");
 const scale = Number(given.scale ?? 1);
 if (!(scale > 0)) throw new Error(`--scale must be a positive number, not ${given.scale}`);

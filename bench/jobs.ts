@@ -8,7 +8,7 @@ import { printLine, printOut } from "../src/cli/print.ts";
 import { UsageError } from "../src/server/config/usage_error.ts";
 import { selectJobs, writeFiles } from "./jobs/jobs.ts";
 import { runRound, type Sample, type Workload } from "./jobs/run_jobs.ts";
-import { DEFAULT_SERVER_NAMES, findServers, START_COMMAND } from "./jobs/servers.ts";
+import { DEFAULT_SERVER_NAMES, findServers } from "./jobs/servers.ts";
 import {
   type JobsRecord,
   memoryTable,
@@ -17,7 +17,7 @@ import {
   resultTables,
 } from "./jobs/tables.ts";
 import { describeMachine } from "./speed/machine.ts";
-import { parseCount, parseOnly, ROOT, toWords } from "./speed/options.ts";
+import { parseCount, parseOnly, ROOT, SOURCE_COMMAND, toWords } from "./speed/options.ts";
 import { findProgram, type Peer } from "./speed/peers.ts";
 
 async function main(words: string[]): Promise<void> {
@@ -40,7 +40,7 @@ async function main(words: string[]): Promise<void> {
   if (path === undefined) throw new UsageError("s5cmd is not installed: see bench/README.md");
   const servers = await findServers(
     given.servers?.split(",") ?? DEFAULT_SERVER_NAMES,
-    given.zs3 === undefined ? START_COMMAND : toWords(given.zs3),
+    toWords(given.zs3 ?? SOURCE_COMMAND),
     given.before === undefined ? undefined : toWords(given.before),
   );
 

@@ -1,8 +1,7 @@
 /** The servers that the jobs run against. */
 
-import config from "../../deno.json" with { type: "json" };
 import { UsageError } from "../../src/server/config/usage_error.ts";
-import { ROOT } from "../speed/options.ts";
+import { SOURCE_COMMAND, toWords } from "../speed/options.ts";
 import { findPeers, type Peer, PEER_NAMES } from "../speed/peers.ts";
 import { startZs3 } from "../speed/subject.ts";
 
@@ -18,14 +17,9 @@ const VARIANTS: Readonly<Record<string, readonly string[]>> = {
 
 const FLOOR = [Deno.execPath(), "run", "-A", "--unstable-net", `${import.meta.dirname}/floor.ts`];
 
-/** The command of `deno task start`, which the README documents. */
-export const START_COMMAND: readonly string[] = config.tasks.start.split(" ").map((word) =>
-  word === "deno" ? Deno.execPath() : word === "main.ts" ? ROOT + word : word
-);
-
 /** The servers whose commands do not depend on `--zs3`. */
 const COMMANDS: Readonly<Record<string, readonly string[]>> = {
-  source: START_COMMAND,
+  source: toWords(SOURCE_COMMAND),
   floor: FLOOR,
   "floor-node": [...FLOOR, "--threads=1", "--http=node"],
   "floor-small": [...FLOOR, "--threads=1"],

@@ -24,6 +24,8 @@ export interface Options {
 }
 
 export const ROOT = fileURLToPath(new URL("../../", import.meta.url));
+/** The command that runs this checkout's sources, with the V8 options that the README gives. */
+export const SOURCE_COMMAND: string = `${Deno.execPath()} run -A ${HEAP_FLAG} ${ROOT}main.ts`;
 const STRING_FLAGS = [
   "only",
   "rounds",
@@ -52,7 +54,7 @@ export function parseOptions(words: readonly string[]): Options {
     seconds: parseCount("seconds", given.seconds ?? "3"),
     peers: parsePeers(given.peers ?? "auto"),
     out: given.out,
-    zs3: toWords(given.zs3 ?? `${Deno.execPath()} run -A ${HEAP_FLAG} ${ROOT}main.ts`),
+    zs3: toWords(given.zs3 ?? SOURCE_COMMAND),
     before: given.before === undefined ? undefined : toWords(given.before),
     isLarge: given.large ?? given.only === undefined,
     keys: parseCount("keys", given.keys ?? "1000000"),
