@@ -1,12 +1,16 @@
 /** Computes the MD5 of a body while it is received, in the MD5 worker if that is available. */
 
 import { createHash, type Hash } from "node:crypto";
+import { isMemoryTight } from "../memory.ts";
 import { MD5_SLOT_BYTES, MD5_SLOTS, PARENT_OWNER, takeSlots } from "./md5_memory.ts";
 import { RingMd5 } from "./ring_md5.ts";
 
 // A body gets the first of these rings that is free and shorter than the body, or else one
 // slot. A wide ring needs fewer writes, but its memory stays resident, so their number is small.
 export const MD5_WIDE_RINGS = [{ slots: 16, countMax: 5 }, { slots: 4, countMax: 36 }] as const;
+// If memory is tight, the rings use only the first 10 MiB of the slots.
+const TIGHT_WIDE_RINGS = [{ slots: 2, countMax: 5 }] as const;
+export const MD5_TIGHT_SLOTS = 40;
 
 /** The incremental MD5 of one body. Each call must finish before the next one starts. */
 export interface BodyMd5 extends Disposable {
@@ -33,10 +37,11 @@ export function openBodyMd5(
 ): BodyMd5 {
   if (memory === undefined) return new InlineMd5();
   const words = new Int32Array(memory);
-  const fitting = MD5_WIDE_RINGS.filter(({ slots }) =>
-    slots * MD5_SLOT_BYTES < (sizeHint ?? Infinity)
-  );
-  for (const { slots, countMax } of [...fitting, { slots: 1, countMax: MD5_SLOTS }]) {
+  const [wide, slotCount] = isMemoryTight()
+    ? [TIGHT_WIDE_RINGS, MD5_TIGHT_SLOTS]
+    : [MD5_WIDE_RINGS, MD5_SLOTS];
+  const fitting = wide.filter(({ slots }) => slots * MD5_SLOT_BYTES < (sizeHint ?? Infinity));
+  for (const { slots, countMax } of [...fitting, { slots: 1, countMax: slotCount }]) {
     // The lowest free slots are taken, so that as little memory as possible becomes resident.
     for (let first = 0; first < slots * countMax; first += slots) {
       if (takeSlots(words, first, slots, owner)) return new RingMd5(words, first, slots);

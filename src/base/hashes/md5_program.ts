@@ -11,15 +11,16 @@ export interface Md5Start {
   readonly layout: typeof MD5_LAYOUT;
   readonly shared: typeof MD5_WORDS;
   readonly slot: typeof SLOT_WORDS;
+  /** The time for which the idle program may block its thread, before it waits asynchronously. */
+  readonly blockingMs: number;
 }
 
 /**
- * Runs in the worker until it is stopped. The function is sent as source text, so it must not refer
- * to anything outside itself.
+ * Hashes the rings until it is stopped. The function is sent to the worker as source text, so it
+ * must not refer to anything outside itself.
  */
 export async function runMd5Program(start: Md5Start): Promise<void> {
-  const { memory, kernels, layout, shared, slot } = start;
-  const BLOCKING_WAIT_MS = 1000;
+  const { memory, kernels, layout, shared, slot, blockingMs } = start;
   type Run = (blocks: number, ...addresses: number[]) => void;
   /** A ring with pending bytes, and the amount by which they exceed its target. */
   interface Ring {
@@ -47,7 +48,7 @@ export async function runMd5Program(start: Md5Start): Promise<void> {
     const kernel = runs.find(({ lanes }) => lanes <= rings.length);
     if (kernel !== undefined && rings.some(({ excess }) => excess > 0)) {
       hashSome(rings.slice(0, kernel.lanes), kernel.run);
-    } else if (Atomics.wait(words, shared.signal, signal, BLOCKING_WAIT_MS) === "timed-out") {
+    } else if (Atomics.wait(words, shared.signal, signal, blockingMs) === "timed-out") {
       // If the parent thread has crashed, Deno ends this worker only from its event loop.
       await Atomics.waitAsync(words, shared.signal, signal).value;
     }

@@ -1,4 +1,10 @@
-/** Manages the worker that computes the MD5 of large bodies while they are being received. */
+/**
+ * Manages the worker that computes the MD5 of large bodies while they are being received.
+ *
+ * Starting a worker costs 50 ms of CPU time and 12 MB. If memory is tight, the worker's program
+ * therefore runs on the calling thread, where it still hashes several bodies together. That needs a
+ * quarter less CPU time for concurrent uploads than hashing each body by itself.
+ */
 
 import { isShortage } from "../http/descriptor_shortage.ts";
 import { KiB } from "../limits.ts";
@@ -10,26 +16,38 @@ import { type Md5Start, runMd5Program } from "./md5_program.ts";
 
 /** A body up to this size is hashed without the MD5 worker. */
 export const MD5_INLINE_BYTES_MAX = 128 * KiB;
+/** The time for which an idle worker blocks before it returns to its event loop. */
+const WORKER_BLOCKING_MS = 1000;
+const KEEP_ALIVE_INTERVAL_MS = 3_600_000;
+
+type Start = Omit<Md5Start, "blockingMs">;
 
 /** The worker starts on first use, and is replaced together with its memory after a failure. */
 export class Md5Thread implements Disposable {
-  #running: { readonly worker: Worker; readonly memory: SharedArrayBuffer } | undefined;
+  #running: { readonly memory: SharedArrayBuffer; readonly end: () => void } | undefined;
   #isDisposed = false;
 
   /**
    * Returns the worker's memory for `openBodyMd5`, or undefined if the body should be hashed
-   * inline. Starting the worker costs 50 ms of CPU time and 12 MB, so it is not used for a short
-   * body or if memory is tight.
+   * inline. Only the calling thread may use the memory.
    */
   share(sizeHint: number | undefined): SharedArrayBuffer | undefined {
     const isShort = sizeHint !== undefined && sizeHint <= MD5_INLINE_BYTES_MAX;
-    if (isShort || isMemoryTight() || this.#isDisposed) return undefined;
+    if (isShort || this.#isDisposed) return undefined;
     try {
       if (this.#running === undefined) this.#start();
     } catch (error) {
       if (!isShortage(error)) throw error;
     }
     return this.#running?.memory;
+  }
+
+  /**
+   * Works like `share`, for a body that another thread receives. If memory is tight, that thread
+   * must hash inline, because it could keep the program busy and block the calling thread.
+   */
+  shareWithOtherThread(sizeHint: number | undefined): SharedArrayBuffer | undefined {
+    return isMemoryTight() ? undefined : this.share(sizeHint);
   }
 
   /** Stops the worker permanently. Bodies that are still open fail. */
@@ -40,20 +58,14 @@ export class Md5Thread implements Disposable {
 
   #start(): void {
     const memory = new WebAssembly.Memory({ initial: MD5_PAGES, maximum: MD5_PAGES, shared: true });
-    const program = `onmessage = ({ data }) => (${runMd5Program})(data);`;
-    const url = URL.createObjectURL(new Blob([program], { type: "text/javascript" }));
-    try {
-      const worker = startWorker(url, "md5");
-      worker.onerror = (event) => {
-        event.preventDefault();
-        if (this.#running?.worker === worker) this.#stop();
-      };
-      const places = { layout: MD5_LAYOUT, shared: MD5_WORDS, slot: SLOT_WORDS };
-      worker.postMessage({ memory, kernels: md5Kernels(MD5_PAGES), ...places } satisfies Md5Start);
-      this.#running = { worker, memory: memory.buffer as unknown as SharedArrayBuffer };
-    } finally {
-      URL.revokeObjectURL(url);
-    }
+    const buffer = memory.buffer as unknown as SharedArrayBuffer;
+    const places = { layout: MD5_LAYOUT, shared: MD5_WORDS, slot: SLOT_WORDS };
+    const start = { memory, kernels: md5Kernels(MD5_PAGES), ...places };
+    const onFailure = () => {
+      if (this.#running?.memory === buffer) this.#stop();
+    };
+    const run = isMemoryTight() ? runOnThisThread : runInWorker;
+    this.#running = { memory: buffer, end: run(start, onFailure) };
   }
 
   #stop(): void {
@@ -61,7 +73,32 @@ export class Md5Thread implements Disposable {
     const words = new Int32Array(this.#running.memory);
     markStopped(words);
     wakeWorker(words);
-    this.#running.worker.terminate();
+    this.#running.end();
     this.#running = undefined;
   }
+}
+
+/** Starts the program, and returns a function that releases its resources. */
+function runInWorker(start: Start, onFailure: () => void): () => void {
+  const program = `onmessage = ({ data }) => (${runMd5Program})(data);`;
+  const url = URL.createObjectURL(new Blob([program], { type: "text/javascript" }));
+  try {
+    const worker = startWorker(url, "md5");
+    worker.onerror = (event) => {
+      event.preventDefault();
+      onFailure();
+    };
+    worker.postMessage({ ...start, blockingMs: WORKER_BLOCKING_MS } satisfies Md5Start);
+    return () => worker.terminate();
+  } finally {
+    URL.revokeObjectURL(url);
+  }
+}
+
+/** Works like `runInWorker`, but the program hashes during turns of this thread's event loop. */
+function runOnThisThread(start: Start, onFailure: () => void): () => void {
+  runMd5Program({ ...start, blockingMs: 0 }).catch(onFailure);
+  // Deno 2.9.6 exits if only `Atomics.waitAsync` is pending, which would abandon an open body.
+  const keepAlive = setInterval(() => {}, KEEP_ALIVE_INTERVAL_MS);
+  return () => clearInterval(keepAlive);
 }

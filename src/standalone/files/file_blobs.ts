@@ -59,7 +59,7 @@ export interface BodyPlace {
   readonly place: PartPlace;
   /** The modification time to set on the file. */
   readonly mtime: number;
-  /** The result of `Md5Thread.share`. */
+  /** The result of `Md5Thread.shareWithOtherThread`. */
   readonly md5Memory?: SharedArrayBuffer | undefined;
   /** The id under which the worker takes slots of that memory. */
   readonly md5Owner?: number;
@@ -114,7 +114,7 @@ export class FileBlobs implements Blobs<FileBlob> {
     await this.#prepare(target);
     const { tree, files, temps, partFiles, md5Thread, clock } = this.#context;
     const { bucket, part, sizeHint } = target;
-    const md5Memory = md5Thread.share(sizeHint);
+    const md5Memory = md5Thread.shareWithOtherThread(sizeHint);
     const place = part === undefined
       ? { temp: temps.newName(bucket), ...WHOLE_FILE }
       : partFiles.take({ bucket, ...part }, sizeHint);

@@ -1,11 +1,17 @@
 import { assert, assertEquals, assertNotStrictEquals, assertRejects } from "@std/assert";
-import { type BodyMd5, MD5_WIDE_RINGS, openBodyMd5 } from "../../../src/base/hashes/body_md5.ts";
+import { nextTurn } from "../../../src/base/async/concurrency.ts";
+import {
+  type BodyMd5,
+  MD5_TIGHT_SLOTS,
+  MD5_WIDE_RINGS,
+  openBodyMd5,
+} from "../../../src/base/hashes/body_md5.ts";
 import { MD5_INLINE_BYTES_MAX, Md5Thread } from "../../../src/base/hashes/md5_thread.ts";
 import { md5, patternBytes } from "../../support/bytes.ts";
 import { useMemoryBudget } from "../../support/memory_budget.ts";
 import { withSeed } from "../../support/seed.ts";
 import { MD5_SLOT_BYTES, MD5_SLOTS } from "../../../src/base/hashes/md5_memory.ts";
-import { TIGHT_BUDGET_BYTES } from "../../../src/base/memory.ts";
+import { TIGHT_BUDGET_BYTES, USUAL_BUDGET_BYTES } from "../../../src/base/memory.ts";
 
 const RING = MD5_SLOT_BYTES;
 const [WIDEST, WIDE] = MD5_WIDE_RINGS;
@@ -47,31 +53,40 @@ async function withWorkers(test: (workers: readonly Worker[]) => Promise<void>):
   }
 }
 
-Deno.test("MD5 is correct for bodies that end at any offset in a block or a ring", async () => {
-  using thread = new Md5Thread();
-  for (const size of [0, 1, 55, 56, 63, 64, RING - 9, RING - 8, RING, RING + 1, 2 * RING - 1]) {
-    for (const chunkSize of [65_483, 3 * RING]) {
-      using body = open(thread);
-      assert(body.ring !== undefined);
-      await assertHashes(body, size, chunkSize);
-    }
-  }
-});
+const BUDGETS = {
+  "in the worker": USUAL_BUDGET_BYTES,
+  "on the calling thread": TIGHT_BUDGET_BYTES,
+};
 
-Deno.test("MD5 of many concurrent bodies, some of which are aborted", () =>
-  withSeed(import.meta.url, async (random) => {
+for (const [place, budgetBytes] of Object.entries(BUDGETS)) {
+  Deno.test(`MD5 ${place} is correct for bodies that end at any offset in a block or a ring`, async () => {
+    using _budget = useMemoryBudget(budgetBytes);
     using thread = new Md5Thread();
-    const source = patternBytes(5 * RING);
-    const sendSome = async () => {
-      for (let round = 0; round < 3; round++) {
-        const bytes = source.subarray(random.below(source.length));
-        using body = open(thread, random.oneIn(3) ? LONG : RING);
-        await fill(body, bytes, () => 1 + random.below(100_000));
-        if (!random.oneIn(3)) assertEquals(await body.digest(), md5(bytes));
+    for (const size of [0, 1, 55, 56, 63, 64, RING - 9, RING - 8, RING, RING + 1, 2 * RING - 1]) {
+      for (const chunkSize of [65_483, 3 * RING]) {
+        using body = open(thread);
+        assert(body.ring !== undefined);
+        await assertHashes(body, size, chunkSize);
       }
-    };
-    await Promise.all(Array.from({ length: 24 }, sendSome));
-  }));
+    }
+  });
+
+  Deno.test(`MD5 ${place} of many concurrent bodies, some of which are aborted`, () =>
+    withSeed(import.meta.url, async (random) => {
+      using _budget = useMemoryBudget(budgetBytes);
+      using thread = new Md5Thread();
+      const source = patternBytes(5 * RING);
+      const sendSome = async () => {
+        for (let round = 0; round < 3; round++) {
+          const bytes = source.subarray(random.below(source.length));
+          using body = open(thread, random.oneIn(3) ? LONG : RING);
+          await fill(body, bytes, () => 1 + random.below(100_000));
+          if (!random.oneIn(3)) assertEquals(await body.digest(), md5(bytes));
+        }
+      };
+      await Promise.all(Array.from({ length: 24 }, sendSome));
+    }));
+}
 
 Deno.test("long bodies get ever narrower rings and then none, and no rings overlap", async () => {
   using thread = new Md5Thread();
@@ -125,12 +140,34 @@ Deno.test("the worker is not started for a short body, or if memory is tight", (
     await assertHashes(open(thread, MD5_INLINE_BYTES_MAX), MD5_INLINE_BYTES_MAX);
     {
       using _budget = useMemoryBudget(TIGHT_BUDGET_BYTES);
-      await assertHashes(open(thread), RING);
+      using tight = new Md5Thread();
+      await assertHashes(open(tight), RING);
+      assertEquals(tight.shareWithOtherThread(RING), undefined);
     }
     assertEquals(workers.length, 0);
-    thread.share(MD5_INLINE_BYTES_MAX + 1);
+    thread.shareWithOtherThread(MD5_INLINE_BYTES_MAX + 1);
     assertEquals(workers.length, 1);
   }));
+
+Deno.test("with tight memory, the rings are limited and further bodies are hashed inline", async () => {
+  using _budget = useMemoryBudget(TIGHT_BUDGET_BYTES);
+  using thread = new Md5Thread();
+  const bodies = Array.from({ length: MD5_TIGHT_SLOTS + 1 }, () => open(thread, LONG));
+  const ringBytes = bodies.reduce((sum, { ring }) => sum + (ring?.length ?? 0), 0);
+  assertEquals(ringBytes, MD5_TIGHT_SLOTS * RING);
+  await Promise.all(bodies.map((body, n) => assertHashes(body, 3 * RING + n)));
+});
+
+Deno.test("hashing on the calling thread lets its event loop run", async () => {
+  using _budget = useMemoryBudget(TIGHT_BUDGET_BYTES);
+  using thread = new Md5Thread();
+  using body = open(thread, LONG);
+  let hasRun = false;
+  void nextTurn().then(() => hasRun = true);
+  const chunk = new Uint8Array(RING);
+  for (let count = 0; count < 100 && !hasRun; count++) await body.take(chunk);
+  assert(hasRun);
+});
 
 Deno.test("a worker failure fails open bodies, and the next body starts a new worker", () =>
   withWorkers(async (workers) => {
