@@ -115,7 +115,6 @@ async function openStore(
     closePlace: (target, at) => channel.call("closePlace", target, at),
     put: (request) => channel.call("put", request),
     putPart: (request) => channel.call("putPart", request),
-    delete: (...args) => channel.call("delete", ...args),
   });
 }
 

@@ -18,7 +18,6 @@ export interface StoreWriter {
   closePlace(target: BlobTarget, at: BodyPlace): Promise<void>;
   put(request: Whole<api.PutRequest>): Promise<api.ObjectInfo>;
   putPart(request: Whole<api.PutPartRequest>): Promise<api.PartInfo>;
-  delete(...args: Parameters<api.ObjectStore["delete"]>): Promise<api.Deletion>;
 }
 
 /** A request whose body has been received completely. */
@@ -81,7 +80,6 @@ export function storeWriter(store: api.ObjectStore, blobs: FileBlobs): StoreWrit
         (body) =>
           store.putPart({ ...request, body, sizeHint: request.digest.size, seal: () => sealed }),
       ),
-    delete: (...args) => store.delete(...args),
     [Symbol.dispose]: () => md5Memory && releaseRings(md5Memory, md5Owner),
   };
 }
