@@ -16,11 +16,12 @@ Deno.test({
     const { port } = occupant.addr;
     const config = parseConfig(["--host=127.0.0.1", `--port=${port}`, "--http=node"], {});
     const lines = [];
+    const writers = [];
     using workers = new Workers({
       count: 1,
       start: { config, tls: undefined, load: createSharedLoad(), sharing: undefined },
       handle: () => new Response("forwarded"),
-      writer: undefined,
+      openWriter: () => writers[writers.push(new DisposableStack()) - 1],
       log: createServerLog(config, (line) => lines.push(line)),
     });
     await until(() => lines.length > 0, "the failure in the log");
@@ -31,6 +32,9 @@ Deno.test({
     const ask = () => fetch(`http://127.0.0.1:${port}/`).then((reply) => reply.text(), () => "");
     await until(async () => await ask() !== "", "an answer from the new worker");
     assertEquals(await ask(), "forwarded");
+    // Disposing of a writer frees the MD5 buffers of its worker.
+    assertEquals(writers.filter(({ disposed }) => !disposed), [writers.at(-1)]);
+    assertEquals(writers[0].disposed, true);
     await workers.stop();
   },
 });
