@@ -1,9 +1,9 @@
 /** Runs one round of the jobs against new servers, and verifies their results. */
 
 import { runTool, type Tool } from "../../tests/support/tools.ts";
-import { syncDisks } from "../speed/disk.ts";
+import { cacheFiles, syncDisks } from "../speed/disk.ts";
 import type { Peer } from "../speed/peers.ts";
-import { memoryMb } from "../speed/processes.ts";
+import { mainThreadSeconds, memoryMb } from "../speed/processes.ts";
 import type { Subject } from "../speed/subject.ts";
 import { commandOf, type Job } from "./jobs.ts";
 import { touchMemory } from "./touch_memory.ts";
@@ -27,6 +27,12 @@ export interface Sample {
   readonly peakMb: number;
 }
 
+/** A running server and its directory. */
+interface Started {
+  readonly subject: Subject;
+  readonly dir: string;
+}
+
 const WORKERS = 32;
 /** The memory to touch per byte of a job. The kernel returns some to the host during the job. */
 const TOUCHED_PER_JOB_BYTE = 4;
@@ -46,15 +52,16 @@ export async function runRound(
   workload: Workload,
 ): Promise<Record<string, Record<string, Sample>>> {
   await using stack = new AsyncDisposableStack();
-  const subjects: Subject[] = [];
-  for (const server of servers) subjects.push(await startPaused(server, workload.dir, stack));
+  const started: Started[] = [];
+  for (const server of servers) started.push(await startPaused(server, workload.dir, stack));
   const samples: Record<string, Record<string, Sample>> = {};
   let storedCount = 0;
   for (const job of workload.jobs) {
     const count = job.files.list(workload.scale).length;
     if (job.action === "upload") storedCount += count;
     const expected = job.action === "delete" ? storedCount : count;
-    for (const subject of subjects) {
+    for (const { subject, dir } of started) {
+      await cacheFiles(job.action === "upload" ? `${workload.dir}/in/${job.files.name}` : dir);
       subject.resume();
       const { sample, lineCount } = await measure(job, subject, workload);
       subject.pause();
@@ -73,14 +80,14 @@ async function startPaused(
   server: Peer,
   parentDir: string,
   stack: AsyncDisposableStack,
-): Promise<Subject> {
+): Promise<Started> {
   const dir = await Deno.makeTempDir({ dir: parentDir });
   stack.defer(() => Deno.remove(dir, { recursive: true }));
   const subject = stack.use(await server.start(dir));
   await subject.makeBucket();
   await subject.rest();
   subject.pause();
-  return subject;
+  return { subject, dir };
 }
 
 async function measure(
@@ -112,10 +119,6 @@ async function measure(
   const mainSeconds = mainThreadSeconds(subject.pid) - mainBefore;
   const sample = { seconds, cpuSeconds, mainSeconds, peakMb: memoryMb(subject.pid, "VmHWM") };
   return { sample, lineCount: stdout.split("\n").length - 1 };
-}
-
-function mainThreadSeconds(pid: number): number {
-  return parseInt(Deno.readTextFileSync(`/proc/${pid}/task/${pid}/schedstat`)) / 1e9;
 }
 
 async function verifyDownload({ files: { name } }: Job, { dir }: Workload): Promise<void> {

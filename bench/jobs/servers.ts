@@ -39,6 +39,8 @@ export const CONFIGURATIONS: readonly string[] = ["source", "node", "small", "fo
  */
 export const DEFAULT_SERVER_NAMES: readonly string[] = [
   ...CONFIGURATIONS,
+  "floor-node",
+  "floor-small",
   "floor",
   "zs3",
   ...PEER_NAMES,

@@ -52,10 +52,15 @@ export async function putObjects(set: ObjectSet, addressee: Endpoint): Promise<v
   for (const draft of drafts) await connection.ask(draft);
 }
 
-async function sendOnce(drafts: readonly Draft[], addressee: Endpoint): Promise<void> {
+/** Sends each request once with wrk. Throws if one of them fails. */
+export async function sendOnce(
+  drafts: readonly Draft[],
+  addressee: Endpoint,
+  connections: number = PREPARING_CONNECTIONS,
+): Promise<void> {
   await runLoad({
     port: addressee.port,
-    connections: PREPARING_CONNECTIONS,
+    connections,
     requests: drafts.map((draft) => signWhole(draft, addressee)),
     pace: { kind: "once" },
   });

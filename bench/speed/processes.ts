@@ -1,4 +1,4 @@
-/** Measures a server's startup time and memory use. */
+/** Measures a server's startup time, memory use and CPU time. */
 
 import type { Bench, Figure, Measure } from "./bench.ts";
 import { Connection } from "./connection.ts";
@@ -45,4 +45,9 @@ export function memoryMb(pid: number, field: "VmRSS" | "VmHWM" | "RssAnon"): num
   const kib = new RegExp(`^${field}:\\s+(\\d+) kB$`, "m").exec(status)?.[1];
   if (kib === undefined) throw new Error(`/proc/${pid}/status has no ${field}`);
   return Number(kib) * 1024 / MB;
+}
+
+/** Returns the CPU time that the main thread of a process has used. */
+export function mainThreadSeconds(pid: number): number {
+  return parseInt(Deno.readTextFileSync(`/proc/${pid}/task/${pid}/schedstat`)) / 1e9;
 }

@@ -19,8 +19,10 @@ const CLUSTER_NODES = 3;
 const BUCKET_MS_MAX = 20_000;
 /** The length of a rest. It exceeds the two seconds for which zs3 may defer syncing new files. */
 const REST_MS = 2250;
-/** The CPU time that an idle server may use during a rest. */
-const IDLE_CPU_MS = 20;
+/** The share of a core that an idle server may use. The timers of four threads take about 2%. */
+const IDLE_CPU_SHARE = 0.03;
+/** The CPU time that an idle server may use in any rest, because it is counted in steps of 10 ms. */
+const IDLE_CPU_MS_MIN = 20;
 const REST_POLL_MS = 250;
 const REST_MS_MAX = 60_000;
 
@@ -69,11 +71,12 @@ export class Subject implements Endpoint, AsyncDisposable {
    */
   async rest(restMs = REST_MS): Promise<void> {
     const end = performance.now() + REST_MS_MAX;
+    const idleCpuMs = Math.max(IDLE_CPU_MS_MIN, restMs * IDLE_CPU_SHARE);
     let quiet = { sinceMs: performance.now(), cpuMs: this.cpuMs() };
     while (performance.now() < Math.min(quiet.sinceMs + restMs, end)) {
       await delay(REST_POLL_MS);
       const cpuMs = this.cpuMs();
-      if (cpuMs > quiet.cpuMs + IDLE_CPU_MS) quiet = { sinceMs: performance.now(), cpuMs };
+      if (cpuMs > quiet.cpuMs + idleCpuMs) quiet = { sinceMs: performance.now(), cpuMs };
     }
   }
 
