@@ -47,6 +47,8 @@ const SHAPES = [
   [i32, 2], // 1.5 GB/s
   [i32, 1], // 0.8 GB/s
 ] as const;
+/** The kernels with four lanes and with one. Building and compiling the others takes 3.5 MB. */
+const FEW_SHAPES = [[v128, 1], [i32, 1]] as const;
 
 /** The address of the per-step constants, which are repeated for the four lanes of a vector. */
 const CONSTANTS = 1024;
@@ -73,8 +75,9 @@ interface Group {
 }
 
 /** Builds the kernels for a shared memory of `pages` pages, widest first. */
-export function md5Kernels(pages: number): Md5Kernel[] {
-  return SHAPES.map(([ops, groupCount]) => buildKernel(pages, ops, groupCount));
+export function md5Kernels(pages: number, selection: "all" | "few" = "all"): Md5Kernel[] {
+  const shapes = selection === "all" ? SHAPES : FEW_SHAPES;
+  return shapes.map(([ops, groupCount]) => buildKernel(pages, ops, groupCount));
 }
 
 function buildKernel(pages: number, ops: Group["ops"], groupCount: number): Md5Kernel {

@@ -2,8 +2,8 @@
  * Manages the worker that computes the MD5 of large bodies while they are being received.
  *
  * Starting a worker costs 50 ms of CPU time and 12 MB. If memory is tight, the worker's program
- * therefore runs on the calling thread, where it still hashes several bodies together. That needs a
- * quarter less CPU time for concurrent uploads than hashing each body by itself.
+ * therefore runs on the calling thread, where it still hashes several bodies together. That takes
+ * half the time of hashing four concurrent bodies separately.
  */
 
 import { isShortage } from "../http/descriptor_shortage.ts";
@@ -20,12 +20,17 @@ export const MD5_INLINE_BYTES_MAX = 128 * KiB;
 const WORKER_BLOCKING_MS = 1000;
 const KEEP_ALIVE_INTERVAL_MS = 3_600_000;
 
-type Start = Omit<Md5Start, "blockingMs">;
+type Start = Omit<Md5Start, "kernels" | "blockingMs">;
 
 /** The worker starts on first use, and is replaced together with its memory after a failure. */
 export class Md5Thread implements Disposable {
   #running: { readonly memory: SharedArrayBuffer; readonly end: () => void } | undefined;
-  #isDisposed = false;
+  #isEnabled: boolean;
+
+  /** If `isEnabled` is false, every body is hashed inline. */
+  constructor(isEnabled: boolean = true) {
+    this.#isEnabled = isEnabled;
+  }
 
   /**
    * Returns the worker's memory for `openBodyMd5`, or undefined if the body should be hashed
@@ -33,7 +38,7 @@ export class Md5Thread implements Disposable {
    */
   share(sizeHint: number | undefined): SharedArrayBuffer | undefined {
     const isShort = sizeHint !== undefined && sizeHint <= MD5_INLINE_BYTES_MAX;
-    if (isShort || this.#isDisposed) return undefined;
+    if (isShort || !this.#isEnabled) return undefined;
     try {
       if (this.#running === undefined) this.#start();
     } catch (error) {
@@ -52,15 +57,14 @@ export class Md5Thread implements Disposable {
 
   /** Stops the worker permanently. Bodies that are still open fail. */
   [Symbol.dispose](): void {
-    this.#isDisposed = true;
+    this.#isEnabled = false;
     this.#stop();
   }
 
   #start(): void {
     const memory = new WebAssembly.Memory({ initial: MD5_PAGES, maximum: MD5_PAGES, shared: true });
     const buffer = memory.buffer as unknown as SharedArrayBuffer;
-    const places = { layout: MD5_LAYOUT, shared: MD5_WORDS, slot: SLOT_WORDS };
-    const start = { memory, kernels: md5Kernels(MD5_PAGES), ...places };
+    const start = { memory, layout: MD5_LAYOUT, shared: MD5_WORDS, slot: SLOT_WORDS };
     const onFailure = () => {
       if (this.#running?.memory === buffer) this.#stop();
     };
@@ -88,7 +92,8 @@ function runInWorker(start: Start, onFailure: () => void): () => void {
       event.preventDefault();
       onFailure();
     };
-    worker.postMessage({ ...start, blockingMs: WORKER_BLOCKING_MS } satisfies Md5Start);
+    const kernels = md5Kernels(MD5_PAGES);
+    worker.postMessage({ ...start, kernels, blockingMs: WORKER_BLOCKING_MS } satisfies Md5Start);
     return () => worker.terminate();
   } finally {
     URL.revokeObjectURL(url);
@@ -97,7 +102,8 @@ function runInWorker(start: Start, onFailure: () => void): () => void {
 
 /** Works like `runInWorker`, but the program hashes during turns of this thread's event loop. */
 function runOnThisThread(start: Start, onFailure: () => void): () => void {
-  runMd5Program({ ...start, blockingMs: 0 }).catch(onFailure);
+  const kernels = md5Kernels(MD5_PAGES, "few");
+  runMd5Program({ ...start, kernels, blockingMs: 0 }).catch(onFailure);
   // Deno 2.9.6 exits if only `Atomics.waitAsync` is pending, which would abandon an open body.
   const keepAlive = setInterval(() => {}, KEEP_ALIVE_INTERVAL_MS);
   return () => clearInterval(keepAlive);

@@ -6,6 +6,7 @@ import { StartError } from "../../base/start_error.ts";
 import { overlaps, wasServed } from "../../jobs/replication/mirror/mirror_identity.ts";
 import { NO_MIRRORS } from "../../jobs/replication/mirror/mirrors.ts";
 import type { ReplicationOptions } from "../../jobs/replication/replication.ts";
+import { isMemoryTight } from "../../base/memory.ts";
 import { openFileStore } from "../../standalone/file_store.ts";
 import { isDirectory } from "../../store/rules/replication_targets.ts";
 import type { Config } from "../config/config.ts";
@@ -40,7 +41,14 @@ export function mirrorSettings(
       folders,
       // A change leaves the queue only when it is durable, whatever the server's own durability.
       openStore: (path, files) =>
-        openFileStore({ dataDir: path, files, durability: "strict", encryptionKeys }),
+        openFileStore({
+          dataDir: path,
+          files,
+          durability: "strict",
+          encryptionKeys,
+          // No client waits for a mirror, so it does not get buffers of its own if memory is tight.
+          hashesTogether: !isMemoryTight(),
+        }),
     },
   };
 }

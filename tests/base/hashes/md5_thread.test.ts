@@ -158,6 +158,11 @@ Deno.test("with tight memory, the rings are limited and further bodies are hashe
   await Promise.all(bodies.map((body, n) => assertHashes(body, 3 * RING + n)));
 });
 
+Deno.test("a disabled thread leaves every body to be hashed inline", () => {
+  using thread = new Md5Thread(false);
+  assertEquals(thread.share(LONG), undefined);
+});
+
 Deno.test("hashing on the calling thread lets its event loop run", async () => {
   using _budget = useMemoryBudget(TIGHT_BUDGET_BYTES);
   using thread = new Md5Thread();
