@@ -131,6 +131,15 @@ Deno.test({
     );
     assertEquals(texts, ["secret"]);
 
+    // A short forwarded response has a length, as it has on the main thread.
+    const haveLength = await connections.ask(async (endpoint) => {
+      const url = await administrator(endpoint, ROOT).presign("/missing/key", "DELETE");
+      const response = await endpoint.fetch(new Request(program.url + url, { method: "DELETE" }));
+      const { length } = await response.bytes();
+      return response.status === 404 && response.headers.get("content-length") === String(length);
+    });
+    assertEquals(haveLength, [true]);
+
     // The policy depends on the tags of an object, which change while an overwrite is being
     // uploaded.
     const everybody = { Principal: "*", Action: "s3:PutObject", Resource: "arn:aws:s3:::bkt/*" };

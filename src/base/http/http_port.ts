@@ -25,8 +25,8 @@ export interface RequestInfo {
   /** Closes the connection after the data written so far. Only the node listener can do this. */
   readonly disconnect?: () => void;
   /**
-   * The node listener's cheaper replacement for `new Response`. The handler must return the
-   * created response without reading or changing it.
+   * Replaces `new Response` for a body that is in memory, which the listener can then send at less
+   * cost. The handler must return the created response without reading or changing it.
    */
   readonly createResponse?: CreateResponse | undefined;
 }

@@ -3,7 +3,7 @@
  * that received the request.
  */
 
-import type { Handler, RequestInfo } from "../../base/http/http_port.ts";
+import type { CreateResponse, Handler, RequestInfo } from "../../base/http/http_port.ts";
 import { rawRequest, streamSource } from "../../base/http/raw_request.ts";
 import { listHeaders } from "../../base/http/header_text.ts";
 import { type Channel, Transfer } from "./channel.ts";
@@ -93,10 +93,15 @@ export function answeringThread(
       const ended = Promise.withResolvers<void>();
       completed.set(id, ended.resolve);
       const request = rawRequest(method, url, new Headers(headers), source);
-      const response = await handle(request, { ...info, completed: ended.promise });
+      let inMemory: Response | undefined;
+      const createResponse: CreateResponse = (content, head) =>
+        inMemory = new Response(content, head);
+      const response = await handle(request, { ...info, createResponse, completed: ended.promise });
       const { status } = response;
       const reply = { status, headers: listHeaders(response) };
-      const length = Number(response.headers.get("content-length") ?? Infinity);
+      // A short string declares no length. Passing it whole lets the listener add one.
+      const declared = response.headers.get("content-length");
+      const length = Number(declared ?? (response === inMemory ? 0 : Infinity));
       if (response.body === null) return new Transfer({ ...reply, body: null }, []);
       if (length > READ_WHOLE_BYTES_MAX) {
         const body = streams.share(response.body);
