@@ -3,7 +3,7 @@
 import type { ServerResponse } from "node:http";
 import { nextTurn } from "../../async/concurrency.ts";
 import { recycleChunks } from "../chunk_stream.ts";
-import { listHeaders } from "../header_text.ts";
+import { listHeaders, trimHeaderValue } from "../header_text.ts";
 import { MemoryResponse } from "./memory_response.ts";
 
 export interface ResponseOptions {
@@ -27,7 +27,7 @@ export async function writeResponse(
   outgoing.statusCode = response.status;
   if (response instanceof MemoryResponse) {
     const { headers, content } = response;
-    for (const name in headers) outgoing.setHeader(name, headers[name] ?? "");
+    for (const name in headers) outgoing.setHeader(name, trimHeaderValue(headers[name] ?? ""));
     if (isHead || content === undefined) return end();
     requireLength(headers["content-length"] ?? null, content.length);
     return end(content);

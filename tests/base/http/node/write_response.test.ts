@@ -52,3 +52,11 @@ Deno.test("a response in memory must have its declared length", async () => {
   const options = { completed: new Promise<void>(() => {}), onLength: () => {} };
   await assertRejects(() => writeResponse(response, outgoing, options), Error, "declared 4 bytes");
 });
+
+Deno.test("a header value of a response in memory loses only surrounding spaces and tabs", async () => {
+  const headers = { spaces: " \ta b\t ", blank: " ", "utf-8": "voil\xc3\xa0" };
+  const outgoing = new ServerResponse({ method: "GET" } as IncomingMessage);
+  const options = { completed: new Promise<void>(() => {}), onLength: () => {} };
+  await writeResponse(memoryResponse(null, { status: 200, headers }), outgoing, options);
+  assertEquals({ ...outgoing.getHeaders() }, Object.fromEntries(new Headers(headers)));
+});
