@@ -7,11 +7,14 @@ import {
   PutObjectCommand,
   UploadPartCommand,
 } from "@aws-sdk/client-s3";
+import { createPresignedPost } from "@aws-sdk/s3-presigned-post";
 import { getSignedUrl } from "@aws-sdk/s3-request-presigner";
 import { assertStringIncludes } from "@std/assert";
 import { AwsClient } from "../support/aws_client.ts";
 import { Program } from "../support/program.ts";
 import { exchange } from "../support/raw_http.ts";
+
+const ETAG_LINE = '\r\nETag: "49f68a5c8493ec2c0bf489821c21fc3b"\r\n';
 
 Deno.test("the ETag header is capitalized as in S3", async () => {
   await using program = await Program.start({ flags: ["--buckets=bkt"] });
@@ -30,6 +33,20 @@ Deno.test("the ETag header is capitalized as in S3", async () => {
     const head = `${method} ${pathname}${search} HTTP/1.1\r\nhost: ${host}\r\n`;
     const body = method === "PUT" ? "content-length: 2\r\n\r\nhi" : "\r\n";
     const reply = await exchange(program, head + body, /\r\n\r\n/);
-    assertStringIncludes(reply, '\r\nETag: "49f68a5c8493ec2c0bf489821c21fc3b"\r\n');
+    assertStringIncludes(reply, ETAG_LINE);
+  }
+
+  for (const Fields of [{}, { success_action_redirect: "http://localhost/done" }]) {
+    const { url, fields } = await createPresignedPost(client, { ...object, Fields });
+    const form = new FormData();
+    for (const [name, value] of Object.entries(fields)) form.set(name, value);
+    form.set("file", new Blob(["hi"]));
+    const encoded = new Response(form);
+    const type = encoded.headers.get("content-type");
+    const body = await encoded.text();
+    const { host, pathname } = new URL(url);
+    const head = `POST ${pathname} HTTP/1.1\r\nhost: ${host}\r\ncontent-type: ${type}\r\n` +
+      `content-length: ${body.length}\r\n\r\n`;
+    assertStringIncludes(await exchange(program, head + body, /\r\n\r\n/), ETAG_LINE);
   }
 });

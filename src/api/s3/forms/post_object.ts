@@ -150,11 +150,14 @@ function answer(success: PostSuccess, request: IncomingRequest, info: ObjectInfo
   const location = keyUrl(request, info.key);
   if (success.kind === "redirect") {
     const url = redirectUrl(success.url, info);
-    return new Reply(null, { status: STATUS_CODE.SeeOther, headers: { location: url, etag } });
+    return new Reply(null, {
+      status: STATUS_CODE.SeeOther,
+      headers: { location: url, ETag: etag },
+    });
   }
   const headers: ReplyHeaders = {
     location,
-    etag,
+    ETag: etag,
     ...checksumHeaders(info.meta.checksum),
     ...newVersionHeader(info),
     ...encryptionHeaders(info.meta.encryption),
