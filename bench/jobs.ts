@@ -31,6 +31,9 @@ async function main(words: string[]): Promise<void> {
   if (given.record && (given.only ?? given.servers ?? given.scale ?? given.before) !== undefined) {
     throw new UsageError("--record can be combined only with --rounds and --zs3");
   }
+  if (given.record && given.zs3 === undefined) {
+    throw new UsageError("--record needs --zs3 with the bundled program: see bench/README.md");
+  }
   const jobs = selectJobs(parseOnly(given.only ?? ""));
   if (jobs.length === 0) throw new UsageError("--only matches no job: see bench/jobs/jobs.ts");
   const scale = Number(given.scale ?? 1);

@@ -2,51 +2,54 @@
  * Measures how far workers relieve the main thread for each kind of small request. That thread's
  * CPU time per request limits the request rate on a machine with many cores.
  *
- * Usage: deno run -A bench/workers.ts [--rounds=5] [--zs3=COMMAND] [--postgres]
+ * Usage: deno run -A bench/workers.ts [--rounds=3] [--zs3=COMMAND] [--postgres]
  */
 
 import { parseArgs } from "@std/cli/parse-args";
 import { printOut } from "../src/cli/print.ts";
+import { UsageError } from "../src/server/config/usage_error.ts";
 import { TempDir } from "../tests/support/temp_dir.ts";
 import { median } from "./speed/median.ts";
 import { draftsOf, sendOnce } from "./speed/objects.ts";
 import { parseCount, SOURCE_COMMAND, toWords } from "./speed/options.ts";
 import { mainThreadSeconds } from "./speed/processes.ts";
-import { startScale, startZs3, type Subject } from "./speed/subject.ts";
+import type { Draft } from "./speed/requests.ts";
+import { BUCKET, startScale, startZs3, type Subject } from "./speed/subject.ts";
 
-type Method = typeof METHODS[number];
+type Kind = typeof KINDS[number];
 
-const METHODS = ["PUT", "GET", "DELETE"] as const;
+const KINDS = ["PUT", "GET", "LIST", "DELETE"] as const;
 const OBJECTS = { folder: "1k", count: 4096, sizeBytes: 1024 };
+const LIST: Draft = { method: "GET", path: `/${BUCKET}`, query: [["max-keys", "10"]] };
 /** The kernel assigns each connection to a thread at random, so there must be many. */
 const CONNECTIONS = 64;
-const SETUPS = [
-  { name: "one thread", threads: 1, headers: [] },
-  { name: "four threads", threads: 4, headers: [] },
-  // A worker forwards every request that has an origin, as if it had no path for the operation.
-  { name: "four threads, forwarded", threads: 4, headers: [["origin", "http://localhost"]] },
-] as const;
+/** A worker forwards every request that has this header. */
+const ORIGIN = [["origin", "http://localhost"]] as const;
 
-const flags = parseArgs(Deno.args, { string: ["rounds", "zs3"], boolean: ["postgres"] });
-const rounds = parseCount("rounds", flags.rounds ?? "5");
+const flags = parseArgs(Deno.args, {
+  string: ["rounds", "zs3"],
+  boolean: ["postgres"],
+  unknown: (word: string) => {
+    throw new UsageError(`unknown argument ${word}: see bench/README.md`);
+  },
+});
+const rounds = parseCount("rounds", flags.rounds ?? "3");
 await using stack = new AsyncDisposableStack();
-const runs = [];
-for (const setup of SETUPS) {
-  const samples: Record<Method, number[]> = { PUT: [], GET: [], DELETE: [] };
-  runs.push({ setup, subject: await start(setup.threads), samples });
-}
+const [one, four] = [await start(1), await start(4)];
+const samples: Record<Kind, number[][]> = { PUT: [], GET: [], LIST: [], DELETE: [] };
 // Round 0 warms up the compilers of all threads.
 for (let round = 0; round <= rounds; round++) {
-  for (const method of METHODS) {
-    for (const { setup, subject, samples } of runs) {
-      const micros = await measure(subject, method, setup);
-      if (round > 0) samples[method].push(micros);
-    }
+  const [alone, shared] = [await measure(one, []), await measure(four, [])];
+  const [aloneWithOrigin, forwarded] = [await measure(one, ORIGIN), await measure(four, ORIGIN)];
+  for (const kind of round === 0 ? [] : KINDS) {
+    const originCost = aloneWithOrigin[kind] - alone[kind];
+    samples[kind].push([alone[kind], shared[kind], forwarded[kind] - originCost]);
   }
 }
-for (const { setup, samples } of runs) {
-  const figures = METHODS.map((method) => `${method} ${median(samples[method]).toFixed(0)} µs`);
-  printOut(`${setup.name}: ${figures.join(", ")}`);
+printOut(`${flags.postgres ? "PostgreSQL" : "Single server"}: one thread, four threads, forwarded`);
+for (const kind of KINDS) {
+  const medians = [0, 1, 2].map((at) => median(samples[kind].map((row) => row[at] ?? NaN)));
+  printOut(`${kind}: ${medians.map((micros) => `${micros.toFixed(0)} µs`).join(", ")}`);
 }
 
 async function start(threads: number): Promise<Subject> {
@@ -62,12 +65,17 @@ async function start(threads: number): Promise<Subject> {
 /** Returns the main thread's microseconds per request, including the work that it defers. */
 async function measure(
   subject: Subject,
-  method: Method,
-  { headers }: typeof SETUPS[number],
-): Promise<number> {
-  const drafts = draftsOf(method, OBJECTS).map((draft) => ({ ...draft, headers }));
-  const before = mainThreadSeconds(subject.pid);
-  await sendOnce(drafts, subject, CONNECTIONS);
-  await subject.rest(method === "GET" ? 0 : undefined);
-  return (mainThreadSeconds(subject.pid) - before) / drafts.length * 1e6;
+  headers: NonNullable<Draft["headers"]>,
+): Promise<Record<Kind, number>> {
+  const micros = { PUT: 0, GET: 0, LIST: 0, DELETE: 0 };
+  for (const kind of KINDS) {
+    const drafts = kind === "LIST"
+      ? Array<Draft>(OBJECTS.count).fill(LIST)
+      : draftsOf(kind, OBJECTS);
+    const before = mainThreadSeconds(subject.pid);
+    await sendOnce(drafts.map((draft) => ({ ...draft, headers })), subject, CONNECTIONS);
+    if (kind === "PUT" || kind === "DELETE") await subject.rest();
+    micros[kind] = (mainThreadSeconds(subject.pid) - before) / drafts.length * 1e6;
+  }
+  return micros;
 }

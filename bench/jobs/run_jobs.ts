@@ -1,10 +1,11 @@
 /** Runs one round of the jobs against new servers, and verifies their results. */
 
 import { runTool, type Tool } from "../../tests/support/tools.ts";
+import { Connection } from "../speed/connection.ts";
 import { cacheFiles, syncDisks } from "../speed/disk.ts";
 import type { Peer } from "../speed/peers.ts";
 import { mainThreadSeconds, memoryMb } from "../speed/processes.ts";
-import type { Subject } from "../speed/subject.ts";
+import { BUCKET, type Subject } from "../speed/subject.ts";
 import { commandOf, type Job } from "./jobs.ts";
 import { touchMemory } from "./touch_memory.ts";
 
@@ -64,6 +65,7 @@ export async function runRound(
       await cacheFiles(job.action === "upload" ? `${workload.dir}/in/${job.files.name}` : dir);
       subject.resume();
       const { sample, lineCount } = await measure(job, subject, workload);
+      if (job.action === "delete") await verifyEmpty(subject);
       subject.pause();
       if (lineCount !== expected) {
         throw new Error(`${subject.name} handled ${lineCount} of ${expected} files in ${job.name}`);
@@ -102,7 +104,11 @@ async function measure(
     AWS_REGION: region,
     AWS_EC2_METADATA_DISABLED: "true",
   };
-  const flags = [`--endpoint-url=http://127.0.0.1:${subject.port}`, `--numworkers=${WORKERS}`];
+  const flags = [
+    `--endpoint-url=http://127.0.0.1:${subject.port}`,
+    `--numworkers=${WORKERS}`,
+    "--retry-count=0", // s5cmd retries silently, which would hide a server's errors.
+  ];
   // Keeps the work of the timers that expired during the pause out of the measurement.
   await subject.rest(READ_REST_MS);
   await syncDisks();
@@ -119,6 +125,13 @@ async function measure(
   const mainSeconds = mainThreadSeconds(subject.pid) - mainBefore;
   const sample = { seconds, cpuSeconds, mainSeconds, peakMb: memoryMb(subject.pid, "VmHWM") };
   return { sample, lineCount: stdout.split("\n").length - 1 };
+}
+
+async function verifyEmpty(subject: Subject): Promise<void> {
+  using connection = await Connection.open(subject);
+  const query = [["list-type", "2"]] as const;
+  const listing = await connection.ask({ method: "GET", path: `/${BUCKET}`, query });
+  if (listing.includes("<Key>")) throw new Error(`${subject.name} did not delete every object`);
 }
 
 async function verifyDownload({ files: { name } }: Job, { dir }: Workload): Promise<void> {

@@ -34,16 +34,12 @@ const SERVER_NAMES: readonly string[] = [
 export const CONFIGURATIONS: readonly string[] = ["source", "node", "small", "four"];
 
 /**
- * The servers of a run without `--servers`, in running order. zs3 runs between the floor and the
- * peers, which keeps their samples close in time.
+ * The servers of a run without `--servers`, in running order. MinIO runs among the configurations
+ * of zs3, and `node` next to `zs3`, which keeps the samples of the main ratios close in time.
  */
 export const DEFAULT_SERVER_NAMES: readonly string[] = [
-  ...CONFIGURATIONS,
-  "floor-node",
-  "floor-small",
-  "floor",
-  "zs3",
-  ...PEER_NAMES,
+  ...["floor-node", "floor-small", "floor", "source", "node", "zs3", "minio", "small", "four"],
+  ...PEER_NAMES.filter((name) => name !== "minio"),
 ];
 
 /**

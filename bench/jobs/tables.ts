@@ -28,6 +28,7 @@ export const RECORDED_TABLES: Readonly<Record<string, (run: JobsRecord) => strin
   "bench/README.md": resultTables,
 };
 
+const FLOORS = ["floor", "floor-small", "floor-node"];
 const TITLES: Readonly<Record<string, string>> = { minio: "MinIO", garage: "Garage" };
 /** Matches the tables that follow the marker comment, which are separated by empty lines. */
 const TABLES = /(?<=<!-- Written by deno task bench:jobs --record -->\n)(?:\n(?:\|.*\n)+)+/;
@@ -110,8 +111,9 @@ function configurationTable(run: JobsRecord, servers: readonly string[]): string
 /** Shows how far workers relieve the main thread, which limits the speed on a large machine. */
 function ceilingTable(run: JobsRecord): string {
   return markdownTable([
-    ["CPU seconds of the main thread", "One thread", "Four threads", "Ratio"],
-    ...jobsOf(run).map(({ name, title }) => {
+    ["CPU seconds of the main thread", "zs3", "four", "Ratio"],
+    // A list uses one connection, so it reaches either the main thread or a worker by chance.
+    ...jobsOf(run).filter(({ action }) => action !== "list").map(({ name, title }) => {
       const one = medianOf(run, "zs3", name, "mainSeconds");
       const four = medianOf(run, "four", name, "mainSeconds");
       return [title, format(one), format(four), (one / four).toFixed(1)];
@@ -125,6 +127,7 @@ function findBaselines({ rounds }: JobsRecord): Baseline[] {
     { title: "MinIO", servers: ["minio"] },
     { title: "the best peer", servers: PEER_NAMES },
     { title: "the floor", servers: ["floor"] },
+    { title: "node", servers: ["node"] },
     { title: "the other build", servers: ["before"] },
   ];
   return baselines.filter(({ servers }) => ["zs3", ...servers].every((name) => name in rounds));
@@ -149,9 +152,11 @@ function memoryRow(run: JobsRecord, servers: readonly string[]): string[] {
   return ["Peak memory in MB", ...servers.map((server) => peakMb(server).toFixed(0))];
 }
 
-/** Returns the servers in their running order, except that zs3 is first. */
+/** Returns the configurations of zs3 first, then the floors, and then the peers. */
 function serversOf({ rounds }: JobsRecord): string[] {
-  return Object.keys(rounds).toSorted((a, b) => Number(b === "zs3") - Number(a === "zs3"));
+  const known = [...CONFIGURATIONS, ...FLOORS, ...PEER_NAMES];
+  const rank = (name: string) => name === "zs3" ? -2 : known.indexOf(name);
+  return Object.keys(rounds).toSorted((a, b) => rank(a) - rank(b));
 }
 
 function jobsOf({ rounds }: JobsRecord): typeof JOBS {

@@ -7,6 +7,7 @@ import type { Credentials } from "../../tests/contract/http_store/signer.ts";
 import { makeCertificate, writeCertificate } from "../../tests/support/certificate.ts";
 import { CREDENTIALS } from "../../tests/support/raw_request.ts";
 import { LocalPostgres } from "../../scripts/local_postgres.ts";
+import { printLine } from "../../src/cli/print.ts";
 import { Child } from "./child.ts";
 import { Connection } from "./connection.ts";
 import { delay } from "./delay.ts";
@@ -21,7 +22,7 @@ const BUCKET_MS_MAX = 20_000;
 const REST_MS = 2250;
 /** The share of a core that an idle server may use. The timers of four threads take about 2%. */
 const IDLE_CPU_SHARE = 0.03;
-/** The CPU time that an idle server may use in any rest, because it is counted in steps of 10 ms. */
+/** The lowest allowance for a rest, because CPU time is counted in steps of 10 ms. */
 const IDLE_CPU_MS_MIN = 20;
 const REST_POLL_MS = 250;
 const REST_MS_MAX = 60_000;
@@ -73,7 +74,13 @@ export class Subject implements Endpoint, AsyncDisposable {
     const end = performance.now() + REST_MS_MAX;
     const idleCpuMs = Math.max(IDLE_CPU_MS_MIN, restMs * IDLE_CPU_SHARE);
     let quiet = { sinceMs: performance.now(), cpuMs: this.cpuMs() };
-    while (performance.now() < Math.min(quiet.sinceMs + restMs, end)) {
+    while (performance.now() < quiet.sinceMs + restMs) {
+      if (performance.now() > end) {
+        return printLine(
+          Deno.stderr,
+          `warning: ${this.name} is still busy after ${REST_MS_MAX} ms`,
+        );
+      }
       await delay(REST_POLL_MS);
       const cpuMs = this.cpuMs();
       if (cpuMs > quiet.cpuMs + idleCpuMs) quiet = { sinceMs: performance.now(), cpuMs };

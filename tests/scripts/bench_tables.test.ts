@@ -8,7 +8,9 @@ const RECORDED = JSON.parse(readFile("bench/results/jobs.json"));
 
 /** Returns the tables for a run of the delete job, given each server's seconds per round. */
 function tablesOf(seconds: Record<string, number[]>) {
-  const roundOf = (seconds: number) => ({ delete: { seconds, cpuSeconds: 1, peakMb: 100 } });
+  const roundOf = (seconds: number) => ({
+    delete: { seconds, cpuSeconds: 1, mainSeconds: seconds / 2, peakMb: 100 },
+  });
   const rounds = Object.entries(seconds).map(([server, values]) => [server, values.map(roundOf)]);
   return resultTables({ ...RECORDED, rounds: Object.fromEntries(rounds) });
 }
@@ -39,4 +41,11 @@ Deno.test("each configuration is compared with MinIO", () => {
   const tables = tablesOf({ node: [2], small: [4], minio: [3] });
   assertMatch(tables, /\| Speed relative to MinIO +\| node +\| small +\|\n/);
   assertMatch(tables, /\| Delete everything +\| 1\.50 \(.*\) \| 0\.75 \(.*\) \|/);
+});
+
+Deno.test("the main thread's CPU time is compared with and without workers", () => {
+  assertMatch(
+    tablesOf({ zs3: [6], four: [2] }),
+    /\| Delete everything +\| 3\.0 +\| 1\.0 +\| 3\.0 +\|/,
+  );
 });
