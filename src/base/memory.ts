@@ -12,7 +12,7 @@ const TIGHT_READ_BUFFER_BYTES = 64 * KiB; // the read buffer size if memory is t
 export const USUAL_BUDGET_BYTES = 1 * GiB;
 const BUDGET_SCALE_MIN = 1 / 8;
 const BUDGET_SCALE_MAX = 8;
-// Up to this budget, bodies get smaller buffers and no MD5 worker, which saves 25 MB.
+// Up to this budget, bodies get smaller buffers and no MD5 worker.
 export const TIGHT_BUDGET_BYTES = 256 * MiB;
 
 let budgetBytes: number = USUAL_BUDGET_BYTES;

@@ -26,9 +26,10 @@ export interface BodyMd5 extends Disposable {
 }
 
 /**
- * Opens an MD5 on any thread. `memory` is the result of `Md5Thread.share`. Without it, or if all of
- * its slots are in use, the body is hashed on the calling thread. Each request worker passes its
- * own `owner`, so that `releaseRings` can free its slots if it crashes.
+ * Opens an MD5 on any thread. `memory` is the result of `Md5Thread.share` or
+ * `shareWithOtherThread`. Without it, or if all of its slots are in use, the body is hashed inline.
+ * Each request worker passes its own `owner`, so that `releaseRings` can free its slots if it
+ * crashes.
  */
 export function openBodyMd5(
   memory: SharedArrayBuffer | undefined,

@@ -2,8 +2,8 @@
  * Manages the worker that computes the MD5 of large bodies while they are being received.
  *
  * Starting a worker costs 50 ms of CPU time and 12 MB. If memory is tight, the worker's program
- * therefore runs on the calling thread, where it still hashes several bodies together. That takes
- * half the time of hashing four concurrent bodies separately.
+ * therefore runs on the calling thread, which then takes the worker's role in the other md5_ files.
+ * There it hashes four concurrent bodies in half the time that they would take separately.
  */
 
 import { isShortage } from "../http/descriptor_shortage.ts";
@@ -34,7 +34,7 @@ export class Md5Thread implements Disposable {
 
   /**
    * Returns the worker's memory for `openBodyMd5`, or undefined if the body should be hashed
-   * inline. Only the calling thread may use the memory.
+   * inline. For a body that another thread receives, use `shareWithOtherThread`.
    */
   share(sizeHint: number | undefined): SharedArrayBuffer | undefined {
     const isShort = sizeHint !== undefined && sizeHint <= MD5_INLINE_BYTES_MAX;

@@ -32,7 +32,7 @@ const READS: readonly string[] = ["GetObject", "HeadObject"];
 const OPERATIONS = [
   ...READS,
   "PutObject",
-  "DeleteObject",
+  "DeleteObject", // Only with PostgreSQL. The store of a single server forwards it.
   "UploadPart",
   "ListObjects",
   "ListObjectsV2",

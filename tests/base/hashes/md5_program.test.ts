@@ -33,7 +33,7 @@ Deno.test("a short body finishes first although long bodies could fill every lan
   };
   try {
     const places = { layout: MD5_LAYOUT, shared: MD5_WORDS, slot: SLOT_WORDS };
-    await runMd5Program({ memory, kernels: md5Kernels(MD5_PAGES), ...places });
+    await runMd5Program({ memory, kernels: md5Kernels(MD5_PAGES), ...places, blockingMs: 0 });
   } finally {
     Atomics.notify = notify;
   }

@@ -170,8 +170,17 @@ Deno.test("hashing on the calling thread lets its event loop run", async () => {
   let hasRun = false;
   void nextTurn().then(() => hasRun = true);
   const chunk = new Uint8Array(RING);
-  for (let count = 0; count < 100 && !hasRun; count++) await body.take(chunk);
+  const { wait } = Atomics;
+  const timeoutsMs = new Set();
+  Atomics.wait = (...args) => (timeoutsMs.add(args[3]), wait(...args));
+  try {
+    for (let count = 0; count < 100 && !hasRun; count++) await body.take(chunk);
+    await body.digest();
+  } finally {
+    Atomics.wait = wait;
+  }
   assert(hasRun);
+  assertEquals([...timeoutsMs], [0]);
 });
 
 Deno.test("a worker failure fails open bodies, and the next body starts a new worker", () =>
