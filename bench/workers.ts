@@ -19,7 +19,7 @@ import { BUCKET, startScale, startZs3, type Subject } from "./speed/subject.ts";
 type Kind = typeof KINDS[number];
 
 const KINDS = ["PUT", "GET", "LIST", "DELETE"] as const;
-const OBJECTS = { folder: "1k", count: 4096, sizeBytes: 1024 };
+const OBJECTS = { folder: "1k", count: 2048, sizeBytes: 1024 };
 const LIST: Draft = { method: "GET", path: `/${BUCKET}`, query: [["max-keys", "10"]] };
 /** The kernel assigns each connection to a thread at random, so there must be many. */
 const CONNECTIONS = 64;
