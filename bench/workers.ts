@@ -9,6 +9,7 @@ import { parseArgs } from "@std/cli/parse-args";
 import { printOut } from "../src/cli/print.ts";
 import { UsageError } from "../src/server/config/usage_error.ts";
 import { TempDir } from "../tests/support/temp_dir.ts";
+import { checkWrk } from "./speed/load.ts";
 import { median } from "./speed/median.ts";
 import { draftsOf, sendOnce } from "./speed/objects.ts";
 import { parseCount, SOURCE_COMMAND, toWords } from "./speed/options.ts";
@@ -16,7 +17,10 @@ import { mainThreadSeconds } from "./speed/processes.ts";
 import type { Draft } from "./speed/requests.ts";
 import { BUCKET, startScale, startZs3, type Subject } from "./speed/subject.ts";
 
-type Kind = typeof KINDS[number];
+/** The main thread's microseconds per request, for each kind of request. */
+type Costs = Record<typeof KINDS[number], number>;
+/** The costs with one thread and with four, each without and with an `Origin` header. */
+type Round = Record<"one" | "four" | "oneWithOrigin" | "fourWithOrigin", Costs>;
 
 const KINDS = ["PUT", "GET", "LIST", "DELETE"] as const;
 const OBJECTS = { folder: "1k", count: 2048, sizeBytes: 1024 };
@@ -34,21 +38,28 @@ const flags = parseArgs(Deno.args, {
   },
 });
 const rounds = parseCount("rounds", flags.rounds ?? "3");
+await checkWrk();
 await using stack = new AsyncDisposableStack();
 const [one, four] = [await start(1), await start(4)];
-const samples: Record<Kind, number[][]> = { PUT: [], GET: [], LIST: [], DELETE: [] };
+const results: Round[] = [];
 // Round 0 warms up the compilers of all threads.
 for (let round = 0; round <= rounds; round++) {
-  const [alone, shared] = [await measure(one, []), await measure(four, [])];
-  const [aloneWithOrigin, forwarded] = [await measure(one, ORIGIN), await measure(four, ORIGIN)];
-  for (const kind of round === 0 ? [] : KINDS) {
-    const originCost = aloneWithOrigin[kind] - alone[kind];
-    samples[kind].push([alone[kind], shared[kind], forwarded[kind] - originCost]);
-  }
+  const result = {
+    one: await measure(one, []),
+    four: await measure(four, []),
+    oneWithOrigin: await measure(one, ORIGIN),
+    fourWithOrigin: await measure(four, ORIGIN),
+  };
+  if (round > 0) results.push(result);
 }
 printOut(`${flags.postgres ? "PostgreSQL" : "Single server"}: one thread, four threads, forwarded`);
 for (const kind of KINDS) {
-  const medians = [0, 1, 2].map((at) => median(samples[kind].map((row) => row[at] ?? NaN)));
+  const originCost = (round: Round) => round.oneWithOrigin[kind] - round.one[kind];
+  const medians = [
+    results.map((round) => round.one[kind]),
+    results.map((round) => round.four[kind]),
+    results.map((round) => round.fourWithOrigin[kind] - originCost(round)),
+  ].map(median);
   printOut(`${kind}: ${medians.map((micros) => `${micros.toFixed(0)} µs`).join(", ")}`);
 }
 
@@ -66,7 +77,7 @@ async function start(threads: number): Promise<Subject> {
 async function measure(
   subject: Subject,
   headers: NonNullable<Draft["headers"]>,
-): Promise<Record<Kind, number>> {
+): Promise<Costs> {
   const micros = { PUT: 0, GET: 0, LIST: 0, DELETE: 0 };
   for (const kind of KINDS) {
     const drafts = kind === "LIST"
