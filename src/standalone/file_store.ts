@@ -56,7 +56,7 @@ export interface FileStoreOptions extends Partial<OutageLog> {
   /** See `FileStoreContext.verifiesReads`. */
   readonly verifiesReads?: boolean;
   /** Whether to use an `Md5Thread`, which is faster but needs memory. The default is true. */
-  readonly hashesTogether?: boolean;
+  readonly usesMd5Thread?: boolean;
   readonly clock?: Clock;
   /** See `FileStoreContext.objectClock`. The default is `clock`. */
   readonly objectClock?: Clock | undefined;
@@ -155,7 +155,7 @@ async function openContext(
     const parts = { catalog, tree, temps, writer, files, versions, faults };
     const journal = new Journal({ ...parts, durability, onFault, movingFiles: changes?.files });
     await journal.replay();
-    const md5Thread = new Md5Thread(options.hashesTogether);
+    const md5Thread = new Md5Thread(options.usesMd5Thread);
     const partFiles = new PartFiles(catalog, temps);
     const watches = new FolderWatches(tree, catalog, options.window);
     const shared = { ...parts, journal, partFiles, reserve, watches };

@@ -2,8 +2,8 @@
  * Manages the worker that computes the MD5 of large bodies while they are being received.
  *
  * Starting a worker costs 50 ms of CPU time and 12 MB. If memory is tight, the worker's program
- * therefore runs on the calling thread, which then takes the worker's role in the other md5_ files.
- * There it hashes four concurrent bodies in half the time that they would take separately.
+ * therefore runs on the calling thread, where it still hashes four concurrent bodies in half the
+ * time that they would take separately. Other modules say "the MD5 worker" for both cases.
  */
 
 import { isShortage } from "../http/descriptor_shortage.ts";
@@ -48,8 +48,9 @@ export class Md5Thread implements Disposable {
   }
 
   /**
-   * Works like `share`, for a body that another thread receives. If memory is tight, that thread
-   * must hash inline, because it could keep the program busy and block the calling thread.
+   * Works like `share`, for a body that another thread receives. Returns undefined if memory is
+   * tight, because the program then shares this thread, and a steady supply of bytes from another
+   * thread would starve the event loop.
    */
   shareWithOtherThread(sizeHint: number | undefined): SharedArrayBuffer | undefined {
     return isMemoryTight() ? undefined : this.share(sizeHint);

@@ -46,8 +46,8 @@ export function mirrorSettings(
           files,
           durability: "strict",
           encryptionKeys,
-          // No client waits for a mirror, so it does not get buffers of its own if memory is tight.
-          hashesTogether: !isMemoryTight(),
+          // No client waits for a mirror, so it hashes inline if memory is tight.
+          usesMd5Thread: !isMemoryTight(),
         }),
     },
   };

@@ -99,7 +99,8 @@ export function answeringThread(
       const response = await handle(request, { ...info, createResponse, completed: ended.promise });
       const { status } = response;
       const reply = { status, headers: listHeaders(response) };
-      // A short string declares no length. Passing it whole lets the listener add one.
+      // A short string body has no Content-Length yet. It is transferred whole instead of being
+      // streamed, so that the listener can add that header.
       const declared = response.headers.get("content-length");
       const length = Number(declared ?? (response === inMemory ? 0 : Infinity));
       if (response.body === null) return new Transfer({ ...reply, body: null }, []);
