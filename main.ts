@@ -6,6 +6,7 @@
  */
 
 import { systemReason } from "./src/base/start_error.ts";
+import type { Problem } from "./src/base/problem.ts";
 import { announce } from "./src/cli/announce.ts";
 import { openVolume, withVolumeFolder } from "./src/cli/open_volume.ts";
 import { printLine, printOut } from "./src/cli/print.ts";
@@ -66,7 +67,7 @@ async function serve(loaded: Loaded, load: () => Promise<Loaded>, isNew: boolean
   // The port opens before the reloader can be created.
   const created = Promise.withResolvers<Reloader>();
   const reload = async () => (await created.promise).request();
-  let findReloadProblem = (): string | undefined => undefined;
+  let findReloadProblem = (): Problem | undefined => undefined;
   await using server = await openServer(config, {
     serve: Deno.serve,
     log,

@@ -7,6 +7,7 @@ import { type Background, storeBackground } from "../base/async/background.ts";
 import type { Timers } from "../base/async/timers.ts";
 import { S3Error } from "../base/errors.ts";
 import type { Log } from "../base/log.ts";
+import type { Problem } from "../base/problem.ts";
 import type { BucketInfo, ObjectStore } from "../store/object_store.ts";
 
 export interface Job {
@@ -104,11 +105,13 @@ export class Scheduler implements AsyncDisposable {
   }
 
   /** Names the jobs that keep failing. A single failure is usually cured by the next run. */
-  listProblems(): string[] {
-    return this.#states.filter(({ failedRuns }) => failedRuns > 1).map((state) =>
-      `the job ${state.job.name} has failed ${state.failedRuns} times in a row: ` +
-      state.lastError?.message
-    );
+  listProblems(): Problem[] {
+    return this.#states.filter(({ failedRuns }) => failedRuns > 1).map((state) => ({
+      kind: "job-failing",
+      subject: state.job.name,
+      message: `the job ${state.job.name} has failed ${state.failedRuns} times in a row: ` +
+        state.lastError?.message,
+    }));
   }
 
   /** Aborts the running jobs and waits for them. */

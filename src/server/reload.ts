@@ -10,6 +10,7 @@ import type { Log } from "../base/log.ts";
 import type { Workers } from "./workers/workers.ts";
 import type { OpenPort } from "./ports/listen.ts";
 import { StartError, systemReason } from "../base/start_error.ts";
+import type { Problem } from "../base/problem.ts";
 import { readTls, type TlsPem } from "./ports/tls_files.ts";
 
 const RELOADED_IDS_LOGGED_MAX = 20; // access keys named in the log line of a reload
@@ -53,11 +54,16 @@ export class Reloader {
     return this.#running;
   }
 
-  /** Returns a sentence for the status from a failed reload until the next successful one. */
-  findProblem(): string | undefined {
+  /** Returns a problem from a failed reload until the next successful one. */
+  findProblem(): Problem | undefined {
     if (!this.#hasFailed) return undefined;
-    return "the last reload failed, so the previous credentials and certificate are still in use. " +
-      "Correct the error that the log names, and send SIGHUP again";
+    return {
+      kind: "reload-failed",
+      subject: "",
+      message:
+        "the last reload failed, so the previous credentials and certificate are still in use",
+      remedy: "Correct the error that the log names, and send SIGHUP again",
+    };
   }
 
   /** Resolves when no reload is running or pending. */

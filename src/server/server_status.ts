@@ -2,6 +2,7 @@
 
 import type { NodeStatus, Status } from "../api/admin/status.ts";
 import { VERSION } from "../base/version.ts";
+import { type Problem, reportProblems } from "../base/problem.ts";
 import { findUnrepairedProblems } from "../jobs/maintenance/check_state.ts";
 import type { BackgroundJobs } from "./background/background_jobs.ts";
 import type { Deployment } from "./deployments/deployment.ts";
@@ -19,8 +20,8 @@ export interface StatusSources {
   /** The certificates in use. The list is empty without TLS. */
   readonly chain: readonly Validity[];
   readonly keyringProblem: string | undefined;
-  readonly reloadProblem: string | undefined;
-  readonly listAlertProblems: () => readonly string[];
+  readonly reloadProblem: Problem | undefined;
+  readonly listAlertProblems: () => readonly Problem[];
 }
 
 /** A node that has run this long has tracked the problems that were announced before its start. */
@@ -41,12 +42,12 @@ export async function readStatus(
     ...(expiryMs !== undefined && { certificateExpires: new Date(expiryMs).toISOString() }),
     jobs: [...jobs.scheduler.status(), ...status.jobs ?? []],
     scrub: jobs.integrity.status(),
-    problems: [
+    ...reportProblems([
       ...status.problems,
-      ...replication.problems,
+      ...replication.problemDetails,
       ...listOwnProblems(sources),
       ...sources.listAlertProblems(),
-    ],
+    ]),
   };
 }
 
@@ -54,7 +55,7 @@ export async function readStatus(
 export async function observeProblems(sources: StatusSources): Promise<Observation> {
   const { deployment, jobs } = sources;
   const { problems, nodes = [] } = await deployment.status(true);
-  const shared = [...problems, ...(await jobs.replication.status()).problems];
+  const shared = [...problems, ...(await jobs.replication.status()).problemDetails];
   const speaker = findSpeaker(nodes);
   const isSpeaker = speaker === undefined || speaker === deployment.cluster?.id;
   return { own: listOwnProblems(sources), shared, isSpeaker };
@@ -71,11 +72,13 @@ function findSpeaker(nodes: readonly NodeStatus[]): string | undefined {
 
 function listOwnProblems(
   { dataDir, jobs, chain, keyringProblem, reloadProblem }: StatusSources,
-): string[] {
+): Problem[] {
   return [
     ...listCertificateProblems(chain, Date.now()),
     ...jobs.quotas.listProblems(),
-    keyringProblem,
+    keyringProblem === undefined
+      ? undefined
+      : { kind: "users-locked", subject: "", message: keyringProblem },
     reloadProblem,
     ...jobs.integrity.listProblems(),
     findUnrepairedProblems(dataDir),

@@ -38,6 +38,7 @@ import { keepBlockingThread } from "./workers/keep_blocking_thread.ts";
 import { Workers } from "./workers/workers.ts";
 import { exposeReplication } from "./metrics/replication_metrics.ts";
 import { LEAVE_PORT_MS } from "../base/http/http_port.ts";
+import type { Problem } from "../base/problem.ts";
 import { openMonitoring } from "./background/monitoring.ts";
 
 export interface StartOptions {
@@ -47,7 +48,7 @@ export interface StartOptions {
   readonly log?: ServerLog;
   /** The reload that `mc admin service restart` requests, if there is a configuration to reload. */
   readonly reload?: OperatorView["reload"];
-  readonly findReloadProblem?: () => string | undefined;
+  readonly findReloadProblem?: () => Problem | undefined;
 }
 
 export interface RunningServer extends AsyncDisposable {

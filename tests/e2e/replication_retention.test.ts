@@ -7,6 +7,7 @@ import { systemClock } from "../../src/base/async/clock.ts";
 import { systemTimers, type Timers } from "../../src/base/async/timers.ts";
 import { S3Error } from "../../src/base/errors.ts";
 import { silentLog } from "../../src/base/log.ts";
+import { describeProblem } from "../../src/base/problem.ts";
 import { Lifecycle } from "../../src/jobs/lifecycle.ts";
 import { Quotas } from "../../src/jobs/quotas/quotas.ts";
 import { loadProgress } from "../../src/jobs/replication/progress.ts";
@@ -131,7 +132,10 @@ for (const [name, open] of Object.entries(DEPLOYMENTS)) {
     for (const key of ["c", "d", "e", "f"]) await writer.put(key);
     const error = await assertRejects(() => writer.put("g"), S3Error, "until they are replicated");
     assertEquals(error.code, "XMinioAdminBucketQuotaExceeded");
-    assertMatch(writer.quotas.listProblems().join(), /^photos is full and refuses writes/);
+    assertMatch(
+      writer.quotas.listProblems().map(describeProblem).join(),
+      /^photos is full and refuses writes/,
+    );
     await writer.expire();
     assertEquals(await writer.keys(), ["c", "d", "e", "f"]);
 

@@ -5,6 +5,7 @@
 
 import { assertEquals, assertMatch } from "@std/assert";
 import { diskFiles, type Files } from "../../src/base/disk/files.ts";
+import { describeProblem } from "../../src/base/problem.ts";
 import { type FileStore, openFileStore } from "../../src/standalone/file_store.ts";
 import {
   assertCode,
@@ -73,7 +74,10 @@ test("a single stuck key refuses writes but can be read and deleted", async ({ s
   assertEquals(await listNames(store), ["free", "locked/a"]);
   assertEquals(await store.findOutage("writes"), undefined);
   assertMatch(await store.findOutage("buckets") ?? "", /cannot be materialized/);
-  assertMatch((await store.index.listProblems()).join(), /files of the bucket bucket/);
+  assertMatch(
+    (await store.index.listProblems()).map(describeProblem).join(),
+    /files of the bucket bucket/,
+  );
   await store.delete(at("locked/a"));
   assertEquals(await store.findOutage("buckets"), undefined);
   assertEquals(await store.index.listProblems(), []);

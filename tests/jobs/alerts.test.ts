@@ -1,14 +1,16 @@
 /** Tests alerts and heartbeats against a local receiver, with a clock that the test advances. */
 
-import { assert, assertEquals, assertMatch, assertNotEquals } from "@std/assert";
+import { assert, assertEquals, assertMatch } from "@std/assert";
 import { ALERT_CHECK_MS, Alerts } from "../../src/jobs/alerts/alerts.ts";
-import { identify } from "../../src/jobs/alerts/problem_tracker.ts";
 import { AlertReceiver } from "../support/alert_receiver.ts";
 import { StepTimers } from "../support/step_timers.ts";
 import { TempDir } from "../support/temp_dir.ts";
+import { describeProblem } from "../../src/base/problem.ts";
 
 const FULL = (percent: number) =>
   `the disk is ${percent}% full, with ${100 - percent} GB left. Free some space`;
+
+const problem = (message: string, subject = "") => ({ kind: "test", subject, message });
 
 async function setUp() {
   const cleanup = new AsyncDisposableStack();
@@ -30,6 +32,7 @@ async function setUp() {
     });
   const world = {
     receiver,
+    statePath: `${temp.path}/.index/alerts.json`,
     notices,
     alerts: open(),
     restart: () => void (world.alerts = open()),
@@ -51,13 +54,13 @@ async function setUp() {
 
 Deno.test("a problem gets one message when it appears, and one when it is resolved", async () => {
   await using world = await setUp();
-  assertEquals(await world.pass(0.5, { own: ["a glitch"] }), []);
-  assertEquals(await world.pass(2, { own: [FULL(91)] }), [
+  assertEquals(await world.pass(0.5, { own: [problem("a glitch", "other")] }), []);
+  assertEquals(await world.pass(2, { own: [problem(FULL(91))] }), [
     `zs3 on nas: needs attention\n- ${FULL(91)}`,
   ]);
   assertEquals(world.receiver.authorization, `Basic ${btoa("user:hunter2")}`);
   world.restart();
-  assertEquals(await world.pass(5, { own: [FULL(99)] }), []);
+  assertEquals(await world.pass(5, { own: [problem(FULL(99))] }), []);
   assertEquals(world.receiver.heartbeats, 0);
   assertEquals(await world.pass(6), [`zs3 on nas: resolved\n- ${FULL(91)}`]);
   assertEquals(world.receiver.heartbeats, 3);
@@ -67,7 +70,7 @@ Deno.test("a flapping problem soon stays announced", async () => {
   await using world = await setUp();
   const messages = [];
   for (let round = 0; round < 20; round++) {
-    messages.push(...await world.pass(2, { own: ["down"] }), ...await world.pass(3));
+    messages.push(...await world.pass(2, { own: [problem("down")] }), ...await world.pass(3));
   }
   assertEquals(messages.length, 5);
   assertMatch((await world.pass(10)).join(), /resolved/);
@@ -76,8 +79,8 @@ Deno.test("a flapping problem soon stays announced", async () => {
 Deno.test("messages are retried in order, also after a restart, and no secret is shown", async () => {
   await using world = await setUp();
   world.receiver.status = 500;
-  assertEquals([...await world.pass(2, { own: ["down"] }), ...await world.pass(2)], []);
-  const shown = [...world.notices, ...world.alerts.listProblems()].join("\n");
+  assertEquals([...await world.pass(2, { own: [problem("down")] }), ...await world.pass(2)], []);
+  const shown = [...world.notices, ...world.alerts.listProblems().map(describeProblem)].join("\n");
   assertMatch(shown, /2 alerts cannot be delivered .* status 500/);
   assert(!/secret-|hunter2|127\.0/.test(shown), shown);
   world.restart();
@@ -91,7 +94,7 @@ Deno.test("messages are retried in order, also after a restart, and no secret is
 
 Deno.test("a status that fails is a problem, and resolves no other", async () => {
   await using world = await setUp();
-  await world.pass(2, { shared: ["down"] });
+  await world.pass(2, { shared: [problem("down")] });
   assertEquals(await world.pass(5, new Error("broken")), [
     "zs3 on nas: needs attention\n- the status cannot be determined: Error: broken",
   ]);
@@ -99,30 +102,49 @@ Deno.test("a status that fails is a problem, and resolves no other", async () =>
 
 Deno.test("a node that takes over resolves what another has announced", async () => {
   await using world = await setUp();
-  assertEquals(await world.pass(2, { shared: ["down"], isSpeaker: false }), []);
-  assertEquals(await world.pass(2, { shared: ["down"] }), []);
+  assertEquals(await world.pass(2, { shared: [problem("down")], isSpeaker: false }), []);
+  assertEquals(await world.pass(2, { shared: [problem("down")] }), []);
   assertEquals(await world.pass(2), ["zs3 on nas: resolved\n- down"]);
 });
 
 Deno.test("names stay text, and a long message is shortened", async () => {
   await using world = await setUp();
   const [message] = await world.pass(2, {
-    own: [`b/<!channel>@all is not served: ${"é".repeat(9000)}`],
+    own: [problem(`b/<!channel>@all is not served: ${"é".repeat(9000)}`)],
   });
   assert(!/<|@all/.test(message) && new TextEncoder().encode(message).length <= 2000, message);
 });
 
-Deno.test("a problem keeps its identity when its figures change, but not when its subject does", () => {
-  const silent = (address, time) =>
-    `${address} has been unreachable for ${time}. At 2026-01-01T10:00:00Z …`;
-  assertEquals(
-    identify(silent("10.0.0.7:9000", "59 seconds")),
-    identify(silent("10.0.0.7:9000", "1 minute")),
+Deno.test("subjects that differ only in a date are announced and resolved separately", async () => {
+  await using world = await setUp();
+  const own = ["db-2026-05-01.sql", "db-2026-05-02.sql"].map((key) =>
+    problem(`${key} is damaged`, key)
   );
-  assertNotEquals(
-    identify(silent("10.0.0.7:9000", "1 minute")),
-    identify(silent("10.0.0.8:9000", "1 minute")),
+  assertEquals(await world.pass(2, { own }), [
+    `zs3 on nas: needs attention\n- ${own[0].message}\n- ${own[1].message}`,
+  ]);
+  assertEquals(await world.pass(2, { own: [own[1]] }), [
+    `zs3 on nas: resolved\n- ${own[0].message}`,
+  ]);
+});
+
+Deno.test("a problem that 0.4.0 announced is not taken for resolved", async () => {
+  await using world = await setUp();
+  const own = [{
+    id: "down",
+    text: "down",
+    sinceMs: 0,
+    isPresent: true,
+    isAnnounced: true,
+    announcements: 1,
+  }];
+  await Deno.writeTextFile(
+    world.statePath,
+    JSON.stringify({ format: 1, own, shared: [], waiting: ["undelivered"] }),
   );
-  assertEquals(identify("1 object is damaged: a"), identify("1,200 objects are damaged: b"));
-  assertNotEquals(identify("the bucket 2019 is missing"), identify("the bucket 2020 is missing"));
+  world.restart();
+  assertEquals(await world.pass(5, { own: [problem("down")] }), [
+    "undelivered",
+    "zs3 on nas: needs attention\n- down",
+  ]);
 });

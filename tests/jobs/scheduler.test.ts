@@ -2,6 +2,7 @@ import { assertEquals, assertMatch } from "@std/assert";
 import { systemTimers } from "../../src/base/async/timers.ts";
 import { S3Error } from "../../src/base/errors.ts";
 import { silentLog } from "../../src/base/log.ts";
+import { describeProblem } from "../../src/base/problem.ts";
 import { type Job, Scheduler } from "../../src/jobs/scheduler.ts";
 import type { BucketInfo } from "../../src/store/object_store.ts";
 
@@ -85,7 +86,9 @@ Deno.test("a job is a problem from its second failure in a row until it succeeds
   await scheduler.tick();
   assertEquals(scheduler.listProblems(), []);
   await scheduler.tick();
-  assertEquals(scheduler.listProblems(), ["the job quotas has failed 2 times in a row: SlowDown"]);
+  assertEquals(scheduler.listProblems().map(describeProblem), [
+    "the job quotas has failed 2 times in a row: SlowDown",
+  ]);
   isFailing = false;
   await scheduler.tick();
   assertEquals(scheduler.listProblems(), []);

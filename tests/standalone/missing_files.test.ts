@@ -5,6 +5,7 @@
 
 import { assertEquals, assertMatch } from "@std/assert";
 import { diskFiles } from "../../src/base/disk/files.ts";
+import { describeProblem } from "../../src/base/problem.ts";
 import { createBuckets } from "../../src/server/buckets.ts";
 import { type FileStore, openFileStore } from "../../src/standalone/file_store.ts";
 import type { ObjectStore } from "../../src/store/object_store.ts";
@@ -143,7 +144,7 @@ test(
     await createBuckets(store, { buckets: [{ name: BUCKET, isPublic: true }], keyPairs: [ADMIN] });
     await assertAway(store);
     assertMatch(
-      (await store.index.listProblems()).join(),
+      (await store.index.listProblems()).map(describeProblem).join(),
       /bucket \S+ is missing.*delete the bucket/,
     );
     await store.updateBucket(BUCKET, SETTINGS);

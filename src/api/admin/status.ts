@@ -2,6 +2,7 @@
 
 import type { DiskStatus } from "../../base/disk/disk_status.ts";
 import type { JsonObject } from "../../base/json.ts";
+import type { ProblemReport } from "../../base/problem.ts";
 import type { JobStatus } from "../../jobs/scheduler.ts";
 import type { ScrubStatus } from "../../jobs/maintenance/integrity.ts";
 import type { BucketTotal } from "../../store/totals.ts";
@@ -12,10 +13,8 @@ import type { TargetReport } from "../../jobs/replication/target_report.ts";
  * A figure that is unknown is absent or null, never 0. The totals are always absent with `--index`,
  * where counting would scan the database.
  */
-export interface Status extends Partial<Readonly<BucketTotal>> {
+export interface Status extends ProblemReport, Partial<Readonly<BucketTotal>> {
   readonly version: string;
-  /** Everything that needs the operator's attention, as complete sentences. */
-  readonly problems: readonly string[];
   readonly buckets?: number;
   /** The age of the totals, or null until they have been counted. Absent with `--index`. */
   readonly countedAgeSeconds?: number | null;

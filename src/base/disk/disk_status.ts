@@ -1,6 +1,7 @@
 /** The state of the disks in a node's `--block-dirs`, as the status and the metrics report it. */
 
 import { findSpaceProblem } from "./disk_usage.ts";
+import type { Problem } from "../problem.ts";
 
 // An interface would not be assignable to JSON.
 export type DiskStatus = {
@@ -28,17 +29,21 @@ export function sumFreeBytes(disks: readonly DiskStatus[]): number | null {
   return Number.isNaN(sum) ? null : sum;
 }
 
-/** Returns a sentence for each disk of the node at `address` that needs attention. */
+/** Returns a problem for each disk of the node at `address` that needs attention. */
 export function findDiskProblems(
   address: string,
   disks: readonly DiskStatus[],
   alertPercent: number,
-): string[] {
+): Problem[] {
   return disks.flatMap((disk) => {
     const name = `the disk ${disk.path} of ${address}`;
     if (disk.state === "online") return findSpaceProblem(name, disk, alertPercent) ?? [];
     if (disk.state !== "failed") return [];
-    return `${name} is out of service, because ${disk.outage}. Mount it again, replace it, or ` +
-      "remove it from --block-dirs (see zs3 help disks)";
+    return {
+      kind: "disk-failed",
+      subject: name,
+      message: `${name} is out of service, because ${disk.outage}`,
+      remedy: "Mount it again, replace it, or remove it from --block-dirs (see zs3 help disks)",
+    };
   });
 }

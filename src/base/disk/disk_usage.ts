@@ -2,6 +2,7 @@
 
 import { formatBytes } from "../quantities.ts";
 import { diskFiles, type DiskSpace } from "./files.ts";
+import type { Problem } from "../problem.ts";
 
 /** Returns the capacity of the file system at `path`, or undefined if it cannot be measured. */
 export function findSpace(path: string): DiskSpace | undefined {
@@ -24,28 +25,42 @@ export function measureMounts(dataDir: string): Map<string, DiskSpace | undefine
 }
 
 /**
- * Returns a sentence if at least `alertPercent` of the bytes or inodes are in use, or if the usage
+ * Returns a problem if at least `alertPercent` of the bytes or inodes are in use, or if the usage
  * is unknown. `disk` is the subject of the sentence. A threshold of 100 turns the alert off.
  */
 export function findSpaceProblem(
   disk: string,
   space: Partial<DiskSpace> | undefined,
   alertPercent: number,
-): string | undefined {
+): Problem | undefined {
   if (alertPercent === 100) return undefined;
   const { freeBytes, totalBytes, reservedBytes = 0, freeFiles, totalFiles } = space ?? {};
-  if (freeBytes === undefined || !totalBytes) return `the free space of ${disk} is unknown`;
+  if (freeBytes === undefined || !totalBytes) {
+    return {
+      kind: "disk-space-unknown",
+      subject: disk,
+      message: `the free space of ${disk} is unknown`,
+    };
+  }
   // As in df, the reserved blocks count as neither used nor available.
   const bytesPercent = usedPercent(freeBytes, totalBytes - reservedBytes);
   if (bytesPercent >= alertPercent) {
-    return `${disk} is ${bytesPercent}% full, with ${formatBytes(freeBytes)} left. Free some space`;
+    return {
+      kind: "disk-space",
+      subject: disk,
+      message: `${disk} is ${bytesPercent}% full, with ${formatBytes(freeBytes)} left`,
+      remedy: "Free some space",
+    };
   }
   // A file system without a fixed number of inodes reports Infinity, which is null in JSON.
   if (freeFiles === undefined || !totalFiles || totalFiles === Infinity) return undefined;
   const filesPercent = usedPercent(freeFiles, totalFiles);
-  return filesPercent < alertPercent
-    ? undefined
-    : `${disk} has used ${filesPercent}% of its inodes, with ${freeFiles} left. Delete some files`;
+  return filesPercent < alertPercent ? undefined : {
+    kind: "disk-inodes",
+    subject: disk,
+    message: `${disk} has used ${filesPercent}% of its inodes, with ${freeFiles} left`,
+    remedy: "Delete some files",
+  };
 }
 
 function usedPercent(free: number, total: number): number {

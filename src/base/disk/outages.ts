@@ -1,5 +1,7 @@
 /** Tracks the current outages of a store, and logs the start and the end of each. */
 
+import type { Problem } from "../problem.ts";
+
 export interface OutageLog {
   /**
    * Reports a background failure that will be retried. `error` is omitted if `what` is a complete
@@ -30,9 +32,11 @@ export class Outages {
     this.#log.onFault?.(reason);
   }
 
-  /** Returns the reasons of the current outages. */
-  list(): string[] {
-    return [...this.#reasons.values()];
+  list(): Problem[] {
+    return Array.from(
+      this.#reasons,
+      ([subject, message]) => ({ kind: "directory-outage", subject, message }),
+    );
   }
 
   /** Ends an outage and logs `news`. Does nothing if the outage is not active. */

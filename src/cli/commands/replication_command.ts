@@ -253,7 +253,7 @@ async function readOverview(config: Config): Promise<ReplicationOverview> {
   type Response = Pick<ReplicationOverview, "targets"> & Partial<ReplicationOverview>;
   const response = await call<Response>(config, "GET", "", {});
   const problems = response.targets.flatMap(({ problems }) => problems);
-  return { serverTargets: [], bucketsWithoutTarget: [], problems, ...response };
+  return { serverTargets: [], bucketsWithoutTarget: [], problems, problemDetails: [], ...response };
 }
 
 /** Calls an endpoint for the bucket that the command names, if it names one. */

@@ -8,6 +8,7 @@ import { systemReason } from "../../base/start_error.ts";
 import { CatalogView } from "../../standalone/catalog/catalog_view.ts";
 import { catalogPath } from "../../base/disk/data_dir.ts";
 import { diskFiles } from "../../base/disk/files.ts";
+import { describeProblem } from "../../base/problem.ts";
 import { SkippedFiles } from "../../standalone/files/skipped_files.ts";
 import { BUCKET_TEMP } from "../../standalone/files/temp_files.ts";
 import { SYSTEM_BUCKET } from "../../store/names.ts";
@@ -55,9 +56,9 @@ export function examineBuckets(dataDir: string): Finding {
 
 /** Returns a finding for each file or directory that a server would not serve. */
 export async function examineFiles(dataDir: string): Promise<Finding[]> {
-  const sentences = await new SkippedFiles(diskFiles, dataDir).list(DOCTOR_WALK_ENTRIES_MAX);
-  if (sentences.length > 0) {
-    return sentences.map((text) => ({ subject: "files", state: "bad", text }));
+  const problems = await new SkippedFiles(diskFiles, dataDir).list(DOCTOR_WALK_ENTRIES_MAX);
+  if (problems.length > 0) {
+    return problems.map(({ message: text }) => ({ subject: "files", state: "bad", text }));
   }
   const text = `a sample of up to ${DOCTOR_WALK_ENTRIES_MAX} can be opened; ` +
     "only zs3 check verifies their contents";
@@ -68,7 +69,8 @@ export async function examineFiles(dataDir: string): Promise<Finding[]> {
 export function examineKnownDamage(dataDir: string): Finding[] {
   const { size } = new DamagedObjects(dataDir);
   const damaged = `${count(size, "object is", "objects are")} damaged: zs3 status names them`;
-  return [size === 0 ? undefined : damaged, findUnrepairedProblems(dataDir)]
+  const unrepaired = findUnrepairedProblems(dataDir);
+  return [size === 0 ? undefined : damaged, unrepaired && describeProblem(unrepaired)]
     .filter((text) => text !== undefined).map((text) => ({
       subject: "damage",
       state: "bad",

@@ -12,6 +12,7 @@ import { systemReason } from "../../base/start_error.ts";
 import { catalogPath, clusterPath, databaseIdPath } from "../../base/disk/data_dir.ts";
 import { findSpace, findSpaceProblem, measureMounts } from "../../base/disk/disk_usage.ts";
 import type { DiskSpace } from "../../base/disk/files.ts";
+import { describeProblem } from "../../base/problem.ts";
 import { examineBuckets, examineFiles, examineKnownDamage, examinePublicAcls } from "./buckets.ts";
 import { findFileSystem, IN_MEMORY, judgeFileSystem } from "./file_system.ts";
 import { type Finding, joinFindings } from "./finding.ts";
@@ -152,7 +153,7 @@ export function judgeSpace(space: DiskSpace | undefined, alertPercent: number): 
   if (isOut) return { subject, state: "bad", text: `${text}: writes are refused, or soon will be` };
   const problem = findSpaceProblem("the disk", space, alertPercent);
   if (problem === undefined) return { subject, state: "ok", text };
-  return { subject, state: "note", text: `${text}: ${problem}` };
+  return { subject, state: "note", text: `${text}: ${describeProblem(problem)}` };
 }
 
 function gib(bytes: number): string {

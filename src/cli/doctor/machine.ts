@@ -18,6 +18,7 @@ import { VERSION } from "../../base/version.ts";
 import { readSystemFile } from "./file_system.ts";
 import type { Finding } from "./finding.ts";
 import { memoryLimit } from "../../base/memory.ts";
+import { describeProblem } from "../../base/problem.ts";
 
 const MiB = 1024 ** 2;
 /** The recommended limit, which covers connections, open objects and the catalog. */
@@ -64,7 +65,7 @@ export function examineTls({ tls }: Config): Finding[] {
 
 export function judgeChain(chain: readonly Validity[], nowMs: number): Finding {
   const subject = "certificate";
-  const problems = listCertificateProblems(chain, nowMs);
+  const problems = listCertificateProblems(chain, nowMs).map(describeProblem);
   if (problems.length > 0) {
     const isValid = chain.every(({ fromMs, untilMs }) => fromMs <= nowMs && nowMs <= untilMs);
     return { subject, state: isValid ? "note" : "bad", text: problems.join("; ") };

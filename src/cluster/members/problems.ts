@@ -3,6 +3,7 @@
 import { type DiskStatus, findDiskProblems } from "../../base/disk/disk_status.ts";
 import { findSpaceProblem } from "../../base/disk/disk_usage.ts";
 import { count, formatDuration } from "../../base/quantities.ts";
+import type { Problem } from "../../base/problem.ts";
 
 export interface MemberView {
   readonly address: string;
@@ -115,9 +116,7 @@ function removalCommand(lost: string, asked: string): string {
 
 const DEFAULT_PORT = "9000";
 
-const SCAN_PENDING =
-  "the nodes are still counting missing copies after a restart or a recent change. " +
-  "Do not stop or remove another node until they have finished";
+const KEEP_NODES = "Do not stop or remove another node until they have finished";
 
 /**
  * Returns how many more members may fail, given that a healthy cluster tolerates `tolerated`.
@@ -135,76 +134,108 @@ export function findFailuresLeft(
   return lacksCopies ? undefined : tolerated - failed;
 }
 
-export function findProblems(
-  members: readonly MemberView[],
-  { replicas, goneAfterMs, nowMs, port, diskAlertPercent, needsMajority }: ClusterTerms,
-): string[] {
-  const problems: string[] = [];
+export function findProblems(members: readonly MemberView[], terms: ClusterTerms): Problem[] {
   const reachable = members.filter(({ report }) => report !== undefined).length;
-  for (const { address, report, silentMs, rejection, hasHeartbeat } of members) {
-    if (report === undefined && rejection !== undefined) {
-      problems.push(rejection);
-      continue;
-    }
-    if (report === undefined && hasHeartbeat) {
-      problems.push(
-        `${address} recently reported to the database but does not answer this node, so its state ` +
-          "is unknown. Check that it is running, and that the nodes can reach each other",
-      );
-      continue;
-    }
-    if (report === undefined && needsMajority && 2 * reachable <= members.length) {
-      problems.push(
-        `${address} has been unreachable for ${formatDuration(silentMs)}, and cannot be evicted ` +
-          "without a majority of the nodes. Bring the unreachable nodes back, or restore the cluster",
-      );
-      continue;
-    }
-    if (report === undefined) {
-      const evictionTime = new Date(nowMs + goneAfterMs - silentMs).toISOString();
-      problems.push(
-        `${address} has been unreachable for ${
-          formatDuration(silentMs)
-        }. At ${evictionTime} the other nodes will start to re-replicate its data. ` +
-          `If it will not return, start that now with: ${removalCommand(address, `:${port}`)}`,
-      );
-      continue;
-    }
-    const { outage, isFull } = report;
-    if (Array.isArray(report.damagedObjects) && report.damagedObjects.length > 0) {
-      problems.push(
-        `${address} has found damage in ${report.damagedObjects.join(", ")}. ` +
-          "Run zs3 status on that node for the details",
-      );
-    }
-    problems.push(...findDiskProblems(address, report.disks ?? [], diskAlertPercent));
-    if (outage !== undefined) problems.push(`${address} refuses writes: ${outage}`);
-    else if (isFull) {
-      problems.push(
-        `the disk of ${address} is full, so other nodes must take its share of new data. Free some space or add a node`,
-      );
-      continue;
-    }
-    const spaceProblem = findSpaceProblem(`the disk of ${address}`, report, diskAlertPercent);
-    if (spaceProblem !== undefined) problems.push(spaceProblem);
+  const canEvict = !terms.needsMajority || 2 * reachable > members.length;
+  return [
+    ...members.flatMap((member) =>
+      member.report === undefined
+        ? explainSilence(member, canEvict, terms)
+        : [...findNodeProblems(member.address, member.report, terms)]
+    ),
+    ...findClusterProblems(members, terms),
+  ];
+}
+
+function explainSilence(
+  { address, silentMs, rejection, hasHeartbeat }: MemberView,
+  canEvict: boolean,
+  { goneAfterMs, nowMs, port }: ClusterTerms,
+): Problem {
+  if (rejection !== undefined) {
+    return { kind: "node-rejects", subject: address, message: rejection };
   }
+  const identity = { kind: "node-unreachable", subject: address };
+  if (hasHeartbeat) {
+    return {
+      ...identity,
+      message: `${address} recently reported to the database but does not answer this node, so ` +
+        "its state is unknown",
+      remedy: "Check that it is running, and that the nodes can reach each other",
+    };
+  }
+  const silence = `${address} has been unreachable for ${formatDuration(silentMs)}`;
+  if (!canEvict) {
+    return {
+      ...identity,
+      message: `${silence}, and cannot be evicted without a majority of the nodes`,
+      remedy: "Bring the unreachable nodes back, or restore the cluster",
+    };
+  }
+  const evictionTime = new Date(nowMs + goneAfterMs - silentMs).toISOString();
+  return {
+    ...identity,
+    message: `${silence}. At ${evictionTime} the other nodes will start to re-replicate its data`,
+    remedy: `If it will not return, start that now with: ${removalCommand(address, `:${port}`)}`,
+  };
+}
+
+function* findNodeProblems(
+  address: string,
+  report: NonNullable<MemberView["report"]>,
+  { diskAlertPercent }: ClusterTerms,
+): Generator<Problem> {
+  const { outage, isFull, damagedObjects } = report;
+  if (Array.isArray(damagedObjects) && damagedObjects.length > 0) {
+    yield {
+      kind: "node-damage",
+      subject: address,
+      message: `${address} has found damage in ${damagedObjects.join(", ")}`,
+      remedy: "Run zs3 status on that node for the details",
+    };
+  }
+  yield* findDiskProblems(address, report.disks ?? [], diskAlertPercent);
+  const disk = `the disk of ${address}`;
+  if (outage !== undefined) {
+    yield { kind: "outage", subject: address, message: `${address} refuses writes: ${outage}` };
+  } else if (isFull) {
+    yield {
+      kind: "disk-full",
+      subject: disk,
+      message: `${disk} is full, so other nodes must take its share of new data`,
+      remedy: "Free some space or add a node",
+    };
+    return;
+  }
+  const spaceProblem = findSpaceProblem(disk, report, diskAlertPercent);
+  if (spaceProblem !== undefined) yield spaceProblem;
+}
+
+function* findClusterProblems(
+  members: readonly MemberView[],
+  { replicas }: ClusterTerms,
+): Generator<Problem> {
   const missing = replicas - members.length;
   if (missing > 0) {
     const others = missing === 1 ? "one more node has" : `${missing} more nodes have`;
-    problems.push(
-      `each object is on ${members.length} of ${replicas} nodes, so a disk failure can lose data until ${others} ` +
-        "joined and copied the existing data",
-    );
+    yield {
+      kind: "too-few-nodes",
+      subject: "",
+      message: `each object is on ${members.length} of ${replicas} nodes, so a disk failure can ` +
+        `lose data until ${others} joined and copied the existing data`,
+    };
   }
   // Several members usually miss the same blocks, so their counts cannot be added up.
   const lost = Math.max(0, ...members.map(({ report }) => report?.lostBlocks ?? 0));
   if (lost > 0) {
-    problems.push(
-      `at least ${
-        count(lost, "block")
-      } of object data cannot be found on any reachable node, so reads of the affected objects fail with 503. ` +
-        "Bring back any node or disk that is missing. If none is left, upload those objects again from a backup, or delete them",
-    );
+    yield {
+      kind: "blocks-lost",
+      subject: "",
+      message: `at least ${count(lost, "block")} of object data cannot be found on any ` +
+        "reachable node, so reads of the affected objects fail with 503",
+      remedy: "Bring back any node or disk that is missing. If none is left, upload those " +
+        "objects again from a backup, or delete them",
+    };
   }
   const copies = members.reduce((sum, { report }) => sum + (report?.underReplicatedBlocks ?? 0), 0);
   if (copies > 0) {
@@ -213,15 +244,27 @@ export function findProblems(
       : members.some(({ report }) => report?.isFull)
       ? "can create them only on nodes that have room"
       : "are creating them in the background";
-    problems.push(
-      `the nodes lack ${count(copies, "copy", "copies")} of blocks, and ${repair}. ` +
-        "Do not stop or remove another node until they have finished",
-    );
+    yield {
+      kind: "copies-missing",
+      subject: "",
+      message: `the nodes lack ${count(copies, "copy", "copies")} of blocks, and ${repair}`,
+      remedy: KEEP_NODES,
+    };
   }
-  if (members.some(({ report }) => report?.isScanning)) problems.push(SCAN_PENDING);
+  if (members.some(({ report }) => report?.isScanning)) {
+    yield {
+      kind: "copies-uncounted",
+      subject: "",
+      message: "the nodes are still counting missing copies after a restart or a recent change",
+      remedy: KEEP_NODES,
+    };
+  }
   const versions = new Set(members.flatMap(({ report }) => report?.version ?? []));
   if (versions.size > 1) {
-    problems.push(`the nodes run different versions of zs3: ${[...versions].sort().join(", ")}`);
+    yield {
+      kind: "mixed-versions",
+      subject: "",
+      message: `the nodes run different versions of zs3: ${[...versions].sort().join(", ")}`,
+    };
   }
-  return problems;
 }

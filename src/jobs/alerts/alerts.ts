@@ -9,9 +9,15 @@ import { type Background, storeBackground } from "../../base/async/background.ts
 import type { Timers } from "../../base/async/timers.ts";
 import type { Log } from "../../base/log.ts";
 import { count } from "../../base/quantities.ts";
+import type { Problem } from "../../base/problem.ts";
 import { CHECK_FORMAT, CheckStateFile } from "../maintenance/check_state.ts";
 import { sendAlert, sendHeartbeat } from "./monitor_client.ts";
-import { type ProblemChanges, type TrackedProblem, trackProblems } from "./problem_tracker.ts";
+import {
+  type ProblemChanges,
+  type TrackedProblem,
+  trackProblems,
+  withoutOldIds,
+} from "./problem_tracker.ts";
 
 export const ALERT_CHECK_MS = 30_000;
 export const HEARTBEAT_MS = 120_000;
@@ -21,9 +27,9 @@ const WAITING_MESSAGES_MAX = 100;
 /** The problems of one moment. */
 export interface Observation {
   /** The problems that only this server knows. */
-  readonly own: readonly string[];
+  readonly own: readonly Problem[];
   /** The problems that every node of the cluster reports. */
-  readonly shared: readonly string[];
+  readonly shared: readonly Problem[];
   /** Whether this node sends the messages about `shared`. */
   readonly isSpeaker: boolean;
 }
@@ -61,7 +67,13 @@ export class Alerts implements AsyncDisposable {
     this.#options = options;
     this.#background = storeBackground(options.timers, options.log);
     this.#file = new CheckStateFile(`${options.dataDir}/.index/alerts.json`);
-    this.#state = this.#file.find() ?? { format: CHECK_FORMAT, own: [], shared: [], waiting: [] };
+    const { own = [], shared = [], waiting = [] } = this.#file.find() ?? {};
+    this.#state = {
+      format: CHECK_FORMAT,
+      own: withoutOldIds(own),
+      shared: withoutOldIds(shared),
+      waiting,
+    };
     this.#savedText = JSON.stringify(this.#state);
   }
 
@@ -75,17 +87,21 @@ export class Alerts implements AsyncDisposable {
   async check(): Promise<void> {
     const { alertUrl, heartbeatUrl, observe, timers } = this.#options;
     const { own, shared } = this.#state;
+    let isComplete = true;
     const now = await observe().catch((error): Observation => {
-      // The known problems cannot be taken for resolved.
-      const known = (all: TrackedProblem[]) => all.flatMap((one) => one.isPresent ? one.text : []);
-      const failure = `the status cannot be determined: ${error}`;
-      return { own: [...known(own), failure], shared: known(shared), isSpeaker: false };
+      isComplete = false;
+      const message = `the status cannot be determined: ${error}`;
+      return {
+        own: [{ kind: "status-unknown", subject: "", message }],
+        shared: [],
+        isSpeaker: false,
+      };
     });
     if (this.#background.isStopping) return;
     if (alertUrl !== undefined) {
-      const sharedChanges = trackProblems(shared, now.shared, timers.now());
+      const sharedChanges = trackProblems(shared, now.shared, timers.now(), isComplete);
       this.#enqueue([
-        trackProblems(own, now.own, timers.now()),
+        trackProblems(own, now.own, timers.now(), isComplete),
         ...now.isSpeaker ? [sharedChanges] : [],
       ]);
       await this.#deliver(alertUrl);
@@ -99,14 +115,25 @@ export class Alerts implements AsyncDisposable {
   }
 
   /** Names the failed deliveries. They are not part of an `Observation`. */
-  listProblems(): string[] {
+  listProblems(): Problem[] {
     const waiting = count(this.#state.waiting.length, "alert");
-    return [
-      this.#alertFailure &&
-      `${waiting} cannot be delivered to --alert-url, because ${this.#alertFailure}. Check it with zs3 alert test`,
-      this.#heartbeatFailure &&
-      `--heartbeat-url cannot be requested, because ${this.#heartbeatFailure}`,
-    ].filter((problem) => problem !== undefined);
+    const problems: Problem[] = [];
+    if (this.#alertFailure !== undefined) {
+      problems.push({
+        kind: "monitor-unreachable",
+        subject: "--alert-url",
+        message: `${waiting} cannot be delivered to --alert-url, because ${this.#alertFailure}`,
+        remedy: "Check it with zs3 alert test",
+      });
+    }
+    if (this.#heartbeatFailure !== undefined) {
+      problems.push({
+        kind: "monitor-unreachable",
+        subject: "--heartbeat-url",
+        message: `--heartbeat-url cannot be requested, because ${this.#heartbeatFailure}`,
+      });
+    }
+    return problems;
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

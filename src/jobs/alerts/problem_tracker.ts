@@ -1,6 +1,7 @@
 /** Turns successive lists of problems into appearances and resolutions, and damps flapping. */
 
 import { DAY_MS } from "../../base/quantities.ts";
+import { describeProblem, type Problem } from "../../base/problem.ts";
 
 /** A shorter problem is not announced, such as the unknown state of a target after a start. */
 export const APPEARANCE_MS = 45_000;
@@ -25,13 +26,20 @@ export interface ProblemChanges {
   readonly resolved: readonly string[];
 }
 
-/** Updates `tracked` in place with the problems that are present now. */
+/**
+ * Updates `tracked` in place with the problems that are present now. An incomplete list resolves no
+ * problem.
+ */
 export function trackProblems(
   tracked: TrackedProblem[],
-  problems: readonly string[],
+  problems: readonly Problem[],
   nowMs: number,
+  isComplete: boolean,
 ): ProblemChanges {
-  const present = new Map(problems.map((text) => [identify(text), text]));
+  const present = new Map(problems.map((one) => [identify(one), describeProblem(one)]));
+  for (const { id, text, isPresent } of isComplete ? [] : tracked) {
+    if (isPresent) present.set(id, text);
+  }
   for (const [id, text] of present) {
     if (tracked.some((known) => known.id === id)) continue;
     tracked.push({
@@ -67,16 +75,14 @@ function resolutionMsOf({ announcements }: TrackedProblem): number {
   return Math.min(RESOLUTION_MS * 2 ** (announcements - 1), RESOLUTION_MS_MAX);
 }
 
+function identify({ kind, subject }: Problem): string {
+  return JSON.stringify([kind, subject]);
+}
+
 /**
- * Returns what stays the same while a problem lasts: its first clause, without the quantities,
- * times and plurals. Numbers that are part of a name or an address remain.
+ * Omits the entries of 0.4.0, whose ids were derived from the messages. No problem would match
+ * them, so they would be announced as resolved. A problem that persists is announced again instead.
  */
-export function identify(text: string): string {
-  const [clause = ""] = text.split(/: |\. |; /);
-  return clause
-    .replace(/ \(and .*?\)/g, "")
-    .replace(/\d{4}-\d\d-\d\d(T[\d:.]+Z)?/g, "#")
-    .replace(/(?<=^|\s)(?<!bucket )\d[\d,]*(\.\d+)?(%|\s\p{L}+)/gu, "#")
-    .replace(/#(,? (and )?#)+/g, "#")
-    .replace(/\b(is|are|has|have|was|were)\b/g, "");
+export function withoutOldIds(tracked: readonly TrackedProblem[]): TrackedProblem[] {
+  return tracked.filter(({ id }) => id.startsWith('["'));
 }

@@ -10,6 +10,7 @@ import { sleep, type Timers } from "../../base/async/timers.ts";
 import { openTrustingClient } from "../../base/http/trusting_client.ts";
 import { LIMITS } from "../../base/limits.ts";
 import type { Log } from "../../base/log.ts";
+import type { Problem } from "../../base/problem.ts";
 import {
   formatSentEvent,
   matchesEvent,
@@ -95,7 +96,7 @@ export class EventDelivery implements ReadEvents, AsyncDisposable {
   /** The active queues, as `bucket/target`. Each runs separately, so none can block another. */
   readonly #working = new Set<string>();
   /** The latest failure of each queue whose delivery has not resumed. */
-  readonly #problems = new Map<string, string>();
+  readonly #problems = new Map<string, Problem>();
   /** The notification rules that match read events, by bucket. */
   readonly #readRules = new Map<string, readonly Notification[]>();
   /** Opened for the first https webhook, because it reads the whole CA store. */
@@ -121,7 +122,7 @@ export class EventDelivery implements ReadEvents, AsyncDisposable {
   }
 
   /** Returns a sentence for each queue whose events cannot be delivered. */
-  listProblems(): string[] {
+  listProblems(): Problem[] {
     return [...this.#problems.values()];
   }
 
@@ -224,7 +225,12 @@ export class EventDelivery implements ReadEvents, AsyncDisposable {
       round.hasDelivered ||= delivered.size > 0;
       if (failure !== undefined) {
         report(`${name}: ${failure.reason}`);
-        this.#problems.set(id, `${name} cannot be delivered: ${failure.reason}`);
+        this.#problems.set(id, {
+          kind: "events-undelivered",
+          subject: name,
+          message: `${name} cannot be delivered: ${failure.reason}`,
+          remedy: "Check the receiver of the webhook",
+        });
       } else if (delivered.size > 0 && round.refused.size === 0) this.#problems.delete(id);
       if (failure !== undefined && failures === 0) log.notice(`${name} wait: ${failure.reason}`);
       if (failure?.isRefusal === false || isEnd) {

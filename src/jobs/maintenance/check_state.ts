@@ -4,6 +4,7 @@
  */
 
 import { count } from "../../base/quantities.ts";
+import type { Problem } from "../../base/problem.ts";
 import type { AccountReport } from "../account.ts";
 import type { CheckPoint, CheckProblem } from "./check.ts";
 
@@ -41,7 +42,7 @@ export function checkStatePath(dataDir: string): string {
  * Returns a message for the operator about the problems that the last check did not repair. It
  * omits damaged objects, which the server reports itself until they are repaired.
  */
-export function findUnrepairedProblems(dataDir: string): string | undefined {
+export function findUnrepairedProblems(dataDir: string): Problem | undefined {
   const state = new CheckStateFile(checkStatePath(dataDir)).find();
   if (state?.endedMs === undefined) return undefined;
   const { endedMs, problemCount, repairedCount, foreignCount = 0, problems, tracked } = state;
@@ -51,9 +52,13 @@ export function findUnrepairedProblems(dataDir: string): string | undefined {
   // Foreign entries may have filled the list before the first other problem was found.
   if (first === undefined && (foreignCount === 0 || others < 0)) return undefined;
   const problem = first === undefined ? "" : ` with ${first.subject}: ${first.what}`;
-  return `the check of ${new Date(endedMs).toISOString()} found a problem${problem}${
-    others > 0 ? ` (and ${count(others, "other problem")})` : ""
-  }. After you fix it, run zs3 check again`;
+  const more = others > 0 ? ` (and ${count(others, "other problem")})` : "";
+  return {
+    kind: "check-finding",
+    subject: first?.subject ?? "",
+    message: `the check of ${new Date(endedMs).toISOString()} found a problem${problem}${more}`,
+    remedy: "After you fix it, run zs3 check again",
+  };
 }
 
 export class CheckStateFile<State extends Pick<CheckState, "format"> = CheckState> {

@@ -11,6 +11,7 @@ import { messageOf, S3Error } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
 import type { Log } from "../../base/log.ts";
 import { count } from "../../base/quantities.ts";
+import type { Problem } from "../../base/problem.ts";
 import type { Pass } from "../scheduler.ts";
 import type { StoredObject } from "../../store/model.ts";
 import type { ObjectInfo, Target } from "../../store/object_store.ts";
@@ -98,21 +99,31 @@ export class Repair {
     return { damaged: [...shown], damagedCount: damaged.size, repairedCount: this.#repairedCount };
   }
 
-  /** Returns the messages for the operator about the objects that are damaged now. */
-  listProblems(): string[] {
+  /** Returns a problem for each object that is damaged now. */
+  listProblems(): Problem[] {
     const { damaged } = this.#options.integrity;
     damaged.refresh();
     const named = [...damaged.list().take(DAMAGED_OBJECTS_NAMED_MAX)].map((entry) => {
       const failure = this.#failures.get(entry)?.message;
-      const outlook = failure === undefined
+      const remedy = failure === undefined
         ? "A repair is pending"
         : `It cannot be repaired, because ${failure}. Upload it again from a backup, or delete it`;
-      return `${describeObject(entry)} is damaged: ${entry.reason}. ${outlook}`;
+      const subject = describeObject(entry);
+      return {
+        kind: "object-damaged",
+        subject,
+        message: `${subject} is damaged: ${entry.reason}`,
+        remedy,
+      };
     });
     const others = damaged.size - named.length;
     if (others === 0) return named;
-    const list = "The files .index/damaged-* in the data directory name them all";
-    return [...named, `${count(others, "more object is", "more objects are")} damaged. ${list}`];
+    return [...named, {
+      kind: "object-damaged",
+      subject: "",
+      message: `${count(others, "more object is", "more objects are")} damaged`,
+      remedy: "The files .index/damaged-* in the data directory name them all",
+    }];
   }
 
   async #forgetReplaced(): Promise<void> {

@@ -6,6 +6,7 @@
 import type { Timers } from "../../base/async/timers.ts";
 import type { Log } from "../../base/log.ts";
 import { count } from "../../base/quantities.ts";
+import type { Problem } from "../../base/problem.ts";
 import type { KeyCheck } from "../../store/encryption/key_file.ts";
 import { Account, type AccountReport } from "../account.ts";
 import type { Pass } from "../scheduler.ts";
@@ -137,19 +138,22 @@ export class Scrub {
     };
   }
 
-  /** Returns a message for the operator about the problems that the repair job cannot address. */
-  listProblems(): string[] {
+  /** Returns the problems that the repair job cannot address. */
+  listProblems(): Problem[] {
     const { running, last } = this.#state;
     const pass = running?.unrepairable ? running : last;
-    const failures = this.#failure === undefined ? [] : [this.#failure];
+    const failures = this.#failure === undefined
+      ? []
+      : [{ kind: "scrub-interrupted", subject: "", message: this.#failure }];
     if (!pass?.unrepairable) return failures;
     const others = pass.unrepairable - 1;
-    return [
-      ...failures,
-      `the scrub found a problem with ${pass.firstUnrepairable}${
-        others > 0 ? ` (and ${count(others, "other problem")})` : ""
-      }. After you fix it, run zs3 scrub`,
-    ];
+    const more = others > 0 ? ` (and ${count(others, "other problem")})` : "";
+    return [...failures, {
+      kind: "scrub-finding",
+      subject: "",
+      message: `the scrub found a problem with ${pass.firstUnrepairable}${more}`,
+      remedy: "After you fix it, run zs3 scrub",
+    }];
   }
 
   #isPaused({ isScheduled }: PassState): boolean {

@@ -5,6 +5,7 @@ import { allSettled } from "../../base/async/concurrency.ts";
 import { diskFiles } from "../../base/disk/files.ts";
 import type { Log } from "../../base/log.ts";
 import { formatBytes } from "../../base/quantities.ts";
+import type { Problem } from "../../base/problem.ts";
 import type { FileChanges, FileSearch } from "../../store/key_index.ts";
 import type { ObjectInfo, UploadTarget } from "../../store/object_store.ts";
 import {
@@ -74,10 +75,14 @@ export class Quotas implements QuotaTracker, AsyncDisposable {
   }
 
   /** Names the buckets in which this server refuses writes until objects are replicated. */
-  listProblems(): string[] {
+  listProblems(): Problem[] {
     return [...this.#caches].flatMap(([bucket, { refusal }]) =>
-      refusal === undefined ? [] : `${bucket} is full and refuses writes: ${refusal}. ` +
-        "See zs3 replication status, or raise the quota"
+      refusal === undefined ? [] : {
+        kind: "cache-full",
+        subject: bucket,
+        message: `${bucket} is full and refuses writes: ${refusal}`,
+        remedy: "See zs3 replication status, or raise the quota",
+      }
     );
   }
 

@@ -4,6 +4,7 @@ import { type Background, storeBackground } from "../../base/async/background.ts
 import type { Timers } from "../../base/async/timers.ts";
 import type { Log } from "../../base/log.ts";
 import { count, formatDuration } from "../../base/quantities.ts";
+import { reportProblems } from "../../base/problem.ts";
 import type { Store } from "../../store/store.ts";
 import type { ContentVerdict } from "../remote/compare_content.ts";
 import { type DrilledTarget, type DrillResult, runDrill } from "./drill.ts";
@@ -79,16 +80,20 @@ export class Drills implements AsyncDisposable {
       proofs.set(name, proof);
       const failures = (proof.failures ?? []).filter((failure) => failure.bucket === bucket);
       const overdue = isFirst ? this.#findOverdue(proof, target.addedMs) : undefined;
-      const problems = [describeFailures(failures, target), overdue].filter((text) =>
-        text !== undefined
-      )
-        .map((text) => `the copy of ${bucket} at ${target.url} ${text}`);
+      const texts = {
+        "drill-failed": describeFailures(failures, target),
+        "drill-overdue": overdue,
+      };
+      const subject = `${bucket} at ${target.url}`;
+      const problems = Object.entries(texts).flatMap(([kind, text]) =>
+        text === undefined ? [] : { kind, subject, message: `the copy of ${subject} ${text}` }
+      );
       return {
         ...report,
         provedAt: proof.provedMs === undefined ? null : new Date(proof.provedMs).toISOString(),
         hasFailedDrill: failures.length > 0,
         drillNote: proof.note,
-        problems: report.state === "off" ? [] : [...report.problems, ...problems],
+        ...reportProblems(report.state === "off" ? [] : [...report.problemDetails, ...problems]),
       };
     };
   }

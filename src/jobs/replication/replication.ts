@@ -6,6 +6,7 @@
 import { eachLimited } from "../../base/async/concurrency.ts";
 import { KeyedQueue } from "../../base/async/keyed_queue.ts";
 import { S3Error } from "../../base/errors.ts";
+import { type ProblemReport, reportProblems } from "../../base/problem.ts";
 import type { Pass } from "../scheduler.ts";
 import type { EventQueue } from "../../store/model.ts";
 import { SYSTEM_BUCKET } from "../../store/names.ts";
@@ -87,17 +88,18 @@ export interface ReplicationOptions
 }
 
 /** The fields of `zs3 status` and of `GET /_zs3/replication`. */
-export interface ReplicationOverview {
+export interface ReplicationOverview extends ProblemReport {
   readonly targets: readonly TargetReport[];
   readonly serverTargets: readonly ServerTargetReport[];
   /** The buckets that nothing copies. The list is empty unless some target exists. */
   readonly bucketsWithoutTarget: readonly string[];
-  readonly problems: readonly string[];
 }
 
-export interface ReplicationStatus extends Partial<Omit<ReplicationOverview, "targets">> {
+export interface ReplicationStatus
+  extends
+    ProblemReport,
+    Partial<Pick<ReplicationOverview, "serverTargets" | "bucketsWithoutTarget">> {
   readonly replication?: readonly TargetReport[];
-  readonly problems: readonly string[];
 }
 
 export class Replication implements AsyncDisposable {
@@ -247,10 +249,12 @@ export class Replication implements AsyncDisposable {
       bucket === ALL_BUCKETS
         ? servers.some((server) => server.url === url)
         : targets.some((target) => target.bucket === bucket && target.url === url);
-    const unapplied = this.#options.declared.filter((one) => !isApplied(one)).map((one) =>
-      `replication of ${one.bucket} to ${one.url} is configured but has not started` +
-      (one.bucket === ALL_BUCKETS ? "" : ": check that the bucket exists")
-    );
+    const unapplied = this.#options.declared.filter((one) => !isApplied(one)).map((one) => ({
+      kind: "target-not-started",
+      subject: `${one.bucket} to ${one.url}`,
+      message: `replication of ${one.bucket} to ${one.url} is configured but has not started` +
+        (one.bucket === ALL_BUCKETS ? "" : ": check that the bucket exists"),
+    }));
     const reporters = [
       ...serverTargets,
       ...targets.filter((it) => it.serverTargetId === undefined),
@@ -259,7 +263,7 @@ export class Replication implements AsyncDisposable {
       targets,
       serverTargets,
       bucketsWithoutTarget: names.filter((name) => name !== SYSTEM_BUCKET && !copied.has(name)),
-      problems: [...reporters.flatMap(({ problems }) => problems), ...unapplied],
+      ...reportProblems([...reporters.flatMap((one) => one.problemDetails), ...unapplied]),
     };
   }
 
@@ -313,21 +317,22 @@ export class Replication implements AsyncDisposable {
   /** Returns the fields for `zs3 status`, also while the store is unavailable. */
   async status(): Promise<ReplicationStatus> {
     const { store, isAlone } = this.#options;
-    if (this.#isUsed === false) return { problems: [] };
+    if (this.#isUsed === false) return reportProblems([]);
     // A node that has never reached its cluster reports that, and listing would only time out.
     const isStarting = this.#isUsed === undefined && !isAlone;
-    if (isStarting && await store.findOutage("reads") !== undefined) return { problems: [] };
+    if (isStarting && await store.findOutage("reads") !== undefined) return reportProblems([]);
     try {
-      const { targets, serverTargets, bucketsWithoutTarget, problems } = await this.describe();
+      const { targets, serverTargets, bucketsWithoutTarget, ...problems } = await this.describe();
       return {
         ...(targets.length > 0 && { replication: targets }),
         ...(serverTargets.length > 0 && { serverTargets }),
         ...(bucketsWithoutTarget.length > 0 && { bucketsWithoutTarget }),
-        problems,
+        ...problems,
       };
     } catch (error) {
       if (!(error instanceof S3Error)) throw error;
-      return { problems: [`the state of replication is unknown: ${reasonOf(error)}`] };
+      const message = `the state of replication is unknown: ${reasonOf(error)}`;
+      return reportProblems([{ kind: "target-unknown", subject: "", message }]);
     }
   }
 

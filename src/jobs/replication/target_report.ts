@@ -2,12 +2,14 @@
 
 import { LIMITS } from "../../base/limits.ts";
 import { count, formatDuration } from "../../base/quantities.ts";
+import { type Problem, type ProblemReport, reportProblems } from "../../base/problem.ts";
 import { countFailures, type Progress } from "./progress.ts";
 import type { LostTarget } from "./target_store.ts";
 import { isActive, type ReplicationTarget } from "../../store/rules/replication_targets.ts";
 
 /** Scripts depend on this type, so fields are added but never changed. */
 export interface TargetReport extends
+  ProblemReport,
   Pick<
     ReplicationTarget,
     "id" | "url" | "region" | "bytesPerSecond" | "isDeclared" | "rules" | "serverTargetId"
@@ -42,8 +44,6 @@ export interface TargetReport extends
   readonly hasFailedDrill?: boolean;
   /** The gaps of the last drill, or the reason why it reached no result. */
   readonly drillNote?: string | undefined;
-  /** Everything that needs the operator's attention. */
-  readonly problems: readonly string[];
 }
 
 export interface Backlog {
@@ -72,19 +72,22 @@ export function reportTarget(
     failedObjects: countFailures(progress),
     failures: progress.failures.map(({ key, reason }) => ({ key, reason })),
   };
-  return { ...report, problems: report.state === "off" ? [] : [...problemsOf(report, progress)] };
+  return {
+    ...report,
+    ...reportProblems(report.state === "off" ? [] : [...problemsOf(report, progress)]),
+  };
 }
 
 /** Reports a target whose rules and credentials were lost with the catalog. */
 export function reportLostTarget({ bucket, id, url }: LostTarget): TargetReport {
   const reason = "its rules were lost with the bucket's settings";
-  const problem = `replication of ${bucket} to ${url} has stopped, because ${reason}: ` +
+  const message = `replication of ${bucket} to ${url} has stopped, because ${reason}: ` +
     "use zs3 replication add to resume it, or zs3 replication remove to end it";
   return {
     ...{ bucket, id, url, isDeclared: false, rules: [], state: "down", reason, isBehind: true },
     ...{ backlog: 0, lagSeconds: 0, copiedObjects: 0, copiedBytes: 0, failedObjects: 0 },
     failures: [],
-    problems: [problem],
+    ...reportProblems([{ kind: "target-lost", subject: `${bucket} to ${url}`, message }]),
   };
 }
 
@@ -128,26 +131,58 @@ function stateOf(
 }
 
 function* problemsOf(
-  report: Omit<TargetReport, "problems">,
+  report: Omit<TargetReport, keyof ProblemReport>,
   { comparison, lostDeletions }: Readonly<Progress>,
-): Generator<string> {
+): Generator<Problem> {
   const { bucket, url, state, reason, backlog, lagSeconds, failedObjects, failures } = report;
-  const name = `replication of ${bucket} to ${url}`;
+  const subject = `${bucket} to ${url}`;
+  const name = `replication of ${subject}`;
   const waiting = `${count(backlog, "change")} waiting`;
-  if (state === "down") yield `${name} is interrupted, with ${waiting}: ${reason}`;
-  else if (state === "behind") yield `${name} is behind: ${reason}`;
-  else if (state === "unknown") yield `the state of ${name} is unknown: ${reason}`;
-  if (state !== "down" && lagSeconds * 1000 > LIMITS.replicationLagMsMax) {
-    yield `${name} lags by ${formatDuration(lagSeconds * 1000)}, with ${waiting}`;
+  if (state === "down") {
+    yield {
+      kind: "target-down",
+      subject,
+      message: `${name} is interrupted, with ${waiting}: ${reason}`,
+    };
+  } else if (state === "behind") {
+    yield { kind: "target-behind", subject, message: `${name} is behind: ${reason}` };
+  } else if (state === "unknown") {
+    yield {
+      kind: "target-unknown",
+      subject,
+      message: `the state of ${name} is unknown: ${reason}`,
+    };
   }
-  if (comparison?.error !== undefined) yield `${name} cannot compare: ${comparison.error}`;
+  if (state !== "down" && lagSeconds * 1000 > LIMITS.replicationLagMsMax) {
+    yield {
+      kind: "target-lag",
+      subject,
+      message: `${name} lags by ${formatDuration(lagSeconds * 1000)}, with ${waiting}`,
+    };
+  }
+  if (comparison?.error !== undefined) {
+    yield {
+      kind: "target-comparison",
+      subject,
+      message: `${name} cannot compare: ${comparison.error}`,
+    };
+  }
   if (failedObjects > 0) {
     const [first] = failures;
     const example = first ? `, such as ${JSON.stringify(first.key)}: ${first.reason}` : "";
-    yield `${name} could not copy ${count(failedObjects, "object")}${example}`;
+    yield {
+      kind: "copy-failed",
+      subject,
+      message: `${name} could not copy ${count(failedObjects, "object")}${example}`,
+    };
   }
   if (lostDeletions > 0) {
-    yield `${name} dropped ${count(lostDeletions, "deletion")}: zs3 replication verify names ` +
-      "the objects, and adding the target again clears this message";
+    yield {
+      kind: "deletions-dropped",
+      subject,
+      message:
+        `${name} dropped ${count(lostDeletions, "deletion")}: zs3 replication verify names ` +
+        "the objects, and adding the target again clears this message",
+    };
   }
 }

@@ -8,6 +8,7 @@ import type { Job, Pass } from "../../jobs/scheduler.ts";
 import type { ScrubStatus } from "../../jobs/maintenance/integrity.ts";
 import { Repair, type RepairOptions } from "../../jobs/maintenance/repair.ts";
 import { diskFiles } from "../../base/disk/files.ts";
+import type { Problem } from "../../base/problem.ts";
 import { createKeyCheck } from "../../store/encryption/key_file.ts";
 import { Scrub } from "../../jobs/maintenance/scrub.ts";
 import { createPace } from "../../jobs/maintenance/scrub_pace.ts";
@@ -31,7 +32,7 @@ export interface IntegrityJobs {
   /** Starts a pass and retries the failed repairs. Returns false if a pass was already running. */
   startScrub(): boolean;
   status(): ScrubStatus;
-  listProblems(): string[];
+  listProblems(): Problem[];
   exposeMetrics(metrics: Exposition): void;
 }
 

@@ -4,6 +4,7 @@ import { StaleWhileRevalidate } from "../../base/async/stale_while_revalidate.ts
 import { systemTimers as timers } from "../../base/async/timers.ts";
 import type { Log } from "../../base/log.ts";
 import type { Exposition } from "../../base/metrics/exposition.ts";
+import type { Problem } from "../../base/problem.ts";
 import { Alerts } from "../../jobs/alerts/alerts.ts";
 import type { Config } from "../config/config.ts";
 import { observeProblems, type StatusSources } from "../server_status.ts";
@@ -15,7 +16,7 @@ const COUNT_MS = 50;
 const COUNT_AGE_MS_MAX = 600_000;
 
 export interface Monitoring extends AsyncDisposable {
-  listProblems(): string[];
+  listProblems(): Problem[];
   exposeMetrics(metrics: Exposition): Promise<void>;
 }
 

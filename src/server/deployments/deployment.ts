@@ -5,6 +5,7 @@ import type { Status } from "../../api/admin/status.ts";
 import type { Clock } from "../../base/async/clock.ts";
 import type { Log } from "../../base/log.ts";
 import type { Exposition } from "../../base/metrics/exposition.ts";
+import type { Problem, ProblemReport } from "../../base/problem.ts";
 import type { PeerReads } from "../../cluster/members/peer_reads.ts";
 import type { PeerUsage } from "../../cluster/members/peer_usage.ts";
 import type { StoreWriter } from "../../standalone/workers/store_writer.ts";
@@ -61,7 +62,7 @@ export interface Deployment extends AsyncDisposable {
   /** Ends the requests that would never finish by themselves, such as event streams. */
   endStreams(): void;
   /** A routine call comes from the server itself, and must leave idle disks alone. */
-  status(isRoutine?: boolean): Promise<Omit<Status, "version">>;
+  status(isRoutine?: boolean): Promise<DeploymentStatus>;
   exposeMetrics(metrics: Exposition): Promise<void> | void;
 }
 
@@ -92,4 +93,9 @@ export interface Sharing {
   readonly listeners: Int32Array;
   /** The state of a standalone store. Absent if the metadata is in PostgreSQL. */
   readonly files?: SharedStore;
+}
+
+/** The part of the status that depends on the engine. */
+export interface DeploymentStatus extends Omit<Status, "version" | keyof ProblemReport> {
+  readonly problems: readonly Problem[];
 }

@@ -1,6 +1,5 @@
 /** The deployment of a peer cluster, whose nodes replicate the metadata among themselves. */
 
-import type { Status } from "../../api/admin/status.ts";
 import { systemClock } from "../../base/async/clock.ts";
 import { systemTimers } from "../../base/async/timers.ts";
 import { openNodeId } from "../../base/disk/node_id.ts";
@@ -27,7 +26,7 @@ import { prepareDataDir } from "./data_dir.ts";
 import { exposeNode } from "../metrics/cluster_metrics.ts";
 import { exposeDisks } from "../metrics/disk_metrics.ts";
 import { exposeBuckets } from "../metrics/store_metrics.ts";
-import type { Deployment, DeploymentKind } from "./deployment.ts";
+import type { Deployment, DeploymentKind, DeploymentStatus } from "./deployment.ts";
 import { nodeIntegrity } from "./node_integrity.ts";
 import { backup, openCheck } from "./node_maintenance.ts";
 import {
@@ -184,7 +183,12 @@ async function open(config: Config, log: Log): Promise<Deployment> {
       port.endLinks();
     },
     async status() {
-      if (!isStarted) return { isReady: false, problems: ["this node is starting"] };
+      if (!isStarted) {
+        return {
+          isReady: false,
+          problems: [{ kind: "not-ready", subject: "", message: "this node is starting" }],
+        };
+      }
       // The totals come last, because the reports make this node catch up.
       const status = await describeNode(node, port.address, config);
       return { ...status, ...describeTotals(await findTotals()) };
@@ -216,7 +220,7 @@ async function describeNode(
   node: ClusterNode,
   ownAddress: string,
   config: Config,
-): Promise<Omit<Status, "version">> {
+): Promise<DeploymentStatus> {
   const { replicas, goneAfterMs } = requireCluster(config);
   const [all, outage] = await Promise.all([node.reports(), node.store.findOutage("writes")]);
   const reports = all.filter(({ stage }) => isStaying(stage))
@@ -237,7 +241,9 @@ async function describeNode(
   const failuresSurvived = findFailuresLeft(settled, node.failuresSurvived - unsettled);
   // An outage of this node's own disk is already in its report.
   const isReported = all.some(({ isSelf, report }) => isSelf && report?.outage === outage);
-  const refusal = outage === undefined || isReported ? [] : [`this node refuses writes: ${outage}`];
+  const refusal = outage === undefined || isReported
+    ? []
+    : [{ kind: "outage", subject: "", message: `this node refuses writes: ${outage}` }];
   return {
     ...status,
     ...(node.knownMissing !== undefined && { underReplicatedBlocks }),
@@ -259,7 +265,7 @@ async function describeNode(
     })),
     problems: node.obstacle === undefined
       ? [...refusal, ...findProblems(reports, { ...terms, needsMajority: true })]
-      : [`this node ${node.obstacle}`],
+      : [{ kind: "not-ready", subject: "", message: `this node ${node.obstacle}` }],
   };
 }
 

@@ -200,7 +200,10 @@ async function open(config: Config, log: Log): Promise<Deployment> {
           state: view.isSilent ? "silent" : "settled",
           ...describeMember(view),
         })),
-        problems: [...(outage === undefined ? [] : [outage]), ...findProblems(views, terms)],
+        problems: [
+          ...(outage === undefined ? [] : [{ kind: "outage", subject: "", message: outage }]),
+          ...findProblems(views, terms),
+        ],
       };
     },
     async exposeMetrics(metrics) {

@@ -1,12 +1,13 @@
 /** The deployment of a single server: metadata in SQLite, and objects as plain files. */
 
-import type { BucketDisk, Status } from "../../api/admin/status.ts";
+import type { BucketDisk } from "../../api/admin/status.ts";
 import type { Clock } from "../../base/async/clock.ts";
 import { findSpace, findSpaceProblem, measureMounts } from "../../base/disk/disk_usage.ts";
 import { diskFiles, type DiskSpace } from "../../base/disk/files.ts";
 import { realPath, resolveAbsolute } from "../../base/disk/system_paths.ts";
 import type { Log } from "../../base/log.ts";
 import { StartError } from "../../base/start_error.ts";
+import type { Problem } from "../../base/problem.ts";
 import {
   type FileStore,
   type FileStoreOptions,
@@ -28,7 +29,7 @@ import {
   exposeSurvey,
 } from "../metrics/store_metrics.ts";
 import { countThreads } from "../workers/thread_count.ts";
-import type { Deployment, DeploymentKind, OfflineStore } from "./deployment.ts";
+import type { Deployment, DeploymentKind, DeploymentStatus, OfflineStore } from "./deployment.ts";
 import { describeTotals } from "./status_parts.ts";
 import { INCOMPLETE, listIncomplete } from "../../jobs/replication/mirror/incomplete_buckets.ts";
 import { endMirror } from "../../jobs/replication/mirror/mirror_identity.ts";
@@ -106,22 +107,24 @@ async function readStatus(
   store: FileStore,
   { dataDir, diskAlertPercent }: Config,
   isRoutine = false,
-): Promise<Omit<Status, "version">> {
+): Promise<DeploymentStatus> {
   const { index } = store;
   const survey = await index.survey();
-  const outages = await Promise.all(
-    (["reads", "writes", "buckets"] as const).map((of) => store.findOutage(of)),
-  );
+  const outages = new Map<string, Problem>();
+  for (const subject of ["reads", "writes", "buckets"] as const) {
+    const message = await store.findOutage(subject);
+    if (message !== undefined) outages.set(message, { kind: "outage", subject, message });
+  }
   const [space, mounts] = [findSpace(dataDir), await measureDisks(store, dataDir)];
-  const problems = new Set([
-    ...outages,
+  const problems = [
+    ...outages.values(),
     ...await index.listProblems(isRoutine),
     findSpaceProblem("the disk", space, diskAlertPercent),
     ...Array.from(
       mounts,
       ([name, own]) => findSpaceProblem(describeMount(name), own, diskAlertPercent),
     ),
-  ]);
+  ];
   const { progress: indexing } = index.indexer;
   const bucketDisks = toBucketDisks(mounts);
   return {
@@ -129,7 +132,7 @@ async function readStatus(
     ...(space && { freeBytes: space.freeBytes, totalBytes: space.totalBytes }),
     ...(bucketDisks.length > 0 && { bucketDisks }),
     ...(indexing && { indexing }),
-    problems: [...problems].filter((problem) => problem !== undefined),
+    problems: problems.filter((problem) => problem !== undefined),
   };
 }
 

@@ -15,7 +15,7 @@ import { type BucketTotal, sumOf } from "../../store/totals.ts";
 /** Returns the totals with their age. Totals that have not been counted are absent, not 0. */
 export function describeTotals(
   counted: Aged<ReadonlyMap<string, Readonly<BucketTotal>>> | undefined,
-): Partial<Status> {
+): Partial<Omit<Status, "problems">> {
   if (counted === undefined) return { countedAgeSeconds: null };
   const { value, ageMs } = counted;
   const countedAgeSeconds = Math.floor(ageMs / 1000);

@@ -3,6 +3,7 @@
 import { X509Certificate } from "node:crypto";
 import { LIMITS } from "../../base/limits.ts";
 import { formatDuration } from "../../base/quantities.ts";
+import type { Problem } from "../../base/problem.ts";
 
 export interface Validity {
   /** The certificate's name in messages. */
@@ -32,15 +33,30 @@ export function findExpiryMs(chain: readonly Validity[]): number | undefined {
   return Number.isFinite(expiryMs) ? expiryMs : undefined;
 }
 
-/** Returns a sentence for each certificate that is not valid now, or will soon expire. */
-export function listCertificateProblems(chain: readonly Validity[], nowMs: number): string[] {
-  const advice = "Renew it, and then send SIGHUP or restart the server";
+/** Returns a problem for each certificate that is not valid now, or will soon expire. */
+export function listCertificateProblems(chain: readonly Validity[], nowMs: number): Problem[] {
+  const renew = "Renew it, and then send SIGHUP or restart the server";
   return chain.flatMap(({ name, fromMs, untilMs }) => {
-    if (Number.isNaN(fromMs + untilMs)) return `${name} is malformed, so its expiry is unknown`;
+    const problem = (kind: string, state: string, remedy = renew): Problem => ({
+      kind,
+      subject: name,
+      message: `${name} ${state}`,
+      remedy,
+    });
+    if (Number.isNaN(fromMs + untilMs)) {
+      return problem("certificate-malformed", "is malformed, so its expiry is unknown");
+    }
     const [from, until] = [fromMs, untilMs].map((ms) => new Date(ms).toISOString());
-    if (nowMs < fromMs) return `${name} is not valid before ${from}. Check this machine's clock`;
-    if (nowMs > untilMs) return `${name} expired at ${until}. ${advice}`;
+    if (nowMs < fromMs) {
+      return problem(
+        "certificate-early",
+        `is not valid before ${from}`,
+        "Check this machine's clock",
+      );
+    }
+    if (nowMs > untilMs) return problem("certificate-expired", `expired at ${until}`);
     if (untilMs - nowMs > LIMITS.certificateAlertMs) return [];
-    return `${name} expires in ${formatDuration(untilMs - nowMs)}, at ${until}. ${advice}`;
+    const left = formatDuration(untilMs - nowMs);
+    return problem("certificate-expiring", `expires in ${left}, at ${until}`);
   });
 }

@@ -13,6 +13,7 @@ import { missingBucket } from "../../store/find_object.ts";
 import type { Outages } from "../../base/disk/outages.ts";
 import { DiskReserve } from "../../base/disk/disk_reserve.ts";
 import { findDevice } from "../../base/disk/disk_usage.ts";
+import type { Problem } from "../../base/problem.ts";
 import type { WriteFaults } from "../files/write_faults.ts";
 import type { FolderWatches } from "./folder_watches.ts";
 
@@ -194,11 +195,15 @@ export class BucketFolders {
     return this.#listFull().length > 0 ? "the disk of a bucket is full" : undefined;
   }
 
-  /** Returns a sentence for each bucket that refuses some or all requests. */
-  listProblems(): string[] {
+  /** Returns a problem for each bucket that refuses some or all requests. */
+  listProblems(): Problem[] {
     for (const { name } of this.#options.catalog.read.listBuckets()) this.#isMissing(name);
     this.findOutage(); // Ends the outages whose cause has disappeared.
-    const full = this.#listFull().map((bucket) => `the disk of the bucket ${bucket} is full`);
+    const full = this.#listFull().map((bucket) => ({
+      kind: "disk-full",
+      subject: bucket,
+      message: `the disk of the bucket ${bucket} is full`,
+    }));
     return [...this.#options.outages.list(), ...full];
   }
 

@@ -51,6 +51,7 @@ import type * as api from "../../store/object_store.ts";
 import { FileReconciler } from "./file_reconciler.ts";
 import type { DiskNames } from "../../base/disk/disk_names.ts";
 import { findDiskOutage } from "../../base/disk/outages.ts";
+import type { Problem } from "../../base/problem.ts";
 import type { Integrity } from "../../jobs/maintenance/integrity.ts";
 import { FileHasher } from "../maintenance/file_hasher.ts";
 import { fileIntegrity } from "../maintenance/file_integrity.ts";
@@ -128,11 +129,11 @@ export class FileIndex implements KeyIndex<FileBlob> {
   }
 
   /**
-   * Returns a sentence for each condition that needs the operator's attention, with the names of
+   * Returns a problem for each condition that needs the operator's attention, with the names of
    * the affected buckets and files. `findOutage` omits names because health checks are anonymous.
    * It does not wake a bucket's disk, and a routine call walks no bucket that is unchanged.
    */
-  async listProblems(isRoutine = false): Promise<string[]> {
+  async listProblems(isRoutine = false): Promise<Problem[]> {
     const { folders, tree, waker, watches } = this.#context;
     const isWalked = (bucket: string): boolean => {
       const [last, revision] = [this.#walks.get(bucket), watches.revisionOf(bucket)];

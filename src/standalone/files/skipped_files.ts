@@ -6,6 +6,7 @@
 
 import type { Files } from "../../base/disk/files.ts";
 import { parentOf } from "../../base/disk/paths.ts";
+import type { Problem } from "../../base/problem.ts";
 import { BucketPlaces, type BucketRoot } from "./bucket_places.ts";
 import {
   absolutePath,
@@ -45,25 +46,26 @@ export class SkippedFiles {
   }
 
   /**
-   * Returns one sentence for each entry. Walks at most `entriesMax` files of the buckets for which
+   * Returns one problem for each entry. Walks at most `entriesMax` files of the buckets for which
    * `isWalked` holds. If `onForeign` is given, it receives the sentences of foreign entries instead.
    */
   async list(
     entriesMax: number,
     isWalked: (bucket: string) => boolean = () => true,
     onForeign?: (sentence: string) => void,
-  ): Promise<string[]> {
-    const sentences = new Set<string>();
+  ): Promise<Problem[]> {
+    const problems = new Map<string, Problem>();
     for await (const { subject, what, isForeign } of this.#find(entriesMax, isWalked)) {
       const sentence = `${subject} is not served: ${what}`;
       if (isForeign && onForeign !== undefined) {
         this.#noted.delete(subject);
         onForeign(sentence);
-      } else sentences.add(sentence);
-      if (sentences.size < SKIPPED_ENTRIES_NAMED_MAX) continue;
-      return [...sentences, "more files may be affected; run zs3 check for the complete list"];
+      } else problems.set(subject, { kind: "not-served", subject, message: sentence });
+      if (problems.size < SKIPPED_ENTRIES_NAMED_MAX) continue;
+      const message = "more files may be affected; run zs3 check for the complete list";
+      return [...problems.values(), { kind: "not-served", subject: "", message }];
     }
-    return [...sentences];
+    return [...problems.values()];
   }
 
   async *#find(

@@ -6,6 +6,7 @@ import {
   type JoiningView,
   type MemberView,
 } from "../../../src/cluster/members/problems.ts";
+import { describeProblem } from "../../../src/base/problem.ts";
 
 const GB = 1e9;
 const TERMS = {
@@ -72,7 +73,7 @@ const CASES: Record<string, { members: readonly MemberView[]; problems: readonly
 
 for (const [what, { members, problems }] of Object.entries(CASES)) {
   Deno.test(`cluster problems: ${what}`, () => {
-    assertEquals(findProblems(members, TERMS), problems);
+    assertEquals(findProblems(members, TERMS).map(describeProblem), problems);
   });
 }
 

@@ -3,6 +3,7 @@
 import { assertEquals, assertLess, assertMatch, assertRejects } from "@std/assert";
 import { S3Error } from "../../../src/base/errors.ts";
 import { blake3Hex } from "../../../src/base/hashes/blake3.ts";
+import { describeProblem } from "../../../src/base/problem.ts";
 import { findProblems } from "../../../src/cluster/members/problems.ts";
 import { NodeBench } from "./node_bench.ts";
 
@@ -27,7 +28,7 @@ function assertThreeCopies(bench, contents = bench.contents) {
 async function problemsOf(bench) {
   const reports = await bench.drive(bench.node(0).reports());
   const terms = { replicas: 3, goneAfterMs: 0, nowMs: 0, port: 9000, diskAlertPercent: 100 };
-  return findProblems(reports.map((one) => ({ ...one, silentMs: 0 })), terms);
+  return findProblems(reports.map((one) => ({ ...one, silentMs: 0 })), terms).map(describeProblem);
 }
 
 Deno.test("full disks: blocks go to other nodes, and move home when there is room", async () => {

@@ -3,6 +3,7 @@
 import { assertEquals, assertMatch, assertNotMatch, assertRejects } from "@std/assert";
 import { blake3Hex } from "../../../src/base/hashes/blake3.ts";
 import { S3Error } from "../../../src/base/errors.ts";
+import { describeProblem } from "../../../src/base/problem.ts";
 import { findProblems } from "../../../src/cluster/members/problems.ts";
 import { bodyOf, META, NodeBench } from "./node_bench.ts";
 
@@ -81,7 +82,8 @@ Deno.test("lost blocks: status reports a block until it returns or is no longer 
   const problems = async () => {
     const reports = await bench.drive(bench.node(1).reports());
     const terms = { replicas: 3, goneAfterMs: 0, nowMs: 0, port: 9000, diskAlertPercent: 100 };
-    return findProblems(reports.map((one) => ({ ...one, silentMs: 0 })), terms).join("\n");
+    return findProblems(reports.map((one) => ({ ...one, silentMs: 0 })), terms).map(describeProblem)
+      .join("\n");
   };
   const remedies = [
     () => bench.drive(bench.content(2).blocks.write(HASH, BYTES)),

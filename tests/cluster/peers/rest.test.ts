@@ -4,6 +4,7 @@
 
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { blake3Hex } from "../../../src/base/hashes/blake3.ts";
+import { describeProblem } from "../../../src/base/problem.ts";
 import { ROUTINE_SCAN_MS } from "../../../src/cluster/blocks/upkeep.ts";
 import { findProblems } from "../../../src/cluster/members/problems.ts";
 import { PeerError } from "../../../src/cluster/transport/transport.ts";
@@ -22,7 +23,7 @@ async function openWith(nodes, objects, options = {}) {
 async function problemsOf(bench, index = 0) {
   const reports = await bench.drive(bench.node(index).reports());
   const terms = { replicas: 3, goneAfterMs: 0, nowMs: 0, port: 9000, diskAlertPercent: 100 };
-  return findProblems(reports.map((one) => ({ ...one, silentMs: 0 })), terms);
+  return findProblems(reports.map((one) => ({ ...one, silentMs: 0 })), terms).map(describeProblem);
 }
 
 /** Counts the calls of the methods that examine blocks or records. */

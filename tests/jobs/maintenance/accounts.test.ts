@@ -7,6 +7,7 @@ import { silentLog } from "../../../src/base/log.ts";
 import { StartError } from "../../../src/base/start_error.ts";
 import { MAINTENANCE } from "../../../src/cli/maintenance.ts";
 import { diskFiles } from "../../../src/base/disk/files.ts";
+import { describeProblem } from "../../../src/base/problem.ts";
 import { createKeyCheck } from "../../../src/store/encryption/key_file.ts";
 import { Scrub } from "../../../src/jobs/maintenance/scrub.ts";
 import { parseConfig } from "../../../src/server/config/config.ts";
@@ -271,7 +272,10 @@ test("a scrub that is interrupted at any step counts each item once, and names t
     const pace = () => --left === 0 ? Promise.reject(new Error("the disk hangs")) : unpaced();
     const first = openScrub(data, store.index.integrity, pace);
     hasEnded = await first.runPass().then(() => true, () => false);
-    assertEquals(/the disk hangs/.test(first.listProblems().join()), !hasEnded);
+    assertEquals(
+      /the disk hangs/.test(first.listProblems().map(describeProblem).join()),
+      !hasEnded,
+    );
     const resumed = openScrub(data, store.index.integrity);
     await resumed.runPass();
     assertEquals(outcomes(resumed.status().lastPass.account), { verified: 4 });

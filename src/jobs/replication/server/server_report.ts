@@ -1,12 +1,17 @@
 /** Describes the server-wide targets, and the buckets that have no target, for the operator. */
 
 import { count } from "../../../base/quantities.ts";
+import { type Problem, type ProblemReport, reportProblems } from "../../../base/problem.ts";
 import type { TargetReport } from "../target_report.ts";
 import type { ServerHealth } from "./server_copies.ts";
 import type { ServerTarget } from "./server_target.ts";
 
-/** Scripts depend on this type, so fields are added but never changed. */
+/**
+ * Scripts depend on this type, so fields are added but never changed. The problems replace those of
+ * the buckets.
+ */
 export interface ServerTargetReport extends
+  ProblemReport,
   Pick<
     ServerTarget,
     | "id"
@@ -27,8 +32,6 @@ export interface ServerTargetReport extends
   /** The time at which a restore drill last succeeded, in ISO 8601. */
   readonly provedAt: string | null;
   readonly hasFailedDrill: boolean;
-  /** The problems of the whole target. They replace those of its buckets. */
-  readonly problems: readonly string[];
 }
 
 const WORST_FIRST = ["down", "behind", "unknown", "copying"] as const;
@@ -54,10 +57,18 @@ export function reportServerTarget(
   const name = `replication of the server to ${url}`;
   const waiting = count(buckets.reduce((sum, { backlog }) => sum + backlog, 0), "change");
   const problems = own === "down"
-    ? [`${name} is interrupted, with ${waiting} waiting: ${outage}`]
+    ? [{
+      kind: "target-down",
+      subject: url,
+      message: `${name} is interrupted, with ${waiting} waiting: ${outage}`,
+    }]
     : own === "unknown"
-    ? [`the state of ${name} is unknown: the target has not been checked recently`]
-    : summarize(name, buckets);
+    ? [{
+      kind: "target-unknown",
+      subject: url,
+      message: `the state of ${name} is unknown: the target has not been checked recently`,
+    }]
+    : summarize(url, name, buckets);
   return {
     ...{ id, url, region, bytesPerSecond, isDeclared, copiesDeletions, excluded, included },
     state: WORST_FIRST.find((state) => states.has(state)) ?? "current",
@@ -65,17 +76,18 @@ export function reportServerTarget(
     savedAt: savedMs === undefined ? null : new Date(savedMs).toISOString(),
     provedAt: buckets[0]?.provedAt ?? null,
     hasFailedDrill: buckets.some(({ hasFailedDrill }) => hasFailedDrill),
-    problems,
+    ...reportProblems(problems),
   };
 }
 
 /** Returns the problems of the buckets, with one line for many buckets in the same state. */
-function summarize(name: string, buckets: readonly TargetReport[]): string[] {
+function summarize(url: string, name: string, buckets: readonly TargetReport[]): Problem[] {
   const troubled = buckets.filter(({ problems }) => problems.length > 0);
-  return [...Map.groupBy(troubled, ({ state }) => state).values()].flatMap((group) => {
-    const named = group.slice(0, NAMED_MAX).flatMap(({ problems }) => problems);
+  return [...Map.groupBy(troubled, ({ state }) => state)].flatMap(([state, group]) => {
+    const named = group.slice(0, NAMED_MAX).flatMap(({ problemDetails }) => problemDetails);
     if (group.length <= NAMED_MAX) return named;
     const others = count(group.length - NAMED_MAX, "more bucket");
-    return [...named, `${name} needs attention for ${others}: see zs3 replication status`];
+    const message = `${name} needs attention for ${others}: see zs3 replication status`;
+    return [...named, { kind: `more-buckets-${state}`, subject: url, message }];
   });
 }

@@ -1,0 +1,32 @@
+/** Defines the conditions that `zs3 status` lists and that alerts announce. */
+
+/**
+ * A condition that needs the operator's attention. `kind` and `subject` identify it for as long as
+ * it lasts, so they contain no counts or times. No field may contain a secret.
+ */
+export interface Problem {
+  /** A fixed name in kebab case, such as `disk-space`. Scripts depend on the released kinds. */
+  readonly kind: string;
+  /** The affected object, bucket, disk, node or target, or "" for the whole server or cluster. */
+  readonly subject: string;
+  /** A sentence that names the subject and says what is wrong, without a final period. */
+  readonly message: string;
+  /** The operator's next step. Absent if the message states it, or if zs3 is already working on it. */
+  readonly remedy?: string | undefined;
+}
+
+/** The fields in which a JSON document lists its problems. */
+export interface ProblemReport {
+  /** Everything that needs the operator's attention, as complete sentences. */
+  readonly problems: readonly string[];
+  /** The same problems in the same order. Servers before 0.5.0 omit this field. */
+  readonly problemDetails: readonly Problem[];
+}
+
+export function describeProblem({ message, remedy }: Problem): string {
+  return remedy === undefined ? message : `${message}. ${remedy}`;
+}
+
+export function reportProblems(problems: readonly Problem[]): ProblemReport {
+  return { problems: problems.map(describeProblem), problemDetails: problems };
+}
