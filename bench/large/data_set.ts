@@ -9,7 +9,7 @@ import { findFreePort } from "../../scripts/free_port.ts";
 import { openDatabase } from "../../src/base/disk/database.ts";
 import { blake3Hex } from "../../src/base/hashes/blake3.ts";
 import { type BlockRef, hashToBytes } from "../../src/cluster/blocks/block.ts";
-import { FOLDERS } from "../../src/cluster/blocks/block_files.ts";
+import { FOLDERS } from "../../src/cluster/blocks/disks/block_files.ts";
 import { openDiskContent } from "../../src/cluster/peers/records/disk_content.ts";
 import { objectName } from "../../src/cluster/peers/records/record.ts";
 import { AwsClient } from "../../tests/support/aws_client.ts";

@@ -10,7 +10,16 @@ const JOBS = [...MODEL, "jobs"];
 const TRANSPORT = [...JOBS, "cluster/transport"];
 const DHT = [...TRANSPORT, "cluster/dht"];
 const MEMBERS = [...DHT, "cluster/members"];
-const BLOCKS = [...MEMBERS, "cluster/blocks"];
+const BLOCK_MODEL = [...MEMBERS, "cluster/blocks"];
+const BLOCK_STATE = [...BLOCK_MODEL, "cluster/blocks/placement", "cluster/blocks/ledger"];
+const EXCHANGE = [...BLOCK_STATE, "cluster/blocks/exchange"];
+const BLOCK_PARTS = [
+  ...EXCHANGE,
+  "cluster/blocks/disks",
+  "cluster/blocks/blobs",
+  "cluster/blocks/upkeep",
+];
+const BLOCKS = [...BLOCK_PARTS, "cluster/blocks/node"];
 const ENGINES = [...BLOCKS, "cluster/peers", "cluster/postgres", "standalone"];
 const AUTH = [...JOBS, "api/protocol", "api/auth"];
 const ACCESS = [...AUTH, "api/access"];
@@ -30,7 +39,14 @@ const ALLOWED_IMPORTS: Readonly<Record<string, readonly string[]>> = {
   "cluster/transport": JOBS,
   "cluster/dht": TRANSPORT,
   "cluster/members": DHT,
-  "cluster/blocks": MEMBERS,
+  "cluster/blocks": MEMBERS, // The interfaces that all of its folders share.
+  "cluster/blocks/disks": BLOCK_MODEL,
+  "cluster/blocks/placement": BLOCK_MODEL,
+  "cluster/blocks/ledger": BLOCK_MODEL,
+  "cluster/blocks/exchange": BLOCK_STATE,
+  "cluster/blocks/blobs": EXCHANGE,
+  "cluster/blocks/upkeep": EXCHANGE,
+  "cluster/blocks/node": BLOCK_PARTS,
   "cluster/peers": BLOCKS,
   "cluster/postgres": BLOCKS,
   "api": [...STATE, "api/cache", "api/console", "api/minio"], // The dispatcher.
@@ -114,6 +130,7 @@ function sourcePath(file: string): string {
 /** Finds the most specific layer, so that `console/app` takes precedence over `console`. */
 function findLayer(path: string): string | undefined {
   const found = Object.keys(ALLOWED_IMPORTS).findLast((name) => `${path}/`.startsWith(`${name}/`));
-  // The dispatcher has no folders, so a new folder in `api` needs its own entry.
-  return found === "api" && dirname(path) !== "api" ? undefined : found;
+  // These two layers consist of loose files, so a new folder in them needs its own entry.
+  const isFlat = found === "api" || found === "cluster/blocks";
+  return isFlat && dirname(path) !== found ? undefined : found;
 }

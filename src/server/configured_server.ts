@@ -4,7 +4,7 @@
 
 import { type Clock, systemClock, systemRandom } from "../base/async/clock.ts";
 import { splitBodyMemory } from "../base/memory.ts";
-import { blockBytesFor } from "../cluster/blocks/block_sizes.ts";
+import { blockBytesFor } from "../cluster/blocks/blobs/block_sizes.ts";
 import type { ReplaceableKeyring } from "../api/auth/keyring.ts";
 import { type Config, DEFAULT_REGION } from "./config/config.ts";
 import type { Handler } from "../base/http/http_port.ts";

@@ -6,8 +6,8 @@
 import * as s3 from "@aws-sdk/client-s3";
 import { assert, assertEquals } from "@std/assert";
 import { blake3Hex } from "../../src/base/hashes/blake3.ts";
-import { Layout } from "../../src/cluster/blocks/layout.ts";
-import { placeOfBlock } from "../../src/cluster/blocks/placement.ts";
+import { Layout } from "../../src/cluster/blocks/placement/layout.ts";
+import { placeOfBlock } from "../../src/cluster/blocks/placement/placement.ts";
 import { nearest } from "../../src/cluster/dht/distance.ts";
 import { memberKey, nodeOf } from "../../src/cluster/members/member.ts";
 import { IS_EXHAUSTIVE } from "../support/exhaustive.ts";

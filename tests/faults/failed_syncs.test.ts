@@ -5,7 +5,7 @@ import { systemRandom } from "../../src/base/async/clock.ts";
 import { openDatabase } from "../../src/base/disk/database.ts";
 import { diskFiles, type Files } from "../../src/base/disk/files.ts";
 import { blake3Hex } from "../../src/base/hashes/blake3.ts";
-import { BlockFiles } from "../../src/cluster/blocks/block_files.ts";
+import { BlockFiles } from "../../src/cluster/blocks/disks/block_files.ts";
 import { openDiskContent } from "../../src/cluster/peers/records/disk_content.ts";
 import { type FileStoreOptions, openFileStore } from "../../src/standalone/file_store.ts";
 import { BUCKET, createBucket, put, readText } from "../contract/object_store/support.ts";

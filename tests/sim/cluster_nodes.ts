@@ -4,7 +4,7 @@ import { ClusterNode } from "../../src/cluster/peers/cluster_node.ts";
 import { CLUSTER_RULES, type ClusterRules } from "../../src/cluster/peers/rules.ts";
 import type { QuorumTerms } from "../../src/cluster/members/quorum_terms.ts";
 import type { VersionClock } from "../../src/cluster/peers/consensus/hybrid_clock.ts";
-import type { NodeStorage } from "../../src/cluster/blocks/layout.ts";
+import type { NodeStorage } from "../../src/cluster/blocks/placement/layout.ts";
 import { S3Error } from "../../src/base/errors.ts";
 import { type NodeId, PeerError, PeerFault } from "../../src/cluster/transport/transport.ts";
 import type { Timers } from "../../src/base/async/timers.ts";

@@ -1,7 +1,7 @@
 /** In a cluster of 30 nodes, the DHT finds a block that none of its expected holders has. */
 
 import { assert, assertEquals } from "@std/assert";
-import { Layout } from "../../src/cluster/blocks/layout.ts";
+import { Layout } from "../../src/cluster/blocks/placement/layout.ts";
 import { memberKey } from "../../src/cluster/members/member.ts";
 import { SeededRandom } from "../support/seed.ts";
 import { clusterNodes, SIM_TERMS, storageOf } from "./cluster_nodes.ts";

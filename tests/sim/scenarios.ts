@@ -4,7 +4,7 @@
  */
 
 import type { SeededRandom } from "../support/seed.ts";
-import { Layout } from "../../src/cluster/blocks/layout.ts";
+import { Layout } from "../../src/cluster/blocks/placement/layout.ts";
 import { memberKey } from "../../src/cluster/members/member.ts";
 import { clusterNodes, type ClusterNodesOptions, SIM_TERMS, storageOf } from "./cluster_nodes.ts";
 import { simulate, type SimulationOptions, type SimulationReport } from "./cluster_sim.ts";

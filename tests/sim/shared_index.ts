@@ -5,16 +5,16 @@
 
 import { sleep } from "../../src/base/async/timers.ts";
 import { S3Error } from "../../src/base/errors.ts";
-import { BlockBlobs, renewLeases } from "../../src/cluster/blocks/block_blobs.ts";
-import { NodeCore } from "../../src/cluster/blocks/node_core.ts";
-import { placeOfBlock } from "../../src/cluster/blocks/placement.ts";
-import { isGarbage } from "../../src/cluster/blocks/block_visit.ts";
-import { ChangeNotices } from "../../src/cluster/blocks/change_notices.ts";
+import { BlockBlobs, renewLeases } from "../../src/cluster/blocks/blobs/block_blobs.ts";
+import { NodeCore } from "../../src/cluster/blocks/node/node_core.ts";
+import { placeOfBlock } from "../../src/cluster/blocks/placement/placement.ts";
+import { isGarbage } from "../../src/cluster/blocks/upkeep/block_visit.ts";
+import { ChangeNotices } from "../../src/cluster/blocks/upkeep/change_notices.ts";
 import { answerPeer, findHandler } from "../../src/cluster/members/answer_peer.ts";
 import { memberKey, nodeOf } from "../../src/cluster/members/member.ts";
 import { writesNeeded } from "../../src/cluster/members/quorum_terms.ts";
 import { ignoreUnavailable } from "../../src/cluster/members/unavailable.ts";
-import { Layout } from "../../src/cluster/blocks/layout.ts";
+import { Layout } from "../../src/cluster/blocks/placement/layout.ts";
 import { SIM_TERMS } from "./cluster_nodes.ts";
 import { ConnectionLost } from "./node_connection.ts";
 import { GuaranteeViolation } from "./history.ts";

@@ -3,7 +3,7 @@
 import { systemRandom } from "../../src/base/async/clock.ts";
 import { systemTimers } from "../../src/base/async/timers.ts";
 import { DatabaseNode } from "../../src/cluster/postgres/database_node.ts";
-import type { BlockBlob } from "../../src/cluster/blocks/block_blobs.ts";
+import type { BlockBlob } from "../../src/cluster/blocks/blobs/block_blobs.ts";
 import { parsePostgresUrl } from "../../src/cluster/postgres/index/address.ts";
 import { Database, type DatabaseOptions } from "../../src/cluster/postgres/index/database.ts";
 import { bindQuery, statement } from "../../src/cluster/postgres/index/statement.ts";

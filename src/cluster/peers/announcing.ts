@@ -10,7 +10,7 @@ import type { BlockStore } from "../blocks/block.ts";
 import { sleep, type Timers } from "../../base/async/timers.ts";
 import type { Membership } from "./membership.ts";
 import { hashBatches } from "../blocks/references.ts";
-import { type BlockPlacement, placeOfBlock } from "../blocks/placement.ts";
+import { type BlockPlacement, placeOfBlock } from "../blocks/placement/placement.ts";
 
 const ANNOUNCEMENTS_AHEAD = 10_000; // queued announcements at which the announcer pauses
 const ANNOUNCE_PAUSE_MS = 1_000;

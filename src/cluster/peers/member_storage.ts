@@ -4,7 +4,7 @@
  */
 
 import { isJsonObject, type Json, type JsonObject } from "../../base/json.ts";
-import type { NodeStorage } from "../blocks/layout.ts";
+import type { NodeStorage } from "../blocks/placement/layout.ts";
 import { isCount, malformed } from "../transport/message_fields.ts";
 import type { NodeId } from "../transport/transport.ts";
 

@@ -10,7 +10,7 @@ import type { RecordStore } from "./records/content_store.ts";
 import { isJsonObject, type JsonObject } from "../../base/json.ts";
 import type { Timers } from "../../base/async/timers.ts";
 import { malformed } from "../transport/message_fields.ts";
-import { type NodeStorage, steadyCapacity } from "../blocks/layout.ts";
+import { type NodeStorage, steadyCapacity } from "../blocks/placement/layout.ts";
 import { encodeStorage, MemberStorage, parseStorage } from "./member_storage.ts";
 import { isReplaced } from "./replacement.ts";
 import {

@@ -14,7 +14,7 @@ import type { Sync } from "./consensus/sync.ts";
 import { STAGE } from "./stages.ts";
 import type { MemberKey } from "../members/member.ts";
 import { type Message, PeerFault } from "../transport/transport.ts";
-import type { BlockExchange } from "../blocks/block_exchange.ts";
+import type { BlockExchange } from "../blocks/exchange/block_exchange.ts";
 import type { ContentStore } from "./records/content_store.ts";
 import type { JsonObject } from "../../base/json.ts";
 import type { PeerAnswer } from "../members/answer_peer.ts";

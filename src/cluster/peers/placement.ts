@@ -7,8 +7,8 @@
  * members instead, because that member looks for them there.
  */
 
-import { Layout, type StorageNode } from "../blocks/layout.ts";
-import type { BlockPlacement } from "../blocks/placement.ts";
+import { Layout, type StorageNode } from "../blocks/placement/layout.ts";
+import type { BlockPlacement } from "../blocks/placement/placement.ts";
 import { keyOfHash, nearest } from "../dht/distance.ts";
 import { blake3Hex } from "../../base/hashes/blake3.ts";
 import type { NodeId } from "../transport/transport.ts";

@@ -4,7 +4,7 @@
  * (tests/sim/mutations.test.ts).
  */
 
-import { isGarbage } from "../blocks/block_visit.ts";
+import { isGarbage } from "../blocks/upkeep/block_visit.ts";
 import { type QuorumTerms, writesNeeded } from "../members/quorum_terms.ts";
 import { type ClusterRecord, mergeRecords, type Timestamp } from "./records/record.ts";
 

@@ -10,8 +10,8 @@ import type { Database } from "./index/database.ts";
 import { bindQuery, type Row, statement } from "./index/statement.ts";
 import { type QuorumTerms, writesNeeded } from "../members/quorum_terms.ts";
 import { type MemberKey, memberKey, type Members, nodeOf } from "../members/member.ts";
-import type { BlockPlacement } from "../blocks/placement.ts";
-import { Layout, type NodeStorage, steadyCapacity } from "../blocks/layout.ts";
+import type { BlockPlacement } from "../blocks/placement/placement.ts";
+import { Layout, type NodeStorage, steadyCapacity } from "../blocks/placement/layout.ts";
 
 const NODE_FULL_SHARE = 0.05; // a node is full when only this fraction of its disk is free
 /**

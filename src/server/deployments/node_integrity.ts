@@ -1,9 +1,9 @@
 /** Connects the scrub and the repair job to a running cluster node of either kind. */
 
 import { diskFiles } from "../../base/disk/files.ts";
-import type { BlockBlob } from "../../cluster/blocks/block_blobs.ts";
-import type { BlockExchange } from "../../cluster/blocks/block_exchange.ts";
-import { createLostBlockTracer } from "../../cluster/blocks/object_search.ts";
+import type { BlockBlob } from "../../cluster/blocks/blobs/block_blobs.ts";
+import type { BlockExchange } from "../../cluster/blocks/exchange/block_exchange.ts";
+import { createLostBlockTracer } from "../../cluster/blocks/node/object_search.ts";
 import { succeeds } from "../../cluster/members/unavailable.ts";
 import { ContentCheck } from "../../cluster/peers/maintenance/content_check.ts";
 import { ContentView } from "../../cluster/peers/records/content_view.ts";

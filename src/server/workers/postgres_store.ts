@@ -7,7 +7,7 @@ import { systemRandom } from "../../base/async/clock.ts";
 import { Semaphore } from "../../base/async/semaphore.ts";
 import { systemTimers } from "../../base/async/timers.ts";
 import type { Config } from "../config/config.ts";
-import { type BlockBlob, BlockBlobs } from "../../cluster/blocks/block_blobs.ts";
+import { type BlockBlob, BlockBlobs } from "../../cluster/blocks/blobs/block_blobs.ts";
 import { MasterKeys } from "../../store/encryption/master_keys.ts";
 import type { PostgresAddress } from "../../cluster/postgres/index/address.ts";
 import { Database } from "../../cluster/postgres/index/database.ts";

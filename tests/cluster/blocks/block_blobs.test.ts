@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { BlockBlobs } from "../../../src/cluster/blocks/block_blobs.ts";
+import { BlockBlobs } from "../../../src/cluster/blocks/blobs/block_blobs.ts";
 
 Deno.test("a slow download leases its blocks, and a fast one does not", async () => {
   const time = { nowMs: 0 };

@@ -2,13 +2,13 @@
 
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { blake3Hex } from "../../../src/base/hashes/blake3.ts";
-import { placeOfBlock } from "../../../src/cluster/blocks/placement.ts";
+import { placeOfBlock } from "../../../src/cluster/blocks/placement/placement.ts";
 import { S3Error } from "../../../src/base/errors.ts";
 import { LIMITS } from "../../../src/base/limits.ts";
 import { PeerFault } from "../../../src/cluster/transport/transport.ts";
 import { Bench, contactOf, indexOf, keyOf } from "../peers/bench.ts";
-import { BLOCK_HEDGE_MS } from "../../../src/cluster/blocks/block_search.ts";
-import { BLOCK_LAG_MS } from "../../../src/cluster/blocks/block_pushes.ts";
+import { BLOCK_HEDGE_MS } from "../../../src/cluster/blocks/exchange/block_search.ts";
+import { BLOCK_LAG_MS } from "../../../src/cluster/blocks/exchange/block_pushes.ts";
 
 const BYTES = new Uint8Array(10_000).fill(7);
 const HASH = blake3Hex(BYTES);

@@ -5,10 +5,10 @@ import { Semaphore } from "../../../src/base/async/semaphore.ts";
 import { blake3Hex } from "../../../src/base/hashes/blake3.ts";
 import { KiB, MiB } from "../../../src/base/limits.ts";
 import { splitBodyMemory } from "../../../src/base/memory.ts";
-import { BLOCK_LAG_MS } from "../../../src/cluster/blocks/block_pushes.ts";
-import { BLOCK_CALL_MS } from "../../../src/cluster/blocks/block_search.ts";
-import { storeBody } from "../../../src/cluster/blocks/body_intake.ts";
-import { placeOfBlock } from "../../../src/cluster/blocks/placement.ts";
+import { BLOCK_LAG_MS } from "../../../src/cluster/blocks/exchange/block_pushes.ts";
+import { BLOCK_CALL_MS } from "../../../src/cluster/blocks/exchange/block_search.ts";
+import { storeBody } from "../../../src/cluster/blocks/blobs/body_intake.ts";
+import { placeOfBlock } from "../../../src/cluster/blocks/placement/placement.ts";
 import { Bench, indexOf } from "../peers/bench.ts";
 import { bodyOf } from "../peers/node_bench.ts";
 

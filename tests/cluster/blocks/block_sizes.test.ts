@@ -10,8 +10,11 @@ import { systemTimers } from "../../../src/base/async/timers.ts";
 import { S3Error } from "../../../src/base/errors.ts";
 import { GiB, LIMITS, MiB } from "../../../src/base/limits.ts";
 import type { BlockRef } from "../../../src/cluster/blocks/block.ts";
-import { type BlockBlob, BlockBlobs } from "../../../src/cluster/blocks/block_blobs.ts";
-import { blockBytesFor, countBlocksToMerge } from "../../../src/cluster/blocks/block_sizes.ts";
+import { type BlockBlob, BlockBlobs } from "../../../src/cluster/blocks/blobs/block_blobs.ts";
+import {
+  blockBytesFor,
+  countBlocksToMerge,
+} from "../../../src/cluster/blocks/blobs/block_sizes.ts";
 import { bodyOf } from "../peers/node_bench.ts";
 
 const TARGET = { bucket: "bucket", key: "key" };

@@ -1,7 +1,7 @@
 /** Tests the streaming of byte ranges from a list of blocks. */
 
 import { assertEquals, assertRejects } from "@std/assert";
-import { piecesOf, readBlocks } from "../../../src/cluster/blocks/block_stream.ts";
+import { piecesOf, readBlocks } from "../../../src/cluster/blocks/blobs/block_stream.ts";
 import type { BlockRef } from "../../../src/cluster/blocks/block.ts";
 import { withSeed } from "../../support/seed.ts";
 

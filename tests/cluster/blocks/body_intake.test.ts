@@ -7,7 +7,7 @@ import {
   BLOCK_BYTES_IN_FLIGHT_PER_UPLOAD,
   type BodyIntakeOptions,
   storeBody,
-} from "../../../src/cluster/blocks/body_intake.ts";
+} from "../../../src/cluster/blocks/blobs/body_intake.ts";
 import { Semaphore } from "../../../src/base/async/semaphore.ts";
 import { S3Error } from "../../../src/base/errors.ts";
 import { LIMITS } from "../../../src/base/limits.ts";

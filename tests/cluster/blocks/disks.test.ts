@@ -9,7 +9,7 @@ import { blake3Hex } from "../../../src/base/hashes/blake3.ts";
 import { GiB } from "../../../src/base/limits.ts";
 import { StartError } from "../../../src/base/start_error.ts";
 import { openDisks } from "../../../src/cluster/blocks/disks/open_disks.ts";
-import { NodeRoom } from "../../../src/cluster/blocks/node_room.ts";
+import { NodeRoom } from "../../../src/cluster/blocks/node/node_room.ts";
 import { measureUsableSpace } from "../../../src/server/deployments/status_parts.ts";
 import { flipByte } from "../../support/flip_byte.ts";
 import { POSIX_ONLY } from "../../support/platform.ts";

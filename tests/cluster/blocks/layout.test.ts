@@ -1,6 +1,6 @@
 import { assert, assertEquals, assertNotEquals } from "@std/assert";
 import { blake3Hex } from "../../../src/base/hashes/blake3.ts";
-import { Layout, steadyCapacity } from "../../../src/cluster/blocks/layout.ts";
+import { Layout, steadyCapacity } from "../../../src/cluster/blocks/placement/layout.ts";
 import { memberKey } from "../../../src/cluster/members/member.ts";
 
 const TB = 1e12;

@@ -1,10 +1,10 @@
 /** Tests that garbage collection makes progress across restarts, and never frees a block early. */
 
 import { assert, assertEquals } from "@std/assert";
-import { isGarbage } from "../../../src/cluster/blocks/block_visit.ts";
-import { Leases } from "../../../src/cluster/blocks/leases.ts";
-import { Ledger, openLedgerFile } from "../../../src/cluster/blocks/ledger.ts";
-import { Upkeep } from "../../../src/cluster/blocks/upkeep.ts";
+import { isGarbage } from "../../../src/cluster/blocks/upkeep/block_visit.ts";
+import { Leases } from "../../../src/cluster/blocks/ledger/leases.ts";
+import { Ledger, openLedgerFile } from "../../../src/cluster/blocks/ledger/ledger.ts";
+import { Upkeep } from "../../../src/cluster/blocks/upkeep/upkeep.ts";
 import { Counters } from "../../../src/cluster/members/counters.ts";
 import { firstAfter } from "../../sim/disk/block_references.ts";
 import { TempDir } from "../../support/temp_dir.ts";

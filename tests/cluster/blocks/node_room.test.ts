@@ -1,7 +1,7 @@
 /** Eviction for the sake of a node's disk, whose space returns only after the grace period. */
 
 import { assert, assertEquals } from "@std/assert";
-import { NodeRoom } from "../../../src/cluster/blocks/node_room.ts";
+import { NodeRoom } from "../../../src/cluster/blocks/node/node_room.ts";
 
 const GB = 1e9;
 const GRACE_MS = 600_000;

@@ -1,6 +1,6 @@
 import { assertEquals, assertRejects } from "@std/assert";
 import { S3Error } from "../../../src/base/errors.ts";
-import { withRoomGate } from "../../../src/cluster/blocks/room_gate.ts";
+import { withRoomGate } from "../../../src/cluster/blocks/exchange/room_gate.ts";
 
 Deno.test("room gate: a block that is refused before it is sent releases its memory", async () => {
   const calls = { sent: 0, released: 0 };

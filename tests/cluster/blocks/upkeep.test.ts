@@ -4,13 +4,13 @@
 
 import { assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { blake3Hex } from "../../../src/base/hashes/blake3.ts";
-import { ChangeNotices } from "../../../src/cluster/blocks/change_notices.ts";
-import { placeOfBlock } from "../../../src/cluster/blocks/placement.ts";
+import { ChangeNotices } from "../../../src/cluster/blocks/upkeep/change_notices.ts";
+import { placeOfBlock } from "../../../src/cluster/blocks/placement/placement.ts";
 import { PeerError, PeerFault } from "../../../src/cluster/transport/transport.ts";
 import { firstAfter } from "../../sim/disk/block_references.ts";
 import { Bench, indexOf, keyOf, LEASE_MS } from "../peers/bench.ts";
-import { REPAIR_DELAY_MS } from "../../../src/cluster/blocks/repair_queue.ts";
-import { REPAIR_CONCURRENCY } from "../../../src/cluster/blocks/lost_blocks.ts";
+import { REPAIR_DELAY_MS } from "../../../src/cluster/blocks/upkeep/repair_queue.ts";
+import { REPAIR_CONCURRENCY } from "../../../src/cluster/blocks/ledger/lost_blocks.ts";
 
 class World extends Bench {
   referenced = new Set();

@@ -4,14 +4,14 @@
  */
 
 import { ignoreUnavailable } from "../../../src/cluster/members/unavailable.ts";
-import { BlockExchange } from "../../../src/cluster/blocks/block_exchange.ts";
+import { BlockExchange } from "../../../src/cluster/blocks/exchange/block_exchange.ts";
 import type { References } from "../../../src/cluster/blocks/references.ts";
-import { Upkeep } from "../../../src/cluster/blocks/upkeep.ts";
+import { Upkeep } from "../../../src/cluster/blocks/upkeep/upkeep.ts";
 import { recordReferences } from "../../../src/cluster/peers/records/content_store.ts";
 import { Counters } from "../../../src/cluster/members/counters.ts";
 import { HybridClock } from "../../../src/cluster/peers/consensus/hybrid_clock.ts";
-import { Ledger } from "../../../src/cluster/blocks/ledger.ts";
-import { Leases } from "../../../src/cluster/blocks/leases.ts";
+import { Ledger } from "../../../src/cluster/blocks/ledger/ledger.ts";
+import { Leases } from "../../../src/cluster/blocks/ledger/leases.ts";
 import { Membership } from "../../../src/cluster/peers/membership.ts";
 import { Peers } from "../../../src/cluster/members/peers.ts";
 import { Placement } from "../../../src/cluster/peers/placement.ts";

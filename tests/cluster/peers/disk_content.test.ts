@@ -18,7 +18,7 @@ import { FEED_STEP, RecordFeed } from "../../../src/cluster/peers/records/record
 import { RECORDS_MIGRATIONS } from "../../../src/cluster/peers/records/records_schema.ts";
 import { bytesOf, object } from "../../contract/content_store/support.ts";
 import { patternBytes } from "../../support/bytes.ts";
-import { DiskBlocks } from "../../../src/cluster/blocks/disk_blocks.ts";
+import { DiskBlocks } from "../../../src/cluster/blocks/disks/disk_blocks.ts";
 import { TempDir } from "../../support/temp_dir.ts";
 
 const BYTES = patternBytes(1000);

@@ -3,7 +3,7 @@
 import { assert, assertEquals } from "@std/assert";
 import { type MemberKey, memberKey, nodeOf } from "../../../src/cluster/members/member.ts";
 import { MemberStorage } from "../../../src/cluster/peers/member_storage.ts";
-import { Layout } from "../../../src/cluster/blocks/layout.ts";
+import { Layout } from "../../../src/cluster/blocks/placement/layout.ts";
 import { failuresSurvived } from "../../../src/cluster/members/quorum_terms.ts";
 import { Placement } from "../../../src/cluster/peers/placement.ts";
 import { CLUSTER_RULES } from "../../../src/cluster/peers/rules.ts";

@@ -3,7 +3,7 @@
 import { assert, assertEquals } from "@std/assert";
 import { blake3Hex } from "../../../src/base/hashes/blake3.ts";
 import { tombstone } from "../../../src/cluster/peers/index/object_record.ts";
-import { placeOfBlock } from "../../../src/cluster/blocks/placement.ts";
+import { placeOfBlock } from "../../../src/cluster/blocks/placement/placement.ts";
 import { Reaper } from "../../../src/cluster/peers/reaper.ts";
 import { CLUSTER_RULES } from "../../../src/cluster/peers/rules.ts";
 import {
@@ -13,7 +13,7 @@ import {
   uploadName,
 } from "../../../src/cluster/peers/records/record.ts";
 import { Bench, indexOf, keyOf, object, record, version } from "./bench.ts";
-import { REPAIR_DELAY_MS } from "../../../src/cluster/blocks/repair_queue.ts";
+import { REPAIR_DELAY_MS } from "../../../src/cluster/blocks/upkeep/repair_queue.ts";
 
 const BYTES = new Uint8Array(5000).fill(9);
 const HASH = blake3Hex(BYTES);

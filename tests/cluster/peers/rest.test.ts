@@ -5,7 +5,7 @@
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { blake3Hex } from "../../../src/base/hashes/blake3.ts";
 import { describeProblem } from "../../../src/base/problem.ts";
-import { ROUTINE_SCAN_MS } from "../../../src/cluster/blocks/upkeep.ts";
+import { ROUTINE_SCAN_MS } from "../../../src/cluster/blocks/upkeep/upkeep.ts";
 import { findProblems } from "../../../src/cluster/members/problems.ts";
 import { PeerError } from "../../../src/cluster/transport/transport.ts";
 import { NodeBench } from "./node_bench.ts";

@@ -3,7 +3,7 @@
 import { Buffer } from "node:buffer";
 import type { Random } from "../../../src/base/async/clock.ts";
 import type { Database } from "../../../src/base/disk/database.ts";
-import { openMemoryLedger } from "../../../src/cluster/blocks/ledger.ts";
+import { openMemoryLedger } from "../../../src/cluster/blocks/ledger/ledger.ts";
 import type { ContentStore } from "../../../src/cluster/peers/records/content_store.ts";
 import { MemoryBlocks } from "./memory_blocks.ts";
 import { MemoryRecords } from "./memory_records.ts";

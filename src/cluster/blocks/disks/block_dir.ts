@@ -7,8 +7,8 @@ import { type DiskSpace, errorCodeOf, isDiskFull } from "../../../base/disk/file
 import { DiskReserve } from "../../../base/disk/disk_reserve.ts";
 import { DISK_FULL, type Outages } from "../../../base/disk/outages.ts";
 import { systemReason } from "../../../base/start_error.ts";
-import { emptyTemp } from "../block_files.ts";
-import { DiskBlocks, type DiskBlocksOptions } from "../disk_blocks.ts";
+import { emptyTemp } from "./block_files.ts";
+import { DiskBlocks, type DiskBlocksOptions } from "./disk_blocks.ts";
 import type { Disk } from "./disk.ts";
 import {
   blockIndexPath,

@@ -7,7 +7,7 @@ import { type Files, isUnreadable } from "../../../base/disk/files.ts";
 import { blake3Hex } from "../../../base/hashes/blake3.ts";
 import { systemReason } from "../../../base/start_error.ts";
 import { hashToBytes } from "../block.ts";
-import { BlockFiles } from "../block_files.ts";
+import { BlockFiles } from "./block_files.ts";
 import { blockIndexPath, DATA_DIR_ID, findMismatch, readDiskList } from "./disk_list.ts";
 
 export interface DiskViews extends Disposable {

@@ -8,7 +8,7 @@ import { modifyDirectory } from "../../../base/disk/folder_syncs.ts";
 import { openNodeId } from "../../../base/disk/node_id.ts";
 import { type OutageLog, Outages } from "../../../base/disk/outages.ts";
 import { StartError, systemReason } from "../../../base/start_error.ts";
-import { DiskBlocks, type DiskBlocksOptions } from "../disk_blocks.ts";
+import { DiskBlocks, type DiskBlocksOptions } from "./disk_blocks.ts";
 import { BlockDir } from "./block_dir.ts";
 import {
   DATA_DIR_ID,

@@ -11,7 +11,7 @@ import type { JsonObject } from "../../../base/json.ts";
 import { objectName, uploadName, versionName } from "../records/record.ts";
 import { newStamp } from "../../../store/version_id.ts";
 import type { Timers } from "../../../base/async/timers.ts";
-import type { BlockBlob } from "../../blocks/block_blobs.ts";
+import type { BlockBlob } from "../../blocks/blobs/block_blobs.ts";
 import { Preempted } from "../consensus/contention.ts";
 import type { VersionClock } from "../consensus/hybrid_clock.ts";
 import { planVersionSteps, type VersionStep } from "../../../store/rules/version_steps.ts";

@@ -35,7 +35,7 @@ import {
 import type { JsonObject } from "../../../base/json.ts";
 import type { Version as KeyVersion } from "../../../store/model.ts";
 import { NULL_VERSION } from "../../../store/version_id.ts";
-import type { Content } from "../../blocks/body_intake.ts";
+import type { Content } from "../../blocks/blobs/body_intake.ts";
 
 const NO_CONTENT: Content = { blocks: [], inline: undefined };
 

@@ -13,7 +13,7 @@ import {
   readSource,
   reportUnreadable,
 } from "../../../jobs/maintenance/backup.ts";
-import { FOLDERS } from "../../blocks/block_files.ts";
+import { FOLDERS } from "../../blocks/disks/block_files.ts";
 import type { DiskView } from "../../blocks/disks/disk_view.ts";
 import type { ContentView } from "../records/content_view.ts";
 import { type Files, FSYNC_CONCURRENCY } from "../../../base/disk/files.ts";

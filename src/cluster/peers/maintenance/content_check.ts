@@ -7,7 +7,7 @@
 
 import { isUnreadable } from "../../../base/disk/files.ts";
 import { systemReason } from "../../../base/start_error.ts";
-import { FOLDERS } from "../../blocks/block_files.ts";
+import { FOLDERS } from "../../blocks/disks/block_files.ts";
 import type { DiskView } from "../../blocks/disks/disk_view.ts";
 import type {
   CheckPoint,
@@ -15,7 +15,7 @@ import type {
   CheckWatch,
   ProblemKind,
 } from "../../../jobs/maintenance/check.ts";
-import { checkRecordedObject } from "../../blocks/object_search.ts";
+import { checkRecordedObject } from "../../blocks/node/object_search.ts";
 import { objectInfo } from "../index/object_record.ts";
 import type { ContentView } from "../records/content_view.ts";
 import { textToName } from "../records/name_text.ts";

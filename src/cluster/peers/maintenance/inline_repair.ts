@@ -1,7 +1,7 @@
 /** Detects and repairs damage to the bytes that small objects have in a peer's records. */
 
 import type { ObjectInfo, Target } from "../../../store/object_store.ts";
-import { isInlineDamaged } from "../../blocks/inline_hash.ts";
+import { isInlineDamaged } from "../../blocks/blobs/inline_hash.ts";
 import { objectInfo } from "../index/object_record.ts";
 import type { RecordStore } from "../records/content_store.ts";
 import type { DiskRecords } from "../records/disk_records.ts";

@@ -3,8 +3,8 @@
  * blocks in `.cas`.
  */
 
-import { LEDGER_BYTES_PER_BLOCK } from "../../blocks/ledger.ts";
-import { emptyTemp } from "../../blocks/block_files.ts";
+import { LEDGER_BYTES_PER_BLOCK } from "../../blocks/ledger/ledger.ts";
+import { emptyTemp } from "../../blocks/disks/block_files.ts";
 import type { ContentStore } from "./content_store.ts";
 import { clusterPath, lockDataDir, requireClusterNode } from "../../../base/disk/data_dir.ts";
 import type { Database } from "../../../base/disk/database.ts";

@@ -3,7 +3,7 @@
  * checks that the row still has the revision that the rule saw.
  */
 
-import type { BlockBlob } from "../../blocks/block_blobs.ts";
+import type { BlockBlob } from "../../blocks/blobs/block_blobs.ts";
 import type { Change, NewObject } from "../../../store/model.ts";
 import type { ObjectInfo } from "../../../store/object_store.ts";
 import { NULL_VERSION, placeOfNull } from "../../../store/version_id.ts";

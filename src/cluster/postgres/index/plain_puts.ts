@@ -7,7 +7,7 @@ import { Batches } from "../../../base/async/batches.ts";
 import type { Random } from "../../../base/async/clock.ts";
 import type { Timers } from "../../../base/async/timers.ts";
 import { S3Error } from "../../../base/errors.ts";
-import type { BlockBlob } from "../../blocks/block_blobs.ts";
+import type { BlockBlob } from "../../blocks/blobs/block_blobs.ts";
 import type { Change, KeyState, NewEvent, Rule, Stamp } from "../../../store/model.ts";
 import { isReplicationQueue } from "../../../store/rules/replication_queue.ts";
 import type { BucketInfo } from "../../../store/object_store.ts";

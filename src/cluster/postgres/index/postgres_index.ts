@@ -3,7 +3,7 @@
 import { Batches } from "../../../base/async/batches.ts";
 import { afterExcludingPauses } from "../../../base/async/timers.ts";
 import { S3Error } from "../../../base/errors.ts";
-import type { BlockBlob } from "../../blocks/block_blobs.ts";
+import type { BlockBlob } from "../../blocks/blobs/block_blobs.ts";
 import type {
   EventQueue,
   QueuedEvent,

@@ -1,7 +1,7 @@
 /** Converts between table rows and the store's types. Object metadata is stored as opaque text. */
 
 import { Buffer } from "node:buffer";
-import type { BlockBlob } from "../../blocks/block_blobs.ts";
+import type { BlockBlob } from "../../blocks/blobs/block_blobs.ts";
 import type { BlockRef } from "../../blocks/block.ts";
 import type { Random } from "../../../base/async/clock.ts";
 import type { ObjectRow, VersionRow } from "../../../store/rows/catalog_rows.ts";

@@ -11,12 +11,12 @@
  *   a ledger that is opened with that marker discards all ages.
  */
 
-import type { Timers } from "../../base/async/timers.ts";
-import { type Database, migrate, openDatabase } from "../../base/disk/database.ts";
-import { isDamage } from "../../base/disk/database_failure.ts";
-import { diskFiles } from "../../base/disk/files.ts";
-import { Statements } from "../../base/disk/statements.ts";
-import { bytesToHash, hashToBytes } from "./block.ts";
+import type { Timers } from "../../../base/async/timers.ts";
+import { type Database, migrate, openDatabase } from "../../../base/disk/database.ts";
+import { isDamage } from "../../../base/disk/database_failure.ts";
+import { diskFiles } from "../../../base/disk/files.ts";
+import { Statements } from "../../../base/disk/statements.ts";
+import { bytesToHash, hashToBytes } from "../block.ts";
 
 /** The `dueMs` of a block that has changed since its last visit. */
 export const CHANGED = 0;

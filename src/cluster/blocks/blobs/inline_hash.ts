@@ -1,7 +1,7 @@
 /** Verifies the bytes in an object's record. Unlike a block, they have no hash of their own. */
 
-import { EtagHash, findContentHash } from "../../store/etag_hash.ts";
-import type { ObjectInfo } from "../../store/object_store.ts";
+import { EtagHash, findContentHash } from "../../../store/etag_hash.ts";
+import type { ObjectInfo } from "../../../store/object_store.ts";
 
 /**
  * Returns the hash of inline bytes. Those of several parts, which 0.3.0 could import, have none.

@@ -3,12 +3,12 @@
  * cache of the files, so writes do not wait for it to be durable, and a corrupt one is recreated.
  */
 
-import { type Database, migrate, openDatabase } from "../../base/disk/database.ts";
-import { isDamage } from "../../base/disk/database_failure.ts";
-import type { Files } from "../../base/disk/files.ts";
-import type { Durability } from "../../base/disk/group_commit.ts";
-import { hashToBytes } from "./block.ts";
-import { Statements } from "../../base/disk/statements.ts";
+import { type Database, migrate, openDatabase } from "../../../base/disk/database.ts";
+import { isDamage } from "../../../base/disk/database_failure.ts";
+import type { Files } from "../../../base/disk/files.ts";
+import type { Durability } from "../../../base/disk/group_commit.ts";
+import { hashToBytes } from "../block.ts";
+import { Statements } from "../../../base/disk/statements.ts";
 
 export interface BlockIndexOptions {
   /** The absolute path of the database file, whose directory must exist. */

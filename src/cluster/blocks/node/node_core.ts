@@ -1,31 +1,31 @@
 /** Assembles the parts of a node that do not depend on where the cluster keeps its index. */
 
-import { Background, type RunInBackground } from "../../base/async/background.ts";
-import { Semaphore } from "../../base/async/semaphore.ts";
-import type { Random } from "../../base/async/clock.ts";
-import { sleep, type Timers } from "../../base/async/timers.ts";
-import type { Database } from "../../base/disk/database.ts";
-import type { Md5Thread } from "../../base/hashes/md5_thread.ts";
-import { splitBodyMemory } from "../../base/memory.ts";
-import { type MasterKey, MasterKeys } from "../../store/encryption/master_keys.ts";
-import type { KeyIndex } from "../../store/key_index.ts";
-import { Store } from "../../store/store.ts";
-import { Counters } from "../members/counters.ts";
-import { EventSubscriptions } from "../members/event_subscriptions.ts";
-import { Peers, type PeersOptions, VIEW_CALL_MS } from "../members/peers.ts";
-import type { QuorumTerms } from "../members/quorum_terms.ts";
-import { ignoreUnavailable } from "../members/unavailable.ts";
-import type { Transport } from "../transport/transport.ts";
-import { type BlockBlob, BlockBlobs, type BlockBlobsOptions } from "./block_blobs.ts";
-import { BlockExchange, type BlockExchangeOptions } from "./block_exchange.ts";
-import type { BodyIntakeOptions } from "./body_intake.ts";
-import { Leases } from "./leases.ts";
-import { Ledger, openMemoryLedger } from "./ledger.ts";
-import { REPAIR_DELAY_MS } from "./repair_queue.ts";
-import { withRoomGate } from "./room_gate.ts";
+import { Background, type RunInBackground } from "../../../base/async/background.ts";
+import { Semaphore } from "../../../base/async/semaphore.ts";
+import type { Random } from "../../../base/async/clock.ts";
+import { sleep, type Timers } from "../../../base/async/timers.ts";
+import type { Database } from "../../../base/disk/database.ts";
+import type { Md5Thread } from "../../../base/hashes/md5_thread.ts";
+import { splitBodyMemory } from "../../../base/memory.ts";
+import { type MasterKey, MasterKeys } from "../../../store/encryption/master_keys.ts";
+import type { KeyIndex } from "../../../store/key_index.ts";
+import { Store } from "../../../store/store.ts";
+import { Counters } from "../../members/counters.ts";
+import { EventSubscriptions } from "../../members/event_subscriptions.ts";
+import { Peers, type PeersOptions, VIEW_CALL_MS } from "../../members/peers.ts";
+import type { QuorumTerms } from "../../members/quorum_terms.ts";
+import { ignoreUnavailable } from "../../members/unavailable.ts";
+import type { Transport } from "../../transport/transport.ts";
+import { type BlockBlob, BlockBlobs, type BlockBlobsOptions } from "../blobs/block_blobs.ts";
+import { BlockExchange, type BlockExchangeOptions } from "../exchange/block_exchange.ts";
+import type { BodyIntakeOptions } from "../blobs/body_intake.ts";
+import { Leases } from "../ledger/leases.ts";
+import { Ledger, openMemoryLedger } from "../ledger/ledger.ts";
+import { REPAIR_DELAY_MS } from "../upkeep/repair_queue.ts";
+import { withRoomGate } from "../exchange/room_gate.ts";
 import { findStopObstacles, type StopQuestion } from "./stop_check.ts";
-import { Upkeep, type UpkeepOptions } from "./upkeep.ts";
-import { RECORD_INLINE_BYTES_MAX } from "./block.ts";
+import { Upkeep, type UpkeepOptions } from "../upkeep/upkeep.ts";
+import { RECORD_INLINE_BYTES_MAX } from "../block.ts";
 
 /** The options that peer nodes and PostgreSQL nodes have in common. */
 export interface NodeOptions {

@@ -1,13 +1,13 @@
 /** Finds a block on other nodes, without asking every member when that can be avoided. */
 
-import type { Timers } from "../../base/async/timers.ts";
-import { blake3Hex } from "../../base/hashes/blake3.ts";
-import type { Dht } from "../dht/dht.ts";
-import type { Counters } from "../members/counters.ts";
-import { type MemberKey, type Members, nodeOf } from "../members/member.ts";
-import type { Peers } from "../members/peers.ts";
-import { PeerError } from "../transport/transport.ts";
-import { type BlockPlacement, placeOfBlock } from "./placement.ts";
+import type { Timers } from "../../../base/async/timers.ts";
+import { blake3Hex } from "../../../base/hashes/blake3.ts";
+import type { Dht } from "../../dht/dht.ts";
+import type { Counters } from "../../members/counters.ts";
+import { type MemberKey, type Members, nodeOf } from "../../members/member.ts";
+import type { Peers } from "../../members/peers.ts";
+import { PeerError } from "../../transport/transport.ts";
+import { type BlockPlacement, placeOfBlock } from "../placement/placement.ts";
 
 const PROVIDERS_ASKED = 3; // providers tried for one block
 export const BLOCK_CALL_MS = 10_000;

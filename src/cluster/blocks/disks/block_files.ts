@@ -4,18 +4,18 @@
  */
 
 import { Buffer } from "node:buffer";
-import type { Random } from "../../base/async/clock.ts";
-import { LIMITS } from "../../base/limits.ts";
-import { eachLimited } from "../../base/async/concurrency.ts";
+import type { Random } from "../../../base/async/clock.ts";
+import { LIMITS } from "../../../base/limits.ts";
+import { eachLimited } from "../../../base/async/concurrency.ts";
 import {
   DISCARD_CONCURRENCY,
   type Files,
   isMissing,
   type OpenFile,
-} from "../../base/disk/files.ts";
-import { FolderSyncs } from "../../base/disk/folder_syncs.ts";
-import { DirectoryProbe } from "../../base/disk/directory_probe.ts";
-import type { Durability } from "../../base/disk/group_commit.ts";
+} from "../../../base/disk/files.ts";
+import { FolderSyncs } from "../../../base/disk/folder_syncs.ts";
+import { DirectoryProbe } from "../../../base/disk/directory_probe.ts";
+import type { Durability } from "../../../base/disk/group_commit.ts";
 
 export interface BlockFilesOptions {
   /**

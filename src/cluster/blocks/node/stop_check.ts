@@ -3,17 +3,17 @@
  * from the index and asks the nodes for their copies, with messages that every release answers.
  */
 
-import { sleep, type Timers } from "../../base/async/timers.ts";
-import { S3Error } from "../../base/errors.ts";
-import type { JsonObject } from "../../base/json.ts";
-import { count } from "../../base/quantities.ts";
-import type { MemberKey } from "../members/member.ts";
-import { type QuorumTerms, writesNeeded } from "../members/quorum_terms.ts";
-import { ignoreUnavailable } from "../members/unavailable.ts";
-import { DISK_FULL } from "./block.ts";
-import type { BlockExchange } from "./block_exchange.ts";
-import type { References } from "./references.ts";
-import { REPAIR_DELAY_MS } from "./repair_queue.ts";
+import { sleep, type Timers } from "../../../base/async/timers.ts";
+import { S3Error } from "../../../base/errors.ts";
+import type { JsonObject } from "../../../base/json.ts";
+import { count } from "../../../base/quantities.ts";
+import type { MemberKey } from "../../members/member.ts";
+import { type QuorumTerms, writesNeeded } from "../../members/quorum_terms.ts";
+import { ignoreUnavailable } from "../../members/unavailable.ts";
+import { DISK_FULL } from "../block.ts";
+import type { BlockExchange } from "../exchange/block_exchange.ts";
+import type { References } from "../references.ts";
+import { REPAIR_DELAY_MS } from "../upkeep/repair_queue.ts";
 
 const CHECK_BATCH_BLOCKS = 2_000;
 

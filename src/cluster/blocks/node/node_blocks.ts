@@ -3,13 +3,13 @@
  * the database that they belong to.
  */
 
-import { emptyTemp } from "./block_files.ts";
-import { type DisksOptions, type NodeDisks, openDisks } from "./disks/open_disks.ts";
-import { databaseIdPath, lockDataDir, requireDatabaseNode } from "../../base/disk/data_dir.ts";
-import { LEDGER_BYTES_PER_BLOCK } from "./ledger.ts";
-import { DiskReserve } from "../../base/disk/disk_reserve.ts";
-import { diskFiles } from "../../base/disk/files.ts";
-import type { Durability } from "../../base/disk/group_commit.ts";
+import { emptyTemp } from "../disks/block_files.ts";
+import { type DisksOptions, type NodeDisks, openDisks } from "../disks/open_disks.ts";
+import { databaseIdPath, lockDataDir, requireDatabaseNode } from "../../../base/disk/data_dir.ts";
+import { LEDGER_BYTES_PER_BLOCK } from "../ledger/ledger.ts";
+import { DiskReserve } from "../../../base/disk/disk_reserve.ts";
+import { diskFiles } from "../../../base/disk/files.ts";
+import type { Durability } from "../../../base/disk/group_commit.ts";
 
 export interface NodeBlocksOptions extends DisksOptions {
   /** The absolute path of an existing directory. */

@@ -3,9 +3,9 @@
  * `zs3 status` can report them. The set is held in memory, and is empty after a restart.
  */
 
-import { eachLimited } from "../../base/async/concurrency.ts";
-import { succeeds } from "../members/unavailable.ts";
-import type { References } from "./references.ts";
+import { eachLimited } from "../../../base/async/concurrency.ts";
+import { succeeds } from "../../members/unavailable.ts";
+import type { References } from "../references.ts";
 
 export const REPAIR_CONCURRENCY = 4;
 /** Lost blocks that a node tracks, and searches for again in every repair pass. */

@@ -3,15 +3,15 @@
  * larger one is split into blocks, which are placed on the nodes closest to their hashes.
  */
 
-import { S3Error } from "../../base/errors.ts";
-import { LIMITS } from "../../base/limits.ts";
-import type { Blobs, BlobTarget } from "../../store/blobs.ts";
-import { ObjectDamaged } from "../../store/damaged_objects.ts";
-import { hashBytes } from "../../store/hashed_body.ts";
+import { S3Error } from "../../../base/errors.ts";
+import { LIMITS } from "../../../base/limits.ts";
+import type { Blobs, BlobTarget } from "../../../store/blobs.ts";
+import { ObjectDamaged } from "../../../store/damaged_objects.ts";
+import { hashBytes } from "../../../store/hashed_body.ts";
 import { isInlineDamaged } from "./inline_hash.ts";
-import type { Body, BodyDigest, ObjectInfo, OpenObject } from "../../store/object_store.ts";
-import { ignoreUnavailable } from "../members/unavailable.ts";
-import type { BlockExchange } from "./block_exchange.ts";
+import type { Body, BodyDigest, ObjectInfo, OpenObject } from "../../../store/object_store.ts";
+import { ignoreUnavailable } from "../../members/unavailable.ts";
+import type { BlockExchange } from "../exchange/block_exchange.ts";
 import { blockBytesFor, countBlocksToMerge } from "./block_sizes.ts";
 import { readBlocks } from "./block_stream.ts";
 import { type BodyIntakeOptions, type Content, renewAll, storeBody } from "./body_intake.ts";

@@ -4,8 +4,8 @@
  * single PUT and for parts of any whole number of MiB.
  */
 
-import { LIMITS } from "../../base/limits.ts";
-import type { BlockRef } from "./block.ts";
+import { LIMITS } from "../../../base/limits.ts";
+import type { BlockRef } from "../block.ts";
 
 /**
  * Chooses the block size of a body. Parts far into an object get the largest blocks, because a

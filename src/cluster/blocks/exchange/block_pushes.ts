@@ -1,18 +1,18 @@
 /** Sends blocks to the nodes that should hold them, and waits for a write quorum. */
 
-import type { RunInBackground } from "../../base/async/background.ts";
-import type { Timers } from "../../base/async/timers.ts";
-import { splitBodyMemory } from "../../base/memory.ts";
-import type { Counters } from "../members/counters.ts";
-import type { MemberKey, Members } from "../members/member.ts";
-import type { Peers } from "../members/peers.ts";
-import type { QuorumTerms, writesNeeded } from "../members/quorum_terms.ts";
-import { isStorageFull, missedWriteQuorum, succeeds } from "../members/unavailable.ts";
-import { type Message, PeerError } from "../transport/transport.ts";
-import type { BlockStore } from "./block.ts";
+import type { RunInBackground } from "../../../base/async/background.ts";
+import type { Timers } from "../../../base/async/timers.ts";
+import { splitBodyMemory } from "../../../base/memory.ts";
+import type { Counters } from "../../members/counters.ts";
+import type { MemberKey, Members } from "../../members/member.ts";
+import type { Peers } from "../../members/peers.ts";
+import type { QuorumTerms, writesNeeded } from "../../members/quorum_terms.ts";
+import { isStorageFull, missedWriteQuorum, succeeds } from "../../members/unavailable.ts";
+import { type Message, PeerError } from "../../transport/transport.ts";
+import type { BlockStore } from "../block.ts";
 import { BLOCK_CALL_MS } from "./block_search.ts";
 import type { LocalBlocks } from "./local_blocks.ts";
-import { type BlockPlacement, placeOfBlock } from "./placement.ts";
+import { type BlockPlacement, placeOfBlock } from "../placement/placement.ts";
 import { PushWindow } from "./push_window.ts";
 
 export const BLOCK_LAG_MS = 1_000; // how long a write waits for holders beyond the quorum

@@ -4,11 +4,11 @@
  * node has its own. Only this node knows that it is full, so it remains responsible for the copy.
  */
 
-import { S3Error } from "../../base/errors.ts";
-import type { MemberKey, Members } from "../members/member.ts";
-import { ignoreUnavailable, isStorageFull } from "../members/unavailable.ts";
-import type { BlockExchange } from "./block_exchange.ts";
-import { type BlockPlacement, placeOfBlock } from "./placement.ts";
+import { S3Error } from "../../../base/errors.ts";
+import type { MemberKey, Members } from "../../members/member.ts";
+import { ignoreUnavailable, isStorageFull } from "../../members/unavailable.ts";
+import type { BlockExchange } from "../exchange/block_exchange.ts";
+import { type BlockPlacement, placeOfBlock } from "../placement/placement.ts";
 
 export interface OverflowOptions {
   readonly membership: Pick<Members, "self">;

@@ -7,15 +7,15 @@
  * a shared index the nodes probe each other and push, so that no node has to read the whole index.
  */
 
-import type { Timers } from "../../base/async/timers.ts";
-import type { Dht } from "../dht/dht.ts";
-import type { MemberKey } from "../members/member.ts";
-import { ignoreUnavailable, succeeds } from "../members/unavailable.ts";
-import { findHeld } from "./block.ts";
-import { CHANGED, type LedgerEntry } from "./ledger.ts";
+import type { Timers } from "../../../base/async/timers.ts";
+import type { Dht } from "../../dht/dht.ts";
+import type { MemberKey } from "../../members/member.ts";
+import { ignoreUnavailable, succeeds } from "../../members/unavailable.ts";
+import { findHeld } from "../block.ts";
+import { CHANGED, type LedgerEntry } from "../ledger/ledger.ts";
 import { findUncovered } from "./overflow.ts";
-import { type BlockPlacement, placeOfBlock } from "./placement.ts";
-import { isIndexShared } from "./references.ts";
+import { type BlockPlacement, placeOfBlock } from "../placement/placement.ts";
+import { isIndexShared } from "../references.ts";
 import { REPAIR_DELAY_MS, type RepairQueue, type RepairQueueOptions } from "./repair_queue.ts";
 
 const FULL_RECHECK_MS = 5_000; // a full node's `recheckMs`, since writes may wait for the space

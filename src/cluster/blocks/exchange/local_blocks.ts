@@ -1,15 +1,15 @@
 /** Stores and leases blocks on this node, and answers the block messages of other nodes. */
 
-import { isUnreadable } from "../../base/disk/files.ts";
-import type { JsonObject } from "../../base/json.ts";
-import { LIMITS } from "../../base/limits.ts";
-import type { Dht } from "../dht/dht.ts";
-import type { Counters } from "../members/counters.ts";
-import { decodeHash, decodeHashes, malformed } from "../transport/message_fields.ts";
-import { type Message, PeerFault, type Reply } from "../transport/transport.ts";
-import { type BlockStore, findHeld, findRefusal } from "./block.ts";
-import type { Leases } from "./leases.ts";
-import { placeOfBlock } from "./placement.ts";
+import { isUnreadable } from "../../../base/disk/files.ts";
+import type { JsonObject } from "../../../base/json.ts";
+import { LIMITS } from "../../../base/limits.ts";
+import type { Dht } from "../../dht/dht.ts";
+import type { Counters } from "../../members/counters.ts";
+import { decodeHash, decodeHashes, malformed } from "../../transport/message_fields.ts";
+import { type Message, PeerFault, type Reply } from "../../transport/transport.ts";
+import { type BlockStore, findHeld, findRefusal } from "../block.ts";
+import type { Leases } from "../ledger/leases.ts";
+import { placeOfBlock } from "../placement/placement.ts";
 
 export const HASHES_PER_MESSAGE_MAX = 10_000;
 

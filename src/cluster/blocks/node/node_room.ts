@@ -4,10 +4,10 @@
  * early, and counts the space that earlier deletions will release as free.
  */
 
-import { systemTimers, type Timers } from "../../base/async/timers.ts";
-import type { DiskSpace } from "../../base/disk/files.ts";
-import { MiB } from "../../base/limits.ts";
-import { type DiskRoom, type Evictable, evictOldest } from "../../jobs/quotas/disk_room.ts";
+import { systemTimers, type Timers } from "../../../base/async/timers.ts";
+import type { DiskSpace } from "../../../base/disk/files.ts";
+import { MiB } from "../../../base/limits.ts";
+import { type DiskRoom, type Evictable, evictOldest } from "../../../jobs/quotas/disk_room.ts";
 
 /** The share of the disks that caches leave free, beyond the room for their own next writes. */
 const FREE_SHARE = 0.1;

@@ -3,19 +3,19 @@
  * are sent to their holders while the rest of the body arrives.
  */
 
-import { freeBytes } from "../../base/bytes.ts";
-import { blake3Hex } from "../../base/hashes/blake3.ts";
-import { type BodyMd5, openBodyMd5 } from "../../base/hashes/body_md5.ts";
-import type { Md5Thread } from "../../base/hashes/md5_thread.ts";
-import type { Semaphore } from "../../base/async/semaphore.ts";
-import { S3Error } from "../../base/errors.ts";
-import { LIMITS, MiB } from "../../base/limits.ts";
-import type { BlockRef } from "./block.ts";
-import type { Body, BodyDigest } from "../../store/object_store.ts";
-import { forEachChunk } from "../../store/hashed_body.ts";
-import type { Timers } from "../../base/async/timers.ts";
-import type { BlockExchange } from "./block_exchange.ts";
-import { BODY_READ_BUFFER_BYTES } from "../../base/memory.ts";
+import { freeBytes } from "../../../base/bytes.ts";
+import { blake3Hex } from "../../../base/hashes/blake3.ts";
+import { type BodyMd5, openBodyMd5 } from "../../../base/hashes/body_md5.ts";
+import type { Md5Thread } from "../../../base/hashes/md5_thread.ts";
+import type { Semaphore } from "../../../base/async/semaphore.ts";
+import { S3Error } from "../../../base/errors.ts";
+import { LIMITS, MiB } from "../../../base/limits.ts";
+import type { BlockRef } from "../block.ts";
+import type { Body, BodyDigest } from "../../../store/object_store.ts";
+import { forEachChunk } from "../../../store/hashed_body.ts";
+import type { Timers } from "../../../base/async/timers.ts";
+import type { BlockExchange } from "../exchange/block_exchange.ts";
+import { BODY_READ_BUFFER_BYTES } from "../../../base/memory.ts";
 
 export const BLOCK_BYTES_IN_FLIGHT_PER_UPLOAD = 4 * MiB;
 

@@ -4,13 +4,13 @@
  * leases end.
  */
 
-import type { MemberKey, Members } from "../members/member.ts";
-import type { Peers } from "../members/peers.ts";
-import { type QuorumTerms, writesNeeded } from "../members/quorum_terms.ts";
-import { isStorageFull, missedWriteQuorum } from "../members/unavailable.ts";
-import { type BlockStore, DISK_FULL } from "./block.ts";
+import type { MemberKey, Members } from "../../members/member.ts";
+import type { Peers } from "../../members/peers.ts";
+import { type QuorumTerms, writesNeeded } from "../../members/quorum_terms.ts";
+import { isStorageFull, missedWriteQuorum } from "../../members/unavailable.ts";
+import { type BlockStore, DISK_FULL } from "../block.ts";
 import type { BlockExchange } from "./block_exchange.ts";
-import { type BlockPlacement, placeOfBlock } from "./placement.ts";
+import { type BlockPlacement, placeOfBlock } from "../placement/placement.ts";
 
 export interface RoomGateOptions {
   readonly membership: Pick<Members, "self">;

@@ -1,6 +1,6 @@
 /** Assigns blocks to nodes by capacity and zone, in both kinds of cluster. */
 
-import { type MemberKey, nodeOf } from "../members/member.ts";
+import { type MemberKey, nodeOf } from "../../members/member.ts";
 import { findFairWeights } from "./fair_weights.ts";
 import { rankNodes, type WeightedNode, wordsOf } from "./rendezvous.ts";
 

@@ -1,7 +1,7 @@
 /** Decides which members should hold a block. */
 
-import { keyOfHash } from "../dht/distance.ts";
-import type { MemberKey } from "../members/member.ts";
+import { keyOfHash } from "../../dht/distance.ts";
+import type { MemberKey } from "../../members/member.ts";
 
 export interface BlockPlacement {
   /** Returns the members that receive a new block at `place`, in order of preference. */

@@ -3,18 +3,18 @@
  * the ledger's database, so its length is not limited by memory.
  */
 
-import { eachLimited } from "../../base/async/concurrency.ts";
-import { S3Error } from "../../base/errors.ts";
-import type { Counters } from "../members/counters.ts";
-import type { MemberKey } from "../members/member.ts";
-import { ignoreUnavailable } from "../members/unavailable.ts";
-import { type BlockStore, bytesToHash, hashToBytes } from "./block.ts";
-import type { Leases } from "./leases.ts";
-import type { Ledger } from "./ledger.ts";
-import { REPAIR_CONCURRENCY } from "./lost_blocks.ts";
+import { eachLimited } from "../../../base/async/concurrency.ts";
+import { S3Error } from "../../../base/errors.ts";
+import type { Counters } from "../../members/counters.ts";
+import type { MemberKey } from "../../members/member.ts";
+import { ignoreUnavailable } from "../../members/unavailable.ts";
+import { type BlockStore, bytesToHash, hashToBytes } from "../block.ts";
+import type { Leases } from "../ledger/leases.ts";
+import type { Ledger } from "../ledger/ledger.ts";
+import { REPAIR_CONCURRENCY } from "../ledger/lost_blocks.ts";
 import { type OverflowOptions, passOn } from "./overflow.ts";
-import { placeOfBlock } from "./placement.ts";
-import { BATCH_BLOCKS, isIndexShared, type References } from "./references.ts";
+import { placeOfBlock } from "../placement/placement.ts";
+import { BATCH_BLOCKS, isIndexShared, type References } from "../references.ts";
 
 /** The age at which a missing copy is made. Until then, its writer may still be sending it. */
 export const REPAIR_DELAY_MS = 2_000;

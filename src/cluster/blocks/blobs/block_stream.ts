@@ -1,8 +1,8 @@
 /** Streams a list of blocks, or a byte range of them, with at most two blocks in memory. */
 
-import type { ByteRange } from "../../store/object_store.ts";
-import type { BlockRef } from "./block.ts";
-import type { BlockExchange } from "./block_exchange.ts";
+import type { ByteRange } from "../../../store/object_store.ts";
+import type { BlockRef } from "../block.ts";
+import type { BlockExchange } from "../exchange/block_exchange.ts";
 
 /** The part of a block that lies within the requested range. */
 interface Piece {

@@ -1,18 +1,18 @@
 /** Finds the objects of a cluster whose blocks are lost or whose inline bytes are damaged. */
 
-import { S3Error } from "../../base/errors.ts";
-import { allVersions, infoOf } from "../../store/all_versions.ts";
-import type { CheckPoint, CheckWatch } from "../../jobs/maintenance/check.ts";
-import { type DamagedObjects, describeObject, WRONG_HASH } from "../../store/damaged_objects.ts";
-import { explainMissingHash, hashStateOf, UNPROVEN } from "../../store/etag_hash.ts";
-import type { StoredObject } from "../../store/model.ts";
-import { SYSTEM_BUCKET } from "../../store/names.ts";
-import type { ObjectInfo } from "../../store/object_store.ts";
-import type { Store } from "../../store/store.ts";
-import type { BlockBlob } from "./block_blobs.ts";
-import type { BlockExchange } from "./block_exchange.ts";
-import { findInlineHash, isInlineDamaged } from "./inline_hash.ts";
-import type { LostBlocks } from "./lost_blocks.ts";
+import { S3Error } from "../../../base/errors.ts";
+import { allVersions, infoOf } from "../../../store/all_versions.ts";
+import type { CheckPoint, CheckWatch } from "../../../jobs/maintenance/check.ts";
+import { type DamagedObjects, describeObject, WRONG_HASH } from "../../../store/damaged_objects.ts";
+import { explainMissingHash, hashStateOf, UNPROVEN } from "../../../store/etag_hash.ts";
+import type { StoredObject } from "../../../store/model.ts";
+import { SYSTEM_BUCKET } from "../../../store/names.ts";
+import type { ObjectInfo } from "../../../store/object_store.ts";
+import type { Store } from "../../../store/store.ts";
+import type { BlockBlob } from "../blobs/block_blobs.ts";
+import type { BlockExchange } from "../exchange/block_exchange.ts";
+import { findInlineHash, isInlineDamaged } from "../blobs/inline_hash.ts";
+import type { LostBlocks } from "../ledger/lost_blocks.ts";
 
 type BlockStoreOfObjects = Pick<Store<BlockBlob>, "index" | "listBuckets" | "listVersions">;
 

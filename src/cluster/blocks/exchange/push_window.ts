@@ -3,9 +3,9 @@
  * has ended, so a member that hangs would otherwise hold the whole budget of the node.
  */
 
-import { Semaphore } from "../../base/async/semaphore.ts";
-import type { Timers } from "../../base/async/timers.ts";
-import { PeerError } from "../transport/transport.ts";
+import { Semaphore } from "../../../base/async/semaphore.ts";
+import type { Timers } from "../../../base/async/timers.ts";
+import { PeerError } from "../../transport/transport.ts";
 
 export class PushWindow {
   readonly #bytes: Semaphore;

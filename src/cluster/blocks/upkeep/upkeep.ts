@@ -9,12 +9,12 @@
  * day, at one batch per round.
  */
 
-import { sleep } from "../../base/async/timers.ts";
-import type { JobStatus } from "../../jobs/scheduler.ts";
-import type { MemberKey } from "../members/member.ts";
+import { sleep } from "../../../base/async/timers.ts";
+import type { JobStatus } from "../../../jobs/scheduler.ts";
+import type { MemberKey } from "../../members/member.ts";
 import { visitBlocks, type VisitOptions } from "./block_visit.ts";
-import { placeOfBlock } from "./placement.ts";
-import { BATCH_BLOCKS, hashBatches } from "./references.ts";
+import { placeOfBlock } from "../placement/placement.ts";
+import { BATCH_BLOCKS, hashBatches } from "../references.ts";
 import { RepairQueue } from "./repair_queue.ts";
 
 export const ROUTINE_SCAN_MS = 24 * 3_600_000;

@@ -4,13 +4,13 @@
  * local copy is fetched again.
  */
 
-import { S3Error } from "../../base/errors.ts";
-import { count } from "../../base/quantities.ts";
-import type { MemberKey } from "../members/member.ts";
-import { WRITE_CALL_MS } from "../members/peers.ts";
-import { ignoreUnavailable, succeeds, unavailable } from "../members/unavailable.ts";
-import { decodeHashes } from "../transport/message_fields.ts";
-import type { BlockRef } from "./block.ts";
+import { S3Error } from "../../../base/errors.ts";
+import { count } from "../../../base/quantities.ts";
+import type { MemberKey } from "../../members/member.ts";
+import { WRITE_CALL_MS } from "../../members/peers.ts";
+import { ignoreUnavailable, succeeds, unavailable } from "../../members/unavailable.ts";
+import { decodeHashes } from "../../transport/message_fields.ts";
+import type { BlockRef } from "../block.ts";
 import { BlockPushes, type BlockPushesOptions } from "./block_pushes.ts";
 import { searchBlock, type SearchOptions } from "./block_search.ts";
 import {
@@ -19,8 +19,8 @@ import {
   LocalBlocks,
   type LocalBlocksOptions,
 } from "./local_blocks.ts";
-import { LostBlocks } from "./lost_blocks.ts";
-import { placeOfBlock } from "./placement.ts";
+import { LostBlocks } from "../ledger/lost_blocks.ts";
+import { placeOfBlock } from "../placement/placement.ts";
 
 export type BlockExchangeOptions = SearchOptions & BlockPushesOptions & LocalBlocksOptions;
 

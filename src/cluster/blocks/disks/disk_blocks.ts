@@ -5,16 +5,16 @@
  */
 
 import { Buffer } from "node:buffer";
-import { blake3Hex, isBlake3Hex } from "../../base/hashes/blake3.ts";
-import { type Random, systemRandom } from "../../base/async/clock.ts";
+import { blake3Hex, isBlake3Hex } from "../../../base/hashes/blake3.ts";
+import { type Random, systemRandom } from "../../../base/async/clock.ts";
 import { BlockFiles, FOLDERS } from "./block_files.ts";
 import { BlockIndex } from "./block_index.ts";
-import { type BlockStore, type BlockStoreStats, checkBlock } from "./block.ts";
-import type { Database } from "../../base/disk/database.ts";
-import { type Files, isUnreadable } from "../../base/disk/files.ts";
-import type { Durability } from "../../base/disk/group_commit.ts";
-import type { DiskReserve } from "../../base/disk/disk_reserve.ts";
-import { TimeSlice } from "../../base/async/concurrency.ts";
+import { type BlockStore, type BlockStoreStats, checkBlock } from "../block.ts";
+import type { Database } from "../../../base/disk/database.ts";
+import { type Files, isUnreadable } from "../../../base/disk/files.ts";
+import type { Durability } from "../../../base/disk/group_commit.ts";
+import type { DiskReserve } from "../../../base/disk/disk_reserve.ts";
+import { TimeSlice } from "../../../base/async/concurrency.ts";
 
 export interface DiskBlocksOptions {
   /**

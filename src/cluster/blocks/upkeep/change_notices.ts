@@ -4,13 +4,13 @@
  * must push. A member that misses a notice is asked for a scan instead.
  */
 
-import type { JsonObject } from "../../base/json.ts";
-import { isMemberKey, type MemberKey, type Members } from "../members/member.ts";
-import { type Peers, WRITE_CALL_MS } from "../members/peers.ts";
-import { ignoreUnavailable } from "../members/unavailable.ts";
-import { decodeHashes, malformed } from "../transport/message_fields.ts";
-import { PeerError } from "../transport/transport.ts";
-import type { BlockStore } from "./block.ts";
+import type { JsonObject } from "../../../base/json.ts";
+import { isMemberKey, type MemberKey, type Members } from "../../members/member.ts";
+import { type Peers, WRITE_CALL_MS } from "../../members/peers.ts";
+import { ignoreUnavailable } from "../../members/unavailable.ts";
+import { decodeHashes, malformed } from "../../transport/message_fields.ts";
+import { PeerError } from "../../transport/transport.ts";
+import type { BlockStore } from "../block.ts";
 import type { Upkeep } from "./upkeep.ts";
 
 const NOTICE_HASHES_MAX = 10_000;
