@@ -10,6 +10,7 @@ import { runProgram } from "../support/program.ts";
 import { openRemote, remoteCredentials, startZs3 } from "../support/remote_targets.ts";
 import { runInProcess } from "../support/run_in_process.ts";
 import { TempDir } from "../support/temp_dir.ts";
+import { ADMIN, startSource } from "../support/whole_server.ts";
 
 const BYTES = patternBytes(200_000);
 
@@ -56,4 +57,25 @@ Deno.test("restoring into a data directory that has the objects", async ({ step 
       await assertRepairedBy(words);
     });
   }
+});
+
+Deno.test("a whole server is restored with the permissions that zs3 is shipped with", async () => {
+  await using target = await startZs3({ buckets: ["copy"] });
+  await using temp = await TempDir.make();
+  {
+    await using source = await startSource({ dataDir: `${temp.path}/old`, buckets: ["photos"] });
+    await source.must("PUT", "/photos/k", BYTES);
+    await source.replication(target, "add", "--all", `--to=${target.url}/copy`);
+    await source.settle();
+  }
+  const { code, stderr } = await runProgram(
+    ["replication", "restore", "--all", `--from=${target.url}/copy`, `--data-dir=${temp.path}/new`],
+    {
+      ...remoteCredentials(target),
+      ZS3_ACCESS_KEY: ADMIN.accessKeyId,
+      ZS3_SECRET_KEY: ADMIN.secretAccessKey,
+    },
+  );
+  assertEquals([code, stderr], [0, ""]);
+  assertEquals(await Deno.readFile(`${temp.path}/new/photos/k`), BYTES);
 });

@@ -10,10 +10,7 @@ import { indexFlags } from "./program_index.ts";
 import { TempDir } from "./temp_dir.ts";
 
 export const MAIN = new URL("../../main.ts", import.meta.url).href;
-/**
- * An executable or `.js` bundle to test instead of the sources. A bundle runs with the same
- * permissions as the executable.
- */
+/** An executable or `.js` bundle to test instead of the sources. */
 const OTHER_PROGRAM = Deno.env.get("ZS3_TEST_PROGRAM") ?? "";
 /** `ZS3_TEST_HTTP=node` makes every server use that listener, unless a test selects one itself. */
 export const HTTP_LISTENER = Deno.env.get("ZS3_TEST_HTTP") || "deno";
@@ -174,10 +171,14 @@ function command(
     ...listener,
     ...environment,
   });
-  if (OTHER_PROGRAM === "") return new Deno.Command(Deno.execPath(), options);
-  if (!OTHER_PROGRAM.endsWith(".js")) {
-    return new Deno.Command(OTHER_PROGRAM, { ...options, args: [...words] });
-  }
-  const args = ["run", ...DENO_FLAGS, OTHER_PROGRAM, ...words];
-  return new Deno.Command(Deno.execPath(), { ...options, args });
+  const [path = "", ...args] = [...programCommand(), ...words];
+  return new Deno.Command(path, { ...options, args });
+}
+
+/** Returns the command line that starts the program under test with the shipped permissions. */
+export function programCommand(): string[] {
+  if (OTHER_PROGRAM !== "" && !OTHER_PROGRAM.endsWith(".js")) return [OTHER_PROGRAM];
+  // From the sources, a server bundles its console in a subprocess.
+  const script = OTHER_PROGRAM === "" ? ["--allow-run", MAIN] : [OTHER_PROGRAM];
+  return [Deno.execPath(), "run", "--quiet", ...DENO_FLAGS, ...script];
 }

@@ -81,8 +81,10 @@ async function restore(
   const checkKey = createKeyCheck(config.dataDir, config.encryptionKeys, diskFiles);
   using source = new HistorySource({
     root,
-    openBucket: (name) =>
-      new RemoteBucket({ ...target, url: bucketUrlOf(target, name) }, { sharesWith: root }),
+    openBucket: (name, cleanup) =>
+      cleanup.use(
+        new RemoteBucket({ ...target, url: bucketUrlOf(target, name) }, { sharesWith: root }),
+      ),
     buckets: buckets.map((bucket) => ({
       ...bucket,
       info: withReplication(bucket.info, undefined),

@@ -1,33 +1,42 @@
 /** Presents a server-wide target as the source of an import. */
 
-import { DatabaseSync } from "node:sqlite";
 import { eachLimited } from "../../../base/async/concurrency.ts";
+import type { Statement } from "../../../base/disk/database.ts";
+import { openScratchDatabase } from "../../../base/disk/scratch_database.ts";
 import { findContentHash } from "../../../store/etag_hash.ts";
 import type * as api from "../../../store/object_store.ts";
 import { idAfter, NULL_VERSION, versionIdOf } from "../../../store/version_id.ts";
-import type { Account } from "../../account.ts";
+import { Account } from "../../account.ts";
 import {
   type Evidence,
   IMPORT_CONCURRENCY,
   type ImportSource,
   type SourceObject,
 } from "../../import/import_contract.ts";
+import { readBackObjects } from "../../import/read_back.ts";
 import { RemoteAttributes } from "../../import/remote_attributes.ts";
 import { read } from "../../import/remote_read.ts";
 import { describeRemote, NO_META } from "../../import/remote_source.ts";
 import { listCurrent } from "../../import/remote_versions.ts";
+import type { ContentVerdict } from "../../remote/compare_content.ts";
 import { originOf } from "../../remote/marker.ts";
 import type { RemoteBucket } from "../../remote/remote_bucket.ts";
 import type { RemoteObject } from "../../remote/remote_object.ts";
 import { HistoryFolder } from "./history_folder.ts";
 import { findCopy } from "./history_writer.ts";
-import { identityOf, isInCopy, type KeyHistory, type RecordedObject } from "./key_history.ts";
+import {
+  historyNameOf,
+  identityOf,
+  isInCopy,
+  type KeyHistory,
+  type RecordedObject,
+} from "./key_history.ts";
 import type { SavedBucket } from "./server_state.ts";
 
 export interface HistorySourceOptions {
   readonly root: RemoteBucket;
-  /** Opens the place of one bucket's ordinary copies. The source disposes of it. */
-  readonly openBucket: (bucket: string) => RemoteBucket;
+  /** Opens the place of one bucket's ordinary copies. `cleanup` runs after its last use. */
+  readonly openBucket: (bucket: string, cleanup: DisposableStack) => RemoteBucket;
   readonly buckets: readonly SavedBucket[];
   /** The time since which deletions are undone, or Infinity. */
   readonly sinceMs: number;
@@ -45,26 +54,60 @@ type PlannedVersion =
 
 const PLAN_BATCH = 100;
 
+/**
+ * Restores all versions of one key, but discards their bytes. `remote` is the place of the bucket's
+ * ordinary copies. Returns undefined if a restore would yield nothing for the key. Throws
+ * RemoteError if the target fails as a whole.
+ */
+export async function readBackVersions(
+  root: RemoteBucket,
+  remote: RemoteBucket,
+  bucket: api.BucketInfo,
+  key: string,
+): Promise<ContentVerdict | undefined> {
+  const account = new Account();
+  using source = new HistorySource({
+    root,
+    account,
+    openBucket: () => remote,
+    buckets: [{ info: bucket, hasObjects: true }],
+    sinceMs: Infinity,
+    hasKey: () => Promise.resolve(true),
+  });
+  const verdict = await readBackObjects(() => findCopy(remote, key), async function* (copy) {
+    for (const version of await source.listKey(bucket, key, copy)) {
+      yield version.kind === "marker"
+        ? "marker"
+        : source.open(await source.describe(version.object));
+    }
+  });
+  return account.exitCode === 0 ? verdict : { kind: "different", reason: "its history is damaged" };
+}
+
 export class HistorySource implements ImportSource, Disposable {
   readonly #options: HistorySourceOptions;
   readonly #buckets: ReadonlyMap<string, SavedBucket>;
   /** The plans of the keys that have a history. An import lists each bucket three times. */
-  readonly #plans = new DatabaseSync("");
+  readonly #plans = openScratchDatabase();
+  readonly #insertPlan: Statement;
+  readonly #findPlan: Statement;
   readonly #planned = new Set<string>();
   readonly #versions = new WeakMap<api.VersionTarget, PlannedVersion>();
   readonly #described = new WeakMap<api.VersionTarget, SourceObject>();
   readonly #attributes = new RemoteAttributes({ hasLock: false, hasAcls: false });
   #open: { readonly bucket: string; readonly remote: RemoteBucket } | undefined;
+  #cleanup = new DisposableStack();
 
   constructor(options: HistorySourceOptions) {
     this.#options = options;
     this.#buckets = new Map(options.buckets.map((bucket) => [bucket.info.name, bucket]));
-    // An empty name creates a temporary file, so the plans of a large bucket need no memory.
-    this.#plans.exec("CREATE TABLE plans (bucket, key, versions, PRIMARY KEY (bucket, key))");
+    this.#plans.exec("CREATE TEMP TABLE plans (bucket, key, versions, PRIMARY KEY (bucket, key))");
+    this.#insertPlan = this.#plans.prepare("INSERT OR REPLACE INTO plans VALUES (?, ?, ?)");
+    this.#findPlan = this.#plans.prepare("SELECT 1 FROM plans WHERE bucket = ? AND key = ?");
   }
 
   [Symbol.dispose](): void {
-    this.#open?.remote[Symbol.dispose]();
+    this.#cleanup.dispose();
     this.#plans.close();
   }
 
@@ -76,25 +119,21 @@ export class HistorySource implements ImportSource, Disposable {
     const { info: bucket, hasObjects } = required(this.#buckets.get(name));
     if (!hasObjects) return;
     if (!this.#planned.has(name)) await this.#planBucket(bucket);
-    const list = this.#plans.prepare(
-      "SELECT key, versions FROM plans WHERE bucket = ? AND key > ? ORDER BY key LIMIT ?",
-    );
-    for (let after = "";;) {
-      const rows = list.all(name, after, PLAN_BATCH);
-      if (rows.length === 0) break;
-      for (const row of rows) {
-        const versions: PlannedVersion[] = JSON.parse(String(row.versions));
-        if (versions.length > 0) {
-          yield versions.map((it, at) => this.#entryOf(bucket, it, at === 0));
-        }
-        after = String(row.key);
-      }
-    }
-    const find = this.#plans.prepare("SELECT 1 FROM plans WHERE bucket = ? AND key = ?");
+    yield* this.#listPlans(bucket);
     for await (const [copy] of listCurrent(this.#remoteOf(name))) {
-      if (copy === undefined || find.get(name, JSON.stringify(copy.key))) continue;
-      yield [this.#entryOf(bucket, planCopy(name, copy.key, copy, NULL_VERSION), true)];
+      if (copy !== undefined) yield* this.#listUnplanned(bucket, copy.key, copy);
     }
+  }
+
+  /** Returns what `listKeys` would yield for one key, without a listing. Call it on a new source. */
+  async listKey(
+    bucket: api.BucketInfo,
+    key: string,
+    copy: RemoteObject | undefined,
+  ): Promise<api.ListedVersionEntry[]> {
+    await this.#planHistory(bucket, historyNameOf(key));
+    return [...this.#listPlans(bucket), ...copy ? this.#listUnplanned(bucket, key, copy) : []]
+      .flat();
   }
 
   /** A restore deletes nothing, so it never needs to deny a version. */
@@ -118,7 +157,7 @@ export class HistorySource implements ImportSource, Disposable {
   }
 
   async #planBucket(bucket: api.BucketInfo): Promise<void> {
-    const { account, sinceMs } = this.#options;
+    const { account } = this.#options;
     const { name } = bucket;
     const folder = this.#folderOf(name);
     if (!await read(() => folder.isComplete())) {
@@ -128,25 +167,55 @@ export class HistorySource implements ImportSource, Disposable {
         "its first copy had not finished, so objects may be missing",
       );
     }
-    const insert = this.#plans.prepare("INSERT OR REPLACE INTO plans VALUES (?, ?, ?)");
     let token: string | undefined;
     do {
       const page = await read(() => folder.listNames(token));
-      await eachLimited(page.names, IMPORT_CONCURRENCY, async (historyName) => {
-        const history = await read(() => folder.findByName(historyName));
-        if (history === undefined) return;
-        if (history === "damaged") {
-          const reason = "the history of a key is damaged, so only its ordinary copy is restored";
-          return account.add("failed", `${name} (${historyName})`, reason);
-        }
-        const copy = await read(() => findCopy(this.#remoteOf(name), history.key));
-        const versions = planKey(bucket, history, copy, sinceMs);
-        // JSON escapes a NUL, at which node:sqlite would end the key.
-        insert.run(name, JSON.stringify(history.key), JSON.stringify(versions));
-      });
+      await eachLimited(page.names, IMPORT_CONCURRENCY, (it) => this.#planHistory(bucket, it));
       token = page.token;
     } while (token !== undefined);
     this.#planned.add(name);
+  }
+
+  async #planHistory(bucket: api.BucketInfo, historyName: string): Promise<void> {
+    const { account, sinceMs } = this.#options;
+    const { name } = bucket;
+    const history = await read(() => this.#folderOf(name).findByName(historyName));
+    if (history === undefined) return;
+    if (history === "damaged") {
+      const reason = "the history of a key is damaged, so only its ordinary copy is restored";
+      return account.add("failed", `${name} (${historyName})`, reason);
+    }
+    const copy = await read(() => findCopy(this.#remoteOf(name), history.key));
+    const versions = planKey(bucket, history, copy, sinceMs);
+    // JSON escapes a NUL, at which node:sqlite would end the key.
+    this.#insertPlan.run(name, JSON.stringify(history.key), JSON.stringify(versions));
+  }
+
+  *#listPlans(bucket: api.BucketInfo): Generator<api.ListedVersionEntry[]> {
+    const list = this.#plans.prepare(
+      "SELECT key, versions FROM plans WHERE bucket = ? AND key > ? ORDER BY key LIMIT ?",
+    );
+    for (let after = "";;) {
+      const rows = list.all(bucket.name, after, PLAN_BATCH) as { key: string; versions: string }[];
+      if (rows.length === 0) return;
+      for (const row of rows) {
+        const versions: PlannedVersion[] = JSON.parse(row.versions);
+        if (versions.length > 0) {
+          yield versions.map((it, at) => this.#entryOf(bucket, it, at === 0));
+        }
+        after = row.key;
+      }
+    }
+  }
+
+  /** Yields an ordinary copy as the key's only version, unless the key has a history. */
+  *#listUnplanned(
+    bucket: api.BucketInfo,
+    key: string,
+    copy: Pick<RemoteObject, "size" | "modifiedMs">,
+  ): Generator<api.ListedVersionEntry[]> {
+    if (this.#findPlan.get(bucket.name, JSON.stringify(key))) return;
+    yield [this.#entryOf(bucket, planCopy(bucket.name, key, copy, NULL_VERSION), true)];
   }
 
   #entryOf(
@@ -208,8 +277,9 @@ export class HistorySource implements ImportSource, Disposable {
   /** An import works on one bucket at a time, so only one client is open. */
   #remoteOf(bucket: string): RemoteBucket {
     if (this.#open?.bucket !== bucket) {
-      this.#open?.remote[Symbol.dispose]();
-      this.#open = { bucket, remote: this.#options.openBucket(bucket) };
+      this.#cleanup.dispose();
+      this.#cleanup = new DisposableStack();
+      this.#open = { bucket, remote: this.#options.openBucket(bucket, this.#cleanup) };
     }
     return this.#open.remote;
   }
