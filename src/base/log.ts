@@ -1,5 +1,7 @@
 /** Defines the server's logging interface, which server/log/log.ts implements. */
 
+import type { LoopRecords } from "./async/run_record.ts";
+
 /** The endpoints outside the S3 API, including those that only cluster nodes serve. */
 export type EndpointName =
   | "Health"
@@ -70,6 +72,8 @@ export interface RequestRecord {
 }
 
 export interface Log {
+  /** The outcomes of the background loops, if this log belongs to a server. */
+  readonly loops?: LoopRecords;
   request(record: RequestRecord): void;
   /**
    * Logs one line about a completed operator action, such as a reload. It must contain no secrets.

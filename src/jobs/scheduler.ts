@@ -8,6 +8,7 @@ import type { Timers } from "../base/async/timers.ts";
 import { S3Error } from "../base/errors.ts";
 import type { Log } from "../base/log.ts";
 import type { Problem } from "../base/problem.ts";
+import { RunRecord, type RunStatus } from "../base/async/run_record.ts";
 import type { BucketInfo, ObjectStore } from "../store/object_store.ts";
 
 export interface Job {
@@ -30,15 +31,9 @@ export interface Pass {
   report(message: string): void;
 }
 
-/** Times are in ISO 8601. */
-export interface JobStatus {
-  readonly name: string;
-  /** The end of the latest run, successful or not. */
-  readonly lastRun: string | null;
+export interface JobStatus extends RunStatus {
   /** The number of waiting items. A 0 means nothing while `lastRun` is null. */
   readonly backlog: number;
-  /** The latest error since the server started. Later successful runs do not clear it. */
-  readonly lastError: { readonly time: string; readonly message: string } | null;
 }
 
 export interface SchedulerOptions {
@@ -54,8 +49,7 @@ interface JobState {
   bucketsLeft: number;
   /** The number of consecutive runs that have failed, in one bucket or as a whole. */
   failedRuns: number;
-  lastRun: JobStatus["lastRun"];
-  lastError: JobStatus["lastError"];
+  readonly record: RunRecord;
 }
 
 export class Scheduler implements AsyncDisposable {
@@ -65,16 +59,20 @@ export class Scheduler implements AsyncDisposable {
   #ticks = 0;
 
   constructor(jobs: readonly Job[], options: SchedulerOptions) {
-    const idle = { running: undefined, bucketsLeft: 0, lastRun: null, lastError: null };
+    const idle = { running: undefined, bucketsLeft: 0, failedRuns: 0 };
     this.#options = options;
-    this.#states = jobs.map((job) => ({ job, failedRuns: 0, ...idle }));
+    this.#states = jobs.map((job) => ({
+      job,
+      record: new RunRecord(job.name, options.timers),
+      ...idle,
+    }));
     this.#background = storeBackground(options.timers, options.log);
   }
 
   /** Runs every job now, and then at its interval until the scheduler is disposed. */
   start(): void {
-    this.#background.every("jobs", this.#tickMs, () => {
-      this.#background.run("jobs", () => this.tick());
+    this.#background.every("scheduling jobs", this.#tickMs, () => {
+      this.#background.run("scheduling jobs", () => this.tick());
       return Promise.resolve();
     });
   }
@@ -99,8 +97,8 @@ export class Scheduler implements AsyncDisposable {
   }
 
   status(): JobStatus[] {
-    return this.#states.map(({ job, bucketsLeft, lastRun, lastError }) => {
-      return { name: job.name, lastRun, backlog: job.backlog?.() ?? bucketsLeft, lastError };
+    return this.#states.map(({ job, bucketsLeft, record }) => {
+      return { ...record.status(), backlog: job.backlog?.() ?? bucketsLeft };
     });
   }
 
@@ -110,7 +108,7 @@ export class Scheduler implements AsyncDisposable {
       kind: "job-failing",
       subject: state.job.name,
       message: `the job ${state.job.name} has failed ${state.failedRuns} times in a row: ` +
-        state.lastError?.message,
+        state.record.status().lastError?.message,
     }));
   }
 
@@ -124,15 +122,15 @@ export class Scheduler implements AsyncDisposable {
   }
 
   async #run(state: JobState, listBuckets: Pass["listBuckets"]): Promise<void> {
-    const { timers, log } = this.#options;
+    const { log } = this.#options;
     const { signal } = this.#background;
-    const now = () => new Date(timers.now()).toISOString();
-    const report = (message: string) => void (state.lastError = { time: now(), message });
+    const { job, record } = state;
+    const report = (message: string) => record.noteError(message);
     let hasFailed = false;
     const fail = (error: unknown, where = "") => {
       if (signal.aborted) return;
       hasFailed = true;
-      report(where + (error instanceof S3Error ? error.message || error.code : String(error)));
+      record.noteError(error, where);
       // An S3Error is a temporary refusal, such as a 503. The next run retries it.
       if (!(error instanceof S3Error)) log.fault("-", error);
     };
@@ -145,10 +143,11 @@ export class Scheduler implements AsyncDisposable {
         state.bucketsLeft--;
       }
     };
-    state.running = state.job.run({ signal, listBuckets, eachBucket, report }).catch(fail);
+    state.running = record.track(() =>
+      job.run({ signal, listBuckets, eachBucket, report }).catch(fail)
+    );
     await state.running;
     state.running = undefined;
-    state.lastRun = now();
     state.failedRuns = hasFailed ? state.failedRuns + 1 : 0;
   }
 }

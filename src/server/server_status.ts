@@ -3,6 +3,7 @@
 import type { NodeStatus, Status } from "../api/admin/status.ts";
 import { VERSION } from "../base/version.ts";
 import { type Problem, reportProblems } from "../base/problem.ts";
+import type { LoopRecords } from "../base/async/run_record.ts";
 import { findUnrepairedProblems } from "../jobs/maintenance/check_state.ts";
 import type { BackgroundJobs } from "./background/background_jobs.ts";
 import type { Deployment } from "./deployments/deployment.ts";
@@ -16,6 +17,7 @@ import type { Observation } from "../jobs/alerts/alerts.ts";
 export interface StatusSources {
   readonly dataDir: string;
   readonly deployment: Deployment;
+  readonly loops: LoopRecords;
   readonly jobs: BackgroundJobs;
   /** The certificates in use. The list is empty without TLS. */
   readonly chain: readonly Validity[];
@@ -41,6 +43,7 @@ export async function readStatus(
     ...replication,
     ...(expiryMs !== undefined && { certificateExpires: new Date(expiryMs).toISOString() }),
     jobs: [...jobs.scheduler.status(), ...status.jobs ?? []],
+    loops: sources.loops.status(),
     scrub: jobs.integrity.status(),
     ...reportProblems([
       ...status.problems,

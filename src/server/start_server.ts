@@ -108,6 +108,7 @@ export async function openServer(
     dataDir: config.dataDir,
     deployment,
     jobs,
+    loops: log.loops,
     chain: readChain(),
     keyringProblem: api.keyring.findProblem?.(),
     reloadProblem: options.findReloadProblem?.(),
@@ -202,7 +203,12 @@ export async function openServer(
     timers: systemTimers,
   });
   const activity: Activity = opened.use(
-    watchActivity(measure, systemTimers, (batches) => void statistics.add(batches).catch(onFault)),
+    watchActivity(
+      measure,
+      systemTimers,
+      (batches) => void statistics.add(batches).catch(onFault),
+      log.loops,
+    ),
   );
   opened.defer(async () => {
     if (await drain(main.http, gate, LIMITS.drainMsMax, workers)) return;

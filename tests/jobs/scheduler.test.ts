@@ -55,7 +55,13 @@ Deno.test("a slow job reports its backlog, delays no other job, and stops at dis
   await quickRuns.promise;
   const [slow, quick] = scheduler.status();
   await scheduler[Symbol.asyncDispose]();
-  assertEquals(slow, { name: "slow", lastRun: null, backlog: 2, lastError: null });
+  assertEquals(slow, {
+    name: "slow",
+    lastRun: null,
+    lastSuccess: null,
+    backlog: 2,
+    lastError: null,
+  });
   assertEquals([quick?.backlog, visited], [7, ["a", "b"]]);
   assertMatch(quick?.lastRun ?? "", /^\d{4}-.*Z$/);
 });

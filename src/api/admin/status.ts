@@ -3,6 +3,7 @@
 import type { DiskStatus } from "../../base/disk/disk_status.ts";
 import type { JsonObject } from "../../base/json.ts";
 import type { ProblemReport } from "../../base/problem.ts";
+import type { RunStatus } from "../../base/async/run_record.ts";
 import type { JobStatus } from "../../jobs/scheduler.ts";
 import type { ScrubStatus } from "../../jobs/maintenance/integrity.ts";
 import type { BucketTotal } from "../../store/totals.ts";
@@ -22,6 +23,8 @@ export interface Status extends ProblemReport, Partial<Readonly<BucketTotal>> {
   readonly certificateExpires?: string;
   /** The background jobs of this server, not of its whole cluster. */
   readonly jobs?: readonly JobStatus[];
+  /** The other recurring work of this server, such as gossip. A loop appears when it first runs. */
+  readonly loops?: readonly RunStatus[];
   /** The replication targets of all buckets. Absent if there are none. */
   readonly replication?: readonly TargetReport[];
   /** The targets of `replication add --all`. Absent if there are none. */

@@ -5,6 +5,7 @@
 import { S3Error } from "../errors.ts";
 import type { Log } from "../log.ts";
 import { sleep, type Timers } from "./timers.ts";
+import type { LoopRecords } from "./run_record.ts";
 
 /**
  * Runs a task once in the background. Unexpected errors are reported, but an unreachable peer does
@@ -15,10 +16,17 @@ export type RunInBackground = (what: string, work: () => Promise<void>) => void;
 export class Background implements AsyncDisposable {
   readonly #timers: Timers;
   readonly #onFault: (what: string, error: unknown) => void;
+  readonly #loops: LoopRecords | undefined;
   readonly #stopping = new AbortController();
   readonly #running = new Set<Promise<void>>();
 
-  constructor(timers: Timers, onFault: (what: string, error: unknown) => void) {
+  /** `loops` receives the outcome of every task under its name, for `zs3 status`. */
+  constructor(
+    timers: Timers,
+    onFault: (what: string, error: unknown) => void,
+    loops?: LoopRecords,
+  ) {
+    this.#loops = loops;
     this.#timers = timers;
     this.#onFault = onFault;
   }
@@ -60,7 +68,7 @@ export class Background implements AsyncDisposable {
   /** Runs `work` and never rejects. Errors go to `onFault`, except during shutdown. */
   async attempt(what: string, work: () => Promise<void>): Promise<void> {
     try {
-      await work();
+      await (this.#loops?.track(what, work) ?? work());
     } catch (error) {
       if (!this.isStopping) this.#onFault(what, error);
     }
@@ -79,11 +87,11 @@ export class Background implements AsyncDisposable {
 }
 
 /**
- * Creates a runner for tasks that operate on a store. An S3Error is not logged, because the task
- * retries the rejected operation on its next run.
+ * Creates a runner for tasks that operate on a store. An S3Error appears only in the status,
+ * because the task retries the rejected operation on its next run.
  */
 export function storeBackground(timers: Timers, log: Log): Background {
   return new Background(timers, (_, error) => {
     if (!(error instanceof S3Error)) log.fault("-", error);
-  });
+  }, log.loops);
 }

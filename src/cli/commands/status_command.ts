@@ -3,6 +3,7 @@
 import type { NodeStatus, Status } from "../../api/admin/status.ts";
 import { count, formatBytes, formatDuration } from "../../base/quantities.ts";
 import { alignColumns, oneLine } from "../../base/one_line.ts";
+import type { RunStatus } from "../../base/async/run_record.ts";
 import type { JobStatus } from "../../jobs/scheduler.ts";
 import { describeCounts } from "../../jobs/account.ts";
 import type { PassStatus, ScrubStatus } from "../../jobs/maintenance/integrity.ts";
@@ -36,6 +37,7 @@ function statusLines(status: Partial<Status>, problems: readonly string[]): stri
     ...alignColumns(nodeRows),
     ...alignColumns(nodes?.flatMap(diskRows) ?? []),
     ...alignColumns(jobs.map(jobRow)),
+    ...loopLines(status.loops ?? []),
     ...serverTargets.map(describeServerTarget),
     ...alignColumns(replication.filter(isNotable).map(targetRow)),
     ...uncopiedLines(status.bucketsWithoutTarget ?? []),
@@ -153,11 +155,25 @@ function targetRow(target: TargetReport): string[] {
   ];
 }
 
-function jobRow({ name, lastRun, backlog, lastError }: JobStatus): string[] {
+function jobRow(job: JobStatus): string[] {
+  const { name, lastRun, backlog } = job;
   return [
     `job ${name}`,
     lastRun === null ? "no run finished yet" : `last run ${lastRun}`,
     lastRun === null && backlog === 0 ? "backlog unknown" : `${backlog} waiting`,
-    lastError === null ? "" : `last error at ${lastError.time}: ${lastError.message}`,
+    describeLastError(job),
   ];
+}
+
+/** Names the loops that have had an error. `--json` lists all of them. */
+function loopLines(loops: readonly RunStatus[]): string[] {
+  return loops.filter(({ lastError }) => lastError !== null).map((loop) =>
+    `loop ${loop.name}: ${describeLastError(loop)}`
+  );
+}
+
+function describeLastError({ lastError, lastSuccess }: RunStatus): string {
+  if (lastError === null) return "";
+  const success = lastSuccess ? ` (last success at ${lastSuccess})` : "";
+  return `last error at ${lastError.time}: ${lastError.message}${success}`;
 }

@@ -190,14 +190,11 @@ export class EventDelivery implements ReadEvents, AsyncDisposable {
     const id = `${queue.bucket}/${queue.target}`;
     if (this.#working.has(id)) return;
     this.#working.add(id);
-    this.#background.run(
-      id,
-      () =>
-        this.#drain(id, queue, report).finally(() => {
-          this.#working.delete(id);
-          this.#problems.delete(id);
-        }),
-    );
+    this.#background.run("delivering events", () =>
+      this.#drain(id, queue, report).finally(() => {
+        this.#working.delete(id);
+        this.#problems.delete(id);
+      }));
   }
 
   /**

@@ -24,6 +24,7 @@ export function nodeSettings(config: Config, log: Log) {
     goneAfterMs,
     bodyMemoryBytesMax: config.bodyMemoryBytesMax,
     encryptionKeys: config.encryptionKeys,
+    loops: log.loops,
     onFault: (what: string, cause: unknown) => logFault(log, what, cause),
   };
 }

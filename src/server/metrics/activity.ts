@@ -7,6 +7,7 @@ import type { OperatorView } from "../../api/admin/operator_endpoints.ts";
 import { RecentLog } from "../../api/admin/recent_log.ts";
 import { Background } from "../../base/async/background.ts";
 import type { Timers } from "../../base/async/timers.ts";
+import type { LoopRecords } from "../../base/async/run_record.ts";
 import { HISTORY_INTERVAL_MS, RequestHistory } from "./request_history.ts";
 import type { RequestCounts, WorkerMeasurements } from "./server_metrics.ts";
 import type { UsageBatch } from "./usage_counter.ts";
@@ -24,6 +25,7 @@ export function watchActivity(
   measure: () => Promise<readonly WorkerMeasurements[]>,
   timers: Timers,
   onUsage?: (batches: readonly UsageBatch[]) => void,
+  loops?: LoopRecords,
 ): Activity {
   const recent = new RecentLog();
   const history = new RequestHistory();
@@ -34,7 +36,7 @@ export function watchActivity(
     return threads.map(({ requests }) => requests);
   };
   // Sampling fails only when a worker fails, which is logged where the worker is restarted.
-  const background = new Background(timers, () => {});
+  const background = new Background(timers, () => {}, loops);
   background.every("sampling the request counters", HISTORY_INTERVAL_MS, async () => {
     const counts = await count();
     history.add(timers.now(), counts);

@@ -11,6 +11,7 @@ import { sleep, type Timers } from "../../../base/async/timers.ts";
 import { type DiskStatus, sumFreeBytes } from "../../../base/disk/disk_status.ts";
 import { isDiskFull } from "../../../base/disk/files.ts";
 import { S3Error } from "../../../base/errors.ts";
+import type { LoopRecords } from "../../../base/async/run_record.ts";
 import { type BlockStore, type BlockStoreStats, checkBlock } from "../block.ts";
 import { hashBatches } from "../references.ts";
 import type { Disk, DiskStore } from "./disk.ts";
@@ -18,6 +19,7 @@ import { describeDisk, mergePage, rankForWrite, storeOf } from "./disk_choice.ts
 
 export interface DiskSetOptions {
   readonly timers: Timers;
+  readonly loops?: LoopRecords | undefined;
   /** Receives the errors of background work, which is retried. */
   readonly onFault: (what: string, error: unknown) => void;
 }
@@ -40,11 +42,11 @@ export class DiskSet implements BlockStore {
   #deduplicatedAt: number | undefined;
 
   /** Takes ownership of the disks, and starts watching and draining them. */
-  constructor(disks: readonly Disk[], { timers, onFault }: DiskSetOptions) {
+  constructor(disks: readonly Disk[], { timers, onFault, loops }: DiskSetOptions) {
     this.#disks = disks.toSorted((a, b) => Number(a.isDraining) - Number(b.isDraining));
     for (const disk of disks) disk.onLoss = (hash) => this.onLoss?.(hash);
     this.#timers = timers;
-    this.#background = new Background(timers, onFault);
+    this.#background = new Background(timers, onFault, loops);
     const moveNow = this.#background.every(
       "moving blocks between disks",
       MOVE_RETRY_MS,
@@ -230,7 +232,7 @@ export class DiskSet implements BlockStore {
       for (const hash of page.filter((hash, index) => hash === page[index - 1])) {
         const [, surplus] = this.#holders(hash);
         if (surplus === undefined) continue;
-        await this.#background.attempt(`moving block ${hash}`, () => this.#move(hash, surplus));
+        await this.#background.attempt("moving a block", () => this.#move(hash, surplus));
       }
       after = page.at(-1);
       await sleep(this.#timers, 0);

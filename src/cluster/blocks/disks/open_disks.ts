@@ -19,10 +19,10 @@ import {
   writeDiskList,
   writeMarker,
 } from "./disk_list.ts";
-import { DiskSet } from "./disk_set.ts";
+import { DiskSet, type DiskSetOptions } from "./disk_set.ts";
 import { planDisks, type PlanOptions } from "./plan_disks.ts";
 
-export interface DisksOptions extends Partial<OutageLog> {
+export interface DisksOptions extends Partial<OutageLog>, Pick<DiskSetOptions, "loops"> {
   /** The directories for blocks. If this is undefined, the node keeps the disks that it has. */
   readonly blockDirs?: readonly string[] | undefined;
   readonly timers?: Timers;
@@ -57,7 +57,11 @@ export async function openDisks(options: DiskBlocksOptions & DisksOptions): Prom
   await Promise.all(Array.from(kept, (dir) => dir.probe(true)));
   await save();
   opened.move();
-  return new DiskSet([...kept], { timers: options.timers ?? systemTimers, onFault });
+  return new DiskSet([...kept], {
+    timers: options.timers ?? systemTimers,
+    onFault,
+    loops: options.loops,
+  });
 }
 
 /** Claims the new directories, and returns the disks that the node has from now on. */

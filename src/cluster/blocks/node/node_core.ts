@@ -7,6 +7,7 @@ import { sleep, type Timers } from "../../../base/async/timers.ts";
 import type { Database } from "../../../base/disk/database.ts";
 import type { Md5Thread } from "../../../base/hashes/md5_thread.ts";
 import { splitBodyMemory } from "../../../base/memory.ts";
+import type { LoopRecords } from "../../../base/async/run_record.ts";
 import { type MasterKey, MasterKeys } from "../../../store/encryption/master_keys.ts";
 import type { KeyIndex } from "../../../store/key_index.ts";
 import { Store } from "../../../store/store.ts";
@@ -46,6 +47,7 @@ export interface NodeOptions {
   readonly onDamaged?: BlockBlobsOptions["onDamaged"];
   /** Receives the errors of background work, which is retried. */
   readonly onFault: (what: string, error: unknown) => void;
+  readonly loops?: LoopRecords | undefined;
 }
 
 type NodeCoreOptions =
@@ -101,9 +103,13 @@ export class NodeCore {
   readonly run: RunInBackground = (what, work) =>
     this.background.run(what, () => work().catch(ignoreUnavailable));
 
-  /** Repeats work, with the error handling of `run`. */
+  /** Repeats work, with the error handling of `run`. The status shows every kind of error. */
   readonly every: Background["every"] = (what, intervalMs, work) =>
-    this.background.every(what, intervalMs, () => work().catch(ignoreUnavailable));
+    this.background.every(
+      what,
+      intervalMs,
+      () => (this.#options.loops?.track(what, work) ?? work()).catch(ignoreUnavailable),
+    );
 
   /** Returns the store over `index`, and the subscriptions to changes made through any node. */
   createStore<Index extends KeyIndex<BlockBlob>>(
@@ -128,18 +134,10 @@ export class NodeCore {
   /** Starts the upkeep, and returns a function that triggers its next round immediately. */
   startUpkeep(isReady: () => boolean): () => void {
     const { upkeep, exchange, background: { signal } } = this;
-    const { blocks, references, timers } = this.#options;
+    const { blocks, references } = this.#options;
     const whenReady = (work: () => Promise<void>) => () => isReady() ? work() : Promise.resolve();
     const roundMs = Math.min(this.upkeepIntervalMs, REPAIR_DELAY_MS);
-    this.run("saving the ledger", async () => {
-      while (!signal.aborted) {
-        await sleep(timers, roundMs, signal);
-        await this.background.attempt(
-          "saving the ledger",
-          () => Promise.resolve(this.#ledger.flush()),
-        );
-      }
-    });
+    this.every("saving the ledger", roundMs, () => Promise.resolve(this.#ledger.flush()));
     this.every("repairing blocks", REPAIR_DELAY_MS, whenReady(() => upkeep.repair()));
     const recheck = () =>
       exchange.lost.recheck(references, (hash) => exchange.fetch({ hash }), signal);

@@ -10,6 +10,7 @@
  */
 
 import { sleep } from "../../../base/async/timers.ts";
+import { RunRecord } from "../../../base/async/run_record.ts";
 import type { JobStatus } from "../../../jobs/scheduler.ts";
 import type { MemberKey } from "../../members/member.ts";
 import { visitBlocks, type VisitOptions } from "./block_visit.ts";
@@ -32,8 +33,6 @@ interface Scan {
   readonly after: string;
 }
 
-type LastRun = { -readonly [Field in "lastRun" | "lastError"]: JobStatus[Field] };
-
 export class Upkeep {
   readonly #options: UpkeepOptions;
   readonly #queue: RepairQueue;
@@ -46,11 +45,13 @@ export class Upkeep {
   #routineScanMs = Infinity;
   /** The number of calls of `requestUpdate`, and how many of them have been served. */
   readonly #updates = { requested: 0, served: 0 };
-  readonly #lastScan: LastRun = { lastRun: null, lastError: null };
-  readonly #lastRepair: LastRun = { lastRun: null, lastError: null };
+  readonly #scans: RunRecord;
+  readonly #repairs: RunRecord;
 
   constructor(options: UpkeepOptions) {
     this.#options = options;
+    this.#scans = new RunRecord("block scan", options.timers);
+    this.#repairs = new RunRecord("block repair", options.timers);
     this.#queue = new RepairQueue(options);
   }
 
@@ -81,8 +82,8 @@ export class Upkeep {
 
   jobs(): JobStatus[] {
     return [
-      { name: "block scan", ...this.#lastScan, backlog: this.waiting },
-      { name: "block repair", ...this.#lastRepair, backlog: this.missing },
+      { ...this.#scans.status(), backlog: this.waiting },
+      { ...this.#repairs.status(), backlog: this.missing },
     ];
   }
 
@@ -116,13 +117,13 @@ export class Upkeep {
 
   /** Makes the visits that are due. Throws ServiceUnavailable when the index is unavailable. */
   round(): Promise<void> {
-    return this.#record(this.#lastScan, this.#round());
+    return this.#scans.track(() => this.#round());
   }
 
   /** Creates the queued copies. */
   repair(): Promise<void> {
-    const onError = (error: unknown) => this.#recordError(this.#lastRepair, error);
-    return this.#record(this.#lastRepair, this.#queue.repair(onError));
+    const onError = (error: unknown) => this.#repairs.noteError(error);
+    return this.#repairs.track(() => this.#queue.repair(onError));
   }
 
   /** A value that changes whenever the result of earlier scans becomes invalid. */
@@ -220,21 +221,5 @@ export class Upkeep {
     this.#options.counters.add("blocks_visited", hashes.length);
     const state = { queue: this.#queue, unreachable: this.#unreachable };
     await visitBlocks({ ...this.#options, ...state }, hashes);
-  }
-
-  async #record(last: LastRun, run: Promise<void>): Promise<void> {
-    try {
-      await run;
-    } catch (error) {
-      this.#recordError(last, error);
-      throw error;
-    } finally {
-      last.lastRun = new Date(this.#options.timers.now()).toISOString();
-    }
-  }
-
-  #recordError(last: LastRun, error: unknown): void {
-    const time = new Date(this.#options.timers.now()).toISOString();
-    last.lastError = { time, message: String(error) };
   }
 }

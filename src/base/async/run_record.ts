@@ -1,0 +1,80 @@
+/** Records the outcomes of recurring background work for `zs3 status`. */
+
+import { S3Error } from "../errors.ts";
+import type { Clock } from "./clock.ts";
+
+/** Times are in ISO 8601. */
+export interface RunStatus {
+  readonly name: string;
+  /** The end of the latest run, successful or not. */
+  readonly lastRun: string | null;
+  /** The end of the latest run without an error. */
+  readonly lastSuccess: string | null;
+  /** The latest error since the server started. Later successful runs do not clear it. */
+  readonly lastError: { readonly time: string; readonly message: string } | null;
+}
+
+export class RunRecord {
+  readonly #name: string;
+  readonly #clock: Clock;
+  #runMs: number | undefined;
+  #successMs: number | undefined;
+  #lastError: RunStatus["lastError"] = null;
+  #errors = 0;
+
+  constructor(name: string, clock: Clock) {
+    this.#name = name;
+    this.#clock = clock;
+  }
+
+  /** Runs `work`, and rethrows its error. A run during which an error was noted is no success. */
+  async track(work: () => Promise<void>): Promise<void> {
+    const errors = this.#errors;
+    try {
+      await work();
+    } catch (error) {
+      this.noteError(error);
+      throw error;
+    } finally {
+      this.#runMs = this.#clock.now();
+      if (this.#errors === errors) this.#successMs = this.#runMs;
+    }
+  }
+
+  /** Records an error that does not end the run. It must contain no secret. */
+  noteError(error: unknown, prefix = ""): void {
+    const reason = error instanceof S3Error ? error.message || error.code : String(error);
+    this.#errors++;
+    this.#lastError = { time: new Date(this.#clock.now()).toISOString(), message: prefix + reason };
+  }
+
+  status(): RunStatus {
+    const timeOf = (ms: number | undefined) => ms === undefined ? null : new Date(ms).toISOString();
+    return {
+      name: this.#name,
+      lastRun: timeOf(this.#runMs),
+      lastSuccess: timeOf(this.#successMs),
+      lastError: this.#lastError,
+    };
+  }
+}
+
+/** The records of a server's loops. Names come from a fixed set, because none is ever removed. */
+export class LoopRecords {
+  readonly #clock: Clock;
+  readonly #records = new Map<string, RunRecord>();
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  track(name: string, work: () => Promise<void>): Promise<void> {
+    const record = this.#records.get(name) ?? new RunRecord(name, this.#clock);
+    this.#records.set(name, record);
+    return record.track(work);
+  }
+
+  status(): RunStatus[] {
+    return Array.from(this.#records.values(), (record) => record.status());
+  }
+}
