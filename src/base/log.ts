@@ -73,7 +73,7 @@ export interface RequestRecord {
 
 export interface Log {
   /** The outcomes of the background loops, if this log belongs to a server. */
-  readonly loops?: LoopRecords;
+  readonly loops?: LoopRecords | undefined;
   request(record: RequestRecord): void;
   /**
    * Logs one line about a completed operator action, such as a reload. It must contain no secrets.

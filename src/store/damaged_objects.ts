@@ -8,6 +8,7 @@ import { hash } from "node:crypto";
 import { diskFiles, type Files, isMissing, isUnreadable } from "../base/disk/files.ts";
 import { S3Error } from "../base/errors.ts";
 import { LIMITS } from "../base/limits.ts";
+import { replaceFileUnsynced } from "../base/disk/replace_file.ts";
 import type { ObjectInfo } from "./object_store.ts";
 
 export const DAMAGED_OBJECTS_NAMED_MAX = 10; // entries among the problems that `zs3 status` prints
@@ -49,14 +50,14 @@ export interface DamagedObjectsOptions {
   /** On a worker, the `memory` of the main thread's instance. */
   readonly memory?: SharedArrayBuffer;
   /** The operations that create marker files. */
-  readonly files?: Pick<Files, "create">;
+  readonly files?: Files;
 }
 
 export class DamagedObjects {
   /** The buffer to pass to workers. */
   readonly memory: SharedArrayBuffer;
   readonly #folder: string;
-  readonly #files: Pick<Files, "create">;
+  readonly #files: Files;
   readonly #shared: Int32Array;
   readonly #entries = new Map<string, DamagedObject>();
   /** The ids of the entries that exist only in this thread's memory. */
@@ -160,15 +161,7 @@ export class DamagedObjects {
   }
 
   #save(id: string, entry: DamagedObject): void {
-    const temp = `${this.#folder}/${crypto.randomUUID()}.new`;
-    try {
-      using file = this.#files.create(temp);
-      file.writeSync(new TextEncoder().encode(`${JSON.stringify(entry)}\n`));
-      file.close();
-      diskFiles.rename(temp, this.#pathOf(id));
-    } finally {
-      diskFiles.remove(temp);
-    }
+    replaceFileUnsynced(this.#files, this.#pathOf(id), `${JSON.stringify(entry)}\n`);
   }
 
   #pathOf(id: string): string {

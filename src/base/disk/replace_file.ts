@@ -20,3 +20,20 @@ export async function replaceFile(
   files.rename(temp, path);
   await files.sync(dirname(path));
 }
+
+/**
+ * Replaces the file without waiting for the disk, for state that a power failure may damage. Several
+ * threads may replace the same file.
+ */
+export function replaceFileUnsynced(files: Files, path: string, text: string): void {
+  const temp = `${dirname(path)}/${crypto.randomUUID()}.new`;
+  try {
+    {
+      using file = files.create(temp);
+      file.writeSync(new TextEncoder().encode(text));
+    }
+    files.rename(temp, path);
+  } finally {
+    files.remove(temp);
+  }
+}

@@ -5,6 +5,8 @@
 
 import { count } from "../../base/quantities.ts";
 import type { Problem } from "../../base/problem.ts";
+import { diskFiles } from "../../base/disk/files.ts";
+import { replaceFileUnsynced } from "../../base/disk/replace_file.ts";
 import type { AccountReport } from "../account.ts";
 import type { CheckPoint, CheckProblem } from "./check.ts";
 
@@ -81,16 +83,10 @@ export class CheckStateFile<State extends Pick<CheckState, "format"> = CheckStat
 
   /** Replaces the saved state atomically. */
   save(state: State): void {
-    const temp = `${this.#path}.new`;
-    Deno.writeTextFileSync(temp, JSON.stringify(state));
-    Deno.renameSync(temp, this.#path);
+    replaceFileUnsynced(diskFiles, this.#path, JSON.stringify(state));
   }
 
   remove(): void {
-    try {
-      Deno.removeSync(this.#path);
-    } catch (error) {
-      if (!(error instanceof Deno.errors.NotFound)) throw error;
-    }
+    diskFiles.remove(this.#path);
   }
 }

@@ -43,8 +43,9 @@ function isRoutine({ operation, status }: RequestRecord): boolean {
 }
 
 /** Returns callbacks that write a store's faults and recoveries to the log. */
-export function outageLog(log: Log): OutageLog {
+export function outageLog(log: Log): OutageLog & Pick<Log, "loops"> {
   return {
+    loops: log.loops,
     onFault: (what, cause) =>
       log.fault("-", cause === undefined ? what : new Error(what, { cause })),
     onRecovery: (what) => log.notice(what),

@@ -2,6 +2,7 @@
 
 import { diskFiles } from "../../../base/disk/files.ts";
 import { StartError } from "../../../base/start_error.ts";
+import { replaceFile } from "../../../base/disk/replace_file.ts";
 import { orMissing } from "../../../jobs/minio_drives/layout.ts";
 
 export const STATE_FILE = ".minio-import";
@@ -30,11 +31,7 @@ export async function findState(folder: string): Promise<VolumeState | undefined
 
 /** Replaces the record atomically and durably. */
 export async function saveState(folder: string, { phase, minioStart }: VolumeState): Promise<void> {
-  const temp = `${folder}/${STATE_FILE}.new`;
-  await Deno.writeTextFile(temp, `${phase} ${minioStart ?? ""}\n`);
-  await diskFiles.sync(temp);
-  await Deno.rename(temp, `${folder}/${STATE_FILE}`);
-  await diskFiles.sync(folder);
+  await replaceFile(diskFiles, `${folder}/${STATE_FILE}`, `${phase} ${minioStart ?? ""}\n`);
 }
 
 /**

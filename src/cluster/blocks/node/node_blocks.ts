@@ -10,6 +10,7 @@ import { LEDGER_BYTES_PER_BLOCK } from "../ledger/ledger.ts";
 import { DiskReserve } from "../../../base/disk/disk_reserve.ts";
 import { diskFiles } from "../../../base/disk/files.ts";
 import type { Durability } from "../../../base/disk/group_commit.ts";
+import { replaceFile } from "../../../base/disk/replace_file.ts";
 
 export interface NodeBlocksOptions extends DisksOptions {
   /** The absolute path of an existing directory. */
@@ -65,13 +66,5 @@ async function requireDatabase(dataDir: string, databaseId: string): Promise<voi
       `the data directory ${dataDir} has blocks of another database than the one in --index: use the original database, or an empty --data-dir`,
     );
   }
-  const temp = `${dataDir}/.tmp/database_id`;
-  diskFiles.remove(temp);
-  {
-    using file = diskFiles.create(temp);
-    file.writeSync(new TextEncoder().encode(`${databaseId}\n`));
-    await file.sync();
-  }
-  diskFiles.rename(temp, path);
-  await diskFiles.sync(`${dataDir}/.index`);
+  await replaceFile(diskFiles, path, `${databaseId}\n`);
 }
