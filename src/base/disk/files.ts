@@ -18,6 +18,8 @@ export interface FileStat {
   readonly size: number;
   /** Whole milliseconds since the epoch, rounded down. */
   readonly mtimeMs: number;
+  /** The time of the last change to the content or the attributes, which programs cannot set. */
+  readonly ctimeMs?: number;
   /**
    * The device and inode, which together distinguish an entry from a replacement with the same
    * name. The inode may be unknown, or rounded (see `identityOf`).
@@ -411,8 +413,9 @@ export function errorCodeOf(error: unknown): unknown {
 }
 
 function toStat(info: Deno.FileInfo): FileStat {
-  const { size, mtime, dev, ino } = info;
-  return { kind: kindOf(info), size, mtimeMs: Math.floor(mtime?.getTime() ?? 0), dev, ino };
+  const { size, mtime, ctime, dev, ino } = info;
+  const mtimeMs = Math.floor(mtime?.getTime() ?? 0);
+  return { kind: kindOf(info), size, mtimeMs, ctimeMs: ctime?.getTime() ?? 0, dev, ino };
 }
 
 function kindOf(
