@@ -43,9 +43,9 @@ async function main(args: readonly string[]): Promise<number> {
   }
 }
 
-function mayCreateDataDir({ command, operands, cluster }: Config): boolean {
-  const isImport = command === "import" || (command === "replication" && operands[0] === "restore");
-  return command === "serve" || (isImport && cluster?.index === undefined);
+/** An import or a restore into a PostgreSQL cluster uses the directories of the running nodes. */
+function mayCreateDataDir({ command, dataDirUse, cluster }: Config): boolean {
+  return dataDirUse === "creates" && (command === "serve" || cluster?.index === undefined);
 }
 
 async function applyRunAs(loaded: Loaded): Promise<Loaded> {

@@ -1,9 +1,16 @@
-import { assert, assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
-import { describeSettings, SETTINGS_PAGE } from "../../scripts/settings_page.ts";
+import {
+  assert,
+  assertEquals,
+  assertRejects,
+  assertStringIncludes,
+  assertThrows,
+} from "@std/assert";
+import { describePages } from "../../scripts/settings_page.ts";
 import { renderHelp } from "../../src/cli/commands/help_command.ts";
-import { COMMANDS } from "../../src/server/config/arguments.ts";
+import { COMMANDS, parseArguments } from "../../src/server/config/arguments.ts";
 import { parseConfig } from "../../src/server/config/config.ts";
-import { COMMAND_HELP } from "../../src/server/config/help.ts";
+import { COMMAND_TABLE, flagsOf, SETTINGS } from "../../src/server/config/commands.ts";
+import { FLAG_NAMES, isSetting } from "../../src/server/config/flags/flags.ts";
 import { UsageError } from "../../src/server/config/usage_error.ts";
 
 const MANUAL = new URL("../../src/manual/", import.meta.url);
@@ -25,7 +32,7 @@ Deno.test("zs3 COMMAND --help shows only that command's flags", async () => {
 
 Deno.test("every command has an example that parses, and help that fits 100 columns", async () => {
   for (const command of COMMANDS) {
-    const { example } = COMMAND_HELP[command];
+    const { example } = COMMAND_TABLE[command];
     const environment = { ZS3_REMOTE_ACCESS_KEY: "access", ZS3_REMOTE_SECRET_KEY: "secret" };
     assertEquals(parseConfig(example.split(" ").slice(1), environment).command, command);
     const text = await help(command, "--help");
@@ -55,13 +62,60 @@ Deno.test("zs3 help accepts other spellings and commands, and suggests a topic",
   await assertRejects(() => help("help", "../../README"), UsageError, "unknown topic");
 });
 
-Deno.test("src/manual/settings.md matches the flag table", () => {
-  const words = (text: string) => text.trim().split(/\s+/);
+for (const [name, page] of Object.entries(describePages())) {
+  Deno.test(`src/manual/${name} matches the tables of flags and commands`, () => {
+    const words = (text: string) => text.trim().split(/\s+/);
+    assertEquals(
+      words(Deno.readTextFileSync(new URL(name, MANUAL))),
+      words(page),
+      "run: deno run -A scripts/settings_page.ts",
+    );
+  });
+}
+
+Deno.test("zs3 --help shows every command and ten flags in at most 60 lines", async () => {
+  const text = await help("--help");
+  assert(text.split("\n").length <= 60, text);
+  assertEquals(flagsIn(text).length, 10);
+  for (const command of COMMANDS) assertStringIncludes(text, `\n  ${command} `);
   assertEquals(
-    words(Deno.readTextFileSync(SETTINGS_PAGE)),
-    words(describeSettings()),
-    "run: deno run -A scripts/settings_page.ts",
+    flagsIn(await help("serve", "--help")).sort(),
+    [...SETTINGS, "help", "version"].sort(),
   );
+});
+
+Deno.test("zs3 replication --help shows the flags of a restore into a cluster", async () => {
+  const flags = flagsIn(await help("replication", "--help"));
+  for (const name of ["distributed", "index", "cluster-secret"]) assert(flags.includes(name), name);
+});
+
+Deno.test("every action accepts its own options and refuses all others", () => {
+  const options = FLAG_NAMES
+    .filter((name) => !isSetting(name) && !["help", "version", "force", "all"].includes(name));
+  const unused = new Set(options);
+  for (const command of COMMANDS.filter((command) => command !== "help")) {
+    const spec = COMMAND_TABLE[command];
+    for (const action of spec.actions) {
+      const words = [command, ...action.usage.split(" ").filter((word) => /^[^=]+$/.test(word))];
+      for (const name of options) {
+        const parse = () => parseArguments([...words, `--${name}=1`]);
+        if (flagsOf(spec, action).includes(name)) {
+          assertEquals(parse().action, action);
+          unused.delete(name);
+        } else assertThrows(parse, UsageError, `--${name} is a flag of `);
+      }
+    }
+  }
+  assertEquals([...unused], []);
+});
+
+Deno.test("commands that open no cluster work in a shell that has a node's secret", () => {
+  const environment = { ZS3_CLUSTER_SECRET: "longsecret" };
+  for (const line of ["version", "alert test", "rm-minio", "status", "replication list", "check"]) {
+    assertEquals(parseConfig(line.split(" "), environment).cluster, undefined, line);
+  }
+  assertEquals(parseConfig(["version"], { ZS3_PORT: "x" }).command, "version");
+  assertThrows(() => parseConfig([], environment), UsageError, "needs --distributed");
 });
 
 Deno.test("client commands describe --host and --port as the server to contact", async () => {

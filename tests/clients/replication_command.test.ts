@@ -289,12 +289,12 @@ Deno.test("wrong usage is refused without quoting a secret", () => {
     ["replication add photos --to=/mnt/copy --deletions=false", "always copies deletions"],
     [
       "replication restore photos --from=https://backup.test/b --prefix=a",
-      "--prefix is not a flag",
+      "--prefix is a flag of replication add BUCKET, not of replication restore BUCKET",
     ],
     ["replication verify", "usage: zs3 replication"],
     ["import --from=https://key:hunter22@backup.test", "without credentials"],
     ["backup --to=https://backup.test/b", "zs3 replication"],
-    ["--deletions", "--deletions is not a flag of serve"],
+    ["--deletions", "--deletions is a flag of replication, not of serve"],
   ];
   for (const [line, expected, environment = credentials] of cases) {
     const { message } = assertThrows(() => parseConfig(line.split(" "), environment), UsageError);

@@ -305,7 +305,7 @@ Deno.test("the options of --all are refused where they have no effect", () => {
     ["remove --all --detached", "--detached is a flag of"],
     ["verify --all --take-over", "--take-over is a flag of"],
     ["add --all --exclude=A_B --to=https://example.com/b", "needs bucket names"],
-    ["add --all --prefix=a --to=https://example.com/b", "cannot have a --prefix"],
+    ["add --all --prefix=a --to=https://example.com/b", "not of replication add --all"],
     ["restore --all --before=yesterday --from=https://example.com/b", "needs a time"],
   ];
   const environment = { ZS3_REMOTE_ACCESS_KEY: "a", ZS3_REMOTE_SECRET_KEY: "b" };

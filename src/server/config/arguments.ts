@@ -3,37 +3,23 @@
  */
 
 import { parseArgs } from "@std/cli/parse-args";
-import { FLAG_NAMES, type FlagName, flagOf, isSwitch, REMOVED_FLAG_NAMES } from "./flags/flags.ts";
+import { type Action, COMMAND_TABLE, flagsOf } from "./commands.ts";
+import {
+  FLAG_NAMES,
+  type FlagName,
+  flagOf,
+  isSetting,
+  isSwitch,
+  REMOVED_FLAG_NAMES,
+} from "./flags/flags.ts";
 import { findNearest } from "./nearest.ts";
 import { UsageError } from "./usage_error.ts";
 import { Settings } from "./settings.ts";
 import type { Environment } from "./flags/flag.ts";
 import { type MinioOptions, takeMinioFlags, translateMinioCommand } from "./minio/command.ts";
 
-export const COMMANDS = [
-  "serve",
-  "check",
-  "backup",
-  "index",
-  "import",
-  "rm-minio",
-  "config",
-  "doctor",
-  "status",
-  "health",
-  "alert",
-  "scrub",
-  "nodes",
-  "user",
-  "key",
-  "policy",
-  "cache",
-  "share",
-  "replication",
-  "help",
-  "version",
-] as const;
-export type Command = typeof COMMANDS[number];
+export type Command = keyof typeof COMMAND_TABLE;
+export const COMMANDS = Object.keys(COMMAND_TABLE) as readonly Command[];
 
 export type HelpRequest =
   /** `zs3 help` and `zs3 help TOPIC`. */
@@ -45,8 +31,9 @@ export type HelpRequest =
 
 export interface Arguments {
   readonly command: Command;
-  /** The action and its arguments, for example "remove" and an address. */
-  readonly operands?: readonly string[];
+  readonly action: Action;
+  /** The words after the command, for example "remove" and an address. */
+  readonly operands: readonly string[];
   /** The raw value of each given flag. A switch without a value has "true". */
   readonly flags: ReadonlyMap<FlagName, string>;
   readonly help?: HelpRequest;
@@ -54,12 +41,34 @@ export interface Arguments {
   readonly minio?: MinioOptions;
 }
 
+/** The options that every command accepts. Scripts pass --force even where nothing objects. */
+const UNIVERSAL_FLAGS: readonly FlagName[] = ["help", "version", "force"];
+
 /**
  * Parses `--flag value`, `--flag=value`, `-f` and at most one command, in any order. Throws
- * UsageError for an unknown or repeated flag, or a missing value.
+ * UsageError for an unknown, repeated or misplaced flag, a missing value, or wrong operands.
  */
 export function parseArguments(given: readonly string[], environment: Environment = {}): Arguments {
   const { words, minioFlags } = takeMinioFlags(given);
+  const { flags, positional: [word, ...operands] } = splitWords(words);
+  const switches = new Settings(flags, {});
+  if (switches.value("help")) {
+    if (word === "server") return askForHelp({ kind: "minio" });
+    return askForHelp({ kind: "flags", command: word ? parseCommand(word) : undefined });
+  }
+  if (word === "help" && operands.length <= 1) {
+    return askForHelp({ kind: "manual", topic: operands[0] });
+  }
+  if (switches.value("version")) return selectAction("version", [], new Map());
+  if (switches.value("all") === false) flags.delete("all");
+  if (word !== "server") return selectAction(parseCommand(word ?? "serve"), operands, flags);
+  const translated = translateMinioCommand(operands, flags, minioFlags, environment);
+  return { ...selectAction("serve", [], translated.flags), ...translated };
+}
+
+function splitWords(
+  words: readonly string[],
+): { flags: Map<FlagName, string>; positional: readonly string[] } {
   const names = [...FLAG_NAMES, ...REMOVED_FLAG_NAMES];
   // A switch with a value is parsed as a string, because parseArgs treats "0" and "no" as true.
   const isBare = (name: FlagName) =>
@@ -82,92 +91,61 @@ export function parseArguments(given: readonly string[], environment: Environmen
     if (others.length > 0) throw new UsageError(`--${name} is given twice`);
     flags.set(name, text);
   }
-  const [command, ...rest] = parsed._ as readonly string[];
-  if (command === "help" && rest.length <= 1 && !flags.has("help")) {
-    return { command, flags, help: { kind: "manual", topic: rest[0] } };
-  }
-  if (new Settings(flags, {}).value("help")) {
-    if (command === "server") return { command: "help", flags, help: { kind: "minio" } };
-    const named = command && parseCommand(command);
-    return { command: "help", flags, help: { kind: "flags", command: named || undefined } };
-  }
-  if (command === "server") {
-    return { command: "serve", ...translateMinioCommand(rest, flags, minioFlags, environment) };
-  }
-  if (command === "health" && rest.length <= 1) return { command, operands: rest, flags };
-  if (command === "alert") {
-    if (rest.join(" ") === "test") return { command, operands: rest, flags };
-    throw new UsageError("usage: zs3 alert test");
-  }
-  if (command === "nodes") {
-    const [action, operand, ...others] = rest;
-    const isKnown = action === "remove" || action === "safe-to-stop";
-    if (isKnown && operand !== undefined && others.length === 0) {
-      return { command, operands: rest, flags };
-    }
+  return { flags, positional: parsed._ as readonly string[] };
+}
+
+function askForHelp(help: HelpRequest): Arguments {
+  return { ...selectAction("help", [], new Map()), help };
+}
+
+/** Finds the action in the command table. A command that has `list` defaults to that action. */
+function selectAction(
+  command: Command,
+  given: readonly string[],
+  flags: Arguments["flags"],
+): Arguments {
+  const actions: readonly Action[] = COMMAND_TABLE[command].actions;
+  const usages = actions.map(({ usage }) => usage);
+  const isList = given.length === 0 && usages.some((usage) => usage.startsWith("list"));
+  const operands = isList ? ["list"] : given;
+  const isAll = flags.has("all") && flagsOf(COMMAND_TABLE[command]).includes("all");
+  const action = actions.find(({ usage }) => matches(usage, operands, isAll));
+  if (action === undefined) {
     throw new UsageError(
-      "usage: zs3 nodes remove|safe-to-stop ADDRESS (`zs3 status` lists the nodes)",
+      usages.includes("")
+        ? `unexpected argument ${JSON.stringify(operands[0])} after ${command}`
+        : `usage: zs3 ${command} ${usages.join(" | ")}`,
     );
   }
-  if (command === "share") {
-    if (rest.length === 1) return { command, operands: rest, flags };
-    throw new UsageError("usage: zs3 share BUCKET/KEY");
-  }
-  if (hasActions(command)) {
-    const isAll = command === "replication" && new Settings(flags, {}).value("all") === true;
-    return { command, operands: requireAction(command, rest, isAll), flags };
-  }
-  const known = command === undefined ? "serve" : parseCommand(command);
-  if (rest.length > 0) {
-    throw new UsageError(`unexpected argument ${JSON.stringify(rest[0])} after ${command}`);
-  }
-  return { command: known, flags };
+  for (const name of flags.keys()) refuseMisplaced(name, command, action);
+  return { command, action, operands, flags };
 }
 
-/** The actions of the commands that have several, each with its operands. */
-export const ACTIONS = {
-  user: ["list", "add NAME", "remove NAME"],
-  key: [
-    "list USER",
-    "add USER",
-    "add USER KEY",
-    "add USER KEY SECRET",
-    "disable USER KEY",
-    "enable USER KEY",
-    "remove USER KEY",
-  ],
-  policy: [
-    ...["list", "show NAME", "put NAME FILE", "remove NAME"],
-    ...["attach NAME USER", "detach NAME USER"],
-  ],
-  cache: ["create NAME", "list", "stats [NAME]", "clear NAME", "remove NAME"],
-  replication: [
-    ...["add BUCKET", "add --all", "list [BUCKET]", "status [BUCKET]"],
-    ...["verify BUCKET", "verify --all", "restore BUCKET", "restore --all"],
-    ...["remove BUCKET", "remove --all"],
-  ],
-} as const;
-
-function hasActions(command: string | undefined): command is keyof typeof ACTIONS {
-  return command !== undefined && Object.hasOwn(ACTIONS, command);
+function matches(usage: string, operands: readonly string[], isAll: boolean): boolean {
+  const words = usage.split(" ");
+  const expected = words.filter((word) => word !== "" && !word.startsWith("--"));
+  if (isAll !== words.includes("--all") || operands.length > expected.length) return false;
+  return expected.every((word, index) => {
+    const isLiteral = word === word.toLowerCase();
+    return isLiteral ? operands[index] === word : index < operands.length || word.startsWith("[");
+  });
 }
 
-function requireAction(
-  command: keyof typeof ACTIONS,
-  words: readonly string[],
-  isAll: boolean,
-): readonly string[] {
-  if (words.length === 0 && command !== "key") return ["list"];
-  const matches = (usage: string) => {
-    const [action, ...names] = usage.split(" ");
-    if (isAll || names[0] === "--all") return isAll && usage === `${words.join(" ")} --all`;
-    const required = names.filter((name) => !name.startsWith("["));
-    return action === words[0] && [names.length, required.length].includes(words.length - 1);
-  };
-  if (ACTIONS[command].some(matches)) return words;
-  throw new UsageError(
-    `usage: zs3 ${command} ${ACTIONS[command].join(" | ")}`,
-  );
+/**
+ * Throws UsageError for an option of another command or action. Every command accepts all settings,
+ * so that a script can pass it the server's flags.
+ */
+function refuseMisplaced(name: FlagName, command: Command, action: Action): void {
+  const spec = COMMAND_TABLE[command];
+  const accepts = (each: Action): boolean => flagsOf(spec, each).includes(name);
+  if (isSetting(name) || UNIVERSAL_FLAGS.includes(name) || accepts(action)) return;
+  const nameOf = ({ usage }: Action): string =>
+    `${command} ${usage}`.replace(/--\S+=.*/, "").trim();
+  const owners = spec.actions.some(accepts)
+    ? spec.actions.filter(accepts).map(nameOf)
+    : COMMANDS.filter((other) => flagsOf(COMMAND_TABLE[other]).includes(name));
+  const list = new Intl.ListFormat("en").format(owners);
+  throw new UsageError(`--${name} is a flag of ${list}, not of ${nameOf(action)}`);
 }
 
 function parseCommand(word: string): Command {

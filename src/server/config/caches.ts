@@ -1,13 +1,10 @@
-/** Parses the size and the expiry of a cache, and the flags of `zs3 cache` and `zs3 share`. */
+/** Parses the size and the expiry of a cache, and the flags of `zs3 cache`. */
 
 import type { CacheLimits, CacheRequest } from "../../api/admin/caches/cache_types.ts";
-import { DAY_MS } from "../../base/quantities.ts";
 import type { Command } from "./arguments.ts";
 import { parseBytes, parseDurationMs } from "./flags/values.ts";
 import type { Settings } from "./settings.ts";
 import { UsageError, ValueError } from "./usage_error.ts";
-
-const CREATE_FLAGS = ["size", "unused", "rotate"] as const;
 
 /** Throws a ValueError that names the field. */
 export function parseCacheLimits(
@@ -28,17 +25,13 @@ export function parseCacheLimits(
   };
 }
 
-/** Returns the request of `zs3 cache create`. Throws UsageError if its flags are misplaced. */
+/** Returns the request of `zs3 cache create`. Throws UsageError for invalid limits. */
 export function parseCacheRequest(
   command: Command,
   [action, name = ""]: readonly string[],
   settings: Settings,
 ): CacheRequest | undefined {
-  if (command !== "cache" || action !== "create") {
-    const flag = CREATE_FLAGS.find((flag) => settings.findOrigin(flag) !== undefined);
-    if (flag === undefined) return undefined;
-    throw new UsageError(`--${flag} is a flag of cache create`);
-  }
+  if (command !== "cache" || action !== "create") return undefined;
   const limits = { size: settings.value("size"), unused: settings.value("unused") };
   try {
     parseCacheLimits(limits, "--");
@@ -46,11 +39,4 @@ export function parseCacheRequest(
     throw error instanceof ValueError ? new UsageError(error.message) : error;
   }
   return { name, ...limits, rotates: settings.value("rotate"), converts: settings.value("force") };
-}
-
-/** Returns the lifetime of a shared link. Throws UsageError. */
-export function parseLinkLifetimeMs(command: Command, settings: Settings): number {
-  const ms = settings.value("expires");
-  if (ms !== undefined && command !== "share") throw new UsageError("--expires is a flag of share");
-  return ms ?? DAY_MS;
 }

@@ -1,7 +1,5 @@
 /** Parses the settings of `zs3 check`. */
 
-import type { Command } from "./arguments.ts";
-import type { FlagName } from "./flags/flags.ts";
 import type { Settings } from "./settings.ts";
 import { UsageError } from "./usage_error.ts";
 
@@ -21,38 +19,10 @@ export interface CheckConfig {
   readonly isJson: boolean;
 }
 
-const CHECK_FLAGS: readonly FlagName[] = [
-  "repair",
-  "accept-damaged",
-  "check-rate",
-  "check-state",
-  "restart",
-  "report",
-  "json",
-];
-
-/** The other commands that accept `--json`. */
-const JSON_COMMANDS: readonly Command[] = [
-  "status",
-  "user",
-  "key",
-  "policy",
-  "cache",
-  "share",
-  "replication",
-  "import",
-  "backup",
-];
-
 const MB = 1_000_000;
 
-/** Throws UsageError for an invalid value, or if a flag of `check` is given to another command. */
-export function parseCheck(command: Command, settings: Settings): CheckConfig {
-  for (const name of command === "check" ? [] : CHECK_FLAGS) {
-    if (settings.findOrigin(name) === undefined) continue;
-    if (name === "json" && JSON_COMMANDS.includes(command)) continue;
-    throw new UsageError(`--${name} is a flag of check, not of ${command}`);
-  }
+/** Throws UsageError for an invalid value. */
+export function parseCheck(settings: Settings): CheckConfig {
   const isRepair = settings.value("repair") ?? false;
   const acceptsDamaged = settings.value("accept-damaged") ?? false;
   if (acceptsDamaged && !isRepair) throw new UsageError("--accept-damaged needs --repair");

@@ -6,8 +6,10 @@
 import { DEFAULT_KEY_PAIR, type KeyPair } from "../../api/auth/keyring.ts";
 import { type Command, type HelpRequest, parseArguments } from "./arguments.ts";
 import type { CacheRequest } from "../../api/admin/caches/cache_types.ts";
-import { parseCacheRequest, parseLinkLifetimeMs } from "./caches.ts";
+import { parseCacheRequest } from "./caches.ts";
 import { type CheckConfig, parseCheck } from "./check.ts";
+import { type Action, COMMAND_TABLE, flagsOf } from "./commands.ts";
+import { DAY_MS } from "../../base/quantities.ts";
 import type { ConfigFile } from "./config_file.ts";
 import { type ConsoleConfig, parseConsole } from "./console.ts";
 import { type ClusterConfig, parseCluster } from "./cluster.ts";
@@ -26,7 +28,7 @@ import {
   type RemoteConfig,
   type WholeServerConfig,
 } from "./remote.ts";
-import { parseDeletes, parseSecondDirectory } from "./second_directory.ts";
+import { parseSecondDirectory } from "./second_directory.ts";
 import { Settings } from "./settings.ts";
 import type { Environment } from "./flags/flag.ts";
 import { UsageError } from "./usage_error.ts";
@@ -63,6 +65,8 @@ export interface Config {
   readonly console: ConsoleConfig | undefined;
   /** The data directory as given. A relative path starts at the working directory. */
   readonly dataDir: string;
+  /** The command's use of the data directory, as the command table declares it. */
+  readonly dataDirUse: Action["dataDir"];
   /** Whether creating a new data directory is refused. */
   readonly requiresDataDir: boolean;
   /** The file that the first start creates, and whose existence acts like `requiresDataDir`. */
@@ -148,6 +152,8 @@ export interface Config {
   readonly wholeServer: WholeServerConfig | undefined;
   /** Whether `replication verify` downloads every copy. */
   readonly readsCopies: boolean;
+  /** Whether `replication verify` deletes the copies of what the server no longer has. */
+  readonly deletesExtra: boolean;
   readonly check: CheckConfig;
   /** The request of `cache create`, or undefined for any other command. */
   readonly cacheRequest: CacheRequest | undefined;
@@ -171,35 +177,20 @@ export interface Config {
   readonly help: HelpRequest | undefined;
 }
 
-/** Commands that only send requests to a running server, and so ignore the cluster settings. */
-const CLIENT_COMMANDS: readonly Command[] = [
-  "status",
-  "scrub",
-  "nodes",
-  "user",
-  "key",
-  "policy",
-  "cache",
-  "share",
-];
-/** Commands that recognize a node's data directory by its contents, without --distributed. */
-const DATA_COMMANDS: readonly Command[] = ["check", "backup", "index"];
-
 /**
  * Parses the configuration, or throws UsageError. The order of precedence is flag, `ZS3_…`
  * variable, alias variable, configuration file and default. An empty variable counts as unset.
- *
- * `--help` and `--version` are handled first, so that they work even if another value is invalid.
  */
 export function parseConfig(
   words: readonly string[],
   environment: Environment,
   file?: ConfigFile,
 ): Config {
-  const { command, operands = [], flags, help, minio } = parseArguments(words, environment);
+  const { command, action, operands, flags, help, minio } = parseArguments(words, environment);
+  if (!readsSettings(command)) {
+    return { ...parseConfig([], {}), command, operands, help, dataDirUse: undefined };
+  }
   const settings = new Settings(flags, environment, file);
-  if (help !== undefined) return { ...parseConfig([], {}), command: "help", help };
-  if (settings.value("version")) return parseConfig(["version"], {});
   if (command === "serve") refuseMinioVariables(environment);
   const keys = parseKeyPairs(settings);
   return {
@@ -217,6 +208,7 @@ export function parseConfig(
       : settings.valueIfValid("server-url"),
     console: parseConsole(settings, environment),
     dataDir: parseDataDir(settings),
+    dataDirUse: action.dataDir,
     requiresDataDir: settings.value("require-data-dir") ?? false,
     dataDirMarker: settings.value("data-dir-marker"),
     ...keys,
@@ -260,19 +252,20 @@ export function parseConfig(
     allowsKeysOverHttp: settings.value("customer-keys-over-http") ?? false,
     autoEncrypts: parseAutoEncryption(command, settings),
     corsOrigins: settings.value("cors-origins"),
-    cluster: ignoresCluster(command, operands, settings)
+    cluster: ignoresCluster(command, action, settings)
       ? undefined
       : parseCluster(settings, keys.keyPairs),
     importFrom: parseSecondDirectory("import", command, settings),
-    importDeletes: parseDeletes(command, settings),
+    importDeletes: settings.value("delete") ?? false,
     acceptsIncompleteImport: settings.value("accept-incomplete-import") ?? false,
     remote: parseRemote(command, operands, settings),
     readsCopies: settings.value("read") ?? false,
+    deletesExtra: settings.value("delete-extra") ?? false,
     replicationTarget: command === "replication" ? parseTargetName(settings) : undefined,
-    wholeServer: parseWholeServer(command, operands, settings),
-    check: parseCheck(command, settings),
+    wholeServer: parseWholeServer(settings),
+    check: parseCheck(settings),
     cacheRequest: parseCacheRequest(command, operands, settings),
-    linkLifetimeMs: parseLinkLifetimeMs(command, settings),
+    linkLifetimeMs: settings.value("expires") ?? DAY_MS,
     operands,
     isForced: settings.value("force") ?? false,
     backupTo: parseSecondDirectory("backup", command, settings),
@@ -284,6 +277,11 @@ export function parseConfig(
     warnings: findWarnings(settings, environment),
     help: undefined,
   };
+}
+
+/** Returns false for the commands that must work even if a setting is invalid or unreadable. */
+export function readsSettings(command: Command): boolean {
+  return flagsOf(COMMAND_TABLE[command]).includes("config");
 }
 
 function parseAllBuckets(settings: Settings, environment: Environment): readonly BucketSpec[] {
@@ -386,13 +384,8 @@ function parseKeyPairs(settings: Settings): Pick<Config, "keyPairs" | "usesDefau
 }
 
 /** Lets an operator run commands in a shell that has a node's variables, such as its secret. */
-function ignoresCluster(
-  command: Command,
-  [action]: readonly string[],
-  settings: Settings,
-): boolean {
-  if (command === "replication") return action !== "restore";
-  if (CLIENT_COMMANDS.includes(command)) return true;
-  return DATA_COMMANDS.includes(command) && settings.value("distributed") !== true &&
+function ignoresCluster(command: Command, action: Action, settings: Settings): boolean {
+  if (!flagsOf(COMMAND_TABLE[command], action).includes("distributed")) return true;
+  return action.detectsNode === true && settings.value("distributed") !== true &&
     settings.findOrigin("index") === undefined;
 }

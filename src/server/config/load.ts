@@ -3,7 +3,7 @@
  * file.
  */
 
-import { type Config, parseConfig } from "./config.ts";
+import { type Config, parseConfig, readsSettings } from "./config.ts";
 import { parseArguments } from "./arguments.ts";
 import { readEnvFile } from "./minio/env_file.ts";
 import { readSecretFiles } from "./secret_files.ts";
@@ -27,15 +27,12 @@ export async function loadConfig(
   variables: Environment,
 ): Promise<Loaded> {
   const { command, flags: typed } = parseArguments(words);
-  // A health check uses no settings, and must work even if it cannot read the server's secrets.
-  if (command === "health") {
+  if (!readsSettings(command)) {
     return { config: parseConfig(words, {}), settings: new Settings(typed, {}) };
   }
-  const bare = new Settings(typed, variables);
-  const isHelpOrVersion = command === "help" || command === "version" || bare.value("version");
-  const environment = isHelpOrVersion ? variables : readVariableFiles(variables);
+  const environment = readVariableFiles(variables);
   const { flags } = parseArguments(words, environment);
-  const path = isHelpOrVersion ? undefined : new Settings(flags, environment).value("config");
+  const path = new Settings(flags, environment).value("config");
   // The JSONC parser is loaded only if a file is configured.
   const file = path === undefined
     ? undefined

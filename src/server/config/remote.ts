@@ -5,7 +5,6 @@ import { isOperatorBucketName } from "../../store/names.ts";
 import type { RemoteTarget } from "../../jobs/remote/remote_bucket.ts";
 import { findTargetParts } from "../../jobs/remote/target_url.ts";
 import type { Command } from "./arguments.ts";
-import type { FlagName } from "./flags/flags.ts";
 import type { Settings } from "./settings.ts";
 import { UsageError } from "./usage_error.ts";
 
@@ -27,46 +26,9 @@ export interface WholeServerConfig {
   readonly beforeMs: number | undefined;
 }
 
-/** The action that each option of `--all` belongs to. */
-const WHOLE_SERVER_FLAGS: readonly (readonly [FlagName, string])[] = [
-  ["exclude", "add"],
-  ["include", "add"],
-  ["take-over", "add"],
-  ["detached", "restore"],
-  ["before", "restore"],
-];
-
-/** The flags that each use of a command accepts, among those that describe another server. */
-const ACCEPTED: Readonly<Record<string, readonly FlagName[]>> = {
-  "replication add": ["to", "prefix", "deletions", "bandwidth", "remote-region"],
-  "replication verify": ["read", "to"],
-  "replication remove": ["to"],
-  "replication restore": ["from", "remote-region"],
-  "import": ["from", "remote-region"],
-  "backup": ["to"],
-};
-const RULE_FLAGS: readonly FlagName[] = [
-  "read",
-  "prefix",
-  "deletions",
-  "bandwidth",
-  "remote-region",
-];
-
 /** Returns undefined without `--all`. Throws UsageError. */
-export function parseWholeServer(
-  command: Command,
-  [action]: readonly string[],
-  settings: Settings,
-): WholeServerConfig | undefined {
-  const isAll = settings.value("all") === true;
-  if (isAll && command !== "replication") throw new UsageError("--all is a flag of replication");
-  for (const [name, owner] of WHOLE_SERVER_FLAGS) {
-    if (settings.find(name) === undefined || (isAll && action === owner)) continue;
-    throw new UsageError(`--${name} is a flag of replication ${owner} --all`);
-  }
-  if (!isAll) return undefined;
-  if (settings.find("prefix") !== undefined) throw new UsageError("--all cannot have a --prefix");
+export function parseWholeServer(settings: Settings): WholeServerConfig | undefined {
+  if (settings.value("all") !== true) return undefined;
   const namesOf = (flag: "exclude" | "include"): string[] => {
     const names = settings.value(flag)?.split(",") ?? [];
     if (names.every((name) => isOperatorBucketName(name))) return names;
@@ -128,10 +90,6 @@ export function parseRemote(
 ): RemoteConfig | undefined {
   const isReplication = command === "replication";
   const use = isReplication ? `replication ${action}` : command;
-  for (const name of isReplication ? [...RULE_FLAGS, "to", "from"] as const : RULE_FLAGS) {
-    if (settings.find(name) === undefined || ACCEPTED[use]?.includes(name)) continue;
-    throw new UsageError(`--${name} is not a flag of ${use}`);
-  }
   if (isReplication && bucket !== undefined && !isOperatorBucketName(bucket)) {
     throw new UsageError(`${use} needs the name of a bucket on this server: see --help`);
   }

@@ -9,36 +9,23 @@ const PURPOSES = {
   backup: { flag: "to", purpose: "the directory for the backup" },
 } as const;
 
-/** Parses --delete. Throws UsageError if the flag is given to a command other than `import`. */
-export function parseDeletes(command: Command, settings: Settings): boolean {
-  const deletes = settings.value("delete") ?? false;
-  if (deletes && command !== "import") {
-    throw new UsageError(`--delete is a flag of import, not of ${command}`);
-  }
-  return deletes;
-}
-
 /**
  * Returns the second directory of the command `owner`, or undefined if another command runs. Throws
- * UsageError if the flag is missing, names the data directory, or is given to another command.
+ * UsageError if the flag is missing or names the data directory.
  */
 export function parseSecondDirectory(
   owner: keyof typeof PURPOSES,
   command: Command,
   settings: Settings,
 ): string | undefined {
+  if (command !== owner) return undefined;
   const { flag, purpose } = PURPOSES[owner];
-  // remote.ts parses the flags of `replication`, and the URL of an import.
-  const hasUrl = command === owner && isUrl(settings.find(flag)?.text);
-  if (command === "replication" || (hasUrl && owner === "import")) return undefined;
-  if (hasUrl) throw new UsageError("backup needs a directory: for a URL, use zs3 replication");
+  if (isUrl(settings.find(flag)?.text)) {
+    if (owner === "import") return undefined; // remote.ts parses the URL of an import.
+    throw new UsageError("backup needs a directory: for a URL, use zs3 replication");
+  }
   const folder = settings.value(flag);
-  if (command !== owner && folder !== undefined) {
-    throw new UsageError(`--${flag} is a flag of ${owner}, not of ${command}`);
-  }
-  if (command === owner && folder === undefined) {
-    throw new UsageError(`${owner} needs --${flag}: ${purpose}`);
-  }
+  if (folder === undefined) throw new UsageError(`${owner} needs --${flag}: ${purpose}`);
   if (folder === settings.value("data-dir")) {
     throw new UsageError(`--${flag} and --data-dir must be different directories`);
   }

@@ -10,6 +10,7 @@ import { COMMANDS } from "../../../src/server/config/arguments.ts";
 
 const DEFAULTS: Config = {
   command: "serve",
+  dataDirUse: "creates",
   minio: undefined,
   runAs: undefined,
   host: "127.0.0.1",
@@ -60,6 +61,7 @@ const DEFAULTS: Config = {
   replicationTarget: undefined,
   wholeServer: undefined,
   readsCopies: false,
+  deletesExtra: false,
   replicate: [],
   remote: undefined,
   corsOrigins: undefined,
@@ -124,22 +126,30 @@ const ACCEPTED: Readonly<Record<string, Accepted>> = {
   "a flag with =": { words: ["--port=80"], differs: { port: 80 } },
   "a flag and a value": { words: ["--port", "80"], differs: { port: 80 } },
   "port 0": { words: ["--port", "0"], differs: { port: 0, console: undefined } },
-  "a command": { words: ["check"], differs: { command: "check" } },
+  "a command": { words: ["check"], differs: { command: "check", dataDirUse: "opens" } },
   "a command after flags": {
     words: ["--port", "80", "index"],
-    differs: { command: "index", port: 80 },
+    differs: { command: "index", dataDirUse: "opens", port: 80 },
   },
   "a lone -- from a package runner": { words: ["--", "--port=80"], differs: { port: 80 } },
   "--help despite an invalid value": {
     words: ["--port=x", "--help"],
-    differs: { command: "help", help: { kind: "flags", command: undefined } },
+    differs: {
+      command: "help",
+      dataDirUse: undefined,
+      help: { kind: "flags", command: undefined },
+    },
   },
   "-h": {
     words: ["-h"],
-    differs: { command: "help", help: { kind: "flags", command: undefined } },
+    differs: {
+      command: "help",
+      dataDirUse: undefined,
+      help: { kind: "flags", command: undefined },
+    },
   },
-  "--version": { words: ["--version"], differs: { command: "version" } },
-  "-v": { words: ["-v"], differs: { command: "version" } },
+  "--version": { words: ["--version"], differs: { command: "version", dataDirUse: undefined } },
+  "-v": { words: ["-v"], differs: { command: "version", dataDirUse: undefined } },
   "a value that holds =": { words: ["--data-dir=a=b"], differs: { dataDir: "a=b" } },
   "a value that begins with -": { words: ["--data-dir=-x"], differs: { dataDir: "-x" } },
   "an IPv6 host": { words: ["--host=[::1]"], differs: { host: "::1" } },
@@ -450,6 +460,7 @@ const ACCEPTED: Readonly<Record<string, Accepted>> = {
     ],
     differs: {
       command: "check",
+      dataDirUse: "opens",
       check: {
         isRepair: true,
         acceptsDamaged: true,
@@ -463,7 +474,7 @@ const ACCEPTED: Readonly<Record<string, Accepted>> = {
   },
   "a backup": {
     words: ["backup", "--to=copy"],
-    differs: { command: "backup", backupTo: "copy" },
+    differs: { command: "backup", dataDirUse: "opens", backupTo: "copy" },
   },
 };
 
@@ -500,9 +511,9 @@ const REFUSED: readonly (readonly [words: readonly string[], message: string])[]
   [["sevre"], 'unknown command "sevre": did you mean serve?'],
   [
     ["/data"],
-    'unknown command "/data": the commands are serve, check, backup, index, import, rm-minio, config, doctor, status, health, alert, scrub, nodes, user, key, policy, cache, share, replication, help, version',
+    'unknown command "/data": the commands are serve, config, nodes, cache, status, doctor, health, alert, replication, backup, check, scrub, index, import, rm-minio, user, key, policy, share, help, version',
   ],
-  [["nodes"], "usage: zs3 nodes remove|safe-to-stop ADDRESS (`zs3 status` lists the nodes)"],
+  [["nodes"], "usage: zs3 nodes remove ADDRESS | safe-to-stop ADDRESS"],
   [["server", "/data1", "/data2"], "server takes one directory: zs3 uses one data directory"],
   [["server", "/data{1...4}"], "server takes one directory: zs3 uses one data directory"],
   [["server", "http://node1/data"], "server takes one directory: zs3 uses one data directory"],
@@ -613,12 +624,12 @@ const REFUSED: readonly (readonly [words: readonly string[], message: string])[]
   [["--repair"], "--repair is a flag of check, not of serve"],
   [["check", "--accept-damaged"], "--accept-damaged needs --repair"],
   [["check", "--check-rate=0"], '--check-rate must be a whole number from 1 to 1000000, not "0"'],
-  [["check", "--to=x"], "--to is a flag of backup, not of check"],
+  [["check", "--to=x"], "--to is a flag of replication and backup, not of check"],
   [["backup"], "backup needs --to: the directory for the backup"],
   [["backup", "--to=data"], "--to and --data-dir must be different directories"],
-  [["--from=x"], "--from is a flag of import, not of serve"],
+  [["--from=x"], "--from is a flag of replication and import, not of serve"],
   [["--delete"], "--delete is a flag of import, not of serve"],
-  [["check", "--from=x"], "--from is a flag of import, not of check"],
+  [["check", "--from=x"], "--from is a flag of replication and import, not of check"],
   [["--replicas=x"], '--replicas must be a whole number from 1 to 20, not "x"'],
   [["--distributed=maybe"], '--distributed must be true or false, not "maybe"'],
 ];
@@ -749,6 +760,7 @@ Deno.test("every flag has its own variable, except command-line-only flags", () 
     "prefix",
     "deletions",
     "read",
+    "delete-extra",
     "bandwidth",
     "remote-region",
     "size",

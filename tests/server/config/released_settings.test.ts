@@ -122,6 +122,7 @@ const WITHDRAWN = ["AWS_REGION", "AWS_DEFAULT_REGION"];
 
 const OPERANDS: Record<string, readonly string[]> = {
   backup: ["--to=copy"],
+  health: ["http://127.0.0.1:9000/_zs3/health"],
   import: ["--from=old"],
   nodes: ["remove a:1"],
   server: ["/data"],

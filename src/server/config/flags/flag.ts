@@ -3,18 +3,11 @@
 import type { Parser } from "./values.ts";
 
 export interface Flag {
-  /** The heading under which `--help` lists the flag. */
-  readonly group:
-    | "Server"
-    | "Access"
-    | "Storage"
-    | "Cluster"
-    | "Check"
-    | "Backup"
-    | "Import"
-    | "Replication"
-    | "Caches"
-    | "Other";
+  /**
+   * The heading under which `--help` lists a setting. A flag without a group is an option for one
+   * run of a command, and has neither an environment variable nor a configuration key.
+   */
+  readonly group?: "Server" | "Access" | "Storage" | "Cluster" | "Replication" | "Other";
   readonly help: string;
   /** The name of the value in `--help`. A flag without a placeholder is a switch. */
   readonly placeholder?: string;
@@ -28,8 +21,6 @@ export interface Flag {
   readonly isSecret?: true;
   /** Marks a path, or a list of paths, to which the rules in paths.ts apply. */
   readonly path?: "one" | "list";
-  /** Marks a flag that has no environment variable and cannot be set in the configuration file. */
-  readonly isCommandLineOnly?: true;
   /**
    * Marks a flag of MinIO or of an earlier version. It is accepted and ignored, so that startup
    * does not fail.

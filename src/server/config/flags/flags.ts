@@ -470,25 +470,18 @@ export const FLAGS = {
     path: "one",
   },
   "force": {
-    group: "Other",
-    help:
-      "Remove a node even if it is reachable, or MinIO's files even if zs3 lacks some objects. With cache create, turn a bucket into a cache even if it has objects.",
+    help: "Remove the node even if it is reachable.",
     parse: parseSwitch,
-    isCommandLineOnly: true,
   },
   "help": {
-    group: "Other",
     help: "Print the usage and flags of a command.",
     parse: parseSwitch,
     short: "h",
-    isCommandLineOnly: true,
   },
   "version": {
-    group: "Other",
     help: "Print the version.",
     parse: parseSwitch,
     short: "v",
-    isCommandLineOnly: true,
   },
   "console-address": WITHOUT_EFFECT, // Only `zs3 server` uses this flag (see minio/command.ts).
   "address": WITHOUT_EFFECT, // Only `zs3 server` uses this flag.
@@ -521,12 +514,14 @@ export function isSwitch(name: FlagName): boolean {
   return flagOf(name).placeholder === undefined;
 }
 
-/**
- * Returns whether the flag is allowed in a configuration file. Options for a single run of a
- * command are not.
- */
+/** Returns false for an option for a single run of a command. */
+export function isSetting(name: FlagName): boolean {
+  return flagOf(name).group !== undefined;
+}
+
+/** Returns whether the flag is allowed in a configuration file. */
 export function isFileFlag(name: FlagName): boolean {
-  return !flagOf(name).isCommandLineOnly && name !== "config";
+  return isSetting(name) && name !== "config";
 }
 
 /** Returns whether the flag's variables have a `_FILE` form, which names a file with the value. */
@@ -539,7 +534,6 @@ export function hasFileVariable(name: FlagName): boolean {
  * aliases. A command-line-only flag has none.
  */
 export function variablesOf(name: FlagName): readonly string[] {
-  const flag = flagOf(name);
-  if (flag.isCommandLineOnly) return [];
-  return [`ZS3_${name.toUpperCase().replaceAll("-", "_")}`, ...(flag.aliases ?? [])];
+  if (!isSetting(name)) return [];
+  return [`ZS3_${name.toUpperCase().replaceAll("-", "_")}`, ...(flagOf(name).aliases ?? [])];
 }
