@@ -28,13 +28,19 @@ import type {
   VersionTarget,
 } from "./object_store.ts";
 
-/** Runs a search of a bucket's files, unless they are as the previous search found them. */
-export type FileSearch = (search: () => Promise<void>) => Promise<void>;
+/** Runs a search of a bucket's files if it is forced, or if they may have changed. */
+export type FileSearch = (search: () => Promise<void>, isForced?: boolean) => Promise<void>;
+
+/** The reason why a bucket is not watched. Watching is paused while requests change the bucket. */
+export type WatchGap =
+  | { readonly kind: "paused" }
+  | { readonly kind: "failed"; readonly reason: string };
 
 /** Lets jobs leave a disk asleep while its files are unchanged. */
 export interface FileChanges {
   /** Returns a number that differs after every change of the bucket that is known. */
   revisionOf(bucket: string): number;
+  findWatchGap(bucket: string): WatchGap | undefined;
   openSearch(bucket: string): FileSearch;
 }
 

@@ -4,45 +4,77 @@
  */
 
 import { yieldToEventLoop } from "../../base/async/concurrency.ts";
+import { formatDuration } from "../../base/quantities.ts";
 import type { ListPosition } from "../../store/object_store.ts";
 import { commonPrefix } from "../../store/rules/replication_targets.ts";
 import type { TargetContext } from "./key_copier.ts";
-import type { FileSearch } from "../../store/key_index.ts";
+import type { FileSearch, WatchGap } from "../../store/key_index.ts";
 
 const SCAN_BATCH = 1000;
-export const REPLICATION_SCAN_MS_MIN = 60_000; // the shortest interval between searches
-const REPLICATION_SCAN_SHARE = 100; // the interval as a multiple of a search's duration
-const REPLICATION_RESCAN_SHARE = 10; // the corresponding multiple after a changed file was found
+/** The delay that the manual promises. A longer one is shown in the status. */
+export const REPLICATION_SCAN_MS_MIN = 60_000;
+
+/** The pause between searches: at least `msMin`, and `share` times the duration of a search. */
+const RESTS = {
+  found: { msMin: 0, share: 10 },
+  watched: { msMin: 6_000, share: 10 },
+  paused: { msMin: 30_000, share: 30 },
+  failed: { msMin: 30_000, share: 100 },
+} as const;
 
 type ScanContext = Omit<TargetContext, "destination" | "log">;
 
 /** The searches of one bucket. An instance outlives the replicators of its target. */
 export class FileScan {
-  #last = { endedMs: -Infinity, tookMs: 0 };
+  #endedMs = -Infinity;
+  /** The last two durations. The shorter one counts, because a search also hashes new files. */
+  #durationsMs: readonly [number, number] = [0, 0];
   #search: FileSearch | undefined;
+  #gap: WatchGap | undefined;
 
   /** Whether a search has completed, and so found the files that changed before the start. */
   get hasScanned(): boolean {
-    return this.#last.endedMs > -Infinity;
+    return this.#endedMs > -Infinity;
   }
 
-  async runIfDue({ store, bucket, target, progress, timers, signal }: ScanContext): Promise<void> {
-    const { endedMs, tookMs } = this.#last;
-    const restMs = progress.hasFoundFiles
-      ? tookMs * REPLICATION_RESCAN_SHARE
-      : Math.max(REPLICATION_SCAN_MS_MIN, tookMs * REPLICATION_SCAN_SHARE);
+  /** The real delay and its reason, if the bucket is not watched or is slow to search. */
+  get note(): string | undefined {
+    const gap = this.#gap;
+    const tookMs = Math.min(...this.#durationsMs);
+    const intervalMs = this.#restMs(gap?.kind ?? "watched") + tookMs;
+    const delay = `changes by other programs are searched for every ${formatDuration(intervalMs)}`;
+    if (gap?.kind === "failed") return `${delay}, because the bucket is not watched: ${gap.reason}`;
+    if (intervalMs <= REPLICATION_SCAN_MS_MIN) return undefined;
+    return `${delay} at most, because a search takes ${formatDuration(tookMs)}`;
+  }
+
+  /** Searches the bucket if it may have changed. It is cheap enough to be called every second. */
+  async runIfDue(context: ScanContext): Promise<void> {
+    const { store: { index: { fileChanges } }, bucket, progress, timers } = context;
+    const gap = this.#gap = fileChanges ? fileChanges.findWatchGap(bucket) : { kind: "paused" };
     const startedMs = timers.elapsed();
-    if (startedMs < endedMs + restMs) return;
-    const query = { prefix: commonPrefix(target), delimiter: "", limit: SCAN_BATCH };
-    this.#search ??= store.index.fileChanges?.openSearch(bucket) ?? ((search) => search());
+    const restMs = this.#restMs(progress.hasFoundFiles ? "found" : gap?.kind ?? "watched");
+    if (startedMs < this.#endedMs + restMs) return;
+    this.#search ??= fileChanges?.openSearch(bucket) ?? ((search) => search());
     await this.#search(async () => {
-      for (let after: ListPosition | undefined = { kind: "start" }; after !== undefined;) {
-        signal.throwIfAborted();
-        after = (await store.list(bucket, { ...query, after })).next;
-        await yieldToEventLoop();
-      }
-    });
+      await listAll(context);
+      this.#endedMs = timers.elapsed();
+      this.#durationsMs = [this.#durationsMs[1], this.#endedMs - startedMs];
+    }, gap?.kind === "failed");
     progress.hasFoundFiles = false;
-    this.#last = { endedMs: timers.elapsed(), tookMs: timers.elapsed() - startedMs };
+  }
+
+  #restMs(kind: keyof typeof RESTS): number {
+    const { msMin, share } = RESTS[kind];
+    return Math.max(msMin, share * Math.min(...this.#durationsMs));
+  }
+}
+
+async function listAll({ store, bucket, target, signal }: ScanContext): Promise<void> {
+  const query = { prefix: commonPrefix(target), delimiter: "", limit: SCAN_BATCH };
+  for (let after: ListPosition | undefined = { kind: "start" }; after !== undefined;) {
+    signal.throwIfAborted();
+    after = (await store.list(bucket, { ...query, after })).next;
+    await yieldToEventLoop();
   }
 }

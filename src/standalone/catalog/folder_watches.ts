@@ -1,15 +1,25 @@
 /**
- * Notices changes to the files of a bucket without reading its disk. A watch ends with its first
- * event, because Deno spends several system calls on each, and is renewed after the next search.
+ * Notices changes to the files of a bucket without reading its disk. A watch covers the directories
+ * in the catalog, which are the served ones. The search that follows an event renews the watch.
  */
 
+import { hash } from "node:crypto";
+import { join } from "../../base/disk/paths.ts";
+import { withSlashes } from "../../base/disk/system_paths.ts";
+import type { WatchEvent } from "../../base/disk/watch_program.ts";
+import { WatchThread } from "../../base/disk/watch_thread.ts";
+import { systemReason } from "../../base/start_error.ts";
 import { admits, type DailyWindow } from "../../jobs/daily_window.ts";
-import type { FileChanges, FileSearch } from "../../store/key_index.ts";
+import type { FileChanges, FileSearch, WatchGap } from "../../store/key_index.ts";
 import type { FileTree } from "../files/file_tree.ts";
+import { FILE_RECHECK_MS } from "../files/folder_names.ts";
 import type { Catalog } from "./catalog.ts";
 
-/** Deno walks a tree synchronously to watch it, and Linux needs one inotify watch per directory. */
+/** Linux needs one inotify watch per directory, from a limit that the user's programs share. */
 const WATCHED_FOLDERS_MAX = 10_000;
+/** Deno compares each event with all folders of its thread, so a larger bucket gets its own. */
+const SHARED_THREAD_FOLDERS_MAX = 500;
+const OWN_THREADS_MAX = 3;
 /** A bucket that requests have changed more recently is not watched yet. */
 const BUSY_MS = 10_000;
 /** An older watch is renewed, because an unmount ends it without an event. */
@@ -17,21 +27,30 @@ const WATCH_MS_MAX = 12 * 3_600_000;
 
 interface Watched {
   revision: number;
+  /** The time of the last change by a request. */
   changedMs: number;
   startedMs: number;
-  watcher: Deno.FsWatcher | undefined;
+  gap?: WatchGap | undefined;
+  thread?: WatchThread;
+  watch?: Disposable | undefined;
+  /** The hash of the paths that `watch` covers. After an event, they may have been replaced. */
+  foldersHash?: string | undefined;
 }
 
 export class FolderWatches implements FileChanges, Disposable {
+  /** Receives the events in order. The absence of an event proves nothing. */
+  onFileEvent: (bucket: string, path: string, kind: Deno.FsEvent["kind"]) => void = () => {};
   readonly #tree: FileTree;
   readonly #catalog: Catalog;
   readonly #window: DailyWindow | undefined;
   readonly #buckets = new Map<string, Watched>();
+  readonly #sharedThread = new WatchThread();
+  readonly #ownThreads = new Map<string, WatchThread>();
   #isClosed = false;
 
   /**
-   * Every bucket is searched once in each `window`, because network file systems report no changes.
-   * Without a window, nothing is watched and every search runs.
+   * Every bucket is searched once in each `window`, because some changes cause no event. Without a
+   * window, nothing is watched and every search runs.
    */
   constructor(tree: FileTree, catalog: Catalog, window?: DailyWindow) {
     this.#window = window;
@@ -43,33 +62,26 @@ export class FolderWatches implements FileChanges, Disposable {
     return this.#of(bucket).revision;
   }
 
-  openSearch(bucket: string): FileSearch {
-    let last: { readonly revision: number; readonly startedMs: number } | undefined;
-    return async (search) => {
-      const [revision, startedMs] = [this.revisionOf(bucket), Date.now()];
-      const isUnchanged = this.#window !== undefined && last?.revision === revision;
-      if (isUnchanged && last && !admits(this.#window, last.startedMs + 1, startedMs)) return;
-      await search();
-      last = { revision, startedMs };
-      if (this.#window !== undefined && !this.#isClosed) this.#watch(bucket);
-    };
+  findWatchGap(bucket: string): WatchGap | undefined {
+    if (this.#window === undefined) return { kind: "paused" };
+    const { gap, thread } = this.#of(bucket);
+    return thread?.isStalled() ? { kind: "failed", reason: "the watcher does not respond" } : gap;
   }
 
-  #watch(bucket: string): void {
-    const watched = this.#of(bucket);
-    const nowMs = performance.now();
-    if (watched.watcher !== undefined && nowMs - watched.startedMs < WATCH_MS_MAX) return;
-    stop(watched);
-    if (this.#catalog.read.countDirectories(bucket) > WATCHED_FOLDERS_MAX) return;
-    if (nowMs - watched.changedMs < BUSY_MS) return void watched.revision++;
-    try {
-      watched.watcher = Deno.watchFs(this.#tree.bucketPath(bucket));
-    } catch {
-      return; // The system's limit is reached, or a directory is unreadable.
-    }
-    watched.startedMs = nowMs;
-    watched.revision++; // A file may have changed since the search passed it.
-    void endAtFirstEvent(watched, watched.watcher);
+  openSearch(bucket: string): FileSearch {
+    const [window, watched] = [this.#window, this.#of(bucket)];
+    if (window === undefined) return (search) => search();
+    let last: { readonly revision: number; readonly startedMs: number } | undefined;
+    return async (search, isForced = false) => {
+      const [{ revision }, startedMs] = [watched, Date.now()];
+      const isDue = last?.revision !== revision || admits(window, last.startedMs + 1, startedMs);
+      if (!isDue && !isForced) return;
+      // A listing trusts a recent check of its files, which may have preceded the watch.
+      const isConclusive = performance.now() - watched.startedMs >= FILE_RECHECK_MS;
+      await search();
+      last = isConclusive ? { revision, startedMs } : undefined;
+      if (!this.#isClosed) this.#renew(bucket, watched);
+    };
   }
 
   /** Records a change by a request, or a directory that was replaced. */
@@ -79,29 +91,82 @@ export class FolderWatches implements FileChanges, Disposable {
     stop(watched);
     watched.revision++;
     watched.changedMs = performance.now();
+    watched.gap ??= { kind: "paused" };
   }
 
   [Symbol.dispose](): void {
     this.#isClosed = true;
-    for (const watched of this.#buckets.values()) stop(watched);
+    for (const thread of [this.#sharedThread, ...this.#ownThreads.values()]) {
+      thread[Symbol.dispose]();
+    }
+  }
+
+  #renew(bucket: string, watched: Watched): void {
+    const nowMs = performance.now();
+    if (nowMs - watched.changedMs < BUSY_MS) return void watched.revision++;
+    if (watched.thread?.isStalled()) return;
+    const { read } = this.#catalog;
+    if (read.countDirectories(bucket) > WATCHED_FOLDERS_MAX) {
+      return fail(watched, `it has more than ${WATCHED_FOLDERS_MAX} folders`);
+    }
+    const root = this.#tree.bucketPath(bucket);
+    const range = { from: "", isFromIncluded: false, before: undefined };
+    const folders = read.scanDirectories(bucket, range, WATCHED_FOLDERS_MAX)
+      .map(({ path }) => join(root, path));
+    const foldersHash = hash("sha256", folders.join("\0"));
+    const isCovered = watched.watch !== undefined && watched.foldersHash === foldersHash;
+    if (isCovered && nowMs - watched.startedMs < WATCH_MS_MAX) return;
+    stop(watched);
+    watched.foldersHash = foldersHash;
+    watched.thread = this.#threadFor(bucket, folders.length);
+    try {
+      watched.watch = watched.thread.watch(
+        root,
+        folders,
+        (event) => this.#noteEvent(bucket, event),
+      );
+    } catch (error) {
+      fail(watched, systemReason(error));
+    }
+  }
+
+  #noteEvent(bucket: string, event: WatchEvent): void {
+    const watched = this.#of(bucket);
+    if (event.kind === "failed") return fail(watched, event.reason);
+    watched.revision++; // At the start, a file may have changed since the search passed it.
+    if (event.kind === "started") {
+      watched.startedMs = performance.now();
+      watched.gap = undefined;
+    } else {
+      watched.foldersHash = undefined;
+      for (const path of event.paths) this.onFileEvent(bucket, withSlashes(path), event.how);
+    }
+  }
+
+  #threadFor(bucket: string, folderCount: number): WatchThread {
+    return folderCount > SHARED_THREAD_FOLDERS_MAX && this.#ownThreads.size < OWN_THREADS_MAX
+      ? this.#ownThreads.getOrInsertComputed(bucket, () => new WatchThread())
+      : this.#ownThreads.get(bucket) ?? this.#sharedThread;
   }
 
   #of(bucket: string): Watched {
     return this.#buckets.getOrInsertComputed(
       bucket,
-      () => ({ revision: 0, changedMs: -Infinity, startedMs: 0, watcher: undefined }),
+      () => ({ revision: 0, changedMs: -Infinity, startedMs: -Infinity }),
     );
   }
 }
 
-async function endAtFirstEvent(watched: Watched, watcher: Deno.FsWatcher): Promise<void> {
-  await watcher[Symbol.asyncIterator]().next().catch(() => {}); // An error may hide a change.
-  if (watched.watcher !== watcher) return;
+function fail(watched: Watched, reason: string): void {
   stop(watched);
-  watched.revision++;
+  const isLimit = reason.includes("watch limit");
+  watched.gap = {
+    kind: "failed",
+    reason: isLimit ? "the system's limit fs.inotify.max_user_watches is too low" : reason,
+  };
 }
 
 function stop(watched: Watched): void {
-  watched.watcher?.close();
-  watched.watcher = undefined;
+  watched.watch?.[Symbol.dispose]();
+  watched.watch = undefined;
 }

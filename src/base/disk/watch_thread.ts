@@ -1,0 +1,99 @@
+/**
+ * Watches folders in a worker. Starting and closing a watch are synchronous in Deno, and wait for
+ * the disk and for a native thread that can block indefinitely, so the main thread does neither.
+ */
+
+import { statfsSync } from "node:fs";
+import { startWorker } from "../start_worker.ts";
+import {
+  runWatchProgram,
+  type WatchEvent,
+  type WatchReply,
+  type WatchRequest,
+} from "./watch_program.ts";
+
+const PING_INTERVAL_MS = 10_000;
+const PING_TIMEOUT_MS = 20_000;
+/** The types in statfs(2) of NFS, SMB, CIFS, SMB2, 9P, Ceph and AFS. */
+const NETWORK_TYPES = [0x6969, 0x517b, 0xff534d42, 0xfe534d42, 0x1021997, 0xc36400, 0x5346414f];
+
+export class WatchThread implements Disposable {
+  readonly #listeners = new Map<number, (event: WatchEvent) => void>();
+  #worker: Worker | undefined;
+  #lastId = 0;
+  #ping = { sentMs: -Infinity, isAnswered: true };
+
+  /**
+   * Watches `root` and the listed folders in it. After its first change, a watch may miss others
+   * and must be replaced. Throws if the watch cannot be requested.
+   */
+  watch(
+    root: string,
+    folders: readonly string[],
+    listener: (event: WatchEvent) => void,
+  ): Disposable {
+    if (Deno.build.os === "linux" && NETWORK_TYPES.includes(statfsSync(root).type)) {
+      throw new Error("a network file system does not report the changes of other machines");
+    }
+    const id = ++this.#lastId;
+    this.#worker ??= this.#start();
+    this.#listeners.set(id, listener);
+    this.#send({ kind: "start", id, folders: [root, ...folders] });
+    return {
+      [Symbol.dispose]: () => {
+        if (this.#listeners.delete(id)) this.#send({ kind: "stop", id });
+      },
+    };
+  }
+
+  /** Returns whether the worker has stopped answering. Regular calls also send the pings. */
+  isStalled(): boolean {
+    const ageMs = performance.now() - this.#ping.sentMs;
+    if (!this.#ping.isAnswered) return ageMs > PING_TIMEOUT_MS;
+    if (ageMs > PING_INTERVAL_MS && this.#worker !== undefined) {
+      this.#ping = { sentMs: performance.now(), isAnswered: false };
+      this.#send({ kind: "ping" });
+    }
+    return false;
+  }
+
+  [Symbol.dispose](): void {
+    this.#worker?.terminate();
+    this.#worker = undefined;
+    this.#ping.isAnswered = true;
+    this.#listeners.clear();
+  }
+
+  #start(): Worker {
+    const program = `const handle = (${runWatchProgram})((reply) => postMessage(reply));
+      onmessage = ({ data }) => handle(data);`;
+    const url = URL.createObjectURL(new Blob([program], { type: "text/javascript" }));
+    try {
+      const worker = startWorker(url, "watch");
+      worker.onmessage = ({ data }: MessageEvent<WatchReply>) => this.#receive(data);
+      worker.onerror = (event) => {
+        event.preventDefault();
+        this.#notifyAll({ kind: "failed", reason: event.message });
+        this[Symbol.dispose]();
+      };
+      return worker;
+    } finally {
+      URL.revokeObjectURL(url);
+    }
+  }
+
+  #receive(reply: WatchReply): void {
+    if (reply.kind !== "pong") return this.#listeners.get(reply.id)?.(reply);
+    // The kernel's queue may have overflowed during a stall, which Deno does not report.
+    if (this.isStalled()) this.#notifyAll({ kind: "changed", how: "any", paths: [] });
+    this.#ping.isAnswered = true;
+  }
+
+  #notifyAll(event: WatchEvent): void {
+    for (const listener of [...this.#listeners.values()]) listener(event);
+  }
+
+  #send(request: WatchRequest): void {
+    this.#worker?.postMessage(request);
+  }
+}
