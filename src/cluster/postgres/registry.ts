@@ -162,6 +162,11 @@ export class Registry implements Members, BlockPlacement {
     return this.#layout.rank(hash).slice(0, this.#options.terms.replicas);
   }
 
+  /** Returns all nodes of the layout, with the block's homes first. */
+  rank(hash: string): MemberKey[] {
+    return this.#layout.rank(hash);
+  }
+
   /** Returns the other writable nodes, for a holder that has failed since its last heartbeat. */
   spares(hash: string): MemberKey[] {
     return this.#rankWritable(hash).slice(this.#options.terms.replicas);
