@@ -2,7 +2,8 @@
  * A test bench that runs complete nodes in virtual time, on a network that a test can partition.
  */
 
-import { ClusterNode, type ClusterNodeOptions } from "../../../src/cluster/peers/cluster_node.ts";
+import { ClusterNode } from "../../../src/cluster/peers/cluster_node.ts";
+import type { ClusterNodeOptions } from "../../../src/cluster/peers/node_parts.ts";
 import {
   type Contact,
   type Message,

@@ -1,0 +1,197 @@
+/** Creates the components of a peer node, and connects them to each other. */
+
+import type { JsonObject } from "../../base/json.ts";
+import type { Store } from "../../store/store.ts";
+import type { BlockBlob } from "../blocks/blobs/block_blobs.ts";
+import { NodeCore, type NodeOptions } from "../blocks/node/node_core.ts";
+import type { NodeStorage } from "../blocks/placement/layout.ts";
+import { Kademlia } from "../dht/kademlia.ts";
+import type { EventSubscriptions } from "../members/event_subscriptions.ts";
+import { PeerReads } from "../members/peer_reads.ts";
+import { PeerUsage } from "../members/peer_usage.ts";
+import { notReady, removed } from "../members/unavailable.ts";
+import type { Contact, PeerError } from "../transport/transport.ts";
+import { announcingMisplaced } from "./announcing.ts";
+import { HybridClock, type VersionClock } from "./consensus/hybrid_clock.ts";
+import { Promises } from "./consensus/promises.ts";
+import { Quorum } from "./consensus/quorum.ts";
+import { RangeSync } from "./consensus/range_sync.ts";
+import { Registers } from "./consensus/registers.ts";
+import { Replica } from "./consensus/replica.ts";
+import { Sync } from "./consensus/sync.ts";
+import { Discovery } from "./discovery.ts";
+import { FailureDetector } from "./failure_detector.ts";
+import { PeerBuckets } from "./index/peer_buckets.ts";
+import { PeerEvents } from "./index/peer_events.ts";
+import { PeersIndex } from "./index/peers_index.ts";
+import { Joining } from "./joining.ts";
+import { repairReceived } from "./maintenance/inline_repair.ts";
+import { Membership } from "./membership.ts";
+import { Placement } from "./placement.ts";
+import { Reaper } from "./reaper.ts";
+import { type ContentStore, recordReferences } from "./records/content_store.ts";
+import { bucketName, type ClusterRecord, type RecordName } from "./records/record.ts";
+import { CLUSTER_RULES, type ClusterRules } from "./rules.ts";
+
+const TOMBSTONE_AGE_MS_MIN = 24 * 3_600_000; // the age before a tombstone may be purged
+const REPAIR_EVERY_ROUNDS = 10; // gossip intervals between the checks of a surplus block
+
+export interface ClusterNodeOptions extends NodeOptions {
+  readonly self: Contact;
+  readonly content: Pick<ContentStore, "records" | "blocks">;
+  /**
+   * The addresses of nodes to join. If the list names no other node and discovery finds none, this
+   * node founds a new cluster.
+   */
+  readonly bootstrap: readonly string[];
+  /** The time to wait for discovery before founding a new cluster. */
+  readonly discoveryMs: number;
+  readonly gossipIntervalMs: number;
+  readonly tombstoneAgeMs?: number;
+  readonly rules?: ClusterRules;
+  /** A replacement for the hybrid logical clock. */
+  readonly versions?: VersionClock;
+  /**
+   * Called when an authenticated node rejects this one, because of a duplicate id or different
+   * quorum settings.
+   */
+  readonly onRefused?: (address: string, error: PeerError) => void;
+  /**
+   * Called with a message for the operator, for example when a node becomes unreachable or
+   * recovers.
+   */
+  readonly onNotice?: (text: string) => void;
+  /** Returns the details of this machine to include in the node's status report. */
+  readonly describe?: () => JsonObject;
+  /** Measures this node's storage. Without it, the node places data as 0.3.0 does. */
+  readonly describeStorage?: () => NodeStorage;
+}
+
+export interface NodeParts {
+  readonly options: ClusterNodeOptions;
+  readonly membership: Membership;
+  readonly placement: Placement;
+  readonly dht: Kademlia;
+  readonly core: NodeCore;
+  readonly detector: FailureDetector;
+  readonly discovery: Discovery;
+  readonly replica: Replica;
+  readonly sync: Sync;
+  readonly rangeSync: RangeSync;
+  readonly joining: Joining;
+  readonly reaper: Reaper;
+  readonly reads: PeerReads;
+  readonly usage: PeerUsage;
+  readonly store: Store<BlockBlob, PeersIndex>;
+  readonly listening: EventSubscriptions;
+}
+
+/** Creates the components without starting them. See `JoiningOptions` for `onChange`. */
+export function assembleNode(options: ClusterNodeOptions, onChange: () => void): NodeParts {
+  const { self, content, transport, timers, random, terms, rules = CLUSTER_RULES } = options;
+  const { records, blocks } = content;
+  const clock = options.versions ?? new HybridClock(timers, self.id, records);
+  const membership = new Membership({
+    self,
+    values: records,
+    timers,
+    goneAfterMs: options.goneAfterMs,
+    describeStorage: options.describeStorage,
+  });
+  const placement = new Placement({ membership, terms, rules });
+  const dht = new Kademlia({ self, transport, timers, random });
+  const core = new NodeCore({
+    ...options,
+    ...{ membership, placement, blocks, rules },
+    recheckMsMax: options.gossipIntervalMs * REPAIR_EVERY_ROUNDS,
+    dht: announcingMisplaced({ dht, membership, placement }),
+    references: recordReferences(records, () => sync.catchUp()),
+    onOutcome: (member, answered) => {
+      const contact = membership.contactOf(member);
+      if (contact === undefined) return;
+      if (answered) dht.seen(contact);
+      else dht.failed(contact.id);
+    },
+  });
+  const { run, peers, counters, background, intake } = core;
+  const common = { run, membership, placement, peers, records, clock, rules, timers, counters };
+  records.onRelease = blocks.onLoss = (hash) => core.upkeep.noteChange(hash);
+  const reads = new PeerReads(peers, () => membership.others());
+  const usage = new PeerUsage(peers, () => membership.others());
+  const { goneAfterMs, tombstoneAgeMs = TOMBSTONE_AGE_MS_MIN, onNotice = () => {} } = options;
+  const detector = new FailureDetector({ membership, peers, timers, goneAfterMs, onNotice });
+  const discovery = new Discovery({ ...options, membership, dht });
+  const onRecords = (taken: readonly ClusterRecord[]): void => {
+    for (const { isDeleted, blocks } of taken) {
+      if (!isDeleted) blocks.forEach(({ hash }) => core.upkeep.noteChange(hash));
+    }
+    buckets.note(taken);
+    reaper.note(taken);
+    events.note(taken);
+  };
+  const promises = new Promises(common);
+  const copies = { records, fetchCopies: (name: RecordName) => sync.fetchCopies(name) };
+  const repair = (taken: readonly ClusterRecord[]) => repairReceived(copies, taken);
+  const replica = new Replica({ ...common, promises, onRecords, repair });
+  const quorum = new Quorum({ ...common, promises, random, replica });
+  const renew = (name: RecordName) => quorum.renew(name);
+  const sync: Sync = new Sync({ ...common, replica, renew });
+  const rangeSync = new RangeSync({ ...common, sync });
+  const joining = new Joining({
+    ...common,
+    discovery,
+    sync,
+    rangeSync,
+    background,
+    terms,
+    tombstoneAgeMs,
+    onChange,
+  });
+  const shared = { ...common, quorum, sync, random };
+  const registers = new Registers(shared);
+  const buckets = new PeerBuckets({ ...shared, registers });
+  const events = new PeerEvents({ ...shared, registers });
+  const requireReady = () => {
+    if (!joining.isReady) throw joining.isRetired ? removed() : notReady();
+  };
+  const reaper = new Reaper({
+    ...shared,
+    buckets,
+    tombstoneAgeMs,
+  });
+  const index = new PeersIndex({
+    ...shared,
+    registers,
+    buckets,
+    events,
+    blocks,
+    intake,
+    isReady: () => joining.isReady,
+    requireReady,
+  });
+  const { store, listening } = core.createStore(index, async ({ bucket }) => {
+    requireReady();
+    const name = bucketName(bucket);
+    // The local record may be stale, but the write itself is checked against a quorum.
+    const exists = records.find(name)?.isDeleted === false;
+    if (!exists) buckets.requireOpen(await quorum.find(name));
+  });
+  return {
+    options,
+    membership,
+    placement,
+    dht,
+    core,
+    detector,
+    discovery,
+    replica,
+    sync,
+    rangeSync,
+    joining,
+    reaper,
+    reads,
+    usage,
+    store,
+    listening,
+  };
+}

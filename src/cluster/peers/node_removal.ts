@@ -1,0 +1,63 @@
+/** The operator's commands that take a peer out of service. */
+
+import { S3Error } from "../../base/errors.ts";
+import { type MemberKey, nodeOf } from "../members/member.ts";
+import { requireNamed, stillReachable } from "../members/named_node.ts";
+import type { NodeId } from "../transport/transport.ts";
+import { isQuiet } from "./failure_detector.ts";
+import type { NodeParts } from "./node_parts.ts";
+import { fetchReport } from "./node_reports.ts";
+import { findReplacedAt } from "./replacement.ts";
+import { isStaying, STAGE } from "./stages.ts";
+
+/**
+ * Evicts a member immediately and returns its node id. The other nodes re-replicate its data.
+ * `name` is an address, an id or a prefix of an id. If the node is still running, it will not
+ * rejoin. Throws InvalidArgument or InvalidRequest.
+ */
+export async function removeMember(
+  parts: NodeParts,
+  name: string,
+  isForced: boolean,
+): Promise<NodeId> {
+  const { options, membership, core, joining } = parts;
+  const replaced = findReplacedAt(name, membership.list(), options.goneAfterMs);
+  if (replaced !== undefined && !isForced) return nodeOf(replaced.member);
+  const staying = new Set(membership.staying());
+  const others = membership.list().filter(({ member }) => staying.has(member)).map((info) => ({
+    member: info.member,
+    id: nodeOf(info.member),
+    address: info.address,
+    isSilent: isQuiet(info),
+  }));
+  const { member, id } = requireNamed(others, name);
+  if (!isForced && await fetchReport(parts, member, true)) throw stillReachable();
+  if (!joining.isReady || !membership.remove(member)) {
+    throw new S3Error("InvalidRequest", {
+      message:
+        "A majority of the nodes must remain, and this node must be ready. If the other nodes are permanently lost, use `zs3 import` to start a new cluster from the remaining data.",
+    });
+  }
+  await core.peers.ask(member, "node.retire");
+  await joining.advance();
+  return id;
+}
+
+/** Returns the reasons not to stop the member. */
+export function findStopObstacles(parts: NodeParts, stopping: MemberKey): Promise<string[]> {
+  const { options, membership, placement, core } = parts;
+  const { records } = options.content;
+  return core.findStopObstacles({
+    stopping,
+    others: membership.list().filter(({ member, stage }) =>
+      member !== stopping && isStaying(stage)
+    ),
+    runningNeeded: placement.quorum("writes").needed,
+    inspect: async (member) => {
+      const report = await fetchReport(parts, member, true);
+      const isSettled = membership.stageOf(member) === STAGE.settled;
+      return report && { ...report, isReady: report["isReady"] === true && isSettled };
+    },
+    list: (after, limit) => records.references(after, limit).map(({ hash }) => hash),
+  });
+}

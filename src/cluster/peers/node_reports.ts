@@ -1,0 +1,106 @@
+/** Describes the state of a peer node, and collects the reports of the other members. */
+
+import { blake3Hex } from "../../base/hashes/blake3.ts";
+import type { JsonObject } from "../../base/json.ts";
+import type { MemberKey } from "../members/member.ts";
+import { findObstacle } from "../members/problems.ts";
+import { succeeds } from "../members/unavailable.ts";
+import { isQuiet } from "./failure_detector.ts";
+import type { MemberInfo } from "./membership_view.ts";
+import type { NodeParts } from "./node_parts.ts";
+import { STAGE } from "./stages.ts";
+
+export interface NodeStatus {
+  readonly isReady: boolean;
+  readonly members: readonly MemberInfo[];
+  readonly underReplicatedBlocks: number;
+  readonly recordsBehind: number;
+  readonly dedupSavedBytes: number;
+  readonly garbageWaitingBlocks: number;
+  readonly counters: { readonly [name: string]: number };
+}
+
+/** A member and its status report. The report is undefined if the member is unreachable. */
+export interface MemberReport extends MemberInfo {
+  readonly isSelf: boolean;
+  readonly report: JsonObject | undefined;
+}
+
+export function statusOf(parts: NodeParts): NodeStatus {
+  const { options, membership, core, sync, joining } = parts;
+  const { referencedBytes, distinctBytes } = options.content.records.stats();
+  return {
+    isReady: joining.isReady,
+    members: membership.list(),
+    underReplicatedBlocks: core.upkeep.missing,
+    recordsBehind: sync.recordsBehind,
+    dedupSavedBytes: referencedBytes - distinctBytes,
+    garbageWaitingBlocks: core.upkeep.waiting,
+    counters: core.counters.all(),
+  };
+}
+
+/** Fetches the status report of every member that has not left. */
+export async function fetchReports(parts: NodeParts): Promise<readonly MemberReport[]> {
+  const { membership, placement } = parts;
+  const { self } = membership;
+  const members = membership.list().filter(({ stage }) => stage < STAGE.gone);
+  const ownPlacement = blake3Hex(placement.epoch);
+  return await Promise.all(members.map(async (info) => {
+    const report = await fetchReport(parts, info.member, false);
+    // A member that is not settled, or has another view, has not counted its final share.
+    const isAgreed = (report?.["placement"] ?? ownPlacement) === ownPlacement;
+    const pending = (info.stage !== STAGE.settled || !isAgreed) && { isScanning: true };
+    return { ...info, isSelf: info.member === self, report: report && { ...report, ...pending } };
+  }));
+}
+
+/** Returns the member's report, or undefined if the member does not answer. */
+export async function fetchReport(
+  parts: NodeParts,
+  member: MemberKey,
+  isProbe: boolean,
+): Promise<JsonObject | undefined> {
+  const { membership, core } = parts;
+  if (member === membership.self) return await reportSelf(parts, isProbe);
+  return (await core.peers.ask(member, "node.report", { isProbe }))?.data;
+}
+
+/** Returns this node's report. A probe does not wait for the count of missing copies. */
+export async function reportSelf(parts: NodeParts, isProbe: boolean): Promise<JsonObject> {
+  const { options, placement, core, sync, joining } = parts;
+  // This node cannot miss the blocks of a write until it has the record.
+  const catchUp = () => succeeds(sync.catchUp());
+  const isScanning = isProbe || !joining.isReady || !await core.updateMissing(catchUp);
+  const { isReady, underReplicatedBlocks, recordsBehind } = statusOf(parts);
+  const { describe, content } = options;
+  const outage = content.records.findOutage("writes") ?? content.blocks.findOutage();
+  const lostBlocks = core.exchange.lost.size;
+  const report = { ...describe?.(), isReady, underReplicatedBlocks, lostBlocks, recordsBehind };
+  const { isFull, isReconciling = false } = content.blocks;
+  const disk = { isFull, isReconciling, ...(outage !== undefined && { outage }) };
+  return { ...report, isScanning, placement: blake3Hex(placement.epoch), ...disk };
+}
+
+/** Returns the reason why this node has not joined, or undefined if it has. */
+export function findJoinObstacle(parts: NodeParts): string | undefined {
+  const { membership, discovery, joining } = parts;
+  if (joining.isReady) return undefined;
+  const staying = new Set(membership.staying());
+  const joined = new Set(membership.complete());
+  const others = membership.list().filter(({ member }) => staying.has(member));
+  return findObstacle({
+    rejections: [
+      ...others.flatMap(({ rejection }) => rejection ?? []),
+      ...discovery.rejections,
+    ],
+    isRetired: joining.isRetired,
+    hasNewQuorums: joining.hasNewQuorums,
+    unanswered: discovery.unanswered,
+    others: others.map((info) => ({
+      address: info.address,
+      isSilent: isQuiet(info),
+      isJoined: joined.has(info.member),
+    })),
+  });
+}
