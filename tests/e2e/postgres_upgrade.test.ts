@@ -1,6 +1,6 @@
 /**
- * Upgrades from earlier releases with a PostgreSQL index. released_data.test.ts opens that of
- * 0.3.0.
+ * Upgrades from earlier releases with a PostgreSQL index. released_data.test.ts opens those of
+ * 0.3.0 and 0.4.0.
  *
  * Release 0.2.0 wrote the fixture. It holds a `pg_dump --inserts` of the database, the node's data
  * directory, and in `served.json` the result of `describeServer` and the credentials of a user.
@@ -25,6 +25,7 @@ const url = await openTestDatabase() ?? "";
 const releases = {
   "f50f774": await findRelease("f50f774"),
   "0.3.0": await findRelease("08be8c23"),
+  "0.4.0": await findRelease("323d37fe"),
 };
 const environment = {
   ZS3_INDEX: url,

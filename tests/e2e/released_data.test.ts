@@ -1,61 +1,142 @@
-/** Opens the data that 0.3.0 wrote before it was killed. fixtures/write_release.ts describes it. */
+/** Opens the data that releases wrote before they were killed. See fixtures/write_release.ts. */
 
+import { existsSync } from "node:fs";
+import { rm } from "node:fs/promises";
+import { fileURLToPath } from "node:url";
 import * as s3 from "@aws-sdk/client-s3";
 import { assertEquals } from "@std/assert";
 import { endpointOf, TestUser } from "../support/actions.ts";
 import { AwsClient } from "../support/aws_client.ts";
 import { describeWithSettings } from "../support/describe_server.ts";
 import { unpack } from "../support/fixtures.ts";
-import { openTestDatabase, sql } from "../support/postgres.ts";
+import { emptyDatabase, openTestDatabase, sql } from "../support/postgres.ts";
 import { Program, runProgram } from "../support/program.ts";
-import { RELEASE_DEPLOYMENTS, RELEASE_ENVIRONMENT, USER_SECRET } from "../support/release_data.ts";
+import {
+  DISKS_ROOT,
+  DISKS_SERVERS,
+  RELEASE_DEPLOYMENTS,
+  RELEASE_ENVIRONMENT,
+  REMOTE_KEYS,
+  USER_SECRET,
+} from "../support/release_data.ts";
 import { TempDir } from "../support/temp_dir.ts";
+import { runTool } from "../support/tools.ts";
 import { until } from "../support/until.ts";
 
 const url = await openTestDatabase();
 
-for (const [deployment, { flags, targetPort }] of Object.entries(RELEASE_DEPLOYMENTS)) {
-  const isPostgres = deployment === "postgres";
-  Deno.test(`data of 0.3.0: ${deployment}`, { ignore: isPostgres && !url }, async ({ step }) => {
-    await using temp = await TempDir.make();
-    await unpack(`08be8c23_${deployment}`, temp.path);
-    const dataDir = `${temp.path}/data`;
-    if (isPostgres) await sql(url, await Deno.readTextFile(`${temp.path}/index.sql`));
-    const environment = {
-      ...RELEASE_ENVIRONMENT,
-      ...(isPostgres && { ZS3_INDEX: url, ZS3_DISTRIBUTED: "on" }),
-    };
-    await step("check finds no damage", () => assertChecks(dataDir, environment));
+for (const commit of ["08be8c23", "323d37fe"]) {
+  for (const [deployment, { flags, targetPort }] of Object.entries(RELEASE_DEPLOYMENTS)) {
+    const isPostgres = deployment === "postgres";
+    Deno.test(
+      `data of ${commit}: ${deployment}`,
+      { ignore: isPostgres && !url },
+      async ({ step }) => {
+        await using temp = await TempDir.make();
+        await unpack(`${commit}_${deployment}`, temp.path);
+        const dataDir = `${temp.path}/data`;
+        if (isPostgres) await emptyDatabase(url);
+        if (isPostgres) await sql(url, await Deno.readTextFile(`${temp.path}/index.sql`));
+        const environment = {
+          ...RELEASE_ENVIRONMENT,
+          ...(isPostgres && { ZS3_INDEX: url, ZS3_DISTRIBUTED: "on" }),
+        };
+        await step("check finds no damage", () => assertChecks(dataDir, environment));
 
-    const targetOptions = { dataDir: `${temp.path}/target`, flags: [`--port=${targetPort}`] };
-    await using target = await Program.start(targetOptions);
-    await using server = await Program.start({ flags, environment, dataDir });
-    await step("the server serves all of it", () => assertServes(server, temp.path));
-    await step("replication continues", () => assertReplicates(server, target));
-    await step("the unfinished upload can be completed", () => assertCompletes(server));
+        const targetOptions = { dataDir: `${temp.path}/target`, flags: [`--port=${targetPort}`] };
+        await using target = await Program.start(targetOptions);
+        await using server = await Program.start({ flags, environment, dataDir });
+        await step(
+          "the server serves all of it",
+          () => assertServes(server, `${temp.path}/served.json`),
+        );
+        await step("replication continues", () => assertReplicates(server, target));
+        await step("the unfinished upload can be completed", () => assertCompletes(server));
+      },
+    );
+  }
+
+  Deno.test(`data of ${commit}: a volume that was taken over from MinIO`, async () => {
+    await using temp = await TempDir.make();
+    await unpack(`${commit}_takeover`, temp.path);
+    const options = { dataDir: `${temp.path}/data`, environment: RELEASE_ENVIRONMENT };
+    await assertChecks(options.dataDir, options.environment);
+    await using server = await Program.start({ ...options, flags: ["server"] });
+    await assertServes(server, `${temp.path}/served.json`);
   });
 }
 
-Deno.test("data of 0.3.0: a volume that was taken over from MinIO", async () => {
-  await using temp = await TempDir.make();
-  await unpack("08be8c23_takeover", temp.path);
-  const options = { dataDir: `${temp.path}/data`, environment: RELEASE_ENVIRONMENT };
-  await assertChecks(options.dataDir, options.environment);
-  await using server = await Program.start({ ...options, flags: ["server"] });
-  await assertServes(server, temp.path);
+Deno.test("data of 323d37fe: copies, a served folder, a cache and block disks", async ({ step }) => {
+  await using cleanup = new AsyncDisposableStack();
+  const remove = () => rm(DISKS_ROOT, { recursive: true, force: true });
+  await remove();
+  await Deno.mkdir(DISKS_ROOT);
+  cleanup.defer(remove);
+  // Unlike `unpack`, tar keeps the modes and the exact times.
+  const archive = fileURLToPath(new URL("../fixtures/323d37fe_disks.tar.gz", import.meta.url));
+  await runTool({ path: "tar", version: "" }, ["xpf", archive, "-C", DISKS_ROOT]);
+  await using offsite = await Program.start(DISKS_SERVERS.offsite);
+  const environment = RELEASE_ENVIRONMENT;
+
+  const sources = {
+    mirror: [`--from=${DISKS_ROOT}/mirror`],
+    "whole-server copy": [`--from=${offsite.url}/copy`, "--detached", ...REMOTE_KEYS],
+  };
+  for (const [name, flags] of Object.entries(sources)) {
+    await step(`the ${name} restores`, async () => {
+      await using temp = await TempDir.make();
+      const dataDir = `${temp.path}/data`;
+      await assertSucceeds(
+        ["replication", "restore", "--all", `--data-dir=${dataDir}`, ...flags],
+        environment,
+      );
+      await using server = await Program.start({ dataDir, environment });
+      await assertServes(server, `${DISKS_ROOT}/home.json`);
+    });
+  }
+
+  await step("the server serves all of it, and both copies continue", async () => {
+    await assertChecks(DISKS_SERVERS.home.dataDir, environment);
+    await using server = await Program.start(DISKS_SERVERS.home);
+    await assertServes(server, `${DISKS_ROOT}/home.json`);
+    const { readToken } = JSON.parse(await Deno.readTextFile(`${DISKS_ROOT}/cache.json`));
+    const headers = { authorization: `Bearer ${readToken}` };
+    assertEquals(await (await fetch(`${server.url}/cache/entry`, { headers })).text(), "built");
+    using client = new AwsClient(server);
+    await client.send(new s3.PutObjectCommand({ Bucket: "folder", Key: "new", Body: "new" }));
+    await until(async () => {
+      const { serverTargets } = await (await fetch(`${server.url}/_zs3/status`)).json();
+      return serverTargets.every(({ state }) => state === "current") &&
+        ["mirror", "offsite/copy"].every((copy) => existsSync(`${DISKS_ROOT}/${copy}/folder/new`));
+    }, "both copies");
+    await assertSucceeds([
+      "replication",
+      "verify",
+      "--all",
+      "--read",
+      `--port=${new URL(server.url).port}`,
+    ]);
+  });
+
+  await step("a node serves the blocks of both disks", async () => {
+    await assertChecks(DISKS_SERVERS.node.dataDir, environment);
+    await using server = await Program.start(DISKS_SERVERS.node);
+    await assertServes(server, `${DISKS_ROOT}/node.json`);
+  });
 });
 
-async function assertChecks(dataDir: string, environment): Promise<void> {
-  const { code, stdout, stderr } = await runProgram(
-    ["check", `--data-dir=${dataDir}`],
-    environment,
-  );
+function assertChecks(dataDir: string, environment): Promise<void> {
+  return assertSucceeds(["check", `--data-dir=${dataDir}`], environment);
+}
+
+async function assertSucceeds(words: string[], environment = {}): Promise<void> {
+  const { code, stdout, stderr } = await runProgram(words, environment);
   assertEquals(code, 0, stdout + stderr);
 }
 
-async function assertServes(server: Program, dir: string): Promise<void> {
+async function assertServes(server: Program, description: string): Promise<void> {
   using client = new AwsClient(server);
-  const served = JSON.parse(await Deno.readTextFile(`${dir}/served.json`));
+  const served = JSON.parse(await Deno.readTextFile(description));
   assertEquals(await describeWithSettings(client), served);
   for (const accessKeyId of ["ann", "app"]) {
     const user = new TestUser(endpointOf(server), { accessKeyId, secretKey: USER_SECRET });

@@ -17,6 +17,7 @@ import { until } from "../support/until.ts";
 const first = await findRelease("b3b3913");
 const second = await findRelease("f50f774");
 const third = await findRelease("08be8c23");
+const fourth = await findRelease("323d37fe");
 const Bucket = "upgrade";
 
 /** Three nodes with fixed ports and data directories, each of which can run any release. */
@@ -121,7 +122,9 @@ function bodyOf(key) {
   return key.padEnd(10_000, ".");
 }
 
-for (const [release, main] of Object.entries({ "f50f774": second, "0.3.0": third })) {
+for (
+  const [release, main] of Object.entries({ "f50f774": second, "0.3.0": third, "0.4.0": fourth })
+) {
   Deno.test(`a cluster of ${release} serves and repairs while it is upgraded node by node`, {
     ignore: main === undefined,
   }, () => upgradeNodeByNode(main));

@@ -18,3 +18,26 @@ export const RELEASE_ENVIRONMENT = {
 
 /** The secret key of the user `ann`, who may only read, and of her service account `app`. */
 export const USER_SECRET = "their-secret";
+
+/**
+ * The place of the archive `disks`. The paths of mirrors, served folders and block disks are part of
+ * the stored data, so the archive must be extracted where it was written.
+ */
+export const DISKS_ROOT = "/tmp/zs3-released-disks";
+
+/** The options of the three servers in the archive `disks`. */
+export const DISKS_SERVERS = {
+  home: {
+    dataDir: `${DISKS_ROOT}/home`,
+    flags: [`--buckets=folder:dir=${DISKS_ROOT}/folder`],
+    environment: RELEASE_ENVIRONMENT,
+  },
+  offsite: { dataDir: `${DISKS_ROOT}/offsite`, flags: ["--port=19304", "--buckets=copy"] },
+  node: {
+    dataDir: `${DISKS_ROOT}/node`,
+    flags: [...RELEASE_DEPLOYMENTS.node.flags, `--block-dirs=${DISKS_ROOT}/a,${DISKS_ROOT}/b`],
+    environment: RELEASE_ENVIRONMENT,
+  },
+} as const;
+
+export const REMOTE_KEYS = ["--remote-access-key=minioadmin", "--remote-secret-key=minioadmin"];

@@ -13,7 +13,7 @@ const ROOT = fileURLToPath(new URL("../..", import.meta.url));
  * tests; the files are removed after the last of them.
  */
 export async function findRelease(
-  commit: "b3b3913" | "f50f774" | "08be8c23",
+  commit: "b3b3913" | "f50f774" | "08be8c23" | "323d37fe",
 ): Promise<string | undefined> {
   const args = ["archive", commit, "main.ts", "src", "deno.json", "deno.lock"];
   const archive = await Promise.try(() => new Deno.Command("git", { args, cwd: ROOT }).output())
