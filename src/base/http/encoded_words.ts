@@ -9,6 +9,7 @@ import { fromHeaderText, isHeaderValue, toHeaderText } from "./header_text.ts";
 
 const NON_ASCII = /[\x80-\xff]/;
 const ENCODED_WORD = /^=\?UTF-8\?([BQ])\?([^?\s]*)\?=$/i;
+const WORD_BOUNDARY = /(?<=\?=)[ \t]*(?==\?UTF-8\?)/i;
 /** The bytes that the Q encoding escapes, apart from the space. */
 const ESCAPED = /[^\t -~]|[=?_]/g;
 
@@ -21,16 +22,23 @@ export function encodeWord(value: string): string {
 }
 
 /**
- * Decodes a value that is one UTF-8 encoded word. Returns any other value unchanged, including a
- * word whose content would not survive in a header.
+ * Decodes a value that consists of UTF-8 encoded words. AWS splits a long value into several, and
+ * the whitespace between them is not content. Returns any other value unchanged, including one
+ * whose content would not survive in a header.
  */
 export function decodeWord(value: string): string {
-  const [, encoding, text] = ENCODED_WORD.exec(value) ?? [];
-  if (text === undefined) return value;
-  const bytes = encoding?.toUpperCase() === "B" ? decodeB(text) : decodeQ(text);
-  if (bytes === undefined || !isHeaderValue(bytes)) return value;
+  if (!value.startsWith("=?")) return value;
+  const words = value.split(WORD_BOUNDARY).map(decodeOne);
+  const bytes = words.join("");
+  if (words.includes(undefined) || !isHeaderValue(bytes)) return value;
   const isIntact = NON_ASCII.test(bytes) ? fromHeaderText(bytes) !== bytes : bytes.trim() === bytes;
   return isIntact ? bytes : value;
+}
+
+function decodeOne(word: string): string | undefined {
+  const [, encoding, text] = ENCODED_WORD.exec(word) ?? [];
+  if (text === undefined) return undefined;
+  return encoding?.toUpperCase() === "B" ? decodeB(text) : decodeQ(text);
 }
 
 function decodeB(text: string): string | undefined {

@@ -17,6 +17,7 @@ import { SYSTEM_BUCKET } from "../../store/names.ts";
 import type { Body, BucketInfo, ListedVersionEntry, ObjectInfo } from "../../store/object_store.ts";
 import { NULL_VERSION } from "../../store/version_id.ts";
 import type { Account } from "../account.ts";
+import { RemoteError } from "../remote/remote_error.ts";
 import {
   IMPORT_CONCURRENCY,
   type ImportSink,
@@ -68,7 +69,12 @@ export async function importStore(
   sink: ImportSink,
   run: ImportRun,
 ): Promise<ImportTotals> {
-  return await new Import(source, sink, run).importAll();
+  try {
+    return await new Import(source, sink, run).importAll();
+  } catch (cause) {
+    if (!(cause instanceof RemoteError && cause.isRetryable)) throw cause;
+    throw new ImportStopped(`${cause.message}. Run the command again to resume`, { cause });
+  }
 }
 
 /** Describes the work for `Account.summarize`. */

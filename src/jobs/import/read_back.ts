@@ -6,7 +6,7 @@ import type { ContentVerdict } from "../remote/compare_content.ts";
 import type { RemoteBucket } from "../remote/remote_bucket.ts";
 import { RemoteError } from "../remote/remote_error.ts";
 import type { RemoteObject } from "../remote/remote_object.ts";
-import { ImportStopped, type SourceObject, Unsupported } from "./import_contract.ts";
+import { type SourceObject, Unsupported } from "./import_contract.ts";
 import { RemoteAttributes } from "./remote_attributes.ts";
 import { describeRemote, NO_META } from "./remote_source.ts";
 import { ContentCheck, ObjectProblem } from "./source_content.ts";
@@ -52,9 +52,7 @@ export async function readBackObjects(
     }
     return verdict;
   } catch (error) {
-    if (error instanceof ImportStopped) throw error.cause ?? error;
-    const cause = error instanceof ObjectProblem ? error.cause : undefined;
-    if (cause instanceof RemoteError && cause.isRetryable) throw cause;
+    if (error instanceof RemoteError && error.isRetryable) throw error;
     if (messageOf(error) === ARCHIVED) return { kind: "archived", reason: ARCHIVED };
     const after = await findCopy();
     if (after?.etag !== before?.etag || after?.modifiedMs !== before?.modifiedMs) {

@@ -12,7 +12,7 @@ import { parseTags } from "../remote/remote_bucket.ts";
 import { isFromMinio } from "../remote/remote_object.ts";
 import { childrenOf, textOf, type XmlElement } from "../remote/response_xml.ts";
 import type { Described } from "./remote_evidence.ts";
-import { findSubresource, read, type RemotePlace } from "./remote_read.ts";
+import { findSubresource, type RemotePlace } from "./remote_read.ts";
 
 /** The subresources, with their names in messages and the actions that read them. */
 const SUBRESOURCES = {
@@ -47,7 +47,7 @@ export class RemoteAttributes {
     const { lock: shown = {} } = object.meta;
     // MinIO counts tags for every reader, and has no ACLs.
     const isMinio = isFromMinio(headers);
-    const { hasTags } = await read(() => place.remote.features());
+    const { hasTags } = await place.remote.features();
     const [tagging, retention, hold, acl] = await Promise.all([
       this.#find(place, "tagging", !object.savedTags && (object.hasTags || (hasTags && !isMinio))),
       this.#find(place, "retention", shown.retention === undefined),

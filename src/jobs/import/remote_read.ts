@@ -1,4 +1,4 @@
-/** Reads documents and objects from the source server of an import, with retries. */
+/** Reads documents and objects from the source server of an import. */
 
 import { Buffer } from "node:buffer";
 import { MiB } from "../../base/limits.ts";
@@ -8,8 +8,7 @@ import type { RemoteBucket } from "../remote/remote_bucket.ts";
 import { RemoteError, unlessStatus } from "../remote/remote_error.ts";
 import type { RemoteObject } from "../remote/remote_object.ts";
 import { findRoot, type XmlElement } from "../remote/response_xml.ts";
-import { REMOTE_READ_ATTEMPTS_MAX, withRetries } from "../remote/with_retries.ts";
-import { ImportStopped } from "./import_contract.ts";
+import type { StreamedResponse } from "../remote/s3_client.ts";
 
 /** A version on the server. `versionId` is the server's id. */
 export interface RemotePlace {
@@ -21,15 +20,7 @@ export interface RemotePlace {
 /** The statuses of a subresource that is unset, or that the server does not have. */
 export const ABSENT = [400, 404, 405, 501];
 const DOCUMENT_BYTES_MAX = MiB; // tags, a lock or an ACL take a few kilobytes
-
-/** Retries a request, and stops the whole import if the server keeps failing. */
-export async function read<T>(request: () => Promise<T>): Promise<T> {
-  try {
-    return await withRetries(REMOTE_READ_ATTEMPTS_MAX, request);
-  } catch (error) {
-    throw asStop(error);
-  }
-}
+const RESUMES_MAX = 5; // consecutive responses that end before their first byte
 
 /** Returns a subresource of an object, or undefined if it is absent. */
 export async function findSubresource(
@@ -38,9 +29,7 @@ export async function findSubresource(
 ): Promise<XmlElement | "denied" | "ignored" | undefined> {
   const query = { [name]: "", versionId };
   const request: RemoteRequest = { method: "GET", ...remote.locate(key), query };
-  const fetchDocument = async () => {
-    using response = await unlessStatus(ABSENT, remote.client.open(request));
-    if (response === undefined) return undefined;
+  const parse = async (response: StreamedResponse) => {
     const chunks: Uint8Array[] = [];
     let size = 0;
     for await (const chunk of response.body) {
@@ -53,9 +42,9 @@ export async function findSubresource(
     return (isObject ? undefined : findRoot(Buffer.concat(chunks).toString())) ?? "ignored";
   };
   try {
-    return await read(fetchDocument);
+    return await unlessStatus(ABSENT, remote.client.read(request, parse));
   } catch (error) {
-    if (error instanceof RemoteError && error.status === 403) return "denied";
+    if (error instanceof RemoteError && !error.isRetryable && error.status === 403) return "denied";
     throw error;
   }
 }
@@ -82,7 +71,7 @@ export async function* download(
       query: { versionId },
       headers,
     } as const;
-    using response = await read(() => unlessStatus([404, 412], remote.client.open(request)));
+    using response = await unlessStatus([404, 412], remote.client.open(request));
     if (response === undefined) throw new Error("it changed during the import");
     const before = offset;
     try {
@@ -93,12 +82,7 @@ export async function* download(
       return;
     } catch (error) {
       failures = offset > before ? 0 : failures + 1;
-      if (failures === REMOTE_READ_ATTEMPTS_MAX) throw asStop(error);
+      if (failures === RESUMES_MAX) throw error;
     }
   }
-}
-
-function asStop(cause: unknown): unknown {
-  if (!(cause instanceof RemoteError && cause.isRetryable)) return cause;
-  return new ImportStopped(`${cause.message}. Run the command again to resume`, { cause });
 }

@@ -18,7 +18,7 @@ import {
   partCountOf,
   readParts,
 } from "./remote_evidence.ts";
-import { download, read, type RemotePlace } from "./remote_read.ts";
+import { download, type RemotePlace } from "./remote_read.ts";
 import {
   hasVersion,
   listCurrent,
@@ -75,7 +75,7 @@ export class RemoteSource implements ImportSource {
   async has({ bucket, key, versionId = NULL_VERSION }: api.VersionTarget): Promise<boolean> {
     const { info, remote } = required(this.#buckets.get(bucket));
     if (info.versioning !== undefined) return await hasVersion(remote, key, versionId);
-    return versionId === NULL_VERSION && await read(() => remote.head(key)) !== undefined;
+    return versionId === NULL_VERSION && await remote.head(key) !== undefined;
   }
 
   async describe(listed: api.ObjectInfo): Promise<api.ObjectInfo> {
@@ -119,14 +119,14 @@ export async function describeRemote(
   const head = async (partNumber?: string) => {
     const query = { versionId, partNumber };
     const request = { method: "HEAD", query, headers: DESCRIBE_HEADERS } as const;
-    return (await read(() => remote.call(key, request))).headers;
+    return (await remote.call(key, request)).headers;
   };
   const headers = await unlessStatus([400], head());
   if (headers === undefined) {
     throw new Unsupported("the server refuses it, as it does with SSE-C");
   }
   const object = parseRemoteObject(remote.locate(key), headers);
-  if (await read(() => isOffline(remote, key, object, versionId))) throw new Unsupported(ARCHIVED);
+  if (await isOffline(remote, key, object, versionId)) throw new Unsupported(ARCHIVED);
   // AWS encrypts every object, so the marker decides whether the original was encrypted.
   const isEncrypted = object.marker?.isEncrypted ?? object.isEncrypted;
   const insecure = isEncrypted && findTransportError(remote.client.origin);

@@ -18,7 +18,6 @@ import {
   publicVersionId,
 } from "../../store/version_id.ts";
 import { ImportStopped } from "./import_contract.ts";
-import { read } from "./remote_read.ts";
 
 export interface RemoteVersion {
   readonly key: string;
@@ -59,12 +58,12 @@ export async function* listEntries(
 ): AsyncGenerator<{ readonly key: string; readonly entry: XmlElement }> {
   const { client, bucket } = remote;
   const { query: fixed, root, entries, markers } = LISTINGS[kind];
-  await read(() => remote.features());
+  await remote.features();
   const prefix = onlyKey === undefined ? remote.prefix : remote.locate(onlyKey).key;
   const visited = new Set<string>();
   for (let position: Record<string, string | undefined> = {};;) {
     const query = { ...fixed, "encoding-type": "url", prefix, ...position };
-    const page = await read(() => client.callXml({ method: "GET", bucket, query }, root));
+    const page = await client.callXml({ method: "GET", bucket, query }, root);
     const decode = listedKey(page);
     for (const entry of childrenOf(page, ...entries)) {
       const name = decode(textOf(entry, "Key"));
@@ -89,7 +88,7 @@ export async function* listEntries(
 /** Lists an unversioned bucket. Some servers do not implement ListObjectVersions. */
 export async function* listCurrent(remote: RemoteBucket): AsyncGenerator<RemoteVersion[]> {
   const { client, bucket, prefix } = remote;
-  await read(() => remote.features());
+  await remote.features();
   const visited = new Set<string | undefined>();
   let token: string | undefined;
   do {
@@ -97,7 +96,7 @@ export async function* listCurrent(remote: RemoteBucket): AsyncGenerator<RemoteV
       throw new RemoteError("NotS3", `the listing of ${client.origin} does not advance`);
     }
     visited.add(token);
-    const page = await read(() => readListPage(client, { bucket, prefix, token }));
+    const page = await readListPage(client, { bucket, prefix, token });
     for (const { name, entry } of page.entries) {
       const key = remote.findKey(name);
       if (key !== undefined) {
@@ -155,8 +154,7 @@ export async function hasVersion(
   key: string,
   versionId: string,
 ): Promise<boolean> {
-  const head = (id?: string) =>
-    read(() => remote.call(key, { method: "HEAD", query: { versionId: id } }));
+  const head = (id?: string) => remote.call(key, { method: "HEAD", query: { versionId: id } });
   // A server answers 400 for an id in a foreign format, and 405 for a delete marker.
   const named = head(publicVersionId(versionId)).catch((error) => {
     if (!(error instanceof RemoteError && error.status === 405)) throw error;

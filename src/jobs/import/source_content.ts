@@ -6,6 +6,7 @@ import { systemReason } from "../../base/start_error.ts";
 import { encryptedSize } from "../../store/encryption/chunk_format.ts";
 import { EtagHash } from "../../store/etag_hash.ts";
 import type { Body, Checksum, ObjectPart } from "../../store/object_store.ts";
+import { RemoteError } from "../remote/remote_error.ts";
 import {
   type ExpectedHash,
   ImportStopped,
@@ -127,6 +128,8 @@ async function* readAll(open: () => Body | Uint8Array): Body {
 
 function toProblem(error: unknown): Error {
   if (error instanceof ImportStopped || error instanceof Unsupported) return error;
+  // The whole server is failing, so the other objects would fail too.
+  if (error instanceof RemoteError && error.isRetryable) return error;
   const isGone = error instanceof S3Error && ["NoSuchKey", "NoSuchVersion"].includes(error.code);
   return isGone
     ? new ObjectDeleted("it was deleted during the import", { cause: error })

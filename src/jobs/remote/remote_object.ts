@@ -110,7 +110,9 @@ export function metadataHeaders(
   for (const [name, value] of Object.entries(withoutMarker(meta.user))) {
     if (name === SAVED_NAME) continue;
     const header = USER_PREFIX + name;
-    if (isHeaderName(header) && isHeaderValue(value)) headers[header] = encodeWord(value);
+    if (!isHeaderName(header) || !isHeaderValue(value)) continue;
+    // Releases up to 0.4.0 stored a value of several encoded words without decoding it.
+    headers[header] = encodeWord(decodeWord(value));
   }
   return headers;
 }

@@ -16,7 +16,6 @@ import { RemoteError, unlessStatus } from "./remote_error.ts";
 import { ENCRYPTION_HEADER, REDIRECT_HEADER, unquote, USER_PREFIX } from "./remote_object.ts";
 import { findRoot, textElement, textOf } from "./response_xml.ts";
 import type { ResponseHeaders, S3Client } from "./s3_client.ts";
-import { REMOTE_PART_ATTEMPTS_MAX, withRetries } from "./with_retries.ts";
 
 export type ProbedCapability = Exclude<Capability, "hasLock" | "hasEncryption">;
 type Headers = Record<string, string>;
@@ -123,8 +122,7 @@ class RoundTrip implements AsyncDisposable {
   }
 
   call(name: string, request: RemoteRequest): ReturnType<S3Client["call"]> {
-    const send = () => this.#client.call({ ...request, ...this.#locate(name) });
-    return withRetries(REMOTE_PART_ATTEMPTS_MAX, send);
+    return this.#client.call({ ...request, ...this.#locate(name) });
   }
 
   async put(name: string, extra: Headers = {}, body: Uint8Array = BODY): Promise<ResponseHeaders> {
@@ -162,8 +160,7 @@ class RoundTrip implements AsyncDisposable {
 
   async lists(names: readonly string[]): Promise<boolean> {
     const { bucket, key: prefix } = this.#locate(names[0]?.startsWith("/") ? "/" : "");
-    const list = () => readListPage(this.#client, { bucket, prefix });
-    const { entries } = await withRetries(REMOTE_PART_ATTEMPTS_MAX, list);
+    const { entries } = await readListPage(this.#client, { bucket, prefix });
     return names.every((name) => entries.some((each) => each.name === this.#locate(name).key));
   }
 

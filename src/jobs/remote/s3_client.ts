@@ -7,6 +7,7 @@ import { Buffer } from "node:buffer";
 import { hash } from "node:crypto";
 import type http from "node:http";
 import { pipeline } from "node:stream/promises";
+import { sleep, systemTimers } from "../../base/async/timers.ts";
 import { checkPublicServer, listPublicRoots } from "../../base/http/certificate_chain.ts";
 import { loadHttp, loadHttps } from "../../base/http/node_network.ts";
 import { hostOf } from "../../base/http/this_machine.ts";
@@ -25,6 +26,9 @@ const REMOTE_IDLE_MS = 60_000; // a connection without any traffic for this long
 const REMOTE_RESPONSE_BYTES_MAX = 16 * MiB;
 const REMOTE_ROUTE_ATTEMPTS_MAX = 3; // AWS may correct the region, and then redirect
 const REMOTE_MESSAGE_CHARS_MAX = 300; // the part of a server's error message that is reported
+/** The waits before the retries of a request. Longer outages are left to the job's own backoff. */
+const REMOTE_RETRY_DELAYS_MS = [50, 200, 800, 3200];
+const TRANSIENT_STATUSES = [408, 429, 500, 502, 503, 504];
 
 export interface Endpoint extends Credentials {
   /** The scheme, host and port. */
@@ -42,6 +46,8 @@ export interface Dialect {
   quotesEtags?: boolean;
   /** Whether the server's ETags are in uppercase. This client presents them in lowercase. */
   hasUppercaseEtags?: boolean;
+  /** Whether the server rejects reads that ask for a checksum. */
+  refusesChecksumMode?: boolean;
 }
 
 export type ResponseHeaders = Readonly<Record<string, string | undefined>>;
@@ -61,7 +67,10 @@ export interface StreamedResponse extends Disposable {
   readonly body: Body;
 }
 
-/** Every method throws RemoteError, or the error of the request's body. */
+/**
+ * Every method retries transient failures, so callers do not. It then throws RemoteError, or the
+ * error of the request's body.
+ */
 export class S3Client implements Disposable {
   readonly origin: string;
   readonly #signer: RequestSigner;
@@ -71,7 +80,8 @@ export class S3Client implements Disposable {
   #agent: http.Agent | undefined;
   /** Aborts each running request. In Deno 2.9, destroying the agent misses reused connections. */
   readonly #running = new Set<(reason: Error) => void>();
-  #isClosed = false;
+  readonly #closing = new AbortController();
+  #hasResponded = false;
 
   /** Clients of one bucket may share a `dialect`. */
   constructor(endpoint: Endpoint, idleMs: number = REMOTE_IDLE_MS, dialect?: Dialect) {
@@ -84,24 +94,38 @@ export class S3Client implements Disposable {
 
   /** Aborts the running requests and refuses further ones. */
   [Symbol.dispose](): void {
-    this.#isClosed = true;
+    this.#closing.abort();
     for (const abort of this.#running) abort(new Error("the client was closed"));
     this.#agent?.destroy();
   }
 
-  async call(request: RemoteRequest): Promise<RemoteResponse> {
-    using response = await this.open(request);
-    return { headers: response.headers, text: await readText(response) };
+  call(request: RemoteRequest): Promise<RemoteResponse> {
+    return this.read(request, async (it) => ({ headers: it.headers, text: await readText(it) }));
   }
 
   /** Returns the response's root element, which must be named `root`. */
-  async callXml(request: RemoteRequest, root: string): Promise<XmlElement> {
-    const element = findRoot((await this.call(request)).text);
-    if (element?.name === root) return element;
-    // CompleteMultipartUpload can report an error after it has sent status 200.
-    if (element?.name === "Error") throw this.#errorOf(500, element);
-    const message = `${this.origin} did not respond with an S3 ${root}: check the URL`;
-    throw new RemoteError("NotS3", message, { isRetryable: true });
+  callXml(request: RemoteRequest, root: string): Promise<XmlElement> {
+    return this.read(request, async (response) => {
+      const element = findRoot(await readText(response));
+      if (element?.name === root) return element;
+      // CompleteMultipartUpload can report an error after it has sent status 200.
+      if (element?.name === "Error") throw this.#errorOf(500, element);
+      const message = `${this.origin} did not respond with an S3 ${root}: check the URL`;
+      throw new RemoteError("NotS3", message, { isRetryable: true });
+    });
+  }
+
+  /** Passes a successful response to `consume`, and repeats both if the body is cut short. */
+  read<T>(request: RemoteRequest, consume: (response: StreamedResponse) => Promise<T>): Promise<T> {
+    return this.#retry(async () => {
+      using response = await this.#open(request);
+      return await consume(response);
+    });
+  }
+
+  /** Returns a successful response. The body of an object is never decompressed. */
+  open(request: RemoteRequest): Promise<StreamedResponse> {
+    return this.#retry(() => this.#open(request));
   }
 
   /** Adopts virtual-host addressing if that lists the bucket. Returns whether it did. */
@@ -109,9 +133,12 @@ export class S3Client implements Disposable {
     const route = findVirtualRoute(this.dialect.route, bucket);
     if (route === undefined) return false;
     const trial = { route };
+    this.#hasResponded = false; // The trial goes to another host, which may not exist.
     try {
       const query = { prefix, "max-keys": "1" };
-      using response = await this.#route({ method: "GET", bucket, query }, trial);
+      using response = await this.#retry(() =>
+        this.#route({ method: "GET", bucket, query }, trial)
+      );
       // A server that ignores the host answers with its list of buckets.
       if (findRoot(await readText(response))?.name !== "ListBucketResult") return false;
     } catch (error) {
@@ -122,8 +149,45 @@ export class S3Client implements Disposable {
     return true;
   }
 
-  /** Returns a successful response. The body of an object is never decompressed. */
-  async open(request: RemoteRequest): Promise<StreamedResponse> {
+  async #retry<T>(attempt: () => Promise<T>): Promise<T> {
+    const { signal } = this.#closing;
+    for (const delayMs of REMOTE_RETRY_DELAYS_MS) {
+      try {
+        return await attempt();
+      } catch (error) {
+        if (signal.aborted || !this.#isTransient(error)) throw error;
+        await sleep(systemTimers, delayMs, signal);
+        if (signal.aborted) throw error;
+      }
+    }
+    return await attempt();
+  }
+
+  #isTransient(error: unknown): boolean {
+    if (!(error instanceof RemoteError)) return false;
+    if (error.code !== "Unreachable") {
+      return TRANSIENT_STATUSES.includes(error.status ?? 0) || error.code === "RequestTimeout";
+    }
+    // A host that has never responded is probably down or mistyped, which is reported immediately.
+    return this.#hasResponded || (error.cause as NodeJS.ErrnoException)?.code === "ECONNRESET";
+  }
+
+  /** Sends the request, without `x-amz-checksum-mode` if the server rejects that header. */
+  async #open(request: RemoteRequest): Promise<StreamedResponse> {
+    const { "x-amz-checksum-mode": mode, ...headers } = request.headers ?? {};
+    if (mode === undefined) return await this.#openExact(request);
+    if (!this.dialect.refusesChecksumMode) {
+      const response = await unlessStatus([400, 501], this.#openExact(request));
+      if (response !== undefined) return response;
+    }
+    // The response to a HEAD gives no reason, so only this success shows that the header was it.
+    const response = await this.#openExact({ ...request, headers });
+    this.dialect.refusesChecksumMode = true;
+    return response;
+  }
+
+  /** Opens a response that has the stored bytes and their length. */
+  async #openExact(request: RemoteRequest): Promise<StreamedResponse> {
     const response = await this.#openConditional(request);
     const { etag = "", "content-length": length } = response.headers;
     if (/^"?[0-9A-F]{32}\b/.test(etag) && /[A-F]/.test(etag)) this.dialect.hasUppercaseEtags = true;
@@ -204,7 +268,9 @@ export class S3Client implements Disposable {
     const options = { method, protocol, hostname, port, path: path + search, headers };
     for (;;) {
       const response = await this.#exchange(options, body);
-      if (response !== "stale") return response;
+      if (response === "stale") continue;
+      this.#hasResponded = true;
+      return response;
     }
   }
 
@@ -213,7 +279,7 @@ export class S3Client implements Disposable {
     options: http.RequestOptions,
     body: Exclude<RemoteRequest["body"], string>,
   ): Promise<StreamedResponse | "stale"> {
-    if (this.#isClosed) throw this.#unreachable(new Error("the client was closed"));
+    if (this.#closing.signal.aborted) throw this.#unreachable(new Error("the client was closed"));
     const { promise, resolve, reject } = Promise.withResolvers<StreamedResponse | "stale">();
     const agent = this.#agent ??= openAgent(this.#url);
     const { request: send } = this.#url.protocol === "http:" ? loadHttp() : loadHttps();

@@ -20,7 +20,6 @@ import { FEW_PARTS_MAX } from "./round_trip.ts";
 import { formatSaved, SAVED_NAME, type SavedMetadata } from "./saved_metadata.ts";
 import { encodeQuery } from "./sign_request.ts";
 import type { SourceBytes, SourcePart } from "./source_bytes.ts";
-import { REMOTE_PART_ATTEMPTS_MAX, withRetries } from "./with_retries.ts";
 
 export interface Upload {
   readonly info: ObjectInfo;
@@ -206,9 +205,7 @@ async function sendParts(
     for (const [index, part] of bytes.parts.entries()) {
       const query = { partNumber: String(index + 1), uploadId };
       const headers = integrityHeaders(part, checksum);
-      const put = () => remote.call(key, { method: "PUT", query, headers, body: part.body });
-      // One dropped connection must not restart a large object.
-      const response = await withRetries(REMOTE_PART_ATTEMPTS_MAX, put, remote.signal);
+      const response = await remote.call(key, { method: "PUT", query, headers, body: part.body });
       const { etag = "" } = response.headers;
       const sum = checksum ? textElement(`Checksum${checksum.algorithm}`, part.checksum ?? "") : "";
       list += `<Part>${textElement("PartNumber", index + 1)}${

@@ -12,7 +12,6 @@ import { RemoteBucket, type RemoteTarget } from "../../../jobs/remote/remote_buc
 import { childrenOf, textOf } from "../../../jobs/remote/response_xml.ts";
 import { S3Client } from "../../../jobs/remote/s3_client.ts";
 import { findTargetParts } from "../../../jobs/remote/target_url.ts";
-import { REMOTE_PART_ATTEMPTS_MAX, withRetries } from "../../../jobs/remote/with_retries.ts";
 import {
   describeImport,
   type ImportRun,
@@ -75,14 +74,14 @@ async function copyBuckets(
       continue;
     }
     try {
-      await withRetries(REMOTE_PART_ATTEMPTS_MAX, () => remote.ping());
+      await remote.ping();
     } catch (error) {
       // One bucket of an account may be denied, or be served by another endpoint.
       if (url === target.url || !(error instanceof RemoteError) || isServerDown(error)) throw error;
       run.account.add("leftOut", name, `the bucket cannot be listed: ${error.message}`);
       continue;
     }
-    isMinio ||= (await withRetries(REMOTE_PART_ATTEMPTS_MAX, () => remote.features())).isMinio;
+    isMinio ||= (await remote.features()).isMinio;
     if (restoredBucket !== undefined && await isEmpty(remote)) {
       throw new StartError(`${url} has no objects to restore: check the bucket and the prefix`);
     }
@@ -143,20 +142,20 @@ async function leaveOutUploads(remote: RemoteBucket, account: Account): Promise<
 }
 
 async function isEmpty(remote: RemoteBucket): Promise<boolean> {
-  const first = await withRetries(REMOTE_PART_ATTEMPTS_MAX, () => remote.list("").next());
+  const first = await remote.list("").next();
   return first.done === true;
 }
 
 async function isWholeServer(remote: RemoteBucket): Promise<boolean> {
-  return (await withRetries(REMOTE_PART_ATTEMPTS_MAX, () => listGenerations(remote))).length > 0;
+  return (await listGenerations(remote)).length > 0;
 }
 
 async function listBucketUrls(target: RemoteTarget): Promise<string[]> {
   if (findTargetParts(target.url) !== undefined) return [target.url];
   const { origin } = new URL(target.url);
   using client = new S3Client({ ...target, origin });
-  const list = () => client.callXml({ method: "GET" }, "ListAllMyBucketsResult");
-  const [buckets] = childrenOf(await withRetries(REMOTE_PART_ATTEMPTS_MAX, list), "Buckets");
+  const list = await client.callXml({ method: "GET" }, "ListAllMyBucketsResult");
+  const [buckets] = childrenOf(list, "Buckets");
   const names = childrenOf(buckets, "Bucket").map((bucket) => textOf(bucket, "Name") ?? "");
   if (names.length > 0) return names.map((name) => `${origin}/${encodeURIComponent(name)}`);
   throw new StartError(`${origin} lists no bucket for these credentials: add a bucket to the URL`);

@@ -26,7 +26,6 @@ import {
   type XmlElement,
 } from "../../../jobs/remote/response_xml.ts";
 import { RemoteError, unlessStatus } from "../../../jobs/remote/remote_error.ts";
-import { REMOTE_READ_ATTEMPTS_MAX, withRetries } from "../../../jobs/remote/with_retries.ts";
 
 export type RemoteSettings = Pick<
   BucketInfo,
@@ -148,8 +147,7 @@ export async function readAllSettings(
 /** Google lists versions in a format of its own, unless a request avoids all x-amz headers. */
 async function listsVersions({ client, bucket, prefix }: RemoteBucket): Promise<boolean> {
   const query = { versions: "", "encoding-type": "url", prefix, "max-keys": "1" };
-  const list = () => client.call({ method: "GET", bucket, query });
-  const { text } = await withRetries(REMOTE_READ_ATTEMPTS_MAX, list);
+  const { text } = await client.call({ method: "GET", bucket, query });
   return findRoot(text)?.name !== "ListBucketResult";
 }
 
@@ -162,13 +160,14 @@ export async function findDocument(
   { client, bucket }: RemoteBucket,
   resource: string,
 ): Promise<Uint8Array | undefined> {
-  const read = () =>
-    client.call({ method: "GET", bucket, query: { [resource]: "" } }).catch((error) => {
+  const request = client.call({ method: "GET", bucket, query: { [resource]: "" } }).catch(
+    (error) => {
       // rclone reports a bucket without uploads with this error.
       if (!(error instanceof RemoteError && error.code === "NoSuchUpload")) throw error;
       return undefined;
-    });
-  const { text = "" } = await unlessStatus(ABSENT, withRetries(REMOTE_READ_ATTEMPTS_MAX, read)) ??
+    },
+  );
+  const { text = "" } = await unlessStatus(ABSENT, request) ??
     {};
   // A server that does not know the resource may ignore it, and list the bucket instead.
   const isListing = /^[^]{0,100}<ListBucketResult/.test(text);

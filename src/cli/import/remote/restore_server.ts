@@ -13,7 +13,6 @@ import {
   importStore,
   type ImportTotals,
 } from "../../../jobs/import/import_store.ts";
-import { read } from "../../../jobs/import/remote_read.ts";
 import { storeSink } from "../../../jobs/import/store_sink.ts";
 import { RemoteBucket, type RemoteTarget } from "../../../jobs/remote/remote_bucket.ts";
 import { RemoteError } from "../../../jobs/remote/remote_error.ts";
@@ -71,8 +70,8 @@ async function restore(
 ): Promise<ImportTotals> {
   const secrets = new ConfiguredSecrets(config.keyPairs, config.cluster?.clusterSecret);
   using root = new RemoteBucket(target);
-  await read(() => root.features());
-  const owner = await read(() => findOwner(root));
+  await root.features();
+  const owner = await findOwner(root);
   const state = await findState(root, target.url, beforeMs ?? Infinity, secrets, run);
   await using opened = await (await findDeploymentKind(config)).openOffline(config, log);
   const { store } = opened;
@@ -132,7 +131,7 @@ async function findState(
   secrets: StateSecrets,
   { account, print }: ImportRun,
 ): Promise<ServerState> {
-  const all = await read(() => listGenerations(root));
+  const all = await listGenerations(root);
   const [oldest] = all;
   if (oldest === undefined) {
     throw new StartError(
@@ -143,12 +142,12 @@ async function findState(
   const timeOf = (ms: number): string => new Date(ms).toISOString();
   for (const generation of all.filter(({ savedMs }) => savedMs < beforeMs).reverse()) {
     try {
-      const state = await read(() => readState(root, generation, secrets));
+      const state = await readState(root, generation, secrets);
       const what = `${count(state.buckets.length, "bucket")}, the settings and the users`;
       print(`restoring ${what} as of ${timeOf(generation.savedMs)}`);
       return state;
     } catch (error) {
-      if (!(error instanceof RemoteError)) throw error;
+      if (!(error instanceof RemoteError) || error.isRetryable) throw error;
       if (error.code !== "Damaged") throw new StartError(error.message);
       account.add("failed", generation.name, "it is damaged, so an earlier state is restored");
     }

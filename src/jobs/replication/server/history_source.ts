@@ -15,7 +15,6 @@ import {
 } from "../../import/import_contract.ts";
 import { readBackObjects } from "../../import/read_back.ts";
 import { RemoteAttributes } from "../../import/remote_attributes.ts";
-import { read } from "../../import/remote_read.ts";
 import { describeRemote, NO_META } from "../../import/remote_source.ts";
 import { listCurrent } from "../../import/remote_versions.ts";
 import type { ContentVerdict } from "../../remote/compare_content.ts";
@@ -160,7 +159,7 @@ export class HistorySource implements ImportSource, Disposable {
     const { account } = this.#options;
     const { name } = bucket;
     const folder = this.#folderOf(name);
-    if (!await read(() => folder.isComplete())) {
+    if (!await folder.isComplete()) {
       account.add(
         "notVerified",
         name,
@@ -169,7 +168,7 @@ export class HistorySource implements ImportSource, Disposable {
     }
     let token: string | undefined;
     do {
-      const page = await read(() => folder.listNames(token));
+      const page = await folder.listNames(token);
       await eachLimited(page.names, IMPORT_CONCURRENCY, (it) => this.#planHistory(bucket, it));
       token = page.token;
     } while (token !== undefined);
@@ -179,13 +178,13 @@ export class HistorySource implements ImportSource, Disposable {
   async #planHistory(bucket: api.BucketInfo, historyName: string): Promise<void> {
     const { account, sinceMs } = this.#options;
     const { name } = bucket;
-    const history = await read(() => this.#folderOf(name).findByName(historyName));
+    const history = await this.#folderOf(name).findByName(historyName);
     if (history === undefined) return;
     if (history === "damaged") {
       const reason = "the history of a key is damaged, so only its ordinary copy is restored";
       return account.add("failed", `${name} (${historyName})`, reason);
     }
-    const copy = await read(() => findCopy(this.#remoteOf(name), history.key));
+    const copy = await findCopy(this.#remoteOf(name), history.key);
     const versions = planKey(bucket, history, copy, sinceMs);
     // JSON escapes a NUL, at which node:sqlite would end the key.
     this.#insertPlan.run(name, JSON.stringify(history.key), JSON.stringify(versions));
