@@ -18,6 +18,7 @@ import { diskFiles } from "../../base/disk/files.ts";
 import { isDirectory } from "../../store/rules/replication_targets.ts";
 import type { Transfer } from "../print.ts";
 import { callAdminEndpoint } from "./admin_client.ts";
+import { openMirrorRequest } from "./mirror_command.ts";
 import { listLines, statusLines } from "./replication_lines.ts";
 import { ProgressBar } from "../../base/progress_bar.ts";
 
@@ -56,19 +57,15 @@ export async function runReplicationCommand(transfer: Transfer): Promise<number>
   const { config } = transfer;
   const { operands: [action, bucket], remote, wholeServer } = config;
   const print: Print = (line) => transfer.print(config.check.isJson ? line : oneLine(line));
+  if (remote !== undefined && action === "restore") {
+    const { importInto } = await import("../import/import_run.ts");
+    const { restore } = await import("../../server/restore/restore.ts");
+    const request = { ...wholeServer, target: remote.target, bucket };
+    return await importInto(transfer, (open, run) => restore(request, config, open, run));
+  }
   if (remote !== undefined && isDirectory(remote.target)) {
-    const { openMirrorRequest, restoreMirror } = await import("./mirror_command.ts");
-    if (action === "restore") return await restoreMirror(transfer, remote.target.url, bucket);
     using _request = openMirrorRequest(remote.target.url);
     return await addMirror(config, remote, print);
-  }
-  if (remote !== undefined && action === "restore" && wholeServer !== undefined) {
-    return await (await import("../import/remote/restore_server.ts"))
-      .restoreServer(transfer, remote.target, wholeServer);
-  }
-  if (remote !== undefined && action === "restore") {
-    return await (await import("../import/remote/import_remote.ts"))
-      .importRemote(transfer, remote, bucket);
   }
   if (remote !== undefined && wholeServer !== undefined) {
     return await addAll(config, remote, wholeServer, print);

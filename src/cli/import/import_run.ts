@@ -2,8 +2,33 @@
 
 import { ProgressBar } from "../../base/progress_bar.ts";
 import { Account } from "../../jobs/account.ts";
-import type { ImportRun } from "../../jobs/import/import_store.ts";
+import type { OpenDestination } from "../../jobs/import/import_contract.ts";
+import {
+  describeImport,
+  type ImportRun,
+  type ImportTotals,
+} from "../../jobs/import/import_store.ts";
+import type { DeploymentKind } from "../../server/deployments/deployment.ts";
+import { findDeploymentKind } from "../../server/deployments/deployment_kinds.ts";
+import { destinationOf, refuseForeignFolders } from "../../server/restore/destination.ts";
 import type { Transfer } from "../print.ts";
+
+/** Runs an import or a restore into the store that the settings name. Returns the exit code. */
+export function importInto(
+  transfer: Transfer,
+  work: (open: OpenDestination, run: ImportRun) => Promise<ImportTotals>,
+  kind?: DeploymentKind,
+): Promise<number> {
+  const { config, log } = transfer;
+  refuseForeignFolders(config);
+  return runImport(transfer, describeImport, async (run) => {
+    await using opened = new AsyncDisposableStack();
+    return await work(async () => {
+      const offline = await (kind ?? await findDeploymentKind(config)).openOffline(config, log);
+      return destinationOf(opened.use(offline).store, config.dataDir);
+    }, run);
+  });
+}
 
 /**
  * Runs `work`, which returns the fields of the JSON report, and returns the exit code. With

@@ -4,7 +4,7 @@
  */
 
 import { realPath } from "../../base/disk/system_paths.ts";
-import type { ImportSource } from "../../jobs/import/import_contract.ts";
+import type { ImportSink, ImportSource } from "../../jobs/import/import_contract.ts";
 import {
   describeImport,
   type ImportRun,
@@ -19,24 +19,27 @@ import {
   prepareDataDir,
   refuseOverlap,
 } from "../../server/deployments/data_dir.ts";
+import type { Config } from "../../server/config/config.ts";
 import type { DeploymentKind } from "../../server/deployments/deployment.ts";
 import { findClusterKind, findDeploymentKind } from "../../server/deployments/deployment_kinds.ts";
 import { openSnapshot, STANDALONE } from "../../server/deployments/standalone.ts";
 import { diskFiles } from "../../base/disk/files.ts";
 import { createKeyCheck, keyFilePath } from "../../store/encryption/key_file.ts";
-import { openStandaloneSource } from "./standalone_source.ts";
-import { runImport } from "./import_run.ts";
+import { openStandaloneSource } from "../../server/restore/standalone_source.ts";
+import { importInto, runImport } from "./import_run.ts";
 import type { Transfer } from "../print.ts";
 
 /** Copies the whole store into a standalone data directory. Returns the exit code. */
 export async function exportStore(kind: DeploymentKind, transfer: Transfer): Promise<number> {
   const { config, log } = transfer;
   await using source = await kind.openOffline(config, log);
-  const target = { ...transfer, config: { ...config, dataDir: config.backupTo ?? "" } };
+  const backup = { ...config, dataDir: config.backupTo ?? "" };
   return await runImport(transfer, describeImport, async (run) => {
     // A running cluster always has work in progress, which must not fail its backup.
     await enterUnfinished(source.store, run.account, "notVerified");
-    return await copy(storeSource(source.store), STANDALONE, target, { ...run, isBackup: true });
+    await using target = await STANDALONE.openOffline(backup, log);
+    const sink = storeSink(target.store);
+    return await copy(storeSource(source.store), sink, backup, { ...run, isBackup: true });
   });
 }
 
@@ -47,7 +50,9 @@ export async function exportStore(kind: DeploymentKind, transfer: Transfer): Pro
 export async function importData(transfer: Transfer): Promise<number> {
   const { config, log } = transfer;
   if (config.remote !== undefined) {
-    return await (await import("./remote/import_remote.ts")).importRemote(transfer, config.remote);
+    const { target } = config.remote;
+    const { importRemote } = await import("./import_remote.ts");
+    return await importInto(transfer, (open, run) => importRemote(target, open, run));
   }
   const kind = await findDeploymentKind(config);
   const target = kind.isOfflineLocal ? await prepareDataDir(config.dataDir) : undefined;
@@ -57,16 +62,16 @@ export async function importData(transfer: Transfer): Promise<number> {
     const drives = await Promise.all(paths.map((path) => realPath(path).catch(() => path)));
     for (const drive of drives) refuseOverlap(drive, target);
     const { importMinio } = await import("./minio/minio_import.ts");
-    return await importMinio(drives, kind, transfer);
+    return await importMinio(drives, transfer);
   }
   const sources = await Promise.all(paths.map((from) => findImportSource(from, target)));
   const [dataDir = ""] = sources;
   if (target === undefined && await isPeerDataDir(dataDir)) {
     const { openNodesSource } = await import("./nodes_source.ts");
     await using nodes = await openNodesSource(sources, config, log);
-    return await runImport(transfer, describeImport, async (run) => {
+    return await importInto(transfer, async (open, run) => {
       await enterUnfinished(nodes.store, run.account, "leftOut");
-      return await copy(storeSource(nodes.store), kind, transfer, run);
+      return await copy(storeSource(nodes.store), (await open()).sink, config, run);
     });
   }
   if (target !== undefined && (sources.length > 1 || await isPeerDataDir(dataDir))) {
@@ -74,11 +79,12 @@ export async function importData(transfer: Transfer): Promise<number> {
     return await importNodes(sources, transfer);
   }
   await using snapshot = await openSnapshot({ ...config, dataDir });
-  return await runImport(transfer, describeImport, async (run) => {
+  // A standalone data directory is always imported into a cluster, even without --distributed.
+  const cluster = await findClusterKind(config);
+  return await importInto(transfer, async (open, run) => {
     const source = await openStandaloneSource(snapshot.store, dataDir, run.account);
     await enterUnfinished(snapshot.store, run.account, "leftOut");
-    // A standalone data directory is always imported into a cluster, even without --distributed.
-    const totals = await copy(source, await findClusterKind(config), transfer, run, dataDir);
+    const totals = await copy(source, (await open()).sink, { ...config, dataDir }, run);
     const keyFile = keyFilePath(dataDir);
     if (diskFiles.stat(keyFile) !== undefined) {
       run.print(
@@ -86,18 +92,16 @@ export async function importData(transfer: Transfer): Promise<number> {
       );
     }
     return totals;
-  });
+  }, cluster);
 }
 
-/** `keyDir` is the data directory whose key file supplements the configured master keys. */
-async function copy(
+/** Copies between stores. The key file of `dataDir` supplements the configured master keys. */
+function copy(
   source: ImportSource,
-  kind: DeploymentKind,
-  { config, log }: Transfer,
+  sink: ImportSink,
+  { dataDir, encryptionKeys }: Config,
   run: ImportRun,
-  keyDir: string = config.dataDir,
 ): Promise<ImportTotals> {
-  await using target = await kind.openOffline(config, log);
-  const checkKey = createKeyCheck(keyDir, config.encryptionKeys, diskFiles);
-  return await importStore(source, storeSink(target.store), { ...run, rereads: true, checkKey });
+  const checkKey = createKeyCheck(dataDir, encryptionKeys, diskFiles);
+  return importStore(source, sink, { ...run, rereads: true, checkKey });
 }

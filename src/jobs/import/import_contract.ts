@@ -13,6 +13,7 @@ import type {
   Target,
   VersionTarget,
 } from "../../store/object_store.ts";
+import type { Store } from "../../store/store.ts";
 
 export const IMPORT_CONCURRENCY = 16;
 export const UNFINISHED_UPLOAD = "its unfinished multipart upload is not copied";
@@ -58,7 +59,27 @@ export interface ImportSink extends Pick<ObjectStore, "listBuckets" | "listVersi
     body: Body,
   ): Promise<void>;
   importMarker(marker: DeleteMarker): Promise<void>;
+  /**
+   * Saves the content that writing or deleting this version would destroy, and returns its path.
+   * Throws ObjectProblem if the version must stay. A destination that only ever holds a copy of
+   * the source, such as a backup, does not need this.
+   */
+  preserve?(target: VersionTarget, successor?: Successor): Promise<string | undefined>;
 }
+
+/** A verified object that is about to replace another one. */
+export interface Successor {
+  readonly info: ObjectInfo;
+  hasContentOf(old: ObjectInfo): Promise<boolean>;
+}
+
+export interface ImportDestination {
+  readonly store: Store<unknown>;
+  readonly sink: ImportSink;
+}
+
+/** Opens the destination. A job checks its source first, so that a mistake creates nothing. */
+export type OpenDestination = () => Promise<ImportDestination>;
 
 /** A hash in ETag format of the bytes that an object's `body` yields. */
 export interface ExpectedHash {

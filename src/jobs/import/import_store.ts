@@ -14,7 +14,13 @@ import { allVersions, infoOf } from "../../store/all_versions.ts";
 import type { KeyCheck } from "../../store/encryption/key_file.ts";
 import { UNPROVEN } from "../../store/etag_hash.ts";
 import { SYSTEM_BUCKET } from "../../store/names.ts";
-import type { Body, BucketInfo, ListedVersionEntry, ObjectInfo } from "../../store/object_store.ts";
+import type {
+  Body,
+  BucketInfo,
+  ListedVersionEntry,
+  ObjectInfo,
+  VersionTarget,
+} from "../../store/object_store.ts";
 import { NULL_VERSION } from "../../store/version_id.ts";
 import type { Account } from "../account.ts";
 import { RemoteError } from "../remote/remote_error.ts";
@@ -24,6 +30,7 @@ import {
   type ImportSource,
   ImportStopped,
   type SourceObject,
+  type Successor,
   Unsupported,
 } from "./import_contract.ts";
 import { matchListings } from "./import_leftovers.ts";
@@ -59,6 +66,8 @@ export interface ImportTotals {
   present: number;
   updated: number;
   deleted: number;
+  /** The replaced or deleted objects whose content was saved. */
+  preserved: number;
 }
 
 type State = Awaited<ReturnType<ImportSink["compare"]>>;
@@ -103,6 +112,7 @@ class Import {
     present: 0,
     updated: 0,
     deleted: 0,
+    preserved: 0,
   };
   #bytesTotal = 0;
   /** The total size of the versions processed so far, including skipped ones. */
@@ -177,6 +187,7 @@ class Import {
         if (isMatched || await asProblem(this.#source.has(infoOf(version)))) shared++;
         else if (!deletes) kept++;
         else {
+          await this.#preserve(infoOf(version));
           await this.#sink.delete(version);
           this.#totals.deleted++;
         }
@@ -240,7 +251,9 @@ class Import {
       );
     }
     if (version.kind === "marker") {
-      if (state === "missing") await this.#sink.importMarker(version.marker);
+      if (state !== "missing") return undefined;
+      await this.#preserve(version.marker);
+      await this.#sink.importMarker(version.marker);
       return undefined;
     }
     using object = await asProblem(this.#source.open(version.object));
@@ -264,7 +277,7 @@ class Import {
   }
 
   async *#transfer(object: SourceObject, check: ContentCheck): Body {
-    const { info: { bucket, key }, evidence } = object;
+    const { info, info: { bucket, key }, evidence } = object;
     let passed = 0;
     for await (const chunk of check.pass(() => object.body())) {
       passed += chunk.length;
@@ -272,11 +285,30 @@ class Import {
       const done = this.#bytesDone + passed;
       this.#run.bar.show({ done, total: this.#bytesTotal }, oneLine(`${bucket}/${key}`));
     }
-    if (evidence.kind !== "none" || evidence.readAgain === undefined) return;
-    if (check.hash === evidence.candidate?.hash) return;
-    if (check.hash !== await new ContentCheck(object).drain(evidence.readAgain)) {
+    const readAgain = evidence.kind === "none" && check.hash !== evidence.candidate?.hash &&
+      evidence.readAgain;
+    if (readAgain && check.hash !== await new ContentCheck(object).drain(readAgain)) {
       throw new ObjectProblem("two transfers of its content differ: run the import again");
     }
+    // The sink commits when this body ends, so a file that was edited during the transfer is saved.
+    const hasContentOf = async (old: ObjectInfo): Promise<boolean> =>
+      old.size === info.size &&
+      check.hash ===
+        await this.#hashCopy(object, { ...info, versionId: old.versionId }).catch(() => "");
+    await this.#preserve(info, { info, hasContentOf });
+  }
+
+  async #preserve(target: VersionTarget, successor?: Successor): Promise<void> {
+    const path = await this.#sink.preserve?.(target, successor);
+    if (path === undefined) return;
+    if (target.bucket !== SYSTEM_BUCKET) this.#totals.preserved++;
+    this.#run.print(oneLine(`${target.bucket}/${target.key}: its previous content is in ${path}`));
+  }
+
+  /** Hashes a version in the destination. Throws ObjectProblem if it contradicts the evidence. */
+  async #hashCopy(object: SourceObject, version: ObjectInfo): Promise<string | undefined> {
+    using copy = await asProblem(this.#sink.open(version));
+    return await new ContentCheck(object).drain(() => copy.body());
   }
 
   /**
@@ -304,8 +336,7 @@ class Import {
       ? await new ContentCheck(object).drain(() => object.body())
       : undefined;
     try {
-      using copy = await asProblem(this.#sink.open(info));
-      const hash = await new ContentCheck(object).drain(() => copy.body());
+      const hash = await this.#hashCopy(object, info);
       if (original === undefined || hash === original) return { hash };
     } catch (error) {
       if (!(error instanceof ObjectProblem)) throw error;

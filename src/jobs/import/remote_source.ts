@@ -9,8 +9,14 @@ import { HASH_HEADER } from "../remote/marker.ts";
 import { DESCRIBE_HEADERS, type RemoteBucket } from "../remote/remote_bucket.ts";
 import { findTransportError, unlessStatus } from "../remote/remote_error.ts";
 import { ENCRYPTION_HEADER, parseRemoteObject } from "../remote/remote_object.ts";
-import { type ImportSource, type SourceObject, Unsupported } from "./import_contract.ts";
-import type { RemoteAttributes } from "./remote_attributes.ts";
+import {
+  type ImportDestination,
+  type ImportSource,
+  type SourceObject,
+  Unsupported,
+} from "./import_contract.ts";
+import { type ImportRun, importStore, type ImportTotals } from "./import_store.ts";
+import { RemoteAttributes } from "./remote_attributes.ts";
 import {
   evidenceOf,
   originalEtag,
@@ -27,6 +33,11 @@ import {
   type RemoteVersion,
 } from "./remote_versions.ts";
 
+export type RemoteSettings = Pick<
+  api.BucketInfo,
+  "versioning" | "policy" | "cors" | "tags" | "settings"
+>;
+
 export interface SourceBucket {
   /** The bucket to create. Its name may differ from the name on the server. */
   readonly info: api.BucketInfo;
@@ -39,7 +50,34 @@ export type FindCopy = (target: api.VersionTarget) => Promise<api.ObjectMeta | u
 
 export const NO_META: api.ObjectMeta = { headers: {}, user: {}, tags: {}, acl: "private" };
 
-export class RemoteSource implements ImportSource {
+/** Describes the bucket `name` that receives the objects of `remote`. */
+export function sourceBucket(
+  name: string,
+  remote: RemoteBucket,
+  found: RemoteSettings,
+  hasAcls: boolean,
+): SourceBucket {
+  const fresh = { name, createdMs: Date.now(), owner: undefined, region: undefined };
+  const attributes = new RemoteAttributes({ hasLock: found.settings?.lock !== undefined, hasAcls });
+  return { remote, attributes, info: { ...fresh, acl: "private", ...found } };
+}
+
+/** Imports the buckets, and enters the attributes that could not be read in the account. */
+export async function importBuckets(
+  buckets: readonly SourceBucket[],
+  { store, sink }: ImportDestination,
+  run: ImportRun,
+): Promise<ImportTotals> {
+  const source = new RemoteSource(buckets, async (version) => {
+    const copy = await store.index.find(version);
+    return copy?.kind === "object" ? copy.info.meta : undefined;
+  });
+  const totals = await importStore(source, sink, run);
+  for (const { info, attributes } of buckets) attributes.enterOmissions(run.account, info.name);
+  return totals;
+}
+
+class RemoteSource implements ImportSource {
   readonly #buckets: ReadonlyMap<string, SourceBucket>;
   readonly #findCopy: FindCopy;
   /** Whether each versioned bucket is listed in key order. */

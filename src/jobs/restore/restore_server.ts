@@ -1,23 +1,14 @@
-/** `zs3 replication restore --all`: restores a whole server from its server-wide target. */
+/** Restores a whole server from its server-wide target. */
 
 import { isDeepStrictEqual } from "node:util";
-import { ConfiguredSecrets } from "../../../api/access/identities/configured_secrets.ts";
-import { SecretCipher } from "../../../api/access/identities/secret_cipher.ts";
-import { diskFiles } from "../../../base/disk/files.ts";
-import { count } from "../../../base/quantities.ts";
-import { StartError } from "../../../base/start_error.ts";
-import type { ImportSink } from "../../../jobs/import/import_contract.ts";
-import {
-  describeImport,
-  type ImportRun,
-  importStore,
-  type ImportTotals,
-} from "../../../jobs/import/import_store.ts";
-import { storeSink } from "../../../jobs/import/store_sink.ts";
-import { RemoteBucket, type RemoteTarget } from "../../../jobs/remote/remote_bucket.ts";
-import { RemoteError } from "../../../jobs/remote/remote_error.ts";
-import { HistorySource } from "../../../jobs/replication/server/history_source.ts";
-import { allowOwner, findOwner } from "../../../jobs/replication/server/ownership.ts";
+import { count } from "../../base/quantities.ts";
+import { StartError } from "../../base/start_error.ts";
+import type { ImportDestination, ImportSink, OpenDestination } from "../import/import_contract.ts";
+import { type ImportRun, importStore, type ImportTotals } from "../import/import_store.ts";
+import { RemoteBucket, type RemoteTarget } from "../remote/remote_bucket.ts";
+import { RemoteError } from "../remote/remote_error.ts";
+import { HistorySource } from "../replication/server/history_source.ts";
+import { allowOwner, findOwner } from "../replication/server/ownership.ts";
 import {
   IDENTITIES_KEY,
   listGenerations,
@@ -25,59 +16,50 @@ import {
   type SavedBucket,
   type ServerState,
   type StateSecrets,
-} from "../../../jobs/replication/server/server_state.ts";
-import { bucketUrlOf, targetIdOf } from "../../../jobs/replication/server/server_target.ts";
-import { ServerTargetStore } from "../../../jobs/replication/server/server_target_store.ts";
-import {
-  findSystemRecord,
-  writeSystemRecord,
-} from "../../../jobs/replication/server/system_record.ts";
-import { normalizeUrl, TargetStore } from "../../../jobs/replication/target_store.ts";
-import type { WholeServerConfig } from "../../../server/config/remote.ts";
-import { findDeploymentKind } from "../../../server/deployments/deployment_kinds.ts";
-import { allVersions } from "../../../store/all_versions.ts";
-import { createKeyCheck } from "../../../store/encryption/key_file.ts";
-import type { BucketInfo } from "../../../store/object_store.ts";
-import { targetsOf } from "../../../store/rules/replication_targets.ts";
-import type { Store } from "../../../store/store.ts";
-import type { Transfer } from "../../print.ts";
-import { runImport } from "../import_run.ts";
-import { restoreSink } from "./import_remote.ts";
+} from "../replication/server/server_state.ts";
+import { bucketUrlOf, targetIdOf } from "../replication/server/server_target.ts";
+import { ServerTargetStore } from "../replication/server/server_target_store.ts";
+import { findSystemRecord, writeSystemRecord } from "../replication/server/system_record.ts";
+import { type CredentialCipher, TargetStore } from "../replication/target_store.ts";
+import { allVersions } from "../../store/all_versions.ts";
+import type { KeyCheck } from "../../store/encryption/key_file.ts";
+import { SYSTEM_BUCKET } from "../../store/names.ts";
+import type { BucketInfo } from "../../store/object_store.ts";
+import { targetsOf } from "../../store/rules/replication_targets.ts";
+import type { Store } from "../../store/store.ts";
+import { restoreSink } from "./restore_sink.ts";
 
-interface Restore {
-  readonly store: Store<unknown>;
+export interface ServerRestore {
+  /** The target, with a normalized URL. */
+  readonly target: RemoteTarget;
+  /** The time since which deletions and changes of users and settings are undone. */
+  readonly beforeMs: number | undefined;
+  /** Whether the restored server gets no replication targets. */
+  readonly isDetached: boolean;
+  readonly secrets: StateSecrets;
+  readonly cipher: CredentialCipher;
+  readonly checkKey: KeyCheck;
+}
+
+interface Restore extends ImportDestination {
   readonly state: ServerState;
   readonly run: ImportRun;
   /** Whether existing users and settings are replaced, which only `--before` asks for. */
   readonly isRollback: boolean;
 }
 
-/** Returns the exit code. */
-export function restoreServer(
-  transfer: Transfer,
-  target: RemoteTarget,
-  options: WholeServerConfig,
-): Promise<number> {
-  const normalized = { ...target, url: normalizeUrl(target.url) };
-  return runImport(transfer, describeImport, (run) => restore(transfer, normalized, options, run));
-}
-
-async function restore(
-  { config, log }: Transfer,
-  target: RemoteTarget,
-  { beforeMs, isDetached }: WholeServerConfig,
+export async function restoreServer(
+  { target, beforeMs, isDetached, secrets, cipher, checkKey }: ServerRestore,
+  open: OpenDestination,
   run: ImportRun,
 ): Promise<ImportTotals> {
-  const secrets = new ConfiguredSecrets(config.keyPairs, config.cluster?.clusterSecret);
   using root = new RemoteBucket(target);
   await root.features();
   const owner = await findOwner(root);
   const state = await findState(root, target.url, beforeMs ?? Infinity, secrets, run);
-  await using opened = await (await findDeploymentKind(config)).openOffline(config, log);
-  const { store } = opened;
-  const context = { store, state, run, isRollback: beforeMs !== undefined };
+  const { store, sink } = await open();
+  const context = { store, sink, state, run, isRollback: beforeMs !== undefined };
   const buckets = await chooseBuckets(context);
-  const checkKey = createKeyCheck(config.dataDir, config.encryptionKeys, diskFiles);
   using source = new HistorySource({
     root,
     openBucket: (name, cleanup) =>
@@ -107,7 +89,6 @@ async function restore(
     return totals;
   }
   // The targets come last, because a bucket that has one would queue every restored object.
-  const cipher = new SecretCipher(config.keyPairs, config.cluster?.clusterSecret);
   await restoreOwnTargets(context, buckets, cipher);
   const servers = new ServerTargetStore(store, cipher);
   const { copiesDeletions, ...options } = state.options;
@@ -182,10 +163,9 @@ async function chooseBuckets({ store, state, run }: Restore): Promise<SavedBucke
 }
 
 /** Keeps the settings of a bucket that is in use, and the replication targets of every bucket. */
-function serverSink({ store, isRollback }: Restore): ImportSink {
-  const sink = storeSink(store);
+function serverSink({ store, sink, isRollback }: Restore): ImportSink {
   return {
-    ...restoreSink(sink, store),
+    ...restoreSink({ store, sink }),
     async createBucket(info) {
       const old = await store.findBucket(info.name);
       if (old !== undefined && !isRollback && !await isEmpty(store, info.name)) return old;
@@ -198,7 +178,7 @@ function serverSink({ store, isRollback }: Restore): ImportSink {
 }
 
 async function restoreIdentities(
-  { store, state: { identities }, run: { account }, isRollback }: Restore,
+  { store, sink, state: { identities }, run: { account, print }, isRollback }: Restore,
   secrets: StateSecrets,
 ): Promise<void> {
   if (identities === undefined) return;
@@ -206,6 +186,8 @@ async function restoreIdentities(
   const wanted = JSON.parse(await secrets.importIdentities(identities));
   const old = await findSystemRecord<object>(store, IDENTITIES_KEY);
   if (old === undefined || isRollback) {
+    const path = old && await sink.preserve?.({ bucket: SYSTEM_BUCKET, key: IDENTITIES_KEY });
+    if (path !== undefined) print(`the previous users and policies are saved in ${path}`);
     await writeSystemRecord(store, IDENTITIES_KEY, wanted, old?.etag);
   }
   const stored = await findSystemRecord<object>(store, IDENTITIES_KEY);
@@ -224,7 +206,7 @@ async function restoreIdentities(
 async function restoreOwnTargets(
   { store, state }: Restore,
   buckets: readonly SavedBucket[],
-  cipher: SecretCipher,
+  cipher: CredentialCipher,
 ): Promise<void> {
   const targets = new TargetStore(store, cipher);
   for (const { info } of buckets) {

@@ -1,36 +1,26 @@
 /** Reads the settings of a bucket on another S3 server. */
 
-import { parseEncryptionXml } from "../../../api/s3/buckets/bucket_encryption.ts";
-import { parseVersioningXml } from "../../../api/s3/buckets/bucket_versioning.ts";
-import { formatStoredRules, parseCorsXml } from "../../../api/s3/buckets/cors_rules.ts";
-import { formatLifecycle, parseLifecycleXml } from "../../../api/s3/buckets/lifecycle_rules.ts";
-import { isOwnership, parsePublicAccessXml } from "../../../api/s3/buckets/public_access.ts";
-import { parseLockXml } from "../../../api/s3/lock/bucket_lock.ts";
-import { parseNotificationXml } from "../../../api/s3/notification/notification_rules.ts";
-import { parseTaggingXml } from "../../../api/protocol/headers/tags.ts";
-import { parsePolicy } from "../../../api/access/policy/policy.ts";
-import { formatStoredWebsite, parseWebsiteXml } from "../../../api/s3/website/website_document.ts";
-import { S3Error } from "../../../base/errors.ts";
-import { LIMITS } from "../../../base/limits.ts";
-import { decodeUtf8 } from "../../../base/text.ts";
-import type { Account } from "../../../jobs/account.ts";
-import { isWebhookArn } from "../../../jobs/events/webhook.ts";
-import type { BucketInfo } from "../../../store/object_store.ts";
-import type { RemoteBucket } from "../../../jobs/remote/remote_bucket.ts";
-import { hasGrants } from "../../../jobs/import/remote_attributes.ts";
-import { ABSENT } from "../../../jobs/import/remote_read.ts";
-import {
-  childrenOf,
-  findRoot,
-  textOf,
-  type XmlElement,
-} from "../../../jobs/remote/response_xml.ts";
-import { RemoteError, unlessStatus } from "../../../jobs/remote/remote_error.ts";
-
-export type RemoteSettings = Pick<
-  BucketInfo,
-  "versioning" | "policy" | "cors" | "tags" | "settings"
->;
+import { parseEncryptionXml } from "../../api/s3/buckets/bucket_encryption.ts";
+import { parseVersioningXml } from "../../api/s3/buckets/bucket_versioning.ts";
+import { formatStoredRules, parseCorsXml } from "../../api/s3/buckets/cors_rules.ts";
+import { formatLifecycle, parseLifecycleXml } from "../../api/s3/buckets/lifecycle_rules.ts";
+import { isOwnership, parsePublicAccessXml } from "../../api/s3/buckets/public_access.ts";
+import { parseLockXml } from "../../api/s3/lock/bucket_lock.ts";
+import { parseNotificationXml } from "../../api/s3/notification/notification_rules.ts";
+import { parseTaggingXml } from "../../api/protocol/headers/tags.ts";
+import { parsePolicy } from "../../api/access/policy/policy.ts";
+import { formatStoredWebsite, parseWebsiteXml } from "../../api/s3/website/website_document.ts";
+import { S3Error } from "../../base/errors.ts";
+import { LIMITS } from "../../base/limits.ts";
+import { decodeUtf8 } from "../../base/text.ts";
+import type { Account } from "../../jobs/account.ts";
+import { isWebhookArn } from "../../jobs/events/webhook.ts";
+import type { RemoteBucket } from "../../jobs/remote/remote_bucket.ts";
+import { hasGrants } from "../../jobs/import/remote_attributes.ts";
+import type { RemoteSettings } from "../../jobs/import/remote_source.ts";
+import { ABSENT } from "../../jobs/import/remote_read.ts";
+import { childrenOf, findRoot, textOf, type XmlElement } from "../../jobs/remote/response_xml.ts";
+import { RemoteError, unlessStatus } from "../../jobs/remote/remote_error.ts";
 
 export interface ReadSettings {
   readonly found: RemoteSettings;

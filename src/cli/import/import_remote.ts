@@ -1,0 +1,121 @@
+/** `zs3 import --from=URL`: copies from a running S3 server. */
+
+import { StartError } from "../../base/start_error.ts";
+import { isOperatorBucketName } from "../../store/names.ts";
+import type { ObjectStore } from "../../store/object_store.ts";
+import { RemoteBucket, type RemoteTarget } from "../../jobs/remote/remote_bucket.ts";
+import { childrenOf, textOf } from "../../jobs/remote/response_xml.ts";
+import { S3Client } from "../../jobs/remote/s3_client.ts";
+import { findTargetParts } from "../../jobs/remote/target_url.ts";
+import type { ImportRun, ImportTotals } from "../../jobs/import/import_store.ts";
+import {
+  type ImportSink,
+  type OpenDestination,
+  UNFINISHED_UPLOAD,
+} from "../../jobs/import/import_contract.ts";
+import type { Account } from "../../jobs/account.ts";
+import { listEntries } from "../../jobs/import/remote_versions.ts";
+import { isServerDown, RemoteError } from "../../jobs/remote/remote_error.ts";
+import { findDocument, readAllSettings } from "../../server/restore/remote_settings.ts";
+import { importBuckets, type SourceBucket, sourceBucket } from "../../jobs/import/remote_source.ts";
+
+const HIDDEN_KEYS = "MinIO does not list a key a/b if it also has a key a, so such objects are " +
+  "neither copied nor counted: if you have any, copy them by name";
+
+/** Imports the bucket that the URL names, or all buckets if it names none. */
+export async function importRemote(
+  target: RemoteTarget,
+  open: OpenDestination,
+  run: ImportRun,
+): Promise<ImportTotals> {
+  using remotes = new DisposableStack();
+  const buckets: SourceBucket[] = [];
+  const deniedSettings = new Map<string, ReadonlySet<string>>();
+  let isMinio = false;
+  for (const url of await listBucketUrls(target)) {
+    const remote = remotes.use(new RemoteBucket({ ...target, url }));
+    const name = remote.bucket;
+    if (!isOperatorBucketName(name)) {
+      run.account.add(
+        "leftOut",
+        name,
+        "the bucket cannot be imported, because its name is not valid",
+      );
+      continue;
+    }
+    try {
+      await remote.ping();
+    } catch (error) {
+      // One bucket of an account may be denied, or be served by another endpoint.
+      if (url === target.url || !(error instanceof RemoteError) || isServerDown(error)) throw error;
+      run.account.add("leftOut", name, `the bucket cannot be listed: ${error.message}`);
+      continue;
+    }
+    isMinio ||= (await remote.features()).isMinio;
+    const { found, denied, hasAcls } = await readAllSettings(remote, run.account);
+    await leaveOutUploads(remote, run.account);
+    deniedSettings.set(name, denied);
+    buckets.push(sourceBucket(name, remote, found, hasAcls));
+  }
+  const { store, sink } = await open();
+  if (findTargetParts(target.url) === undefined) {
+    run.print(
+      "users, their policies, quotas, and buckets that are hidden from this access key are not imported",
+    );
+  }
+  if (isMinio) run.print(HIDDEN_KEYS);
+  return await importBuckets(
+    buckets,
+    { store, sink: keepingSink(sink, store, deniedSettings) },
+    run,
+  );
+}
+
+async function leaveOutUploads(remote: RemoteBucket, account: Account): Promise<void> {
+  const { bucket } = remote;
+  try {
+    if (await findDocument(remote, "uploads") === undefined) return;
+    for await (const { key } of listEntries(remote, "uploads")) {
+      account.add("leftOut", `${bucket}/${key}`, UNFINISHED_UPLOAD);
+    }
+  } catch (error) {
+    if (!(error instanceof RemoteError) || error.isRetryable) throw error;
+    account.add("leftOut", bucket, `its unfinished uploads cannot be listed: ${error.message}`);
+  }
+}
+
+async function listBucketUrls(target: RemoteTarget): Promise<string[]> {
+  if (findTargetParts(target.url) !== undefined) return [target.url];
+  const { origin } = new URL(target.url);
+  using client = new S3Client({ ...target, origin });
+  const list = await client.callXml({ method: "GET" }, "ListAllMyBucketsResult");
+  const [buckets] = childrenOf(list, "Buckets");
+  const names = childrenOf(buckets, "Bucket").map((bucket) => textOf(bucket, "Name") ?? "");
+  if (names.length > 0) return names.map((name) => `${origin}/${encodeURIComponent(name)}`);
+  throw new StartError(`${origin} lists no bucket for these credentials: add a bucket to the URL`);
+}
+
+/** Keeps the destination's value of each setting that may not be read in the source. */
+function keepingSink(
+  sink: ImportSink,
+  store: ObjectStore,
+  deniedSettings: ReadonlyMap<string, ReadonlySet<string>>,
+): ImportSink {
+  return {
+    ...sink,
+    async createBucket(info) {
+      const { policy, cors, tags, settings } = await store.findBucket(info.name) ?? {};
+      const denied = [...deniedSettings.get(info.name) ?? []];
+      // A prefix also matches companions such as `lifecycleDocument` and `policyPrincipals`.
+      const pick = (fields: object = {}) =>
+        Object.fromEntries(
+          Object.entries(fields).filter(([name]) => denied.some((start) => name.startsWith(start))),
+        );
+      const kept = {
+        ...pick({ policy, cors, tags }),
+        settings: { ...info.settings, ...pick(settings) },
+      };
+      return await sink.createBucket({ ...info, ...kept });
+    },
+  };
+}

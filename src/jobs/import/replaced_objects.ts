@@ -1,0 +1,96 @@
+/** Preserves the content that an import or a restore replaces, which may exist nowhere else. */
+
+import { dirname } from "node:path";
+import { PRIVATE_FOLDER } from "../../base/disk/file_access.ts";
+import { diskFiles } from "../../base/disk/files.ts";
+import { S3Error } from "../../base/errors.ts";
+import { systemReason } from "../../base/start_error.ts";
+import { identify } from "../../store/damaged_objects.ts";
+import type { StoredObject } from "../../store/model.ts";
+import type { ObjectInfo, VersionTarget } from "../../store/object_store.ts";
+import { digested } from "../../store/rules/copy_plan.ts";
+import type { Store } from "../../store/store.ts";
+import { NULL_VERSION } from "../../store/version_id.ts";
+import type { Integrity } from "../maintenance/integrity.ts";
+import type { Successor } from "./import_contract.ts";
+import { ObjectProblem } from "./source_content.ts";
+
+/** The part of a key that names its file. File names are limited to 255 bytes. */
+const NAME_LENGTH_MAX = 200;
+
+export class ReplacedObjects {
+  readonly #store: Store<unknown>;
+  readonly #files: Pick<Integrity, "keepAside"> | undefined;
+  readonly #folder: string;
+  #count = 0;
+
+  /** `files` gives access to the files of a single server, even to those that are damaged. */
+  constructor(store: Store<unknown>, dataDir: string, files?: Pick<Integrity, "keepAside">) {
+    this.#store = store;
+    this.#files = files;
+    const time = new Date().toISOString().replaceAll(":", "");
+    this.#folder = `${dataDir}/.replaced/${time}-${crypto.randomUUID().slice(0, 8)}`;
+  }
+
+  /** Implements `ImportSink.preserve`. */
+  async preserve(target: VersionTarget, successor?: Successor): Promise<string | undefined> {
+    const old = await this.#findReplaced(target);
+    if (old === undefined) return undefined;
+    const path = await successor?.hasContentOf(old.info)
+      ? undefined
+      : await this.#save(old).catch((cause) => {
+        if (successor && isRepair(old.info, successor.info, cause)) return undefined;
+        const reason =
+          `it was left unchanged, because its content cannot be saved in ${this.#folder}`;
+        throw new ObjectProblem(`${reason}: ${systemReason(cause)}`, { cause });
+      });
+    const now = await this.#findReplaced(target);
+    if (now === undefined || identify(now.info) === identify(old.info)) return path;
+    throw new ObjectProblem("it was left unchanged, because it is being written");
+  }
+
+  /** Returns the object that a version with the target's id would overwrite. */
+  async #findReplaced(target: VersionTarget): Promise<StoredObject<unknown> | undefined> {
+    const { bucket, key, versionId = NULL_VERSION } = target;
+    const current = await this.#store.index.find({ bucket, key });
+    const found = current?.info.versionId === undefined
+      ? current
+      : await this.#store.index.find({ bucket, key, versionId });
+    return found?.kind === "object" ? found : undefined;
+  }
+
+  /** Durably saves the stored bytes, and the record with the key and the metadata next to them. */
+  async #save(object: StoredObject<unknown>): Promise<string> {
+    const { info } = object;
+    const name = `${info.bucket}/${info.key}`.replace(/[^\w.-]/g, "_").slice(-NAME_LENGTH_MAX);
+    const path = `${this.#folder}/${++this.#count}-${name}`;
+    await Deno.mkdir(this.#folder, { recursive: true, mode: PRIVATE_FOLDER });
+    try {
+      await (this.#files?.keepAside(object, () => path) ?? this.#download(info, path));
+    } catch (error) {
+      diskFiles.remove(path);
+      throw error;
+    }
+    const parts = await this.#store.findParts(info);
+    await Deno.writeTextFile(`${path}.json`, JSON.stringify({ ...info, meta: info.meta, parts }));
+    const root = dirname(this.#folder);
+    await Promise.all(
+      [path, `${path}.json`, this.#folder, root, dirname(root)].map(diskFiles.sync),
+    );
+    return path;
+  }
+
+  async #download(info: ObjectInfo, path: string): Promise<void> {
+    using object = await this.#store.openStored({ ...info, isBackground: true });
+    using file = diskFiles.create(path);
+    for await (const chunk of digested(object.body(), undefined)) await file.write(chunk);
+  }
+}
+
+/** Returns whether the old bytes are unreadable, and the successor is what they should have been. */
+function isRepair(old: ObjectInfo, successor: ObjectInfo, error: unknown): boolean {
+  const isLost = error instanceof S3Error
+    ? error.code !== "StorageFull"
+    : (error as NodeJS.ErrnoException).code === "EIO";
+  return isLost && old.etag === successor.etag && old.size === successor.size;
+}

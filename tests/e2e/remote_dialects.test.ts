@@ -1,0 +1,73 @@
+/** Tests adding, verifying and restoring a target that is busy or deviates in its responses. */
+
+import { assertEquals } from "@std/assert";
+import { decodeWord, encodeWord } from "../../src/base/http/encoded_words.ts";
+import { toHeaderText } from "../../src/base/http/header_text.ts";
+import { startProviderMock } from "../support/provider_mock.ts";
+import { errorReply, type Quirk } from "../support/provider_quirks.ts";
+import { createRemoteBucket } from "../support/remote_targets.ts";
+import { TempDir } from "../support/temp_dir.ts";
+import { restoreAll, startSource } from "../support/whole_server.ts";
+
+const TITLE = "x-amz-meta-title";
+const TEXT = toHeaderText("Größenwahn in Köln ".repeat(8).trim());
+const HEADERS = { [TITLE]: encodeWord(TEXT), "x-amz-checksum-crc32": "NhCmhg==" };
+
+const TARGETS: Record<string, Quirk> = {
+  async "answers each new request with SlowDown"(request, next, memory) {
+    const name = JSON.stringify([request.method, request.key, request.query]);
+    if (memory.has(name)) return await next(request);
+    memory.set(name, 1);
+    return errorReply(503, "SlowDown");
+  },
+  "rejects x-amz-checksum-mode": async (request, next) =>
+    "x-amz-checksum-mode" in request.headers
+      ? errorReply(400, "InvalidArgument")
+      : await next(request),
+  async "returns metadata in several encoded words"(request, next) {
+    const reply = await next(request);
+    if (!(TITLE in reply.headers)) return reply;
+    const words = TEXT.match(/.{1,44}/gs)?.map((bytes) => `=?UTF-8?B?${btoa(bytes)}?=`) ?? [];
+    return { ...reply, headers: { ...reply.headers, [TITLE]: words.join(" ") } };
+  },
+};
+
+for (const [name, quirk] of Object.entries(TARGETS)) {
+  Deno.test(`a target that ${name} is added, verified and restored`, async () => {
+    await using mock = await startProviderMock();
+    await using temp = await TempDir.make();
+    await createRemoteBucket(mock, "copy");
+    mock.faults.add(quirk);
+    const succeeds = ({ code, output }: { code: number; output: string }) =>
+      assertEquals(code, 0, output);
+    {
+      await using source = await startSource({ dataDir: `${temp.path}/old`, buckets: ["photos"] });
+      await source.must("PUT", "/photos/k", "hello", HEADERS);
+      succeeds(await source.replication(mock, "add", "--all", `--to=${mock.url}/copy`));
+      await source.settle();
+      succeeds(await source.replication(mock, "verify", "--all", "--read"));
+    }
+    const dataDir = `${temp.path}/new`;
+    succeeds(
+      await restoreAll(mock, [`--from=${mock.url}/copy`, `--data-dir=${dataDir}`, "--detached"]),
+    );
+    await using restored = await startSource({ dataDir });
+    const mode = { "x-amz-checksum-mode": "ENABLED" };
+    const { text, headers } = await restored.must("GET", "/photos/k", undefined, mode);
+    assertEquals(text, "hello");
+    assertEquals(Object.keys(HEADERS).map((name) => headers.get(name)), Object.values(HEADERS));
+  });
+}
+
+Deno.test("encoded words are joined only if the whole value consists of them", () => {
+  assertEquals(decodeWord("=?UTF-8?Q?a_=C3?=\t =?utf-8?B?qQ==?="), toHeaderText("a é"));
+  for (
+    const value of [
+      "=?UTF-8?Q?a?= b",
+      "=?UTF-8?Q?a?= =?UTF-8?Q?=0A?=",
+      "=?UTF-8?Q?a?= =?UTF-8?B?=?=",
+    ]
+  ) {
+    assertEquals(decodeWord(value), value);
+  }
+});
