@@ -4,7 +4,7 @@ import type { StoredObject } from "../../store/model.ts";
 import type { ObjectInfo, Target } from "../../store/object_store.ts";
 import type { AccountReport } from "../account.ts";
 import type { CheckPoint, CheckWatch } from "./check.ts";
-import type { DamagedObjects } from "../../store/damaged_objects.ts";
+import type { DamagedObjects, ObjectIdentity } from "../../store/damaged_objects.ts";
 
 export interface Integrity<Blob = unknown> {
   readonly damaged: DamagedObjects;
@@ -17,6 +17,13 @@ export interface Integrity<Blob = unknown> {
   traceLostBlocks?(pace: CheckWatch["pace"]): Promise<boolean>;
   /** Hashes the files that were added by hand. Only a standalone store has such files. */
   readonly hashing?: { readonly backlog: number; run(pace: CheckWatch["pace"]): Promise<void> };
+  /** The files in served folders, which only the operator may decide to replace. */
+  readonly servedFiles?: {
+    /** Returns the object's file if it is a current version in such a folder. It reads no file. */
+    find(object: ObjectIdentity): ServedFile | undefined;
+    /** Makes the file's bytes the object's content. Returns false if either has changed. */
+    accept(target: Target): Promise<boolean>;
+  };
   /** Drops a cached body, which would hide the state of the bytes on disk. */
   uncache?(target: Target): void;
   /**
@@ -26,6 +33,11 @@ export interface Integrity<Blob = unknown> {
   repairFromPeers?(object: ObjectInfo, aside: () => string): Promise<boolean>;
   /** Preserves the damaged bytes of an object at the path that `aside` creates. */
   keepAside(object: StoredObject<Blob>, aside: () => string): Promise<void>;
+}
+
+export interface ServedFile {
+  readonly path: string;
+  readonly isReadOnly: boolean;
 }
 
 /** The state of this server's scrub, not of its whole cluster. Times are in ISO 8601. */

@@ -1,6 +1,7 @@
 /**
  * The background job that repairs damaged objects from peers or from replication targets, and that
- * forgets the damage of objects which were replaced or deleted.
+ * forgets the damage of objects which were replaced or deleted. A file in a served folder is
+ * replaced only at the operator's request.
  */
 
 import { backoffMs } from "../../base/async/backoff.ts";
@@ -11,7 +12,7 @@ import { messageOf, S3Error } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
 import type { Log } from "../../base/log.ts";
 import { count } from "../../base/quantities.ts";
-import type { Problem } from "../../base/problem.ts";
+import { describeProblem, type Problem } from "../../base/problem.ts";
 import type { Pass } from "../scheduler.ts";
 import type { StoredObject } from "../../store/model.ts";
 import type { ObjectInfo, Target } from "../../store/object_store.ts";
@@ -27,9 +28,12 @@ import {
   identify,
 } from "../../store/damaged_objects.ts";
 import type { Integrity, ScrubStatus } from "./integrity.ts";
+import { undecidedFile } from "./undecided_file.ts";
 
 const DAMAGE_RETRY_MS = 5_000; // the first wait after a failed repair, which then doubles
 const DAMAGE_RETRY_MS_MAX = 6 * 3_600_000; // each attempt may read the whole object twice
+
+const UNDECIDED = "its file is in a served folder, and only zs3 repair replaces it";
 
 export interface RepairOptions {
   readonly store: Store<unknown>;
@@ -78,6 +82,43 @@ export class Repair {
     }
   }
 
+  /**
+   * Applies the operator's decision about a file in a served folder, and returns the outcome as a
+   * sentence. Throws InvalidRequest, and changes nothing, if the decision cannot be applied.
+   */
+  async resolve({ bucket, key }: Target, keep: "file" | "copy"): Promise<string> {
+    const { store, integrity, log } = this.#options;
+    const { damaged, servedFiles } = integrity;
+    const refusal = (reason: string): S3Error =>
+      new S3Error("InvalidRequest", { message: `${bucket}/${key} was left as it is: ${reason}` });
+    damaged.refresh();
+    integrity.uncache?.({ bucket, key });
+    const object = await store.index.find({ bucket, key });
+    if (object?.kind !== "object") throw refusal("there is no such object");
+    const { info } = object;
+    const file = servedFiles?.find(info);
+    if (file === undefined) {
+      throw refusal("it is not in a served folder, so zs3 repairs it unasked");
+    }
+    if (!damaged.has(info)) throw refusal("it is not known to differ from its recorded hash");
+    let outcome = `${file.path} was kept, and is now the content of ${bucket}/${key}`;
+    if (keep === "file") {
+      if (info.meta.encryption) throw refusal("its file is encrypted, and cannot be decrypted");
+      if (!await servedFiles?.accept(info)) throw refusal("it is still changing; try again");
+    } else {
+      if (file.isReadOnly) throw refusal("its folder is served with :readonly");
+      const source = await this.#repairFromCopy(object).catch((error) => {
+        throw refusal(messageOf(error));
+      });
+      this.#repairedCount++;
+      outcome = `${file.path} was restored from ${source}. ` +
+        `The replaced file is in ${this.#options.dataDir}/.damaged/${bucket}`;
+    }
+    damaged.remove(info);
+    log.notice(outcome);
+    return outcome;
+  }
+
   /** Ends the backoff of all failed repairs. */
   retryNow(): void {
     for (const entry of this.#options.integrity.damaged.list()) {
@@ -104,6 +145,8 @@ export class Repair {
     const { damaged } = this.#options.integrity;
     damaged.refresh();
     const named = [...damaged.list().take(DAMAGED_OBJECTS_NAMED_MAX)].map((entry) => {
+      const file = this.#options.integrity.servedFiles?.find(entry);
+      if (file !== undefined) return undecidedFile(entry, file);
       const failure = this.#failures.get(entry)?.message;
       const remedy = failure === undefined
         ? "A repair is pending"
@@ -149,9 +192,14 @@ export class Repair {
     );
     const object = await this.#find(entry) ?? found;
     const peer = usedPeer ? "another node" : undefined;
-    const source = await this.#isIntact(object, signal)
-      ? peer
-      : await this.#repairFromCopy(object, signal);
+    const isIntact = await this.#isIntact(object, signal);
+    const file = isIntact ? undefined : integrity.servedFiles?.find(object.info);
+    if (file !== undefined) {
+      if (!this.#failures.has(entry)) log.notice(describeProblem(undecidedFile(entry, file)));
+      // A retry would only wake the disk. The store notices by itself if the file changes.
+      return void this.#failures.set(entry, { message: UNDECIDED, retries: 0, retryMs: Infinity });
+    }
+    const source = isIntact ? peer : await this.#repairFromCopy(object, signal);
     integrity.damaged.remove(entry);
     this.#repairedCount++;
     const outcome = source === undefined ? "is intact again" : `was repaired from ${source}`;
@@ -172,7 +220,7 @@ export class Repair {
   /**
    * Returns the address of the target whose copy had the recorded hash. Throws if there is none.
    */
-  async #repairFromCopy(object: StoredObject<unknown>, signal: AbortSignal): Promise<string> {
+  async #repairFromCopy(object: StoredObject<unknown>, signal?: AbortSignal): Promise<string> {
     const { store, integrity, targets } = this.#options;
     const { info } = object;
     const remotes = await targets.openRemotes(info);
@@ -180,8 +228,8 @@ export class Repair {
     using cleanup = new DisposableStack();
     for (const remote of remotes) cleanup.use(remote);
     const abort = () => cleanup.dispose();
-    signal.addEventListener("abort", abort);
-    cleanup.defer(() => signal.removeEventListener("abort", abort));
+    signal?.addEventListener("abort", abort);
+    cleanup.defer(() => signal?.removeEventListener("abort", abort));
     await this.#requireCurrent(info);
     const keepAside = () => integrity.keepAside(object, () => this.#createAsidePath(info));
     const failures: string[] = [];

@@ -31,6 +31,7 @@ export interface IntegrityJobs {
   readonly jobs: readonly Job[];
   /** Starts a pass and retries the failed repairs. Returns false if a pass was already running. */
   startScrub(): boolean;
+  readonly resolveDamage: Repair["resolve"];
   status(): ScrubStatus;
   listProblems(): Problem[];
   exposeMetrics(metrics: Exposition): void;
@@ -72,6 +73,7 @@ export function createIntegrityJobs(
       repair.retryNow();
       return scrub.start();
     },
+    resolveDamage: (target, keep) => repair.resolve(target, keep),
     status,
     listProblems: () => [...repair.listProblems(), ...scrub.listProblems()],
     exposeMetrics: (metrics) => exposeScrub(metrics, status()),

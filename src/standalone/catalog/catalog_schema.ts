@@ -8,7 +8,8 @@ import { publicPolicy } from "../../store/rules/public_policy.ts";
  *
  * - objects: the current version of each key, unless it is a delete marker. A NULL `version` is the
  *   version "null". A NULL `etag` marks a file that a directory scan found and that has not been
- *   hashed. The row describes the file as long as `size` and `mtime` match.
+ *   hashed. The row describes the file as long as `size` and `mtime` match. In a served folder,
+ *   a different `ctime` makes zs3 hash the file again (see file_evidence.ts).
  * - versions: noncurrent versions and delete markers (whose `meta` is NULL). Newer versions have
  *   greater ids.
  * - journal: the pending changes of the files (see journal.ts), at most one per key. The key ''
@@ -85,6 +86,9 @@ export const CATALOG_MIGRATIONS: readonly string[] = [
     seq INTEGER PRIMARY KEY AUTOINCREMENT, bucket TEXT NOT NULL, key TEXT NOT NULL, target TEXT NOT NULL, text TEXT NOT NULL
   );
   CREATE INDEX events_by_target ON events(bucket, target, seq);
+  `,
+  `
+  ALTER TABLE objects ADD COLUMN ctime INTEGER;
   `,
 ];
 

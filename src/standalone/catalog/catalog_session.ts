@@ -26,7 +26,7 @@ import { NULL_VERSION } from "../../store/version_id.ts";
 export const RESCAN_BATCH = 1000; // rows that a scan of the catalog reads or deletes at a time
 
 /** The columns of ListedRow. */
-const LISTED_COLUMNS = "key, etag, size, modified, mtime, part_count, meta, version";
+const LISTED_COLUMNS = "key, etag, size, modified, mtime, part_count, meta, version, ctime";
 const OBJECT_COLUMNS = "bucket, key, etag, size, modified, mtime, part_count, meta, version";
 const DIRECTORY_COLUMNS = "prefix, path, mtime";
 const VERSION_COLUMNS = "bucket, key, id, is_null, etag, size, modified, mtime, part_count, meta";
@@ -114,8 +114,8 @@ export class CatalogSession {
     const sql = `SELECT ${LISTED_COLUMNS} FROM objects WHERE bucket = ? AND key = ?`;
     const [row] = this.#rows.tuples<ListedRow>(sql, bucket, key);
     if (row === undefined) return undefined;
-    const [, etag, size, modified, mtime, part_count, meta, version] = row;
-    return { bucket, key, etag, size, modified, mtime, part_count, meta, version };
+    const [, etag, size, modified, mtime, part_count, meta, version, ctime] = row;
+    return { bucket, key, etag, size, modified, mtime, part_count, meta, version, ctime };
   }
 
   /** Returns the object's parts as JSON (see object_row.ts). */
@@ -192,7 +192,7 @@ export class CatalogSession {
 
   putObject(row: ObjectRow, parts: string | null): void {
     this.#rows.run(
-      `REPLACE INTO objects(${OBJECT_COLUMNS}, parts) VALUES(?, ?, ?, ?, ?, ?, ?, ?, ?, ?)`,
+      `REPLACE INTO objects(${OBJECT_COLUMNS}, ctime, parts) VALUES(?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)`,
       row.bucket,
       row.key,
       row.etag,
@@ -202,6 +202,7 @@ export class CatalogSession {
       row.part_count,
       row.meta,
       row.version,
+      row.ctime ?? null,
       parts,
     );
   }
@@ -351,19 +352,21 @@ export class CatalogSession {
   }
 
   /**
-   * Returns whether the file has the size and mtime of the key's missing file. Rows from an earlier
-   * bucket with the same name are ignored.
+   * Returns whether the file may be the key's missing file. It needs the same size, and also the
+   * same mtime if the key has another row by now. Rows from an earlier bucket with the same name
+   * are ignored.
    */
   isReturned(bucket: string, key: string, file: { size: number; mtimeMs: number }): boolean {
-    const found = this.#rows.get(
-      "SELECT 1 FROM missing JOIN buckets ON name = bucket WHERE bucket = ? AND key = ? AND size = ? AND mtime = ? " +
+    const found = this.#rows.get<{ mtime: number }>(
+      "SELECT mtime FROM missing JOIN buckets ON name = bucket WHERE bucket = ? AND key = ? AND size = ? " +
         "AND since >= buckets.created",
       bucket,
       key,
       file.size,
-      file.mtimeMs,
     );
-    return found !== undefined;
+    if (found === undefined) return false;
+    const current = this.findObject(bucket, key);
+    return current === undefined || (found.mtime === file.mtimeMs && current.mtime !== found.mtime);
   }
 
   /** Restores the row that `setObjectMissing` saved, under the given version id. */

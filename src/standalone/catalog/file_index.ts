@@ -15,6 +15,8 @@ import { RESCAN_BATCH } from "./catalog_session.ts";
 import type { FileBuckets } from "./file_buckets.ts";
 import { DirectoryScan } from "./directory_scan.ts";
 import { Indexer } from "./indexer.ts";
+import { WriteEvents } from "./write_events.ts";
+import { pathToKey } from "../files/key_path.ts";
 import { FileListing } from "./file_listing.ts";
 import type { VersionFiles } from "../files/version_files.ts";
 import type { FileStoreContext } from "../files/file_store_context.ts";
@@ -103,11 +105,20 @@ export class FileIndex implements KeyIndex<FileBlob> {
     this.#listing = new FileListing(context, this.#reconciler, scan);
     this.indexer = new Indexer(context.catalog, scan);
     this.#survey = new StoreSurvey(context);
+    const writes = new WriteEvents();
+    context.watches.onFileEvent = (bucket, path, kind) => {
+      const key = writes.note(bucket, path, kind) ? pathToKey(path)?.key : undefined;
+      if (key === undefined || !context.tree.places.folders.has(bucket)) return;
+      if (context.catalog.read.findObject(bucket, key) === undefined) return;
+      this.#reconciler.noteWrite(bucket, key)
+        .catch((error) => context.onFault(`recording an edit of ${bucket}/${key}`, error));
+    };
   }
 
   /** Waits for background work, flushes the journal, and closes the catalog. */
   async [Symbol.asyncDispose](): Promise<void> {
     this.#context.watches[Symbol.dispose]();
+    this.#reconciler[Symbol.dispose]();
     await this.#survey.idle();
     try {
       await this.#context.journal.close();
@@ -368,7 +379,7 @@ export class FileIndex implements KeyIndex<FileBlob> {
   }
 
   get integrity(): Integrity<FileBlob> {
-    return fileIntegrity(this.#context, this.#hasher);
+    return fileIntegrity(this.#context, this.#hasher, this.#reconciler);
   }
 
   get places(): BucketPlaces {

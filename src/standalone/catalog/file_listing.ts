@@ -42,7 +42,7 @@ import type {
   VersionPage,
   VersionQuery,
 } from "../../store/object_store.ts";
-import { describesFile, ListedObject, versionOf } from "../../store/rows/object_row.ts";
+import { ListedObject, versionOf } from "../../store/rows/object_row.ts";
 import type { ScannedVersion } from "./scanned_version.ts";
 import type { FileReconciler } from "./file_reconciler.ts";
 import { NULL_VERSION } from "../../store/version_id.ts";
@@ -64,6 +64,15 @@ interface CatalogPage {
 
 /** The keys whose files one request failed to read. They are listed without verification. */
 type Unreadable = Set<string>;
+
+/** The work that one request has done on the files of its page. */
+interface PageProgress {
+  readonly unreadable: Unreadable;
+  /** The number of times that each key was refreshed. */
+  readonly recorded: Map<string, number>;
+  /** The keys that exceeded the request's budget, and are hashed in the background. */
+  readonly deferred: Set<string>;
+}
 
 export class FileListing {
   readonly #context: FileStoreContext;
@@ -114,7 +123,7 @@ export class FileListing {
     await this.#context.journal.recordNewDirectories();
     const end = performance.now() + LIMITS.listMsMax;
     const unreadable: Unreadable = new Set();
-    const recorded = new Map<string, number>();
+    const progress: PageProgress = { unreadable, recorded: new Map(), deferred: new Set() };
     const directories = new PageDirectories(this.#context.catalog.read, this.#scan);
     for (;;) {
       const { found, page } = this.#context.catalog.inSnapshot(() => {
@@ -124,7 +133,7 @@ export class FileListing {
       const isLate = performance.now() > end;
       if (
         query.limit <= 0 || isLate ||
-        await this.#reconcilePage(bucket, query, found, { unreadable, recorded }, directories)
+        await this.#reconcilePage(bucket, query, found, progress, directories)
       ) {
         return page;
       }
@@ -208,19 +217,25 @@ export class FileListing {
     bucket: string,
     query: ListQuery,
     found: CatalogPage,
-    { unreadable, recorded }: { unreadable: Unreadable; recorded: Map<string, number> },
+    { unreadable, recorded, deferred }: PageProgress,
     directories: PageDirectories,
   ): Promise<boolean> {
     const missing = found.witnesses.filter((witness) => !isProven(() => this.#exists(witness)));
     const page = { bucket, query, range: pageRange(query, found.page), prefixes: found.prefixes };
-    if (!await directories.reconcile(page, missing.map(({ key }) => key))) return false;
+    if (!await directories.reconcile(page, missing.map(({ key }) => key))) {
+      // The scan may have restored the row of a missing file for another file of the same size.
+      this.#checkedAt.clear();
+      return false;
+    }
     const changed = [...this.#changedFiles(bucket, found, query), ...missing]
       .filter(({ key, etag }) => !unreadable.has(key) && !(recorded.get(key) === 2 && etag !== ""));
     let unread = PAGE_HASH_BYTES_MAX;
     await eachLimited(changed, REFRESH_CONCURRENCY, async ({ key, size }) => {
       unread -= size;
       try {
-        const isRecorded = await this.#reconciler.refresh(bucket, key, unread >= 0);
+        const mayRead = unread >= 0 && !deferred.has(key);
+        if (!mayRead) deferred.add(key);
+        const isRecorded = await this.#reconciler.refresh(bucket, key, mayRead);
         if (isRecorded) recorded.set(key, recorded.has(key) ? 2 : 1);
       } catch (error) {
         if (!isUnreadable(error)) throw error;
@@ -280,9 +295,11 @@ export class FileListing {
     const { journal, tree } = this.#context;
     if (journal.findPending(bucket, key) !== undefined) return true;
     const plain = tree.findPlainFile(bucket, key);
-    if (plain !== undefined && describesFile(object.file, plain)) return true;
+    if (plain !== undefined && this.#reconciler.isUnchanged(bucket, object.file, plain)) {
+      return true;
+    }
     const found = tree.findFile(bucket, key);
-    return found !== undefined && describesFile(object.file, found.stat);
+    return found !== undefined && this.#reconciler.isUnchanged(bucket, object.file, found.stat);
   }
 
   #rememberCheck(id: string, now: number): void {

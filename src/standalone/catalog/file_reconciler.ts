@@ -4,32 +4,36 @@
  * files are recorded in the catalog.
  */
 
+import { sleep, systemTimers } from "../../base/async/timers.ts";
 import { S3Error } from "../../base/errors.ts";
 import { MiB } from "../../base/limits.ts";
 import type { CatalogChange } from "./catalog.ts";
 import type { ObjectRow } from "../../store/rows/catalog_rows.ts";
-import type { Files, FileStat } from "../../base/disk/files.ts";
-import { hashFile } from "../files/file_hash.ts";
+import type { FileStat } from "../../base/disk/files.ts";
+import { hashFile, type HashOptions } from "../files/file_hash.ts";
 import type { FoundFile } from "../files/file_tree.ts";
 import type { FileStoreContext } from "../files/file_store_context.ts";
 import type { HotObject } from "./hot_objects.ts";
-import { findContentHash, NOT_HASHED, placeholderEtag } from "../../store/etag_hash.ts";
+import { findContentHash } from "../../store/etag_hash.ts";
 import { objectId } from "../../store/names.ts";
 import type { Target } from "../../store/object_store.ts";
-import { findEncryption, hasTrailer } from "../../store/encryption/found_file.ts";
+import { hasTrailer } from "../../store/encryption/found_file.ts";
 import {
   bucketInfo,
   decodeMeta,
   describesFile,
-  encodeMeta,
+  type FileColumns,
+  filePartSizes,
   foundRow,
-  guessedMeta,
   markerRow,
   objectInfo,
 } from "../../store/rows/object_row.ts";
 import { newStamp } from "../../store/version_id.ts";
 import { externalChange } from "../../store/rules/changes.ts";
 import { RESCAN_BATCH } from "./catalog_session.ts";
+import { WRONG_HASH } from "../../store/damaged_objects.ts";
+import { ctimeToRecord, hasNewCtime, isEdited, isJustChanged } from "./file_evidence.ts";
+import { factsOfFile, type FileFacts, inheritedMeta, isHashed, plainRow } from "./file_facts.ts";
 
 /**
  * A larger file that was added by hand gets a placeholder ETag, and is hashed in the background.
@@ -45,21 +49,39 @@ export type Located =
   /** The file does not match its catalog row. */
   | { readonly kind: "stale" };
 
+const STATE_COLUMNS = ["etag", "size", "modified", "mtime", "ctime", "version"] as const;
+
 const ABSENT = { kind: "absent" } as const;
 const STALE = { kind: "stale" } as const;
 
 /** The maximum number of attempts to read a file that keeps changing. */
 const REFRESHES_MAX = 5;
+/** The time that the watcher gets to report a write before a mismatch is recorded as damage. */
+const WATCHER_DELAY_MS = 250;
+/** The longest time that a request waits for a hash, which continues for the client's retry. */
+const REFRESH_WAIT_MS_MAX = 20_000;
 
-export class FileReconciler {
+export class FileReconciler implements Disposable {
   /** Receives the keys whose files no request will hash. */
   onUnhashed: (target: Target) => void = () => {};
   readonly #context: FileStoreContext;
   /** The refreshes in flight, at most one per key. */
   readonly #refreshing = new Map<string, Promise<boolean>>();
+  readonly #closing = new AbortController();
 
   constructor(context: FileStoreContext) {
     this.#context = context;
+  }
+
+  /** Stops the comparisons that have outlived their requests. */
+  [Symbol.dispose](): void {
+    this.#closing.abort(new S3Error("ServiceUnavailable"));
+  }
+
+  /** Returns whether the row can be trusted without reading the file. */
+  isUnchanged(bucket: string, row: FileColumns, stat: FileStat): boolean {
+    return describesFile(row, stat) &&
+      !(hasNewCtime(row, stat) && this.#context.tree.places.folders.has(bucket));
   }
 
   /**
@@ -95,8 +117,14 @@ export class FileReconciler {
     if (found === undefined) return hot === undefined ? ABSENT : STALE;
     if (hot === undefined) return STALE;
     const { row, bytes } = hot;
-    const isMatch = describesFile(row, found.stat) || (mayHaveGrown && found.stat.size > row.size);
-    if (row.etag === null || !isMatch) return STALE;
+    if (row.etag === null || hot.isSuspect) return STALE;
+    if (
+      !this.isUnchanged(bucket, row, found.stat) && !(mayHaveGrown && found.stat.size > row.size)
+    ) {
+      // A new change time alone rarely means new bytes, so no request waits for a large file.
+      if (row.size <= ADOPTED_HASH_BYTES_MAX || !describesFile(row, found.stat)) return STALE;
+      this.#defer(row);
+    }
     hot.path = found.plainPath;
     return bytes === undefined
       ? { kind: "file", hot, path: found.path }
@@ -137,7 +165,7 @@ export class FileReconciler {
       if (located.kind !== "stale") return located;
       // A missing directory says nothing about its files. The caller reports the bucket's state.
       if (!this.#context.folders.exists(bucket)) return ABSENT;
-      isRecorded = await this.refresh(bucket, key).catch((error) => {
+      isRecorded = await withinWaitLimit(this.refresh(bucket, key)).catch((error) => {
         throw this.#context.tree.explainReadError({ bucket, key }, error);
       });
     }
@@ -147,11 +175,16 @@ export class FileReconciler {
   }
 
   /**
-   * Updates the catalog to match the key's file. If `mayRead` is false, the ETag is derived without
-   * hashing the file. Returns whether it recorded a file, which may have grown in the meantime.
+   * Updates the catalog to match the key's file. If `mayRead` is false, hashing is left to the
+   * background. Returns whether it handled a file, which may have grown in the meantime.
    */
   async refresh(bucket: string, key: string, mayRead = true): Promise<boolean> {
     this.#context.catalog.requireWriter();
+    const comparable = mayRead ? undefined : this.#findComparable(bucket, key);
+    if (comparable !== undefined) {
+      this.#defer(comparable.row);
+      return true;
+    }
     const id = objectId(bucket, key);
     let refreshing = this.#refreshing.get(id);
     if (refreshing === undefined) {
@@ -163,6 +196,8 @@ export class FileReconciler {
 
   async #refresh(bucket: string, key: string, mayRead: boolean): Promise<boolean> {
     const { catalog, tree } = this.#context;
+    if (await this.compare(bucket, key)) return false;
+    const readMs = Date.now();
     const found = tree.findFile(bucket, key);
     const isNew = found !== undefined && !catalog.read.isReturned(bucket, key, found.stat);
     const facts = isNew ? await this.#describe(bucket, key, found, mayRead) : undefined;
@@ -172,10 +207,131 @@ export class FileReconciler {
       if (now === undefined) this.noteMissing(change, bucket, key);
       else if (!isNew) this.noteFound(change, bucket, key, now.stat);
       else if (facts !== undefined && isSameOrLonger(found, now)) {
-        this.noteFound(change, bucket, key, found.stat, facts);
+        if (isComparable(change.findObject(bucket, key), found.stat)) return false;
+        const ctime = ctimeToRecord(found.stat, readMs);
+        this.noteFound(change, bucket, key, found.stat, { ...facts, ctime });
         return true;
       }
       return false;
+    });
+  }
+
+  /**
+   * Hashes a file that has the recorded size but may have changed, and records the outcome. Equal
+   * bytes keep their record. Different bytes are an edit if there is evidence of a write, and damage
+   * otherwise. Returns false if the key has no such file.
+   */
+  async compare(bucket: string, key: string, pace?: HashOptions["pace"]): Promise<boolean> {
+    const { damaged, tree } = this.#context;
+    const readMs = Date.now();
+    const comparable = this.#findComparable(bucket, key);
+    if (comparable === undefined) return false;
+    const { row, found } = comparable;
+    const info = objectInfo(row, this.#context.catalog.read.findBucket(bucket)?.versioning ?? null);
+    const expected = findContentHash(info);
+    const isEqual = expected !== undefined && await this.#hash(row, found, pace) === expected;
+    // Known damage stays damage. Otherwise `touch` would send the damaged bytes to the replicas.
+    if (!isEqual && isEdited(row, found.stat) && !damaged.has(info)) {
+      await this.#recordEdit(row, expected === undefined);
+      return true;
+    }
+    const isDamage = !isEqual && expected !== undefined && !damaged.has(info);
+    if (isDamage && isJustChanged(found.stat)) await sleep(systemTimers, WATCHER_DELAY_MS);
+    await this.#changeRow(row, (change, current) => {
+      const now = tree.findFile(bucket, key);
+      if (now?.stat.size !== row.size || !isSameOrLonger(found, now)) return;
+      if (isDamage) damaged.add(info, WRONG_HASH);
+      else if (isEqual && damaged.has(info)) damaged.remove(info);
+      const ctime = ctimeToRecord(found.stat, readMs);
+      updateRow(change, { ...current, mtime: found.stat.mtimeMs, ctime });
+    });
+    return true;
+  }
+
+  /** Records durably that another program wrote to the key's file, which makes its row stale. */
+  async noteWrite(bucket: string, key: string): Promise<void> {
+    const { catalog, journal } = this.#context;
+    await catalog.transact((change) => {
+      const row = change.findObject(bucket, key);
+      if (row === undefined || journal.findPendingAction(change, bucket, key) !== undefined) return;
+      updateRow(change, { ...row, ctime: Math.min(row.ctime ?? 0, 0) - 1 });
+      change.onCommit(() => this.#defer(row));
+    });
+  }
+
+  /** Makes the bytes of a damaged object's file its content. Returns false if the object changed. */
+  async acceptFile({ bucket, key }: Target): Promise<boolean> {
+    const row = this.#context.catalog.read.findObject(bucket, key);
+    if (row === undefined || !this.#context.damaged.has(objectInfo(row, null))) return false;
+    return await this.#recordEdit(row, true);
+  }
+
+  #defer({ bucket, key }: Target): void {
+    this.#context.catalog.requireWriter();
+    this.onUnhashed({ bucket, key });
+  }
+
+  /** Returns the key's row and file if only a hash can tell whether they still agree. */
+  #findComparable(bucket: string, key: string): { row: ObjectRow; found: FoundFile } | undefined {
+    const { catalog: { read }, journal, tree } = this.#context;
+    const hot = read.findHotObject(bucket, key);
+    if (hot === undefined || journal.findPending(bucket, key) !== undefined) return undefined;
+    const { row, isSuspect } = hot;
+    const found = tree.findFile(bucket, key);
+    if (found === undefined || !isComparable(row, found.stat)) return undefined;
+    if (!isSuspect && this.isUnchanged(bucket, row, found.stat)) return undefined;
+    return read.isReturned(bucket, key, found.stat) ? undefined : { row, found };
+  }
+
+  /** Hashes the file in the format of the row's content hash. */
+  #hash(
+    row: ObjectRow,
+    { path }: FoundFile,
+    pace: HashOptions["pace"],
+  ): Promise<string | undefined> {
+    const { catalog, files } = this.#context;
+    const parts = catalog.read.findObjectParts(row.bucket, row.key);
+    const partSizes = parts === undefined ? undefined : filePartSizes(parts, row.meta);
+    return hashFile(files, path, row.size, { partSizes, pace, signal: this.#closing.signal });
+  }
+
+  /** Replaces the row with one for its edited file. Returns false if either changes meanwhile. */
+  async #recordEdit(row: ObjectRow, keepsMetadata: boolean): Promise<boolean> {
+    const { tree, objectClock } = this.#context;
+    const { bucket, key } = row;
+    const readMs = Date.now();
+    const found = tree.findFile(bucket, key);
+    if (found === undefined) return false;
+    // Clients and placeholder ETags need a new time, even if the editor has restored the old one.
+    const { stat } = found;
+    const modified = stat.mtimeMs === row.mtime
+      ? Math.max(objectClock.now(), row.modified + 1)
+      : stat.mtimeMs;
+    const dated = { ...found, stat: { ...stat, mtimeMs: modified } };
+    const facts = await this.#describe(bucket, key, dated, true);
+    return await this.#changeRow(row, (change, current) => {
+      const now = tree.findFile(bucket, key);
+      if (facts === undefined || now === undefined || !isSameOrLonger(found, now)) return false;
+      const meta = keepsMetadata ? inheritedMeta(current, facts.meta) : facts.meta;
+      const ctime = ctimeToRecord(stat, readMs);
+      this.noteFound(change, bucket, key, stat, { ...facts, meta, modified, ctime });
+      return true;
+    }) ?? false;
+  }
+
+  /** Runs `apply` in a transaction, unless more than the metadata of the row has changed. */
+  #changeRow<T>(
+    row: ObjectRow,
+    apply: (change: CatalogChange, current: ObjectRow) => T,
+  ): Promise<T | undefined> {
+    const { catalog, journal } = this.#context;
+    this.#closing.signal.throwIfAborted();
+    return catalog.transact((change) => {
+      const current = change.findObject(row.bucket, row.key);
+      const isSame = current !== undefined &&
+        STATE_COLUMNS.every((name) => current[name] === row[name]) &&
+        journal.findPendingAction(change, row.bucket, row.key) === undefined;
+      return isSame ? apply(change, current) : undefined;
     });
   }
 
@@ -188,9 +344,8 @@ export class FileReconciler {
     bucket: string,
     key: string,
     stat: FileStat,
-    facts?: FileFacts,
+    facts?: FileFacts & Partial<FileColumns>,
   ): void {
-    if (this.#keepDamaged(change, bucket, key, stat)) return;
     const version = this.#applyRule(change, { bucket, key }, stat.size);
     if (change.isReturned(bucket, key, stat)) change.restoreObject(bucket, key, version);
     else {
@@ -200,19 +355,6 @@ export class FileReconciler {
       const isLeft = stored.etag === null ? stat.size > ADOPTED_HASH_BYTES_MAX : !isHashed(stored);
       if (isLeft) this.onUnhashed({ bucket, key });
     }
-  }
-
-  /**
-   * Records only the new modification time if the object is known to be damaged and its size is
-   * unchanged. Otherwise `touch` or `cp` would give the damaged bytes a new hash, and they would
-   * replace the replicas. Returns whether it did.
-   */
-  #keepDamaged(change: CatalogChange, bucket: string, key: string, stat: FileStat): boolean {
-    const { damaged } = this.#context;
-    const old = damaged.size === 0 ? undefined : change.findObject(bucket, key);
-    if (old?.size !== stat.size || !damaged.has(objectInfo(old, null))) return false;
-    change.putObject({ ...old, mtime: stat.mtimeMs }, change.findObjectParts(bucket, key) ?? null);
-    return true;
   }
 
   /**
@@ -278,39 +420,20 @@ export class FileReconciler {
   }
 }
 
-/**
- * Marks a discovered file as unencrypted. The row gets an ETag so that the file's content is not
- * examined again.
- */
-function plainRow(row: ObjectRow, stat: FileStat): ObjectRow {
-  const etag = row.etag ?? placeholderEtag(row.bucket, row.key, stat);
-  const meta = { ...guessedMeta(row.key), ...(!isHashed(row) && { contentHash: NOT_HASHED }) };
-  return { ...row, etag, meta: encodeMeta(meta) };
+function withinWaitLimit<T>(work: Promise<T>): Promise<T> {
+  const message = "The object's file is being compared with its recorded hash; try again.";
+  return new Promise((resolve, reject) => {
+    const onTimeout = (): void => reject(new S3Error("SlowDown", { message }));
+    work.finally(systemTimers.after(REFRESH_WAIT_MS_MAX, onTimeout)).then(resolve, reject);
+  });
 }
 
-function isHashed(row: ObjectRow): boolean {
-  return findContentHash(objectInfo(row, null)) !== undefined;
+function isComparable(row: ObjectRow | undefined, stat: FileStat): boolean {
+  return row?.size === stat.size && row.etag !== null;
 }
 
-/** The columns of a row that are derived from the file's content. */
-export type FileFacts = Pick<ObjectRow, "etag" | "meta">;
-
-/** Describes a file. Without `md5`, it gets a placeholder ETag and waits for its hash. */
-export function factsOfFile(
-  files: Pick<Files, "open">,
-  { bucket, key }: Target,
-  path: string,
-  stat: FileStat,
-  md5: string | undefined,
-): FileFacts {
-  const placeholder = placeholderEtag(bucket, key, stat);
-  const etag = md5 ?? placeholder;
-  const encryption = findEncryption(files, path, { size: stat.size, etag }, placeholder);
-  const found = {
-    ...(encryption && { encryption }),
-    ...(md5 === undefined && { contentHash: NOT_HASHED }),
-  };
-  return { etag, meta: encodeMeta({ ...guessedMeta(key), ...found }) };
+function updateRow(change: CatalogChange, row: ObjectRow): void {
+  change.putObject(row, change.findObjectParts(row.bucket, row.key) ?? null);
 }
 
 /** Returns whether `now` is the file `before`, either unchanged or with more bytes. */

@@ -23,6 +23,8 @@ export interface HotObject {
   path: string | undefined;
   /** Whether the body has been read from the file since the row was cached. */
   wasRead: boolean;
+  /** Whether a read found different bytes in the file, which the reconciler must now examine. */
+  isSuspect: boolean;
   readonly bytes: Uint8Array<ArrayBuffer> | undefined;
 }
 
@@ -43,7 +45,15 @@ export class HotObjects {
   /** Caches a row, which must be committed. */
   add(row: ObjectRow, versioning: BucketRow["versioning"], revision: number): HotObject {
     const info = objectInfo(row, versioning);
-    const hot = { row, revision, info, path: undefined, wasRead: false, bytes: undefined };
+    const hot = {
+      row,
+      revision,
+      info,
+      path: undefined,
+      wasRead: false,
+      isSuspect: false,
+      bytes: undefined,
+    };
     this.#objects.set(objectId(row.bucket, row.key), hot);
     return hot;
   }

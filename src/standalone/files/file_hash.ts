@@ -8,7 +8,8 @@ export interface HashOptions {
   readonly partSizes?: readonly number[] | undefined;
   readonly offset?: number;
   /** Called after each read with its number of bytes. */
-  readonly pace?: (bytes: number) => Promise<void>;
+  readonly pace?: ((bytes: number) => Promise<void>) | undefined;
+  readonly signal?: AbortSignal;
 }
 
 /** Returns the content hash of `size` bytes, or undefined if the file is missing or shorter. */
@@ -16,7 +17,7 @@ export async function hashFile(
   files: Pick<Files, "open">,
   path: string,
   size: number,
-  { partSizes, offset = 0, pace }: HashOptions = {},
+  { partSizes, offset = 0, pace, signal }: HashOptions = {},
 ): Promise<string | undefined> {
   using file = files.open(path);
   if (file === undefined) return undefined;
@@ -28,6 +29,7 @@ export async function hashFile(
   for (let left = size; left > 0;) {
     const piece = buffer.subarray(0, left);
     const count = isSync ? file.readSync(piece) : await file.read(piece);
+    signal?.throwIfAborted();
     if (count === 0) return undefined;
     hash.update(piece.subarray(0, count));
     left -= count;

@@ -1,7 +1,8 @@
 /**
  * Hashes in the background the files that were added by hand and got a placeholder ETag, because a
  * request could not wait for their hash. The ETag stays the same. The first hash proves nothing
- * about the bytes, but later damage is detected with it.
+ * about the bytes, but later damage is detected with it. The job also compares the files whose
+ * times have changed with their recorded hashes, if no request has done so.
  */
 
 import { isUnreadable } from "../../base/disk/files.ts";
@@ -33,7 +34,7 @@ export class FileHasher {
   constructor(context: FileStoreContext, reconciler: FileReconciler) {
     this.#context = context;
     this.#reconciler = reconciler;
-    reconciler.onUnhashed = (target) => this.#enqueue(target);
+    reconciler.onUnhashed = (target) => this.enqueue(target);
   }
 
   get backlog(): number {
@@ -54,6 +55,7 @@ export class FileHasher {
   /** Records the key's file and its hash, unless the hash is known or the file changes. */
   async hashCurrent(bucket: string, key: string, pace: Pace): Promise<void> {
     const { catalog, files } = this.#context;
+    await this.#reconciler.compare(bucket, key, pace);
     const wasStale = this.#reconciler.locate(bucket, key).kind === "stale";
     const located = await this.#reconciler.find(bucket, key);
     if (located.kind !== "file") return;
@@ -87,7 +89,7 @@ export class FileHasher {
     });
   }
 
-  #enqueue(target: Target): void {
+  enqueue(target: Target): void {
     if (this.#queue.size >= QUEUED_FILES_MAX) this.#mustSearch = true;
     else this.#queue.set(objectId(target.bucket, target.key), target);
   }
@@ -101,7 +103,7 @@ export class FileHasher {
         const rows = read.listWithoutMd5(bucket, after, last ?? "", ADOPTED_HASH_BYTES_MAX);
         for (const row of rows) {
           const isWaiting = hashStateOf(objectInfo(row, null)) === NOT_HASHED;
-          if (isWaiting) this.#enqueue({ bucket, key: row.key });
+          if (isWaiting) this.enqueue({ bucket, key: row.key });
         }
         after = last;
         await pace(0);

@@ -1,7 +1,7 @@
 /**
- * Detects a data directory that was copied without preserving mtimes, as `cp -r` does. Every file
- * would otherwise count as modified externally, and every object would lose its metadata, tags and
- * modification time.
+ * Detects a data directory that was copied without preserving mtimes, as `cp -r` does. The first
+ * request for each object would otherwise have to hash its file, and would silently take any damage
+ * for an edit.
  */
 
 import type { FileStoreContext } from "../files/file_store_context.ts";
@@ -9,7 +9,8 @@ import { isUnreadable } from "../../base/disk/files.ts";
 import { hashFile } from "../files/file_hash.ts";
 import { findContentHash } from "../../store/etag_hash.ts";
 import type { ObjectRow } from "../../store/rows/catalog_rows.ts";
-import { describesFile, filePartSizes, objectInfo } from "../../store/rows/object_row.ts";
+import { filePartSizes, objectInfo } from "../../store/rows/object_row.ts";
+import { isSameOrShifted } from "../catalog/file_evidence.ts";
 import { ADOPTED_HASH_BYTES_MAX } from "../catalog/file_reconciler.ts";
 
 /**
@@ -29,15 +30,15 @@ export async function hasLostTimes(
 ): Promise<boolean> {
   const others: { readonly row: ObjectRow; readonly path: string }[] = [];
   for (const { name } of read.listBuckets()) {
-    // No repair could restore the times in a read-only folder, so the server would never start.
-    if (tree.places.isReadOnly(name)) continue;
+    // The times in a served folder belong to its owner.
+    if (tree.places.folders.has(name)) continue;
     const all = { from: "", isFromIncluded: true, before: undefined };
     for (const row of read.scanObjects(name, all, FILES_MAX - others.length)) {
       // The file may still belong to the previous version.
       if (read.findJournal(name, row.key) !== undefined) continue;
       const found = await unlessUnreadable(() => tree.findFile(name, row.key));
       if (found === undefined) continue;
-      if (describesFile(row, found.stat)) return false;
+      if (isSameOrShifted(row.mtime, found.stat.mtimeMs)) return false;
       if (found.stat.size === row.size) others.push({ row, path: found.path });
     }
     if (others.length === FILES_MAX) break;

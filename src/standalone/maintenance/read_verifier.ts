@@ -7,6 +7,7 @@ import { ObjectDamaged, WRONG_HASH } from "../../store/damaged_objects.ts";
 import { describesFile, filePartSizes, versionOf } from "../../store/rows/object_row.ts";
 import type { ObjectInfo } from "../../store/object_store.ts";
 import type { VersionRow } from "../../store/rows/catalog_rows.ts";
+import { isJustChanged } from "../catalog/file_evidence.ts";
 import type { HotObject } from "../catalog/hot_objects.ts";
 import type { Verifier } from "../files/file_object.ts";
 import type { FileStoreContext } from "../files/file_store_context.ts";
@@ -22,7 +23,7 @@ export interface ObjectFile {
   readonly noncurrent?: VersionRow;
 }
 
-type Context = Pick<FileStoreContext, "catalog" | "files" | "damaged">;
+type Context = Pick<FileStoreContext, "catalog" | "files" | "damaged" | "tree">;
 
 /**
  * Returns a verifier for the whole file, or undefined if no hash of its content is recorded. On a
@@ -62,11 +63,16 @@ function findPartSizes(
   return filePartSizes(parts, row.meta ?? "");
 }
 
-function fail({ files, damaged }: Context, { path, hot, noncurrent }: ObjectFile): never {
+function fail({ files, damaged, tree }: Context, { path, hot, noncurrent }: ObjectFile): never {
   const stat = files.stat(path);
   const info = hot?.info ?? (noncurrent && noncurrentInfo(noncurrent));
   if (stat === undefined || info === undefined) throw new BlobGone();
   if (hot !== undefined && !describesFile(hot.row, stat)) throw new BlobGone();
+  const mayBeEdit = tree.places.folders.has(info.bucket) && isJustChanged(stat);
+  if (hot !== undefined && mayBeEdit && !damaged.has(info)) {
+    hot.isSuspect = true;
+    throw new BlobGone();
+  }
   damaged.add(info, WRONG_HASH);
   throw new ObjectDamaged();
 }

@@ -278,6 +278,7 @@ export class StoreCheck {
     const info = objectInfo(row, read.findBucket(bucket)?.versioning ?? null);
     const { kind } = verdict;
     this.#count(row, verdict);
+    if (kind === "changed" && isScrub) hasher?.enqueue({ bucket, key });
     if (kind === "verified" || (isScrub && isIntact(verdict))) {
       await this.#noteIntact(subject, info);
     } else if (kind === "unhashed") {
@@ -371,8 +372,8 @@ export class StoreCheck {
     const { repair, tree } = this.#store;
     const { bucket, key } = row;
     const { path } = fault;
-    // The time of a file in a read-only folder cannot be set, so the catalog records the new one.
-    const kind = fault.kind === "touched" && tree.places.isReadOnly(bucket)
+    // The times in a served folder belong to its owner, so the catalog records the new one.
+    const kind = fault.kind === "touched" && tree.places.folders.has(bucket)
       ? "changed"
       : fault.kind;
     if (kind === "missing" || kind === "changed") await repair?.refresh(bucket, key);

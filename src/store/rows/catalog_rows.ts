@@ -26,6 +26,11 @@ export interface ObjectRow {
   readonly modified: number;
   /** The mtime of the object's file, in milliseconds. */
   readonly mtime: number;
+  /**
+   * The change time that the file had when it was last read for its hash, if it has been. A negative
+   * value counts the writes by other programs that were observed since then.
+   */
+  readonly ctime?: number | null | undefined;
   readonly part_count: number | null;
   /** The metadata as JSON. See `encodeMeta` in object_row.ts. */
   readonly meta: string;
@@ -110,6 +115,7 @@ export type ListedRow = readonly [
   partCount: number | null,
   meta: string,
   version: ObjectRow["version"],
+  ctime: number | null,
 ];
 
 export interface CompletedRow {

@@ -125,9 +125,17 @@ export function foundRow(bucket: string, key: string, stat: FileStat): ObjectRow
   };
 }
 
-/** Returns whether the file's size and mtime match the row. */
-export function describesFile(row: Pick<ObjectRow, "size" | "mtime">, stat: FileStat): boolean {
-  return row.size === stat.size && row.mtime === stat.mtimeMs;
+/** The columns that are compared with the status of a file. */
+export type FileColumns = Pick<ObjectRow, "size" | "modified" | "mtime" | "ctime">;
+
+/** Returns whether the file's size and mtime match the row, and no write has been observed. */
+export function describesFile(row: Omit<FileColumns, "modified">, stat: FileStat): boolean {
+  return row.size === stat.size && row.mtime === stat.mtimeMs && !wasWritten(row);
+}
+
+/** Returns whether another program was seen writing to the file after it was recorded. */
+export function wasWritten({ ctime }: Pick<ObjectRow, "ctime">): boolean {
+  return (ctime ?? 0) < 0;
 }
 
 /** An ObjectInfo that decodes `meta` lazily. Spreading it omits `meta`, which is a getter. */
@@ -218,11 +226,12 @@ export class ListedObject implements ObjectInfo {
   readonly versionId: string | undefined;
   readonly #fileSize: number;
   readonly #mtime: number;
+  readonly #ctime: ObjectRow["ctime"];
   readonly #encodedMeta: string;
 
   constructor(
     bucket: string,
-    [key, etag, size, modified, mtime, partCount, meta, version]: ListedRow,
+    [key, etag, size, modified, mtime, partCount, meta, version, ctime]: ListedRow,
     hasVersionId: boolean,
   ) {
     const plain = findPlainBytes(meta);
@@ -235,6 +244,7 @@ export class ListedObject implements ObjectInfo {
     this.versionId = hasVersionId ? version ?? NULL_VERSION : undefined;
     this.#fileSize = size;
     this.#mtime = mtime;
+    this.#ctime = ctime;
     this.#encodedMeta = meta;
   }
 
@@ -242,9 +252,14 @@ export class ListedObject implements ObjectInfo {
     return decodeMeta(this.#encodedMeta);
   }
 
-  /** The recorded size and mtime, for `describesFile`. */
-  get file(): Pick<ObjectRow, "size" | "mtime"> {
-    return { size: this.#fileSize, mtime: this.#mtime };
+  /** The recorded size and times, for `describesFile`. */
+  get file(): FileColumns {
+    return {
+      size: this.#fileSize,
+      modified: this.modifiedMs,
+      mtime: this.#mtime,
+      ctime: this.#ctime,
+    };
   }
 }
 

@@ -1,0 +1,57 @@
+/** Derives the ETag and the metadata of a file that another program has written. */
+
+import type { Files, FileStat } from "../../base/disk/files.ts";
+import { findEncryption } from "../../store/encryption/found_file.ts";
+import {
+  findContentHash,
+  hashStateOf,
+  NOT_HASHED,
+  placeholderEtag,
+  UNPROVEN,
+} from "../../store/etag_hash.ts";
+import type { Target } from "../../store/object_store.ts";
+import type { ObjectRow } from "../../store/rows/catalog_rows.ts";
+import { decodeMeta, encodeMeta, guessedMeta, objectInfo } from "../../store/rows/object_row.ts";
+
+/** The columns of a row that are derived from the file's content. */
+export type FileFacts = Pick<ObjectRow, "etag" | "meta">;
+
+/** Describes a file. Without `md5`, it gets a placeholder ETag and waits for its hash. */
+export function factsOfFile(
+  files: Pick<Files, "open">,
+  { bucket, key }: Target,
+  path: string,
+  stat: FileStat,
+  md5: string | undefined,
+): FileFacts {
+  const placeholder = placeholderEtag(bucket, key, stat);
+  const etag = md5 ?? placeholder;
+  const encryption = findEncryption(files, path, { size: stat.size, etag }, placeholder);
+  const found = {
+    ...(encryption && { encryption }),
+    ...(md5 === undefined && { contentHash: NOT_HASHED }),
+  };
+  return { etag, meta: encodeMeta({ ...guessedMeta(key), ...found }) };
+}
+
+/** Adds the headers, user metadata and tags of `old`. Unproven bytes stay unproven. */
+export function inheritedMeta(old: ObjectRow, encodedMeta: string): string {
+  const info = objectInfo(old, null);
+  const { headers, user, tags } = info.meta;
+  const doubt = hashStateOf(info) === UNPROVEN && { contentHash: UNPROVEN };
+  return encodeMeta({ ...decodeMeta(encodedMeta), headers, user, tags, ...doubt });
+}
+
+/**
+ * Marks a discovered file as unencrypted. The row gets an ETag so that the file's content is not
+ * examined again.
+ */
+export function plainRow(row: ObjectRow, stat: FileStat): ObjectRow {
+  const etag = row.etag ?? placeholderEtag(row.bucket, row.key, stat);
+  const meta = { ...guessedMeta(row.key), ...(!isHashed(row) && { contentHash: NOT_HASHED }) };
+  return { ...row, etag, meta: encodeMeta(meta) };
+}
+
+export function isHashed(row: ObjectRow): boolean {
+  return findContentHash(objectInfo(row, null)) !== undefined;
+}
