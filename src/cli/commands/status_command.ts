@@ -168,12 +168,10 @@ function jobRow(job: JobStatus): string[] {
 /** Names the loops that have had an error. `--json` lists all of them. */
 function loopLines(loops: readonly RunStatus[]): string[] {
   return loops.filter(({ lastError }) => lastError !== null).map((loop) =>
-    `loop ${loop.name}: ${describeLastError(loop)}`
+    `loop ${loop.name}: last success ${loop.lastSuccess ?? "never"}, ${describeLastError(loop)}`
   );
 }
 
-function describeLastError({ lastError, lastSuccess }: RunStatus): string {
-  if (lastError === null) return "";
-  const success = lastSuccess ? ` (last success at ${lastSuccess})` : "";
-  return `last error at ${lastError.time}: ${lastError.message}${success}`;
+function describeLastError({ lastError }: RunStatus): string {
+  return lastError === null ? "" : `last error at ${lastError.time}: ${lastError.message}`;
 }
