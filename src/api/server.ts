@@ -11,10 +11,8 @@ import { senderOf } from "../base/http/client_address.ts";
 import { BodyMemory } from "./admission/body_memory.ts";
 import { type ConsoleAddress, isFromConsole } from "./protocol/console_address.ts";
 import { HealthCheck, isHealthCheck } from "./admin/health.ts";
-import { answerNodeAdmin } from "./admin/node_endpoints.ts";
-import { answerOperator, OPERATOR_ENDPOINTS } from "./admin/operator_endpoints.ts";
 import { awaitFirstBytes, isUnansweredExpectation } from "../base/http/expect_continue.ts";
-import type { RequestInfo } from "../base/http/http_port.ts";
+import type { Handler, RequestInfo } from "../base/http/http_port.ts";
 import { findPadding } from "../base/http/head_padding.ts";
 import { splitUrl } from "../base/http/incoming_request.ts";
 import { S3Error } from "../base/errors.ts";
@@ -32,9 +30,8 @@ import { serveWebsite } from "./s3/website/website.ts";
 import { isLocalBucketHost } from "./local_hosts.ts";
 import { isObjectRequest } from "./shared_paths.ts";
 import type { ServerOptions, ServerState } from "./server_state.ts";
-import { answerFolders } from "./console/folders.ts";
+import { answerOwnPath, OWN_PREFIX } from "./answer_own_path.ts";
 import { answerS3 } from "./answer_s3.ts";
-import { answerReplication, REPLICATION_PATH } from "./admin/replication_endpoints.ts";
 
 /** Matches the URLs of zs3's own endpoints, MinIO's health and admin APIs, and S3 Control. */
 const OTHER_APIS = /^[^/]*\/\/[^/]*\/(?:_zs3|minio|v20180820)\//;
@@ -90,63 +87,10 @@ function dispatch(state: ServerState, exchange: Exchange): Response | Promise<Re
   if (isOwn !== undefined) needMainThread();
   const { authority, rawPath } = splitUrl(raw.url);
   const hostBucket = bucketOfHost(raw.headers.get("host") ?? authority, state.domains);
-  if (!rawPath.startsWith("/_zs3/")) return answerSharedPath(state, exchange, hostBucket);
-  return answerOwnPath(state, exchange, rawPath, hostBucket) ?? answerS3(state, exchange, false);
+  if (!rawPath.startsWith(OWN_PREFIX)) return answerSharedPath(state, exchange, hostBucket);
+  const handle: Handler = (raw, info) => respond(state, raw, info, createRequestIds(state.services.random)());
+  return answerOwnPath(state, exchange, { rawPath, hostBucket }, handle) ?? answerS3(state, exchange, false);
 }
-
-/** Answers a path under `/_zs3/`. Returns undefined if no endpoint has that path. */
-function answerOwnPath(
-  state: ServerState,
-  exchange: Exchange,
-  rawPath: string,
-  hostBucket: string | undefined,
-): Promise<Reply | Response> | Response | undefined {
-  const { services, admin } = state;
-  const { raw, info, requestId, progress } = exchange;
-  const { method } = raw;
-  const cluster = admin?.cluster;
-  // Under a bucket's host name, the paths that are compared with `endpoint` address objects.
-  const endpoint = hostBucket === undefined ? rawPath : "";
-  if (isHealthCheck({ method, rawPath })) return answerHealth(state, exchange);
-  if (rawPath === "/_zs3/zip") return answerZipRequest(state, exchange);
-  if (endpoint === "/_zs3/folders") {
-    cluster?.requireReady();
-    return answerFolders(state, exchange);
-  }
-  if (admin === undefined) return undefined;
-  const auth = { keyring: admin.keyring, clock: services.clock, region: services.signedRegion };
-  const request = { raw, rawPath, requestId, progress, auth, remote: info.remoteAddr };
-  if (endpoint.startsWith(TESTING_PATH)) {
-    if (state.testing === undefined) throw new S3Error("NoSuchKey", { message: NOT_TESTING });
-    return state.testing.answer(rawPath.slice(TESTING_PATH.length), request);
-  }
-  if (REPLICATION_PATH.test(endpoint)) {
-    progress.cors = findConsoleDecision(raw, services.console);
-    return answerReplication(services, request);
-  }
-  if (/^\/_zs3\/caches\/(?:create|clear|remove)$/.test(endpoint)) {
-    progress.cors = findConsoleDecision(raw, services.console);
-    cluster?.requireReady();
-    return import("./admin/caches/cache_endpoints.ts")
-      .then(({ answerCacheCommand }) => answerCacheCommand(admin.operator, services, request));
-  }
-  if (endpoint === "/_zs3/address") {
-    cluster?.requireReady();
-    return import("./admin/public_address.ts")
-      .then(({ answerAddress }) => answerAddress(admin.operator, services, request));
-  }
-  if (OPERATOR_ENDPOINTS.has(rawPath)) {
-    progress.cors = findConsoleDecision(raw, services.console);
-    // The identities of IAM are in the store, which a node cannot read until it has joined.
-    const keyring = cluster?.isReady() === false ? admin.keyring : services.keyring;
-    return answerOperator(admin.operator, { ...services, keyring }, request);
-  }
-  if (method === "POST" && cluster?.isPeerPath(rawPath)) return cluster.answerPeer(raw, info);
-  return cluster && answerNodeAdmin(cluster, request, services.log);
-}
-
-const TESTING_PATH = "/_zs3/testing/";
-const NOT_TESTING = "The testing API exists only if the server is started with --testing.";
 
 /** Answers a path of MinIO's APIs or of S3 Control, which may also be the address of an object. */
 async function answerSharedPath(
@@ -159,7 +103,10 @@ async function answerSharedPath(
     await isObjectRequest(raw, hostBucket, state.services.store);
   if (isObject) return await answerS3(state, exchange, false);
   const url = splitUrl(raw.url);
-  if (isHealthCheck({ method: raw.method, ...url })) return await answerHealth(state, exchange);
+  if (isHealthCheck({ method: raw.method, ...url })) {
+exchange.progress.operation = "Health";
+return await state.health.answer({ method: raw.method, ...url });
+}
   if (url.rawPath.startsWith(ADMIN_PREFIX)) {
     // The module is imported on first use, because most servers never get such a request.
     const { answerAdmin } = await import("./minio/answer_admin.ts");
@@ -170,18 +117,6 @@ async function answerSharedPath(
     return await answerMetrics(state, exchange);
   }
   return await answerS3(state, exchange, true);
-}
-
-async function answerZipRequest(state: ServerState, exchange: Exchange): Promise<Reply> {
-  state.admin?.cluster?.requireReady();
-  const { answerZip } = await import("./console/answer_zip.ts");
-  const nextId = createRequestIds(state.services.random);
-  return await answerZip(state, exchange, (raw, info) => respond(state, raw, info, nextId()));
-}
-
-function answerHealth({ health }: ServerState, { raw, progress }: Exchange): Promise<Reply> {
-  progress.operation = "Health";
-  return health.answer({ method: raw.method, ...splitUrl(raw.url) });
 }
 
 /** Dispatches a request, converts any error to a reply, and logs the result. */

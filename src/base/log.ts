@@ -16,7 +16,7 @@ export type EndpointName =
   | "Replication"
   | "ChangeCache"
   | "Address"
-  | ClusterEndpointName;
+  | "DownloadZip" | "Ping" | "Peers" | "Providers" | "RemoveNode" | "SafeToStop";
 /** The endpoints that load balancers, Prometheus and the console poll every few seconds. */
 export const POLLED_ENDPOINTS: readonly (string | undefined)[] = [
   "Health",
@@ -26,7 +26,6 @@ export const POLLED_ENDPOINTS: readonly (string | undefined)[] = [
   "History",
   "CacheStats",
 ] satisfies EndpointName[];
-export type ClusterEndpointName = "Ping" | "Peers" | "Providers" | "RemoveNode" | "SafeToStop";
 
 /** The log record of one request. It omits query and header values, which may be secret. */
 export interface RequestRecord {

@@ -94,6 +94,7 @@ export interface TestServerOptions {
   readonly random?: Random;
   readonly webhooks?: readonly Webhook[];
   readonly admin?: ServerOptions["admin"];
+  readonly testing?: ServerOptions["testing"];
   readonly remoteAddr?: Deno.NetAddr;
   /** The accepted credentials. The default is KEY_PAIRS. */
   readonly pairs?: readonly KeyPair[];
@@ -170,6 +171,7 @@ export async function openTestServer(options: TestServerOptions = {}): Promise<T
   const { bodyMemoryBytesMax = LIMITS.bodyMemoryBytesMax, completed = DELIVERY.completed } =
     options;
   const serve = createServer({
+    testing: options.testing,
     services,
     domains,
     websiteDomains,

@@ -1,8 +1,9 @@
-/** Access checks that all endpoints under `/_zs3/` share. */
+/** The request that an endpoint under `/_zs3/` receives, and the checks of its caller. */
 
 import { S3Error } from "../../base/errors.ts";
 import { openIncomingRequest } from "../../base/http/incoming_request.ts";
-import { isFromThisMachine } from "../../base/http/this_machine.ts";
+import { LIMITS } from "../../base/limits.ts";
+import { openPayload, readSmallBody } from "../auth/body/payload.ts";
 import {
   type AuthContext,
   authenticate,
@@ -11,25 +12,32 @@ import {
 } from "../auth/authenticate.ts";
 import { requireAction } from "../access/authorize_admin.ts";
 import type { Services } from "../s3/call.ts";
-import { Reply } from "../protocol/reply.ts";
-import type { Progress } from "../s3/request_log.ts";
+import { parseFields } from "../protocol/json_body.ts";
+import { Fields } from "../protocol/json_fields.ts";
+import type { Exchange } from "../s3/request_log.ts";
 
 /** The CLI sends this header with every request that changes something. */
 export const COMMAND_HEADER = "x-zs3-command";
 
-export interface AdminRequest {
-  readonly raw: Request;
+export interface AdminRequest extends Exchange {
   readonly rawPath: string;
-  readonly requestId: string;
-  readonly remote: Deno.NetAddr;
-  readonly progress: Progress;
+  readonly services: Services;
   /** The credentials of the configuration. Only `requirePermission` admits IAM users. */
   readonly auth: AuthContext;
 }
 
-/** Admits requests from this machine, and otherwise requires an administrator. */
-export function requireLocalOrAdmin(request: AdminRequest): void {
-  if (!isFromThisMachine(request.raw, request.remote)) requireAdmin(request);
+/** Requires an administrator and COMMAND_HEADER. */
+export function requireCommand(request: AdminRequest): Authentication {
+  // A page on another site can make a browser send a POST, but cannot add a custom header.
+  if (!request.raw.headers.has(COMMAND_HEADER)) throw new S3Error("AccessDenied");
+  return requireAdmin(request);
+}
+
+/** Requires an administrator, and refuses web pages, which know the default credentials. */
+export function requireTester(request: AdminRequest): Authentication {
+  const authentication = requireAdmin(request);
+  if (!request.raw.headers.has("origin")) return authentication;
+  throw new S3Error("AccessDenied", { message: "Web pages may not use the testing API." });
 }
 
 /** Throws AccessDenied or an authentication error unless an administrator signed the request. */
@@ -43,17 +51,18 @@ export function requireAdmin(request: AdminRequest): Authentication {
 
 /**
  * Throws AccessDenied or an authentication error unless the caller is an administrator or has
- * `admin:NAME` for every one of `names`. Endpoints that change anything must use `requireAdmin`.
+ * `admin:NAME` for every one of `names`. Endpoints that change anything must use `requireCommand`.
  */
 export async function requirePermission(
-  services: Services,
-  { raw, requestId, auth, progress }: AdminRequest,
+  { services, raw, requestId, auth, progress }: AdminRequest,
   names: readonly string[],
-): Promise<void> {
+): Promise<Authentication> {
   const { keyring } = services;
   const request = openIncomingRequest(raw, requestId, progress.sender);
-  const { caller } = await requireSigned(request, { ...auth, keyring }, progress);
+  const authentication = await requireSigned(request, { ...auth, keyring }, progress);
+  const { caller } = authentication;
   for (const name of names) await requireAction({ request, caller, services }, name);
+  return authentication;
 }
 
 /** Replaces the usual message for an unknown access key, which would mislead an IAM user. */
@@ -68,10 +77,9 @@ function authenticateConfigured({ raw, requestId, auth }: AdminRequest): Authent
   }
 }
 
-/** Answers the console's CORS preflight for a command. Returns undefined for any other request. */
-export function answerConsolePreflight({ raw, progress }: AdminRequest): Reply | undefined {
-  // The dispatcher sets `cors` only for the console's origin, and adds the other CORS headers.
-  if (raw.method !== "OPTIONS" || progress.cors === undefined) return undefined;
-  const names = raw.headers.get("access-control-request-headers") ?? "";
-  return new Reply(null, { headers: { "access-control-allow-headers": names } });
+/** Reads a JSON object that an administrator has signed. */
+export async function readCommandBody(request: AdminRequest): Promise<Fields> {
+  const incoming = openIncomingRequest(request.raw, request.requestId);
+  const payload = openPayload(incoming, requireAdmin(request));
+  return new Fields(parseFields(await readSmallBody(payload, LIMITS.actionBytesMax)), "the body");
 }

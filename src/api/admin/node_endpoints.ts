@@ -1,18 +1,9 @@
 /** The endpoints under `/_zs3/` that only cluster nodes have. Replies and errors are JSON. */
 
-import { S3Error } from "../../base/errors.ts";
 import type { Handler } from "../../base/http/http_port.ts";
-import type { ClusterEndpointName, Log } from "../../base/log.ts";
 import { VERSION } from "../../base/version.ts";
 import { invalidArgument } from "../protocol/invalid_argument.ts";
-import { errorMessage, headersOf, statusOf, toS3Error } from "../protocol/error_reply.ts";
-import { jsonReply, type Reply, requireGetOrHead } from "../protocol/reply.ts";
-import {
-  type AdminRequest,
-  COMMAND_HEADER,
-  requireAdmin,
-  requireLocalOrAdmin,
-} from "./admin_request.ts";
+import type { AdminRequest } from "./admin_request.ts";
 
 /** The parts of a cluster node that the request path uses. */
 export interface ClusterView {
@@ -51,88 +42,40 @@ interface Peer {
   readonly state: string;
 }
 
-const PROVIDERS_PREFIX = "/_zs3/providers/";
-
-const ENDPOINTS: ReadonlyMap<string, ClusterEndpointName> = new Map([
-  ["/_zs3/ping", "Ping"],
-  ["/_zs3/peers", "Peers"],
-  ["/_zs3/nodes/remove", "RemoveNode"],
-  ["/_zs3/nodes/safe-to-stop", "SafeToStop"],
-]);
-
-/** Answers a request for a cluster admin endpoint. Never rejects. */
-export async function answerNodeAdmin(
-  view: ClusterView,
-  request: AdminRequest,
-  log: Log,
-): Promise<Reply> {
-  const { raw, requestId, progress } = request;
-  try {
-    return jsonReply(raw, await answer(view, request));
-  } catch (cause) {
-    const error = progress.error = toS3Error(cause, requestId, log);
-    const init = { status: statusOf(error), headers: headersOf(error) };
-    return jsonReply(raw, { error: errorMessage(error) }, init);
-  }
+export function ping(view: ClusterView): object {
+  return {
+    id: view.id,
+    version: VERSION,
+    state: view.isReady() ? "ready" : "joining",
+    health: view.isDegraded() ? "degraded" : "ok",
+  };
 }
 
-async function answer(view: ClusterView, request: AdminRequest): Promise<unknown> {
-  const { raw, rawPath, progress, auth } = request;
-  if (view.isPeerPath(rawPath)) throw onlyPost();
-  const name = rawPath.startsWith(PROVIDERS_PREFIX) ? "Providers" : ENDPOINTS.get(rawPath);
-  if (name === undefined) {
-    throw new S3Error("NoSuchKey", { message: "There is no such admin endpoint." });
-  }
-  progress.operation = name;
-  if (name === "RemoveNode") return await removeNode(view, request);
-  requireGetOrHead(raw);
-  requireLocalOrAdmin(request);
-  switch (name) {
-    case "Ping": {
-      const state = view.isReady() ? "ready" : "joining";
-      return {
-        id: view.id,
-        version: VERSION,
-        state,
-        health: view.isDegraded() ? "degraded" : "ok",
-      };
-    }
-    case "Peers":
-      return view.peers().map(({ id, address, silentMs, state }) => {
-        const lastSeen = silentMs === undefined ? null : new Date(auth.clock.now() - silentMs);
-        return { id, address, lastSeen, state };
-      });
-    case "SafeToStop": {
-      view.requireReady();
-      const obstacles = await view.findStopObstacles(
-        new URL(raw.url).searchParams.get("node") ?? "",
-      );
-      return { isSafe: obstacles.length === 0, obstacles };
-    }
-    case "Providers":
-      return await findProviders(view, rawPath.slice(PROVIDERS_PREFIX.length).toLowerCase());
-  }
+export function listPeers(view: ClusterView, { services }: AdminRequest): object[] {
+  return view.peers().map(({ id, address, silentMs, state }) => {
+    const lastSeen = silentMs === undefined ? null : new Date(services.clock.now() - silentMs);
+    return { id, address, lastSeen, state };
+  });
 }
 
-function removeNode(view: ClusterView, request: AdminRequest): Promise<Removal> {
-  const { method, headers, url } = request.raw;
-  if (method !== "POST") throw onlyPost();
-  // A page on another site can make a browser send a POST, but cannot add a custom header.
-  if (!headers.has(COMMAND_HEADER)) throw new S3Error("AccessDenied");
-  requireAdmin(request);
-  const { searchParams } = new URL(url);
+export async function checkStop(view: ClusterView, { raw }: AdminRequest): Promise<object> {
+  view.requireReady();
+  const obstacles = await view.findStopObstacles(new URL(raw.url).searchParams.get("node") ?? "");
+  return { isSafe: obstacles.length === 0, obstacles };
+}
+
+export function remove(view: ClusterView, { raw }: AdminRequest): Promise<Removal> {
+  const { searchParams } = new URL(raw.url);
   return view.remove(searchParams.get("node") ?? "", searchParams.has("force"));
 }
 
-async function findProviders(view: ClusterView, hash: string): Promise<unknown> {
+/** Lists the nodes that hold the block whose hash ends the path. */
+export async function locate(view: ClusterView, { rawPath }: AdminRequest): Promise<object> {
+  const hash = rawPath.slice("/_zs3/providers/".length).toLowerCase();
   if (!/^[0-9a-f]{64}$/.test(hash)) {
     const message = "The hash must be a BLAKE3 hash of 64 hex digits.";
     throw invalidArgument(message);
   }
   const providers = await view.providers(hash);
   return { hash, providers: providers.map(({ id, address }) => ({ id, address })) };
-}
-
-function onlyPost(): S3Error {
-  return new S3Error("MethodNotAllowed", { headers: { allow: "POST" } });
 }

@@ -1,23 +1,12 @@
 /** The endpoints that every server offers its operator: metrics, reports, the log and the scrub. */
 
-import { S3Error } from "../../base/errors.ts";
 import { isSameString } from "../../base/hashes/constant_time.ts";
-import { isFromThisMachine } from "../../base/http/this_machine.ts";
-import type { EndpointName } from "../../base/log.ts";
 import { CONTENT_TYPE, Exposition } from "../../base/metrics/exposition.ts";
-import type { Services } from "../s3/call.ts";
-import { jsonReply, Reply, requireGetOrHead } from "../protocol/reply.ts";
-import {
-  type AdminRequest,
-  answerConsolePreflight,
-  COMMAND_HEADER,
-  requireAdmin,
-  requireLocalOrAdmin,
-  requirePermission,
-} from "./admin_request.ts";
+import { Reply } from "../protocol/reply.ts";
+import type { AdminRequest } from "./admin_request.ts";
 import type { CacheView } from "./caches/cache_types.ts";
 import type { Listener } from "./public_address.ts";
-import { CACHE_STATS_PATH, type CacheStatsReport } from "./cache_stats.ts";
+import type { CacheStatsReport } from "./cache_stats.ts";
 import type { RecentLog } from "./recent_log.ts";
 import type { HistoryPoint, Status } from "./status.ts";
 
@@ -43,58 +32,24 @@ export interface OperatorView {
   readonly reload?: (() => Promise<string | undefined>) | undefined;
 }
 
-export const OPERATOR_ENDPOINTS: ReadonlyMap<string, EndpointName> = new Map([
-  ["/_zs3/metrics", "Metrics"],
-  ["/_zs3/status", "Status"],
-  ["/_zs3/history", "History"],
-  [CACHE_STATS_PATH, "CacheStats"],
-  ["/_zs3/log", "RecentLog"],
-  ["/_zs3/scrub", "Scrub"],
-]);
+export async function readHistory(view: OperatorView): Promise<object> {
+  return { points: await view.findHistory() };
+}
 
-/**
- * Answers a request for one of OPERATOR_ENDPOINTS. Policies can grant only the reports and the log.
- */
-export async function answerOperator(
-  view: OperatorView,
-  services: Services,
-  request: AdminRequest,
-): Promise<Reply> {
-  const { raw, rawPath, remote, progress } = request;
-  const name = progress.operation = OPERATOR_ENDPOINTS.get(rawPath);
-  if (name === "Scrub") return answerConsolePreflight(request) ?? answerScrub(view, request);
-  requireGetOrHead(raw);
-  if (name === "Metrics") return await answerMetrics(view, request);
-  if (name === "CacheStats") {
-    // The report names access keys and users, so other users of this machine must not read it.
-    await requirePermission(services, request, ["ServerInfo"]);
-    const bucket = new URL(raw.url).searchParams.get("bucket") ?? undefined;
-    return jsonReply(raw, await view.reportCaches(bucket));
-  }
-  if (name === "Status" || name === "History") {
-    if (!isFromThisMachine(raw, remote)) await requirePermission(services, request, ["ServerInfo"]);
-    const report = name === "Status" ? await view.status() : { points: await view.findHistory() };
-    return jsonReply(raw, report);
-  }
-  // The log names objects and users, so other users of this machine must not read it. It has both
-  // requests and server messages, which MinIO's policies grant separately.
-  await requirePermission(services, request, ["ServerTrace", "ConsoleLog"]);
+export function reportCaches(view: OperatorView, { raw }: AdminRequest): Promise<CacheStatsReport> {
+  return view.reportCaches(new URL(raw.url).searchParams.get("bucket") ?? undefined);
+}
+
+export async function readLog(view: OperatorView, { raw }: AdminRequest): Promise<object> {
   const seen = Number(new URL(raw.url).searchParams.get("after"));
-  return jsonReply(raw, (await view.findRecent()).after(Number.isSafeInteger(seen) ? seen : 0));
+  return (await view.findRecent()).after(Number.isSafeInteger(seen) ? seen : 0);
 }
 
-function answerScrub(view: OperatorView, request: AdminRequest): Reply {
-  const { raw } = request;
-  if (raw.method !== "POST") throw new S3Error("MethodNotAllowed", { headers: { allow: "POST" } });
-  // A page on another site can make a browser send a POST, but cannot add a custom header.
-  if (!raw.headers.has(COMMAND_HEADER)) throw new S3Error("AccessDenied");
-  requireAdmin(request);
-  return jsonReply(raw, { isNew: view.startScrub() });
+export function startScrub(view: OperatorView): object {
+  return { isNew: view.startScrub() };
 }
 
-async function answerMetrics(view: OperatorView, request: AdminRequest): Promise<Reply> {
-  const { raw } = request;
-  if (!mayScrape(view, raw)) requireLocalOrAdmin(request);
+export async function answerMetrics(view: OperatorView, { raw }: AdminRequest): Promise<Reply> {
   const metrics = new Exposition();
   await view.exposeMetrics(metrics, hasMetricsToken(view, raw));
   return metricsReply(raw, metrics);

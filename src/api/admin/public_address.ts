@@ -9,9 +9,7 @@ import {
   isLocalHost,
   isLoopback,
 } from "../../base/http/this_machine.ts";
-import { jsonReply, type Reply, requireGetOrHead } from "../protocol/reply.ts";
-import type { Services } from "../s3/call.ts";
-import { type AdminRequest, requirePermission } from "./admin_request.ts";
+import type { AdminRequest } from "./admin_request.ts";
 
 export interface Listener {
   /** The configured public origin. */
@@ -32,25 +30,13 @@ export interface PublicAddress {
 
 const ADVICE = "start the server with --server-url=URL";
 
-/** Answers `/_zs3/address` for any valid credentials, because each of them can sign a link. */
-export async function answerAddress(
-  view: { findListener(): Listener },
-  services: Services,
-  request: AdminRequest,
-): Promise<Reply> {
-  request.progress.operation = "Address";
-  requireGetOrHead(request.raw);
-  await requirePermission(services, request, []);
-  return jsonReply(request.raw, findPublicAddress(view, request));
-}
-
 /**
  * Prefers the configured origin, then the one that the request used, and then an address of this
  * machine. Warns if the result is a guess, or if other machines cannot use it.
  */
 export function findPublicAddress(
   view: { findListener(): Listener },
-  { raw, remote, progress }: Pick<AdminRequest, "raw" | "remote" | "progress">,
+  { raw, info, progress }: Pick<AdminRequest, "raw" | "info" | "progress">,
 ): PublicAddress {
   const { serverUrl, host, port, certificate } = view.findListener();
   if (serverUrl !== undefined) return { url: serverUrl, warnings: [] };
@@ -64,7 +50,7 @@ export function findPublicAddress(
     return { url, warnings: [warning] };
   }
   // A forwarded port, such as a container's, hides the address that other machines use.
-  const isDirect = isLoopback(plainAddress(remote.hostname)) && authority.endsWith(`:${port}`);
+  const isDirect = isLoopback(plainAddress(info.remoteAddr.hostname)) && authority.endsWith(`:${port}`);
   const name = isDirect ? findOwnName(certificate) : undefined;
   if (name === undefined || isLocalHost(name)) {
     return { url, warnings: [`other machines cannot reach ${url}: ${ADVICE}`] };

@@ -11,11 +11,9 @@ import {
   type TargetSpec,
 } from "../../jobs/replication/target_store.ts";
 import { isActive, type ReplicationTarget } from "../../store/rules/replication_targets.ts";
-import { type AdminRequest, requireAdmin, requirePermission } from "./admin_request.ts";
-import { answerJson, readCommandBody, requireCommand } from "./json_endpoint.ts";
+import { type AdminRequest, readCommandBody, requireAdmin } from "./admin_request.ts";
 import { invalidArgument } from "../protocol/invalid_argument.ts";
 import type { Services } from "../s3/call.ts";
-import { type Reply, requireGetOrHead } from "../protocol/reply.ts";
 import type { Fields } from "../protocol/json_fields.ts";
 import {
   addServerTarget,
@@ -24,23 +22,47 @@ import {
   requireReplication,
 } from "../s3/replication/add_target.ts";
 
-export const REPLICATION_PATH = /^\/_zs3\/replication(?:\/(add|remove|verify))?$/;
+/** The query of a request. `bucket` is undefined for the whole server. */
+type Query = Readonly<Record<"bucket" | "id" | "after" | "read", string | undefined>>;
 
-/** Answers a request whose path matches REPLICATION_PATH. Never rejects. */
-export function answerReplication(services: Services, request: AdminRequest): Promise<Reply> {
-  request.progress.operation = "Replication";
-  return answerJson(services, request, () => answer(services, request));
+export async function report(request: AdminRequest): Promise<unknown> {
+  const replication = requireReplication(request.services);
+  const { bucket } = parseQuery(request, { needsScope: false });
+  if (bucket !== undefined) return { targets: await replication.report(bucket) };
+  return { ...await replication.describe(), canChange: isAdmin(request) };
 }
 
-async function answer(services: Services, request: AdminRequest): Promise<unknown> {
-  const { raw, rawPath } = request;
-  const command = REPLICATION_PATH.exec(rawPath)?.[1];
-  if (command === "add" || command === "remove") requireCommand(raw);
-  else requireGetOrHead(raw);
-  // The server's status contains the same reports, so the same permission grants them.
-  if (command === undefined) await requirePermission(services, request, ["ServerInfo"]);
-  else requireAdmin(request);
+export async function add(request: AdminRequest): Promise<unknown> {
+  const { services } = request;
   const replication = requireReplication(services);
+  const { bucket } = parseQuery(request);
+  const fields = await readCommandBody(request);
+  if (bucket === undefined) return await addForAll(services, fields);
+  const spec = parseSpec(fields, await replication.targets.list(bucket));
+  const { id, capabilities } = await addTarget(services, bucket, spec);
+  const target = (await replication.report(bucket)).find((report) => report.id === id);
+  return { target, capabilities, fallbacks: describeFallbacks(capabilities) };
+}
+
+export async function remove(request: AdminRequest): Promise<unknown> {
+  const replication = requireReplication(request.services);
+  const { bucket, id } = parseQuery(request);
+  const removed = bucket === undefined
+    ? await replication.serverTargets.remove(id)
+    : await replication.targets.remove(bucket, id);
+  await replication.refresh();
+  return { removed };
+}
+
+export async function verify(request: AdminRequest): Promise<unknown> {
+  const { services } = request;
+  const { bucket, id, after, read } = parseQuery(request);
+  if (bucket === undefined) return { states: await requireReplication(services).verifyStates(id) };
+  return await explainRemoteError(verifyTarget(services, bucket, id, after, read));
+}
+
+/** Parses the query. With `needsScope`, it must have either a bucket or `all=true`. */
+function parseQuery({ raw }: AdminRequest, { needsScope = true } = {}): Query {
   const { bucket, all, id, after, read, ...others } = Object.fromEntries(
     new URL(raw.url).searchParams,
   );
@@ -49,40 +71,12 @@ async function answer(services: Services, request: AdminRequest): Promise<unknow
   if (unknown !== undefined) {
     throw invalidArgument(`There is no parameter ${JSON.stringify(unknown)}.`);
   }
-  if (all !== undefined) {
-    if (all !== "true" || bucket !== undefined || command === undefined) {
-      throw invalidArgument("all=true takes the place of the bucket in add, remove and verify.");
-    }
-    if (command === "verify") return { states: await replication.verifyStates(id) };
-    if (command === "add") return await addForAll(services, await readCommandBody(request));
-    const removed = await replication.serverTargets.remove(id);
-    await replication.refresh();
-    return { removed };
+  if (all !== undefined && (all !== "true" || bucket !== undefined || !needsScope)) {
+    throw invalidArgument("all=true takes the place of the bucket in add, remove and verify.");
   }
-  if (command === undefined && bucket === undefined) {
-    return { ...await replication.describe(), canChange: isAdmin(request) };
-  }
-  if (bucket === undefined || !isOperatorBucketName(bucket)) throw new S3Error("InvalidBucketName");
-  switch (command) {
-    case "add": {
-      const spec = parseSpec(
-        await readCommandBody(request),
-        await replication.targets.list(bucket),
-      );
-      const { id, capabilities } = await addTarget(services, bucket, spec);
-      const target = (await replication.report(bucket)).find((report) => report.id === id);
-      return { target, capabilities, fallbacks: describeFallbacks(capabilities) };
-    }
-    case "remove": {
-      const removed = await replication.targets.remove(bucket, id);
-      await replication.refresh();
-      return { removed };
-    }
-    case "verify":
-      return await explainRemoteError(verifyTarget(services, bucket, id, after, read));
-    default:
-      return { targets: await replication.report(bucket) };
-  }
+  const isValid = bucket === undefined ? all !== undefined || !needsScope : isOperatorBucketName(bucket);
+  if (!isValid) throw new S3Error("InvalidBucketName");
+  return { bucket, id, after, read };
 }
 
 async function addForAll(services: Services, fields: Fields): Promise<unknown> {

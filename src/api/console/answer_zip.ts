@@ -7,11 +7,10 @@
  */
 
 import { makeZip } from "client-zip";
-import { S3Error } from "../../base/errors.ts";
 import type { Handler } from "../../base/http/http_port.ts";
 import { openIncomingRequest } from "../../base/http/incoming_request.ts";
 import { LIMITS } from "../../base/limits.ts";
-import { requireSigned } from "../auth/authenticate.ts";
+import type { Authentication } from "../auth/authenticate.ts";
 import { openPayload, readSmallBody } from "../auth/body/payload.ts";
 import { canonicalQueryText } from "../auth/uri_encoding.ts";
 import { Reply } from "../protocol/reply.ts";
@@ -37,14 +36,11 @@ const FORM_HEADER = /^(?:authorization|content-.*|expect|origin|transfer-encodin
 export async function answerZip(
   { services, memory, users }: ServerState,
   exchange: Exchange,
+  authentication: Authentication,
   handle: Handler,
 ): Promise<Reply> {
   const { raw, info, requestId, progress } = exchange;
-  const { keyring, clock, signedRegion: region } = services;
-  progress.operation = "DownloadZip";
-  if (raw.method !== "POST") throw new S3Error("MethodNotAllowed", { headers: { allow: "POST" } });
   const request = openIncomingRequest(raw, requestId, progress.sender);
-  const authentication = await requireSigned(request, { keyring, clock, region }, progress);
   const { caller } = authentication;
   users.admit(caller, info.completed);
 

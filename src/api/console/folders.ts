@@ -8,15 +8,14 @@ import { S3Error } from "../../base/errors.ts";
 import { openIncomingRequest } from "../../base/http/incoming_request.ts";
 import { LIMITS } from "../../base/limits.ts";
 import { isOperatorBucketName } from "../../store/names.ts";
-import { requireSigned } from "../auth/authenticate.ts";
+import type { Authentication } from "../auth/authenticate.ts";
 import { type AuthorizationContext, grantsByRole, isAllowed } from "../s3/access.ts";
-import { findConsoleDecision } from "../s3/cors.ts";
 import { matchesAction } from "../access/policy/evaluate.ts";
 import { type Facts, RequestFacts, UNKNOWN } from "../access/policy/facts.ts";
 import { S3_ARN, type Statement } from "../access/policy/policy.ts";
 import { findPolicy, mergeOwnPolicies } from "../access/policy/policy_cache.ts";
 import { matchesPattern, readPattern } from "../access/policy/wildcards.ts";
-import { jsonReply, type Reply, requireGetOrHead } from "../protocol/reply.ts";
+import { jsonReply, type Reply } from "../protocol/reply.ts";
 import type { ServerState } from "../server_state.ts";
 import type { Exchange } from "../s3/request_log.ts";
 
@@ -27,15 +26,11 @@ interface Folder {
 }
 
 export async function answerFolders(
-  { services, users }: ServerState,
-  { raw, info, requestId, progress }: Exchange,
+  { state, raw, info, requestId, progress }: Exchange & { readonly state: ServerState },
+  { caller }: Authentication,
 ): Promise<Reply> {
-  const { keyring, clock, signedRegion: region } = services;
-  progress.operation = "ListFolders";
-  progress.cors = findConsoleDecision(raw, services.console);
-  requireGetOrHead(raw);
+  const { services, users } = state;
   const request = openIncomingRequest(raw, requestId, progress.sender);
-  const { caller } = await requireSigned(request, { keyring, clock, region }, progress);
   users.admit(caller, info.completed);
   const asking = { caller, request, services, turn: new TimeSlice() };
   const folders: Folder[] = [];

@@ -8,10 +8,11 @@ import { sleep, systemTimers } from "../../base/async/timers.ts";
 import { S3Error } from "../../base/errors.ts";
 import { openIncomingRequest } from "../../base/http/incoming_request.ts";
 import { LIMITS } from "../../base/limits.ts";
-import { type AdminRequest, requireAdmin } from "../admin/admin_request.ts";
+import type { Authentication } from "../auth/authenticate.ts";
+import type { AdminRequest } from "../admin/admin_request.ts";
 import { openPayload, readSmallBody } from "../auth/body/payload.ts";
 import { invalidArgument } from "../protocol/invalid_argument.ts";
-import { jsonReply, type Reply } from "../protocol/reply.ts";
+import type { Reply } from "../protocol/reply.ts";
 import type { AdjustableClock } from "./adjustable_clock.ts";
 import { applyFault, type PendingCall } from "./apply_fault.ts";
 import { parseFaultRule } from "./fault_rule.ts";
@@ -31,10 +32,7 @@ export interface TestingOptions {
   finishDueWork(): Promise<void>;
 }
 
-interface Endpoint {
-  readonly method: "GET" | "POST";
-  run(input: unknown): object | Promise<object>;
-}
+type Endpoint = (input: unknown) => object | Promise<object>;
 
 export class TestingApi {
   readonly recorder = new RequestRecorder();
@@ -46,37 +44,26 @@ export class TestingApi {
   #resetting: Promise<void> = Promise.resolve();
   #interruption = new AbortController();
   readonly #endpoints: ReadonlyMap<string, Endpoint> = new Map<string, Endpoint>([
-    ["reset", { method: "POST", run: (input) => this.#reset(input) }],
-    ["inject", { method: "POST", run: (input) => this.#inject(input) }],
-    ["advance-clock", { method: "POST", run: (input) => this.#advanceClock(input) }],
-    ["requests", { method: "GET", run: () => this.recorder.list() }],
+    ["reset", (input) => this.#reset(input)],
+    ["inject", (input) => this.#inject(input)],
+    ["advance-clock", (input) => this.#advanceClock(input)],
+    ["requests", () => this.recorder.list()],
   ]);
 
   constructor(options: TestingOptions) {
     this.#options = options;
   }
 
-  /** Answers a request for the endpoint `name`. */
-  async answer(name: string, request: AdminRequest): Promise<Reply> {
-    const { raw, requestId, progress } = request;
-    progress.operation = "Testing";
-    const authentication = requireAdmin(request);
-    // Any web page could sign a request with the default credentials.
-    if (raw.headers.has("origin")) {
-      throw new S3Error("AccessDenied", { message: "Web pages may not use the testing API." });
-    }
-    const { method } = this.#endpointOf(name);
-    if (raw.method !== method) {
-      throw new S3Error("MethodNotAllowed", { headers: { allow: method } });
-    }
+  /** Runs the endpoint that ends the path of an authorized request. */
+  async answer({ raw, rawPath, requestId }: AdminRequest, authentication: Authentication): Promise<object> {
     const payload = openPayload(openIncomingRequest(raw, requestId), authentication);
     const input = parseJson(await readSmallBody(payload, LIMITS.testingInputBytesMax));
-    return jsonReply(raw, await this.call(name, input));
+    return await this.call(rawPath.slice(rawPath.lastIndexOf("/") + 1), input);
   }
 
   /** Runs the endpoint `name` for a caller that is already authorized. Throws S3Error. */
   call(name: string, input: unknown): Promise<object> {
-    return this.#changes.run("", async () => await this.#endpointOf(name).run(input));
+    return this.#changes.run("", async () => await this.#endpointOf(name)(input));
   }
 
   /** Runs the handler of an authorized request, under a fault if a rule selects the request. */

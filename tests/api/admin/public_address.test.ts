@@ -18,7 +18,7 @@ Bz4pIUsWkhgCIQDp6An31v3fKamlDn3LzJHOAxNcUDR2p4yMqKbhn9hE8g==
 function find(listener: object, url: string, client = "127.0.0.1") {
   return findPublicAddress({ findListener: () => ({ host: "0.0.0.0", port: 9000, ...listener }) }, {
     raw: new Request(url),
-    remote: { hostname: client },
+    info: { remoteAddr: { hostname: client } },
     progress: { sender: { isSecure: url.startsWith("https:") } },
   });
 }

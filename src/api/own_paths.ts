@@ -1,0 +1,158 @@
+/** The table of zs3's own endpoints under `/_zs3/`, with the permission that each one requires. */
+
+import { S3Error } from "../base/errors.ts";
+import type { Handler } from "../base/http/http_port.ts";
+import { splitUrl } from "../base/http/incoming_request.ts";
+import { isFromThisMachine } from "../base/http/this_machine.ts";
+import type { EndpointName } from "../base/log.ts";
+import { type AdminRequest, requireAdmin, requireCommand, requirePermission, requireTester } from "./admin/admin_request.ts";
+import * as node from "./admin/node_endpoints.ts";
+import * as operator from "./admin/operator_endpoints.ts";
+import { findPublicAddress } from "./admin/public_address.ts";
+import * as replication from "./admin/replication_endpoints.ts";
+import { answerFolders } from "./console/folders.ts";
+import type { Authentication } from "./auth/authenticate.ts";
+import type { Reply } from "./protocol/reply.ts";
+import type { ServerState } from "./server_state.ts";
+
+export interface OwnRequest extends AdminRequest {
+  readonly state: ServerState;
+  /** The server's handler, for requests that an endpoint makes on behalf of its caller. */
+  readonly handle: Handler;
+}
+
+export interface Endpoint extends Traits {
+  /** The method. GET includes HEAD. */
+  readonly method: "GET" | "POST";
+  /** The path after `/_zs3/`. A path that ends in a slash is a prefix. */
+  readonly path: string;
+  /** Checks the permission, and returns a `Reply` or a value to send as JSON. */
+  readonly run: (request: OwnRequest) => Promise<unknown>;
+}
+
+/** The differences between endpoints that clients of earlier releases rely on. */
+interface Traits {
+  /** The operation's name in the log and the metrics. */
+  readonly name: EndpointName;
+  /** The kind of server that has the endpoint. By default all have it. */
+  readonly onlyWith?: "cluster" | "testing";
+  /** Marks an endpoint that is unavailable until its node has joined the cluster. */
+  readonly needsStore?: true;
+  /** Marks an endpoint whose errors are `{"error": MESSAGE}` instead of S3's XML. */
+  readonly hasJsonErrors?: true;
+  /** Marks a path that addresses an object under the host name of a bucket. */
+  readonly yieldsToBucket?: true;
+}
+
+/** Throws unless the caller may use an endpoint. The endpoint's handler receives the result. */
+type Permission<Proof = unknown> = (request: OwnRequest) => Proof | Promise<Proof>;
+
+const ANYONE: Permission = () => {};
+/** Any valid credentials, including those of IAM users. */
+const SIGNED = (request: OwnRequest) => requirePermission(request, []);
+const SERVER_INFO: Permission = (request) => requirePermission(request, ["ServerInfo"]);
+/** The log has both requests and server messages, which MinIO's policies grant separately. */
+const LOG: Permission = (request) => requirePermission(request, ["ServerTrace", "ConsoleLog"]);
+const ADMIN = requireAdmin;
+const COMMAND = requireCommand;
+const TESTER = requireTester;
+const SCRAPER: Permission = (request) =>
+  operator.mayScrape(present(request.state.admin).operator, request.raw) || localOr(ADMIN)(request);
+
+const NODE = { onlyWith: "cluster", hasJsonErrors: true } as const;
+const STORE = { needsStore: true, yieldsToBucket: true } as const;
+const CACHE: Traits = { name: "ChangeCache", ...STORE, hasJsonErrors: true };
+const REPLICATION: Traits = { name: "Replication", hasJsonErrors: true, yieldsToBucket: true };
+const TESTING: Traits = { name: "Testing", onlyWith: "testing", yieldsToBucket: true };
+
+export const ENDPOINTS: readonly Endpoint[] = [
+  row("GET", "health", ANYONE, answerHealth, { name: "Health" }),
+  row("GET", "metrics", SCRAPER, ofServer(operator.answerMetrics), { name: "Metrics" }),
+  row("GET", "status", localOr(SERVER_INFO), ofServer((view) => view.status()), { name: "Status" }),
+  row("GET", "history", localOr(SERVER_INFO), ofServer(operator.readHistory), { name: "History" }),
+  // These two name users and objects, so other users of this machine must not read them.
+  row("GET", "cache-stats", SERVER_INFO, ofServer(operator.reportCaches), { name: "CacheStats" }),
+  row("GET", "log", LOG, ofServer(operator.readLog), { name: "RecentLog" }),
+  row("POST", "scrub", COMMAND, ofServer(operator.startScrub), { name: "Scrub" }),
+
+  // Any credentials can sign a link. Each folder and each object is authorized on its own.
+  row("GET", "address", SIGNED, ofServer(findPublicAddress), { name: "Address", ...STORE }),
+  row("GET", "folders", SIGNED, answerFolders, { name: "ListFolders", ...STORE }),
+  row("POST", "zip", SIGNED, answerZip, { name: "DownloadZip", needsStore: true }),
+
+  row("POST", "caches/create", COMMAND, changeCache("create"), CACHE),
+  row("POST", "caches/clear", COMMAND, changeCache("clear"), CACHE),
+  row("POST", "caches/remove", COMMAND, changeCache("remove"), CACHE),
+
+  // The server's status contains the same reports, so the same permission grants them.
+  row("GET", "replication", SERVER_INFO, replication.report, REPLICATION),
+  row("GET", "replication/verify", ADMIN, replication.verify, REPLICATION),
+  row("POST", "replication/add", COMMAND, replication.add, REPLICATION),
+  row("POST", "replication/remove", COMMAND, replication.remove, REPLICATION),
+
+  row("GET", "ping", localOr(ADMIN), ofNode(node.ping), { name: "Ping", ...NODE }),
+  row("GET", "peers", localOr(ADMIN), ofNode(node.listPeers), { name: "Peers", ...NODE }),
+  row("GET", "providers/", localOr(ADMIN), ofNode(node.locate), { name: "Providers", ...NODE }),
+  row("GET", "nodes/safe-to-stop", localOr(ADMIN), ofNode(node.checkStop), { name: "SafeToStop", ...NODE }),
+  row("POST", "nodes/remove", COMMAND, ofNode(node.remove), { name: "RemoveNode", ...NODE }),
+
+  row("GET", "testing/requests", TESTER, answerTesting, TESTING),
+  row("POST", "testing/reset", TESTER, answerTesting, TESTING),
+  row("POST", "testing/inject", TESTER, answerTesting, TESTING),
+  row("POST", "testing/advance-clock", TESTER, answerTesting, TESTING),
+];
+
+export function noSuchEndpoint(): S3Error {
+  return new S3Error("NoSuchKey", { message: "There is no such admin endpoint." });
+}
+
+function row<Proof>(
+  method: Endpoint["method"],
+  path: string,
+  permit: Permission<Proof>,
+  answer: (request: OwnRequest, proof: Proof) => unknown,
+  traits: Traits,
+): Endpoint {
+  return { method, path, ...traits, run: async (request) => answer(request, await permit(request)) };
+}
+
+/** Admits requests from this machine without credentials. */
+function localOr(permit: Permission): Permission {
+  return (request) => isFromThisMachine(request.raw, request.info.remoteAddr) || permit(request);
+}
+
+type Answer = (request: OwnRequest) => unknown;
+
+function ofServer(answer: (view: operator.OperatorView, request: AdminRequest) => unknown): Answer {
+  return (request) => answer(present(request.state.admin).operator, request);
+}
+
+function ofNode(answer: (view: node.ClusterView, request: AdminRequest) => unknown): Answer {
+  return (request) => answer(present(request.state.admin?.cluster), request);
+}
+
+function present<Part>(part: Part | undefined): Part {
+  if (part === undefined) throw noSuchEndpoint();
+  return part;
+}
+
+function answerHealth({ state, raw }: OwnRequest): Promise<Reply> {
+  return state.health.answer({ method: raw.method, ...splitUrl(raw.url) });
+}
+
+function answerTesting(request: OwnRequest, authentication: Authentication): Promise<object> {
+  return present(request.state.testing).answer(request, authentication);
+}
+
+// These modules are imported on first use, because most servers never get such a request.
+
+async function answerZip(request: OwnRequest, authentication: Authentication): Promise<Reply> {
+  const zip = await import("./console/answer_zip.ts");
+  return await zip.answerZip(request.state, request, authentication, request.handle);
+}
+
+function changeCache(action: "create" | "clear" | "remove"): Answer {
+  return ofServer(async (view, request) =>
+    (await import("./admin/caches/cache_endpoints.ts"))[action](view, request)
+  );
+}

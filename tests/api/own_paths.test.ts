@@ -1,0 +1,54 @@
+/** Checks the rules that hold for every row of the table of `/_zs3/`. */
+
+import { assertEquals } from "@std/assert";
+import { createKeyring } from "../../src/api/auth/keyring.ts";
+import { ENDPOINTS } from "../../src/api/own_paths.ts";
+import { KEY_PAIRS, openTestServer } from "../support/s3_client.ts";
+
+const COMMAND = { headers: { "x-zs3-command": "1" } };
+
+/** Opens a node whose clients are on another machine. */
+function openNode() {
+  const cluster = { isReady: () => true, requireReady() {}, isPeerPath: () => false };
+  return openTestServer({
+    admin: { keyring: createKeyring(Object.values(KEY_PAIRS)), operator: {}, cluster },
+    testing: { recorder: { finish() {} } },
+  });
+}
+
+Deno.test("only health is public, and only three more endpoints admit ordinary users", async () => {
+  const server = await openNode();
+  const listAdmitted = async (who) => {
+    const admitted = [];
+    for (const { method, path } of ENDPOINTS) {
+      const { status } = await server.as(who)(method, `/_zs3/${path}`, COMMAND);
+      if (status !== 403) admitted.push(path);
+    }
+    return admitted;
+  };
+  assertEquals(await listAdmitted("anonymous"), ["health"]);
+  assertEquals(await listAdmitted("writer"), ["health", "address", "folders", "zip"]);
+});
+
+Deno.test("a web page cannot make an administrator's browser change anything", async () => {
+  const send = (await openNode()).as("admin");
+  for (const { method, path } of ENDPOINTS) {
+    if (method === "GET" || path === "zip") continue;
+    const reply = await send(method, `/_zs3/${path}`, { headers: { origin: "https://page.test" } });
+    assertEquals(reply.status, 403, path);
+  }
+});
+
+Deno.test("every endpoint refuses other methods, and is logged under its name", async () => {
+  const server = await openNode();
+  for (const { method, path, name } of ENDPOINTS) {
+    const other = method === "GET" ? "POST" : "GET";
+    const { status } = await server.as("admin")(other, `/_zs3/${path}`, COMMAND);
+    assertEquals([status, server.records.at(-1).operation], [405, name], path);
+  }
+});
+
+Deno.test("a single server has no endpoints of a node", async () => {
+  const { status, text } = await (await openTestServer()).as("admin")("GET", "/_zs3/peers");
+  assertEquals([status, JSON.parse(text)], [404, { error: "There is no such admin endpoint." }]);
+});
