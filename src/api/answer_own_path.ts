@@ -48,7 +48,9 @@ export function answerOwnPath(
 }
 
 function findEndpoint(given: string, isNode: boolean): Endpoint | undefined {
-  const found = ENDPOINTS.find(({ path }) => path.endsWith("/") ? given.startsWith(path) : given === path);
+  const found = ENDPOINTS.find(({ path }) =>
+    path.endsWith("/") ? given.startsWith(path) : given === path
+  );
   return found?.onlyWith === "cluster" && !isNode ? undefined : found;
 }
 

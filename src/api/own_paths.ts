@@ -5,7 +5,13 @@ import type { Handler } from "../base/http/http_port.ts";
 import { splitUrl } from "../base/http/incoming_request.ts";
 import { isFromThisMachine } from "../base/http/this_machine.ts";
 import type { EndpointName } from "../base/log.ts";
-import { type AdminRequest, requireAdmin, requireCommand, requirePermission, requireTester } from "./admin/admin_request.ts";
+import {
+  type AdminRequest,
+  requireAdmin,
+  requireCommand,
+  requirePermission,
+  requireTester,
+} from "./admin/admin_request.ts";
 import * as node from "./admin/node_endpoints.ts";
 import * as operator from "./admin/operator_endpoints.ts";
 import { findPublicAddress } from "./admin/public_address.ts";
@@ -93,7 +99,10 @@ export const ENDPOINTS: readonly Endpoint[] = [
   row("GET", "ping", localOr(ADMIN), ofNode(node.ping), { name: "Ping", ...NODE }),
   row("GET", "peers", localOr(ADMIN), ofNode(node.listPeers), { name: "Peers", ...NODE }),
   row("GET", "providers/", localOr(ADMIN), ofNode(node.locate), { name: "Providers", ...NODE }),
-  row("GET", "nodes/safe-to-stop", localOr(ADMIN), ofNode(node.checkStop), { name: "SafeToStop", ...NODE }),
+  row("GET", "nodes/safe-to-stop", localOr(ADMIN), ofNode(node.checkStop), {
+    name: "SafeToStop",
+    ...NODE,
+  }),
   row("POST", "nodes/remove", COMMAND, ofNode(node.remove), { name: "RemoveNode", ...NODE }),
 
   row("GET", "testing/requests", TESTER, answerTesting, TESTING),
@@ -113,7 +122,12 @@ function row<Proof>(
   answer: (request: OwnRequest, proof: Proof) => unknown,
   traits: Traits,
 ): Endpoint {
-  return { method, path, ...traits, run: async (request) => answer(request, await permit(request)) };
+  return {
+    method,
+    path,
+    ...traits,
+    run: async (request) => answer(request, await permit(request)),
+  };
 }
 
 /** Admits requests from this machine without credentials. */

@@ -45,7 +45,7 @@ const OTHER_APIS = /^[^/]*\/\/[^/]*\/(?:_zs3|minio|v20180820)\//;
  */
 export function createServer(
   options: ServerOptions,
-): (request: Request, info: RequestInfo) => Promise<Response> {
+): Handler {
   const nextId = createRequestIds(options.services.random);
   const { bodyMemoryBytesMax = LIMITS.bodyMemoryBytesMax, requestsMax = LIMITS.requestsMax } =
     options;
@@ -88,8 +88,10 @@ function dispatch(state: ServerState, exchange: Exchange): Response | Promise<Re
   const { authority, rawPath } = splitUrl(raw.url);
   const hostBucket = bucketOfHost(raw.headers.get("host") ?? authority, state.domains);
   if (!rawPath.startsWith(OWN_PREFIX)) return answerSharedPath(state, exchange, hostBucket);
-  const handle: Handler = (raw, info) => respond(state, raw, info, createRequestIds(state.services.random)());
-  return answerOwnPath(state, exchange, { rawPath, hostBucket }, handle) ?? answerS3(state, exchange, false);
+  const handle: Handler = (raw, info) =>
+    respond(state, raw, info, createRequestIds(state.services.random)());
+  return answerOwnPath(state, exchange, { rawPath, hostBucket }, handle) ??
+    answerS3(state, exchange, false);
 }
 
 /** Answers a path of MinIO's APIs or of S3 Control, which may also be the address of an object. */
@@ -104,9 +106,9 @@ async function answerSharedPath(
   if (isObject) return await answerS3(state, exchange, false);
   const url = splitUrl(raw.url);
   if (isHealthCheck({ method: raw.method, ...url })) {
-exchange.progress.operation = "Health";
-return await state.health.answer({ method: raw.method, ...url });
-}
+    exchange.progress.operation = "Health";
+    return await state.health.answer({ method: raw.method, ...url });
+  }
   if (url.rawPath.startsWith(ADMIN_PREFIX)) {
     // The module is imported on first use, because most servers never get such a request.
     const { answerAdmin } = await import("./minio/answer_admin.ts");
@@ -120,12 +122,12 @@ return await state.health.answer({ method: raw.method, ...url });
 }
 
 /** Dispatches a request, converts any error to a reply, and logs the result. */
-async function respond(
+async function respond<Own>(
   state: ServerState,
   raw: Request,
-  info: RequestInfo,
+  info: RequestInfo<Own>,
   requestId: string,
-): Promise<Response> {
+): Promise<Response | Own> {
   const { log, accessLogs, usesDefaultKeys } = state.services;
   // The clock of `--testing` jumps, which would distort the times and durations in the log.
   const clock = state.testing === undefined ? state.services.clock : systemClock;

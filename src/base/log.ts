@@ -16,7 +16,12 @@ export type EndpointName =
   | "Replication"
   | "ChangeCache"
   | "Address"
-  | "DownloadZip" | "Ping" | "Peers" | "Providers" | "RemoveNode" | "SafeToStop";
+  | "DownloadZip"
+  | "Ping"
+  | "Peers"
+  | "Providers"
+  | "RemoveNode"
+  | "SafeToStop";
 /** The endpoints that load balancers, Prometheus and the console poll every few seconds. */
 export const POLLED_ENDPOINTS: readonly (string | undefined)[] = [
   "Health",

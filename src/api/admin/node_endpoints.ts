@@ -1,6 +1,6 @@
 /** The endpoints under `/_zs3/` that only cluster nodes have. Replies and errors are JSON. */
 
-import type { Handler } from "../../base/http/http_port.ts";
+import type { RequestInfo } from "../../base/http/http_port.ts";
 import { VERSION } from "../../base/version.ts";
 import { invalidArgument } from "../protocol/invalid_argument.ts";
 import type { AdminRequest } from "./admin_request.ts";
@@ -14,7 +14,10 @@ export interface ClusterView {
   requireReady(): void;
   isPeerPath(rawPath: string): boolean;
   /** Answers a request of another node. Never rejects. */
-  readonly answerPeer: Handler;
+  readonly answerPeer: (
+    request: Request,
+    info: Pick<RequestInfo, "remoteAddr" | "completed">,
+  ) => Promise<Response>;
   /** Whether copies of blocks are missing and being repaired. */
   isDegraded(): boolean;
   /** Lists all known members, including this node. */

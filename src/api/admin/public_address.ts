@@ -50,7 +50,8 @@ export function findPublicAddress(
     return { url, warnings: [warning] };
   }
   // A forwarded port, such as a container's, hides the address that other machines use.
-  const isDirect = isLoopback(plainAddress(info.remoteAddr.hostname)) && authority.endsWith(`:${port}`);
+  const isDirect = isLoopback(plainAddress(info.remoteAddr.hostname)) &&
+    authority.endsWith(`:${port}`);
   const name = isDirect ? findOwnName(certificate) : undefined;
   if (name === undefined || isLocalHost(name)) {
     return { url, warnings: [`other machines cannot reach ${url}: ${ADVICE}`] };

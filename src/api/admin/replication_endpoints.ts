@@ -74,7 +74,9 @@ function parseQuery({ raw }: AdminRequest, { needsScope = true } = {}): Query {
   if (all !== undefined && (all !== "true" || bucket !== undefined || !needsScope)) {
     throw invalidArgument("all=true takes the place of the bucket in add, remove and verify.");
   }
-  const isValid = bucket === undefined ? all !== undefined || !needsScope : isOperatorBucketName(bucket);
+  const isValid = bucket === undefined
+    ? all !== undefined || !needsScope
+    : isOperatorBucketName(bucket);
   if (!isValid) throw new S3Error("InvalidBucketName");
   return { bucket, id, after, read };
 }

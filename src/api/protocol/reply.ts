@@ -64,7 +64,7 @@ export class Reply {
    * client reads nothing. A large string is therefore streamed in chunks, which keeps the request
    * in flight until the last chunk.
    */
-  toResponse(create: CreateResponse = newResponse): Response {
+  toResponse<Own = Response>(create: CreateResponse<Own | Response> = newResponse): Response | Own {
     const { body, status, headers } = this;
     if (body instanceof ReadableStream) return streamResponse(body, { status, headers });
     const size = this.heldBytes;
@@ -77,7 +77,7 @@ export class Reply {
   }
 }
 
-const newResponse: CreateResponse = (content, head) => new Response(content, head);
+const newResponse: CreateResponse<Response> = (content, head) => new Response(content, head);
 
 function* chunksOf(bytes: Uint8Array): Generator<Uint8Array<ArrayBuffer>> {
   for (let at = 0; at < bytes.length; at += REPLY_CHUNK_BYTES) {

@@ -55,7 +55,10 @@ export class TestingApi {
   }
 
   /** Runs the endpoint that ends the path of an authorized request. */
-  async answer({ raw, rawPath, requestId }: AdminRequest, authentication: Authentication): Promise<object> {
+  async answer(
+    { raw, rawPath, requestId }: AdminRequest,
+    authentication: Authentication,
+  ): Promise<object> {
     const payload = openPayload(openIncomingRequest(raw, requestId), authentication);
     const input = parseJson(await readSmallBody(payload, LIMITS.testingInputBytesMax));
     return await this.call(rawPath.slice(rawPath.lastIndexOf("/") + 1), input);

@@ -13,8 +13,11 @@ export const OLD_SERVER_MS_MIN = 1_000; // the bounds on how long a replaced lis
 export const OLD_SERVER_MS_MAX = 3_600_000;
 export const LEAVE_PORT_MS = 50; // the time for pending responses before a listener is replaced
 
-/** The connection details that the listener supplies with a request. */
-export interface RequestInfo {
+/**
+ * The connection details that the listener supplies with a request. `Own` is the listener's own
+ * type for a response in memory.
+ */
+export interface RequestInfo<Own = unknown> {
   readonly remoteAddr: Deno.NetAddr;
   /** Settles when the response has been sent, or can no longer be sent. */
   readonly completed: Promise<void>;
@@ -26,12 +29,12 @@ export interface RequestInfo {
   readonly disconnect?: () => void;
   /**
    * Replaces `new Response` for a body that is in memory, which the listener can then send at less
-   * cost. The handler must return the created response without reading or changing it.
+   * cost.
    */
-  readonly createResponse?: CreateResponse | undefined;
+  readonly createResponse?: CreateResponse<Own> | undefined;
 }
 
-export type CreateResponse = (content: ResponseContent, head: ResponseHead) => Response;
+export type CreateResponse<Own> = (content: ResponseContent, head: ResponseHead) => Own;
 
 export type ResponseContent = string | Uint8Array<ArrayBuffer> | null;
 
@@ -41,13 +44,20 @@ export interface ResponseHead {
   readonly headers: Readonly<Record<string, string>>;
 }
 
-export type Handler = (request: Request, info: RequestInfo) => Promise<Response>;
+/** A handler does not know the type `Own`, so it can only return such a response unchanged. */
+export type Handler = <Own = Response>(
+  request: Request,
+  info: RequestInfo<Own>,
+) => Promise<Response | Own>;
+
+/** The handler of a listener that sends only `Response` objects. */
+export type PlainHandler = (request: Request, info: RequestInfo<Response>) => Promise<Response>;
 
 type Server = Pick<Deno.HttpServer<Deno.NetAddr>, "addr" | "finished" | "shutdown">;
 
 export interface HttpPortOptions {
   /** Starts a server with the current certificate, or throws. Port 0 selects a free port. */
-  readonly serve: (port: number, signal: AbortSignal, handler: Handler) => Server;
+  readonly serve: (port: number, signal: AbortSignal, handler: PlainHandler) => Server;
   readonly port: number;
   readonly handler: Handler;
   /** Whether a second server can bind the port while the first is still listening. */
@@ -198,7 +208,7 @@ class ServerRun {
     await sleep(this.#options.timers, msMax, sent.signal);
   }
 
-  #answer(request: Request, info: RequestInfo): Promise<Response> {
+  #answer(request: Request, info: RequestInfo<Response>): Promise<Response> {
     const isBodiless = request.method === "GET" || request.method === "HEAD";
     return isBodiless && !this.#isDraining
       ? this.#options.handler(request, info)
@@ -207,7 +217,7 @@ class ServerRun {
 
   async #answerCounted(
     request: Request,
-    info: RequestInfo,
+    info: RequestInfo<Response>,
   ): Promise<Response> {
     this.#unanswered++;
     try {

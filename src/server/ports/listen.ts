@@ -9,7 +9,7 @@ import {
   type ConnectionCounts,
   createConnectionCounts,
 } from "../../base/http/connection_counts.ts";
-import { type Handler, HttpPort } from "../../base/http/http_port.ts";
+import { type Handler, HttpPort, type PlainHandler } from "../../base/http/http_port.ts";
 import { systemTimers } from "../../base/async/timers.ts";
 import { StartError, systemReason } from "../../base/start_error.ts";
 import { hasTlsChanged, readTls, type TlsPem } from "./tls_files.ts";
@@ -20,7 +20,7 @@ export type PortConfig = Pick<Config, "host" | "port" | "tls"> & Partial<Pick<Co
 /** The signature of `Deno.serve` that this module uses. */
 export type Serve = (
   options: Deno.ServeTcpOptions | (Deno.ServeTcpOptions & Deno.TlsCertifiedKeyPem),
-  handler: Handler,
+  handler: PlainHandler,
 ) => Deno.HttpServer<Deno.NetAddr>;
 
 /**

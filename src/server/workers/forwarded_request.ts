@@ -94,7 +94,7 @@ export function answeringThread(
       completed.set(id, ended.resolve);
       const request = rawRequest(method, url, new Headers(headers), source);
       let inMemory: Response | undefined;
-      const createResponse: CreateResponse = (content, head) =>
+      const createResponse: CreateResponse<Response> = (content, head) =>
         inMemory = new Response(content, head);
       const response = await handle(request, { ...info, createResponse, completed: ended.promise });
       const { status } = response;

@@ -20,6 +20,5 @@ export class MemoryResponse {
   }
 }
 
-/** Returns a stand-in for a `Response`, which only `writeResponse` can use. */
-export const memoryResponse: CreateResponse = (content, head) =>
-  new MemoryResponse(content, head) as unknown as Response;
+export const memoryResponse: CreateResponse<MemoryResponse> = (content, head) =>
+  new MemoryResponse(content, head);

@@ -18,7 +18,7 @@ import { type Handler, LINGER_MS, type RequestInfo } from "../http_port.ts";
 import type { Connection } from "./connection.ts";
 import { type ConnectionLimits, Connections } from "./connections.ts";
 import { keepAccepting } from "./keep_accepting.ts";
-import { memoryResponse } from "./memory_response.ts";
+import { type MemoryResponse, memoryResponse } from "./memory_response.ts";
 import { readRequest } from "./read_request.ts";
 import { correctTlsSocket, refusePlainHttp, type ServerTlsSocket } from "./tls_socket.ts";
 import { writeResponse } from "./write_response.ts";
@@ -45,7 +45,7 @@ export interface NodePortOptions {
 /** A connection, with the facts about it that every request passes to the handler. */
 interface Client {
   readonly connection: Connection;
-  info: Omit<RequestInfo, "completed">;
+  info: Omit<RequestInfo<MemoryResponse>, "completed">;
   /** The most recent request, whose body may still be arriving. */
   latest?: http.IncomingMessage;
 }
