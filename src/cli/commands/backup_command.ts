@@ -8,12 +8,11 @@ import type { ProgressBar } from "../../base/progress_bar.ts";
 import { count } from "../../base/quantities.ts";
 import { Account } from "../../jobs/account.ts";
 import type { BackupSummary, BackupWatch } from "../../jobs/maintenance/backup.ts";
+import { runCheck } from "../../jobs/maintenance/run_check.ts";
 import {
   type Checkable,
   type CheckWatch,
   describeDiskTotals,
-  reasonOf,
-  watchKeys,
 } from "../../jobs/maintenance/check.ts";
 import { type DamagedObjects, describeObject } from "../../store/damaged_objects.ts";
 import type { KeyCheck } from "../../store/encryption/key_file.ts";
@@ -41,7 +40,6 @@ export interface BackupCommandOptions {
 }
 
 const DELETED = "its file was deleted outside zs3, so the object is not in the backup";
-const DAMAGED_COPY = "its copy in the backup is damaged; run zs3 check, and then back up again";
 
 /** Returns the exit code, which is 1 if anything was left out or is damaged. */
 export async function makeBackup(
@@ -72,23 +70,14 @@ export async function makeBackup(
   });
   {
     await using copy = await steps.openCopy(summary);
-    await copy.check({
+    await runCheck(copy, {
       ...common,
-      verified: () => account.addVerified(),
-      lacksKey: watchKeys(checkKey, (subject, why) => account.add("notVerified", subject, why)),
-      skipped({ outcome, subject, reason }) {
-        if (!leftOut.has(subject)) account.add(outcome, subject, reason);
-      },
-      problem(problem, object) {
-        if (object !== undefined) damaged.target.add(object, reasonOf(problem));
-        account.add(
-          "failed",
-          problem.subject,
-          problem.kind === "damaged" ? DAMAGED_COPY : problem.what,
-        );
-      },
-      passed() {},
-    }, undefined);
+      purpose: "backup",
+      account,
+      checkKey,
+      leftOut,
+      damaged: damaged.target,
+    });
   }
   if (summary.kind === "content") carryDamage(damaged, account);
   stop.throwIfAborted();

@@ -11,11 +11,7 @@ import {
   type CheckPoint,
   type CheckProblem,
   type CheckSummary,
-  type CheckWatch,
   describeDiskTotals,
-  enterProblem,
-  reasonOf,
-  watchKeys,
 } from "../../jobs/maintenance/check.ts";
 import {
   CHECK_FORMAT,
@@ -23,22 +19,18 @@ import {
   type CheckState,
   type CheckStateFile,
 } from "../../jobs/maintenance/check_state.ts";
-import type { DamagedObjects } from "../../store/damaged_objects.ts";
-import type { KeyCheck } from "../../store/encryption/key_file.ts";
+import { type CheckRun, runCheck } from "../../jobs/maintenance/run_check.ts";
 import { count } from "../../base/quantities.ts";
 import { oneLine } from "../../base/one_line.ts";
 import type { ProgressBar } from "../../base/progress_bar.ts";
 import type { ReadRateLimiter } from "../../base/async/read_rate_limiter.ts";
 
-export interface CheckOptions {
+export interface CheckOptions extends Pick<CheckRun, "damaged" | "checkKey"> {
   readonly bar: ProgressBar;
   readonly print: (line: string) => void;
   readonly pace: ReadRateLimiter;
   readonly clock: Clock;
   readonly state: CheckStateFile;
-  /** Receives the damaged objects, so that the server refuses to serve them and repairs them. */
-  readonly damaged?: Pick<DamagedObjects, "add">;
-  readonly checkKey?: KeyCheck;
   /** The signal that interrupts the check. */
   readonly stop: AbortSignal;
   readonly dataDir: string;
@@ -107,7 +99,7 @@ class Check {
     this.#resume();
     let summary: CheckSummary | undefined;
     try {
-      summary = await this.#store.check(this.#watch(), this.#state.point);
+      summary = await this.#check();
       this.#clearCheckpoint();
     } catch (error) {
       if (!stop.aborted || error !== stop.reason) throw error;
@@ -154,38 +146,34 @@ class Check {
     print(line);
   }
 
-  #watch(): CheckWatch {
+  #check(): Promise<CheckSummary> {
     const { bar, isJson, pace, stop, damaged, checkKey } = this.#options;
-    return {
+    return runCheck(this.#store, {
+      purpose: "check",
+      account: this.#account,
+      damaged,
+      checkKey,
+      from: this.#state.point,
       progress: (done, total, subject) => {
         stop.throwIfAborted();
         if (!isJson) bar.show({ done, total }, oneLine(subject));
       },
-      verified: () => this.#account.addVerified(),
-      skipped: ({ outcome, subject, reason }) => this.#account.add(outcome, subject, reason),
-      // The server may have a key that this command was not given, so the object does not fail.
-      lacksKey: watchKeys(
-        checkKey,
-        (subject, why) => this.#account.add("notVerified", subject, why),
-      ),
-      problem: (problem, object) => {
-        if (object !== undefined) damaged?.add(object, reasonOf(problem));
-        this.#recordProblem(problem, object !== undefined && damaged !== undefined);
-        if (problem.isRepaired) this.#printLine(problemText(problem));
-        enterProblem(this.#account, problem, object !== undefined);
-      },
+      onProblem: (problem, isRecorded) => this.#recordProblem(problem, isRecorded),
       pace: async (bytes) => {
         await pace.spend(bytes, stop);
         stop.throwIfAborted();
       },
       passed: (point) => this.#passed(point),
-    };
+    });
   }
 
   #recordProblem(problem: CheckProblem, isTracked: boolean): void {
     const state = this.#state;
     state.problemCount++;
-    if (problem.isRepaired) state.repairedCount++;
+    if (problem.isRepaired) {
+      state.repairedCount++;
+      this.#printLine(problemText(problem));
+    }
     if (problem.isForeign) state.foreignCount = (state.foreignCount ?? 0) + 1;
     if (state.problems.length >= LIMITS.checkProblemsMax) return;
     if (isTracked) (state.tracked ??= []).push(state.problems.length);

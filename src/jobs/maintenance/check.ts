@@ -2,10 +2,9 @@
 
 import { oneLine } from "../../base/one_line.ts";
 import { count } from "../../base/quantities.ts";
-import { type ObjectIdentity, WRONG_HASH } from "../../store/damaged_objects.ts";
-import type { KeyCheck } from "../../store/encryption/key_file.ts";
+import type { ObjectIdentity } from "../../store/damaged_objects.ts";
 import type { ObjectMeta } from "../../store/object_store.ts";
-import type { Account, AccountItem } from "../account.ts";
+import type { AccountItem } from "../account.ts";
 
 /**
  * The kind of problem that a check found.
@@ -116,31 +115,4 @@ export function describeDiskTotals(disks: readonly DiskTotals[] = []): string[] 
   return disks.map(({ path, blocks, bytes }) =>
     oneLine(`disk ${path}: ${count(blocks, "block")} of ${count(bytes, "byte")}`)
   );
-}
-
-export function reasonOf({ kind, what }: CheckProblem): string {
-  return kind === "damaged" ? WRONG_HASH : what;
-}
-
-/** Returns an implementation of `CheckWatch.lacksKey`. */
-export function watchKeys(
-  checkKey: KeyCheck | undefined,
-  report: (subject: string, reason: string) => void,
-): NonNullable<CheckWatch["lacksKey"]> {
-  return async (subject, meta) => {
-    const reason = await checkKey?.(meta);
-    if (reason !== undefined) report(subject, reason);
-    return reason !== undefined;
-  };
-}
-
-/** Enters an item that has a problem. */
-export function enterProblem(account: Account, problem: CheckProblem, isDamage: boolean): void {
-  const { kind, subject, what, isRepaired, isIntact } = problem;
-  if (isRepaired && isIntact) return account.addVerified();
-  if (isRepaired) {
-    return account.add("notVerified", subject, "nothing proves that the repair restored its data");
-  }
-  const isLeftOut = kind === "skipped" || (kind === "unreadable" && !isDamage);
-  account.add(isLeftOut ? "leftOut" : "failed", subject, what);
 }

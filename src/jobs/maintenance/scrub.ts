@@ -10,14 +10,8 @@ import type { Problem } from "../../base/problem.ts";
 import type { KeyCheck } from "../../store/encryption/key_file.ts";
 import { Account, type AccountReport } from "../account.ts";
 import type { Pass } from "../scheduler.ts";
-import {
-  type CheckPoint,
-  type CheckProblem,
-  type CheckWatch,
-  enterProblem,
-  reasonOf,
-  watchKeys,
-} from "./check.ts";
+import { runCheck } from "./run_check.ts";
+import type { CheckPoint, CheckProblem, CheckWatch } from "./check.ts";
 import { CHECK_FORMAT, CHECK_SAVE_INTERVAL_MS, CheckStateFile } from "./check_state.ts";
 import type { Integrity, PassStatus, ScrubStatus } from "./integrity.ts";
 import { admits, type DailyWindow, isOpen, lastOpeningMs, nextOpeningMs } from "../daily_window.ts";
@@ -95,7 +89,7 @@ export class Scrub {
 
   /** Starts or resumes a pass if one is due, and resolves when it has ended. */
   async run({ signal, listBuckets, report }: Pass): Promise<void> {
-    const { integrity, timers, window } = this.#options;
+    const { timers, window } = this.#options;
     if (timers.elapsed() < this.#retryMs) return;
     this.#firstDataMs ??= (await listBuckets())
       .reduce((first, { createdMs }) => Math.min(first, createdMs), timers.now());
@@ -106,7 +100,7 @@ export class Scrub {
     if (running === undefined || this.#isPaused(running)) return;
     const account = new Account(undefined, running.account);
     try {
-      await integrity.check(this.#watch(running, account, signal, report), running.point);
+      await this.#check(running, account, signal, report);
       this.#state.last = {
         ...running,
         account: shortened(account),
@@ -172,33 +166,25 @@ export class Scrub {
     return fromMs + this.#options.intervalMs;
   }
 
-  #watch(
+  #check(
     pass: PassState,
     account: Account,
     signal: AbortSignal,
     report: Pass["report"],
-  ): CheckWatch {
-    const { integrity: { damaged }, createPace, timers, checkKey } = this.#options;
+  ): Promise<unknown> {
+    const { integrity, createPace, timers, checkKey } = this.#options;
     const pace = createPace(signal);
-    return {
+    return runCheck(integrity, {
+      purpose: "scrub",
+      account,
+      checkKey,
+      damaged: integrity.damaged,
+      from: pass.point,
       progress: (done, total) => {
         pass.percent = total > 0 ? Math.min(99, Math.floor(100 * done / total)) : 0;
       },
-      verified: () => account.addVerified(),
-      skipped: ({ outcome, subject, reason }) => account.add(outcome, subject, reason),
-      lacksKey: watchKeys(checkKey, (subject, what) => {
-        account.add("failed", subject, what);
-        this.#note(pass, { kind: "missing", subject, what, isRepaired: false }, false);
-      }),
-      problem: (problem, object) => {
-        if (object !== undefined) damaged.add(object, reasonOf(problem));
-        // The advice that `zs3 check` gives for damage does not apply, because a repair follows.
-        const what = object === undefined ? problem.what : reasonOf(problem);
-        const text = problem.isRepaired ? `${what} (repaired)` : what;
-        const isDamage = object !== undefined || problem.isRepaired;
-        enterProblem(account, { ...problem, what: text, isRepaired: false }, isDamage);
-        this.#note(pass, { ...problem, what }, object !== undefined || problem.isTracked === true);
-      },
+      onProblem: (problem, isRecorded) =>
+        this.#note(pass, problem, isRecorded || problem.isTracked === true),
       pace: (bytes) => {
         pass.bytes += bytes;
         return pace(bytes);
@@ -210,7 +196,7 @@ export class Scrub {
         if (timers.elapsed() - this.#savedMs >= CHECK_SAVE_INTERVAL_MS) this.#save(report);
         if (this.#isPaused(pass)) throw new WindowClosed();
       },
-    };
+    });
   }
 
   #note(pass: PassState, { subject, what, isRepaired }: CheckProblem, isTracked: boolean): void {
