@@ -1,0 +1,68 @@
+/** Gives commands the settings of this machine's systemd service, as in `sudo zs3 status`. */
+
+import { resolve } from "node:path";
+import { readTextFile, TextError } from "../base/text.ts";
+import type { Environment } from "../server/config/flags/flag.ts";
+import type { FlagName } from "../server/config/flags/flags.ts";
+import { loadConfig, type Loaded } from "../server/config/load.ts";
+import { UsageError } from "../server/config/usage_error.ts";
+
+/** The paths in scripts/appliance/zs3.service. */
+const SETTINGS_PATH = "/etc/zs3/zs3.env";
+const DATA_DIR = "/var/lib/zs3";
+
+/** The settings with which a caller selects a server or credentials of its own. */
+const SELECTING: readonly FlagName[] = ["host", "port", "config", "index", "access-key", "acl"];
+/** The commands that never use the service's settings. A second server must not share its disks. */
+const INDEPENDENT: readonly string[] = ["serve", "rm-minio", "help", "version", "health"];
+
+/**
+ * Loads the configuration. A command that names no other server also gets the service's variables,
+ * if the caller may read them. Flags and the caller's own variables take precedence.
+ */
+export async function loadWithService(
+  words: readonly string[],
+  environment: Environment,
+  path: string = SETTINGS_PATH,
+): Promise<Loaded> {
+  const own = await loadConfig(words, environment);
+  const { config: { command, dataDir, dataDirUse }, settings } = own;
+  const isGiven = (name: FlagName) => settings.find(name) !== undefined;
+  if (INDEPENDENT.includes(command) || SELECTING.some(isGiven)) return own;
+  const variables = readServiceFile(path);
+  if (variables === undefined) return own;
+  const service = { ZS3_DATA_DIR: DATA_DIR, ...variables };
+  // A command that may change a data directory reaches the service's only by naming it.
+  const hasOwnDir = isGiven("data-dir") || (dataDirUse !== undefined && command !== "doctor");
+  if (hasOwnDir && resolve(dataDir) !== resolve(service.ZS3_DATA_DIR)) return own;
+  return await loadConfig(words, { ...service, ...environment });
+}
+
+/** Returns undefined if there is no service, or if the caller may not read its settings. */
+function readServiceFile(path: string): Environment | undefined {
+  // On Windows, any user can create the directory \etc.
+  if (Deno.build.os !== "linux") return undefined;
+  try {
+    return parseEnvironmentFile(readTextFile(path));
+  } catch (error) {
+    if (!(error instanceof TextError)) throw error;
+    const { NotFound, NotADirectory, PermissionDenied } = Deno.errors;
+    const absences = [NotFound, NotADirectory, PermissionDenied];
+    if (absences.some((kind) => error.cause instanceof kind)) return undefined;
+    throw new UsageError(error.message);
+  }
+}
+
+const ASSIGNMENT =
+  /^[ \t]*(\w+)[ \t]*=[ \t]*(?:'([^']*)'|"((?:[^"\\]|\\.)*)")?((?:[^\\\n]|\\.)*)/gms;
+
+/** Parses the format of `EnvironmentFile=` in systemd.exec(5), which ignores all other lines. */
+function parseEnvironmentFile(text: string): Environment {
+  const unescape = (pair: string) => pair === "\\\n" ? "" : pair.slice(1);
+  return Object.fromEntries(
+    text.matchAll(ASSIGNMENT).map(([, name, literal = "", quoted = "", bare = ""]) => [
+      name,
+      literal + quoted.replace(/\\["\\`$\n]/g, unescape) + bare.trim().replace(/\\./gs, unescape),
+    ]),
+  );
+}
