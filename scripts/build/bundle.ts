@@ -53,9 +53,29 @@ function escapeWideCharacters(source: string): string {
 async function readChunks(dir: string): Promise<Chunks> {
   const names = (await Array.fromAsync(Deno.readDir(dir))).map(({ name }) => name).sort();
   const read = names.map(async (name) =>
-    [name, await Deno.readTextFile(`${dir}/${name}`)] as const
+    [name, requireOnlyBuiltins(await Deno.readTextFile(`${dir}/${name}`))] as const
   );
   return new Map(await Promise.all(read));
+}
+
+/**
+ * Keeps CommonJS dependencies from loading optional packages, such as pg-native. An executable's
+ * own URL is below the temporary directory, so `require` would search /tmp/node_modules.
+ */
+function requireOnlyBuiltins(chunk: string): string {
+  const replaced = chunk.replace(
+    /import\s*\{\s*createRequire(?: as ([\w$]+))?\s*\}\s*from\s*"node:module";/,
+    (_, name = "createRequire") =>
+      `function ${name}() { return (id) => {
+        const found = globalThis.process.getBuiltinModule(id);
+        if (found) return found;
+        throw Object.assign(new Error(id + " is not part of zs3"), { code: "MODULE_NOT_FOUND" });
+      }; }`,
+  );
+  if (replaced.includes('"node:module"')) {
+    throw new Error("the program imports node:module, which can load code from outside the bundle");
+  }
+  return replaced;
 }
 
 /** Returns a chunk and its transitive static imports. */

@@ -58,6 +58,8 @@ export async function compile(program: string, output: string, target: Target): 
         "compile",
         ...DENO_FLAGS,
         "--no-check",
+        // The executable would load its cache from the shared temporary directory, whoever owns it.
+        "--no-code-cache",
         "--app-name=zs3",
         ...targetFlags,
         `--output=${output}`,

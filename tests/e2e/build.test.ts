@@ -58,9 +58,40 @@ Deno.test("the build makes a bundle, an executable and their checksums", async (
   await until(() => countListeners(node.url) === 2, () => `the worker: ${node.stderr}`);
   assertEquals((await node.stop()).code, 0);
 
+  // An executable resolves packages below the temporary directory, where any user can add one.
+  const planted = `${temp.path}/node_modules/pg-native`;
+  await Deno.mkdir(planted, { recursive: true });
+  await Deno.writeTextFile(`${planted}/index.js`, "process.exit(42);");
+  await assertRejects(
+    () =>
+      Program.start({
+        main: `${temp.path}/alone/zs3.js`,
+        flags: ["--distributed", `--index=postgres://127.0.0.1:${new URL(node.url).port}/zs3`],
+        environment: { NODE_PG_FORCE_NATIVE: "1" },
+      }),
+    Error,
+    "pg-native is not part of zs3",
+  );
+
   await Deno.rename(`${temp.path}/alone/zs3.js`, `${temp.path}/zs3.js`);
   const sums = await run("sha256sum", ["--check", "SHA256SUMS"], { cwd: temp.path });
   assertEquals(sums.stdout, denort === undefined ? "zs3.js: OK\n" : "zs3.js: OK\nzs3: OK\n");
+});
+
+Deno.test("an executable has no code cache, which would be in a shared directory", async () => {
+  await using temp = await TempDir.make();
+  await Deno.writeTextFile(`${temp.path}/zs3.js`, "");
+  const script = `import { compile } from "./scripts/build/compile.ts";
+    await compile(Deno.args[0] + ".js", Deno.args[0], Deno.build.target);`;
+  const env = { DENORT_BIN: Deno.env.get("DENORT_BIN") ?? await Deno.realPath(Deno.execPath()) };
+  const built = await run(Deno.execPath(), ["eval", script, `${temp.path}/zs3`], {
+    cwd: ROOT,
+    env,
+  });
+  assertEquals(built.code, 0, built.stderr);
+  // The runtime uses a cache only if the executable's metadata has a key for it.
+  const keys = await run("grep", ["-ao", '"code_cache_key":[0-9a-z]*', "zs3"], { cwd: temp.path });
+  assertEquals(keys.stdout, '"code_cache_key":null\n');
 });
 
 Deno.test("a bundle has every module of src/ that the program loads, and no others", async () => {
