@@ -52,34 +52,10 @@ jobs:
         include:
           - { runner: ubuntu-24.04, executable: zs3-x86_64-linux }
           - { runner: ubuntu-24.04-arm, executable: zs3-aarch64-linux }
-          - { runner: macos-15-intel, executable: zs3-x86_64-macos }
-          - { runner: macos-15, executable: zs3-aarch64-macos }
-          - { runner: windows-2025, executable: zs3-x86_64-windows.exe }
-    runs-on: ${{ matrix.runner }}
-    timeout-minutes: 10
-    steps:
-      - uses: actions/checkout@v6
-        with:
-          persist-credentials: false
-      - uses: denoland/setup-deno@v2
-        with:
-          deno-version: ${{ env.DENO_VERSION }}
-      - uses: actions/download-artifact@v7
-        with:
-          name: release
-          path: release
-      # Artifacts do not preserve file modes.
-      - run: chmod +x "$PROGRAM" && deno run -A scripts/release/smoke.ts "$TAG" "$PROGRAM"
-        env:
-          PROGRAM: ./release/${{ matrix.executable }}
-      - uses: actions/setup-python@v6
-        with:
-          python-version: ${{ env.PYTHON_VERSION }}
-      - name: Test the wheel
-        run: |
-          python -m pip install release/*.whl pytest
-          python -m pytest scripts/examples/with_pytest.py
-          deno run -A scripts/release/smoke.ts "$TAG" python -m zs3
+    uses: ./.github/workflows/smoke.yml
+    with:
+      runner: ${{ matrix.runner }}
+      executable: ${{ matrix.executable }}
 
   image:
     needs: [ci, smoke]
@@ -97,6 +73,9 @@ jobs:
       - uses: actions/checkout@v6
         with:
           persist-credentials: false
+      - uses: denoland/setup-deno@v2
+        with:
+          deno-version: ${{ env.DENO_VERSION }}
       - run: docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$TOKEN"
         env:
           TOKEN: ${{ github.token }}
@@ -172,3 +151,20 @@ jobs:
       - run: scripts/release/publish.sh github "$TAG" release
         env:
           GH_TOKEN: ${{ github.token }}
+
+  # No job needs this one, so a failure holds back only that platform's executable.
+  attach:
+    needs: github
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - { runner: macos-15-intel, executable: zs3-x86_64-macos }
+          - { runner: macos-15, executable: zs3-aarch64-macos }
+          - { runner: windows-2025, executable: zs3-x86_64-windows.exe }
+    permissions:
+      contents: write
+    uses: ./.github/workflows/attach.yml
+    with:
+      runner: ${{ matrix.runner }}
+      executable: ${{ matrix.executable }}

@@ -4,11 +4,13 @@
 #   publish.sh image TAG IMAGE ARCH   Builds, tests and pushes the image for this machine.
 #   publish.sh manifest TAG IMAGE     Combines the amd64 and arm64 images under one name.
 #   publish.sh npm TAG DIR            Publishes the package that build.sh wrote to DIR.
-#   publish.sh github TAG DIR         Creates the GitHub release from the files in DIR.
+#   publish.sh github TAG DIR         Creates the GitHub release from the files in DIR, without the
+#                                     executables for Windows and macOS.
+#   publish.sh attach TAG DIR FILE    Adds one of those executables to the release.
 set -euo pipefail
 fail() { echo "$1" >&2 && exit "${2:-1}"; }
 
-readonly usage="usage: publish.sh image|manifest|npm|github TAG IMAGE|DIR [ARCH]"
+readonly usage="usage: publish.sh image|manifest|npm|github|attach TAG IMAGE|DIR [ARCH|FILE]"
 (($# >= 3)) || fail "$usage" 2
 root="$(cd "$(dirname "$0")/../.." && pwd)"
 readonly root part="$1" tag="$2" version="${2#v}"
@@ -24,6 +26,12 @@ publish_image() {
     --build-arg "ZS3_COMMIT=$tag" --tag zs3 --tag "$name" "$root"
   [[ "$(docker run --rm "$name" --version)" == "zs3 $version" ]] ||
     fail "$name does not report the version $version."
+  # The image has its own build of the executable.
+  executable="$(mktemp)"
+  trap 'rm "$executable"' EXIT
+  docker run --rm --entrypoint cat "$name" /usr/local/bin/zs3 >"$executable"
+  chmod +x "$executable"
+  deno run -A "$root/scripts/release/smoke.ts" "$tag" "$executable"
   # Compose runs the image `zs3` and waits for its health check.
   local compose=(docker compose --project-name zs3-release --file "$appliance/compose.yaml")
   local status=0
@@ -49,17 +57,25 @@ publish_npm() {
 publish_github() {
   local flags=(--verify-tag --generate-notes --title "zs3 $version")
   if [[ "$channel" == next ]]; then flags+=(--prerelease); fi
-  gh release create "$tag" "${flags[@]}" "$1"/*
+  local file files=()
+  for file in "$1"/*; do
+    case "$file" in *-macos | *-windows.exe) ;; *) files+=("$file") ;; esac
+  done
+  gh release create "$tag" "${flags[@]}" "${files[@]}"
+}
+
+publish_attach() {
+  gh release upload "$tag" "$1/$2"
 }
 
 case "$part:$#" in
   # Image names must be lowercase, but GitHub's repository names need not be.
   image:4) publish_image "${3,,}" "$4" ;;
   manifest:3) publish_manifest "${3,,}" ;;
-  npm:3 | github:3)
+  npm:3 | github:3 | attach:4)
     dir="$(cd "$3" && pwd)"
     (cd "$dir" && sha256sum --check --quiet SHA256SUMS)
-    "publish_$part" "$dir"
+    "publish_$part" "$dir" "${@:4}"
     ;;
   *) fail "$usage" 2 ;;
 esac

@@ -4,10 +4,12 @@
  */
 
 import { assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
+import { parse } from "@std/yaml/parse";
 import { cp } from "node:fs/promises";
 import { fileURLToPath } from "node:url";
 import { TARGETS } from "../../scripts/build/compile.ts";
-import { VERSION, VERSION_NUMBER } from "../../src/base/version.ts";
+import { VERSION_NUMBER } from "../../src/base/version.ts";
+import { programCommand, runProgram } from "../support/program.ts";
 import { TempDir } from "../support/temp_dir.ts";
 import { ENVIRONMENT, findTool, runTool, tryTool } from "../support/tools.ts";
 
@@ -80,11 +82,35 @@ Deno.test("the release smoke-tests every target, with the Deno version of CI", a
   assertStringIncludes(workflow, `DENO_VERSION: ${version}\n`);
   const pins = (await read("pyproject.toml")).match(/(?<="deno==)[^"]+/g);
   assertEquals(pins, [version, version]);
-  assertStringIncludes(await read(".github/workflows/ci.yml"), `deno-version: ${version}\n`);
+  for (const name of ["platform", "smoke"]) {
+    assertStringIncludes(await read(`.github/workflows/${name}.yml`), `deno-version: ${version}\n`);
+  }
   for (const script of ["scripts/start_action.sh", ".ci/wine"]) {
     assertStringIncludes(await read(script), `deno_version=${version}\n`);
   }
   assertStringIncludes(await read("scripts/appliance/Dockerfile"), `denoland/deno:${version} `);
+});
+
+Deno.test("a failure on Windows or macOS holds back only that executable", async () => {
+  const jobsOf = async (name) => parse(await read(`.github/workflows/${name}.yml`)).jobs;
+  const { attach, ...release } = await jobsOf("release");
+  const { platform, ...ci } = await jobsOf("ci");
+  assertEquals(JSON.stringify([release, ci]).match(/windows|macos|attach/g), null);
+  assertEquals([platform.if, attach.strategy["fail-fast"]], ["github.ref_type != 'tag'", false]);
+  assertEquals([release.github.needs, release.image.needs], ["image", ["ci", "smoke"]]);
+  assertEquals((await jobsOf("attach")).upload.needs, ["platform", "smoke"]);
+
+  await using repository = await setUp("1.2.3");
+  const out = `${repository.dir}/out`;
+  const names = Object.values(TARGETS).join(" ");
+  await runTool(BASH, ["-c", `mkdir ${out}; cd ${out}; touch ${names}; sha256sum * >SHA256SUMS`]);
+  const testedBy = (job) => job.strategy.matrix.include.map(({ executable }) => executable).sort();
+  const { calls } = await repository.run("publish.sh", "github", "v1.2.3", "out");
+  assertEquals(calls.match(/(?<=out\/)zs3-\S+/g), testedBy(release.smoke));
+  for (const name of testedBy(attach)) {
+    const added = await repository.run("publish.sh", "attach", "v1.2.3", "out", name);
+    assertEquals(added.calls, `gh release upload v1.2.3 ${out}/${name}\n`);
+  }
 });
 
 Deno.test("the repository's own versions agree", async () => {
@@ -169,18 +195,23 @@ Deno.test("an image is pushed only if it has the tag's version and becomes healt
     assertStringIncludes(calls, "--platform linux/arm64 --build-arg ZS3_COMMIT=v1.2.3 ");
     assertEquals(calls.endsWith("docker push a/b:1.2.3-arm64\n"), isPushed === true);
   }
+  await repository.standIn("docker", "echo zs3 1.2.3");
+  await repository.standIn("deno", "exit 1");
+  const { calls } = await repository.run("publish.sh", "image", "v1.2.3", "A/b", "arm64");
+  assertMatch(calls, /smoke\.ts v1\.2\.3 \S+\n$/);
 });
 
 Deno.test("the smoke test passes for the program, and fails for another version", async () => {
   const smoke = (tag) => {
     const args = ["run", "-A", "scripts/release/smoke.ts", tag];
-    args.push(Deno.execPath(), "run", "-A", "main.ts");
+    args.push(...programCommand());
     return new Deno.Command(Deno.execPath(), { args, cwd: ROOT }).output();
   };
   const decode = (bytes) => new TextDecoder().decode(bytes);
-  const passed = await smoke(`v${VERSION}`);
+  const { stdout } = await runProgram(["--version"]);
+  const passed = await smoke(stdout.trim().replace("zs3 ", "v"));
   assertEquals(passed.code, 0, decode(passed.stderr));
-  const failed = await smoke(`v${VERSION_NUMBER}`);
+  const failed = await smoke("v0.0.1");
   assertEquals(failed.code, 1);
   assertMatch(decode(failed.stderr), /the version must match the tag/);
 });
