@@ -24,7 +24,12 @@ try {
   const child = spawn(locateDeno(), [...args, ...process.argv.slice(2)], {
     stdio: "inherit",
     detached: !IS_WINDOWS,
-    env: { ...denoEnvironment(), LAUNCHER_PID: String(process.pid) },
+    env: {
+      // See findCgroupLimit in src/base/memory.ts.
+      ZS3_CGROUP_MEMORY_BYTES: String(process.constrainedMemory?.() ?? 0),
+      ...denoEnvironment(),
+      LAUNCHER_PID: String(process.pid),
+    },
   });
   forwardSignals(child);
   const [code, signal] = await once(child, "exit");

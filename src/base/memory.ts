@@ -17,15 +17,19 @@ export const TIGHT_BUDGET_BYTES = 256 * MiB;
 
 let budgetBytes: number = USUAL_BUDGET_BYTES;
 
-/**
- * Returns the bytes that this process may use: the machine's memory, or its cgroup's limit. The
- * executable cannot read /sys/fs/cgroup itself, because Deno requires --allow-all for that.
- */
+/** Returns the bytes that this process may use: the machine's memory, or its cgroup's limit. */
 export function memoryLimit(): number {
-  return Math.min(
-    Deno.systemMemoryInfo().total || Infinity,
-    process.constrainedMemory() || Infinity,
-  );
+  return Math.min(Deno.systemMemoryInfo().total || Infinity, findCgroupLimit() ?? Infinity);
+}
+
+/**
+ * Returns the cgroup's memory limit in bytes, or undefined if it is absent or unknown. In a
+ * container with cgroup v1, Deno 2.9.6 looks below the host's path, which is not mounted there.
+ * zs3 may not read /sys itself, so its launchers pass that limit in a variable.
+ */
+export function findCgroupLimit(): number | undefined {
+  const bytes = process.constrainedMemory() || Number(Deno.env.get("ZS3_CGROUP_MEMORY_BYTES"));
+  return bytes > 0 ? bytes : undefined;
 }
 
 /** Returns the budget for a value of `--max-body-memory`, which is at most the memory limit. */

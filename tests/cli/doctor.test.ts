@@ -5,6 +5,7 @@ import { examineBuckets } from "../../src/cli/doctor/buckets.ts";
 import { examineDataDir, judgeClock, judgeSpace } from "../../src/cli/doctor/data_dir.ts";
 import { type FileSystem, findMountOf, judgeFileSystem } from "../../src/cli/doctor/file_system.ts";
 import { findingLine, joinFindings } from "../../src/cli/doctor/finding.ts";
+import { judgeGlibc, judgeKernel } from "../../src/cli/doctor/linux.ts";
 import { judgeChain, judgeOpenFiles } from "../../src/cli/doctor/machine.ts";
 import { judgeSyncs, timeSyncs } from "../../src/cli/doctor/sync_speed.ts";
 import { readValidities } from "../../src/server/ports/certificate_expiry.ts";
@@ -38,13 +39,14 @@ const PLAIN: FileSystem = {
 const FILE_SYSTEMS: readonly (readonly [Partial<FileSystem>, state: string, text: RegExp])[] = [
   [{}, "ok", /ext4 \(rw\), journaled/],
   [{ isJournaled: false }, "note", /no journal/],
-  [{ isJournaled: undefined }, "ok", /ext4 \(rw\)$/],
+  [{ isJournaled: undefined }, "note", /ext4 \(rw\), journal unknown$/],
+  [{ options: undefined }, "note", /journaled, mount options unknown/],
   [{ options: "rw,nobarrier" }, "bad", /without barriers/],
   [{ name: "tmpfs" }, "bad", /memory/],
   [{ name: "overlay" }, "note", /container/],
   [{ name: "nfs4" }, "note", /depend on the file server or FUSE driver/],
   [{ name: "fuse.sshfs" }, "note", /depend on the file server or FUSE driver/],
-  [{ name: undefined }, "ok", /not known/],
+  [{ name: undefined }, "note", /not known/],
   [{ isRotating: true }, "ok", /, rotational disk/],
 ];
 
@@ -58,7 +60,8 @@ for (const [part, state, text] of FILE_SYSTEMS) {
 
 const DISK = { isInMemory: false, isRotating: undefined, isStrict: true };
 const SYNCS: readonly (readonly [ms: number, Partial<typeof DISK> | object, string, RegExp])[] = [
-  [0.35, {}, "ok", /350 µs .*plausible$/],
+  [0.35, { isRotating: false }, "ok", /350 µs .*plausible$/],
+  [0.35, {}, "note", /rotational, which is unknown$/],
   [0.002, {}, "bad", /fsync does nothing here/],
   [0.002, { isStrict: false }, "note", /fsync does nothing here/],
   [0.002, { isInMemory: true }, "note", /no data here survives/],
@@ -74,6 +77,13 @@ for (const [ms, part, state, text] of SYNCS) {
     assertMatch(finding.text, text);
   });
 }
+
+Deno.test("doctor compares the kernel and glibc with their minimum versions", () => {
+  const kernels = ["3.2.101", "3.10.108", "3.17.0", "4.4.302+", "10.1-rc1", ""].map(judgeKernel);
+  assertEquals(kernels.map(({ state }) => state), ["bad", "bad", "ok", "ok", "ok", "note"]);
+  const libraries = ["2.9", "2.26", "2.27", "2.41", undefined].map(judgeGlibc);
+  assertEquals(libraries.map(({ state }) => state), ["bad", "bad", "ok", "ok", "note"]);
+});
 
 Deno.test("each fsync is timed separately", async () => {
   await using temp = await TempDir.make();

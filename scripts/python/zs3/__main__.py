@@ -4,12 +4,16 @@ import os
 import signal
 import subprocess
 import sys
+from contextlib import suppress
+from pathlib import Path
 
 from ._runtime import DENO_RUN, PACKAGE, deno_environment, locate_deno
 
 # See scripts/build/compile.ts.
 PERMISSIONS = [f"--allow-{name}" for name in ("net", "read", "write", "env", "sys")]
 HEAP_FLAG = "--v8-flags=--max-semi-space-size=4,--expose-gc"
+# See findCgroupLimit in src/base/memory.ts.
+CGROUP_V1_LIMIT = Path("/sys/fs/cgroup/memory/memory.limit_in_bytes")
 
 
 def main() -> None:
@@ -25,7 +29,10 @@ def main() -> None:
             signal.signal(number, lambda *_: None)
         sys.exit(subprocess.call(command, env=deno_environment()))
     else:
-        os.execve(command[0], command, deno_environment())
+        environment = deno_environment()
+        with suppress(OSError):
+            environment.setdefault("ZS3_CGROUP_MEMORY_BYTES", CGROUP_V1_LIMIT.read_text().strip())
+        os.execve(command[0], command, environment)
 
 
 if __name__ == "__main__":

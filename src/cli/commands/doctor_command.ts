@@ -6,6 +6,7 @@
 import type { Loaded } from "../../server/config/load.ts";
 import { examineDataDir } from "../doctor/data_dir.ts";
 import { type Finding, findingLine } from "../doctor/finding.ts";
+import { examineLinux } from "../doctor/linux.ts";
 import {
   describeCredentials,
   describeVersions,
@@ -26,10 +27,12 @@ export async function examine(
   const { findings, isInUse } = await examineDataDir(config);
   const all: Finding[] = [
     describeVersions(),
+    ...await examineLinux(),
     ...findings,
     examinePort(config, isInUse),
     ...examineTls(config),
     describeCredentials(config),
+    ...config.warnings.map((text): Finding => ({ subject: "settings", state: "note", text })),
     ...await examineConfigFile(settings.value("config")),
     await examineOpenFiles(),
     examineMemory(),

@@ -56,7 +56,7 @@ export async function findFileSystem(folder: string): Promise<FileSystem> {
 export function judgeFileSystem(fileSystem: FileSystem): Finding {
   const subject = "file system";
   const { name, options, isJournaled, isRotating } = fileSystem;
-  if (name === undefined) return { subject, state: "ok", text: `not known on ${Deno.build.os}` };
+  if (name === undefined) return { subject, state: "note", text: `not known on ${Deno.build.os}` };
   const disk = isRotating === undefined
     ? ""
     : isRotating
@@ -86,7 +86,12 @@ export function judgeFileSystem(fileSystem: FileSystem): Finding {
   if (isJournaled === false) {
     return { subject, state: "note", text: `${text}: no journal, expect fsck after a power cut` };
   }
-  return { subject, state: "ok", text: isJournaled ? `${text}, journaled` : text };
+  const known = isJournaled ? `${text}, journaled` : `${text}, journal unknown`;
+  if (options === undefined) {
+    const advice = "check with findmnt that they do not include nobarrier";
+    return { subject, state: "note", text: `${known}, mount options unknown: ${advice}` };
+  }
+  return { subject, state: isJournaled ? "ok" : "note", text: known };
 }
 
 function isNobarrier(options: string | undefined): boolean {

@@ -3,6 +3,7 @@
  * credentials and config file.
  */
 
+import { devNull } from "node:os";
 import { formatDuration } from "../../base/quantities.ts";
 import { systemReason } from "../../base/start_error.ts";
 import {
@@ -17,7 +18,7 @@ import { isWellKnown } from "../../api/auth/keyring.ts";
 import { VERSION } from "../../base/version.ts";
 import { readSystemFile } from "./file_system.ts";
 import type { Finding } from "./finding.ts";
-import { memoryLimit } from "../../base/memory.ts";
+import { findCgroupLimit, memoryLimit } from "../../base/memory.ts";
 import { describeProblem } from "../../base/problem.ts";
 
 const MiB = 1024 ** 2;
@@ -80,7 +81,7 @@ export async function examineOpenFiles(): Promise<Finding> {
   const limits = await readSystemFile("/proc/self/limits");
   const [, soft] = /^Max open files\s+(\d+)/m.exec(limits ?? "") ?? [];
   if (soft !== undefined) return judgeOpenFiles(Number(soft), soft);
-  const count = await countOpenable(OPEN_FILES_ENOUGH);
+  const count = countOpenable(OPEN_FILES_ENOUGH);
   return judgeOpenFiles(count, count < OPEN_FILES_ENOUGH ? String(count) : `at least ${count}`);
 }
 
@@ -91,16 +92,15 @@ export function judgeOpenFiles(count: number, text: string): Finding {
   return { subject, state: count < 256 ? "bad" : "note", text: `${text}: ${advice}` };
 }
 
-async function countOpenable(enough: number): Promise<number> {
-  const probe = await Deno.makeTempFile();
+/** Opens the null device, because a read-only container may have no temporary directory. */
+function countOpenable(enough: number): number {
   const files: Deno.FsFile[] = [];
   try {
-    while (files.length < enough) files.push(Deno.openSync(probe));
+    while (files.length < enough) files.push(Deno.openSync(devNull));
   } catch {
     // The limit is reached.
   } finally {
     for (const file of files) file.close();
-    await Deno.remove(probe);
   }
   return files.length;
 }
@@ -111,6 +111,9 @@ export function examineMemory(): Finding {
   // On Windows, Deno reports the available memory as free, and 0 as available.
   const available = Math.min(total, system.available || system.free);
   const text = `${mib(available)} of ${mib(total)} available`;
+  if (Deno.build.os === "linux" && findCgroupLimit() === undefined) {
+    return { subject: "memory", state: "note", text: `${text}, cgroup limit absent or unknown` };
+  }
   return {
     subject: "memory",
     state: available < MEMORY_BYTES_ENOUGH ? "note" : "ok",

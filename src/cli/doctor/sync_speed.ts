@@ -67,6 +67,9 @@ function judge(
       "too fast for a rotational disk: check that its write cache survives a power cut",
     ];
   }
+  if (isRotating === undefined && median < ROTATIONAL_MS_MIN) {
+    return ["note", "plausible unless the disk is rotational, which is unknown"];
+  }
   if (median > SLOW_MS) return ["note", "plausible, but every write waits for it"];
   return ["ok", "plausible"];
 }
