@@ -4,7 +4,6 @@ import { lchownSync } from "node:fs";
 import process from "node:process";
 import { realPath } from "../base/disk/system_paths.ts";
 import { StartError, systemReason } from "../base/start_error.ts";
-import type { Command } from "../server/config/arguments.ts";
 import type { Config } from "../server/config/config.ts";
 import type { SystemUser } from "../server/config/flags/values.ts";
 import { pathExists } from "../server/config/paths.ts";
@@ -14,19 +13,13 @@ import { readTls, type TlsFiles } from "../server/ports/tls_files.ts";
 /** The user `nonroot` of the image. */
 const DEFAULT_USER: SystemUser = { uid: 65_532, gid: 65_532 };
 
-/** The commands that may create the data directory. */
-const CREATING: readonly Command[] = ["serve", "import"];
-/** The other commands that may create files in it, which the server must be able to change. */
-const OPENING: readonly Command[] = ["check", "backup", "index", "doctor"];
-
 /**
  * Switches the user if the process is root, and returns the configuration to continue with. Throws
  * StartError if the switch fails.
  */
 export async function switchUser(config: Config): Promise<Config> {
-  const { command, dataDir, runAs, tls } = config;
-  const isNeeded = CREATING.includes(command) || OPENING.includes(command);
-  if (runAs === undefined || Deno.uid() !== 0 || !isNeeded) return config;
+  const { command, dataDir, dataDirUse, runAs, tls } = config;
+  if (runAs === undefined || Deno.uid() !== 0 || dataDirUse === undefined) return config;
   const isMinio = await isMinioVolume(dataDir);
   const folder = isMinio ? `${dataDir}/${MINIO_VOLUME_FOLDER}` : dataDir;
   const user = runAs === "owner"
@@ -38,7 +31,7 @@ export async function switchUser(config: Config): Promise<Config> {
     ? { ...tls, pem: readTls(tls) }
     : tls;
   try {
-    if (CREATING.includes(command)) await prepareFolder(folder, user);
+    if (dataDirUse === "creates") await prepareFolder(folder, user);
     process.setgid?.(user.gid);
     process.setuid?.(user.uid);
     if (Deno.uid() !== user.uid) throw new Error("this system cannot switch users");
@@ -51,7 +44,20 @@ export async function switchUser(config: Config): Promise<Config> {
       { cause },
     );
   }
-  return { ...config, tls: preloaded };
+  return { ...config, tls: preloaded, warnings: [...config.warnings, ...groupWarnings(user)] };
+}
+
+/**
+ * Names the supplementary groups that remain, because Deno has no setgroups(2). The image's entry
+ * point replaces root's groups with that of `DEFAULT_USER`, which grants nothing of root's.
+ */
+function groupWarnings({ uid, gid }: SystemUser): string[] {
+  const groups = process.getgroups?.().filter((id) => id !== gid && id !== DEFAULT_USER.gid) ?? [];
+  if (groups.length === 0) return [];
+  return [
+    `--run-as cannot drop root's supplementary groups (${groups.join(", ")}), so zs3 can serve ` +
+    `files that user ${uid} may not read. Start it with: setpriv --clear-groups zs3`,
+  ];
 }
 
 /** Returns the owner of the first path that exists and does not belong to root. */
