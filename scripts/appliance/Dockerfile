@@ -16,14 +16,14 @@ COPY scripts scripts
 ARG ZS3_COMMIT=""
 RUN deno run -A scripts/build.ts
 
+# This base gets updates until a year after the release of Debian 14. Its /bin links to /usr/bin.
 # hadolint ignore=DL3007
-FROM gcr.io/distroless/cc-debian12:latest
+FROM gcr.io/distroless/cc-debian13:latest
 COPY --from=busybox:1.37-musl /bin/busybox /bin/busybox
 RUN ["/bin/busybox", "--install", "-s", "/bin"]
 # Any user can write to a new volume, because it inherits the mode of this directory.
 RUN ["/bin/sh", "-c", "mkdir -m 777 /data && chown 65532:65532 /data"]
 COPY scripts/appliance/image /usr/bin
-COPY scripts/appliance/image/bash /bin/bash
 COPY --from=build /zs3/dist/zs3 /usr/local/bin/zs3
 ENV ZS3_DATA_DIR=/data ZS3_HOST=0.0.0.0 ZS3_RUN_AS=owner
 # These are the defaults of MinIO's image. Each names an optional file, and none is a secret.

@@ -61,6 +61,29 @@ Deno.test(
 );
 
 const SET_UPS: Record<string, (t: Deno.TestContext, image: Image, dir: string) => Promise<void>> = {
+  async "a NAS with cgroup v1 and 1,024 open files"(_, image, dir) {
+    const cgroup = await makeVolume(dir, "cgroup");
+    await Deno.writeTextFile(`${cgroup}/memory.limit_in_bytes`, `${300 * 1024 * 1024}\n`);
+    await using container = await image.run({ volumes: { "/sys/fs/cgroup/memory": cgroup } });
+    const { stdout } = await container.exec("minio", "doctor");
+    assertMatch(stdout, /memory +\d+ MiB of 300 MiB available\n/);
+    assertMatch(stdout, /ok +kernel +\d.*\n +ok +glibc +2\.\d+\n/);
+    assertEquals(stdout.includes("supplementary groups"), false);
+    // The Deno that runs a bundle raises the limit itself, so a script takes the place of zs3.
+    const limit = await container.exec(
+      "sh",
+      "-ec",
+      `
+      printf '#!/bin/sh\nulimit -Sn' >/tmp/zs3 && chmod +x /tmp/zs3
+      ulimit -Sn 1024 && ulimit -Hn 4000
+      sed s,/usr/local/bin/,/tmp/, /usr/bin/minio | sh`,
+    );
+    assertEquals(limit.stdout, "4000\n", limit.stderr);
+    // Without the entry point, root's group remains and is reported.
+    const direct = await container.exec("zs3", "doctor");
+    assertStringIncludes(direct.stdout, "--run-as cannot drop root's supplementary groups (0)");
+  },
+
   async "a Compose service with a shell, and an init container"(t, image, dir) {
     await using container = await image.run({
       entrypoint: ["sh", "-c"],

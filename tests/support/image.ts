@@ -57,9 +57,10 @@ export async function buildImage(tools: NonNullable<ReturnType<typeof findContai
   const standIn = stack.use(await StandIn.make());
   const stage = finalStage(await readInstructions());
   const libraries = ["/lib", "/lib64"].flatMap((dir) => ["--ro-bind-try", dir, dir]);
-  for (const dir of ["bin", "etc", "usr/local/bin"]) {
+  for (const dir of ["usr/bin", "etc", "usr/local/bin"]) {
     await Deno.mkdir(`${root}/${dir}`, { recursive: true });
   }
+  await Deno.symlink("usr/bin", `${root}/bin`);
   await Deno.writeTextFile(`${root}/etc/passwd`, "root:x:0:0::/root:/sbin/nologin\n");
   await Deno.writeTextFile(`${root}/etc/hosts`, "::1 localhost\n127.0.0.1 localhost\n");
   for (const instruction of stage) {
