@@ -80,6 +80,11 @@ export const ENDPOINTS: readonly Endpoint[] = [
   row("GET", "cache-stats", SERVER_INFO, ofServer(operator.reportCaches), { name: "CacheStats" }),
   row("GET", "log", LOG, ofServer(operator.readLog), { name: "RecentLog" }),
   row("POST", "scrub", COMMAND, ofServer(operator.startScrub), { name: "Scrub" }),
+  row("POST", "repair", COMMAND, ofServer(operator.repair), {
+    name: "Repair",
+    ...STORE,
+    hasJsonErrors: true,
+  }),
 
   // Any credentials can sign a link. Each folder and each object is authorized on its own.
   row("GET", "address", SIGNED, ofServer(findPublicAddress), { name: "Address", ...STORE }),

@@ -11,6 +11,7 @@ export type EndpointName =
   | "History"
   | "CacheStats"
   | "Scrub"
+  | "Repair"
   | "Testing"
   | "ListFolders"
   | "Replication"

@@ -57,6 +57,9 @@ export async function runCommand(
       );
       return 0;
     }
+    case "repair":
+      print(await (await import("./commands/repair_command.ts")).repairObject(loaded));
+      return 0;
     case "alert":
       await (await import("./commands/alert_command.ts")).sendTestAlert(config, print);
       return 0;

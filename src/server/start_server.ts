@@ -119,6 +119,7 @@ export async function openServer(
     metricsToken: config.metricsToken,
     status: () => readStatus(findSources()),
     startScrub: jobs.integrity.startScrub,
+    resolveDamage: jobs.integrity.resolveDamage,
     reload,
     findListener: () => (
       { serverUrl: config.serverUrl, host: config.host, port, certificate: main.tls?.cert }

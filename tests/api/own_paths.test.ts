@@ -8,10 +8,10 @@ import { KEY_PAIRS, openTestServer } from "../support/s3_client.ts";
 const COMMAND = { headers: { "x-zs3-command": "1" } };
 
 /** Opens a node whose clients are on another machine. */
-function openNode() {
+function openNode(operator = {}) {
   const cluster = { isReady: () => true, requireReady() {}, isPeerPath: () => false };
   return openTestServer({
-    admin: { keyring: createKeyring(Object.values(KEY_PAIRS)), operator: {}, cluster },
+    admin: { keyring: createKeyring(Object.values(KEY_PAIRS)), operator, cluster },
     testing: { recorder: { finish() {} } },
   });
 }
@@ -51,4 +51,22 @@ Deno.test("every endpoint refuses other methods, and is logged under its name", 
 Deno.test("a single server has no endpoints of a node", async () => {
   const { status, text } = await (await openTestServer()).as("admin")("GET", "/_zs3/peers");
   assertEquals([status, JSON.parse(text)], [404, { error: "There is no such admin endpoint." }]);
+});
+
+Deno.test("a repair needs an object and an explicit choice", async () => {
+  const calls = [];
+  const send = (await openNode({ resolveDamage: (...call) => calls.push(call) })).as("admin");
+  const repair = async (query) => (await send("POST", `/_zs3/repair?${query}`, COMMAND)).status;
+  for (
+    const query of [
+      "bucket=bkt&key=a",
+      "bucket=bkt&key=a&keep=both",
+      "bucket=bkt&keep=file",
+      "bucket=.zs3&key=a&keep=file",
+    ]
+  ) {
+    assertEquals(await repair(query), 400, query);
+  }
+  assertEquals(await repair("bucket=bkt&key=a%20%2Bb&keep=copy"), 200);
+  assertEquals(calls, [[{ bucket: "bkt", key: "a +b" }, "copy"]]);
 });

@@ -2,6 +2,9 @@
 
 import { isSameString } from "../../base/hashes/constant_time.ts";
 import { CONTENT_TYPE, Exposition } from "../../base/metrics/exposition.ts";
+import { isKey, isOperatorBucketName } from "../../store/names.ts";
+import type { Target } from "../../store/object_store.ts";
+import { invalidArgument } from "../protocol/invalid_argument.ts";
 import { Reply } from "../protocol/reply.ts";
 import type { AdminRequest } from "./admin_request.ts";
 import type { CacheView } from "./caches/cache_types.ts";
@@ -26,6 +29,8 @@ export interface OperatorView {
   reportCaches(bucket: string | undefined): Promise<CacheStatsReport>;
   /** Starts a scrub pass. Returns false if one is already running. */
   startScrub(): boolean;
+  /** Accepts or replaces a file that differs from its hash. Resolves to a message for the user. */
+  resolveDamage(target: Target, keep: "file" | "copy"): Promise<string>;
   /**
    * Reloads the configuration. Resolves to the reason if some of it is not in effect afterwards.
    */
@@ -47,6 +52,15 @@ export async function readLog(view: OperatorView, { raw }: AdminRequest): Promis
 
 export function startScrub(view: OperatorView): object {
   return { isNew: view.startScrub() };
+}
+
+export async function repair(view: OperatorView, { raw }: AdminRequest): Promise<object> {
+  const { bucket = "", key = "", keep } = Object.fromEntries(new URL(raw.url).searchParams);
+  if (!isOperatorBucketName(bucket) || !isKey(key)) {
+    throw invalidArgument("The parameters bucket and key must name an object.");
+  }
+  if (keep !== "file" && keep !== "copy") throw invalidArgument("keep must be file or copy.");
+  return { message: await view.resolveDamage({ bucket, key }, keep) };
 }
 
 export async function answerMetrics(view: OperatorView, { raw }: AdminRequest): Promise<Reply> {

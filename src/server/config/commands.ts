@@ -182,6 +182,13 @@ export const COMMAND_TABLE = {
     flags: CLIENT,
     actions: [{ usage: "" }],
   },
+  repair: {
+    group: "Data",
+    summary: "Decide about a file in a served folder that differs from its recorded hash.",
+    example: "zs3 repair photos/cat.jpg --keep=file",
+    flags: ["keep", ...CLIENT],
+    actions: [{ usage: "BUCKET/KEY --keep=file|copy" }],
+  },
   index: {
     group: "Data",
     summary: "Print every object with its ETag and size. Stop the server first.",

@@ -3,6 +3,7 @@
 import type { Flag } from "./flag.ts";
 import {
   integer,
+  oneOf,
   parseBandwidth,
   parseLinkDurationMs,
   parseRemoteRegion,
@@ -44,6 +45,11 @@ export const COMMAND_FLAGS = {
   "accept-damaged": {
     help: "With --repair, accept the current content of damaged objects as correct.",
     parse: parseSwitch,
+  },
+  "keep": {
+    help: "With file, accept the file as it is. With copy, replace it with an intact copy.",
+    placeholder: "file|copy",
+    parse: oneOf("file", "copy"),
   },
   "to": {
     help: "Directory for the backup, in which an earlier backup is replaced.",
