@@ -1,11 +1,11 @@
 /** Tests adding, verifying and restoring a target that is busy or deviates in its responses. */
 
-import { assertEquals } from "@std/assert";
+import { assertEquals, assertRejects } from "@std/assert";
 import { decodeWord, encodeWord } from "../../src/base/http/encoded_words.ts";
 import { toHeaderText } from "../../src/base/http/header_text.ts";
 import { startProviderMock } from "../support/provider_mock.ts";
 import { errorReply, type Quirk } from "../support/provider_quirks.ts";
-import { createRemoteBucket } from "../support/remote_targets.ts";
+import { createRemoteBucket, openRemote, startZs3 } from "../support/remote_targets.ts";
 import { TempDir } from "../support/temp_dir.ts";
 import { restoreAll, startSource } from "../support/whole_server.ts";
 
@@ -58,6 +58,14 @@ for (const [name, quirk] of Object.entries(TARGETS)) {
     assertEquals(Object.keys(HEADERS).map((name) => headers.get(name)), Object.values(HEADERS));
   });
 }
+
+Deno.test("a ping is retried, unless its caller cannot wait", async () => {
+  await using server = await startZs3({ buckets: ["copy"] });
+  using remote = openRemote(server, "copy");
+  await server.inject({ times: 2, fault: "SlowDown" });
+  await assertRejects(() => remote.ping({ isSingleAttempt: true }), Error, "SlowDown");
+  await remote.ping();
+});
 
 Deno.test("encoded words are joined only if the whole value consists of them", () => {
   assertEquals(decodeWord("=?UTF-8?Q?a_=C3?=\t =?utf-8?B?qQ==?="), toHeaderText("a é"));

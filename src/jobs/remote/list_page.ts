@@ -1,10 +1,11 @@
 /** Lists the current objects of another server with ListObjectsV2, or else with ListObjects. */
 
+import type { RemoteRequest } from "./permissions.ts";
 import { RemoteError, unlessStatus } from "./remote_error.ts";
 import { childrenOf, listedKey, textOf, type XmlElement } from "./response_xml.ts";
 import type { S3Client } from "./s3_client.ts";
 
-export interface PageQuery {
+export interface PageQuery extends Pick<RemoteRequest, "isSingleAttempt"> {
   readonly bucket: string;
   readonly prefix: string;
   /** The name after which the listing starts. A server with only ListObjects ignores it. */
@@ -42,11 +43,11 @@ export async function readListPage(client: S3Client, query: PageQuery): Promise<
 
 async function requestPage(
   client: S3Client,
-  { bucket, prefix, after, token, keysMax }: PageQuery,
+  { bucket, prefix, after, token, keysMax, isSingleAttempt }: PageQuery,
 ): Promise<XmlElement> {
   const list = (position: Record<string, string | undefined>) => {
     const query = { ...position, "encoding-type": "url", prefix, "max-keys": keysMax?.toString() };
-    return client.callXml({ method: "GET", bucket, query }, "ListBucketResult");
+    return client.callXml({ method: "GET", bucket, query, isSingleAttempt }, "ListBucketResult");
   };
   if (token?.startsWith(MARKER)) return await list({ marker: token.slice(MARKER.length) });
   if (token !== undefined) return await list({ "list-type": "2", "continuation-token": token });

@@ -47,4 +47,6 @@ export interface RemoteRequest {
   readonly headers?: Readonly<Record<string, string>>;
   /** An XML document, object bytes, or a stream that is opened again for each attempt. */
   readonly body?: string | Uint8Array | { readonly size: number; open(): Body };
+  /** Whether a transient failure is reported immediately, instead of being retried. */
+  readonly isSingleAttempt?: boolean | undefined;
 }

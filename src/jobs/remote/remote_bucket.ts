@@ -147,8 +147,8 @@ export class RemoteBucket implements Disposable {
   }
 
   /** Checks that the bucket can be listed. Any failure concerns all objects, so it is retryable. */
-  async ping(): Promise<void> {
-    await this.#listing.readNames({ prefix: "", keysMax: 1 });
+  async ping(options: Pick<RemoteRequest, "isSingleAttempt"> = {}): Promise<void> {
+    await this.#listing.readNames({ ...options, prefix: "", keysMax: 1 });
   }
 
   /** Proves that objects can be written and read back, and returns what the target supports. */

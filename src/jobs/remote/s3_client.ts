@@ -117,7 +117,7 @@ export class S3Client implements Disposable {
 
   /** Passes a successful response to `consume`, and repeats both if the body is cut short. */
   read<T>(request: RemoteRequest, consume: (response: StreamedResponse) => Promise<T>): Promise<T> {
-    return this.#retry(async () => {
+    return this.#retry(request, async () => {
       using response = await this.#open(request);
       return await consume(response);
     });
@@ -125,7 +125,7 @@ export class S3Client implements Disposable {
 
   /** Returns a successful response. The body of an object is never decompressed. */
   open(request: RemoteRequest): Promise<StreamedResponse> {
-    return this.#retry(() => this.#open(request));
+    return this.#retry(request, () => this.#open(request));
   }
 
   /** Adopts virtual-host addressing if that lists the bucket. Returns whether it did. */
@@ -135,10 +135,8 @@ export class S3Client implements Disposable {
     const trial = { route };
     this.#hasResponded = false; // The trial goes to another host, which may not exist.
     try {
-      const query = { prefix, "max-keys": "1" };
-      using response = await this.#retry(() =>
-        this.#route({ method: "GET", bucket, query }, trial)
-      );
+      const request = { method: "GET", bucket, query: { prefix, "max-keys": "1" } } as const;
+      using response = await this.#retry(request, () => this.#route(request, trial));
       // A server that ignores the host answers with its list of buckets.
       if (findRoot(await readText(response))?.name !== "ListBucketResult") return false;
     } catch (error) {
@@ -149,9 +147,9 @@ export class S3Client implements Disposable {
     return true;
   }
 
-  async #retry<T>(attempt: () => Promise<T>): Promise<T> {
+  async #retry<T>({ isSingleAttempt }: RemoteRequest, attempt: () => Promise<T>): Promise<T> {
     const { signal } = this.#closing;
-    for (const delayMs of REMOTE_RETRY_DELAYS_MS) {
+    for (const delayMs of isSingleAttempt ? [] : REMOTE_RETRY_DELAYS_MS) {
       try {
         return await attempt();
       } catch (error) {
