@@ -6,6 +6,8 @@ import type { Config } from "../../server/config/config.ts";
 import { callAdminEndpoint } from "./admin_client.ts";
 
 const STOP_CHECK_TIMEOUT_MS = 3_600_000; // The check asks for the copies of every block.
+const NO_EVIDENCE =
+  "the node that answered runs a release before 0.5.0, which checks no disk or file";
 
 /** Returns the exit code, which is 1 if the node must not be stopped. */
 export async function runNodesCommand(
@@ -31,7 +33,7 @@ async function checkStop(
   print: (line: string) => void,
 ): Promise<number> {
   const path = `/_zs3/nodes/safe-to-stop?${new URLSearchParams({ node })}`;
-  const { isSafe, obstacles } = await callAdminEndpoint(
+  const { isSafe, obstacles, checked } = await callAdminEndpoint(
     config,
     "GET",
     path,
@@ -40,6 +42,8 @@ async function checkStop(
   ).catch(explain);
   print(oneLine(`it is ${isSafe === true ? "safe" : "not safe"} to stop ${node}`));
   if (Array.isArray(obstacles)) obstacles.forEach((text) => print(oneLine(`! ${text}`)));
+  const evidence = Array.isArray(checked) ? checked : [NO_EVIDENCE];
+  for (const text of evidence) print(oneLine(`- ${text}`));
   return isSafe === true ? 0 : 1;
 }
 

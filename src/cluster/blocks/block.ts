@@ -53,6 +53,11 @@ export interface BlockStore extends AsyncDisposable {
   reconciled?(): Promise<void>;
   /** Whether `reconciled` is pending, so that `has` may report a block whose file is gone. */
   readonly isReconciling?: boolean;
+  /**
+   * Tests the disks with a durable write, and makes `has` and `list` reflect the files again.
+   * Throws if a disk that remains in service fails either step.
+   */
+  audit?(): Promise<void>;
 }
 
 export interface BlockStoreStats {

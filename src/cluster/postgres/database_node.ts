@@ -26,6 +26,7 @@ import type { Contact, Message, NodeId, Reply } from "../transport/transport.ts"
 import { PeerFault } from "../transport/transport.ts";
 import type { BlockBlob } from "../blocks/blobs/block_blobs.ts";
 import { NodeCore, type NodeOptions } from "../blocks/node/node_core.ts";
+import type { StopVerdict } from "../blocks/node/stop_check.ts";
 import type { Database } from "./index/database.ts";
 import { BUCKETS_POLL_MS, PostgresBuckets } from "./index/postgres_buckets.ts";
 import { PostgresIndex } from "./index/postgres_index.ts";
@@ -180,13 +181,13 @@ export class DatabaseNode implements AsyncDisposable {
     return reports;
   }
 
-  /** Returns the reasons not to stop the node. The caller must have refreshed the registry. */
-  findStopObstacles(id: NodeId): Promise<string[]> {
+  /** Checks whether the node may be stopped. The caller must have refreshed the registry. */
+  checkStop(id: NodeId): Promise<StopVerdict> {
     const { registry } = this;
     const others = registry.nodes.filter((node) => node.id !== id && !node.isRemoved)
       .map(({ id, address }) => ({ member: memberKey(id, 1), address }));
     const probe = { hashes: [], isProbe: true };
-    return this.#core.findStopObstacles({
+    return this.#core.checkStop({
       stopping: memberKey(id, 1),
       others,
       runningNeeded: 1,

@@ -145,11 +145,11 @@ async function open(config: Config, log: Log): Promise<Deployment> {
         await registry.remove(member.id);
         return { removed: member.id, warning };
       },
-      async findStopObstacles(name) {
+      async checkStop(name) {
         await registry.refresh();
         // An address must not resolve to a silent predecessor of the node that will be stopped.
         const named = members().map((member) => ({ ...member, isSilent: false }));
-        return await node.findStopObstacles(requireNamed(named, name).id);
+        return await node.checkStop(requireNamed(named, name).id);
       },
     },
     sharing: { listeners: store.listeners.count },

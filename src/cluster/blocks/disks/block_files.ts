@@ -10,6 +10,7 @@ import { eachLimited } from "../../../base/async/concurrency.ts";
 import {
   DISCARD_CONCURRENCY,
   type Files,
+  isDiskFull,
   isMissing,
   type OpenFile,
 } from "../../../base/disk/files.ts";
@@ -166,7 +167,25 @@ export class BlockFiles {
       const hash = kind === "file" ? FILE_NAME.exec(name)?.[1] : undefined;
       if (hash?.startsWith(folder)) hashes.push(hash);
     }
+    // The next write must create the subdirectory again if it was removed.
+    if (hashes.length === 0 && !this.#files.stat(this.#folder(folder))) {
+      this.#folders.delete(folder);
+    }
     return hashes;
+  }
+
+  /** Writes a file through to the device, because the kernel's cache can hide a dead disk. */
+  async testWrite(): Promise<void> {
+    const temp = this.#newTemp();
+    try {
+      using file = this.#files.create(temp);
+      await file.write(new Uint8Array(1));
+      await file.sync();
+    } catch (error) {
+      if (!isDiskFull(error)) throw error;
+    } finally {
+      await this.discard(temp);
+    }
   }
 
   async #makeFolder(folder: string): Promise<void> {

@@ -1,7 +1,7 @@
 /**
  * The block store on a cluster node's disk. The files are authoritative, and every read verifies
  * their hash. An index records which blocks are present. It is reconciled with the files in the
- * background after startup, and corrected whenever a block is read.
+ * background after startup and in an audit, and corrected whenever a block is read.
  */
 
 import { Buffer } from "node:buffer";
@@ -46,6 +46,10 @@ export class DiskBlocks implements BlockStore {
   readonly #queues = new Map<string, Promise<unknown>>();
   #reconciling: Promise<void> = Promise.resolve();
   #isReconciling = true;
+  /** The end of the latest audit. It never rejects. */
+  #auditing: Promise<unknown> = Promise.resolve();
+  /** The audit that has not begun yet, which further callers share. */
+  #nextAudit: Promise<void> | undefined;
   #damaged = 0;
   #generation = 0;
   #isIndexComplete = false;
@@ -78,6 +82,7 @@ export class DiskBlocks implements BlockStore {
   async [Symbol.asyncDispose](): Promise<void> {
     this.#isClosing = true;
     await this.#reconciling;
+    await this.#auditing;
     while (this.#queues.size > 0) await Promise.all(this.#queues.values());
     this.#index.close();
   }
@@ -89,6 +94,20 @@ export class DiskBlocks implements BlockStore {
 
   get isReconciling(): boolean {
     return this.#isReconciling;
+  }
+
+  audit(): Promise<void> {
+    this.#nextAudit ??= Promise.all([this.#reconciling, this.#auditing]).then(async () => {
+      this.#nextAudit = undefined;
+      await this.#files.testWrite();
+      let failure: unknown;
+      await this.#reconcile((_, error) => failure ??= error);
+      if (!this.#isIndexComplete || this.#isClosing) {
+        throw failure ?? new Error("the disk was closed");
+      }
+    });
+    this.#auditing = this.#nextAudit.catch(() => {});
+    return this.#nextAudit;
   }
 
   async read(hash: string): Promise<Uint8Array<ArrayBuffer> | undefined> {

@@ -76,6 +76,12 @@ export class DiskSet implements BlockStore {
     return this.#stores().some((store) => store.isReconciling);
   }
 
+  async audit(): Promise<void> {
+    await Promise.all(this.#disks.map(async (disk) => {
+      if (await this.#survives(disk)) await storeOf(disk)?.audit?.();
+    }));
+  }
+
   /** Tries every disk, because an index may not know all files yet, and a block may be moving. */
   async read(hash: string): Promise<Uint8Array<ArrayBuffer> | undefined> {
     let failure: unknown;

@@ -10,10 +10,11 @@ import { type Message, PeerFault, type Reply } from "../../transport/transport.t
 import { type BlockStore, findHeld, findRefusal } from "../block.ts";
 import type { Leases } from "../ledger/leases.ts";
 import { placeOfBlock } from "../placement/placement.ts";
+import { NodeAudits, type NodeAuditsOptions } from "./node_audits.ts";
 
 export const HASHES_PER_MESSAGE_MAX = 10_000;
 
-export interface LocalBlocksOptions {
+export interface LocalBlocksOptions extends NodeAuditsOptions {
   readonly blocks: BlockStore;
   readonly leases: Leases;
   readonly dht: Pick<Dht, "announce">;
@@ -22,9 +23,11 @@ export interface LocalBlocksOptions {
 
 export class LocalBlocks {
   readonly #options: LocalBlocksOptions;
+  readonly #audits: NodeAudits;
 
   constructor(options: LocalBlocksOptions) {
     this.#options = options;
+    this.#audits = new NodeAudits(options);
   }
 
   /** Stores and leases the block on this node. `isChecked` means that the hash was verified. */
@@ -47,6 +50,7 @@ export class LocalBlocks {
     "block.put": (message: Message) => this.answerPut(message),
     "block.renew": ({ data }: Message) => this.answerRenew(data),
     "block.get": ({ data }: Message) => this.answerGet(data),
+    "block.audit": ({ data }: Message) => this.#audits.answer(data),
   };
 
   /** Answers `block.offer`: leases the block, and reports whether an intact copy is stored here. */

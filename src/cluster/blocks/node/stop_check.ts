@@ -1,28 +1,37 @@
 /**
- * Answers `zs3 nodes safe-to-stop`. The check relies on no earlier scan: it reads the references
- * from the index and asks the nodes for their copies, with messages that every release answers.
+ * Answers `zs3 nodes safe-to-stop`. The check relies on no earlier scan. The remaining nodes audit
+ * their disks and links, report their copies of all referenced blocks, and read a sample of them.
  */
 
-import { sleep, type Timers } from "../../../base/async/timers.ts";
-import { S3Error } from "../../../base/errors.ts";
+import { sleep } from "../../../base/async/timers.ts";
 import type { JsonObject } from "../../../base/json.ts";
 import { count } from "../../../base/quantities.ts";
 import type { MemberKey } from "../../members/member.ts";
 import { type QuorumTerms, writesNeeded } from "../../members/quorum_terms.ts";
 import { ignoreUnavailable } from "../../members/unavailable.ts";
 import { DISK_FULL } from "../block.ts";
-import type { BlockExchange } from "../exchange/block_exchange.ts";
 import type { References } from "../references.ts";
 import { REPAIR_DELAY_MS } from "../upkeep/repair_queue.ts";
+import {
+  auditNode,
+  type EvidenceOptions,
+  findUnsound,
+  HashSample,
+  requireRunning,
+} from "./stop_evidence.ts";
 
 const CHECK_BATCH_BLOCKS = 2_000;
 
-export interface StopCheckOptions {
-  readonly exchange: Pick<BlockExchange, "missingOn">;
+export interface StopCheckOptions extends EvidenceOptions {
   readonly references: Pick<References, "find" | "catchUp">;
   readonly terms: QuorumTerms;
-  readonly timers: Timers;
-  readonly signal: AbortSignal;
+}
+
+export interface StopVerdict {
+  /** The reasons not to stop the member, as sentences. There are none if that is safe. */
+  readonly obstacles: readonly string[];
+  /** The checks that have passed or had to be skipped, as sentences. */
+  readonly checked: readonly string[];
 }
 
 /** The parts of the check that depend on the kind of cluster. */
@@ -41,27 +50,29 @@ export interface StopQuestion {
   list(after: string, limit: number): Promise<readonly string[]> | readonly string[];
 }
 
-/** Returns the reasons not to stop the member, as sentences. There are none if that is safe. */
-export async function findStopObstacles(
+/** A check in progress. */
+interface Check extends StopQuestion {
+  readonly checked: string[];
+  /** A sample of each other member's copies of the stopping member's blocks. */
+  readonly samples: ReadonlyMap<MemberKey, HashSample>;
+}
+
+/** Runs the steps of the check, up to the first one that finds an obstacle. */
+export async function checkStop(
   options: StopCheckOptions,
   question: StopQuestion,
-): Promise<string[]> {
-  const early = await findNodeObstacles(options, question);
-  if (early.length > 0) return early;
-  try {
-    const exposed = await countExposed(options, question);
-    // The blocks of a large cluster take minutes, in which a node may have failed.
-    if (exposed === 0) return await findNodeObstacles(options, question);
-    return [
-      `at least ${count(exposed, "block")} would be left with fewer than ` +
-      `${
-        count(copiesNeeded(options, question), "copy", "copies")
-      }. Wait for the repair, which zs3 status shows`,
-    ];
-  } catch (error) {
-    ignoreUnavailable(error);
-    return [`the copies could not be counted: ${(error as Error).message}`];
+): Promise<StopVerdict> {
+  const checked: string[] = [];
+  const samples = new Map(question.others.map(({ member }) => [member, new HashSample()]));
+  // The blocks of a large cluster take minutes, in which a node may have failed.
+  for (const step of [findNodeObstacles, auditNodes, countCopies, readSamples, findNodeObstacles]) {
+    const obstacles = await step(options, { ...question, checked, samples }).catch((error) => {
+      ignoreUnavailable(error);
+      return [`the copies could not be counted: ${(error as Error).message}`];
+    });
+    if (obstacles.length > 0) return { obstacles, checked };
   }
+  return { obstacles: [], checked };
 }
 
 async function findNodeObstacles(
@@ -94,44 +105,104 @@ async function findNodeObstacles(
   return obstacles;
 }
 
-/** Counts the blocks that depend on the stopping member, and ends early if there are many. */
-async function countExposed(options: StopCheckOptions, question: StopQuestion): Promise<number> {
-  const { references, timers, signal } = options;
-  await references.catchUp();
-  const suspects: string[] = [];
-  for (let after: string | undefined = ""; after !== undefined; await sleep(timers, 0)) {
-    if (signal.aborted) {
-      throw new S3Error("ServiceUnavailable", { message: "This node is stopping." });
+async function auditNodes(
+  options: StopCheckOptions,
+  { others, checked }: Check,
+): Promise<string[]> {
+  const members = others.map(({ member }) => member);
+  const results = await Promise.all(
+    members.map((member) => auditNode(options, member, members.filter((one) => one !== member))),
+  );
+  return others.flatMap(({ address }, index) => {
+    const faults = results[index];
+    if (faults === undefined) {
+      checked.push(
+        `${address} runs a release before 0.5.0, so its disks and links were not tested, ` +
+          "and only a sample of its files can be checked",
+      );
+    } else if (faults.length === 0) {
+      checked.push(
+        `${address} tested its disks, listed all its block files, and reached the remaining nodes`,
+      );
     }
-    const hashes: readonly string[] = await question.list(after, CHECK_BATCH_BLOCKS);
-    suspects.push(...await findExposed(options, question, hashes));
-    if (suspects.length >= CHECK_BATCH_BLOCKS) return suspects.length;
-    after = hashes[CHECK_BATCH_BLOCKS - 1];
-  }
-  if (suspects.length === 0) return 0;
-  // The last copy of a recent write may still have been on its way.
-  await sleep(timers, REPAIR_DELAY_MS, signal);
-  return (await findExposed(options, question, [...await references.find(suspects)])).length;
+    return (faults ?? []).map((fault) => `${address} ${fault}`);
+  });
 }
 
-/** Returns the blocks that the stopping member may hold, and that too few others hold. */
-async function findExposed(
+/** Looks for blocks that depend on the stopping member, and ends early if there are many. */
+async function countCopies(options: StopCheckOptions, check: Check): Promise<string[]> {
+  const { references, timers, random, signal } = options;
+  await references.catchUp();
+  let suspects: string[] = [];
+  let total = 0;
+  let after: string | undefined = "";
+  for (; after !== undefined && suspects.length < CHECK_BATCH_BLOCKS; await sleep(timers, 0)) {
+    requireRunning(signal);
+    const hashes: readonly string[] = await check.list(after, CHECK_BATCH_BLOCKS);
+    const { held, copies, exposed } = await locate(options, check, hashes);
+    for (const [member, found] of copies) check.samples.get(member)?.add([...found], random);
+    suspects.push(...exposed);
+    total += held;
+    after = hashes[CHECK_BATCH_BLOCKS - 1];
+  }
+  if (suspects.length > 0 && suspects.length < CHECK_BATCH_BLOCKS) {
+    // The last copy of a recent write may still have been on its way.
+    await sleep(timers, REPAIR_DELAY_MS, signal);
+    suspects = (await locate(options, check, [...await references.find(suspects)])).exposed;
+  }
+  const needed = count(copiesNeeded(options, check), "copy", "copies");
+  if (suspects.length > 0) {
+    return [
+      `at least ${count(suspects.length, "block")} would be left with fewer than ${needed}. ` +
+      "Wait for the repair, which zs3 status shows",
+    ];
+  }
+  check.checked.push(
+    `the remaining nodes list at least ${needed} each of ${count(total, "block")}`,
+  );
+  return [];
+}
+
+interface Locations {
+  /** The number of blocks that the stopping member may hold. */
+  readonly held: number;
+  /** The other members' copies of those blocks. */
+  readonly copies: readonly (readonly [MemberKey, ReadonlySet<string>])[];
+  /** The blocks with too few such copies. */
+  readonly exposed: string[];
+}
+
+async function locate(
   options: StopCheckOptions,
   question: StopQuestion,
   hashes: readonly string[],
-): Promise<string[]> {
-  const { exchange } = options;
-  const absent = await exchange.missingOn(question.stopping, hashes, "peek").catch(
-    ignoreUnavailable,
-  );
-  const held = [...new Set(hashes).difference(new Set(absent ?? []))];
-  const missing = await Promise.all(
-    question.others.map(async ({ member }) =>
-      new Set(await exchange.missingOn(member, held, "peek"))
-    ),
+): Promise<Locations> {
+  const findOn = async (member: MemberKey, asked: readonly string[]) =>
+    new Set(asked).difference(new Set(await options.exchange.missingOn(member, asked, "peek")));
+  const held = [...await findOn(question.stopping, hashes).catch(ignoreUnavailable) ?? hashes];
+  const copies = await Promise.all(
+    question.others.map(async ({ member }) => [member, await findOn(member, held)] as const),
   );
   const needed = copiesNeeded(options, question);
-  return held.filter((hash) => missing.filter((set) => !set.has(hash)).length < needed);
+  const exposed = held.filter((hash) => copies.filter(([, set]) => set.has(hash)).length < needed);
+  return { held: held.length, copies, exposed };
+}
+
+/** Treats any bad copy as an obstacle, because it stands for others that were not read. */
+async function readSamples(options: StopCheckOptions, check: Check): Promise<string[]> {
+  const results = await Promise.all(check.others.map(async ({ member, address }) => {
+    const { hashes = [], seen = 0 } = check.samples.get(member) ?? {};
+    // A block may have been collected since it was listed.
+    const unsound = await options.references.find(await findUnsound(options, member, hashes));
+    const read = `${address} read ${hashes.length} of its ${count(seen, "copy", "copies")}`;
+    return { read, bad: unsound.size };
+  }));
+  for (const { read, bad } of results) {
+    if (bad === 0) check.checked.push(`${read}, and found no damage`);
+  }
+  return results.filter(({ bad }) => bad > 0).map(({ read, bad }) =>
+    `${read}, and found ${bad} missing or damaged. Run zs3 scrub on that node, and wait for the repair`
+  );
 }
 
 /**
