@@ -49,6 +49,8 @@ export interface Status extends ProblemReport, Partial<Readonly<BucketTotal>> {
   readonly underReplicatedBlocks?: number;
   /** The bytes that deduplication saves, before replication. Absent until they are counted. */
   readonly dedupSavedBytes?: number;
+  /** The time at which `dedupSavedBytes` was counted. Absent if every write updates it. */
+  readonly dedupCounted?: string;
   /**
    * The number of further nodes that may fail at the same time while every request still succeeds.
    * Absent while missing copies leave that unknown.

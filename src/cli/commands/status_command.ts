@@ -66,7 +66,10 @@ function* usageLines(status: Partial<Status>): Generator<string> {
   if (olderVersions > 0) {
     yield `${count(olderVersions, "noncurrent version")} of ${formatBytes(olderBytes)}`;
   }
-  if (status.dedupSavedBytes) yield `deduplication saves ${formatBytes(status.dedupSavedBytes)}`;
+  if (status.dedupSavedBytes) {
+    const time = status.dedupCounted === undefined ? "" : ` (counted at ${status.dedupCounted})`;
+    yield `deduplication saves ${formatBytes(status.dedupSavedBytes)}${time}`;
+  }
   const describeDisk = (free: number, total: number) =>
     `${formatBytes(free)} of ${formatBytes(total)} left on the disk`;
   if (freeBytes !== undefined && totalBytes !== undefined) {

@@ -1,40 +1,37 @@
 /**
  * Counts the bytes that deduplication saves. The database keeps no totals, because all writes would
- * contend for their row, so they are counted in short queries when they are asked for.
+ * contend for their row. A small index is counted when the totals are asked for. A large one is
+ * counted only by the scrub, which reads all objects anyway, so that monitoring never reads it.
  */
 
 import { Buffer } from "node:buffer";
 import { StaleWhileRevalidate } from "../../base/async/stale_while_revalidate.ts";
-import { sleep, systemTimers } from "../../base/async/timers.ts";
 import { S3Error } from "../../base/errors.ts";
-import type { BlockRef } from "../blocks/block.ts";
+import { CHECK_FORMAT, CheckStateFile } from "../../jobs/maintenance/check_state.ts";
+import { type BlockList, readBlockLists } from "./block_lists.ts";
 import type { Database } from "./index/database.ts";
-import { decodeBlocks } from "./index/rows.ts";
-import { bindQuery, type Statement, statement } from "./index/statement.ts";
+import { bindQuery, statement } from "./index/statement.ts";
 
-const PAGE_ROWS = 1000;
-const PAGE_LIST_BYTES = 256 * 1024; // the block lists of one page, which name 7,000 blocks
 const BLOCKS_PER_QUERY = 5000;
 // A count of this many rows and blocks is repeated even if the statistics show no change, because
 // they can lag by ten seconds.
 const CHEAP_ITEMS_MAX = 1000;
-// A longer count pauses for a multiple of each page's time, so that requests and repair go first.
-const UNPACED_ITEMS_MAX = 100_000;
-const PAUSE_FACTOR = 4;
+const ON_DEMAND_ITEMS_MAX = 100_000; // the rows and blocks of a small index
 
 export interface BlockTotals {
   /** The logical size of all versions and parts that are stored in blocks. */
   readonly referencedBytes: number;
   /** The total size of the referenced blocks after deduplication. */
   readonly distinctBytes: number;
+  /** The time at which the count began. */
+  readonly countedMs: number;
 }
 
-interface Table {
-  /** The columns of a unique index. */
-  readonly columns: readonly string[];
-  /** The values that sort before every row. */
-  readonly start: readonly unknown[];
-  readonly page: Statement;
+export interface BlockSurveyOptions {
+  readonly database: Database;
+  /** The file that retains the scrub's count across restarts. */
+  readonly path: string;
+  readonly onFault: (error: unknown) => void;
 }
 
 interface Count extends BlockTotals {
@@ -42,16 +39,17 @@ interface Count extends BlockTotals {
   readonly items: number;
 }
 
-const TABLES: readonly Table[] = [
-  describeTable("objects", { bucket: -1, key: Buffer.alloc(0) }),
-  describeTable("versions", { bucket: -1, key: Buffer.alloc(0), place: "" }),
-  describeTable("parts", { upload: "", number: 0 }),
-];
-
-/** A number that changes with the references, or NULL if the server keeps no statistics. */
-const FIND_CHANGES = statement(
-  `SELECT sum(n_tup_ins + n_tup_del)::text AS changes FROM pg_stat_user_tables
-    WHERE relid IN ('refs'::regclass, 'forgotten'::regclass) AND current_setting('track_counts')::boolean`,
+/**
+ * Returns the estimated number of rows, and a number that changes with the references. The latter
+ * is NULL if the server keeps no statistics. `reltuples` survives a reset of the statistics.
+ */
+const FIND_STATISTICS = statement(
+  `SELECT sum(greatest(n_live_tup, reltuples::bigint))::text AS items,
+      sum(n_tup_ins + n_tup_del) FILTER (
+        WHERE c.relname IN ('refs', 'forgotten') AND current_setting('track_counts')::boolean
+      )::text AS changes
+    FROM pg_stat_user_tables JOIN pg_class c ON c.oid = relid
+    WHERE relid = ANY('{objects,versions,parts,refs,forgotten}'::regclass[])`,
 );
 /** Sums the blocks that no live body with a lower id has, so that each block counts once. */
 const SUM_FIRST = statement(
@@ -63,51 +61,81 @@ const SUM_FIRST = statement(
     ) IS NULL`,
 );
 
-/**
- * Returns a cache of the totals. A count reads no snapshot, so it is exact only if no references
- * change in the meantime. It is not repeated while the cluster is at rest.
- */
-export function surveyBlocks(
-  database: Database,
-  signal: AbortSignal,
-  onFault: (error: unknown) => void,
-): StaleWhileRevalidate<BlockTotals> {
-  let last:
-    | { readonly value: Count; readonly tookMs: number; readonly changes: unknown }
-    | undefined;
-  return new StaleWhileRevalidate<BlockTotals>(async () => {
-    const startMs = performance.now();
-    const [row] = await database.read(bindQuery(FIND_CHANGES));
-    const changes = row?.["changes"] ?? undefined;
-    const isUnchanged = changes !== undefined && changes === last?.changes;
-    if (last !== undefined && isUnchanged && last.value.items > CHEAP_ITEMS_MAX) return last;
-    const value = await count(database, signal);
-    return last = { value, tookMs: performance.now() - startMs, changes };
-  }, (error) => {
-    // The status reports an unavailable database itself.
-    if (!signal.aborted && !(error instanceof S3Error)) onFault(error);
-  });
+/** The latest totals. A count is exact only if no references change while it runs. */
+export class BlockSurvey implements AsyncDisposable {
+  readonly #database: Database;
+  readonly #file: CheckStateFile<BlockTotals & { readonly format: typeof CHECK_FORMAT }>;
+  readonly #refreshes: StaleWhileRevalidate<void>;
+  readonly #onFault: BlockSurveyOptions["onFault"];
+  #totals: BlockTotals | undefined;
+  /** The changes that the statistics showed before the last costly count on demand. */
+  #countedChanges: unknown;
+  #isClosed = false;
+
+  constructor({ database, path, onFault }: BlockSurveyOptions) {
+    this.#database = database;
+    this.#onFault = onFault;
+    this.#file = new CheckStateFile(path);
+    this.#totals = this.#file.find();
+    this.#refreshes = new StaleWhileRevalidate(async () => {
+      const startMs = performance.now();
+      return { value: await this.#countIfSmall(), tookMs: performance.now() - startMs };
+    }, (error) => {
+      // The status reports an unavailable database itself.
+      if (!(error instanceof S3Error)) onFault(error);
+    });
+  }
+
+  /** Returns the totals, or undefined if they have never been counted. Never rejects. */
+  async latest(): Promise<BlockTotals | undefined> {
+    await this.#refreshes.latest();
+    return this.#totals;
+  }
+
+  /** Counts an index of any size, and saves the result. Calls `pause` after each query. */
+  async countAll(pause: () => Promise<void> | void): Promise<void> {
+    const totals = await count(this.#database, async () => (await pause(), !this.#isClosed));
+    if (totals === undefined) return;
+    this.#totals = totals;
+    try {
+      this.#file.save({ format: CHECK_FORMAT, ...totals });
+    } catch (error) {
+      this.#onFault(error); // A full or read-only disk must not stop the scrub.
+    }
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#isClosed = true;
+    await this.#refreshes.idle();
+  }
+
+  async #countIfSmall(): Promise<void> {
+    const [{ items, changes } = {}] = await this.#database.read(bindQuery(FIND_STATISTICS));
+    if (Number(items) > ON_DEMAND_ITEMS_MAX) return;
+    if (changes !== null && changes === this.#countedChanges) return;
+    // The limit applies again, because the statistics may be far too low.
+    const totals = await count(
+      this.#database,
+      (read) => read <= ON_DEMAND_ITEMS_MAX && !this.#isClosed,
+    );
+    this.#countedChanges = totals && totals.items <= CHEAP_ITEMS_MAX ? undefined : changes;
+    this.#totals = totals ?? this.#totals;
+  }
 }
 
-async function count(database: Database, signal: AbortSignal): Promise<Count> {
-  const totals = { referencedBytes: 0, distinctBytes: 0, items: 0 };
-  for (const { columns, start, page } of TABLES) {
-    for (let after = start;;) {
-      signal.throwIfAborted();
-      const startMs = performance.now();
-      const rows = await database.read(bindQuery(page, ...after));
-      const last = rows.at(-1);
-      if (last === undefined) break;
-      after = columns.map((column) => last[column]);
-      const bodies = rows.map(({ body, blocks }) => ({ body, blocks: decodeBlocks(blocks) }));
-      for (const { blocks } of bodies) {
-        totals.items += 1 + blocks.length;
-        for (const { size } of blocks) totals.referencedBytes += size;
-      }
-      totals.distinctBytes += await sumFirst(database, bodies);
-      if (totals.items <= UNPACED_ITEMS_MAX) continue;
-      await sleep(systemTimers, PAUSE_FACTOR * (performance.now() - startMs), signal);
+/** Returns undefined if `mayContinue`, which receives the number of items read, ends the count. */
+async function count(
+  database: Database,
+  mayContinue: (items: number) => Promise<boolean> | boolean,
+): Promise<Count | undefined> {
+  const totals = { referencedBytes: 0, distinctBytes: 0, items: 0, countedMs: Date.now() };
+  for await (const lists of readBlockLists(database)) {
+    for (const { blocks } of lists) {
+      totals.items += 1 + blocks.length;
+      for (const { size } of blocks) totals.referencedBytes += size;
     }
+    if (!await mayContinue(totals.items)) return undefined;
+    totals.distinctBytes += await sumFirst(database, lists);
   }
   return totals;
 }
@@ -115,9 +143,9 @@ async function count(database: Database, signal: AbortSignal): Promise<Count> {
 /** Returns the size of the distinct blocks for which one of these bodies is the first. */
 async function sumFirst(
   database: Database,
-  bodies: readonly { readonly body: unknown; readonly blocks: readonly BlockRef[] }[],
+  bodies: readonly BlockList[],
 ): Promise<number> {
-  const refs = bodies.flatMap(({ body, blocks }) =>
+  const refs = bodies.flatMap(({ row: { body }, blocks }) =>
     Array.from(
       new Map(blocks.map(({ hash, size }) => [hash, size])),
       ([hash, size]) => ({ hash: Buffer.from(hash, "hex"), body, size }),
@@ -133,22 +161,4 @@ async function sumFirst(
     bytes += Number(row?.["bytes"]);
   }
   return bytes;
-}
-
-/** Describes a table by the lowest values of its unique index. */
-function describeTable(name: string, lowest: Readonly<Record<string, unknown>>): Table {
-  const columns = Object.keys(lowest);
-  const key = columns.join(", ");
-  const page = statement(
-    `SELECT ${key}, body, blocks FROM (
-      SELECT ${key}, body, blocks,
-        sum(length(blocks)) OVER (ORDER BY ${key}) - coalesce(length(blocks), 0) AS earlier
-      FROM (
-        SELECT ${key}, body, blocks FROM ${name}
-        WHERE (${key}) > (${columns.map((_, index) => `$${index + 1}`).join(", ")})
-        ORDER BY ${key} LIMIT ${PAGE_ROWS}
-      ) AS following
-    ) AS page WHERE coalesce(earlier, 0) < ${PAGE_LIST_BYTES} ORDER BY ${key}`,
-  );
-  return { columns, start: Object.values(lowest), page };
 }

@@ -8,6 +8,9 @@ import type { Counters } from "../members/counters.ts";
 import type { EventSubscriptions } from "../members/event_subscriptions.ts";
 import { PeerReads } from "../members/peer_reads.ts";
 import { PeerUsage } from "../members/peer_usage.ts";
+import { BlockCensus } from "./block_census.ts";
+import { findVersionsWith } from "./block_lists.ts";
+import type { LostBlockSource } from "../blocks/node/object_search.ts";
 import { followingTransport } from "./following_transport.ts";
 import { PostgresReferences } from "./references.ts";
 import { Registry, type RegistryOptions } from "./registry.ts";
@@ -37,6 +40,7 @@ import { answerPeer, findHandler, type PeerAnswer } from "../members/answer_peer
 import { UPLOAD_SWEEP_INTERVAL_MS } from "../../jobs/upload_expiry.ts";
 
 const HEARTBEAT_MS = 5_000;
+const CENSUS_POLL_MS = 2_000;
 const REPLACED_AFTER_MS = 1.5 * HEARTBEAT_MS; // the silence after which an empty node takes over
 
 export interface DatabaseNodeOptions extends Omit<NodeOptions, "md5Thread"> {
@@ -70,6 +74,8 @@ export class DatabaseNode implements AsyncDisposable {
   readonly #buckets: PostgresBuckets;
   readonly #references: PostgresReferences;
   readonly #notices: ChangeNotices;
+  readonly #census: BlockCensus;
+  #wakeCensus = () => {};
   #isReady = false;
   /** Whether this node started with an empty disk, and so replaces any node at its address. */
   #isReplacement = false;
@@ -93,7 +99,15 @@ export class DatabaseNode implements AsyncDisposable {
     const { peers, counters, upkeep, intake, exchange } = this.#core;
     this.counters = counters;
     this.upkeep = upkeep;
-    this.#notices = new ChangeNotices({ ...options, membership: registry, peers, upkeep });
+    const census = this.#census = new BlockCensus({
+      ...options,
+      registry,
+      references: this.#references,
+      exchange,
+      peers,
+      signal: this.#core.background.signal,
+    });
+    this.#notices = new ChangeNotices({ ...options, membership: registry, peers, upkeep, census });
     this.reads = new PeerReads(
       peers,
       () => registry.liveOthers(),
@@ -105,7 +119,19 @@ export class DatabaseNode implements AsyncDisposable {
     const buckets = this.#buckets = new PostgresBuckets({ ...options, notifyPeers });
     const findBlockOutage = async () =>
       findRefusal(options.blocks) ?? await this.#findQuorumOutage();
-    const index = new PostgresIndex({ database, buckets, intake, timers, random, findBlockOutage });
+    const findNodeOutage = () => {
+      if (registry.isRemoved) return "this node was removed from its cluster";
+      return this.isReady ? undefined : "this node is joining its cluster";
+    };
+    const index = new PostgresIndex({
+      database,
+      buckets,
+      intake,
+      timers,
+      random,
+      findNodeOutage,
+      findBlockOutage,
+    });
     const { store, listening } = this.#core.createStore(index, async ({ bucket }) => {
       this.requireReady();
       await buckets.current(bucket);
@@ -126,6 +152,7 @@ export class DatabaseNode implements AsyncDisposable {
     every("reporting to the database", HEARTBEAT_MS, () => this.#report());
     every("reporting lost blocks", HEARTBEAT_MS, () => this.#notices.round());
     every("reading buckets", BUCKETS_POLL_MS, () => this.#buckets.refresh());
+    this.#wakeCensus = every("counting lost blocks", CENSUS_POLL_MS, () => this.#census.round());
     this.#core.startUpkeep(() => true);
     every(
       "releasing block references",
@@ -200,6 +227,12 @@ export class DatabaseNode implements AsyncDisposable {
       list: (after, limit) => this.#references.read(after, limit),
     });
   }
+
+  /** The blocks that the census or a read could not find. */
+  readonly lostBlocks: LostBlockSource = {
+    list: () => this.#census.lost.union(this.exchange.lost.list()),
+    findVersions: (hashes, pace) => findVersionsWith(this.#options.database, hashes, () => pace(0)),
+  };
 
   get exchange(): NodeCore["exchange"] {
     return this.#core.exchange;
@@ -298,6 +331,7 @@ export class DatabaseNode implements AsyncDisposable {
   async #reportMissing(): Promise<JsonObject> {
     const isUpdated = await this.#core.updateMissing(async () => {
       await this.registry.refresh();
+      if (this.#census.isPending) this.#wakeCensus();
       // The other nodes may already have answered without the scan that this node requests.
       if (!this.#notices.isPending) return true;
       await this.#notices.round();
@@ -308,8 +342,8 @@ export class DatabaseNode implements AsyncDisposable {
     return {
       machine: this.#options.describeMachine?.() ?? {},
       missing: Object.fromEntries(missing),
-      isScanning: !isUpdated,
-      lostBlocks: this.#core.exchange.lost.size,
+      isScanning: !isUpdated || this.#census.isPending,
+      lostBlocks: this.lostBlocks.list().size,
       damaged: this.#options.listDamaged?.() ?? [],
       outage,
     };

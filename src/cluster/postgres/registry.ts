@@ -116,9 +116,8 @@ export class Registry implements Members, BlockPlacement {
    * Forgets the node that was at this node's address, and that has been silent for `silentMs`. The
    * others then re-replicate its blocks. It can still return, with its old disk.
    *
-   * A node that may hold the last copy of a block is retained, because no node counts a block
-   * without copies, and status would report no problem. Every other node must therefore be running,
-   * and must have outlived the forgotten one.
+   * A node that may hold the last copy of a block is retained, so that status keeps asking for its
+   * return. Every other node must therefore be running, and must have outlived the forgotten one.
    */
   async forgetPredecessors(address: string, silentMs: number): Promise<void> {
     const { database, id, terms } = this.#options;

@@ -12,11 +12,14 @@ import { VERSION } from "../../base/version.ts";
 import { NO_BLOCKS } from "../../cluster/blocks/block.ts";
 import { NodeRoom } from "../../cluster/blocks/node/node_room.ts";
 import { openNodeBlocks } from "../../cluster/blocks/node/node_blocks.ts";
-import { checkSharedObjects } from "../../cluster/blocks/node/object_search.ts";
+import {
+  checkSharedObjects,
+  createLostBlockTracer,
+} from "../../cluster/blocks/node/object_search.ts";
 import { checkLastCopies, requireNamed, stillReachable } from "../../cluster/members/named_node.ts";
 import { findFailuresLeft, findProblems } from "../../cluster/members/problems.ts";
 import { failuresSurvived } from "../../cluster/members/quorum_terms.ts";
-import { surveyBlocks } from "../../cluster/postgres/block_totals.ts";
+import { BlockSurvey } from "../../cluster/postgres/block_totals.ts";
 import { DatabaseNode, type DatabaseNodeOptions } from "../../cluster/postgres/database_node.ts";
 import type { PostgresAddress } from "../../cluster/postgres/index/address.ts";
 import { Database } from "../../cluster/postgres/index/database.ts";
@@ -93,20 +96,21 @@ async function open(config: Config, log: Log): Promise<Deployment> {
   const members = () =>
     registry.nodes.filter(({ isRemoved }) => !isRemoved)
       .map((member) => ({ ...member, isSilent: member.silentMs >= LIMITS.nodeUnreachableMs }));
-  const stopping = new AbortController();
-  const survey = surveyBlocks(
-    database,
-    stopping.signal,
-    (error) => logFault(log, "counting the blocks", error),
+  const survey = opened.use(
+    new BlockSurvey({
+      database,
+      path: `${dataDir}/.index/block_totals.json`,
+      onFault: (error) => logFault(log, "counting the blocks", error),
+    }),
   );
-  opened.defer(() => survey.idle());
-  opened.defer(() => stopping.abort());
   const resources = opened.move();
   return {
     store,
     integrity: {
       ...integrity,
+      traceLostBlocks: createLostBlockTracer(store, node.lostBlocks, damaged),
       async check(watch, from) {
+        if (from === undefined) await survey.countAll(() => watch.pace(0));
         await integrity.check(watch, from);
         await checkSharedObjects(node, owns, watch, from);
       },
@@ -187,10 +191,14 @@ async function open(config: Config, log: Log): Promise<Deployment> {
       const ownFailure = blocks.findOutage() === undefined ? 0 : 1;
       const tolerated = failuresSurvived(cluster, views.length, "database") - ownFailure;
       const failuresLeft = findFailuresLeft(views, tolerated);
-      const totals = (await counting)?.value;
+      const totals = await counting;
       return {
         isReady: node.isReady,
-        ...(totals && { dedupSavedBytes: totals.referencedBytes - totals.distinctBytes }),
+        ...(totals &&
+          {
+            dedupSavedBytes: totals.referencedBytes - totals.distinctBytes,
+            dedupCounted: new Date(totals.countedMs).toISOString(),
+          }),
         ...(failuresLeft !== undefined && { failuresSurvived: failuresLeft }),
         ...(underReplicatedBlocks !== undefined && { underReplicatedBlocks }),
         jobs: upkeep.jobs(),
@@ -207,7 +215,7 @@ async function open(config: Config, log: Log): Promise<Deployment> {
       };
     },
     async exposeMetrics(metrics) {
-      exposeBlockTotals(metrics, (await survey.latest())?.value);
+      exposeBlockTotals(metrics, await survey.latest());
       exposeDatabaseNode(metrics, {
         isReady: node.isReady,
         silentSeconds: new Map(registry.nodes.map((one) => [one.address, one.silentMs / 1000])),

@@ -1,10 +1,11 @@
 /** Tests the count of the bytes that deduplication saves, against a real database. */
 
 import { assert, assertEquals } from "@std/assert";
-import { surveyBlocks } from "../../../src/cluster/postgres/block_totals.ts";
+import { BlockSurvey } from "../../../src/cluster/postgres/block_totals.ts";
 import { prepareSchema } from "../../../src/cluster/postgres/index/schema.ts";
 import { openTestDatabase, sql } from "../../support/postgres.ts";
 import { connect } from "../../support/postgres_store.ts";
+import { TempDir } from "../../support/temp_dir.ts";
 import { until } from "../../support/until.ts";
 
 const url = await openTestDatabase();
@@ -14,7 +15,7 @@ function block(number: string, size: number): string {
   return `sha256(int4send(${number})) || int4send(${size})`;
 }
 
-Deno.test("block totals: each block counts once, and an unchanged index is not read again", {
+Deno.test("block totals: each block counts once, and a request reads no unchanged or large index", {
   ignore: url === undefined,
 }, async () => {
   await using database = connect(url);
@@ -45,9 +46,16 @@ Deno.test("block totals: each block counts once, and an unchanged index is not r
     );
     return Number(row.n_tup_ins) === 2504;
   }, "the statistics");
-  const survey = surveyBlocks(database, new AbortController().signal, (error) => {
-    throw error;
-  });
+  await using temp = await TempDir.make();
+  const open = (name) =>
+    new BlockSurvey({
+      database,
+      path: `${temp.path}/${name}`,
+      onFault: (error) => {
+        throw error;
+      },
+    });
+  await using survey = open("first");
   let offsetMs = 0;
   const refresh = async () => {
     // Makes the cached value stale.
@@ -55,13 +63,12 @@ Deno.test("block totals: each block counts once, and an unchanged index is not r
     offsetMs += 1e9;
     performance.now = () => now() + offsetMs;
     try {
-      await survey.latest();
-      await survey.idle();
-      return (await survey.latest()).value;
+      return await survey.latest();
     } finally {
       delete performance.now;
     }
   };
+  await until(async () => await refresh() !== undefined, "the first count");
   const { referencedBytes, distinctBytes } = await refresh();
   assertEquals([referencedBytes, distinctBytes], [25_000 + 1_600_000 + 7, 10_000 + 100 + 7]);
 
@@ -71,4 +78,21 @@ Deno.test("block totals: each block counts once, and an unchanged index is not r
 
   await sql(url, "INSERT INTO forgotten SELECT body, blocks FROM parts", "DELETE FROM parts");
   await until(async () => (await refresh()).distinctBytes === 10_100, "the new count");
+
+  await sql(
+    url,
+    `INSERT INTO objects(bucket, key, revision, modified, size, etag, meta)
+      SELECT 2, int4send(n), 1, 0, 0, '', '' FROM generate_series(1, 100000) AS n`,
+    "DELETE FROM versions",
+    "ANALYZE objects",
+  );
+  const before = database.queries;
+  {
+    await using large = open("second");
+    assertEquals(await large.latest(), undefined);
+    assertEquals(database.queries - before, 1, "only the statistics are read");
+    await large.countAll(() => {});
+  }
+  await using restarted = open("second");
+  assertEquals((await restarted.latest()).referencedBytes, 25_000);
 });

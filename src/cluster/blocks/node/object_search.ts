@@ -7,12 +7,11 @@ import { type DamagedObjects, describeObject, WRONG_HASH } from "../../../store/
 import { explainMissingHash, hashStateOf, UNPROVEN } from "../../../store/etag_hash.ts";
 import type { StoredObject } from "../../../store/model.ts";
 import { SYSTEM_BUCKET } from "../../../store/names.ts";
-import type { ObjectInfo } from "../../../store/object_store.ts";
+import type { ObjectInfo, VersionTarget } from "../../../store/object_store.ts";
 import type { Store } from "../../../store/store.ts";
 import type { BlockBlob } from "../blobs/block_blobs.ts";
 import type { BlockExchange } from "../exchange/block_exchange.ts";
 import { findInlineHash, isInlineDamaged } from "../blobs/inline_hash.ts";
-import type { LostBlocks } from "../ledger/lost_blocks.ts";
 
 type BlockStoreOfObjects = Pick<Store<BlockBlob>, "index" | "listBuckets" | "listVersions">;
 
@@ -21,20 +20,33 @@ const INLINE_PHASE = "inline";
 
 const LOST = "a block of it cannot be found on any reachable node";
 
+/** The blocks that a node has found to be lost. */
+export interface LostBlockSource {
+  list(): ReadonlySet<string>;
+  /** Yields the versions that may contain the blocks, if that is faster than reading each one. */
+  findVersions?(
+    hashes: ReadonlySet<string>,
+    pace: CheckWatch["pace"],
+  ): AsyncIterable<VersionTarget>;
+}
+
 /**
  * Returns the implementation of `Integrity.traceLostBlocks`. No index maps a block to its objects,
  * so each newly lost block causes a throttled walk over all objects.
  */
 export function createLostBlockTracer(
   store: BlockStoreOfObjects,
-  lostBlocks: Pick<LostBlocks, "list">,
+  lostBlocks: LostBlockSource,
   damaged: Pick<DamagedObjects, "add">,
 ): (pace: CheckWatch["pace"]) => Promise<boolean> {
   let traced: ReadonlySet<string> = new Set();
   return async (pace) => {
     const lost = lostBlocks.list();
-    for (const bucket of lost.isSubsetOf(traced) ? [] : await listBucketNames(store)) {
-      for await (const { info, blob } of walk(store, bucket, "", pace)) {
+    if (!lost.isSubsetOf(traced)) {
+      const versions = lostBlocks.findVersions?.(lost, pace);
+      for await (
+        const { info, blob } of versions ? findEach(store, versions) : walkAll(store, pace)
+      ) {
         if (blob.blocks.some(({ hash }) => lost.has(hash))) damaged.add(info, LOST);
       }
     }
@@ -45,8 +57,8 @@ export function createLostBlockTracer(
 }
 
 /**
- * Verifies the objects of a shared index, in the buckets that this node owns. The nodes scan only
- * their own disks, so nothing else notices a block of which no copy is left.
+ * Verifies the objects of a shared index, in the buckets that this node owns. This also finds a block
+ * whose files have all vanished without any node noticing.
  */
 export async function checkSharedObjects(
   { store, exchange }: {
@@ -110,6 +122,23 @@ async function listBucketNames(store: BlockStoreOfObjects): Promise<string[]> {
   return [...new Set([SYSTEM_BUCKET, ...names])].sort();
 }
 
+async function* findEach(
+  store: BlockStoreOfObjects,
+  versions: AsyncIterable<VersionTarget>,
+): AsyncGenerator<StoredObject<BlockBlob>> {
+  for await (const version of versions) {
+    const found = await store.index.find(version).catch(ignoreDeletedBucket);
+    if (found?.kind === "object") yield found;
+  }
+}
+
+async function* walkAll(
+  store: BlockStoreOfObjects,
+  pace: CheckWatch["pace"],
+): AsyncGenerator<StoredObject<BlockBlob>> {
+  for (const bucket of await listBucketNames(store)) yield* walk(store, bucket, "", pace);
+}
+
 /** Yields the versions of the keys after `afterKey`. A deleted bucket has none. */
 async function* walk(
   store: BlockStoreOfObjects,
@@ -129,6 +158,10 @@ async function* walk(
       }
     }
   } catch (error) {
-    if (!(error instanceof S3Error && error.code === "NoSuchBucket")) throw error;
+    ignoreDeletedBucket(error);
   }
+}
+
+function ignoreDeletedBucket(error: unknown): undefined {
+  if (!(error instanceof S3Error && error.code === "NoSuchBucket")) throw error;
 }

@@ -20,6 +20,11 @@ export interface ChangeNoticesOptions {
   readonly peers: Pick<Peers, "call">;
   readonly blocks: Pick<BlockStore, "generation" | "has" | "onLoss">;
   readonly upkeep: Pick<Upkeep, "noteChange" | "requestScanFor" | "requestRoutineScan">;
+  /** The search for blocks without any copy, which needs the same notices. */
+  readonly census?: {
+    suspect(hashes: readonly string[]): void;
+    requestFor(member: MemberKey): void;
+  };
 }
 
 export class ChangeNotices {
@@ -46,7 +51,7 @@ export class ChangeNotices {
   /** Notifies all nodes, including this one, that the blocks have lost a reference or a copy. */
   async notify(hashes: readonly string[]): Promise<void> {
     const { membership } = this.#options;
-    this.#noteHeld(hashes);
+    this.#note(hashes);
     const live = new Set(membership.liveOthers());
     await Promise.all(
       membership.others().map(async (member) => {
@@ -84,15 +89,18 @@ export class ChangeNotices {
 
   /** Answers `block.changed`. */
   answer({ as, scan, hashes = [] }: JsonObject): void {
-    const { upkeep } = this.#options;
+    const { upkeep, census } = this.#options;
     if (!isMemberKey(as)) throw malformed("the sender's member key");
-    if (scan === "lost") upkeep.requestScanFor(as);
-    else if (scan !== undefined) upkeep.requestRoutineScan();
-    this.#noteHeld(decodeHashes(hashes, NOTICE_HASHES_MAX));
+    if (scan === "lost") {
+      upkeep.requestScanFor(as);
+      census?.requestFor(as);
+    } else if (scan !== undefined) upkeep.requestRoutineScan();
+    this.#note(decodeHashes(hashes, NOTICE_HASHES_MAX));
   }
 
-  #noteHeld(hashes: readonly string[]): void {
-    const { blocks, upkeep } = this.#options;
+  #note(hashes: readonly string[]): void {
+    const { blocks, upkeep, census } = this.#options;
+    census?.suspect(hashes);
     for (const hash of hashes) if (blocks.has(hash)) upkeep.noteChange(hash);
   }
 

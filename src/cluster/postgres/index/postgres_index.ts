@@ -61,6 +61,8 @@ const FIND_PARTS = statement("SELECT version, parts FROM objects WHERE bucket = 
 const PING = statement("SELECT 1");
 
 export interface PostgresIndexOptions extends KeyChangesOptions {
+  /** Returns the reason why this node serves no requests at all. */
+  readonly findNodeOutage?: () => string | undefined;
   /** Returns the reason why new blocks cannot be stored. */
   readonly findBlockOutage?: () => Promise<string | undefined>;
 }
@@ -90,7 +92,8 @@ export class PostgresIndex implements KeyIndex<BlockBlob> {
 
   async findOutage(of: "reads" | "writes" | "buckets"): Promise<string | undefined> {
     if (of === "buckets") return undefined;
-    const outage = await outageOf(this.#options.database.find(bindQuery(PING)), "can't be reached");
+    const outage = this.#options.findNodeOutage?.() ??
+      await outageOf(this.#options.database.find(bindQuery(PING)), "can't be reached");
     if (outage !== undefined || of === "reads") return outage;
     return await this.#options.findBlockOutage?.() ?? await this.#probeWrites();
   }

@@ -1,0 +1,217 @@
+/**
+ * Finds the referenced blocks of which no node has a copy. Each node's upkeep starts from the blocks
+ * that it holds, and therefore cannot notice them.
+ *
+ * One node compares all references with the nodes' copies, after every event in which a node may
+ * have lost blocks in bulk. Single lost copies are looked up individually. A cluster without such
+ * events does no work.
+ */
+
+import type { Timers } from "../../base/async/timers.ts";
+import { LIMITS } from "../../base/limits.ts";
+import type { BlockStore } from "../blocks/block.ts";
+import type { BlockExchange } from "../blocks/exchange/block_exchange.ts";
+import { placeOfBlock } from "../blocks/placement/placement.ts";
+import { type MemberKey, nodeOf } from "../members/member.ts";
+import type { Peers } from "../members/peers.ts";
+import type { PostgresReferences } from "./references.ts";
+import type { Registry } from "./registry.ts";
+
+const CENSUS_BATCH_BLOCKS = 2_000;
+/** A census ends when it has found this many blocks, and is repeated when half of them are back. */
+export const CENSUS_LOST_MAX = 20_000;
+const SUSPECTS_MAX = 100_000; // the number of single losses that a complete census replaces
+
+export interface BlockCensusOptions {
+  readonly registry: Registry;
+  readonly references: Pick<PostgresReferences, "find" | "read">;
+  readonly exchange: Pick<BlockExchange, "missingOn">;
+  readonly peers: Pick<Peers, "ask">;
+  readonly blocks: Pick<BlockStore, "generation" | "isReconciling" | "has">;
+  readonly timers: Timers;
+  readonly goneAfterMs: number;
+  readonly signal: AbortSignal;
+}
+
+export class BlockCensus {
+  readonly #options: BlockCensusOptions;
+  #lost = new Set<string>();
+  #isTruncated = false;
+  /** The blocks that have lost a copy, each with the number of its latest notice. */
+  readonly #suspects = new Map<string, number>();
+  #notices = 0;
+  #requests = 0;
+  /** The value of `#state` at the start of the last complete census. */
+  #countedState: string | undefined;
+  /** The time since which each member has not answered a probe. */
+  #unansweredSince = new Map<MemberKey, number>();
+
+  constructor(options: BlockCensusOptions) {
+    this.#options = options;
+  }
+
+  get lost(): ReadonlySet<string> {
+    return this.#lost;
+  }
+
+  /** Whether `lost` may be incomplete for another reason than an unreachable node. */
+  get isPending(): boolean {
+    return this.#isDue && !this.#isWaiting;
+  }
+
+  /** Schedules a complete census, because the member has restarted or its disks have changed. */
+  requestFor(member: MemberKey): void {
+    this.#unansweredSince.delete(member);
+    this.#requests++;
+  }
+
+  /** Schedules a search for blocks that may have lost their last copy. */
+  suspect(hashes: readonly string[]): void {
+    if (!this.#isResponsible) return void this.#requests++;
+    for (const hash of hashes) {
+      if (!this.#options.blocks.has(hash)) this.#suspects.set(hash, ++this.#notices);
+    }
+    if (this.#suspects.size <= SUSPECTS_MAX) return;
+    this.#suspects.clear();
+    this.#requests++;
+  }
+
+  /** Does the work that is due. Throws if a node or the database fails in the meantime. */
+  async round(): Promise<void> {
+    if (!this.#isResponsible) {
+      this.#countedState = undefined;
+      this.#unansweredSince.clear();
+    }
+    if (!this.#isDue && this.#lost.size === 0) return;
+    const state = this.#state;
+    const members = await this.#findWitnesses();
+    if (members === undefined) return;
+    await this.#recheck([...this.#lost.values().take(CENSUS_BATCH_BLOCKS)], members);
+    if (this.#isWaiting || !this.#isResponsible) return;
+    await this.#checkSuspects(members);
+    if (state !== this.#countedState || this.#hasRoomAgain) await this.#countAll(members);
+    this.#countedState = state;
+  }
+
+  /**
+   * Whether this is the first running node of its version. Nodes of other versions are not relied
+   * on, because they may take no census.
+   */
+  get #isResponsible(): boolean {
+    const { nodes, self } = this.#options.registry;
+    const own = nodes.find(({ id }) => id === nodeOf(self));
+    const first = nodes.find(({ version, silentMs, isRemoved }) =>
+      version === own?.version && silentMs < LIMITS.nodeUnreachableMs && !isRemoved
+    );
+    return own !== undefined && first === own;
+  }
+
+  /** A value that changes whenever blocks may have been lost in bulk. */
+  get #state(): string {
+    const { registry, blocks } = this.#options;
+    return `${this.#requests} ${blocks.generation} ${registry.epoch} ${registry.liveOthers()}`;
+  }
+
+  get #isDue(): boolean {
+    return this.#isResponsible &&
+      (this.#state !== this.#countedState || this.#suspects.size > 0 || this.#hasRoomAgain);
+  }
+
+  get #hasRoomAgain(): boolean {
+    return this.#isTruncated && this.#lost.size <= CENSUS_LOST_MAX / 2;
+  }
+
+  /**
+   * Whether an unreachable node may still return with its copies. The age of its heartbeat cannot
+   * decide that, because all heartbeats are old when a whole cluster starts again.
+   */
+  get #isWaiting(): boolean {
+    const { registry, timers, goneAfterMs } = this.#options;
+    return registry.registeredOthers().some((member) =>
+      timers.elapsed() - (this.#unansweredSince.get(member) ?? -Infinity) < goneAfterMs
+    );
+  }
+
+  /** Returns the other members that answer, or undefined while a node is listing its files. */
+  async #findWitnesses(): Promise<MemberKey[] | undefined> {
+    const { registry, peers, blocks, timers } = this.#options;
+    const asked = [...new Set([...registry.registeredOthers(), ...registry.liveOthers()])];
+    const replies = await Promise.all(
+      asked.map((member) => peers.ask(member, "block.renew", { hashes: [], isProbe: true })),
+    );
+    this.#unansweredSince = new Map(
+      asked.filter((_, index) => replies[index] === undefined)
+        .map((member) => [member, this.#unansweredSince.get(member) ?? timers.elapsed()]),
+    );
+    const isListing = blocks.isReconciling || replies.some((reply) => reply?.data["isReconciling"]);
+    return isListing ? undefined : asked.filter((member) => !this.#unansweredSince.has(member));
+  }
+
+  async #checkSuspects(members: readonly MemberKey[]): Promise<void> {
+    const suspects = [...this.#suspects];
+    for (let start = 0; start < suspects.length; start += CENSUS_BATCH_BLOCKS) {
+      const batch = suspects.slice(start, start + CENSUS_BATCH_BLOCKS);
+      await this.#recheck(batch.map(([hash]) => hash), members);
+      for (const [hash, notice] of batch) {
+        if (this.#suspects.get(hash) === notice) this.#suspects.delete(hash);
+      }
+    }
+  }
+
+  /** Updates the blocks' entries in `lost`. They move to its end, so that all take turns. */
+  async #recheck(hashes: readonly string[], members: readonly MemberKey[]): Promise<void> {
+    if (hashes.length === 0) return;
+    const lost = await this.#findLost([...await this.#options.references.find(hashes)], members);
+    for (const hash of hashes) this.#lost.delete(hash);
+    for (const hash of lost) {
+      if (this.#lost.size < CENSUS_LOST_MAX) this.#lost.add(hash);
+      else this.#isTruncated = true;
+    }
+  }
+
+  async #countAll(members: readonly MemberKey[]): Promise<void> {
+    const { references, signal } = this.#options;
+    const lost: string[] = [];
+    for (
+      let after: string | undefined = "";
+      after !== undefined && lost.length < CENSUS_LOST_MAX;
+    ) {
+      signal.throwIfAborted();
+      const hashes: string[] = await references.read(after, CENSUS_BATCH_BLOCKS);
+      lost.push(...await this.#findLost(hashes, members));
+      after = hashes[CENSUS_BATCH_BLOCKS - 1];
+    }
+    this.#lost = new Set(lost.slice(0, CENSUS_LOST_MAX));
+    this.#isTruncated = lost.length >= CENSUS_LOST_MAX;
+  }
+
+  /** Asks this node, then one home of each block, and only then all nodes. */
+  async #findLost(hashes: readonly string[], members: readonly MemberKey[]): Promise<string[]> {
+    const { registry, references } = this.#options;
+    const all = [registry.self, ...members];
+    const findHome = (hash: string) =>
+      registry.homes(placeOfBlock(hash)).filter((home) => members.includes(home)).slice(0, 1);
+    let absent = hashes;
+    // All nodes are asked twice, because a block can move between the answers of two nodes.
+    for (const choose of [() => [registry.self], findHome, () => all, () => all]) {
+      absent = await this.#findAbsent(absent, choose);
+    }
+    return absent.length === 0 ? [] : [...await references.find(absent)];
+  }
+
+  /** Returns the blocks that none of their chosen members holds, using one message to each. */
+  async #findAbsent(
+    hashes: readonly string[],
+    choose: (hash: string) => readonly MemberKey[],
+  ): Promise<string[]> {
+    const absent = new Set(hashes);
+    const copies = hashes.flatMap((hash) => choose(hash).map((member) => ({ hash, member })));
+    const groups = Map.groupBy(copies, ({ member }) => member);
+    await Promise.all(Array.from(groups, async ([member, group]) => {
+      const asked = group.map(({ hash }) => hash);
+      const missing = new Set(await this.#options.exchange.missingOn(member, asked, "peek"));
+      for (const hash of asked) if (!missing.has(hash)) absent.delete(hash);
+    }));
+    return [...absent];
+  }
+}
