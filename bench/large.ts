@@ -33,7 +33,7 @@ if (only !== "peers") {
   await run("postgres", postgres.url());
 }
 // deno-lint-ignore no-console -- a benchmark prints its result
-console.table(rows, ["kind", "what", "seconds", "cpuSeconds", "peakMb"]);
+console.table(rows, ["kind", "what", "seconds", "cpuSeconds", "peakMb", "objectReads", "allReads"]);
 
 async function run(kind: string, index: string | undefined): Promise<void> {
   const cluster: LargeCluster = { dir: `${dir}/${kind}`, index };

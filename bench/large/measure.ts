@@ -2,6 +2,7 @@
 
 import type { Status } from "../../src/api/admin/status.ts";
 import { readMetric } from "../../tests/support/metric.ts";
+import { sql } from "../../tests/support/postgres.ts";
 import type { Program } from "../../tests/support/program.ts";
 import { delay } from "../speed/delay.ts";
 import { memoryMb } from "../speed/processes.ts";
@@ -15,6 +16,10 @@ export interface Figure {
   readonly cpuSeconds: number;
   /** The highest resident memory of either node since its start. */
   readonly peakMb: number;
+  /** The rows and buffers that PostgreSQL read from the tables of objects and their indexes. */
+  readonly objectReads?: string;
+  /** The same figures for all tables. */
+  readonly allReads?: string;
 }
 
 export interface MeasureOptions {
@@ -28,6 +33,7 @@ export interface MeasureOptions {
 const GRACE_SECONDS = 4;
 const POLL_MS = 500;
 const WAIT_MS_MAX = 900_000;
+const STATISTICS_LAG_MS = 12_000; // PostgreSQL publishes its counters within ten seconds.
 const CLOCK_TICKS_PER_SECOND = 100;
 
 /**
@@ -68,7 +74,53 @@ export async function* measureCluster(
   await waitFor(() => isWhole(nodes[0]));
   yield await measure("status", nodes, () => isWhole(nodes[0]));
   yield await measure("rest", nodes, () => delay(restSeconds * 1000));
+  yield await measureMonitoring(cluster, nodes, restSeconds);
   await Promise.all(nodes.map((node) => node.stop()));
+}
+
+/** Requests the status, metrics and health of both nodes once per second. */
+async function measureMonitoring(
+  { index }: LargeCluster,
+  nodes: readonly Program[],
+  rounds: number,
+): Promise<Figure> {
+  const urls = nodes.flatMap(({ url }) =>
+    ["status", "metrics", "health"].map((name) => `${url}/_zs3/${name}`)
+  );
+  const before = await countReads(index);
+  const figure = await measure(`${rounds} rounds of monitoring`, nodes, async () => {
+    for (let round = 0; round < rounds; round++) {
+      for (const url of urls) {
+        const response = await fetch(url);
+        const text = await response.text();
+        if (!response.ok) throw new Error(`${url} failed: ${text}`);
+      }
+      await delay(1000);
+    }
+  });
+  if (index === undefined) return figure;
+  const reads = (await countReads(index)).map((value, at) => value - (before[at] ?? 0));
+  const format = (at: number) => `${reads[at]} rows, ${reads[at + 1]} buffers`;
+  return { ...figure, objectReads: format(0), allReads: format(2) };
+}
+
+/** Returns the rows and buffers read so far, first for the tables of objects and then for all. */
+async function countReads(index: string | undefined): Promise<number[]> {
+  if (index === undefined) return [];
+  await delay(STATISTICS_LAG_MS);
+  const [row = {}] = await sql(
+    index,
+    `SELECT sum(tuples) FILTER (WHERE is_large) AS object_rows,
+      sum(buffers) FILTER (WHERE is_large) AS object_buffers,
+      sum(tuples) AS all_rows, sum(buffers) AS all_buffers
+    FROM (
+      SELECT t.relname IN ('objects', 'versions', 'parts', 'refs') AS is_large,
+        seq_tup_read + (SELECT sum(idx_tup_read) FROM pg_stat_user_indexes WHERE relid = t.relid) AS tuples,
+        heap_blks_read + heap_blks_hit + idx_blks_read + idx_blks_hit AS buffers
+      FROM pg_stat_user_tables t JOIN pg_statio_user_tables USING (relid)
+    ) AS tables`,
+  );
+  return Object.values(row).map(Number);
 }
 
 /** Returns whether the status says that no node lacks a copy. */

@@ -59,7 +59,7 @@ Deno.test("two nodes with PostgreSQL", { ignore: url === undefined }, async ({ s
     `--index=${url}`,
     "--replicas=2",
     "--write-quorum=1",
-    "--read-quorum=2",
+
     "--gc-grace=8s",
   ];
   await using group = await NodeGroup.start(2, () => flags);

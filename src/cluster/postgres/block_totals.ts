@@ -23,6 +23,9 @@ export interface BlockTotals {
   readonly referencedBytes: number;
   /** The total size of the referenced blocks after deduplication. */
   readonly distinctBytes: number;
+}
+
+export interface DatedTotals extends BlockTotals {
   /** The time at which the count began. */
   readonly countedMs: number;
 }
@@ -34,7 +37,7 @@ export interface BlockSurveyOptions {
   readonly onFault: (error: unknown) => void;
 }
 
-interface Count extends BlockTotals {
+interface Count extends DatedTotals {
   /** The number of rows and blocks that were read. */
   readonly items: number;
 }
@@ -64,10 +67,10 @@ const SUM_FIRST = statement(
 /** The latest totals. A count is exact only if no references change while it runs. */
 export class BlockSurvey implements AsyncDisposable {
   readonly #database: Database;
-  readonly #file: CheckStateFile<BlockTotals & { readonly format: typeof CHECK_FORMAT }>;
+  readonly #file: CheckStateFile<DatedTotals & { readonly format: typeof CHECK_FORMAT }>;
   readonly #refreshes: StaleWhileRevalidate<void>;
   readonly #onFault: BlockSurveyOptions["onFault"];
-  #totals: BlockTotals | undefined;
+  #totals: DatedTotals | undefined;
   /** The changes that the statistics showed before the last costly count on demand. */
   #countedChanges: unknown;
   #isClosed = false;
@@ -87,7 +90,7 @@ export class BlockSurvey implements AsyncDisposable {
   }
 
   /** Returns the totals, or undefined if they have never been counted. Never rejects. */
-  async latest(): Promise<BlockTotals | undefined> {
+  async latest(): Promise<DatedTotals | undefined> {
     await this.#refreshes.latest();
     return this.#totals;
   }

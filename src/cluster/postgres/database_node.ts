@@ -41,6 +41,7 @@ import { UPLOAD_SWEEP_INTERVAL_MS } from "../../jobs/upload_expiry.ts";
 
 const HEARTBEAT_MS = 5_000;
 const CENSUS_POLL_MS = 2_000;
+const CENSUS_WAIT_MS = 500;
 const REPLACED_AFTER_MS = 1.5 * HEARTBEAT_MS; // the silence after which an empty node takes over
 
 export interface DatabaseNodeOptions extends Omit<NodeOptions, "md5Thread"> {
@@ -331,7 +332,7 @@ export class DatabaseNode implements AsyncDisposable {
   async #reportMissing(): Promise<JsonObject> {
     const isUpdated = await this.#core.updateMissing(async () => {
       await this.registry.refresh();
-      if (this.#census.isPending) this.#wakeCensus();
+      await this.#awaitCensus();
       // The other nodes may already have answered without the scan that this node requests.
       if (!this.#notices.isPending) return true;
       await this.#notices.round();
@@ -347,6 +348,16 @@ export class DatabaseNode implements AsyncDisposable {
       damaged: this.#options.listDamaged?.() ?? [],
       outage,
     };
+  }
+
+  /** Starts a pending census, and waits long enough for a small one. */
+  async #awaitCensus(): Promise<void> {
+    const { timers } = this.#options;
+    const endMs = timers.elapsed() + CENSUS_WAIT_MS;
+    if (this.#census.isPending) this.#wakeCensus();
+    while (this.#census.isPending && timers.elapsed() < endMs) {
+      await sleep(timers, CENSUS_WAIT_MS / 50);
+    }
   }
 
   readonly #ownHandlers: Handlers = {
