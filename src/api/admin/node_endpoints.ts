@@ -26,8 +26,15 @@ export interface ClusterView {
   providers(hash: string): Promise<readonly Pick<Peer, "id" | "address">[]>;
   /** Removes the node with this address or id. A live node needs `isForced`. */
   remove(name: string, isForced: boolean): Promise<Removal>;
-  /** Returns the reasons not to stop the node with this address or id. */
-  findStopObstacles(name: string): Promise<readonly string[]>;
+  /** Checks whether the node with this address or id may be stopped. */
+  checkStop(name: string): Promise<StopVerdict>;
+}
+
+interface StopVerdict {
+  /** The reasons not to stop the node. */
+  readonly obstacles: readonly string[];
+  /** The checks that have passed or had to be skipped. */
+  readonly checked: readonly string[];
 }
 
 interface Removal {
@@ -63,8 +70,10 @@ export function listPeers(view: ClusterView, { services }: AdminRequest): object
 
 export async function checkStop(view: ClusterView, { raw }: AdminRequest): Promise<object> {
   view.requireReady();
-  const obstacles = await view.findStopObstacles(new URL(raw.url).searchParams.get("node") ?? "");
-  return { isSafe: obstacles.length === 0, obstacles };
+  const { obstacles, checked } = await view.checkStop(
+    new URL(raw.url).searchParams.get("node") ?? "",
+  );
+  return { isSafe: obstacles.length === 0, obstacles, checked };
 }
 
 export function remove(view: ClusterView, { raw }: AdminRequest): Promise<Removal> {

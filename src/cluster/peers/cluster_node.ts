@@ -1,5 +1,6 @@
 /** One node of a cluster of peers, as the server and the other nodes use it. */
 
+import type { StopVerdict } from "../blocks/node/stop_check.ts";
 import type { JsonObject } from "../../base/json.ts";
 import type { JobStatus } from "../../jobs/scheduler.ts";
 import type { Store } from "../../store/store.ts";
@@ -24,7 +25,7 @@ import {
 import type { PeersIndex } from "./index/peers_index.ts";
 import type { MemberInfo } from "./membership_view.ts";
 import { assembleNode, type ClusterNodeOptions, type NodeParts } from "./node_parts.ts";
-import { findStopObstacles, removeMember } from "./node_removal.ts";
+import { checkStop, removeMember } from "./node_removal.ts";
 import {
   fetchReports,
   findJoinObstacle,
@@ -164,9 +165,9 @@ export class ClusterNode implements AsyncDisposable {
     return removeMember(this.#parts, name, isForced);
   }
 
-  /** Returns the reasons not to stop the member. */
-  findStopObstacles(stopping: MemberKey): Promise<string[]> {
-    return findStopObstacles(this.#parts, stopping);
+  /** Checks whether the member may be stopped. */
+  checkStop(stopping: MemberKey): Promise<StopVerdict> {
+    return checkStop(this.#parts, stopping);
   }
 
   get exchange(): NodeCore["exchange"] {

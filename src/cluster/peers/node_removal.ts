@@ -1,5 +1,6 @@
 /** The operator's commands that take a peer out of service. */
 
+import type { StopVerdict } from "../blocks/node/stop_check.ts";
 import { S3Error } from "../../base/errors.ts";
 import { type MemberKey, nodeOf } from "../members/member.ts";
 import { requireNamed, stillReachable } from "../members/named_node.ts";
@@ -43,11 +44,11 @@ export async function removeMember(
   return id;
 }
 
-/** Returns the reasons not to stop the member. */
-export function findStopObstacles(parts: NodeParts, stopping: MemberKey): Promise<string[]> {
+/** Checks whether the member may be stopped. */
+export function checkStop(parts: NodeParts, stopping: MemberKey): Promise<StopVerdict> {
   const { options, membership, placement, core } = parts;
   const { records } = options.content;
-  return core.findStopObstacles({
+  return core.checkStop({
     stopping,
     others: membership.list().filter(({ member, stage }) =>
       member !== stopping && isStaying(stage)

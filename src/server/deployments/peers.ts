@@ -158,14 +158,14 @@ async function open(config: Config, log: Log): Promise<Deployment> {
         ...await node.findProviders(hash),
       ],
       remove: async (name, isForced) => ({ removed: await node.remove(name, isForced) }),
-      findStopObstacles(name) {
+      checkStop(name) {
         const members = node.members().filter(({ stage }) => isStaying(stage)).map((info) => ({
           member: info.member,
           id: nodeOf(info.member),
           address: nodeOf(info.member) === id ? port.address : info.address,
           isSilent: false,
         }));
-        return node.findStopObstacles(requireNamed(members, name).member);
+        return node.checkStop(requireNamed(members, name).member);
       },
     },
     async start(portNumber) {

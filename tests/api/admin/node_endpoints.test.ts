@@ -49,8 +49,11 @@ class FakeView implements ClusterView {
     return this.findProviders();
   }
 
-  findStopObstacles(name: string): Promise<string[]> {
-    return Promise.resolve(name === OTHER.address ? [] : ["a reason"]);
+  checkStop(name: string) {
+    return Promise.resolve({
+      obstacles: name === OTHER.address ? [] : ["a reason"],
+      checked: ["a check"],
+    });
   }
 
   remove(name: string) {
@@ -209,9 +212,13 @@ Deno.test("safe-to-stop answers an administrator, once the node has joined", asy
   const { view, send } = await openNode("203.0.113.1");
   const ask = (node, who) => send("GET", `/_zs3/nodes/safe-to-stop?node=${node}`, who);
   assertEquals((await ask("a", "writer")).status, 403);
-  assertEquals(await (await ask("a", "admin")).json(), { isSafe: false, obstacles: ["a reason"] });
+  assertEquals(await (await ask("a", "admin")).json(), {
+    isSafe: false,
+    obstacles: ["a reason"],
+    checked: ["a check"],
+  });
   const safe = await ask(encodeURIComponent(OTHER.address), "admin");
-  assertEquals(await safe.json(), { isSafe: true, obstacles: [] });
+  assertEquals(await safe.json(), { isSafe: true, obstacles: [], checked: ["a check"] });
   view.hasJoined = false;
   assertEquals((await ask("a", "admin")).status, 503);
 });

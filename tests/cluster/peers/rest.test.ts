@@ -133,7 +133,9 @@ Deno.test("safe-to-stop: names a missing copy, an unreachable node and a lost qu
   await using bench = await openWith(3, 2);
   const obstacles = (port) => {
     const { member } = bench.node(0).members().find(({ address }) => address.endsWith(port));
-    return bench.drive(bench.node(0).findStopObstacles(member)).then((all) => all.join("; "));
+    return bench.drive(bench.node(0).checkStop(member)).then(({ obstacles }) =>
+      obstacles.join("; ")
+    );
   };
   assertEquals([await obstacles("9000"), await obstacles("9001")], ["", ""]);
   // No node is notified of this removal.
@@ -152,7 +154,7 @@ Deno.test("safe-to-stop: names a missing copy, an unreachable node and a lost qu
 
   await using pair = await openWith(2, 0);
   const [{ member }] = pair.node(0).members();
-  assertEquals(await pair.drive(pair.node(0).findStopObstacles(member)), [
+  assertEquals((await pair.drive(pair.node(0).checkStop(member))).obstacles, [
     "1 node would remain, but requests need 2",
   ]);
 });

@@ -24,7 +24,7 @@ import { Leases } from "../ledger/leases.ts";
 import { Ledger, openMemoryLedger } from "../ledger/ledger.ts";
 import { REPAIR_DELAY_MS } from "../upkeep/repair_queue.ts";
 import { withRoomGate } from "../exchange/room_gate.ts";
-import { findStopObstacles, type StopQuestion } from "./stop_check.ts";
+import { checkStop, type StopQuestion, type StopVerdict } from "./stop_check.ts";
 import { Upkeep, type UpkeepOptions } from "../upkeep/upkeep.ts";
 import { RECORD_INLINE_BYTES_MAX } from "../block.ts";
 
@@ -125,10 +125,10 @@ export class NodeCore {
     };
   }
 
-  /** Returns the reasons not to stop a member. */
-  findStopObstacles(question: StopQuestion): Promise<string[]> {
-    const { exchange, background: { signal } } = this;
-    return findStopObstacles({ ...this.#options, exchange, signal }, question);
+  /** Checks whether a member may be stopped. */
+  checkStop(question: StopQuestion): Promise<StopVerdict> {
+    const { exchange, peers, background: { signal } } = this;
+    return checkStop({ ...this.#options, exchange, peers, signal }, question);
   }
 
   /** Starts the upkeep, and returns a function that triggers its next round immediately. */
