@@ -94,6 +94,7 @@ const SOAK = [
   "faults/kill.test.ts",
   "faults/replication.test.ts",
   "faults/replication_restore.test.ts",
+  "faults/shared_folder.test.ts",
   "sim/cluster_sim.test.ts",
   "sim/failing_disks.test.ts",
   "sim/failover.test.ts",
