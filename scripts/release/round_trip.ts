@@ -1,6 +1,6 @@
 /** Takes an installed zs3 through uploads, its console, a crash, and the loss of all its data. */
 
-import { assert, assertEquals, assertMatch } from "@std/assert";
+import { assertEquals, assertMatch } from "@std/assert";
 import { AwsClient } from "aws4fetch";
 import { hash, randomBytes } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -94,7 +94,7 @@ async function checkObjects(administrator: Credentials, url: string, objects: Ob
 async function checkConsole(url: string): Promise<void> {
   const page = await fetch(url);
   const [, source] = /<script[^>]* src="([^"]+)"/.exec(await page.text()) ?? [];
-  assert(source !== undefined, `the console at ${url} has no script`);
+  if (source === undefined) throw new Error(`the console at ${url} has no script`);
   const script = await fetch(new URL(source, page.url));
   assertEquals([script.status, await script.text() !== ""], [200, true], script.url);
   assertMatch(script.headers.get("content-type") ?? "", /javascript/);
