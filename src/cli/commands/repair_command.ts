@@ -3,19 +3,14 @@
 import { oneLine } from "../../base/one_line.ts";
 import type { Loaded } from "../../server/config/load.ts";
 import { UsageError } from "../../server/config/usage_error.ts";
-import { isKey, isOperatorBucketName } from "../../store/names.ts";
+import { parseObjectName } from "../../server/config/arguments.ts";
 import { callAdminEndpoint } from "./admin_client.ts";
 
 const REPAIR_TIMEOUT_MS = 6 * 3_600_000; // The server may have to download a very large object.
 
 /** Returns the server's message. Throws StartError if the server refuses the repair. */
 export async function repairObject({ config, settings }: Loaded): Promise<string> {
-  const [operand = ""] = config.operands;
-  const [bucket = "", ...parts] = operand.replace(/^s3:\/\//, "").split("/");
-  const key = parts.join("/");
-  if (!isOperatorBucketName(bucket) || !isKey(key)) {
-    throw new UsageError(`${JSON.stringify(operand)} must name an object as BUCKET/KEY`);
-  }
+  const { bucket, key } = parseObjectName(config.operands[0] ?? "");
   const keep = settings.value("keep");
   if (keep === undefined) throw new UsageError("repair needs --keep=file or --keep=copy");
   const path = `/_zs3/repair?bucket=${bucket}&key=${encodeURIComponent(key)}&keep=${keep}`;

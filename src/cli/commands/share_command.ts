@@ -5,7 +5,7 @@ import type { PublicAddress } from "../../api/admin/public_address.ts";
 import { StartError } from "../../base/start_error.ts";
 import { type Config, DEFAULT_REGION } from "../../server/config/config.ts";
 import { UsageError } from "../../server/config/usage_error.ts";
-import { isKey, isOperatorBucketName } from "../../store/names.ts";
+import { parseObjectName } from "../../server/config/arguments.ts";
 import { callAdminEndpoint, sendToServer } from "./admin_client.ts";
 
 /** The shortest lifetime of the probe, which must not expire on its way to the server. */
@@ -51,10 +51,8 @@ export async function share(
 
 /** Converts `BUCKET/KEY` or `s3://BUCKET/KEY` to the path of a URL. */
 function pathOf(operand: string): string {
-  const [bucket = "", ...parts] = operand.replace(/^s3:\/\//, "").split("/");
-  if (!isOperatorBucketName(bucket) || !isKey(parts.join("/"))) {
-    throw new UsageError(`${JSON.stringify(operand)} must name an object as BUCKET/KEY`);
-  }
+  const { bucket, key } = parseObjectName(operand);
+  const parts = key.split("/");
   if (parts.includes(".")) {
     throw new UsageError('a key with the path component "." has no link that a browser can open');
   }

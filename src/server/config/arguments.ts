@@ -3,6 +3,8 @@
  */
 
 import { parseArgs } from "@std/cli/parse-args";
+import { isKey, isOperatorBucketName } from "../../store/names.ts";
+import type { Target } from "../../store/object_store.ts";
 import { type Action, COMMAND_TABLE, flagsOf } from "./commands.ts";
 import {
   FLAG_NAMES,
@@ -64,6 +66,14 @@ export function parseArguments(given: readonly string[], environment: Environmen
   if (word !== "server") return selectAction(parseCommand(word ?? "serve"), operands, flags);
   const translated = translateMinioCommand(operands, flags, minioFlags, environment);
   return { ...selectAction("serve", [], translated.flags), ...translated };
+}
+
+/** Parses the operand `BUCKET/KEY`, which may start with `s3://`. Throws UsageError. */
+export function parseObjectName(operand: string): Target {
+  const [bucket = "", ...parts] = operand.replace(/^s3:\/\//, "").split("/");
+  const key = parts.join("/");
+  if (isOperatorBucketName(bucket) && isKey(key)) return { bucket, key };
+  throw new UsageError(`${JSON.stringify(operand)} must name an object as BUCKET/KEY`);
 }
 
 function splitWords(
