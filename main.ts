@@ -12,9 +12,10 @@ import { openVolume, withVolumeFolder } from "./src/cli/open_volume.ts";
 import { printLine, printOut } from "./src/cli/print.ts";
 import { runCommand } from "./src/cli/run_command.ts";
 import { checkRuntime } from "./src/cli/runtime.ts";
+import { loadWithService } from "./src/cli/service_settings.ts";
 import { openStopSignal } from "./src/cli/stop_signal.ts";
 import type { Config } from "./src/server/config/config.ts";
-import { loadConfig, type Loaded, readEnvironment } from "./src/server/config/load.ts";
+import { type Loaded, readEnvironment } from "./src/server/config/load.ts";
 import { UsageError } from "./src/server/config/usage_error.ts";
 import { checkDataDir } from "./src/server/deployments/required_data_dir.ts";
 import { limitMemory } from "./src/server/memory/limit_memory.ts";
@@ -28,7 +29,7 @@ import { catchStrayErrors } from "./src/server/log/stray_errors.ts";
 async function main(args: readonly string[]): Promise<number> {
   try {
     checkRuntime();
-    const load = () => loadConfig(args, readEnvironment());
+    const load = () => loadWithService(args, readEnvironment());
     const given = await load();
     // This precedes --run-as and the takeover of a MinIO volume, which both create directories.
     const isNew = mayCreateDataDir(given.config) && await checkDataDir(given.config);

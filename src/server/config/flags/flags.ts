@@ -206,7 +206,7 @@ export const FLAGS = {
   "run-as": {
     group: "Server",
     help:
-      "User to switch to if zs3 starts as root. The server first gives that user the entries of the data directory that belong to root. With owner, the user is the directory's owner, or 65532 if that is root.",
+      "User to switch to if zs3 starts as root. The server first gives that user the entries of the data directory that belong to root. With owner, the user is the directory's owner, or 65532 if that is root. The supplementary groups of root remain, unless zs3 is started with setpriv --clear-groups.",
     placeholder: "UID:GID",
     parse: parseRunAs,
   },
