@@ -5,6 +5,8 @@ import { FLAG_NAMES, type FlagName, flagOf } from "./flags/flags.ts";
 import { isLiteralTilde } from "./paths.ts";
 import type { Settings } from "./settings.ts";
 import type { Environment } from "./flags/flag.ts";
+import { type BucketSpec, OPTION_IN_PATH } from "./flags/bucket_specs.ts";
+import { isDirectory } from "../../store/rules/replication_targets.ts";
 
 /** These characters can belong to a secret, so they are reported instead of removed. */
 const ODDITIES: readonly (readonly [pattern: RegExp, problem: string])[] = [
@@ -21,6 +23,8 @@ export function findWarnings(settings: Settings, environment: Environment): read
         .map(([, problem]) => `${subject} ${problem}`)
     ),
     ...FLAG_NAMES.flatMap((name) => tildeWarning(settings, name)),
+    ...bucketWarnings(settings),
+    ...mirrorWarnings(settings),
     ...credentialsWarning(settings, environment),
     ...providerWarning(settings),
     ...serverUrlWarning(settings),
@@ -56,6 +60,48 @@ function tildeWarning(settings: Settings, name: FlagName): readonly string[] {
     `${given.origin} refers to ${resolve(given.text)}, because that exists. To use the home ` +
     "directory instead, stop the server and move it there",
   ];
+}
+
+/** Finds the options that follow a comma. They are valid bucket names, so they cannot be refused. */
+function bucketWarnings(settings: Settings): readonly string[] {
+  const buckets = settings.value("buckets") ?? [];
+  return buckets.flatMap((bucket, index) => {
+    const owner = buckets.slice(0, index).findLast((other) => findOption(other) === undefined);
+    const option = findOption(bucket);
+    const effect = owner && option && describeWithout(owner, option);
+    if (!owner || !effect) return [];
+    return `${settings.findOrigin("buckets")} creates a bucket named "${bucket.name}", and ` +
+      `${owner.name} ${effect}. Write :${option} instead of ,${bucket.name}. If you want that bucket, list it first`;
+  });
+}
+
+function findOption({ name, folder }: BucketSpec): string | undefined {
+  if (folder !== undefined) return undefined;
+  return /^(ro|read-?only)$/.test(name) ? "readonly" : /^(public|evict)$/.exec(name)?.[0];
+}
+
+/** Says what the bucket does without the option, unless the option is unlikely to be meant for it. */
+function describeWithout(
+  { folder, quota, isPublic }: BucketSpec,
+  option: string,
+): string | undefined {
+  if (option === "readonly" && folder?.isReadOnly === false) {
+    return `is NOT READ-ONLY: clients can overwrite and delete the files in ${folder.path}`;
+  }
+  if (option === "evict" && quota?.whenFull === "refuse") return "refuses uploads when it is full";
+  return option === "public" && !isPublic && (folder ?? quota) ? "is not public" : undefined;
+}
+
+/** Omits the path, because it may have swallowed the next entry with its secret key. */
+function mirrorWarnings(settings: Settings): readonly string[] {
+  return (settings.valueIfValid("replicate") ?? []).filter(isDirectory).flatMap(({ bucket, url }) =>
+    url.search(OPTION_IN_PATH) === -1 && !/["']$|\$\{?[A-Z_]{2,}|\s[#]|\s\S+=/.test(url)
+      ? []
+      : `the mirror of ${bucket} in ${
+        settings.findOrigin("replicate")
+      } has an option, a quote, a comment ` +
+        "or a variable in its path, where it has no effect. Options follow a semicolon, and entries a comma"
+  );
 }
 
 function providerWarning(settings: Settings): readonly string[] {

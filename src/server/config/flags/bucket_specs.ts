@@ -4,8 +4,10 @@ import type { ServedFolder } from "../../../standalone/files/bucket_places.ts";
 import { isOperatorBucketName } from "../../../store/names.ts";
 import type { Quota } from "../../../store/quota.ts";
 import type { AnonymousAccess } from "../../../store/rules/public_policy.ts";
-import { ValueError } from "../usage_error.ts";
+import { UsageError, ValueError } from "../usage_error.ts";
+import type { Environment } from "./flag.ts";
 import { list, parseBytes, parseDurationMs, splitList } from "./values.ts";
+import { isNewPathWith, resolvePath } from "../paths.ts";
 
 /** A bucket to create at startup. */
 export interface BucketSpec {
@@ -28,6 +30,10 @@ const UNUSED_ERROR = "must have durations from 1s to 3650d, such as unused=14d";
 /** Matches the colons between options. The colon of a Windows drive belongs to its path. */
 const SEPARATOR = /(?<!dir=[A-Za-z]):|:(?![\\/])/;
 
+/** Matches an option that became part of a path, because it follows the wrong separator. */
+export const OPTION_IN_PATH =
+  /[\s;:|&?(]-*(?:(?:read[-_]?only|deletions)\)?$|(?:readonly|size|dir|prefix|exclude|include|bandwidth)=)/gi;
+
 export const parseBuckets = list((text): readonly BucketSpec[] => {
   const buckets = splitList(text).map(parseBucket);
   if (new Set(buckets.map(({ name }) => name)).size === buckets.length) return buckets;
@@ -43,7 +49,8 @@ function parseBucket(entry: string): BucketSpec {
   const isKnown = words.every((word, at) => known.includes(word) && words.indexOf(word) === at);
   if (!isOperatorBucketName(name) || !isKnown) {
     throw new ValueError(
-      `must be a list of ${BUCKET_SYNTAX}, with names of up to 63 lowercase letters, digits, dots and hyphens`,
+      `must be a list of ${BUCKET_SYNTAX}, with names of up to 63 lowercase letters, digits, dots and hyphens` +
+        explain(name, words),
     );
   }
   const whenFull = words.includes("evict") ? "evict" : "refuse";
@@ -55,12 +62,44 @@ function parseBucket(entry: string): BucketSpec {
     ...(unused && { unusedMs: parseOption(unused, parseDurationMs, UNUSED_ERROR) }),
   } as const;
   const path = dir?.slice("dir=".length).replace(/%(2C|3A|20|25)/gi, decodeURIComponent);
+  if (path !== undefined && isNewPathWith(OPTION_IN_PATH, path)) {
+    throw new ValueError("must have a colon before each option and a comma between buckets");
+  }
   return {
     name,
     isPublic: words.includes("public"),
     ...(quota && { quota }),
     ...(path && { folder: { path, isReadOnly } }),
   };
+}
+
+/** Returns a hint in parentheses for a common mistake, or "". */
+function explain(name: string, words: readonly string[]): string {
+  if (/^(dir|size|unused)=/.test(name)) return " (options follow the name after a colon)";
+  if (words.some((word) => word !== "readonly" && /^(ro$|read[-_ ]?only)/i.test(word))) {
+    return " (write :readonly)";
+  }
+  const isPath = (word: string): boolean => !word.startsWith("dir=") && /[/\\]/.test(word);
+  return [name, ...words].some(isPath) ? " (write a folder as NAME:dir=PATH)" : "";
+}
+
+/** Treats the folders' paths like those of other settings. Throws UsageError. */
+export function resolveBucketPaths(
+  buckets: readonly BucketSpec[],
+  environment: Environment,
+): readonly BucketSpec[] {
+  return buckets.map((bucket) => {
+    const { name, folder } = bucket;
+    if (folder === undefined) return bucket;
+    try {
+      return { ...bucket, folder: { ...folder, path: resolvePath(folder.path, environment) } };
+    } catch (error) {
+      if (!(error instanceof ValueError)) throw error;
+      throw new UsageError(
+        `the dir of the bucket ${name} ${error.message}, not ${JSON.stringify(folder.path)}`,
+      );
+    }
+  });
 }
 
 /** Parses `NAME=VALUE`. The parser's own error message would appear to describe the whole list. */
