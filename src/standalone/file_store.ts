@@ -150,6 +150,7 @@ async function openContext(
     }
     const faults = new WriteFaults(tree, outages);
     const versions = new VersionFiles(tree, files, isStrict);
+    if (snapshot === undefined) versions.protect();
     const writer = new TreeWriter(tree, files);
     const { temps } = tree;
     const parts = { catalog, tree, temps, writer, files, versions, faults };

@@ -100,7 +100,7 @@ Deno.test({
     // The kernel answers these from memory. They show that the disk is there, and its free space.
     const isPresenceCheck = (call: string) =>
       /^(statx|statfs|access)\(/.test(call) &&
-      /\/(disk(\/%~tmp(\/bucket-photos)?)?|mirror\/(\.index\/mirror\.json|\.zs3|photos|other))"/
+      /\/(disk(\/%~tmp(\/bucket-photos)?)?|mirror(\/(\.index(\/mirror\.json)?|\.zs3|photos|other))?)"/
         .test(
           call,
         );

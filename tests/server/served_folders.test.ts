@@ -35,5 +35,6 @@ Deno.test(
     const known = { photos: { path: `${root}/bare`, isReadOnly: false } };
     Deno.writeTextFileSync(`${root}/data/.index/folders.json`, JSON.stringify(known));
     assertEquals(resolve("bare"), 1);
+    assertThrows(() => resolve("mistyped"), StartError, "is not a directory");
   },
 );

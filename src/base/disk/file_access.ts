@@ -50,6 +50,16 @@ export function applyAccess(files: Files, path: string, wanted: FileAccess | und
   return true;
 }
 
+/**
+ * Closes a directory to other users. Returns false if it stays open, because it belongs to one of
+ * them or its file system has no permissions.
+ */
+export function makePrivate(files: Files, path: string): boolean {
+  const isOpen = (): boolean => ((files.findAccess(path)?.mode ?? 0) & 0o077) !== 0;
+  if (files.stat(path)?.kind !== "directory" || !isOpen()) return true;
+  return succeeds(() => files.setMode(path, PRIVATE_FOLDER)) && !isOpen();
+}
+
 /** Runs a change that needs privileges, or a file system that supports it. */
 function succeeds(change: () => void): boolean {
   try {

@@ -221,7 +221,7 @@ export const diskFiles: Files = {
     ifPresent(() =>
       Array.from(Deno.readDirSync(path), (entry) => ({ name: entry.name, kind: kindOf(entry) }))
     ) ?? [],
-  copy: (from, to) => guardAsync(Deno.copyFile(from, to)),
+  copy: (from, to) => guardAsync(copyFile(from, to)),
   copySync: (from, to) =>
     guard(() => {
       Deno.copyFileSync(from, to);
@@ -264,6 +264,31 @@ export const diskFiles: Files = {
  */
 export function identityOf(stat: FileStat | undefined): string | undefined {
   return stat?.ino && Number.isSafeInteger(stat.ino) ? `${stat.dev}:${stat.ino}` : undefined;
+}
+
+/**
+ * Sets a time or a mode, and returns false if only the owner may do that. On FAT, exFAT and NTFS,
+ * even a new file belongs to the user for whom the disk is mounted.
+ */
+export function ifOwner(change: () => void): boolean {
+  try {
+    change();
+    return true;
+  } catch (error) {
+    if (error instanceof Deno.errors.PermissionDenied) return false;
+    throw error;
+  }
+}
+
+async function copyFile(from: string, to: string): Promise<void> {
+  try {
+    await Deno.copyFile(from, to);
+  } catch (error) {
+    // Deno also copies the mode, which only the owner of the copy may set.
+    if (errorCodeOf(error) !== "EPERM") throw error;
+    using source = await Deno.open(from);
+    await Deno.writeFile(to, source.readable, { create: false });
+  }
 }
 
 /** The fields of statfs(2) that describe capacity. */

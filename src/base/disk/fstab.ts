@@ -1,17 +1,45 @@
 /** Finds the disks that the system expects, but that are not mounted. */
 
-import { dirname } from "node:path";
+import { basename, dirname } from "node:path";
 import { findDevice } from "./disk_usage.ts";
+import { diskFiles, isUnreadable } from "./files.ts";
 import { isWithin } from "./paths.ts";
+import { resolveAbsolute } from "./system_paths.ts";
 
 export const FSTAB_PATH = "/etc/fstab";
 
-/** Returns a mount point in fstab that is or contains the real path `path`, and is not mounted. */
-export function findUnmounted(path: string, fstabPath: string): string | undefined {
-  return listMountPoints(fstabPath).find((mountPoint) => {
-    const device = isWithin(mountPoint, path) ? findDevice(mountPoint) : undefined;
-    return device !== undefined && device === findDevice(dirname(mountPoint));
-  });
+/**
+ * Returns why zs3 must not start to use a directory: it is missing or empty, and mounting its disk
+ * would hide what zs3 writes. Every new directory must pass this check. The names that begin with
+ * `%~` are zs3's own, and do not count as contents.
+ */
+export function findUnmountedReason(path: string, fstabPath = FSTAB_PATH): string | undefined {
+  try {
+    const real = resolveLinks(resolveAbsolute(path));
+    const mountPoint = listMountPoints(fstabPath).find((at) =>
+      isWithin(at, real) && !isMounted(at)
+    );
+    if (mountPoint === undefined) return undefined;
+    if (diskFiles.readDirectorySync(real).some(({ name }) => !name.startsWith("%~"))) {
+      return undefined;
+    }
+    return `the disk of ${path} is not mounted: mount ${mountPoint}, or remove it from ${fstabPath}`;
+  } catch (error) {
+    if (!isUnreadable(error) && !(error instanceof Deno.errors.NotCapable)) throw error;
+    return undefined; // The first use of the directory reports that error.
+  }
+}
+
+/** Resolves the symbolic links in the part of an absolute path that exists. */
+export function resolveLinks(path: string): string {
+  const parent = dirname(path);
+  return diskFiles.realPath(path) ??
+    (parent === path ? path : resolveAbsolute(resolveLinks(parent), basename(path)));
+}
+
+function isMounted(mountPoint: string): boolean {
+  const device = findDevice(mountPoint);
+  return device !== undefined && device !== findDevice(dirname(mountPoint));
 }
 
 /** Omits the root directory and bind mounts, which can have the device number of their parent. */

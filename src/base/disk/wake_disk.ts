@@ -6,7 +6,9 @@
  */
 export async function wakeDisk(directory: string): Promise<void> {
   try {
-    await Deno.utime(directory, new Date(), new Date());
+    await Deno.utime(directory, new Date(), new Date())
+      // Only the owner may set times.
+      .catch(async () => Deno.remove(await Deno.makeTempFile({ dir: directory })));
     using opened = await Deno.open(directory);
     await opened.sync();
   } catch {

@@ -11,6 +11,7 @@ import { realPath, resolveAbsolute } from "../../base/disk/system_paths.ts";
 import { exists, refuseOverlap } from "../../server/deployments/data_dir.ts";
 import { StartError, systemReason } from "../../base/start_error.ts";
 import { BucketPlaces } from "../../standalone/files/bucket_places.ts";
+import { findUnmountedReason } from "../../base/disk/fstab.ts";
 
 /**
  * The marker file of a backup. It records the source, and the size and mtime of the database, which
@@ -44,6 +45,8 @@ export class BackupDirectory {
    * holds anything but an unused backup.
    */
   static async open(to: string, dataDir: string): Promise<BackupDirectory> {
+    const unmounted = findUnmountedReason(to);
+    if (unmounted !== undefined) throw new StartError(unmounted);
     const path = await absolute(to);
     refuseOverlap(path, dataDir);
     for (const folder of new BucketPlaces(diskFiles, dataDir).folders.values()) {
@@ -53,7 +56,8 @@ export class BackupDirectory {
     const hasPrevious = await findReplaceable(path);
     const folder = new BackupDirectory(path, hasPrevious);
     await removeUnfinished(folder.partial);
-    await Deno.mkdir(folder.partial, { recursive: true });
+    // The backup does not have the permissions of the source's folders.
+    await Deno.mkdir(folder.partial, { recursive: true, mode: PRIVATE_FOLDER });
     await Deno.writeTextFile(`${folder.partial}/${UNFINISHED}`, "");
     for (const name of [".index", ".tmp"]) {
       await Deno.mkdir(`${folder.partial}/${name}`, { mode: PRIVATE_FOLDER });

@@ -3,11 +3,13 @@
 import { systemReason } from "../../base/start_error.ts";
 import {
   type Files,
+  ifOwner,
   isUnreadable,
   type OpenFile,
   WRITE_BUFFER_BYTES,
 } from "../../base/disk/files.ts";
 import type { DiskTotals } from "./check.ts";
+import { applyAccess } from "../../base/disk/file_access.ts";
 
 export const BACKUP_CONCURRENCY = 8;
 
@@ -97,9 +99,15 @@ export class BackupFiles {
       this.#files.remove(to);
       return false;
     }
+    const access = readSource(() => this.#files.findAccess(from));
     using source = readSource(() => this.#files.open(from));
     if (source === undefined || !isExpected()) return false;
     await this.#copy(source, to, mtimeMs);
+    try {
+      applyAccess(this.#files, to, access);
+    } catch {
+      // The target's file system has no permissions.
+    }
     this.copied++;
     return true;
   }
@@ -118,7 +126,7 @@ export class BackupFiles {
   async write(bytes: Uint8Array, to: string, mtimeMs: number): Promise<void> {
     using target = this.#files.create(to);
     await target.write(bytes);
-    target.setMtime(mtimeMs);
+    ifOwner(() => target.setMtime(mtimeMs));
     await target.sync();
     this.copied++;
   }
@@ -137,7 +145,7 @@ export class BackupFiles {
         await target.write(buffer.subarray(0, count));
         await this.#watch.pace(count);
       }
-      target.setMtime(mtimeMs);
+      ifOwner(() => target.setMtime(mtimeMs));
       await target.sync();
     } catch (error) {
       this.#files.remove(to);

@@ -10,6 +10,10 @@ import { isMemoryTight } from "../../base/memory.ts";
 import { openFileStore } from "../../standalone/file_store.ts";
 import { isDirectory } from "../../store/rules/replication_targets.ts";
 import type { Config } from "../config/config.ts";
+import { makePrivate, PRIVATE_FOLDER } from "../../base/disk/file_access.ts";
+import type { Files } from "../../base/disk/files.ts";
+import { parentOf } from "../../base/disk/paths.ts";
+import { SYSTEM_FOLDERS } from "../../base/disk/disk_names.ts";
 
 /** Throws StartError if a configured directory cannot be a mirror of this server. */
 export function mirrorSettings(
@@ -34,6 +38,15 @@ export function mirrorSettings(
     log.notice(`this server runs on its former mirror ${url}: set a new one in --replicate`);
     return false;
   });
+  const exposed = new Set<string>();
+  const warnOnce = (path: string): void => {
+    if (exposed.has(path)) return;
+    exposed.add(path);
+    log.notice(
+      `other users can read the mirror ${path}, because zs3 cannot change its permissions: ` +
+        "mount its disk for the server's user with umask=077",
+    );
+  };
   return {
     declared,
     mirroring: {
@@ -43,12 +56,28 @@ export function mirrorSettings(
       openStore: (path, files) =>
         openFileStore({
           dataDir: path,
-          files,
+          files: protectMirror(path, files, warnOnce),
           durability: "strict",
           encryptionKeys,
           // No client waits for a mirror, so it hashes inline if memory is tight.
           usesMd5Thread: !isMemoryTight(),
         }),
     },
+  };
+}
+
+/**
+ * Closes a mirror to other users, because its files lack the permissions of their sources. The
+ * directory itself may belong to another user, so each bucket in it is closed too. Returns the file
+ * operations that create new buckets in that way.
+ */
+function protectMirror(path: string, files: Files, onExposed: (path: string) => void): Files {
+  const open = files.readDirectorySync(path)
+    .filter(({ name }) => !SYSTEM_FOLDERS.has(name) && !makePrivate(files, `${path}/${name}`));
+  if (!makePrivate(files, files.realPath(path) ?? path) && open.length > 0) onExposed(path);
+  return {
+    ...files,
+    makeDirectory: (at, mode) =>
+      files.makeDirectory(at, parentOf(at) === path ? PRIVATE_FOLDER : mode),
   };
 }

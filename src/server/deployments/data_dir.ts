@@ -5,6 +5,7 @@ import { isMissing } from "../../base/disk/files.ts";
 import { isWithin } from "../../base/disk/paths.ts";
 import { realPath } from "../../base/disk/system_paths.ts";
 import { StartError, systemReason } from "../../base/start_error.ts";
+import { findUnmountedReason } from "../../base/disk/fstab.ts";
 
 /**
  * Creates the directory if it is missing, and returns its absolute path. Throws StartError if it
@@ -17,6 +18,8 @@ export async function prepareDataDir(dataDir: string): Promise<string> {
         `--from=${dataDir} --data-dir=NEW (MinIO does not need to run)`,
     );
   }
+  const unmounted = findUnmountedReason(dataDir);
+  if (unmounted !== undefined) throw new StartError(unmounted);
   try {
     await Deno.mkdir(dataDir, { recursive: true });
     await Deno.remove(await Deno.makeTempFile({ dir: dataDir, prefix: ".zs3-probe-" }));

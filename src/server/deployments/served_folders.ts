@@ -2,7 +2,7 @@
 
 import { dirname } from "node:path";
 import { diskFiles, identityOf, isUnreadable } from "../../base/disk/files.ts";
-import { findUnmounted, FSTAB_PATH } from "../../base/disk/fstab.ts";
+import { findUnmountedReason, FSTAB_PATH } from "../../base/disk/fstab.ts";
 import { resolveAbsolute } from "../../base/disk/system_paths.ts";
 import { StartError } from "../../base/start_error.ts";
 import {
@@ -27,15 +27,19 @@ export function resolveFolders(
   for (const { name, folder } of buckets) {
     if (folder === undefined) continue;
     // The disk of a known folder may be unplugged, which must not keep the other buckets down.
+    // If that folder is present, the new path is a mistake instead.
+    const knownPath = known.get(name)?.path;
+    const isUnplugged = knownPath !== undefined && findDirectory(knownPath) === undefined;
     const path = findDirectory(folder.path) ??
-      (known.has(name) ? resolveAbsolute(folder.path) : undefined);
+      (isUnplugged ? resolveAbsolute(folder.path) : undefined);
     if (path === undefined) {
       throw new StartError(
         `${folder.path}, the dir of the bucket ${name}, is not a directory that can be read: ` +
           "mount its disk, or create it",
       );
     }
-    if (known.get(name)?.path !== path) refuseUnmounted(name, path, fstabPath);
+    const unmounted = knownPath === path ? undefined : findUnmountedReason(path, fstabPath);
+    if (unmounted !== undefined) throw new StartError(`the bucket ${name}: ${unmounted}`);
     for (const other of [{ path: dataDir }, ...folders.values()]) {
       refuseOverlap(other.path, path);
       if (isMountedWithin(other.path, path) || isMountedWithin(path, other.path)) {
@@ -54,16 +58,6 @@ export function resolveFolders(
     folders.set(name, { ...folder, path });
   }
   return folders;
-}
-
-/** Throws StartError for an empty folder whose uploads would be hidden when its disk is mounted. */
-function refuseUnmounted(bucket: string, path: string, fstabPath: string): void {
-  const mountPoint = findUnmounted(path, fstabPath);
-  if (mountPoint === undefined || diskFiles.readDirectorySync(path).length > 0) return;
-  throw new StartError(
-    `${path}, the dir of the bucket ${bucket}, is empty, and its disk is not mounted: ` +
-      `mount ${mountPoint}, or remove it from ${fstabPath}`,
-  );
 }
 
 /** Returns whether `path` or one of its parents is the directory `folder`, as by a bind mount. */

@@ -35,6 +35,7 @@ import { INCOMPLETE, listIncomplete } from "../../jobs/replication/mirror/incomp
 import { endMirror } from "../../jobs/replication/mirror/mirror_identity.ts";
 import { UPLOAD_SWEEP_INTERVAL_MS } from "../../jobs/upload_expiry.ts";
 import { resolveFolders } from "./served_folders.ts";
+import { isDirectory, targetsOf } from "../../store/rules/replication_targets.ts";
 
 export const STANDALONE: DeploymentKind = {
   isOfflineLocal: true,
@@ -124,6 +125,9 @@ async function readStatus(
       mounts,
       ([name, own]) => findSpaceProblem(describeMount(name), own, diskAlertPercent),
     ),
+    ...(await listMirrors(store)).map((path) =>
+      findSpaceProblem(`the disk of the mirror ${path}`, findSpace(path), diskAlertPercent)
+    ),
   ];
   const { progress: indexing } = index.indexer;
   const bucketDisks = toBucketDisks(mounts);
@@ -147,6 +151,14 @@ async function measureDisks(
     if (isWritten) disks.set(bucket, findSpace(path));
   }
   return disks;
+}
+
+/** Lists the mirrors that are present. Replication reports the others. */
+async function listMirrors(store: FileStore): Promise<string[]> {
+  const buckets = await store.listBuckets().catch(() => []); // The status names that outage.
+  const targets = buckets.flatMap(({ settings }) => targetsOf(settings).filter(isDirectory));
+  return [...new Set(targets.map(({ url }) => url))]
+    .filter((path) => diskFiles.stat(`${path}/.index`) !== undefined);
 }
 
 function describeMount(name: string): string {

@@ -98,6 +98,6 @@ function openTree(
 /** Copies the generated master key, without which the backup could not be decrypted. */
 async function copyKeys(from: string, to: string): Promise<void> {
   if (diskFiles.stat(keyFilePath(from)) === undefined) return;
-  await Deno.copyFile(keyFilePath(from), keyFilePath(to)); // This preserves the file's mode.
+  await diskFiles.copy(keyFilePath(from), keyFilePath(to)); // This preserves the file's mode.
   await diskFiles.sync(keyFilePath(to));
 }

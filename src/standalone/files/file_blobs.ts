@@ -15,7 +15,7 @@ import type { HotObject } from "../catalog/hot_objects.ts";
 import type { FileBuckets } from "../catalog/file_buckets.ts";
 import { openBytes, openFileObject, readWhole } from "./file_object.ts";
 import type { FileStoreContext } from "./file_store_context.ts";
-import { type OpenFile, WRITE_BUFFER_BYTES } from "../../base/disk/files.ts";
+import { ifOwner, type OpenFile, WRITE_BUFFER_BYTES } from "../../base/disk/files.ts";
 import type {
   Body,
   BodyDigest,
@@ -314,7 +314,7 @@ export class FileBlobs implements Blobs<FileBlob> {
         inheritAccess(tree, files, to, temp);
         await fill(path);
       }
-      files.setMtime(path, mtime);
+      ifOwner(() => files.setMtime(path, mtime));
       if (isStrict) await allSettled([files.sync(path), temps.syncFolder(temp)]);
       return { kind: "temp", temp, mtime };
     } catch (error) {

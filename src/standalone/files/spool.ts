@@ -2,7 +2,7 @@
 
 import { S3Error } from "../../base/errors.ts";
 import { KiB, MiB } from "../../base/limits.ts";
-import type { Files, OpenFile } from "../../base/disk/files.ts";
+import { type Files, ifOwner, type OpenFile } from "../../base/disk/files.ts";
 import type { BodyMd5 } from "../../base/hashes/body_md5.ts";
 import { type PartPlace, WHOLE_FILE } from "./part_places.ts";
 import type { DiskReserve } from "../../base/disk/disk_reserve.ts";
@@ -88,7 +88,7 @@ export class Spool {
     await this.#write();
     await this.#writing;
     await this.#syncing;
-    file.setMtime(mtime);
+    ifOwner(() => file.setMtime(mtime));
     if (isSynced) await Promise.all([file.sync(), temps.syncFolder(this.#place.temp)]);
     const md5 = await this.#md5.digest();
     file.close();

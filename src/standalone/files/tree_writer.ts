@@ -4,25 +4,27 @@
  */
 
 import { applyAccess, findWithheld } from "../../base/disk/file_access.ts";
-import { type FileAccess, type Files, isOtherFileSystem } from "../../base/disk/files.ts";
+import { type FileAccess, type Files, ifOwner, isOtherFileSystem } from "../../base/disk/files.ts";
 import { join, parentOf, parentsOf } from "../../base/disk/paths.ts";
 import type { FileTree } from "./file_tree.ts";
 import { createNewFile, hasOwnAccess, newFilePath } from "./folder_access.ts";
 import { directoryToPrefix, keyToPath, pathToKey } from "./key_path.ts";
 import { NEW_FILE, RESTORED } from "./temp_files.ts";
 
-/** A new directory, with the mtime that was set on it. */
+/** A new directory, with the mtime that was set on it, if any. */
 export interface MadeDirectory {
   readonly bucket: string;
   readonly prefix: string;
   readonly path: string;
-  readonly mtime: number;
+  readonly mtime: number | null;
 }
 
 /** The effects of one operation on the tree. */
 export interface TreeChange {
   /** The absolute path of the file that was written or moved into place. */
   readonly file?: string;
+  /** Whether that file is known to have the requested mtime. */
+  readonly hasMtime?: boolean;
   /** The absolute paths of the modified directories, which the caller must sync. */
   readonly touched: readonly string[];
   readonly made: readonly MadeDirectory[];
@@ -69,24 +71,26 @@ export class TreeWriter {
     const sibling = `${parentOf(to)}/${NEW_FILE}`;
     const from = found?.plainPath === to ? sibling : newFilePath(this.#tree, files, bucket, path);
     const others = found === undefined ? [] : this.#listOthers(bucket, key, path);
+    let hasMtime = false;
     const create = (): Source => {
       {
         using file = createNewFile(files, from, replaced && replaced.mode & 0o777 | 0o400);
         file.writeSync(body);
-        file.setMtime(mtime);
+        hasMtime = ifOwner(() => file.setMtime(mtime));
       }
       return { from, isAtomic: applyAccess(files, from, replaced) || findWithheld(replaced) !== 0 };
     };
     try {
       const isBucketThere = found !== undefined || this.#tree.findFolder(bucket, "") !== undefined;
       if (from !== sibling || others.length > 0 || !isBucketThere) {
-        return this.#place(bucket, path, names.preservingMtime(from, create), others);
+        const source = names.preservingMtime(from, create);
+        return { ...this.#place(bucket, path, source, others), hasMtime };
       }
       // The usual write changes only one folder, whose path has just been verified.
       const change = this.#change((change) => {
         names.preservingMtime(to, () => this.#replace(bucket, create(), to, change));
       });
-      return { ...change, file: to };
+      return { ...change, file: to, hasMtime };
     } catch (error) {
       try {
         names.preservingMtime(from, () => files.remove(from));
@@ -254,7 +258,8 @@ export class TreeWriter {
   }
 
   #markNew(bucket: string, path: string): MadeDirectory {
-    const mtime = this.#tree.names.mark(this.#absolute(bucket, path));
+    let mtime: number | null = null;
+    ifOwner(() => mtime = this.#tree.names.mark(this.#absolute(bucket, path)));
     const prefix = directoryToPrefix(path);
     if (prefix === undefined) throw new Error(`no object key maps to the directory ${path}`);
     return { bucket, prefix, path, mtime };
@@ -319,7 +324,7 @@ export class TreeWriter {
       const withheld = findWithheld(files.findAccess(from));
       const wanted = access ?? (inherited && { ...inherited, mode: inherited.mode & ~withheld });
       files.copySync(from, beside); // This also copies the mode.
-      files.setMtime(beside, files.stat(from)?.mtimeMs ?? 0);
+      ifOwner(() => files.setMtime(beside, files.stat(from)?.mtimeMs ?? 0));
       applyAccess(files, beside, wanted);
       files.rename(beside, to);
     } catch (error) {

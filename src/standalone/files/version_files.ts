@@ -8,8 +8,8 @@
  * at a path that is about to be overwritten.
  */
 
-import { applyAccess, PRIVATE_FOLDER } from "../../base/disk/file_access.ts";
-import { type Files, type FileStat, isUnreadable } from "../../base/disk/files.ts";
+import { applyAccess, makePrivate, PRIVATE_FOLDER } from "../../base/disk/file_access.ts";
+import { type Files, type FileStat, ifOwner, isUnreadable } from "../../base/disk/files.ts";
 import { join, parentsOf } from "../../base/disk/paths.ts";
 import type { FileTree } from "./file_tree.ts";
 import { keyToAliasPath, keyToPortablePath, pathToKey } from "./key_path.ts";
@@ -107,7 +107,7 @@ export class VersionFiles {
     try {
       await this.#files.copy(path, copy);
       if (!isStill()) return false;
-      this.#files.setMtime(copy, mtimeMs);
+      ifOwner(() => this.#files.setMtime(copy, mtimeMs));
       applyAccess(this.#files, copy, this.#files.findAccess(path));
       this.#files.rename(copy, name);
       return true;
@@ -138,6 +138,12 @@ export class VersionFiles {
       this.#files.statExpected(`${root}/${this.#tree.fallbackPath(bucket, key)}/${id}`);
     }
     return undefined;
+  }
+
+  /** Closes the versions directories that an earlier release or a copy has left open to others. */
+  protect(): void {
+    const own = [...this.#tree.temps.mounts].map((bucket) => this.#roots(bucket)[0]);
+    for (const path of [`${this.#tree.dataDir}/.versions`, ...own]) makePrivate(this.#files, path);
   }
 
   /** Returns whether the bucket has a versions directory. */
@@ -180,7 +186,7 @@ export class VersionFiles {
     try {
       if (!this.#files.link(found.path, path)) {
         await this.#files.copy(found.path, path);
-        this.#files.setMtime(path, found.stat.mtimeMs);
+        ifOwner(() => this.#files.setMtime(path, found.stat.mtimeMs));
         applyAccess(this.#files, path, this.#files.findAccess(found.path));
         if (this.#isStrict) await this.#files.sync(path);
       }

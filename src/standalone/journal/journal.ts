@@ -32,6 +32,7 @@ import {
 import { JOURNAL, MATERIALIZE_SLICE_MS, Materializer } from "./materializer.ts";
 import { NewDirectories } from "./new_directories.ts";
 import { SETTLE_INTERVAL_MS, Settler } from "./settler.ts";
+import { RESTORED } from "../files/temp_files.ts";
 
 export interface JournalOptions extends JournaledFiles {
   /** Notifies workers which keys have files that lag behind the catalog. */
@@ -242,11 +243,31 @@ export class Journal {
 
   #noteAttempt(entry: JournalEntry, change: TreeChange | undefined): void {
     if (change !== undefined) {
+      if (change.file !== undefined && !change.hasMtime) {
+        this.#recordMtime(entry, change.file).catch((error) =>
+          this.#options.onFault("recording the time of a file", error)
+        );
+      }
       this.#newDirectories.add(change.made);
       this.#settler.add(entry, change.touched);
       this.#options.tree.temps.discardInBackground(change.trash);
     }
     this.#settleSoon();
+  }
+
+  /** Records the mtime of a new file, if the file system has refused or rounded the planned one. */
+  async #recordMtime(entry: JournalEntry, path: string): Promise<void> {
+    const { catalog, files } = this.#options;
+    const { bucket, key } = entry;
+    // A restored version may have been edited through a hard link, which only a hash can tell.
+    const stat = entry.temp?.endsWith(RESTORED) ? undefined : files.statExpected(path);
+    if (stat === undefined || stat.mtimeMs === entry.mtime) return;
+    await catalog.transact((change) => {
+      const row = change.findObject(bucket, key);
+      if (row?.mtime !== entry.mtime || change.findJournal(bucket, key)?.seq !== entry.seq) return;
+      const parts = change.findObjectParts(bucket, key) ?? null;
+      change.putObject({ ...row, mtime: stat.mtimeMs }, parts);
+    });
   }
 
   #settleSoon(): void {

@@ -5,6 +5,7 @@ import { type Files, identityOf, isUnreadable } from "../../../base/disk/files.t
 import { resolveAbsolute } from "../../../base/disk/system_paths.ts";
 import { StartError } from "../../../base/start_error.ts";
 import { DATA_DIR_ID, type DiskEntry, findMismatch, MARKER, readMarker } from "./disk_list.ts";
+import { findUnmountedReason } from "../../../base/disk/fstab.ts";
 
 export interface PlanOptions {
   readonly dataDir: string;
@@ -106,6 +107,8 @@ function requireUnused(path: string, files: Files): void {
   if (files.stat(files.realPath(path) ?? path)?.kind !== "directory") {
     refuse(`${path} is not a directory: mount the disk, and create the directory on it`);
   }
+  const unmounted = findUnmountedReason(path);
+  if (unmounted !== undefined) refuse(unmounted);
   const taken = marker.kind === "empty" ? [".index"] : [".index", ".cas", ".tmp"];
   const found = taken.find((name) => files.stat(`${path}/${name}`) !== undefined);
   if (found !== undefined) refuse(`${path} already contains ${found}: use an empty directory`);

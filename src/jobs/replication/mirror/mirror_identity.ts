@@ -5,7 +5,7 @@
  */
 
 import { hash } from "node:crypto";
-import { basename, dirname } from "node:path";
+import { dirname } from "node:path";
 import { catalogPath } from "../../../base/disk/data_dir.ts";
 import { SYSTEM_FOLDERS } from "../../../base/disk/disk_names.ts";
 import { PRIVATE_FOLDER } from "../../../base/disk/file_access.ts";
@@ -14,6 +14,7 @@ import { isWithin } from "../../../base/disk/paths.ts";
 import { readSmallFile, replaceSmallFile } from "../../../base/disk/small_files.ts";
 import { resolveAbsolute } from "../../../base/disk/system_paths.ts";
 import { RemoteError } from "../../remote/remote_error.ts";
+import { findUnmountedReason, resolveLinks } from "../../../base/disk/fstab.ts";
 
 /**
  * The file that `zs3 replication add` creates in the directory, to prove access to the machine. No
@@ -91,6 +92,8 @@ export async function requireOwnMirror(source: SourcePaths, path: string): Promi
 /** Creates a mirror in an empty or missing directory. Throws RemoteError if it has contents. */
 export async function createMirror(source: SourcePaths, path: string): Promise<void> {
   refuseNesting(source, path);
+  const unmounted = findUnmountedReason(path);
+  if (unmounted !== undefined) throw refusal(unmounted);
   const isEmpty = diskFiles.readDirectorySync(path).every(({ name }) => IGNORED.includes(name)) &&
     diskFiles.readDirectorySync(`${path}/.index`).every(({ name }) => name.startsWith("mirror."));
   if (!isEmpty) {
@@ -133,13 +136,6 @@ function refuseNesting({ dataDir, folders }: SourcePaths, path: string): void {
     if (diskFiles.stat(catalogPath(dirname(at))) === undefined) continue;
     throw refusal(`${path} is inside the data directory ${dirname(at)}: choose a separate one`);
   }
-}
-
-/** Resolves the part of the path that exists. */
-function resolveLinks(path: string): string {
-  const parent = dirname(path);
-  return diskFiles.realPath(path) ??
-    (parent === path ? path : resolveAbsolute(resolveLinks(parent), basename(path)));
 }
 
 function refusal(message: string): RemoteError {
