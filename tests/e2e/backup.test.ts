@@ -5,6 +5,7 @@
 
 import { GetObjectCommand, PutObjectCommand } from "@aws-sdk/client-s3";
 import { assertEquals, assertMatch } from "@std/assert";
+import { readdirSync } from "node:fs";
 import { AwsClient } from "../support/aws_client.ts";
 import { patternBytes } from "../support/bytes.ts";
 import { POSIX_ONLY } from "../support/platform.ts";
@@ -201,6 +202,37 @@ Deno.test("a backup of a running node is a valid node data directory", async () 
   assertMatch(index, /^stuff\/n\/0 → /m);
   await put(client, "new", "after");
   assertEquals(await get(client, "new"), ["after", "new"]);
+});
+
+Deno.test("a node's backup keeps the blocks that the node has lost", async () => {
+  await using temp = await TempDir.make();
+  const [dataDir, to, a, b] = ["data", "copy", "a", "b"].map((name) => `${temp.path}/${name}`);
+  const flags = ["--distributed", "--discovery=off", "--replicas=1"];
+  const keys = Array.from({ length: 30 }, (_, n) => `${n}`);
+  const bodyOf = (key: string) => `${key} `.repeat(50_000);
+  for (const disk of [a, b]) await Deno.mkdir(disk);
+  {
+    const [program, client] = await start(dataDir, ...flags, `--block-dirs=${a},${b}`);
+    await using _program = program;
+    using _client = client;
+    for (const key of keys) await put(client, key, bodyOf(key));
+    await program.stop();
+  }
+  assertMatch((await backUp(dataDir, to)).stdout, /has 30 blocks/);
+  await Deno.remove(b, { recursive: true });
+  const block = readdirSync(a, { recursive: true }).find((name) => name.endsWith(".blob"));
+  await Deno.remove(`${a}/${block}`); // The backup has a hard link to it.
+  await Deno.writeTextFile(`${a}/${block}`, "truncated");
+  const { code, stdout } = await backUp(dataDir, to);
+  assertEquals(code, 1);
+  assertMatch(stdout, /disk .*b: not copied.*has 30 blocks/s);
+  await Deno.writeTextFile(`${dataDir}/.node_id`, "0".repeat(40));
+  assertMatch((await backUp(dataDir, to)).stderr, /is not a backup of this node/);
+
+  const [program, client] = await start(to, ...flags);
+  await using _program = program;
+  using _client = client;
+  for (const key of keys) assertEquals(await get(client, key), [bodyOf(key), key]);
 });
 
 function namesIn(path: string): string[] {

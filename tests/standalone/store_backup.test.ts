@@ -22,6 +22,7 @@ import {
   listNames,
   md5Of,
   pattern,
+  PLAIN_META,
   put,
   putPart,
   readBytes,
@@ -297,4 +298,50 @@ test("a backup keeps its earlier copy of a file that cannot be looked up", async
   };
   await backUp(dataDir, `${to}2`, { previous: to, faults });
   assertBytes(Deno.readFileSync(`${to}2/${BUCKET}/a`), pattern(LARGE));
+});
+
+test("a backup keeps its earlier copies of unreadable files that have no row", async ({ dataDir, to }) => {
+  const root = `${dataDir}/${BUCKET}`;
+  Deno.mkdirSync(`${root}/dir`);
+  for (const key of ["a", "dir/b"]) Deno.writeTextFileSync(`${root}/${key}`, key);
+  await backUp(dataDir, to, { isElsewhere: true });
+  const fail = () => {
+    throw Object.assign(new Error("Input/output error"), { code: "EIO" });
+  };
+  const faults: Partial<Files> = {
+    open: (path) => path === `${root}/a` ? fail() : diskFiles.open(path),
+    readDirectory: (path) => path === `${root}/dir` ? fail() : diskFiles.readDirectory(path),
+  };
+  const { problems } = await backUp(dataDir, `${to}2`, { isElsewhere: true, previous: to, faults });
+  assertEquals(problems.sort(), [`${BUCKET}/a`, `${BUCKET}/dir`]);
+  for (const key of ["a", "dir/b"]) {
+    assertEquals(Deno.readTextFileSync(`${to}2/${BUCKET}/${key}`), key);
+  }
+  Deno.removeSync(root, { recursive: true });
+  await settled(dataDir);
+  await assertRejects(() => backUp(dataDir, `${to}3`, { previous: to }), Error, "the only copy");
+});
+
+test("a new data directory does not replace the backup of a lost one", async ({ store, dataDir, to }) => {
+  await put(store, "a", "text");
+  await backUp(dataDir, to);
+  Deno.mkdirSync(`${dataDir}2`);
+  await using fresh = await open(`${dataDir}2`);
+  await createBucket(fresh, BUCKET);
+  await assertRejects(
+    () => backUp(`${dataDir}2`, `${to}2`, { previous: to }),
+    Error,
+    "the only copy",
+  );
+});
+
+test("a touched file keeps its record and its mode", async ({ store, dataDir, to }) => {
+  await put(store, "a", "text", { meta: { ...PLAIN_META, tags: { kept: "yes" } } });
+  await settled(dataDir);
+  Deno.utimeSync(`${dataDir}/${BUCKET}/a`, 1e9, 1e9);
+  Deno.chmodSync(`${dataDir}/${BUCKET}/a`, 0o600);
+  await backUp(dataDir, to, { isElsewhere: true });
+  assertEquals(Deno.statSync(`${to}/${BUCKET}/a`).mode & 0o777, 0o600);
+  await using copy = await open(to);
+  assertEquals((await copy.index.find(at("a"))).info.meta.tags, { kept: "yes" });
 });

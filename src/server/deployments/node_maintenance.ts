@@ -11,6 +11,7 @@ import type { BackupJob, BackupSummary } from "../../jobs/maintenance/backup.ts"
 import type { Checkable } from "../../jobs/maintenance/check.ts";
 import type { Config } from "../config/config.ts";
 import { hasOnlyBlocks } from "./data_dir.ts";
+import { StartError } from "../../base/start_error.ts";
 
 export async function openCheck(config: Config): Promise<Checkable & AsyncDisposable> {
   const { dataDir, check: { isRepair } } = config;
@@ -29,7 +30,14 @@ export async function openCheck(config: Config): Promise<Checkable & AsyncDispos
 }
 
 export async function backup(job: BackupJob): Promise<BackupSummary> {
-  const { source, target } = job;
+  const { source, target, previous } = job;
+  const readId = (path: string) => Deno.readTextFile(`${path}/.node_id`).catch(() => undefined);
+  if (previous !== undefined && await readId(previous) !== await readId(source)) {
+    throw new StartError(
+      `${previous} is not a backup of this node, and may hold the only copy of its objects: ` +
+        "restore it, delete it, or set --to to another directory",
+    );
+  }
   using view = ContentView.open(source, diskFiles);
   diskFiles.makeDirectory(`${target}/.cas`);
   const path = clusterPath(target);
@@ -41,7 +49,7 @@ export async function backup(job: BackupJob): Promise<BackupSummary> {
   } finally {
     database.close();
   }
-  await Deno.copyFile(`${source}/.node_id`, `${target}/.node_id`);
+  await diskFiles.copy(`${source}/.node_id`, `${target}/.node_id`);
   for (const file of [path, `${target}/.node_id`]) await diskFiles.sync(file);
   return summary;
 }

@@ -11,13 +11,14 @@
 import { LIMITS } from "../../base/limits.ts";
 import { StartError } from "../../base/start_error.ts";
 import { DamagedObjects } from "../../store/damaged_objects.ts";
-import { hashStateOf, UNPROVEN } from "../../store/etag_hash.ts";
+import { findContentHash, hashStateOf, UNPROVEN } from "../../store/etag_hash.ts";
 import { listUnrecordedVersions } from "./unrecorded_versions.ts";
 import {
   BACKUP_CONCURRENCY,
   type BackupFiles,
   type BackupSummary,
   type BackupWatch,
+  markUnreadable,
   readSource,
   reportUnreadable,
 } from "../../jobs/maintenance/backup.ts";
@@ -39,10 +40,12 @@ import {
 } from "../files/tree_walk.ts";
 import { objectId, SYSTEM_BUCKET } from "../../store/names.ts";
 import { isSameSnapshot, type ObjectSnapshot, takeSnapshot } from "../catalog/object_snapshot.ts";
-import { describesFile, objectInfo } from "../../store/rows/object_row.ts";
+import { describesFile, filePartSizes, objectInfo } from "../../store/rows/object_row.ts";
 import { Statements } from "../../base/disk/statements.ts";
 import { VersionFiles } from "../files/version_files.ts";
 import { eachLimited, nextTurn } from "../../base/async/concurrency.ts";
+import { hasNewCtime, isEdited } from "../catalog/file_evidence.ts";
+import { hashFile } from "../files/file_hash.ts";
 
 const BACKUP_ROUNDS_MAX = 50;
 
@@ -83,6 +86,7 @@ type Outcome = "retry" | "absent" | "gone" | {
 
 const RETRY_DELAY_MS = 20;
 
+const DOUBTFUL = "its file is damaged or edited, so the earlier copy was kept; run zs3 check";
 const FILE_GONE = "not copied, because its file is gone";
 
 export class StoreBackup {
@@ -115,6 +119,7 @@ export class StoreBackup {
 
   async run(): Promise<BackupSummary> {
     const { target: { database }, placing } = this.#options;
+    this.#requireSameStore();
     database.exec("BEGIN");
     database.exec(
       "DELETE FROM journal; DELETE FROM directories; DELETE FROM mounted; DELETE FROM versions; DELETE FROM events",
@@ -143,12 +148,31 @@ export class StoreBackup {
     return { kind: "files", ...counts, linked, copied };
   }
 
+  /** Throws StartError if the source is unrelated to the earlier backup, as after a lost disk. */
+  #requireSameStore(): void {
+    const { source, previous } = this.#options;
+    const buckets = previous?.view.read.listBuckets() ?? [];
+    if (buckets.some(({ name, created }) => this.#write.findBucket(name)?.created === created)) {
+      return;
+    }
+    if (!buckets.some(({ name }) => name !== SYSTEM_BUCKET && this.#hasPreviousFiles(name))) return;
+    throw new StartError(
+      `all buckets of the earlier backup are gone from ${source.tree.dataDir} or were created again, ` +
+        "so it may hold the only copy of their objects: restore it, delete it, or set --to to another directory",
+    );
+  }
+
+  #hasPreviousFiles(bucket: string): boolean {
+    return this.#options.previous?.tree.findAnyFile(bucket) !== undefined ||
+      this.#previousVersions?.exists(bucket) === true;
+  }
+
   /**
    * Creates every bucket that has a row or a directory. A bucket whose directory is missing is
    * reported and omitted. Throws StartError if that would lose the previous backup of its objects.
    */
   async #takeBuckets(): Promise<string[]> {
-    const { source, previous, watch } = this.#options;
+    const { source, watch } = this.#options;
     const folders = await source.tree.listBuckets();
     const buckets: string[] = [];
     const rows = this.#write.listBuckets().map((row) => row.name);
@@ -156,7 +180,7 @@ export class StoreBackup {
       if (source.tree.findBucket(name) || this.#isBeingMade(name)) {
         this.#note(this.#writer.makeBucket(name));
         buckets.push(name);
-      } else if (previous?.view.read.sumObjects(name, "", 1).objects) {
+      } else if (this.#hasPreviousFiles(name)) {
         throw new StartError(
           `the directory of the bucket ${name} is missing, and the earlier backup may hold the only copy of its objects: bring the directory back, delete the bucket, or set --to to another directory`,
         );
@@ -201,6 +225,7 @@ export class StoreBackup {
     for await (const entry of walkBucket(this.#options.source.tree.rootOf(bucket))) {
       if (entry.kind !== "file") this.#reportSkipped(entry);
       else if (!this.#isTaken(bucket, entry.key)) keys.add(entry.key);
+      if (entry.kind === "unreadable") await this.#retainFolder(bucket, entry.path);
       if (keys.size >= RESCAN_BATCH) await takeKeys();
     }
     await takeKeys();
@@ -240,13 +265,53 @@ export class StoreBackup {
       await this.#takeWithRetries(bucket, key);
     } catch (error) {
       reportUnreadable(this.#options.watch, `${bucket}/${key}`, error);
-      this.#write.deleteObject(bucket, key);
-      this.#leftOut.add(objectId(bucket, key));
+      await this.#retain(bucket, key);
     }
   }
 
+  /** Keeps the earlier backup's state of an object that cannot be copied, if it has one. */
+  async #retain(bucket: string, key: string): Promise<void> {
+    const { previous, target: { tree: { temps } }, placing } = this.#options;
+    this.#write.deleteObject(bucket, key);
+    this.#leftOut.add(objectId(bucket, key));
+    if (previous === undefined) return;
+    const snapshot = this.#takeSnapshot(bucket, key);
+    await this.#takeVersions(snapshot);
+    const found = previous.tree.findFile(bucket, key);
+    const { row, parts } = takeSnapshot(previous.view.read, bucket, key);
+    const isNoncurrent = snapshot.versions.some(({ etag, modified }) =>
+      etag === row?.etag && modified === row.modified
+    );
+    if (found === undefined || isNoncurrent) return;
+    const temp = temps.newName();
+    if (!await placing.place(found.path, temps.path(temp), found.stat.mtimeMs, () => true)) return;
+    this.#store(bucket, key, { row, parts, temp, size: found.stat.size });
+  }
+
+  async #retainFolder(bucket: string, path: string): Promise<void> {
+    const { previous } = this.#options;
+    if (previous === undefined) return;
+    for await (const entry of walkBucket(previous.tree.rootOf(bucket), path)) {
+      if (entry.kind === "file" && !this.#isTaken(bucket, entry.key)) {
+        await this.#retain(bucket, entry.key);
+      }
+    }
+  }
+
+  #store(bucket: string, key: string, { row, parts, temp, size }: Exclude<Outcome, string>): void {
+    const { files, target } = this.#options;
+    const path = target.tree.temps.path(temp);
+    const mtime = files.statExpected(path)?.mtimeMs; // The file system may have chosen its own.
+    const change = this.#writer.move(bucket, key, path);
+    this.#note(change);
+    if (row === undefined) this.#leaveUnrecorded(bucket, key, change);
+    else this.#write.putObject({ ...row, mtime: mtime ?? row.mtime }, parts ?? null);
+    this.#bytes += size;
+    if (bucket !== SYSTEM_BUCKET) this.#objects++;
+  }
+
   async #takeWithRetries(bucket: string, key: string): Promise<void> {
-    const { watch, target } = this.#options;
+    const { watch } = this.#options;
     watch.progress(this.#bytes, this.#bytesTotal, `${bucket}/${key}`);
     await watch.pace(0);
     for (let round = 0; round < BACKUP_ROUNDS_MAX; round++) {
@@ -259,17 +324,9 @@ export class StoreBackup {
       ) continue;
       if (outcome === "gone") watch.deleted?.(`${bucket}/${key}`);
       if (outcome === "absent" || outcome === "gone") return this.#write.deleteObject(bucket, key);
-      const { row, parts, temp, size } = outcome;
-      const change = this.#writer.move(bucket, key, target.tree.temps.path(temp));
-      this.#note(change);
-      if (row === undefined) this.#leaveUnrecorded(bucket, key, change);
-      else this.#write.putObject(row, parts ?? null);
-      this.#bytes += size;
-      if (bucket !== SYSTEM_BUCKET) this.#objects++;
-      return;
+      return this.#store(bucket, key, outcome);
     }
-    this.#write.deleteObject(bucket, key);
-    this.#leftOut.add(objectId(bucket, key));
+    await this.#retain(bucket, key);
     watch.problem(`${bucket}/${key}`, "not copied, because it kept changing during the backup");
   }
 
@@ -297,7 +354,8 @@ export class StoreBackup {
           continue;
         }
       }
-      this.#write.putVersion(row, parts);
+      const mtime = this.#targetVersions.find(bucket, key, id)?.stat.mtimeMs ?? row.mtime;
+      this.#write.putVersion({ ...row, mtime }, parts);
     }
     return true;
   }
@@ -345,8 +403,13 @@ export class StoreBackup {
       return row === undefined ? "absent" : "gone";
     }
     const { path, stat } = found;
-    const isRow = row !== undefined && row.etag !== null && describesFile(row, stat);
-    if (isRow && await this.#takePrevious(row, to)) return { row, parts, temp, size: row.size };
+    const match = await this.#compare(snapshot, found);
+    if (match === "doubtful" && !isSame()) return "retry";
+    const isRow = row !== undefined && match !== "different";
+    if (isRow && await this.#takePrevious(row, to)) {
+      if (match === "doubtful") this.#options.watch.problem(`${bucket}/${key}`, DOUBTFUL);
+      return { row, parts, temp, size: row.size };
+    }
     // If the file does not match its row, a journal entry means that the new file has not been
     // materialized yet. Without an entry, the file was modified externally and is copied as it is.
     if (entry !== undefined && !isRow) return "retry";
@@ -365,6 +428,27 @@ export class StoreBackup {
     return "retry";
   }
 
+  /** Compares a file with its row, by its hash if the times leave that open. */
+  async #compare(
+    { row, parts, entry }: Snapshot,
+    { path, stat }: FoundFile,
+  ): Promise<"same" | "different" | "doubtful"> {
+    const { source, files, watch } = this.#options;
+    if (row?.size !== stat.size || row.etag === null) return "different";
+    const isDescribed = describesFile(row, stat);
+    const isSuspect = !isDescribed ||
+      (source.tree.places.folders.has(row.bucket) && hasNewCtime(row, stat));
+    const expected = findContentHash(objectInfo(row, null));
+    if (!isSuspect || entry !== undefined || expected === undefined) {
+      return isDescribed ? "same" : "different";
+    }
+    const partSizes = parts === undefined ? undefined : filePartSizes(parts, row.meta);
+    const hash = await hashFile(files, path, row.size, { partSizes, pace: (n) => watch.pace(n) })
+      .catch((error) => Promise.reject(markUnreadable(error)));
+    if (hash === expected) return "same";
+    return isEdited(row, stat) && !this.#isDoubtful(row) ? "different" : "doubtful";
+  }
+
   #isDoubtful(row: ObjectRow): boolean {
     const info = objectInfo(row, null);
     return this.#damaged.has(info) || hashStateOf(info) === UNPROVEN;
@@ -380,7 +464,8 @@ export class StoreBackup {
     if (previous === undefined || known?.etag !== row.etag) return false;
     if (this.#isWorseInPrevious(objectInfo(row, null))) return false;
     const found = previous.tree.findFile(row.bucket, row.key);
-    if (found === undefined || !describesFile(row, found.stat)) return false;
+    const recorded = known.modified === row.modified ? known : row;
+    if (found === undefined || !describesFile(recorded, found.stat)) return false;
     return await placing.place(found.path, to, row.mtime, () => true);
   }
 
@@ -401,7 +486,7 @@ export class StoreBackup {
     const found = noncurrent === undefined
       ? previous.tree.findFile(bucket, key)
       : this.#previousVersions?.find(bucket, key, id);
-    return found?.stat.size === row.size && found.stat.mtimeMs === row.mtime ? found : undefined;
+    return found?.stat.size === row.size && found.stat.mtimeMs === known.mtime ? found : undefined;
   }
 
   #isWorseInPrevious(info: ObjectInfo): boolean {

@@ -18,6 +18,7 @@ import type { DiskView } from "../../blocks/disks/disk_view.ts";
 import type { ContentView } from "../records/content_view.ts";
 import { type Files, FSYNC_CONCURRENCY } from "../../../base/disk/files.ts";
 import { eachLimited } from "../../../base/async/concurrency.ts";
+import { parentOf } from "../../../base/disk/paths.ts";
 
 export interface ContentBackupOptions {
   readonly view: ContentView;
@@ -38,6 +39,7 @@ interface Source {
 }
 
 const RECHECK_DELAY_MS = 50;
+const REFERENCE_BATCH = 1000;
 
 export class ContentBackup {
   readonly #options: ContentBackupOptions;
@@ -61,6 +63,7 @@ export class ContentBackup {
     await this.#takeBlocks(0);
     await view.copyRecordsTo(recordsPath);
     await this.#takeBlocks(FOLDERS.length);
+    const retained = await this.#retainBlocks();
     const folders = FOLDERS.map((folder) => `${target}/.cas/${folder}`);
     await eachLimited(
       [...folders, `${target}/.cas`],
@@ -70,7 +73,8 @@ export class ContentBackup {
     const { linked, copied } = placing;
     const disks = this.#disks.map(({ disk: { path }, ...totals }) => ({ path, ...totals }))
       .reverse();
-    const sum = (field: "blocks" | "bytes") => disks.reduce((sum, disk) => sum + disk[field], 0);
+    const sum = (field: "blocks" | "bytes") =>
+      disks.reduce((sum, disk) => sum + disk[field], retained[field]);
     const totals = { blocks: sum("blocks"), bytes: sum("bytes"), linked, copied };
     return { kind: "content", ...totals, ...(view.disks.isListed && { disks }) };
   }
@@ -97,6 +101,31 @@ export class ContentBackup {
     }
   }
 
+  /**
+   * Takes the blocks that objects still use and that the node no longer has from the earlier
+   * backup, which may hold their only copies.
+   */
+  async #retainBlocks(): Promise<Pick<Source, "blocks" | "bytes">> {
+    const { view, files, target, previous, placing, watch } = this.#options;
+    const totals = { blocks: 0, bytes: 0 };
+    if (previous === undefined) return totals;
+    for (let after: string | undefined = ""; after !== undefined;) {
+      const page = view.references(after, REFERENCE_BATCH);
+      await eachLimited(page, BACKUP_CONCURRENCY, async ({ hash }) => {
+        const [from, to] = [`${previous}/${pathOf(hash)}`, `${target}/${pathOf(hash)}`];
+        const stat = files.stat(to) === undefined ? files.stat(from) : undefined;
+        if (stat === undefined) return;
+        files.makeDirectory(parentOf(to));
+        if (!await placing.place(from, to, stat.mtimeMs, () => true)) return;
+        totals.blocks++;
+        totals.bytes += stat.size;
+      });
+      await watch.pace(0);
+      after = page.at(-1)?.hash;
+    }
+    return totals;
+  }
+
   async #unlessUnreadable(subject: string, take: () => Promise<void>): Promise<void> {
     if (this.#unreadable.has(subject)) return;
     try {
@@ -117,18 +146,25 @@ export class ContentBackup {
 
   async #takeBlock(source: Source, hash: string, isLastPass: boolean): Promise<void> {
     const { files, target, previous, placing } = this.#options;
-    const path = `.cas/${hash.slice(0, 2)}/${hash}.blob`;
+    const path = pathOf(hash);
     const from = `${source.disk.path}/${path}`;
     const to = `${target}/${path}`;
     const stat = readSource(() => files.statExpected(from));
     if (files.stat(to) !== undefined) return;
     if (stat === undefined) return isLastPass ? await this.#reportMissing(hash) : undefined;
     const old = previous === undefined ? undefined : `${previous}/${path}`;
-    const isOld = old !== undefined && files.stat(old)?.size === stat.size;
+    const oldSize = old === undefined ? undefined : files.stat(old)?.size;
+    // If the sizes differ, one of the two files is damaged.
+    const isOld = old !== undefined && oldSize !== undefined &&
+      (oldSize === stat.size || !(await source.disk.verify(hash).catch(() => undefined))?.isSound);
     const isTaken = isOld && await placing.place(old, to, stat.mtimeMs, () => true) ||
       await placing.place(from, to, stat.mtimeMs, () => true);
     if (!isTaken) return;
     source.blocks++;
-    source.bytes += stat.size;
+    source.bytes += isOld ? oldSize : stat.size;
   }
+}
+
+function pathOf(hash: string): string {
+  return `.cas/${hash.slice(0, 2)}/${hash}.blob`;
 }
