@@ -85,7 +85,7 @@ async function reportLosses(
   for (const { name, isMissing } of buckets) {
     if (incomplete.includes(name)) account.add("leftOut", name, INCOMPLETE);
     if (isMissing) account.add("failed", name, "its directory is missing from the mirror");
-    for (const key of isMissing ? [] : mirror.index.listStaleKeys(name)) {
+    for await (const key of isMissing ? [] : mirror.index.listStaleKeys(name)) {
       account.add("failed", `${name}/${key}`, "its file in the mirror is missing or was modified");
     }
   }
