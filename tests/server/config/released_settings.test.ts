@@ -15,6 +15,8 @@ const OPENID = `--openid-url=${DISCOVERY} --openid-client-id=zs3 --openid-scopes
 const IMPORT = "import --from=https://s3.test";
 const REMOTE = "--remote-access-key=key --remote-secret-key=longsecret";
 const REPLICATE = `replication add photos --to=https://s3.test/copy ${REMOTE}`;
+const ADD_ALL = `replication add --all --to=https://s3.test/copy ${REMOTE}`;
+const RESTORE_ALL = `replication restore --all --from=https://s3.test/copy ${REMOTE}`;
 
 /** A non-default value for each setting, and the other arguments that the setting requires. */
 const SAMPLES: Record<string, readonly [value: string | number | true, context?: string]> = {
@@ -112,6 +114,28 @@ const SAMPLES: Record<string, readonly [value: string | number | true, context?:
   "deletions": [true, REPLICATE],
   "bandwidth": ["1M", REPLICATE],
   "remote-region": ["eu-west-1", REPLICATE],
+  "require-data-dir": [true],
+  "data-dir-marker": ["marker"],
+  "caches": ['{"builds":{"size":"1G"}}'],
+  "drill-interval": ["1d"],
+  "drill-size": ["1G"],
+  "maintenance-window": ["01:00-06:00"],
+  "alert-url": ["https://alerts.test/topic"],
+  "heartbeat-url": ["https://alerts.test/ping"],
+  "disk-alert": [80],
+  "block-dirs": ["/disk1,/disk2", NODE],
+  "all": [true, "replication verify"],
+  "exclude": ["photos", ADD_ALL],
+  "include": ["builds", ADD_ALL],
+  "take-over": [true, ADD_ALL],
+  "detached": [true, RESTORE_ALL],
+  "before": ["2026-05-01T12:00Z", RESTORE_ALL],
+  "read": [true, "replication verify photos"],
+  "remote-session-token": ["token", REPLICATE],
+  "size": ["1G", "cache create builds"],
+  "unused": ["14d", "cache create builds"],
+  "rotate": [true, "cache create builds"],
+  "expires": ["7d", "share photos/a"],
 };
 
 /**
@@ -121,13 +145,33 @@ const SAMPLES: Record<string, readonly [value: string | number | true, context?:
 const WITHDRAWN = ["AWS_REGION", "AWS_DEFAULT_REGION"];
 
 const OPERANDS: Record<string, readonly string[]> = {
+  alert: ["test"],
+  share: ["photos/a"],
+  cache: [
+    "",
+    "list",
+    "stats",
+    "stats ci",
+    "create ci",
+    "clear ci",
+    "remove ci",
+    "remove ci --force",
+  ],
   backup: ["--to=copy"],
   health: ["http://127.0.0.1:9000/_zs3/health"],
   import: ["--from=old"],
-  nodes: ["remove a:1"],
+  nodes: ["remove a:1", "safe-to-stop a:1"],
   server: ["/data"],
   user: ["", "list", "add ann", "remove ann"],
-  key: ["list ann", "add ann", "disable ann K", "enable ann K", "remove ann K"],
+  key: [
+    "list ann",
+    "add ann",
+    "add ann K",
+    "add ann K S",
+    "disable ann K",
+    "enable ann K",
+    "remove ann K",
+  ],
   policy: ["", "list", "show p", "put p p.json", "remove p", "attach p ann", "detach p ann"],
   replication: [
     ...["", "list", "list photos", "status", "status photos", "verify photos", "remove photos"],
