@@ -17,13 +17,11 @@ import {
 
 export const CLUSTER_FLAGS = {
   "distributed": {
-    group: "Cluster",
     help: "Run as a cluster node. A node stores blocks instead of plain files.",
     parse: parseSwitch,
     short: "d",
   },
   "index": {
-    group: "Cluster",
     help:
       "PostgreSQL database for the metadata of all nodes, as postgres://USER:PASSWORD@HOST/DATABASE. Prefer the environment variable.",
     placeholder: "URL",
@@ -31,13 +29,11 @@ export const CLUSTER_FLAGS = {
     isSecret: true,
   },
   "zone": {
-    group: "Cluster",
     help: "Failure domain of this node, such as a rack. Replicas are placed in different zones.",
     placeholder: "NAME",
     parse: parseText,
   },
   "block-dirs": {
-    group: "Cluster",
     help:
       "Directories for this node's blocks, one on each disk. A disk that is removed from the list is drained. By default the node keeps the disks that it has, which is at first only --data-dir.",
     placeholder: "DIR,…",
@@ -45,20 +41,17 @@ export const CLUSTER_FLAGS = {
     path: "list",
   },
   "bootstrap": {
-    group: "Cluster",
     help: "Nodes to join. One reachable node is enough.",
     placeholder: "HOST:PORT,…",
     parse: parsePeers,
   },
   "gossip-interval-ms": {
-    group: "Cluster",
     help: "Milliseconds between gossip rounds, in which nodes compare their state.",
     placeholder: "MS",
     parse: integer(100, 3_600_000),
     fallback: "30000",
   },
   "cluster-secret": {
-    group: "Cluster",
     help:
       "Secret that all nodes share. Prefer the environment variable. By default it is derived from the administrator's credentials.",
     placeholder: "SECRET",
@@ -66,7 +59,6 @@ export const CLUSTER_FLAGS = {
     isSecret: true,
   },
   "tls-ca": {
-    group: "Cluster",
     help:
       "PEM file of the CA that signed the other nodes' certificates. Without it, nodes must be restarted to trust a renewed certificate.",
     placeholder: "FILE",
@@ -74,13 +66,11 @@ export const CLUSTER_FLAGS = {
     path: "one",
   },
   "advertise": {
-    group: "Cluster",
     help: "Address at which other nodes reach this one. By default it is detected.",
     placeholder: "HOST:PORT",
     parse: parsePeer,
   },
   "replicas": {
-    group: "Cluster",
     help:
       "Number of nodes that store each object. This setting and both quorums must be the same on all nodes.",
     placeholder: "NUMBER",
@@ -88,35 +78,30 @@ export const CLUSTER_FLAGS = {
     fallback: "3",
   },
   "write-quorum": {
-    group: "Cluster",
     help:
       "Number of replicas that must store a write before it is acknowledged. The default is a majority of --replicas.",
     placeholder: "NUMBER",
     parse: integer(1, 20),
   },
   "read-quorum": {
-    group: "Cluster",
     help:
       "Number of replicas that must answer a read. The default is the smallest number that overlaps every write quorum.",
     placeholder: "NUMBER",
     parse: integer(1, 20),
   },
   "discovery": {
-    group: "Cluster",
     help: "How to find other nodes: lan searches the local network, and off uses only --bootstrap.",
     placeholder: "MODE",
     parse: oneOf("lan", "off"),
     fallback: "lan",
   },
   "gc-grace": {
-    group: "Cluster",
     help: "Time for which unreferenced blocks are retained before they are deleted.",
     placeholder: "DURATION",
     parse: parseDurationMs,
     fallback: "10m",
   },
   "gone-after": {
-    group: "Cluster",
     help: "Time after which an unreachable node is evicted and its data is replicated elsewhere.",
     placeholder: "DURATION",
     parse: parseDurationMs,

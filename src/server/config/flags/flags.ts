@@ -46,23 +46,20 @@ const WITHOUT_EFFECT = {
   isRemoved: true,
 } as const;
 
-export const FLAGS = {
+const SERVER_FLAGS = {
   "host": {
-    group: "Server",
     help:
       "Address on which the server listens. The default is 0.0.0.0, or 127.0.0.1 with the default credentials.",
     placeholder: "ADDRESS",
     parse: parseHost,
   },
   "port": {
-    group: "Server",
     help: "Port of the S3 API. 0 selects a free port.",
     placeholder: "PORT",
     parse: parsePort,
     fallback: "9000",
   },
   "console-port": {
-    group: "Server",
     help:
       "Port of the web console, or off. The default is 9001 if it is free, and off with --port=0.",
     placeholder: "PORT",
@@ -70,34 +67,29 @@ export const FLAGS = {
     aliases: ["MINIO_CONSOLE_ADDRESS"],
   },
   "console-url": {
-    group: "Server",
     help: "Public URL of the web console, if it is behind a proxy. It may have a path.",
     placeholder: "URL",
     parse: parseConsoleUrl,
     aliases: ["MINIO_BROWSER_REDIRECT_URL"],
   },
   "server-url": {
-    group: "Server",
     help: "Public URL of the S3 API, for the console, shared links and the settings of caches.",
     placeholder: "URL",
     parse: parseOrigin,
     aliases: ["MINIO_SERVER_URL"],
   },
   "domain": {
-    group: "Server",
     help: "Domains for virtual-hosted-style requests, which address a bucket as BUCKET.NAME.",
     placeholder: "NAME,…",
     parse: parseDomains,
     aliases: ["MINIO_DOMAIN"],
   },
   "website-domain": {
-    group: "Server",
     help: "Domains under which the static website of a bucket is served as BUCKET.NAME.",
     placeholder: "NAME,…",
     parse: parseDomains,
   },
   "region": {
-    group: "Server",
     help: "Region that signatures must use. By default every region is accepted.",
     placeholder: "NAME",
     parse: parseRegion,
@@ -105,21 +97,18 @@ export const FLAGS = {
     aliases: ["MINIO_SITE_REGION", "MINIO_REGION", "MINIO_REGION_NAME"],
   },
   "tls-cert": {
-    group: "Server",
     help: "PEM file with the certificate chain. Together with --tls-key it enables HTTPS.",
     placeholder: "FILE",
     parse: parseText,
     path: "one",
   },
   "tls-key": {
-    group: "Server",
     help: "PEM file with the unencrypted private key of --tls-cert.",
     placeholder: "FILE",
     parse: parseText,
     path: "one",
   },
   "threads": {
-    group: "Server",
     help:
       `Number of threads that serve requests, on Linux only. The default is the number of available cores minus one: at least 1, at most ${LIMITS.defaultThreadsMax}, and at most one per ${
         LIMITS.memoryBytesPerThread / 1024 / 1024
@@ -128,14 +117,12 @@ export const FLAGS = {
     parse: parseThreads,
   },
   "http": {
-    group: "Server",
     help:
       "HTTP listener: deno or node. Use node for clients that send Upgrade: h2c. The default is deno, unless the command is minio server, or --testing or one of the next four settings is given.",
     placeholder: "LISTENER",
     parse: oneOf("deno", "node"),
   },
   "max-connections": {
-    group: "Server",
     help:
       "Maximum number of open connections. At the limit, a new connection replaces the one that has been idle longest. Selects --http=node.",
     placeholder: "NUMBER",
@@ -143,7 +130,6 @@ export const FLAGS = {
     fallback: String(LIMITS.connectionsMax),
   },
   "header-timeout": {
-    group: "Server",
     help:
       "Time for a new connection to send the headers of its first request. Selects --http=node.",
     placeholder: "DURATION",
@@ -151,28 +137,24 @@ export const FLAGS = {
     fallback: `${LIMITS.headMsMax / 1000}s`,
   },
   "idle-timeout": {
-    group: "Server",
     help: "Time without a request after which a connection is closed. Selects --http=node.",
     placeholder: "DURATION",
     parse: parseDurationMs,
     fallback: `${LIMITS.idleMsMax / 60_000}m`,
   },
   "reply-timeout": {
-    group: "Server",
     help: "Time for a client to read a response, plus one second per 16 KiB. Selects --http=node.",
     placeholder: "DURATION",
     parse: parseDurationMs,
     fallback: `${LIMITS.replyMsMax / 60_000}m`,
   },
   "max-requests": {
-    group: "Server",
     help: "Maximum number of concurrent requests. Further requests get 503 SlowDown.",
     placeholder: "NUMBER",
     parse: parseCount,
     fallback: String(LIMITS.requestsMax),
   },
   "max-body-memory": {
-    group: "Server",
     help:
       "Memory for request bodies in transit. When it is used up, a request waits up to 5 seconds and then gets 503 SlowDown. The caches grow and shrink with this value.",
     placeholder: "SIZE",
@@ -180,7 +162,6 @@ export const FLAGS = {
     fallback: `${LIMITS.bodyMemoryBytesMax / 1024 / 1024}M`,
   },
   "body-timeout": {
-    group: "Server",
     help: "Time without data after which an upload is aborted. " +
       `A body of up to ${LIMITS.shortBodyBytesMax / 1024} KiB may also be aborted ` +
       "after twice this time in total.",
@@ -189,14 +170,12 @@ export const FLAGS = {
     fallback: `${LIMITS.bodyIdleMsMax / 1000}s`,
   },
   "log": {
-    group: "Server",
     help: "Format of the log on stderr: text, json or off.",
     placeholder: "FORMAT",
     parse: oneOf("text", "json", "off"),
     fallback: "text",
   },
   "log-level": {
-    group: "Server",
     help:
       "What to log: error for failures only, info to add configuration reloads, or access to add every request.",
     placeholder: "LEVEL",
@@ -204,34 +183,32 @@ export const FLAGS = {
     fallback: "access",
   },
   "run-as": {
-    group: "Server",
     help:
       "User to switch to if zs3 starts as root. The server first gives that user the entries of the data directory that belong to root. With owner, the user is the directory's owner, or 65532 if that is root. The supplementary groups of root remain, unless zs3 is started with setpriv --clear-groups.",
     placeholder: "UID:GID",
     parse: parseRunAs,
   },
+} satisfies Record<string, Flag>;
+
+const ACCESS_FLAGS = {
   "metrics": {
-    group: "Access",
     help: "Who may read /_zs3/metrics: private (this machine and administrators) or public.",
     placeholder: "MODE",
     parse: oneOf("private", "public"),
     fallback: "private",
   },
   "metrics-token": {
-    group: "Access",
     help: "Bearer token that also grants access to /_zs3/metrics, for a remote Prometheus.",
     placeholder: "SECRET",
     parse: parseSecretKey,
     isSecret: true,
   },
   "trusted-proxy": {
-    group: "Access",
     help: "IP addresses of reverse proxies that are trusted to report the client's address.",
     placeholder: "ADDRESS,…",
     parse: parseAddresses,
   },
   "cors-origins": {
-    group: "Access",
     help:
       "The only origins whose web pages may send requests, in addition to the console. An origin may contain one asterisk. The CORS rules of a bucket can restrict them further.",
     placeholder: "ORIGIN,…",
@@ -239,7 +216,6 @@ export const FLAGS = {
     aliases: ["MINIO_API_CORS_ALLOW_ORIGIN"],
   },
   "access-key": {
-    group: "Access",
     help:
       "Access key of the administrator. If no credentials are configured, the access key and the secret key are both minioadmin.",
     placeholder: "KEY",
@@ -247,7 +223,6 @@ export const FLAGS = {
     aliases: ["MINIO_ROOT_USER", "MINIO_ACCESS_KEY"],
   },
   "secret-key": {
-    group: "Access",
     help:
       "Secret key of the administrator. Prefer the environment variable, because other users can see a command line.",
     placeholder: "SECRET",
@@ -256,7 +231,6 @@ export const FLAGS = {
     isSecret: true,
   },
   "acl": {
-    group: "Access",
     help:
       "Additional credentials, as a list of ROLE:ACCESS_KEY:SECRET_KEY. The roles are admin, writer, reader and user.",
     placeholder: "LIST",
@@ -264,7 +238,6 @@ export const FLAGS = {
     isSecret: true,
   },
   "users": {
-    group: "Access",
     help:
       "Users to create or update at startup, as a JSON object by name. Each has one of secretKey, secretKeyFile and secretKeyVariable, and optionally accessKey and policies.",
     placeholder: "JSON",
@@ -272,14 +245,15 @@ export const FLAGS = {
     isSecret: true,
   },
   "policies": {
-    group: "Access",
     help: "Policies to create or update at startup, as a JSON object of policy documents by name.",
     placeholder: "JSON",
     parse: parseObject,
   },
   ...OPENID_FLAGS,
+} satisfies Record<string, Flag>;
+
+const STORAGE_FLAGS = {
   "data-dir": {
-    group: "Storage",
     help: "Directory that holds all objects and metadata.",
     placeholder: "DIR",
     parse: parseDirectory,
@@ -288,13 +262,11 @@ export const FLAGS = {
     aliases: ["MINIO_VOLUMES"],
   },
   "require-data-dir": {
-    group: "Storage",
     help:
       "Refuse to create a new data directory, so that zs3 does not start empty while its disk is not mounted.",
     parse: parseSwitch,
   },
   "data-dir-marker": {
-    group: "Storage",
     help:
       "File on another disk that the server creates at its first start. While the file exists, --require-data-dir applies.",
     placeholder: "FILE",
@@ -302,14 +274,12 @@ export const FLAGS = {
     path: "one",
   },
   "buckets": {
-    group: "Storage",
     help:
       `Buckets to create at startup, as a list of ${BUCKET_SYNTAX}. Anonymous clients can read a public bucket. A full bucket refuses writes, or with evict deletes its least recently used objects, and with unused also those that were not used for that long. With dir, a single server serves an existing folder, which it never changes with readonly.`,
     placeholder: "LIST",
     parse: parseBuckets,
   },
   "caches": {
-    group: "Storage",
     help:
       "Build caches to create or update at startup, as a JSON object by name. Each has a size, and optionally unused, write and read. The last two choose a secret key as in users.",
     placeholder: "JSON",
@@ -317,7 +287,6 @@ export const FLAGS = {
     isSecret: true,
   },
   "replicate": {
-    group: "Storage",
     help:
       "Buckets to copy continuously to other S3 servers or to a second disk, as a list of BUCKET=https://ACCESS_KEY:SECRET_KEY@HOST/BUCKET or BUCKET=/DIRECTORY. Each entry may end with ;prefix=PREFIX, ;deletions, ;bandwidth=10M, ;region=NAME and ;token=SESSION_TOKEN. The bucket * stands for the whole server, and takes ;exclude=BUCKET and ;include=BUCKET instead of a prefix.",
     placeholder: "LIST",
@@ -325,7 +294,6 @@ export const FLAGS = {
     isSecret: true,
   },
   "drill-interval": {
-    group: "Storage",
     help:
       "Time between two restore drills, which read a random sample back from a replication target, or off.",
     placeholder: "DURATION",
@@ -333,14 +301,12 @@ export const FLAGS = {
     fallback: "7d",
   },
   "drill-size": {
-    group: "Storage",
     help: "Maximum number of bytes that one restore drill downloads from a replication target.",
     placeholder: "SIZE",
     parse: parseBytes,
     fallback: "256M",
   },
   "webhooks": {
-    group: "Storage",
     help:
       "Endpoints for event notifications. A bucket refers to one as arn:minio:sqs::NAME:webhook.",
     placeholder: "NAME=URL,…",
@@ -348,14 +314,12 @@ export const FLAGS = {
     isSecret: true, // The URLs may contain passwords.
   },
   "webhook-tokens": {
-    group: "Storage",
     help: "Tokens to send to webhooks in the Authorization header, as a list of NAME:TOKEN.",
     placeholder: "LIST",
     parse: parseWebhookTokens,
     isSecret: true,
   },
   "durability": {
-    group: "Storage",
     help:
       "With strict, an acknowledged write survives a power failure. With relaxed, it survives only a crash of the process.",
     placeholder: "MODE",
@@ -363,14 +327,12 @@ export const FLAGS = {
     fallback: "strict",
   },
   "upload-max-age": {
-    group: "Storage",
     help: "Age at which incomplete multipart uploads are aborted.",
     placeholder: "DURATION",
     parse: parseDurationMs,
     fallback: "7d",
   },
   "encryption-keys": {
-    group: "Storage",
     help:
       "Master keys for server-side encryption, as a list of NAME:BASE64 with the newest first. Prefer the environment variable. A standalone server generates a key when it needs one; a cluster must be given one.",
     placeholder: "LIST",
@@ -379,25 +341,21 @@ export const FLAGS = {
     isSecret: true,
   },
   "auto-encryption": {
-    group: "Storage",
     help:
       "Encrypt every upload with SSE-KMS, unless the request or the bucket selects another encryption. Needs --encryption-keys.",
     parse: parseSwitch,
   },
   "customer-keys-over-http": {
-    group: "Storage",
     help: "Accept customer-provided encryption keys (SSE-C) from other machines without TLS.",
     parse: parseSwitch,
   },
   "lifecycle-day": {
-    group: "Storage",
     help: "Length of a day in lifecycle rules. Shorten it to test the rules.",
     placeholder: "DURATION",
     parse: parseDurationMs,
     fallback: "1d",
   },
   "maintenance-window": {
-    group: "Storage",
     help:
       "Local time at which the daily work on the disks starts: lifecycle rules, the scrub, the restore drill and the search for changed files. With an end, as in 01:00-06:00, the scrub pauses then.",
     placeholder: "TIME",
@@ -405,21 +363,18 @@ export const FLAGS = {
     fallback: "03:00",
   },
   "scrub-interval": {
-    group: "Storage",
     help: "Time between two passes of the scrub, which verifies all stored data, or off.",
     placeholder: "DURATION",
     parse: (text: string) => text === "off" ? Infinity : parseDurationMs(text),
     fallback: "30d",
   },
   "scrub-rate": {
-    group: "Storage",
     help: "Maximum read rate of the scrub in megabytes per second.",
     placeholder: "MB",
     parse: integer(1, 1_000_000),
     fallback: "50",
   },
   "alert-url": {
-    group: "Storage",
     help:
       "An ntfy topic or a Slack-style webhook that gets a message when a problem appears in zs3 status, and when it is resolved.",
     placeholder: "URL",
@@ -427,7 +382,6 @@ export const FLAGS = {
     isSecret: true,
   },
   "heartbeat-url": {
-    group: "Storage",
     help:
       "A URL that is requested every two minutes while nothing needs attention, for a service such as Healthchecks or Uptime Kuma.",
     placeholder: "URL",
@@ -435,7 +389,6 @@ export const FLAGS = {
     isSecret: true,
   },
   "disk-alert": {
-    group: "Storage",
     help:
       "Percentage of a disk's space or inodes in use from which zs3 status reports the disk. 100 turns the alert off.",
     placeholder: "PERCENT",
@@ -443,23 +396,26 @@ export const FLAGS = {
     fallback: "90",
   },
   "verify-reads": {
-    group: "Storage",
     help:
       "Verify every download of a whole object against its hash. Objects up to 64 KiB, and all objects in a cluster, are always verified.",
     parse: parseSwitch,
   },
   "accept-incomplete-import": {
-    group: "Storage",
     help: "Serve a MinIO volume even if some of its objects, users or settings cannot be imported.",
     parse: parseSwitch,
   },
   "testing": {
-    group: "Storage",
     help:
       "Let the administrator reset the server, inject faults and advance the clock. Needs a data directory that is empty or was created with this flag, and uses one thread.",
     parse: parseSwitch,
   },
-  ...CLUSTER_FLAGS,
+} satisfies Record<string, Flag>;
+
+export const FLAGS = {
+  ...inGroup("Server", SERVER_FLAGS),
+  ...inGroup("Access", ACCESS_FLAGS),
+  ...inGroup("Storage", STORAGE_FLAGS),
+  ...inGroup("Cluster", CLUSTER_FLAGS),
   ...COMMAND_FLAGS,
   "config": {
     group: "Other",
@@ -536,4 +492,13 @@ export function hasFileVariable(name: FlagName): boolean {
 export function variablesOf(name: FlagName): readonly string[] {
   if (!isSetting(name)) return [];
   return [`ZS3_${name.toUpperCase().replaceAll("-", "_")}`, ...(flagOf(name).aliases ?? [])];
+}
+
+/** Assigns a section of the table to its group, which makes its flags settings. */
+function inGroup<Section extends Record<string, Flag>>(
+  group: Flag["group"],
+  section: Section,
+): Section {
+  for (const flag of Object.values(section)) Object.assign(flag, { group });
+  return section;
 }

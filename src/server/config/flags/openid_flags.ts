@@ -9,7 +9,6 @@ const parseNames = list((text) => splitList(text).map((name) => name.trim()));
 
 export const OPENID_FLAGS = {
   "openid-url": {
-    group: "Access",
     help:
       "Issuer or discovery URL of an OpenID Connect provider. Together with --openid-client-id it enables single sign-on.",
     placeholder: "URL",
@@ -17,14 +16,12 @@ export const OPENID_FLAGS = {
     aliases: ["MINIO_IDENTITY_OPENID_CONFIG_URL"],
   },
   "openid-client-id": {
-    group: "Access",
     help: "Client ID under which zs3 is registered with the provider.",
     placeholder: "ID",
     parse: parseText,
     aliases: ["MINIO_IDENTITY_OPENID_CLIENT_ID"],
   },
   "openid-client-secret": {
-    group: "Access",
     help: "Client secret. A public client has none.",
     placeholder: "SECRET",
     parse: parseText,
@@ -32,14 +29,12 @@ export const OPENID_FLAGS = {
     isSecret: true,
   },
   "openid-name": {
-    group: "Access",
     help: "Name of the provider on the console's sign-in button.",
     placeholder: "NAME",
     parse: parseText,
     aliases: ["MINIO_IDENTITY_OPENID_DISPLAY_NAME"],
   },
   "openid-scopes": {
-    group: "Access",
     help:
       "Scopes to request. The default is openid, profile, email and the claim's name, if the provider advertises them.",
     placeholder: "SCOPE,…",
@@ -47,40 +42,34 @@ export const OPENID_FLAGS = {
     aliases: ["MINIO_IDENTITY_OPENID_SCOPES"],
   },
   "openid-claim": {
-    group: "Access",
     help: "Claim that names a user's policies. The default is policy.",
     placeholder: "NAME",
     parse: parseText,
     aliases: ["MINIO_IDENTITY_OPENID_CLAIM_NAME"],
   },
   "openid-policies": {
-    group: "Access",
     help: "Policies that every user of the provider gets, instead of those in a claim.",
     placeholder: "NAME,…",
     parse: parseNames,
     aliases: ["MINIO_IDENTITY_OPENID_ROLE_POLICY"],
   },
   "openid-role": {
-    group: "Access",
     help: "IAM role that users of the console assume, instead of getting the policies in a claim.",
     placeholder: "ARN",
     parse: parseRoleArn,
   },
   "openid-userinfo": {
-    group: "Access",
     help: "Also read claims from the provider's UserInfo endpoint.",
     parse: parseSwitch,
     aliases: ["MINIO_IDENTITY_OPENID_CLAIM_USERINFO"],
   },
   "openid-redirect-uri": {
-    group: "Access",
     help: `Redirect URI. The default is the console's URL followed by ${CALLBACK_PATH}.`,
     placeholder: "URL",
     parse: parseRedirectUri,
     aliases: ["MINIO_IDENTITY_OPENID_REDIRECT_URI"],
   },
   "openid-session": {
-    group: "Access",
     help: "Duration of a single sign-on session, from 15m to 7d.",
     placeholder: "DURATION",
     parse: parseSessionMs,
