@@ -32,7 +32,7 @@ import { parseSecondDirectory } from "./second_directory.ts";
 import { Settings } from "./settings.ts";
 import type { Environment } from "./flags/flag.ts";
 import { UsageError } from "./usage_error.ts";
-import type { BucketSpec } from "./flags/bucket_specs.ts";
+import { type BucketSpec, resolveBucketPaths } from "./flags/bucket_specs.ts";
 import type { SystemUser } from "./flags/values.ts";
 import type { MasterKey } from "../../store/encryption/master_keys.ts";
 import { parseWebhooks } from "./webhooks.ts";
@@ -285,7 +285,7 @@ export function readsSettings(command: Command): boolean {
 }
 
 function parseAllBuckets(settings: Settings, environment: Environment): readonly BucketSpec[] {
-  const own = settings.value("buckets") ?? [];
+  const own = resolveBucketPaths(settings.value("buckets") ?? [], environment);
   if (own.some(({ folder }) => folder !== undefined)) {
     // A reset of a test server would delete the folder's files.
     const other = (["distributed", "index", "testing"] as const).find((flag) =>
