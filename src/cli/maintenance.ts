@@ -3,8 +3,10 @@
 import { isDeepStrictEqual } from "node:util";
 import { systemClock } from "../base/async/clock.ts";
 import { lockDataDir } from "../base/disk/data_dir.ts";
+import { findSpace, findSpaceProblem } from "../base/disk/disk_usage.ts";
 import { diskFiles } from "../base/disk/files.ts";
 import type { Log } from "../base/log.ts";
+import { describeProblem } from "../base/problem.ts";
 import { StartError } from "../base/start_error.ts";
 import type { Config } from "../server/config/config.ts";
 import { findDataDir } from "../server/deployments/data_dir.ts";
@@ -85,7 +87,7 @@ async function backup(config: Config, log: Log, print: Print): Promise<number> {
     };
     // A hard link would change the link count of a file in a read-only folder.
     const files = protectFolders(diskFiles, new BucketPlaces(diskFiles, source).folders);
-    return await makeBackup({
+    const exitCode = await makeBackup({
       copy: (watch) => copy({ ...paths, files, placing: new BackupFiles(files, watch), watch }),
       // A repair moves damaged blocks aside, so that the next backup does not reuse them.
       openCopy: ({ kind }) =>
@@ -104,6 +106,10 @@ async function backup(config: Config, log: Log, print: Print): Promise<number> {
       damaged,
       checkKey,
     });
+    const space = findSpace(folder.path);
+    const full = findSpaceProblem("the disk of the backup", space, config.diskAlertPercent);
+    if (full !== undefined) log.notice(describeProblem(full));
+    return exitCode;
   } catch (error) {
     await folder.discard();
     if (error === stop.signal.reason) throw new StartError("stopped: no backup was made");
