@@ -3,6 +3,7 @@
 import { ClusterNode } from "../../src/cluster/peers/cluster_node.ts";
 import { CLUSTER_RULES, type ClusterRules } from "../../src/cluster/peers/rules.ts";
 import type { QuorumTerms } from "../../src/cluster/members/quorum_terms.ts";
+import { RELAY_KIND } from "../../src/cluster/members/relay.ts";
 import type { VersionClock } from "../../src/cluster/peers/consensus/hybrid_clock.ts";
 import type { NodeStorage } from "../../src/cluster/blocks/placement/layout.ts";
 import { S3Error } from "../../src/base/errors.ts";
@@ -27,6 +28,10 @@ export interface ClusterNodesOptions {
   readonly terms?: QuorumTerms;
   /** Whether each machine places data as 0.3.0 does until its first restart. */
   readonly startsLegacy?: boolean;
+  /** Whether the nodes refuse to forward calls, as releases before 0.5.0 do. */
+  readonly refusesRelay?: boolean;
+  /** Modifies each started node, for mutation tests. */
+  readonly tamper?: (node: ClusterNode) => void;
   /** Overrides for the node's rules, for mutation tests. */
   readonly rules?: Partial<ClusterRules>;
   /** An override for the version clock, for mutation tests. */
@@ -34,7 +39,8 @@ export interface ClusterNodesOptions {
 }
 
 export function clusterNodes(
-  { times, terms = SIM_TERMS, startsLegacy, rules, makeVersions }: ClusterNodesOptions = {},
+  { times, terms = SIM_TERMS, startsLegacy, rules, makeVersions, refusesRelay, tamper }:
+    ClusterNodesOptions = {},
 ): OpenNode {
   const started = new Set<string>();
   return async ({ contact, content, transport, timers, random, bootstrap }, fail) => {
@@ -52,15 +58,21 @@ export function clusterNodes(
       random,
       bootstrap,
       terms,
+      describe: () => ({ totalBytes: 1e12, freeBytes: 1e12 }),
       ...(!isLegacy && { describeStorage: () => storageOf(contact.id) }),
       rules: { ...CLUSTER_RULES, ...rules },
       onFault: (_what, error) => {
         if (!isOthersFault(error)) fail(error);
       },
     });
+    tamper?.(node);
     return {
+      peer: node,
       store: node.store,
-      handler: (from, message) => node.handle(from, message),
+      handler: (from, message) =>
+        refusesRelay && message.kind === RELAY_KIND
+          ? Promise.reject(new PeerFault("unknownKind", "unknown message kind"))
+          : node.handle(from, message),
       isReady: () => node.isReady,
       describe: () => JSON.stringify(node.status()),
     };

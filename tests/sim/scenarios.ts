@@ -182,7 +182,9 @@ export function runScenario(
 ): Promise<SimulationReport> {
   const scenario: Scenario = { ...SCENARIOS[name], ...changes };
   const { times = {}, terms = SIM_TERMS, startsLegacy = false } = scenario;
-  const openNode = clusterNodes({ ...broken, times, terms, startsLegacy });
+  // Forwarding would end the disagreement that the upgrade scenarios create with a broken link.
+  const refusesRelay = startsLegacy;
+  const openNode = clusterNodes({ ...broken, times, terms, startsLegacy, refusesRelay });
   return simulate({ ...scenario, seed, openNode, replicas: terms.replicas });
 }
 

@@ -18,12 +18,14 @@ import { Layout } from "../../src/cluster/blocks/placement/layout.ts";
 import { SIM_TERMS } from "./cluster_nodes.ts";
 import { ConnectionLost } from "./node_connection.ts";
 import { GuaranteeViolation } from "./history.ts";
+import { chooseFaults, countMissing, injectFaults } from "./lasting_faults.ts";
 import { ALL_FAULTS, Nemesis } from "./nemesis.ts";
 import { addressOf, SimCluster } from "./sim_cluster.ts";
 import { randomFor } from "./sim_random.ts";
 
 const GRACE_MS = 8_000;
 const HEARTBEAT_MS = 2_000;
+const GONE_AFTER_MS = 30_000;
 const WORK_MS = 90_000;
 /** The time at which the cluster switches from the weights of 0.3.0 to fair ones. */
 const SWITCH_MS = 45_000;
@@ -37,16 +39,8 @@ const CONTENTS = 30;
  * standby.
  */
 export async function simulateSharedIndex(seed, lagMs = 0) {
-  /** `nodes` is keyed by address, so a node with a new disk replaces its predecessor. */
-  const database = { nodes: new Map(), objects: new Map(), released: [], counters: [] };
-  const lag = { ms: lagMs, nowMs: () => cluster.loop.nowMs };
-  const openNode = (parts, fail) => Promise.resolve(openSimNode(database, lag, parts, fail));
-  const cluster = new SimCluster({ seed, openNode, syncMsMax: 8 });
+  const { cluster, database } = startCluster(seed, 4, lagMs);
   const live = async () => {
-    for (const name of ["n1", "n2", "n3", "n4"]) {
-      cluster.add(name);
-      cluster.start(name);
-    }
     await cluster.loop.sleep(5 * HEARTBEAT_MS);
     const isOver = () => cluster.loop.nowMs > WORK_MS;
     // Damage is found only by reads, which this workload does not make.
@@ -62,6 +56,64 @@ export async function simulateSharedIndex(seed, lagMs = 0) {
   };
   await cluster.loop.drive(Promise.race([live(), cluster.failed]), 3_600_000);
   return database.counters.flatMap((counters) => Object.keys(counters.all()));
+}
+
+/**
+ * Runs one history under faults that never heal. No node leaves the database, so the others must
+ * also replace the unreachable ones. Throws GuaranteeViolation.
+ */
+export async function simulateSharedProgress(seed, nodes) {
+  const { cluster, database } = startCluster(seed, nodes, 0);
+  const random = randomFor(seed, "lasting faults");
+  const truth = chooseFaults(cluster.names, random);
+  const settle = (problem) => {
+    const late = () =>
+      new GuaranteeViolation(`seed ${seed}: ${problem()}\n${JSON.stringify(truth.faults)}`);
+    return cluster.until(() => problem() === undefined, 300_000, late, 5_000);
+  };
+  const putSome = async (first) => {
+    for (let key = first; key < first + KEYS; key++) {
+      const put = () =>
+        cluster.node(random.pick(truth.writable)).store.put(key, new Uint8Array(5_000).fill(key));
+      await put().catch(put).catch(put); // The database fails one query in 30.
+    }
+  };
+  const live = async () => {
+    await cluster.loop.sleep(SWITCH_MS + 2 * GRACE_MS);
+    await putSome(0);
+    await settle(() => findProblem(cluster, database));
+    await injectFaults(cluster, truth, random, GONE_AFTER_MS);
+    await settle(() => findRepairFlaw(cluster, database, truth));
+    await putSome(KEYS);
+    await settle(() => findRepairFlaw(cluster, database, truth));
+  };
+  await cluster.loop.drive(Promise.race([live(), cluster.failed]), 3_600_000);
+}
+
+function findRepairFlaw(cluster, database, truth) {
+  const hashes = referencedHashes(database);
+  const { missing, possible } = countMissing(cluster, truth, hashes, SIM_TERMS.replicas);
+  if (possible > 0) return `${possible} copies are not repaired, although nodes have room`;
+  const upkeeps = truth.connected.map((name) => cluster.node(name).core.upkeep);
+  const counted = upkeeps.reduce((sum, upkeep) => sum + upkeep.missing, 0);
+  if (counted !== missing) return `${counted} missing copies are counted instead of ${missing}`;
+  const waits = upkeeps.flatMap((upkeep) => upkeep.listWaits());
+  if (waits.some((wait) => wait.includes("room")) !== (missing > 0)) {
+    return `${missing} copies are missing, but the repair waits for [${waits}]`;
+  }
+}
+
+function startCluster(seed, nodes, lagMs) {
+  /** `nodes` is keyed by address, so a node with a new disk replaces its predecessor. */
+  const database = { nodes: new Map(), objects: new Map(), released: [], counters: [] };
+  const lag = { ms: lagMs, nowMs: () => cluster.loop.nowMs };
+  const openNode = (parts, fail) => Promise.resolve(openSimNode(database, lag, parts, fail));
+  const cluster = new SimCluster({ seed, openNode, syncMsMax: 8 });
+  for (let number = 1; number <= nodes; number++) {
+    cluster.add(`n${number}`);
+    cluster.start(`n${number}`);
+  }
+  return { cluster, database };
 }
 
 async function runClient(cluster, random, isOver) {
@@ -115,6 +167,7 @@ function openSimNode(database, lag, { contact, content, transport, timers, rando
     holders: homes,
     homes,
     spares: (place) => layout.rank(place).slice(SIM_TERMS.replicas),
+    rank: (place) => layout.rank(place),
     isSettled: true,
     get epoch() {
       return layout.key;
@@ -131,6 +184,7 @@ function openSimNode(database, lag, { contact, content, transport, timers, rando
     terms: SIM_TERMS,
     rules: { writesNeeded, isGarbage },
     gcGraceMs: GRACE_MS,
+    goneAfterMs: GONE_AFTER_MS,
     dht: { announce: () => {}, findProviders: () => Promise.resolve([]) },
     references: {
       find: (hashes) =>
@@ -180,10 +234,13 @@ function openSimNode(database, lag, { contact, content, transport, timers, rando
   };
   return {
     store: { put, delete: (key) => query(() => change(key)) },
-    handler: (_, message) =>
-      answerPeer(
-        () => findHandler(handlers, message.kind)(message),
-        () => registry.self,
+    core,
+    handler: (from, outer) =>
+      core.relay.receive(
+        from,
+        outer,
+        (_, message) =>
+          answerPeer(() => findHandler(handlers, message.kind)(message), () => registry.self),
       ),
     isReady: () => true,
     describe: () => registry.epoch,

@@ -6,6 +6,7 @@
 import { Buffer } from "node:buffer";
 import type { Random } from "../../src/base/async/clock.ts";
 import type { Contact, MessageHandler, Transport } from "../../src/cluster/transport/transport.ts";
+import type { ClusterNode } from "../../src/cluster/peers/cluster_node.ts";
 import type { ContentStore } from "../../src/cluster/peers/records/content_store.ts";
 import { MemoryContent } from "./disk/memory_content.ts";
 import type { ObjectStore } from "../../src/store/object_store.ts";
@@ -33,6 +34,8 @@ export interface NodeParts {
 /** A started node. It gets no warning before it is killed. */
 export interface SimNode {
   readonly store: ObjectStore;
+  /** The node itself, in a cluster of peers. */
+  readonly peer?: ClusterNode;
   readonly handler: MessageHandler;
   /** Returns whether the node has joined and caught up. */
   readonly isReady: () => boolean;
@@ -246,6 +249,10 @@ export class SimCluster {
     return this.running.map((name) =>
       `  ${name}: ${this.#machine(name).life?.node?.describe() ?? "is opening"}`
     ).join("\n");
+  }
+
+  node(name: string): SimNode | undefined {
+    return this.#life(name).node;
   }
 
   idOf(name: string): string {

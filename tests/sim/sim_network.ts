@@ -90,6 +90,7 @@ export class SimNetwork {
   readonly #ports = new Map<string, SimPort>();
   readonly #silent = new Set<string>();
   readonly #cuts = new Set<string>();
+  readonly #droppedCalls = new Set<string>();
   readonly #extraDelayMs = new Map<string, number>();
   readonly #counts = new Map<string, KindCount>();
   #calls = 0;
@@ -120,6 +121,12 @@ export class SimNetwork {
     this.#cuts.add(linkKey(from, to));
   }
 
+  /** Drops the calls in one direction but not the replies, as a stateful firewall does. */
+  dropCalls(from: string, to: string): void {
+    this.#trace.note("drop calls", from, to);
+    this.#droppedCalls.add(linkKey(from, to));
+  }
+
   heal(from: string, to: string): void {
     this.#trace.note("heal", from, to);
     this.#cuts.delete(linkKey(from, to));
@@ -140,6 +147,7 @@ export class SimNetwork {
   healAll(): void {
     this.#trace.note("heal all");
     this.#cuts.clear();
+    this.#droppedCalls.clear();
   }
 
   /** Adds latency to all traffic to and from an address. */
@@ -202,6 +210,7 @@ export class SimNetwork {
 
   #arrive(call: Call): void {
     const { from, to, message } = call;
+    if (this.#droppedCalls.has(linkKey(from.contact.address, to.address))) return;
     const port = this.#ports.get(to.address);
     if (port === undefined && this.#silent.has(to.address)) return;
     if (port === undefined || !port.isListening) {

@@ -28,6 +28,10 @@ export interface MemberView {
     readonly outage?: string | undefined;
     /** Whether the member's disk has no room for blocks. */
     readonly isFull?: boolean;
+    /** The addresses that the member reaches only through other nodes. */
+    readonly brokenLinks?: readonly string[];
+    /** The obstacles to the member's repair, as noun phrases. Nodes before 0.5.0 omit them. */
+    readonly repairWaits?: readonly string[];
     /** The member's `--block-dirs`, if it has any. */
     readonly disks?: readonly DiskStatus[];
   } | undefined;
@@ -143,6 +147,7 @@ export function findProblems(members: readonly MemberView[], terms: ClusterTerms
         ? explainSilence(member, canEvict, terms)
         : [...findNodeProblems(member.address, member.report, terms)]
     ),
+    ...findBrokenLinks(members),
     ...findClusterProblems(members, terms),
   ];
 }
@@ -150,7 +155,7 @@ export function findProblems(members: readonly MemberView[], terms: ClusterTerms
 function explainSilence(
   { address, silentMs, rejection, hasHeartbeat }: MemberView,
   canEvict: boolean,
-  { goneAfterMs, nowMs, port }: ClusterTerms,
+  { goneAfterMs, nowMs, port, needsMajority }: ClusterTerms,
 ): Problem {
   if (rejection !== undefined) {
     return { kind: "node-rejects", subject: address, message: rejection };
@@ -170,6 +175,13 @@ function explainSilence(
       ...identity,
       message: `${silence}, and cannot be evicted without a majority of the nodes`,
       remedy: "Bring the unreachable nodes back, or restore the cluster",
+    };
+  }
+  if (!needsMajority && silentMs >= goneAfterMs) {
+    return {
+      ...identity,
+      message: `${silence}, so its share of the data now belongs to the other nodes`,
+      remedy: `If it will not return, run: ${removalCommand(address, `:${port}`)}`,
     };
   }
   const evictionTime = new Date(nowMs + goneAfterMs - silentMs).toISOString();
@@ -211,6 +223,20 @@ function* findNodeProblems(
   if (spaceProblem !== undefined) yield spaceProblem;
 }
 
+/** Yields one problem for each direction, because a firewall may block only one. */
+function* findBrokenLinks(members: readonly MemberView[]): Generator<Problem> {
+  for (const { address, report } of members) {
+    for (const other of report?.brokenLinks ?? []) {
+      yield {
+        kind: "link-broken",
+        subject: `${address} to ${other}`,
+        message: `${address} cannot reach ${other} directly, so other nodes forward its calls`,
+        remedy: "Check the network and the firewalls between the two nodes",
+      };
+    }
+  }
+}
+
 function* findClusterProblems(
   members: readonly MemberView[],
   { replicas }: ClusterTerms,
@@ -241,9 +267,7 @@ function* findClusterProblems(
   if (copies > 0) {
     const repair = lost > 0
       ? "can create only those of which a replica is left"
-      : members.some(({ report }) => report?.isFull)
-      ? "can create them only on nodes that have room"
-      : "are creating them in the background";
+      : describeRepair(members);
     yield {
       kind: "copies-missing",
       subject: "",
@@ -267,4 +291,17 @@ function* findClusterProblems(
       message: `the nodes run different versions of zs3: ${[...versions].sort().join(", ")}`,
     };
   }
+}
+
+/** Describes the repair, as the rest of a sentence whose subject is "the nodes". */
+function describeRepair(members: readonly MemberView[]): string {
+  const reports = members.flatMap(({ report }) => report ?? []);
+  const waits = new Set(reports.flatMap(({ repairWaits = [] }) => repairWaits));
+  if (waits.size > 0) return `are waiting for ${[...waits].sort().join(", and for ")}`;
+  const mayBeBlocked = reports.some(({ repairWaits, isFull, outage }) =>
+    repairWaits === undefined && (isFull || outage !== undefined)
+  );
+  return mayBeBlocked
+    ? "can create them only on nodes that have room"
+    : "are creating them in the background";
 }

@@ -5,7 +5,7 @@ import type { MemberKey } from "./member.ts";
 
 export interface ProbeCounts {
   readonly responded: number;
-  /** The number of members that responded and reported no outage. */
+  /** The number of members that responded and can take part in a write. */
   readonly working: number;
   /** The number of working members whose disks have room for blocks. */
   readonly withRoom: number;
@@ -27,9 +27,11 @@ export async function probeQuorum(
     const reply = await probe(member);
     if (reply === undefined) return;
     counts.responded++;
-    if (typeof reply.data["outage"] === "string") return;
+    const hasOutage = typeof reply.data["outage"] === "string";
+    // A peer whose block disks have failed still votes, and spares take its blocks.
+    if (hasOutage && reply.data["storesRecords"] !== true) return;
     counts.working++;
-    if (reply.data["isFull"] !== true) counts.withRoom++;
+    if (!hasOutage && reply.data["isFull"] !== true) counts.withRoom++;
     if (counts.working >= needed && counts.withRoom >= roomNeeded) enough.resolve();
   });
   await Promise.race([enough.promise, Promise.all(probes)]);

@@ -1,7 +1,6 @@
 /** One node of a cluster of peers, as the server and the other nodes use it. */
 
 import type { StopVerdict } from "../blocks/node/stop_check.ts";
-import type { JsonObject } from "../../base/json.ts";
 import type { JobStatus } from "../../jobs/scheduler.ts";
 import type { Store } from "../../store/store.ts";
 import type { BlockBlob } from "../blocks/blobs/block_blobs.ts";
@@ -107,18 +106,9 @@ export class ClusterNode implements AsyncDisposable {
 
   /** Handles a request from an authenticated peer. */
   async handle(from: Contact, message: Message): Promise<Reply> {
-    const { membership, core } = this.#parts;
-    if (core.background.isStopping) throw new PeerFault("stopping", "the node is stopping");
-    this.dht.seen(from);
-    if (message.kind.startsWith("dht.")) return await this.dht.handle(from, message);
-    if (message.kind === "cluster.view") {
-      return { data: await this.#answerView(from, message.data) };
-    }
-    const as = message.data["as"];
-    if (!isMemberKey(as) || nodeOf(as) !== from.id) throw malformed("the member that sends it");
-    membership.recordContact(from);
-    const handler = findHandler(this.#requests, message.kind);
-    return await answerPeer(() => handler(message, as), () => membership.self);
+    const { background, relay } = this.#parts.core;
+    if (background.isStopping) throw new PeerFault("stopping", "the node is stopping");
+    return await relay.receive(from, message, (caller, enclosed) => this.#answer(caller, enclosed));
   }
 
   members(): MemberInfo[] {
@@ -234,11 +224,19 @@ export class ClusterNode implements AsyncDisposable {
     await sync.save();
   }
 
-  async #answerView(from: Contact, data: JsonObject): Promise<JsonObject> {
-    const { membership, core, joining } = this.#parts;
-    await membership.take(from, data);
-    core.background.run("advancing membership stages", () => joining.advance());
-    const as = data["as"];
-    return membership.view(isMemberKey(as) ? as : undefined);
+  async #answer(from: Contact, message: Message): Promise<Reply> {
+    const { membership, dht, core, discovery, joining } = this.#parts;
+    dht.seen(from);
+    if (message.kind.startsWith("dht.")) return await dht.handle(from, message);
+    if (message.kind === "cluster.view") {
+      const data = await discovery.answerView(from, message.data);
+      core.background.run("advancing membership stages", () => joining.advance());
+      return { data };
+    }
+    const as = message.data["as"];
+    if (!isMemberKey(as) || nodeOf(as) !== from.id) throw malformed("the member that sends it");
+    membership.recordContact(from);
+    const handler = findHandler(this.#requests, message.kind);
+    return await answerPeer(() => handler(message, as), () => membership.self);
   }
 }

@@ -6,18 +6,23 @@
 import { ignoreUnavailable } from "../members/unavailable.ts";
 import type { Dht } from "../dht/dht.ts";
 import { LIMITS } from "../../base/limits.ts";
-import { type Contact, PeerError, PeerFault, type Transport } from "../transport/transport.ts";
+import { type Contact, PeerError, PeerFault } from "../transport/transport.ts";
 import { findRejection, isOtherNode } from "../transport/rejection.ts";
 import type { Timers } from "../../base/async/timers.ts";
 import type { Membership } from "./membership.ts";
 import { findTakenAddresses } from "./replacement.ts";
 import { VIEW_CALL_MS } from "../members/peers.ts";
+import type { Relay } from "../members/relay.ts";
+import { incarnationOf, isMemberKey } from "../members/member.ts";
+import type { JsonObject } from "../../base/json.ts";
+import { malformed } from "../transport/message_fields.ts";
 
 const ATTEMPTS_BEFORE_NOTICE = 3; // failed attempts to contact a node before that is logged
+const CALL_BACK_MS = VIEW_CALL_MS / 2; // leaves time to answer the caller
 
 export interface DiscoveryOptions {
   readonly self: Contact;
-  readonly transport: Transport;
+  readonly transport: Pick<Relay, "identify" | "call" | "reaches">;
   readonly timers: Timers;
   readonly membership: Membership;
   readonly dht: Pick<Dht, "seen" | "failed">;
@@ -120,6 +125,29 @@ export class Discovery {
     await Promise.all(Array.from(contacts.values(), (contact) => this.#exchangeViews(contact)));
   }
 
+  /**
+   * Merges the view that a node has sent, and returns this node's view. A node that was lost or
+   * evicted is called back first. If it cannot be called, it may not rejoin, because it would block
+   * every membership change until its next eviction. Throws PeerFault.
+   */
+  async answerView(from: Contact, data: JsonObject): Promise<JsonObject> {
+    const { transport, membership } = this.#options;
+    const { as } = data;
+    if (!isMemberKey(as)) throw malformed("a view");
+    const isRejoining = incarnationOf(as) > 1 && membership.stageOf(as) === undefined;
+    if (isRejoining || membership.liveness.isLost(from.id)) {
+      if (await transport.reaches(from, CALL_BACK_MS)) membership.liveness.recordAnswer(from.id);
+      else if (isRejoining) {
+        throw new PeerFault(
+          "oneWay",
+          `the other nodes cannot connect to ${from.address}. Check the firewall and --advertise`,
+        );
+      }
+    }
+    await membership.take(from, data);
+    return membership.view(as);
+  }
+
   #unmet(): string[] {
     const { bootstrap, membership } = this.#options;
     const former = membership.formerAddresses();
@@ -169,6 +197,7 @@ export class Discovery {
     try {
       const { data } = await transport.call(contact, message, VIEW_CALL_MS);
       dht.seen(contact);
+      membership.liveness.recordAnswer(contact.id, data);
       await membership.take(contact, data);
       if (this.#met.size < LIMITS.membersMax) this.#met.add(contact.address);
     } catch (error) {

@@ -12,9 +12,12 @@ import type { Timers } from "../../base/async/timers.ts";
 import { malformed } from "../transport/message_fields.ts";
 import { type NodeStorage, steadyCapacity } from "../blocks/placement/layout.ts";
 import { encodeStorage, MemberStorage, parseStorage } from "./member_storage.ts";
+import { Liveness } from "./liveness.ts";
+import { CLUSTER_RULES, type ClusterRules } from "./rules.ts";
 import { isReplaced } from "./replacement.ts";
 import {
   dueMoves,
+  establishedNodes,
   firstStage,
   isAsked,
   isStaying,
@@ -30,14 +33,13 @@ import {
   nodeOf,
 } from "../members/member.ts";
 
-export const MISSED_BEFORE_EVICTION = 3; // missed contacts before a member can be evicted
-
 export interface MembershipOptions {
   readonly self: Contact;
   readonly values: Pick<RecordStore, "getValue" | "setValue">;
   readonly timers: Timers;
   /** The time after which a member that fails its probes is evicted. */
   readonly goneAfterMs: number;
+  readonly rules?: Pick<ClusterRules, "isLossAgreed">;
   /** Measures this node's storage. Without it, the node places data as 0.3.0 does. */
   readonly describeStorage?: (() => NodeStorage) | undefined;
 }
@@ -46,13 +48,11 @@ const VIEW = "cluster.view";
 
 export class Membership implements Members {
   readonly storage = new MemberStorage();
+  readonly liveness: Liveness;
   readonly #options: MembershipOptions;
   readonly #stages = new Map<MemberKey, Stage>();
   readonly #peerViews = new Map<MemberKey, Map<MemberKey, Stage>>();
   readonly #addresses = new Map<NodeId, string>();
-  /** The monotonic time of the last contact with each node. */
-  readonly #lastContactAt = new Map<NodeId, number>();
-  readonly #missed = new Map<NodeId, number>();
   readonly #rejections = new Map<NodeId, string | undefined>();
   readonly #displaced = new Set<NodeId>();
   /** The members that an operator has removed. */
@@ -70,6 +70,7 @@ export class Membership implements Members {
 
   constructor(options: MembershipOptions) {
     this.#options = options;
+    this.liveness = new Liveness(options.timers, options.goneAfterMs);
     this.#self = memberKey(options.self.id, 1);
     this.#load();
     if (!this.#stages.has(this.#self)) this.#setStage(this.#self, STAGE.known);
@@ -193,8 +194,7 @@ export class Membership implements Members {
 
   /** Records an authenticated message from a node. */
   recordContact({ id, address }: Contact): void {
-    this.#lastContactAt.set(id, this.#options.timers.elapsed());
-    this.#missed.delete(id);
+    this.liveness.recordMessage(id);
     this.#rejections.delete(id);
     this.#displaced.delete(id);
     if (id !== this.#options.self.id && this.#addresses.get(id) !== address) {
@@ -206,7 +206,7 @@ export class Membership implements Members {
   /** Records a failed probe of a node. */
   missed(id: NodeId, rejection?: string): void {
     this.#rejections.set(id, rejection);
-    this.#missed.set(id, (this.#missed.get(id) ?? 0) + 1);
+    this.liveness.recordFailure(id);
   }
 
   /** Records that another authenticated node responded at the address of node `id`. */
@@ -234,6 +234,7 @@ export class Membership implements Members {
       addresses: Object.fromEntries(this.#addresses),
       storage: encodeStorage(this.storage.find(this.#options.self.id) ?? "legacy"),
       ...(isEvicted && { expelled: to }),
+      ...(to !== undefined && this.liveness.describeFor(nodeOf(to), this.staying().map(nodeOf))),
     };
   }
 
@@ -311,16 +312,14 @@ export class Membership implements Members {
   }
 
   list(): MemberInfo[] {
-    const now = this.#options.timers.elapsed();
     return Array.from(this.#stages, ([member, stage]) => {
       const id = nodeOf(member);
       const isSelf = member === this.#self;
-      const lastContactAt = this.#lastContactAt.get(id);
       return {
         member,
         stage,
         address: isSelf ? this.#options.self.address : this.#addresses.get(id) ?? "",
-        heardAgoMs: isSelf ? 0 : lastContactAt === undefined ? undefined : now - lastContactAt,
+        heardAgoMs: isSelf ? 0 : this.liveness.silentMs(id),
         rejection: this.#rejections.get(id),
         isDisplaced: this.#displaced.has(id),
       };
@@ -352,34 +351,29 @@ export class Membership implements Members {
       self: this.#self,
       stages: this.#stages,
       peerViews: this.#peerViews,
-      shouldEvict: (member) => this.#shouldEvict(member),
+      shouldEvict: (member) => this.#isObsolete(member) || this.liveness.isOverdue(nodeOf(member)),
+      isDisputed: (member) => !this.#isObsolete(member) && !this.#isLossAgreed(nodeOf(member)),
     });
   }
 
-  /**
-   * Returns whether a member should be evicted. A timeout also requires failed probes, because
-   * every member appears overdue after this process has been suspended.
-   */
-  #shouldEvict(member: MemberKey): boolean {
+  /** Returns whether the member was removed, or has a successor. */
+  #isObsolete(member: MemberKey): boolean {
     const id = nodeOf(member);
-    if (this.#removed.has(member)) return true;
-    if (incarnationOf(member) < this.#lastIncarnation(id)) return true;
-    if (this.#displaced.has(id) && this.#isReplaced(member)) return true;
-    const { timers, goneAfterMs } = this.#options;
-    const lastContactAt = this.#lastContactAt.get(id) ?? this.#startContactTimer(id);
-    return timers.elapsed() - lastContactAt > goneAfterMs &&
-      (this.#missed.get(id) ?? 0) >= MISSED_BEFORE_EVICTION;
+    return this.#removed.has(member) || incarnationOf(member) < this.#lastIncarnation(id) ||
+      (this.#displaced.has(id) && this.#isReplaced(member));
+  }
+
+  /** Returns whether enough other nodes have also lost contact with the node. */
+  #isLossAgreed(id: NodeId): boolean {
+    const { self, rules = CLUSTER_RULES } = this.#options;
+    const nodes = [...establishedNodes(this.#stages)];
+    const agreeing = nodes.filter((node) => node === self.id || this.liveness.isLostBy(node, id));
+    return rules.isLossAgreed(agreeing.length, nodes.length);
   }
 
   #isReplaced(member: MemberKey): boolean {
     const members = this.list();
     return members.some((info) => info.member === member && isReplaced(info, members));
-  }
-
-  #startContactTimer(id: NodeId): number {
-    const now = this.#options.timers.elapsed();
-    this.#lastContactAt.set(id, now);
-    return now;
   }
 
   #setStage(member: MemberKey, stage: Stage): void {

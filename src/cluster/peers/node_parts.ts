@@ -10,7 +10,7 @@ import type { EventSubscriptions } from "../members/event_subscriptions.ts";
 import { PeerReads } from "../members/peer_reads.ts";
 import { PeerUsage } from "../members/peer_usage.ts";
 import { notReady, removed } from "../members/unavailable.ts";
-import type { Contact, PeerError } from "../transport/transport.ts";
+import type { Contact, PeerError, Transport } from "../transport/transport.ts";
 import { announcingMisplaced } from "./announcing.ts";
 import { HybridClock, type VersionClock } from "./consensus/hybrid_clock.ts";
 import { Promises } from "./consensus/promises.ts";
@@ -96,10 +96,15 @@ export function assembleNode(options: ClusterNodeOptions, onChange: () => void):
     values: records,
     timers,
     goneAfterMs: options.goneAfterMs,
+    rules,
     describeStorage: options.describeStorage,
   });
   const placement = new Placement({ membership, terms, rules });
-  const dht = new Kademlia({ self, transport, timers, random });
+  const relayed: Transport = {
+    identify: (...query) => transport.identify(...query),
+    call: (...call) => core.relay.call(...call),
+  };
+  const dht = new Kademlia({ self, transport: relayed, timers, random });
   const core = new NodeCore({
     ...options,
     ...{ membership, placement, blocks, rules },
@@ -120,7 +125,7 @@ export function assembleNode(options: ClusterNodeOptions, onChange: () => void):
   const usage = new PeerUsage(peers, () => membership.others());
   const { goneAfterMs, tombstoneAgeMs = TOMBSTONE_AGE_MS_MIN, onNotice = () => {} } = options;
   const detector = new FailureDetector({ membership, peers, timers, goneAfterMs, onNotice });
-  const discovery = new Discovery({ ...options, membership, dht });
+  const discovery = new Discovery({ ...options, membership, dht, transport: core.relay });
   const onRecords = (taken: readonly ClusterRecord[]): void => {
     for (const { isDeleted, blocks } of taken) {
       if (!isDeleted) blocks.forEach(({ hash }) => core.upkeep.noteChange(hash));

@@ -74,12 +74,20 @@ export async function reportSelf(parts: NodeParts, isProbe: boolean): Promise<Js
   const isScanning = isProbe || !joining.isReady || !await core.updateMissing(catchUp);
   const { isReady, underReplicatedBlocks, recordsBehind } = statusOf(parts);
   const { describe, content } = options;
-  const outage = content.records.findOutage("writes") ?? content.blocks.findOutage();
+  const recordOutage = content.records.findOutage("writes");
+  const outage = recordOutage ?? content.blocks.findOutage();
   const lostBlocks = core.exchange.lost.size;
   const report = { ...describe?.(), isReady, underReplicatedBlocks, lostBlocks, recordsBehind };
   const { isFull, isReconciling = false } = content.blocks;
-  const disk = { isFull, isReconciling, ...(outage !== undefined && { outage }) };
-  return { ...report, isScanning, placement: blake3Hex(placement.epoch), ...disk };
+  const storesRecords = recordOutage === undefined;
+  const disk = { isFull, isReconciling, storesRecords, ...(outage !== undefined && { outage }) };
+  return {
+    ...report,
+    isScanning,
+    placement: blake3Hex(placement.epoch),
+    ...disk,
+    ...core.describeFaults(),
+  };
 }
 
 /** Returns the reason why this node has not joined, or undefined if it has. */

@@ -109,7 +109,7 @@ export class Placement implements BlockPlacement {
 
   /** Returns all members, and the number of responses needed to see every acknowledged record. */
   allReaders(): CountedMembers {
-    const members = this.#rank(isAsked).map(({ member }) => member);
+    const members = this.#matching(isAsked).map(({ member }) => member);
     return { members, needed: this.#readsNeeded(members.length) };
   }
 
@@ -135,11 +135,11 @@ export class Placement implements BlockPlacement {
   }
 
   homes(place: string): MemberKey[] {
-    return this.#rankForBlock(place).slice(0, this.#options.terms.replicas);
+    return this.rank(place).slice(0, this.#options.terms.replicas);
   }
 
   spares(place: string): MemberKey[] {
-    return this.#rankForBlock(place).slice(this.#options.terms.replicas);
+    return this.rank(place).slice(this.#options.terms.replicas);
   }
 
   get epoch(): string {
@@ -150,7 +150,7 @@ export class Placement implements BlockPlacement {
     return this.#options.membership.isSettled;
   }
 
-  #rankForBlock(place: string): MemberKey[] {
+  rank(place: string): MemberKey[] {
     return this.#arrange().layout?.rank(place) ?? this.#nearest(place, isHolder, Infinity);
   }
 
@@ -161,10 +161,12 @@ export class Placement implements BlockPlacement {
     if (previous?.revision === revision) return previous;
     const next = this.#findLayout();
     const layout = next?.key === previous?.layout?.key ? previous?.layout : next;
-    const key = layout?.key ?? this.#rank(isHolder).map(({ member }) => member).sort().join();
+    const key = layout?.key ?? this.#matching(isHolder).map(({ member }) => member).sort().join();
     // A legacy node reads from the `replicas` nearest members only, so writes must stay among
     // those. Such a write is also a quorum of the wider set, from which this node always reads.
-    const isUpgraded = this.#rank(isVoter).every(({ id }) => typeof storage.find(id) === "object");
+    const isUpgraded = this.#matching(isVoter).every(({ id }) =>
+      typeof storage.find(id) === "object"
+    );
     const writers = isUpgraded ? recordReplicas(terms) : terms.replicas;
     return this.#arrangement = { revision, layout, writers, epoch: `${isSettled} ${key}` };
   }
@@ -173,7 +175,7 @@ export class Placement implements BlockPlacement {
   #findLayout(): Layout | undefined {
     const { membership, terms } = this.#options;
     const nodes: StorageNode[] = [];
-    for (const { id, member } of this.#rank(isHolder)) {
+    for (const { id, member } of this.#matching(isHolder)) {
       const reported = membership.storage.find(id);
       if (reported === "legacy") return undefined;
       if (reported !== undefined) nodes.push({ ...reported, member });
@@ -183,7 +185,7 @@ export class Placement implements BlockPlacement {
 
   #readsNeeded(asked: number): number {
     const { terms, rules } = this.#options;
-    const settled = this.#rank(isSettled).length;
+    const settled = this.#matching(isSettled).length;
     return Math.max(1, Math.min(asked, rules.readsNeeded(terms, asked, settled)));
   }
 
@@ -192,10 +194,10 @@ export class Placement implements BlockPlacement {
    * incarnations come first.
    */
   #nearest(place: string, isWanted: StageTest, limit: number): MemberKey[] {
-    return nearest(place, this.#rank(isWanted), limit).map(({ member }) => member);
+    return nearest(place, this.#matching(isWanted), limit).map(({ member }) => member);
   }
 
-  #rank(isWanted: StageTest): readonly RankedMember[] {
+  #matching(isWanted: StageTest): readonly RankedMember[] {
     const { epoch, stages } = this.#options.membership;
     if (epoch !== this.#epoch) this.#ranks.clear();
     this.#epoch = epoch;

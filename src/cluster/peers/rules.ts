@@ -35,6 +35,8 @@ export interface ClusterRules {
   }): { readonly untilSeq: number; readonly before: Timestamp };
   /** Decides whether a block without local references may be deleted. */
   readonly isGarbage: typeof isGarbage;
+  /** Decides whether a member may be evicted when `agreeing` of all `nodes` cannot reach it. */
+  isLossAgreed(agreeing: number, nodes: number): boolean;
 }
 
 export const CLUSTER_RULES: ClusterRules = {
@@ -53,4 +55,6 @@ export const CLUSTER_RULES: ClusterRules = {
   merge: mergeRecords,
   forgettable: ({ followedSeq, oldVersion }) => ({ untilSeq: followedSeq, before: oldVersion }),
   isGarbage,
+  // Otherwise the two ends of a broken link would evict each other.
+  isLossAgreed: (agreeing, nodes) => 2 * agreeing > nodes,
 };

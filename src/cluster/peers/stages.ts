@@ -76,6 +76,8 @@ export interface StageFacts {
    * or replaced by a new incarnation.
    */
   shouldEvict(member: MemberKey): boolean;
+  /** Returns whether too few other nodes confirm that the member is unreachable. */
+  isDisputed?(member: MemberKey): boolean;
 }
 
 /** A member's next stage transition. */
@@ -107,6 +109,12 @@ export function firstStage(reported: Stage): Stage | undefined {
   return reported >= STAGE.leaving ? STAGE.unvoted : STAGE.known;
 }
 
+/** Returns the nodes of which an eviction needs a majority: those that settled and are not gone. */
+export function establishedNodes(stages: Stages): Set<NodeId> {
+  const members = [...stages].filter(([, stage]) => stage >= STAGE.settled && stage < STAGE.gone);
+  return new Set(members.map(([member]) => nodeOf(member)));
+}
+
 function dueMove(
   facts: StageFacts,
   member: MemberKey,
@@ -123,7 +131,8 @@ function dueMove(
     const isEvictedElsewhere = others.some((other) =>
       (peerViews.get(other)?.get(member) ?? 0) >= STAGE.leaving
     );
-    if (isEvictedElsewhere || (mayEvict && facts.shouldEvict(member))) {
+    const isEvictedHere = mayEvict && facts.shouldEvict(member) && !facts.isDisputed?.(member);
+    if (isEvictedElsewhere || isEvictedHere) {
       // A member that was never a voter here skips the leaving stage.
       return to(stage === STAGE.known ? STAGE.unvoted : STAGE.leaving);
     }
@@ -206,10 +215,9 @@ function mayInitiateEviction({ self, stages, peerViews }: StageFacts): boolean {
  * never settled are not counted.
  */
 function isMajorityLeft(facts: StageFacts): boolean {
-  const nodes = new Set<NodeId>();
+  const nodes = establishedNodes(facts.stages);
   const staying = new Set<NodeId>();
   for (const [member, stage] of facts.stages) {
-    if (stage >= STAGE.settled && stage < STAGE.gone) nodes.add(nodeOf(member));
     if (isStaying(stage) && (member === facts.self || !facts.shouldEvict(member))) {
       staying.add(nodeOf(member));
     }

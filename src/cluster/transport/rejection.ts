@@ -9,7 +9,12 @@ import { PeerError } from "./transport.ts";
  */
 export const PROTOCOL_2_ROUTE = "/_zs3/nodes/remove";
 
-const REJECTIONS: ReadonlySet<string | undefined> = new Set(["secret", "protocol", "config"]);
+const REJECTIONS: ReadonlySet<string | undefined> = new Set([
+  "secret",
+  "protocol",
+  "config",
+  "oneWay",
+]);
 
 /** Returns the error for a node of protocol 1. */
 export function incompatiblePeer(address: string): PeerError {

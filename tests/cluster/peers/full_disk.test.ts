@@ -62,7 +62,10 @@ Deno.test("full disks: errors, health and status name the disks when room runs o
   await using bench = await openWithFull(3, [1]);
   await putAll(bench);
   await bench.sleep(15_000);
-  assertMatch((await problemsOf(bench))[1], /lack 12 copies .* only on nodes that have room/);
+  assertMatch(
+    (await problemsOf(bench))[1],
+    /lack 12 copies .* waiting for another node .* has room/,
+  );
   const fails = async (code, message) => {
     const error = await assertRejects(() => bench.put(0, "key", "y".repeat(5000)), S3Error);
     assertEquals(error.code, code);

@@ -1,7 +1,8 @@
 /** Tests one node's membership view: merging, gossip and eviction. */
 
 import { assert, assertEquals, assertRejects } from "@std/assert";
-import { Membership, MISSED_BEFORE_EVICTION } from "../../../src/cluster/peers/membership.ts";
+import { MISSED_BEFORE_EVICTION } from "../../../src/cluster/peers/liveness.ts";
+import { Membership } from "../../../src/cluster/peers/membership.ts";
 import { Counters } from "../../../src/cluster/members/counters.ts";
 import { Peers } from "../../../src/cluster/members/peers.ts";
 import { STAGE, type Stage } from "../../../src/cluster/peers/stages.ts";
@@ -191,20 +192,21 @@ Deno.test("membership: gossip adds only members' addresses and never replaces an
   assert(!membership.addresses().includes("6.6.6.6:6"));
 });
 
-Deno.test("membership: eviction requires both a timeout and failed probes", async () => {
+Deno.test("membership: eviction requires a timeout, failed probes and a majority", async () => {
   const cases = [
     { silentMs: GONE_MS + 1, missed: MISSED_BEFORE_EVICTION, shouldEvict: true },
     { silentMs: GONE_MS - 1, missed: MISSED_BEFORE_EVICTION, shouldEvict: false },
     { silentMs: GONE_MS + 1, missed: MISSED_BEFORE_EVICTION - 1, shouldEvict: false },
     { silentMs: 10 * GONE_MS, missed: 0, shouldEvict: false },
+    { silentMs: GONE_MS + 1, missed: MISSED_BEFORE_EVICTION, lost: [], shouldEvict: false },
   ];
-  for (const { silentMs, missed, shouldEvict } of cases) {
+  for (const { silentMs, missed, lost = [contactOf(2).id], shouldEvict } of cases) {
     const world = new World();
     const membership = world.with([STAGE.settled, STAGE.settled, STAGE.settled]);
     for (const index of [1, 2]) membership.recordContact(contactOf(index));
     await world.loop.run(silentMs);
     for (let call = 0; call < missed; call++) membership.missed(contactOf(2).id);
-    membership.recordContact(contactOf(1));
+    membership.liveness.recordAnswer(contactOf(1).id, { lost });
     await membership.advance(() => Promise.resolve(true));
     assertEquals(
       membership.stageOf(keyOf(2)) !== STAGE.settled,

@@ -47,6 +47,7 @@ Deno.test("replacement: waits while another member is missing", async () => {
   bench.isolate(3);
   await bench.sleep(30_000);
   const node = await bench.replace(4);
+  bench.isolate(3); // The new node would otherwise forward its calls.
   await bench.sleep(60_000);
   assertEquals(stageOf(bench.node(0), 4), STAGE.settled);
   bench.heal();

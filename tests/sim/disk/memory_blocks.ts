@@ -29,6 +29,7 @@ export class MemoryBlocks implements BlockStore {
   onLoss: BlockStore["onLoss"];
   #damaged = 0;
   #isDead = false;
+  #outage: string | undefined;
 
   private constructor(options: SyncDelayOptions, files: Map<string, Uint8Array<ArrayBuffer>>) {
     this.#options = options;
@@ -48,6 +49,14 @@ export class MemoryBlocks implements BlockStore {
     this.#isDead = true;
     for (const cancel of this.#cancels) cancel();
     return new MemoryBlocks(this.#options, new Map(this.#files));
+  }
+
+  /** Loses all blocks and refuses new ones, like a `DiskSet` whose only disk has failed. */
+  fail(): void {
+    this.#outage = "the disk is out of service";
+    this.#files.clear();
+    for (const hash of this.#known.keys()) this.#forget(hash);
+    this.generation++;
   }
 
   /** Silently flips one bit of a block. */
@@ -79,6 +88,7 @@ export class MemoryBlocks implements BlockStore {
     const writing = this.#writing.get(hash);
     if (writing !== undefined) return await writing;
     if (this.#readVerified(hash) !== undefined) return;
+    if (this.#outage !== undefined) throw new S3Error("ServiceUnavailable");
     if (this.isFull) throw new S3Error("StorageFull");
     await this.#place(hash, new Uint8Array(bytes));
   }
@@ -109,7 +119,7 @@ export class MemoryBlocks implements BlockStore {
   }
 
   findOutage(): string | undefined {
-    return undefined;
+    return this.#outage;
   }
 
   stats(): BlockStoreStats {
@@ -129,13 +139,14 @@ export class MemoryBlocks implements BlockStore {
   }
 
   #place(hash: string, bytes: Uint8Array<ArrayBuffer>): Promise<void> {
-    const { promise, resolve } = Promise.withResolvers<void>();
+    const { promise, resolve, reject } = Promise.withResolvers<void>();
     if (this.#isDead) return promise;
     this.#writing.set(hash, promise);
     const { timers, syncDelayMs } = this.#options;
     const cancel = timers.after(syncDelayMs(), () => {
       this.#cancels.delete(cancel);
       this.#writing.delete(hash);
+      if (this.#outage !== undefined) return reject(new S3Error("ServiceUnavailable"));
       this.#files.set(hash, bytes);
       this.#known.set(hash, bytes.length);
       this.#sorted = undefined;

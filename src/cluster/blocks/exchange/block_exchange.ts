@@ -5,6 +5,7 @@
  */
 
 import { S3Error } from "../../../base/errors.ts";
+import type { JsonObject } from "../../../base/json.ts";
 import { count } from "../../../base/quantities.ts";
 import type { MemberKey } from "../../members/member.ts";
 import { WRITE_CALL_MS } from "../../members/peers.ts";
@@ -160,12 +161,20 @@ export class BlockExchange {
     hashes: readonly string[],
     mode: "peek" | "lease",
   ): Promise<string[]> {
-    const { membership, peers } = this.#options;
     const data = { hashes: [...hashes], ...(mode === "peek" && { isPeek: true }) };
-    const answer = member === membership.self
-      ? this.local.answerRenew(data)
-      : (await peers.call(member, { kind: "block.renew", data }, WRITE_CALL_MS)).data;
-    return decodeHashes(answer["missing"], hashes.length);
+    return decodeHashes((await this.#askRenew(member, data))["missing"], hashes.length);
+  }
+
+  /** Returns the reason why the member accepts no blocks, if there is one. Throws PeerError. */
+  async refusalOn(member: MemberKey): Promise<string | undefined> {
+    const { outage } = await this.#askRenew(member, { hashes: [], isProbe: true });
+    return typeof outage === "string" ? outage : undefined;
+  }
+
+  async #askRenew(member: MemberKey, data: JsonObject): Promise<JsonObject> {
+    const { membership, peers } = this.#options;
+    if (member === membership.self) return this.local.answerRenew(data);
+    return (await peers.call(member, { kind: "block.renew", data }, WRITE_CALL_MS)).data;
   }
 
   async #renewAllOn(

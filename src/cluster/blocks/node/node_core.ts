@@ -13,8 +13,10 @@ import type { KeyIndex } from "../../../store/key_index.ts";
 import { Store } from "../../../store/store.ts";
 import { Counters } from "../../members/counters.ts";
 import { EventSubscriptions } from "../../members/event_subscriptions.ts";
+import { type MemberKey, nodeOf } from "../../members/member.ts";
 import { Peers, type PeersOptions, VIEW_CALL_MS } from "../../members/peers.ts";
 import type { QuorumTerms } from "../../members/quorum_terms.ts";
+import { Relay } from "../../members/relay.ts";
 import { ignoreUnavailable } from "../../members/unavailable.ts";
 import type { Transport } from "../../transport/transport.ts";
 import { type BlockBlob, BlockBlobs, type BlockBlobsOptions } from "../blobs/block_blobs.ts";
@@ -26,6 +28,7 @@ import { REPAIR_DELAY_MS } from "../upkeep/repair_queue.ts";
 import { withRoomGate } from "../exchange/room_gate.ts";
 import { checkStop, type StopQuestion, type StopVerdict } from "./stop_check.ts";
 import { Upkeep, type UpkeepOptions } from "../upkeep/upkeep.ts";
+import { isIndexShared } from "../references.ts";
 import { RECORD_INLINE_BYTES_MAX } from "../block.ts";
 
 /** The options that peer nodes and PostgreSQL nodes have in common. */
@@ -67,6 +70,8 @@ type KindSpecific =
 export class NodeCore {
   readonly counters = new Counters();
   readonly background: Background;
+  /** The transport for all calls. Every incoming message must pass through its `receive`. */
+  readonly relay: Relay;
   readonly peers: Peers;
   readonly exchange: BlockExchange;
   readonly upkeep: Upkeep;
@@ -83,7 +88,8 @@ export class NodeCore {
     const parts = { ...options, counters: this.counters, leases: new Leases(ledger, gcGraceMs) };
     this.#options = options;
     this.background = new Background(timers, options.onFault);
-    this.peers = new Peers(parts);
+    this.relay = new Relay({ ...options, background: this.background });
+    this.peers = new Peers({ ...parts, transport: this.relay });
     const exchange = this.exchange = new BlockExchange({
       ...parts,
       peers: this.peers,
@@ -131,6 +137,11 @@ export class NodeCore {
     return checkStop({ ...this.#options, exchange, peers, signal }, question);
   }
 
+  /** Returns the fields of this node's report that describe its links and its repair. */
+  describeFaults(): { brokenLinks: string[]; repairWaits: string[] } {
+    return { brokenLinks: this.relay.brokenLinks, repairWaits: this.upkeep.listWaits() };
+  }
+
   /** Starts the upkeep, and returns a function that triggers its next round immediately. */
   startUpkeep(isReady: () => boolean): () => void {
     const { upkeep, exchange, background: { signal } } = this;
@@ -139,6 +150,11 @@ export class NodeCore {
     const roundMs = Math.min(this.upkeepIntervalMs, REPAIR_DELAY_MS);
     this.every("saving the ledger", roundMs, () => Promise.resolve(this.#ledger.flush()));
     this.every("repairing blocks", REPAIR_DELAY_MS, whenReady(() => upkeep.repair()));
+    if (isIndexShared(references)) {
+      const probeMs = Math.min(Math.max(this.#options.goneAfterMs / 4, 1_000), 60_000);
+      const probe = (member: MemberKey) => this.relay.isInContact(nodeOf(member));
+      this.every("probing members", probeMs, whenReady(() => upkeep.probeMembers(probe)));
+    }
     const recheck = () =>
       exchange.lost.recheck(references, (hash) => exchange.fetch({ hash }), signal);
     this.every("searching for lost blocks", REPAIR_DELAY_MS, whenReady(recheck));

@@ -13,6 +13,8 @@ export interface BlockPlacement {
   homes(place: string): MemberKey[];
   /** Returns the members that take a block in place of full holders, in order of preference. */
   spares(place: string): MemberKey[];
+  /** Returns all members that may keep the block at `place`, starting with its homes. */
+  rank(place: string): MemberKey[];
   /** A value that changes whenever `homes` may have changed. */
   readonly epoch: string | number;
   /** Whether this node's view of the cluster is reliable enough to drop surplus copies. */

@@ -13,10 +13,10 @@ import type { MemberKey } from "../../members/member.ts";
 import { ignoreUnavailable, succeeds } from "../../members/unavailable.ts";
 import { findHeld } from "../block.ts";
 import { CHANGED, type LedgerEntry } from "../ledger/ledger.ts";
-import { findUncovered } from "./overflow.ts";
 import { type BlockPlacement, placeOfBlock } from "../placement/placement.ts";
 import { isIndexShared } from "../references.ts";
 import { REPAIR_DELAY_MS, type RepairQueue, type RepairQueueOptions } from "./repair_queue.ts";
+import type { SpareCopies } from "./spare_copies.ts";
 
 const FULL_RECHECK_MS = 5_000; // a full node's `recheckMs`, since writes may wait for the space
 
@@ -32,11 +32,14 @@ export interface VisitOptions extends RepairQueueOptions {
 
 interface Visit extends VisitOptions {
   readonly queue: RepairQueue;
+  readonly spares: SpareCopies;
   /** The members that did not answer a probe, and are not asked again. */
   readonly unreachable: Set<MemberKey>;
   /** The blocks that were leased or changed during this visit. None of them is deleted. */
   readonly changed: ReadonlySet<string>;
   readonly removed: Set<string>;
+  /** The blocks that a spare holds in place of a home for which this node is responsible. */
+  readonly covered: Set<string>;
 }
 
 interface Block {
@@ -56,12 +59,17 @@ export function isGarbage(
 
 /** Visits the blocks. Throws ServiceUnavailable when the index is unavailable. */
 export async function visitBlocks(
-  options: Omit<Visit, "changed" | "removed">,
+  options: Omit<Visit, "changed" | "removed" | "covered">,
   hashes: readonly string[],
 ): Promise<void> {
-  const { placement, references, blocks, ledger, queue } = options;
+  const { membership, placement, references, blocks, ledger, queue } = options;
   using watch = ledger.watch();
-  const visit = { ...options, changed: watch.changed, removed: new Set<string>() };
+  const visit = {
+    ...options,
+    changed: watch.changed,
+    removed: new Set<string>(),
+    covered: new Set<string>(),
+  };
   const referenced = await references.find(hashes);
   const { epoch } = placement;
   const [listed, held] = [ledger.findListed(hashes), findHeld(blocks, hashes)];
@@ -73,11 +81,13 @@ export async function visitBlocks(
     homes: placement.homes(placeOfBlock(hash)),
   }));
   const isChecked = new Set(all.filter((block) => block.isReferenced || isUploading(visit, block)));
-  const lacking = new Map<string, readonly MemberKey[]>(hashes.map((hash) => [hash, []]));
-  await findOwnMissing(visit, all, lacking);
+  const lacking = new Map<string, readonly MemberKey[]>(
+    all.map((block) => [block.hash, mustPull(visit, block) ? [membership.self] : []]),
+  );
   const redundant = await probeHomes(visit, [...isChecked].filter(({ isHeld }) => isHeld), lacking);
   await dropSurplus(visit, redundant, epoch);
   await collectGarbage(visit, all);
+  await excludeCovered(visit, lacking);
   queue.update(lacking);
   const updates = all.filter(({ hash }) => !watch.changed.has(hash))
     .map((block) => ({ block, next: planVisit(visit, block, isChecked.has(block)) }))
@@ -95,16 +105,21 @@ function isUploading({ references, ledger, leases }: Visit, { entry }: Block): b
     (entry?.leasedMs ?? 0) + REPAIR_DELAY_MS <= ledger.nowMs;
 }
 
-/** Finds the blocks that this node should pull, unless it is full and spares have them. */
-async function findOwnMissing(
-  visit: Visit,
-  all: readonly Block[],
+/** Removes the copies from `lacking` that a spare holds because their home refuses blocks. */
+async function excludeCovered(
+  { spares, unreachable, covered }: Visit,
   lacking: Map<string, readonly MemberKey[]>,
 ): Promise<void> {
-  const { membership: { self }, blocks } = visit;
-  const absent = all.filter((block) => mustPull(visit, block)).map(({ hash }) => hash);
-  const uncovered = blocks.isFull ? (await findUncovered(visit, absent)).keys() : absent;
-  for (const hash of uncovered) lacking.set(hash, [self]);
+  for (const home of new Set([...lacking.values()].flat())) {
+    if (unreachable.has(home) && !spares.isCutOff(home)) continue;
+    if (!await spares.isRefusing(home).catch(ignoreUnavailable)) continue;
+    const absent = [...lacking].filter(([, homes]) => homes.includes(home));
+    const uncovered = await spares.findUncovered(home, absent.map(([hash]) => hash), unreachable);
+    for (const [hash, homes] of absent.filter(([hash]) => !uncovered.has(hash))) {
+      lacking.set(hash, homes.filter((other) => other !== home));
+      covered.add(hash);
+    }
+  }
 }
 
 function mustPull({ membership, references }: Visit, block: Block): boolean {
@@ -160,7 +175,7 @@ async function dropSurplus(
 
 /** Returns the other homes that do not confirm each block, using one message to each. */
 async function probe(
-  { membership, exchange, unreachable }: Visit,
+  { membership, exchange, spares, unreachable }: Visit,
   blocks: readonly Block[],
   mode: "peek" | "lease",
 ): Promise<Map<string, MemberKey[]>> {
@@ -169,7 +184,7 @@ async function probe(
   const unconfirmed = new Map<string, MemberKey[]>();
   await Promise.all(Array.from(Map.groupBy(copies, ({ home }) => home), async ([home, asked]) => {
     const hashes = asked.map(({ hash }) => hash);
-    const missing = unreachable.has(home)
+    const missing = unreachable.has(home) || spares.isCutOff(home)
       ? hashes
       : await exchange.missingOn(home, hashes, mode).catch((error) => {
         ignoreUnavailable(error);
@@ -231,11 +246,10 @@ function planVisit(visit: Visit, block: Block, isChecked: boolean): LedgerEntry 
   const leasedMs = entry?.leasedMs ?? null;
   const visitAt = (dueMs: number) => ({ leasedMs, unreferencedMs: null, dueMs });
   const soonMs = nowMs + (blocks.isFull ? Math.min(recheckMs, FULL_RECHECK_MS) : recheckMs);
-  if (!block.isHeld) {
-    // The repair queue takes over an absent block, unless a spare may be holding it for this node.
-    return mustPull(visit, block) && blocks.isFull ? visitAt(nowMs + recheckMs) : undefined;
-  }
   if (visit.removed.has(hash)) return undefined;
+  // Nothing reports that the spare has lost its copy, or that the home has room again.
+  if (visit.covered.has(hash)) return visitAt(nowMs + recheckMs);
+  if (!block.isHeld) return undefined; // The repair queue takes over an absent block.
   if (isChecked && !homes.includes(membership.self)) return visitAt(soonMs);
   const leaseEndMs = leases.endOf(entry);
   if (isIndexShared(references) && leaseEndMs > nowMs) {

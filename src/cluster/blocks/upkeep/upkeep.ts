@@ -17,6 +17,7 @@ import { visitBlocks, type VisitOptions } from "./block_visit.ts";
 import { placeOfBlock } from "../placement/placement.ts";
 import { BATCH_BLOCKS, hashBatches } from "../references.ts";
 import { RepairQueue } from "./repair_queue.ts";
+import { type MemberProbe, SpareCopies } from "./spare_copies.ts";
 
 export const ROUTINE_SCAN_MS = 24 * 3_600_000;
 const ROUND_WORK_MS = 500; // the time that a round spends on visits that are not urgent
@@ -36,6 +37,7 @@ interface Scan {
 export class Upkeep {
   readonly #options: UpkeepOptions;
   readonly #queue: RepairQueue;
+  readonly #spares: SpareCopies;
   readonly #unreachable = new Set<MemberKey>();
   #scan: Scan | undefined;
   #scannedLayout: string | undefined;
@@ -52,7 +54,8 @@ export class Upkeep {
     this.#options = options;
     this.#scans = new RunRecord("block scan", options.timers);
     this.#repairs = new RunRecord("block repair", options.timers);
-    this.#queue = new RepairQueue(options);
+    this.#spares = new SpareCopies(options);
+    this.#queue = new RepairQueue(options, this.#spares);
   }
 
   /** The number of missing copies that this node is responsible for. */
@@ -80,6 +83,11 @@ export class Upkeep {
     return this.#queue.counts;
   }
 
+  /** See `RepairQueue.listWaits`. */
+  listWaits(): string[] {
+    return this.#queue.listWaits();
+  }
+
   jobs(): JobStatus[] {
     return [
       { ...this.#scans.status(), backlog: this.waiting },
@@ -96,6 +104,11 @@ export class Upkeep {
   requestScanFor(member: MemberKey): void {
     this.#suspects.add(member);
     this.#scanRequests++;
+  }
+
+  /** Schedules a scan for each member that has become cut off, or has returned. */
+  async probeMembers(probe: MemberProbe): Promise<void> {
+    for (const member of await this.#spares.probeMembers(probe)) this.requestScanFor(member);
   }
 
   requestRoutineScan(): void {
@@ -219,7 +232,7 @@ export class Upkeep {
   async #visit(hashes: readonly string[]): Promise<void> {
     if (hashes.length === 0) return;
     this.#options.counters.add("blocks_visited", hashes.length);
-    const state = { queue: this.#queue, unreachable: this.#unreachable };
+    const state = { queue: this.#queue, spares: this.#spares, unreachable: this.#unreachable };
     await visitBlocks({ ...this.#options, ...state }, hashes);
   }
 }
