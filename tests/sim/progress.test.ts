@@ -1,0 +1,41 @@
+/** Runs both kinds of cluster under faults that never heal. `ZS3_TEST_SEED` sets the first seed. */
+
+import { assertRejects } from "@std/assert";
+import { DISK_FULL } from "../../src/cluster/blocks/block.ts";
+import type { ClusterNode } from "../../src/cluster/peers/cluster_node.ts";
+import { environmentNumber } from "../support/seed.ts";
+import { simulateProgress } from "./progress.ts";
+import { simulateSharedProgress } from "./shared_index.ts";
+
+const FIRST = environmentNumber("ZS3_TEST_SEED", 1);
+const LAST = FIRST + 2 + environmentNumber("ZS3_TEST_SEEDS_FACTOR", 1);
+
+for (const nodes of [3, 5]) {
+  Deno.test(`progress: ${nodes} peers, seeds ${FIRST} to ${LAST}`, async () => {
+    for (let seed = FIRST; seed <= LAST; seed++) await simulateProgress(seed, { nodes });
+  });
+
+  Deno.test(`progress: ${nodes} nodes with a shared index, seeds ${FIRST} to ${LAST}`, async () => {
+    for (let seed = FIRST; seed <= LAST; seed++) await simulateSharedProgress(seed, nodes);
+  });
+}
+
+Deno.test("progress: the check detects that the ends of a broken link evict each other", async () => {
+  const options = { nodes: 3, kinds: ["brokenLink"] };
+  const broken = { refusesRelay: true, rules: { isLossAgreed: () => true } };
+  await assertRejects(() => simulateProgress(1, { ...options, broken }), Error, "the members of");
+  await simulateProgress(1, options);
+});
+
+Deno.test("progress: the check detects that no spare replaces a dead disk", async () => {
+  const options = { nodes: 5, kinds: ["deadDisk"] };
+  const broken = { tamper: replaceOnlyFullDisks };
+  await assertRejects(() => simulateProgress(1, { ...options, broken }), Error, "not repaired");
+  await simulateProgress(1, options);
+});
+
+function replaceOnlyFullDisks({ exchange }: ClusterNode): void {
+  const refusalOn = exchange.refusalOn.bind(exchange);
+  exchange.refusalOn = async (member) =>
+    await refusalOn(member) === DISK_FULL ? DISK_FULL : undefined;
+}
