@@ -21,7 +21,7 @@ export interface Truth {
   canCall(from: string, to: string): boolean;
 }
 
-export const LASTING_KINDS = [
+const LASTING_KINDS = [
   "brokenLink",
   "oneWayLink", // Packets are lost in one direction, so requests or replies do not arrive.
   "firewall", // `node` cannot call `other`, but answers its calls.
@@ -38,13 +38,16 @@ export type LastingKind = typeof LASTING_KINDS[number];
 export function chooseFaults(
   names: readonly string[],
   random: SeededRandom,
-  kinds: readonly LastingKind[] = LASTING_KINDS,
 ): Truth {
   let truth = truthOf(names, []);
-  for (let draws = names.length + random.below(names.length); draws > 0; draws--) {
+  for (let draws = 2 + random.below(2 * names.length - 2); draws > 0; draws--) {
     const node = random.pick(names);
     const other = random.pick(names.filter((name) => name !== node));
-    const next = truthOf(names, [...truth.faults, { kind: random.pick(kinds), node, other }]);
+    const next = truthOf(names, [...truth.faults, {
+      kind: random.pick(LASTING_KINDS),
+      node,
+      other,
+    }]);
     const readable = next.connected.filter((name) => !hasFault(next, "deadDisk", name));
     const isSurvivable = 2 * next.connected.length > names.length &&
       next.writable.length >= SIM_TERMS.writeQuorum &&
@@ -135,7 +138,7 @@ function preventsCall({ kind, node, other }: LastingFault, from: string, to: str
   }
 }
 
-function truthOf(names: readonly string[], faults: readonly LastingFault[]): Truth {
+export function truthOf(names: readonly string[], faults: readonly LastingFault[]): Truth {
   const canCall = (from: string, to: string) =>
     !faults.some((fault) => preventsCall(fault, from, to));
   const reachedFrom = (start: string): Set<string> => {

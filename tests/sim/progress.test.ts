@@ -21,14 +21,14 @@ for (const nodes of [3, 5]) {
 }
 
 Deno.test("progress: the check detects that the ends of a broken link evict each other", async () => {
-  const options = { nodes: 3, kinds: ["brokenLink"] };
+  const options = { nodes: 3, faults: [{ kind: "brokenLink", node: "n1", other: "n2" }] };
   const broken = { refusesRelay: true, rules: { isLossAgreed: () => true } };
   await assertRejects(() => simulateProgress(1, { ...options, broken }), Error, "the members of");
   await simulateProgress(1, options);
 });
 
 Deno.test("progress: the check detects that no spare replaces a dead disk", async () => {
-  const options = { nodes: 5, kinds: ["deadDisk"] };
+  const options = { nodes: 4, faults: [{ kind: "deadDisk", node: "n1" }] };
   const broken = { tamper: replaceOnlyFullDisks };
   await assertRejects(() => simulateProgress(1, { ...options, broken }), Error, "not repaired");
   await simulateProgress(1, options);

@@ -16,8 +16,9 @@ import {
   countMissing,
   hasFault,
   injectFaults,
-  type LastingKind,
+  type LastingFault,
   type Truth,
+  truthOf,
 } from "./lasting_faults.ts";
 import { putContent } from "./object_steps.ts";
 import { addressOf, SimCluster } from "./sim_cluster.ts";
@@ -27,7 +28,8 @@ import { USUAL_WORKLOAD, Workload } from "./workload.ts";
 
 export interface ProgressOptions {
   readonly nodes: number;
-  readonly kinds?: readonly LastingKind[];
+  /** The faults to inject instead of random ones. */
+  readonly faults?: readonly LastingFault[];
   readonly broken?: ClusterNodesOptions | undefined;
 }
 
@@ -44,7 +46,7 @@ const MINUTE_MS = 60_000;
 /** Runs one history. On a violation, throws an error that lists the timers and the faults. */
 export async function simulateProgress(
   seed: number,
-  { nodes, kinds, broken }: ProgressOptions,
+  { nodes, faults, broken }: ProgressOptions,
 ): Promise<void> {
   const random = randomFor(seed, "lasting faults");
   const times = {
@@ -55,7 +57,7 @@ export async function simulateProgress(
   };
   const evictionMs = times.goneAfterMs + 5 * times.gossipIntervalMs;
   const names = Array.from({ length: nodes }, (_, index) => `n${index + 1}`);
-  const truth = chooseFaults(names, random, kinds);
+  const truth = faults === undefined ? chooseFaults(names, random) : truthOf(names, faults);
   const cluster = new SimCluster({
     seed,
     openNode: clusterNodes({ ...broken, times }),
@@ -83,8 +85,8 @@ export async function simulateProgress(
   };
   await cluster.loop.drive(Promise.race([live(), cluster.failed]), 120 * MINUTE_MS).catch(
     (cause) => {
-      const faults = truth.faults.map((fault) => Object.values(fault).join(" ")).join(", ");
-      const setup = `${JSON.stringify(times)}\n${faults}`;
+      const injected = truth.faults.map((fault) => Object.values(fault).join(" ")).join(", ");
+      const setup = `${JSON.stringify(times)}\n${injected}`;
       throw new Error(`seed ${seed}, ${nodes} nodes: ${cause.message}\n${setup}`, { cause });
     },
   );

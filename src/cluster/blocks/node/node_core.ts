@@ -92,7 +92,7 @@ export class NodeCore {
     this.peers = new Peers({ ...parts, transport: this.relay });
     const exchange = this.exchange = new BlockExchange({
       ...parts,
-      peers: this.peers,
+      ...{ peers: this.peers, relay: this.relay },
       run: this.run,
     });
     this.upkeepIntervalMs = Math.min(Math.max(gcGraceMs / 4, 1_000), 60_000);
