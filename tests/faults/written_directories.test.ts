@@ -114,6 +114,10 @@ Deno.test(
     await expectStatus(program.url, `the disk of the mirror ${mirror} is 6`);
     await runProgram(["backup", `--data-dir=${dataDir}`, `--to=${backup}`]);
     assert(isClosed(backup));
+    const full = await runProgram(["backup", `--data-dir=${dataDir}`, `--to=${disk.path}/.copy`], {
+      ZS3_DISK_ALERT: "50",
+    });
+    assertMatch(full.stdout + full.stderr, /the disk of the backup is 6\d% full/);
   },
 );
 

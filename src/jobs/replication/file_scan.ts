@@ -4,7 +4,7 @@
  */
 
 import { yieldToEventLoop } from "../../base/async/concurrency.ts";
-import { formatDuration } from "../../base/quantities.ts";
+import { count } from "../../base/quantities.ts";
 import type { ListPosition } from "../../store/object_store.ts";
 import { commonPrefix } from "../../store/rules/replication_targets.ts";
 import type { TargetContext } from "./key_copier.ts";
@@ -42,10 +42,10 @@ export class FileScan {
     const gap = this.#gap;
     const tookMs = Math.min(...this.#durationsMs);
     const intervalMs = this.#restMs(gap?.kind ?? "watched") + tookMs;
-    const delay = `changes by other programs are searched for every ${formatDuration(intervalMs)}`;
+    const delay = `changes by other programs are searched for every ${formatSeconds(intervalMs)}`;
     if (gap?.kind === "failed") return `${delay}, because the bucket is not watched: ${gap.reason}`;
     if (intervalMs <= REPLICATION_SCAN_MS_MIN) return undefined;
-    return `${delay} at most, because a search takes ${formatDuration(tookMs)}`;
+    return `${delay} at most, because a search takes ${formatSeconds(tookMs)}`;
   }
 
   /** Searches the bucket if it may have changed. It is cheap enough to be called every second. */
@@ -77,4 +77,8 @@ async function listAll({ store, bucket, target, signal }: ScanContext): Promise<
     after = (await store.list(bucket, { ...query, after })).next;
     await yieldToEventLoop();
   }
+}
+
+function formatSeconds(ms: number): string {
+  return count(Math.round(ms / 1000), "second");
 }

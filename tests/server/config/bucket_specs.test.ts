@@ -39,3 +39,9 @@ Deno.test("a mirror's path that has swallowed something gets a warning without s
   }
   assertEquals(warn("*=/mnt/My Book/mirror;exclude=abc"), "");
 });
+
+Deno.test("a folder's path is treated like the paths of other settings", () => {
+  assertEquals(parse("photos:dir=~/Photos").buckets[0].folder.path, "/home/alice/Photos");
+  assertThrows(() => parse('photos:dir="/My Photos"'), UsageError, "without quotes");
+  assertThrows(() => parse("photos:dir=$HOME/Photos"), UsageError, "does not expand variables");
+});

@@ -1,0 +1,40 @@
+/** Tests the intervals between the searches for changed files, in virtual time. */
+
+import { assertEquals, assertMatch } from "@std/assert";
+import { FileScan } from "../../../src/jobs/replication/file_scan.ts";
+import type { WatchGap } from "../../../src/store/key_index.ts";
+
+/** Polls every second, and returns the seconds at which searches of one second each began. */
+async function simulate(gap: WatchGap | undefined, changeSeconds: number[], endSecond: number) {
+  const [scan, starts] = [new FileScan(), []];
+  let [second, isChanged] = [0, true];
+  const fileChanges = {
+    findWatchGap: () => gap,
+    openSearch: () => async (search, isForced) => {
+      if (isChanged || isForced) await search();
+      isChanged = false;
+    },
+  };
+  const context = {
+    store: { index: { fileChanges }, list: () => (starts.push(second++), {}) },
+    target: { rules: [{ prefix: "", isEnabled: true }] },
+    progress: {},
+    timers: { elapsed: () => second * 1000 },
+    signal: new AbortController().signal,
+  };
+  for (; second < endSecond; second++) {
+    isChanged ||= changeSeconds.includes(second);
+    await scan.runIfDue(context);
+  }
+  return { starts, note: scan.note };
+}
+
+Deno.test("a watched bucket is searched right after a change, and not otherwise", async () => {
+  assertEquals(await simulate(undefined, [70, 73], 300), { starts: [0, 70, 81], note: undefined });
+});
+
+Deno.test("a bucket that cannot be watched is searched at the stated interval", async () => {
+  const { starts, note } = await simulate({ kind: "failed", reason: "no watches" }, [], 300);
+  assertEquals(starts, [0, 31, 132, 233]);
+  assertMatch(note, /every 101 seconds, because .*no watches/);
+});
