@@ -20,6 +20,7 @@ export function runWatchProgram(
 ): (request: WatchRequest) => void {
   const PATH_BYTES_MAX = 4095;
   const EVENTS_MAX = 1_000; // Deno spends several system calls on each.
+  const PADDED_FOLDERS_MAX = 500; // Deno keeps about 20 KB for each padded path.
   const isInotify = Deno.build.os !== "windows" && Deno.build.os !== "darwin";
   const mayPad = isInotify && succeeds(() => Deno.realPathSync("/".repeat(PATH_BYTES_MAX + 1)));
   const watchers = new Map<number, Deno.FsWatcher>();
@@ -36,7 +37,9 @@ export function runWatchProgram(
     try {
       // A recursive inotify watch follows links, and fails if any directory is unreadable.
       const watcher = isInotify
-        ? Deno.watchFs([root, ...others.filter(isReadableFolder)].map(pad), { recursive: false })
+        ? Deno.watchFs([root, ...others.filter(isReadableFolder).sort(byLength)].map(pad), {
+          recursive: false,
+        })
         : Deno.watchFs(root);
       watchers.set(id, watcher);
       reply({ kind: "started", id });
@@ -70,9 +73,11 @@ export function runWatchProgram(
    * Pads the path with slashes to the longest that Linux accepts. Deno 2.9 opens the entry that an
    * event names, which blocks on a named pipe and takes the place of its reader. With the padding,
    * that open fails, and Deno matches the event with glibc's `realpath`, which has no such limit.
-   * As a side effect, the removal of a file is not reported.
+   * As a side effect, the removal of a file is not reported. A pipe in a folder beyond the limit
+   * can still stall the thread, which the pings detect.
    */
-  function pad(path: string): string {
+  function pad(path: string, index: number): string {
+    if (index > PADDED_FOLDERS_MAX) return path;
     const missing = mayPad ? PATH_BYTES_MAX - new TextEncoder().encode(path).length : 0;
     return "/".repeat(Math.max(0, missing)) + path;
   }
@@ -90,6 +95,10 @@ export function runWatchProgram(
       }
       throw error;
     }
+  }
+
+  function byLength(a: string, b: string): number {
+    return a.length - b.length;
   }
 
   function succeeds(operation: () => unknown): boolean {

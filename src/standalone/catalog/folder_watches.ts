@@ -24,6 +24,8 @@ const OWN_THREADS_MAX = 3;
 const BUSY_MS = 10_000;
 /** An older watch is renewed, because an unmount ends it without an event. */
 const WATCH_MS_MAX = 12 * 3_600_000;
+const STALLED =
+  "the watcher does not respond, which a named pipe can cause; restart zs3 if it lasts";
 
 interface Watched {
   revision: number;
@@ -65,7 +67,7 @@ export class FolderWatches implements FileChanges, Disposable {
   findWatchGap(bucket: string): WatchGap | undefined {
     if (this.#window === undefined) return { kind: "paused" };
     const { gap, thread } = this.#of(bucket);
-    return thread?.isStalled() ? { kind: "failed", reason: "the watcher does not respond" } : gap;
+    return thread?.isStalled() ? { kind: "failed", reason: STALLED } : gap;
   }
 
   openSearch(bucket: string): FileSearch {
