@@ -102,7 +102,9 @@ export class Registry implements Members, BlockPlacement {
   async refresh(): Promise<void> {
     const { database, terms, goneAfterMs } = this.#options;
     this.#nodes = (await database.read(bindQuery(LIST))).map(registeredNode);
-    const staying = this.#nodes.filter((node) => !node.isRemoved && node.silentMs < goneAfterMs);
+    // A shorter limit would evict a running node between two of its heartbeats.
+    const limitMs = Math.max(goneAfterMs, LIMITS.nodeUnreachableMs);
+    const staying = this.#nodes.filter((node) => !node.isRemoved && node.silentMs < limitMs);
     const layout = new Layout(
       staying.map((node) => ({ ...node, member: memberOf(node) })),
       terms.replicas,

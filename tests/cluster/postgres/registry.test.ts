@@ -36,3 +36,15 @@ Deno.test("registry: a predecessor is forgotten only if the others have all of i
   assertEquals(await isForgotten(11, 5), false, "another node may have failed at the same time");
   assertEquals(await isForgotten(11, 0, 1), false, "a block may have had only one copy");
 });
+
+Deno.test("registry: a short --gone-after evicts no node between two heartbeats", async () => {
+  const row = (id, silent) => ({ id: id.repeat(40), silent, zone: "", total_bytes: 1 });
+  const registry = new Registry({
+    id: "a".repeat(40),
+    database: { read: () => [row("a", 0), row("b", 5_000), row("c", MINUTE_MS)] },
+    terms: { replicas: 3, writeQuorum: 2, readQuorum: 2 },
+    goneAfterMs: 1_000,
+  });
+  await registry.refresh();
+  assertEquals(registry.homes("0".repeat(40)).map(([digit]) => digit).sort(), ["a", "b"]);
+});
