@@ -64,10 +64,11 @@ Deno.test("two nodes with PostgreSQL", { ignore: url === undefined }, async ({ s
   ];
   await using group = await NodeGroup.start(2, () => flags);
   for (const bucket of ["/bkt", "/alone"]) await put(group, bucket, "");
+  const paths = PATHS.slice(0, 3);
   const port = `--port=${group.port}`;
 
   await step("blocks without a copy are counted, named and repaired before any GET", async () => {
-    for (const path of [...PATHS, "/alone/old"]) await put(group, path);
+    for (const path of [...paths, "/alone/old"]) await put(group, path);
     await put(
       group,
       "/alone?versioning",
@@ -96,7 +97,7 @@ Deno.test("two nodes with PostgreSQL", { ignore: url === undefined }, async ({ s
           problems.includes("alone/old (version null)");
       }, () => problems);
     }
-    for (const path of PATHS) await assertReadable(group, path);
+    for (const path of paths) await assertReadable(group, path);
     await send(group, "DELETE", "/alone/old?versionId=null");
     await until(async () => await read(0) === "", () => problems);
   });

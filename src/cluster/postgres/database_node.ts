@@ -249,10 +249,12 @@ export class DatabaseNode implements AsyncDisposable {
   }
 
   /** Answers an authenticated peer. */
-  async handle(_from: Contact, message: Message): Promise<Reply> {
+  async handle(from: Contact, message: Message): Promise<Reply> {
     if (this.#core.background.isStopping) throw new PeerFault("stopping", "the node is stopping");
-    const handler = findHandler(this.#handlers, message.kind);
-    return await answerPeer(() => handler(message), () => this.registry.self);
+    return await this.#core.relay.receive(from, message, async (_, received) => {
+      const handler = findHandler(this.#handlers, received.kind);
+      return await answerPeer(() => handler(received), () => this.registry.self);
+    });
   }
 
   /** Returns whether this node is responsible for the bucket's background jobs. */
@@ -341,7 +343,7 @@ export class DatabaseNode implements AsyncDisposable {
     const missing = [...this.upkeep.missingByMember()].map(([member, n]) => [nodeOf(member), n]);
     const outage = findRefusal(this.#options.blocks) ?? null;
     return {
-      machine: this.#options.describeMachine?.() ?? {},
+      machine: { ...this.#options.describeMachine?.(), ...this.#core.describeFaults() },
       missing: Object.fromEntries(missing),
       isScanning: !isUpdated || this.#census.isPending,
       lostBlocks: this.lostBlocks.list().size,

@@ -6,8 +6,9 @@
 
 import type { JsonObject } from "../../../base/json.ts";
 import { systemReason } from "../../../base/start_error.ts";
-import { isMemberKey, type MemberKey } from "../../members/member.ts";
+import { isMemberKey, type MemberKey, nodeOf } from "../../members/member.ts";
 import type { Peers } from "../../members/peers.ts";
+import type { Relay } from "../../members/relay.ts";
 import { malformed } from "../../transport/message_fields.ts";
 import type { BlockStore } from "../block.ts";
 
@@ -15,7 +16,8 @@ const AUDITS_MAX = 64; // the number of recent audits whose results are retained
 
 export interface NodeAuditsOptions {
   readonly blocks: Pick<BlockStore, "audit">;
-  readonly peers: Pick<Peers, "ask" | "describe">;
+  readonly peers: Pick<Peers, "describe">;
+  readonly relay: Pick<Relay, "reachesDirectly">;
 }
 
 export class NodeAudits {
@@ -45,11 +47,12 @@ export class NodeAudits {
   }
 
   async #findFaults(members: readonly MemberKey[]): Promise<string[]> {
-    const { blocks, peers } = this.#options;
+    const { blocks, peers, relay } = this.#options;
     await blocks.audit?.();
     const faults = await Promise.all(members.map(async (member) => {
-      const reply = await peers.ask(member, "block.renew", { hashes: [], isProbe: true });
-      return reply === undefined ? [`cannot reach ${peers.describe(member)}`] : [];
+      // A forwarded call proves nothing, because it may pass through the node that will stop.
+      const isReached = await relay.reachesDirectly(nodeOf(member));
+      return isReached ? [] : [`cannot reach ${peers.describe(member)} directly`];
     }));
     return faults.flat();
   }
