@@ -23,6 +23,7 @@ import { findTool, tryTool } from "../support/tools.ts";
 import { until } from "../support/until.ts";
 import { commitWorkingTree } from "../support/working_tree.ts";
 import { checkCommand, isListening, serve, spawn } from "./package/command.ts";
+import { restoreStep } from "./package/restore.ts";
 import { listLeftovers, makeProject, run, withVariables } from "./package/workspace.ts";
 
 const ROOT = fileURLToPath(new URL("../../", import.meta.url));
@@ -78,6 +79,7 @@ Deno.test("the package", { ignore: !isInstalled({ ...OWN_NPM, GIT }) }, async (t
   const copyTarball = ({ cwd }) => copyFileSync(`${project.cwd}/${TARBALL}`, `${cwd}/${TARBALL}`);
 
   await t.step("npm 12 builds and installs it", () => checkWithNpm(project));
+  await t.step(restoreStep(`${project.cwd}/node_modules/.bin/zs3`, project));
 
   await t.step("npm 12 runs the server from the clone", async () => {
     await checkCommand(RUN_FROM_CLONE.split(" "), { ...project, cwd: clone });

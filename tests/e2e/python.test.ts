@@ -13,6 +13,7 @@ import { IS_EXHAUSTIVE } from "../support/exhaustive.ts";
 import { TempDir } from "../support/temp_dir.ts";
 import { findTool, runTool, tryTool } from "../support/tools.ts";
 import { commitWorkingTree } from "../support/working_tree.ts";
+import { restoreStep } from "./package/restore.ts";
 
 const ROOT = fileURLToPath(new URL("../../", import.meta.url));
 const python = findTool("python3", ["--version"], /^Python 3\.[1-9]\d/);
@@ -76,6 +77,8 @@ Deno.test("the Python package", { ignore: !python || !git }, async (t) => {
     await project.run("pip", [...INSTALL, `${folder}/${wheel}`]);
     await checkCommand(project);
   });
+
+  await t.step(restoreStep(`${project.cwd}/.venv/bin/zs3`, project));
 
   await cp(`${ROOT}tests/e2e/python`, `${project.cwd}/tests`, { recursive: true });
   await project.run("pip", [...INSTALL, "--requirement=tests/requirements.txt"]);

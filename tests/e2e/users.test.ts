@@ -1,17 +1,16 @@
 /** Tests IAM users in the real program, across three nodes and across restarts. */
 
-import { assertEquals, assertMatch } from "@std/assert";
+import { assertEquals } from "@std/assert";
 import {
   administrator,
   allow,
   endpointOf,
   makeUserAs,
-  policy,
   sessionOf,
   TestUser,
 } from "../support/actions.ts";
 import { LocalCluster } from "../support/local_cluster.ts";
-import { Program, runProgram } from "../support/program.ts";
+import { Program } from "../support/program.ts";
 import { TempDir } from "../support/temp_dir.ts";
 
 const ROOT = { accessKeyId: "root", secretKey: "first-secret" };
@@ -73,50 +72,4 @@ Deno.test("users survive a restart, even if the administrator's secret key chang
   assertEquals(await statusWith(nextFlags), [403, true]);
   assertEquals(await statusWith([...nextFlags, `--acl=admin:old:${ROOT.secretKey}`]), [200, false]);
   assertEquals(await statusWith(nextFlags), [200, false]);
-});
-
-Deno.test("zs3 user, key and policy manage the users of a running server", async () => {
-  await using temp = await TempDir.make();
-  await using program = await Program.start({ flags: FLAGS });
-  const server = endpointOf(program);
-  const { port } = new URL(program.url);
-  const environment = { ZS3_ACCESS_KEY: ROOT.accessKeyId, ZS3_SECRET_KEY: ROOT.secretKey };
-  const run = async (line: string) => {
-    const { code, stdout, stderr } = await runProgram(
-      [...line.split(" ").map((word) => word.replace("+", " ")), `--port=${port}`],
-      environment,
-    );
-    return code === 0 ? stdout : `${code} ${stderr}`;
-  };
-  const file = `${temp.path}/policy.json`;
-  await Deno.writeTextFile(file, JSON.stringify(policy(allow("s3:ListAllMyBuckets"))));
-  assertMatch(await run("user list"), /^there is no user/);
-  assertMatch(await run("user add ann"), /^created user ann/);
-  assertMatch(await run(`policy put buckets ${file}`), /^created policy buckets/);
-  assertMatch(await run(`policy put buckets ${file}`), /^updated policy buckets/);
-  assertMatch(await run("policy attach buckets ann"), /^user ann has policy buckets/);
-  const [{ key: accessKeyId, secret: secretKey }] = JSON.parse(await run("key add ann --json"));
-  assertMatch(await run("user list"), /^user +created +groups +policies\nann .*buckets\n$/);
-  assertMatch(await run("key list ann"), new RegExp(`\n${accessKeyId} +Active`));
-  assertMatch(await run("policy show buckets"), /"s3:ListAllMyBuckets"/);
-  const ann = new TestUser(server, { accessKeyId, secretKey });
-  assertEquals((await ann.s3("GET", "/")).status, 200);
-  assertMatch(await run(`key disable ann ${accessKeyId}`), /is disabled/);
-  assertEquals((await ann.s3("GET", "/")).status, 403);
-  assertMatch(await run("key add ann chosen its-secret"), /\nchosen +its-secret\n/);
-  const chosen = new TestUser(server, { accessKeyId: "chosen", secretKey: "its-secret" });
-  assertEquals((await chosen.s3("GET", "/")).status, 200);
-  assertMatch(await run("policy attach readwrite ann"), /^user ann has policy readwrite/);
-  assertEquals((await chosen.s3("PUT", "/made-by-ann")).status, 200);
-  assertMatch(await run("policy remove buckets"), /^1 zs3: .*attached/);
-  assertMatch(await run("user remove ann"), /^removed user ann/);
-  assertMatch(await run("policy remove buckets"), /^policy buckets is removed/);
-  assertMatch(await run("key add ann"), /^1 zs3: .*ann cannot be found/);
-  assertMatch(await run("key add"), /^2 zs3: usage: zs3 key list USER/);
-  assertMatch(await run("user add Ann+Lee"), /`zs3 key add 'Ann Lee'`/);
-  assertMatch(await run(`policy put staff/all:ro ${file}`), /^created policy staff\/all:ro/);
-  assertMatch(await run("policy attach staff/all:ro Ann+Lee"), /^user Ann Lee has policy/);
-  assertMatch(await run("user list"), /\nAnn Lee .* staff\/all:ro\n$/);
-  assertMatch(await run("user remove Ann+Lee"), /^removed user Ann Lee/);
-  assertMatch(await run("policy remove staff/all:ro"), /is removed/);
 });

@@ -25,6 +25,8 @@ export interface ProgramOptions {
   readonly isTls?: boolean;
   /** The `main.ts` of an earlier release to run instead; see releases.ts. */
   readonly main?: string | undefined;
+  /** A command that starts the program, such as `UNPRIVILEGED`. */
+  readonly launcher?: readonly string[];
 }
 
 export interface Outcome {
@@ -37,13 +39,14 @@ export interface Outcome {
 export async function runProgram(
   words: readonly string[],
   environment: Readonly<Record<string, string>> = {},
+  launcher: readonly string[] = [],
 ): Promise<Outcome> {
-  return outcomeOf(await command(words, environment).output());
+  return outcomeOf(await command(words, environment, { launcher }).output());
 }
 
 /** Runs a command from the sources with all permissions, even if `ZS3_TEST_PROGRAM` is set. */
 export async function runFromSource(words: readonly string[]): Promise<Outcome> {
-  return outcomeOf(await command(words, {}, MAIN).output());
+  return outcomeOf(await command(words, {}, { main: MAIN }).output());
 }
 
 function outcomeOf({ code, stdout, stderr }: Deno.CommandOutput): Outcome {
@@ -78,7 +81,7 @@ export class Program implements AsyncDisposable {
     // On the two cores of CI, the default is one thread, which would leave the workers untested.
     const isSingle = options.main === undefined && !words.includes("--distributed");
     const environment = { ...(isSingle && { ZS3_THREADS: "2" }), ...options.environment };
-    const process = command(words, environment, options.main).spawn();
+    const process = command(words, environment, options).spawn();
     const output = new ChildOutput(process, READY_LINE);
     try {
       const [, url = ""] = await output.ready;
@@ -159,7 +162,7 @@ function withDefaults(usual: readonly string[], given: readonly string[]): strin
 function command(
   words: readonly string[],
   environment: Readonly<Record<string, string>>,
-  main?: string,
+  { main, launcher = [] }: Pick<ProgramOptions, "main" | "launcher"> = {},
 ): Deno.Command {
   if (main !== undefined) {
     return new Deno.Command(Deno.execPath(), scriptOptions(main, words, environment));
@@ -171,7 +174,7 @@ function command(
     ...listener,
     ...environment,
   });
-  const [path = "", ...args] = [...programCommand(), ...words];
+  const [path = "", ...args] = [...launcher, ...programCommand(), ...words];
   return new Deno.Command(path, { ...options, args });
 }
 

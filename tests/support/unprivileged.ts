@@ -1,14 +1,16 @@
 /** Runs the program as a user other than root, so that file permissions apply to it. */
 
 import { scriptOptions } from "./child.ts";
+import { MAIN, programCommand } from "./program.ts";
 import { skipUnlessRequired } from "./tools.ts";
 
-const MAIN = new URL("../../main.ts", import.meta.url).href;
 /**
  * A user namespace maps root to an ordinary user without capabilities. Unlike another real user,
  * that user can still read the source tree and Deno's cache.
  */
 const UNSHARE = ["--user", "--map-user=1000", "--map-group=1000"];
+/** The prefix of a command line that drops root. It does not depend on the PATH. */
+export const UNPRIVILEGED = Deno.uid() === 0 ? ["/usr/bin/unshare", ...UNSHARE] : [];
 
 /** Whether `unprivilegedCommand` works here. If not, prints why the tests are skipped. */
 export function canRunUnprivileged(): boolean {
@@ -26,7 +28,6 @@ export function canRunUnprivileged(): boolean {
 
 export function unprivilegedCommand(words: readonly string[]): Deno.Command {
   const options = scriptOptions(MAIN, words, { ZS3_DISK_ALERT: "100" });
-  if (Deno.uid() !== 0) return new Deno.Command(Deno.execPath(), options);
-  const args = [...UNSHARE, Deno.execPath(), ...options.args ?? []];
-  return new Deno.Command("unshare", { ...options, args });
+  const [path = "", ...args] = [...UNPRIVILEGED, ...programCommand(), ...words];
+  return new Deno.Command(path, { ...options, args });
 }
