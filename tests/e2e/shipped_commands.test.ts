@@ -77,8 +77,8 @@ Deno.test("every command works as it is shipped", { ignore: !canRunUnprivileged(
   await t.step("monitoring and links", () => testMonitoring(zs3, server));
   await t.step("users, keys and policies", () => testUsers(zs3, server, dir));
   await t.step("caches", () => testCaches(zs3, server));
-  await t.step("replication and restores", () => testReplication(zs3, server, dir, target.url));
   await t.step("backup, check, index and import", () => testStoredData(zs3, server, dir));
+  await t.step("replication and restores", () => testReplication(zs3, server, dir, target.url));
   await t.step("MinIO's volume", () => testVolume(zs3, dir));
   await t.step("repair", () => testRepair(zs3, dir));
   await t.step("nodes", () => testNodes(zs3, dir));
@@ -170,7 +170,7 @@ async function testCaches(zs3: Shell, { url }: Program): Promise<void> {
 
 async function testReplication(
   zs3: Shell,
-  { url }: Program,
+  server: Program,
   dir: string,
   targetUrl: string,
 ): Promise<void> {
@@ -179,7 +179,7 @@ async function testReplication(
     `${dir}/mirror`,
   ]];
   for (const [scope, to] of copies) await zs3.run(`replication add ${scope} --to=${to}`);
-  await untilCopied(url);
+  await untilCopied(server.url);
   const listed = await zs3.run("replication list");
   assertMatch(await zs3.run("replication status"), /current/);
   for (const [scope, to] of copies) {
@@ -190,6 +190,7 @@ async function testReplication(
     );
     assertStringIncludes(await zs3.run(`replication remove ${scope} --to=${to}`), `removed ${to}`);
   }
+  await server.stop();
   const commands = copies.map(([scope, from]) => `replication restore ${scope} --from=${from}`);
   for (const [index, line] of [...commands, `import --from=${targetUrl}/photos`].entries()) {
     await zs3.run(`${line} --data-dir=${dir}/restored-${index}`);
