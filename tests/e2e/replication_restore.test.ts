@@ -123,6 +123,7 @@ Deno.test("no restore or import destroys content that exists nowhere else", asyn
 
     await step(`${name}: different content is saved, or else left in place`, async () => {
       assertEquals((await run(words, dataDir)).code, 0);
+      if (words !== importing) assertEquals(Deno.statSync(dataDir).mode & 0o777, 0o700);
       const path = `${dataDir}/photos/edited`;
       writeOld(path, "unique");
       writeOld(`${dataDir}/photos/equal`, "copied");

@@ -10,7 +10,12 @@ import {
 } from "../../jobs/import/import_store.ts";
 import type { DeploymentKind } from "../../server/deployments/deployment.ts";
 import { findDeploymentKind } from "../../server/deployments/deployment_kinds.ts";
-import { destinationOf, refuseForeignFolders } from "../../server/restore/destination.ts";
+import {
+  closeToOthers,
+  destinationOf,
+  isEmptyFolder,
+  refuseForeignFolders,
+} from "../../server/restore/destination.ts";
 import type { Transfer } from "../print.ts";
 
 /** Runs an import or a restore into the store that the settings name. Returns the exit code. */
@@ -21,11 +26,15 @@ export function importInto(
 ): Promise<number> {
   const { config, log } = transfer;
   refuseForeignFolders(config);
+  // A copy records no permissions, so its files may have been private.
+  const isPrivate = config.command === "replication" && isEmptyFolder(config.dataDir);
   return runImport(transfer, describeImport, async (run) => {
     await using opened = new AsyncDisposableStack();
     return await work(async () => {
       const offline = await (kind ?? await findDeploymentKind(config)).openOffline(config, log);
-      return destinationOf(opened.use(offline).store, config.dataDir);
+      opened.use(offline);
+      if (isPrivate) closeToOthers(config.dataDir, log);
+      return destinationOf(offline.store, config.dataDir);
     }, run);
   });
 }

@@ -25,6 +25,7 @@ import { findClusterKind, findDeploymentKind } from "../../server/deployments/de
 import { openSnapshot, STANDALONE } from "../../server/deployments/standalone.ts";
 import { diskFiles } from "../../base/disk/files.ts";
 import { createKeyCheck, keyFilePath } from "../../store/encryption/key_file.ts";
+import { closeToOthers } from "../../server/restore/destination.ts";
 import { openStandaloneSource } from "../../server/restore/standalone_source.ts";
 import { importInto, runImport } from "./import_run.ts";
 import type { Transfer } from "../print.ts";
@@ -38,6 +39,7 @@ export async function exportStore(kind: DeploymentKind, transfer: Transfer): Pro
     // A running cluster always has work in progress, which must not fail its backup.
     await enterUnfinished(source.store, run.account, "notVerified");
     await using target = await STANDALONE.openOffline(backup, log);
+    closeToOthers(backup.dataDir, log);
     const sink = storeSink(target.store);
     return await copy(storeSource(source.store), sink, backup, { ...run, isBackup: true });
   });
