@@ -264,7 +264,10 @@ async function testNodes(zs3: Shell, dir: string): Promise<void> {
   const { must, send } = clientOf(third.url);
   const ask = () => send("GET", `/_zs3/nodes/safe-to-stop?node=${host}`);
   await until(async () => /"isSafe": ?true/.test((await ask()).text), "the data to be replicated");
-  assertEquals(await zs3.run(`nodes safe-to-stop ${host}`), `it is safe to stop ${host}\n`);
+  assertMatch(
+    await zs3.run(`nodes safe-to-stop ${host}`),
+    RegExp(`^it is safe to stop ${host}\n- `),
+  );
   await zs3.run(`nodes remove ${host} --force`);
   const health = () => fetch(`${first.url}/_zs3/health`, { method: "HEAD" });
   await until(async () => (await health()).status === 503, "the node to leave");
