@@ -7,7 +7,7 @@ import { DamagedObjects } from "../../store/damaged_objects.ts";
 import { systemReason } from "../../base/start_error.ts";
 import { CatalogView } from "../../standalone/catalog/catalog_view.ts";
 import { catalogPath } from "../../base/disk/data_dir.ts";
-import { diskFiles } from "../../base/disk/files.ts";
+import { diskFiles, ifOwner } from "../../base/disk/files.ts";
 import { describeProblem } from "../../base/problem.ts";
 import { SkippedFiles } from "../../standalone/files/skipped_files.ts";
 import { BUCKET_TEMP } from "../../standalone/files/temp_files.ts";
@@ -122,7 +122,7 @@ function findWriteProblem(folder: string, name: string): string | undefined {
     // No key maps to this name.
     const probe = Deno.makeTempDirSync({ dir: folder, prefix: "%~tmp." });
     Deno.removeSync(probe);
-    if (mtime !== null) Deno.utimeSync(folder, mtime, mtime);
+    if (mtime !== null) ifOwner(() => Deno.utimeSync(folder, mtime, mtime));
     return undefined;
   } catch (error) {
     return `${name} is not writable: ${systemReason(error)}`;
