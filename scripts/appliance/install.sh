@@ -1,5 +1,5 @@
 #!/bin/sh
-# Installs or upgrades the zs3 executable from a release. `sh install.sh --help` lists the options.
+# Installs or upgrades zs3 from a release or a local file. `sh install.sh --help` lists the options.
 # Everything runs from the last line, so a truncated download of this script does nothing.
 set -eu
 
@@ -8,6 +8,16 @@ base_url=''
 prefix=/usr/local
 root=''
 systemd=false
+from=''
+deno=deno
+user=''
+mirror=''
+folders='' # One BUCKET=DIR per line.
+newline='
+'
+# The flags of the executable (scripts/build/compile.ts), without a cache or a project's settings.
+deno_flags='--no-config --no-code-cache --no-prompt --unstable-net -NRWES'
+deno_flags="$deno_flags --v8-flags=--max-semi-space-size=4,--expose-gc"
 
 usage() {
   cat <<'END'
@@ -16,9 +26,16 @@ Usage: sh install.sh [options]
 Downloads the zs3 executable for this machine, verifies its checksum and installs it.
 
   --base-url=URL  Directory with the files of a release. Default: the release of this script.
+  --from=FILE     Install this executable, or this bundle (zs3.js), and download nothing.
+  --deno=FILE     The Deno that runs a bundle. Default: deno on the PATH.
   --prefix=DIR    Install the executable as DIR/bin/zs3. Default: /usr/local.
   --systemd       Also install, enable and start the service, with generated credentials.
   --root=DIR      Install below DIR instead of /, as for a disk image, and start nothing.
+
+With --systemd:
+  --user=NAME                     Run the service as this existing user.
+  --folder=BUCKET=DIR[:readonly]  Serve an existing folder of that user. Can be repeated.
+  --mirror=DIR                    Keep a mirror of all buckets in DIR.
 END
 }
 
@@ -34,25 +51,40 @@ parse_options() {
     case $1 in
       --help | -h) usage && exit ;;
       --systemd) systemd=true ;;
-      --base-url=* | --prefix=* | --root=*) set_option "${1%%=*}" "${1#*=}" ;;
-      --base-url | --prefix | --root) set_option "$1" "${2:-}" && shift ;;
-      *) fail "unknown option $1. See --help." 2 ;;
+      *=*) set_option "${1%%=*}" "${1#*=}" ;;
+      *) set_option "$1" "${2:-}" && shift ;;
     esac
     shift
   done
-  [ -n "$base_url" ] || fail "this copy does not belong to a release. Pass --base-url=URL." 2
+  [ -n "$base_url$from" ] ||
+    fail "this copy does not belong to a release. Pass --base-url=URL or --from=FILE." 2
+  [ -z "$user" ] || $systemd || fail "--user needs --systemd." 2
+  [ -z "$folders$mirror" ] || [ -n "$user" ] || fail "--folder and --mirror need --user." 2
+  [ -z "$user" ] || [ -z "$root" ] || fail "--user cannot be combined with --root." 2
   if $systemd && [ "$prefix" != /usr/local ]; then
     fail "the systemd unit runs /usr/local/bin/zs3. Omit --prefix or --systemd." 2
   fi
 }
 
 set_option() {
-  # An empty --root, such as an unset variable, must not select the real root.
-  case $2 in '' | --*) fail "$1 needs a value." 2 ;; esac
   case $1 in
     --base-url) base_url=${2%/} ;;
     --prefix) prefix=${2%/} ;;
     --root) root=$2 ;;
+    --from) from=$2 ;;
+    --deno) deno=$2 ;;
+    --user) user=$2 ;;
+    --folder) folders="$folders$2$newline" ;;
+    --mirror) mirror=${2%/} ;;
+    *) fail "unknown option $1. See --help." 2 ;;
+  esac
+  # An empty --root, such as an unset variable, must not select the real root.
+  case $2 in '' | --*) fail "$1 needs a value." 2 ;; esac
+  # These values are written between double quotes, for the shell or for systemd.
+  case $1 in --prefix | --user | --folder | --mirror)
+    case $2 in *[\"\\\$\`]* | *"$newline"*)
+      fail "$1 cannot contain a line break or one of \" \\ \$ \`." 2 ;;
+    esac ;;
   esac
 }
 
@@ -95,22 +127,70 @@ download_verified() {
     fail "the checksum of $1 does not match SHA256SUMS. Nothing was installed."
 }
 
-# Tries the new executable in its final directory, because /tmp may be mounted noexec. The rename
-# is atomic, and a running server keeps its old file.
-install_executable() {
+# Sets $program, and puts the unit into $work.
+fetch_files() {
+  if [ -z "$from" ]; then
+    name=$(executable_name)
+    program="$work/$name"
+    download SHA256SUMS
+    download_verified "$name"
+    if $systemd; then download_verified zs3.service; fi
+    return
+  fi
+  program=$from
+  [ -f "$program" ] || fail "--from must name a file, and $from is none." 2
+  if $systemd; then
+    cp "$(dirname "$0")/zs3.service" "$work" || fail "zs3.service must be next to this script."
+  fi
+}
+
+# Tries the new program in its final directory, because /tmp may be mounted noexec. The rename is
+# atomic, and a running server keeps its old file.
+install_program() {
   bin="$root$prefix/bin"
-  { mkdir -p "$bin" && staged=$(mktemp "$bin/.zs3.XXXXXX"); } ||
-    fail "cannot write to $bin. Run this script as root, or pass --prefix=DIR."
-  cp "$work/$1" "$staged"
-  chmod 755 "$staged"
-  version=$("$staged" --version </dev/null) || version=''
-  case $version in
-    'zs3 '*) ;;
-    *) fail "$1 does not run here; on Linux it needs glibc. Run the bundle zs3.js with Deno." ;;
-  esac
   [ ! -d "$bin/zs3" ] || fail "$bin/zs3 is a directory. Remove it, or pass --prefix=DIR."
-  mv -f "$staged" "$bin/zs3"
+  { mkdir -p "$bin" && staged=$(mktemp -d "$bin/.zs3.XXXXXX"); } ||
+    fail "cannot write to $bin. Run this script as root, or pass --prefix=DIR."
+  case $program in
+    *.js) stage_bundle ;;
+    *)
+      cp "$program" "$staged/zs3"
+      chmod 755 "$staged/zs3"
+      read_version "$staged/zs3" || fail "${program##*/} does not run here; on Linux it needs \
+glibc 2.27 or later. Install the bundle zs3.js with --from."
+      ;;
+  esac
+  mv -f "$staged/zs3" "$bin/zs3"
   echo "Installed $version as $bin/zs3."
+}
+
+read_version() {
+  version=$("$@" --version </dev/null) && [ "${version%% *}" = zs3 ]
+}
+
+# Installs the bundle and stages its launcher. Deno is copied, because the original is often in a
+# home directory, which the service cannot read. A distribution's Deno is linked to get its updates.
+stage_bundle() {
+  export DENO_NO_UPDATE_CHECK=1
+  runtime=$("$deno" eval --no-config 'console.log(Deno.execPath())' </dev/null) ||
+    fail "a bundle needs Deno 2.9. Name it with --deno=FILE."
+  case $runtime in
+    /usr/bin/*) ln -s "$runtime" "$staged/deno" ;;
+    *) cp "$runtime" "$staged/deno" && chmod 755 "$staged/deno" ;;
+  esac
+  cat "$program" >"$staged/zs3.js"
+  # shellcheck disable=SC2086 # The variable holds several words.
+  read_version "$staged/deno" run $deno_flags "$staged/zs3.js" ||
+    fail "$program does not run with $runtime. Nothing was installed."
+  case $prefix in '' | /*) lib="$prefix/lib/zs3" ;; *) lib="$PWD/$prefix/lib/zs3" ;; esac
+  cat >"$staged/zs3" <<END
+#!/bin/sh
+export DENO_NO_UPDATE_CHECK=1
+exec "$lib/deno" run $deno_flags "$lib/zs3.js" "\$@"
+END
+  chmod 755 "$staged/zs3"
+  mkdir -p "$root$lib"
+  mv -f "$staged/deno" "$staged/zs3.js" "$root$lib"
 }
 
 check_systemd() {
@@ -135,13 +215,106 @@ install_unit() {
 
 # The unit listens on all addresses, so it must not start with the default credentials.
 create_credentials() {
-  settings="$root/etc/zs3/zs3.env"
   if [ -e "$settings" ]; then return; fi
   secret=$(od -An -N20 -tx1 /dev/urandom | tr -d ' \n')
   [ ${#secret} = 40 ] || fail "cannot generate a secret key from /dev/urandom."
   mkdir -p "${settings%/*}"
   (umask 077 && printf 'ZS3_ACCESS_KEY=admin\nZS3_SECRET_KEY=%s\n' "$secret" >"$settings")
   echo "Wrote new credentials to $settings."
+}
+
+# Checks the user and the folders before anything changes. Sets $buckets and $targets, and writes
+# the drop-in to $work. The folders of earlier runs are retained.
+plan_folders() {
+  id -u -- "$user" >/dev/null 2>&1 || fail "the user $user does not exist." 2
+  if [ -e "$drop_in" ]; then sed '/^User=/d' "$drop_in"; fi >"$work/drop-in"
+  # Other users' files and setgid folders must keep their groups, and the user's sessions their IPC.
+  add_directives '[Service]' "User=$user" DynamicUser=no PrivateUsers=no RestrictSUIDSGID=no \
+    RemoveIPC=no
+  grep -q ^UMask= "$work/drop-in" || add_directives UMask=0022
+  buckets=$(read_setting ZS3_BUCKETS)
+  targets=$(read_setting ZS3_REPLICATE)
+  printf %s "$folders" >"$work/folders"
+  while IFS= read -r folder; do plan_folder "$folder"; done <"$work/folders"
+  if [ -n "$mirror" ]; then plan_mirror; fi
+}
+
+plan_folder() {
+  printf '%s\n' "$1" | LC_ALL=C grep -Eq '^[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]=/' ||
+    fail "--folder needs a bucket name and an absolute path, as in photos=/mnt/disk/Photos." 2
+  bucket=${1%%=*} value=${1#*=}
+  dir=${value%:readonly}
+  option=${value#"$dir"}
+  if [ -n "$option" ]; then access=-r; else access=-w; fi
+  check_access "$dir" "$access"
+  expose "$dir" "$access"
+  entry="$bucket:dir=$(printf %s "$dir" | sed 's/%/%25/g; s/,/%2C/g; s/:/%3A/g; s/ $/%20/')$option"
+  case ",$buckets," in
+    *",$entry,"*) ;;
+    *",$bucket"[:,]*) fail "the bucket $bucket already has other settings. Edit $settings." 2 ;;
+    *) buckets="${buckets:+$buckets,}$entry" ;;
+  esac
+}
+
+plan_mirror() {
+  case $mirror in [!/]* | *[,\;%]*) fail "--mirror needs an absolute path without , ; or %." 2 ;; esac
+  if [ -e "$mirror" ]; then check_access "$mirror" -w; else check_access "${mirror%/*}/" -x; fi
+  expose "$mirror" -w
+  case ",$targets," in
+    *",*=$mirror"[,\;]*) ;;
+    *) targets="${targets:+$targets,}*=$mirror" ;;
+  esac
+}
+
+# Fails unless the user has the access $2, which is an operator of `test`, to the directory $1.
+check_access() {
+  [ -d "$1" ] || fail "$1 is not a directory. Mount its disk, or create it." 2
+  runuser -u "$user" -- test "$2" "$1/." </dev/null ||
+    fail "$user lacks the permission ${2#-} for $1. Change its owner, or choose another --user." 2
+}
+
+# Opens the sandbox for the directory $1. On a data disk it opens the mount point, because a bind
+# mount of the directory would stay attached to a disk that has been unplugged.
+expose() {
+  path=$(realpath "$1")
+  case $path/ in
+    /tmp/* | /var/tmp/*) fail "the service cannot see $1, because it has its own /tmp." 2 ;;
+    /home/* | /root/* | /run/user/*) add_directives ProtectHome=read-only ;;
+  esac
+  if [ "$2" = -r ]; then return; fi
+  if [ -e "$path" ]; then existing=$path; else existing=${path%/*}/; fi
+  disk=$(df --output=target "$existing" | sed 1d)
+  case $disk in '' | / | /home | /var) ;; *) path=$disk ;; esac
+  add_directives "ReadWritePaths=\"-$(printf %s "$path" | sed 's/%/%%/g')\""
+}
+
+add_directives() {
+  for line; do grep -qxF "$line" "$work/drop-in" || printf '%s\n' "$line" >>"$work/drop-in"; done
+}
+
+# Prints the last value of a variable in the settings file, without its quotes.
+read_setting() {
+  if [ ! -e "$settings" ]; then return; fi
+  text=$(sed -n "s/^ *$1 *= *//p" "$settings" | sed -n "s/^\([\"']\)\(.*\)\1 *\$/\2/; \$p")
+  case $text in \'* | *[\"\\]*) fail "cannot extend $1. Edit $settings yourself." 2 ;; esac
+  printf %s "$text"
+}
+
+write_setting() {
+  if [ "$2" = "$(read_setting "$1")" ]; then return; fi
+  (umask 077 && mkdir -p "${settings%/*}" && touch "$settings")
+  cp -p "$settings" "$settings.new"
+  { awk "!/^ *$1 *=/" "$settings" && printf '%s="%s"\n' "$1" "$2"; } >"$settings.new"
+  sync "$settings.new"
+  mv "$settings.new" "$settings"
+}
+
+install_folders() {
+  if [ -n "$mirror" ] && [ ! -e "$mirror" ]; then install -d -m 700 -o "$user" "$mirror"; fi
+  install -D -m 644 "$work/drop-in" "$drop_in"
+  write_setting ZS3_BUCKETS "$buckets"
+  write_setting ZS3_REPLICATE "$targets"
+  echo "Configured the service for $user in $drop_in and $settings."
 }
 
 enable_service() {
@@ -151,13 +324,26 @@ enable_service() {
     systemctl daemon-reload
     systemctl --quiet enable zs3.service
     systemctl restart zs3.service
-    echo "Started the service. Check it with: systemctl status zs3"
+    wait_for_service
   fi
+}
+
+# `zs3 status` prints a report only if the server answers.
+wait_for_service() {
+  for _ in $(seq 60); do
+    report=$(env -i "$bin/zs3" status 2>/dev/null </dev/null) || true
+    systemctl --quiet is-active zs3.service ||
+      fail "the service did not start. See: journalctl -u zs3"
+    if [ -n "$report" ]; then echo "Started the service. Check it with: sudo zs3 status" && return; fi
+    sleep 1
+  done
+  echo "The service is running, but has not answered yet. See: journalctl -u zs3"
 }
 
 main() {
   parse_options "$@"
-  name=$(executable_name)
+  settings="$root/etc/zs3/zs3.env"
+  drop_in="$root/etc/systemd/system/zs3.service.d/folders.conf"
   if $systemd; then check_systemd; fi
   umask 022
   staged=''
@@ -165,12 +351,12 @@ main() {
   trap 'rm -rf "$work" ${staged:+"$staged"}' EXIT
   trap 'exit 1' HUP INT TERM
 
-  download SHA256SUMS
-  download_verified "$name"
-  if $systemd; then download_verified zs3.service; fi
-  install_executable "$name"
+  if [ -n "$user" ]; then plan_folders; fi
+  fetch_files
+  install_program
   if $systemd; then
     install_unit
+    if [ -n "$user" ]; then install_folders; fi
     enable_service
   fi
 }

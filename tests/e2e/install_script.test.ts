@@ -131,6 +131,27 @@ Deno.test("an upgrade replaces the executable only with one that is intact and r
   assertEquals((await Deno.stat(`${machine.root}/usr/local/bin/zs3`)).mode & 0o777, 0o755);
 });
 
+Deno.test("--from installs a local executable, and keeps it if the next file is bad", async () => {
+  await using machine = await setUp();
+  machine.files = {};
+  await Deno.writeTextFile(`${machine.bin}/my zs3`, "#!/bin/sh\necho zs3 3.0.0\n");
+  await Deno.writeTextFile(`${machine.bin}/other.js`, "console.log('another program');");
+  await machine.mustInstall(`--from=${machine.bin}/my zs3`);
+  const bundle = `--from=${machine.bin}/other.js`;
+  const failures = [
+    [[`--from=${machine.bin}/missing`], /--from must name a file/],
+    [[bundle, "--deno=/missing"], /a bundle needs Deno/],
+    [[bundle, `--deno=${Deno.execPath()}`], /other\.js does not run with/],
+    [["--user=alice"], /--user needs --systemd/],
+    [["--systemd", "--folder=photos=/mnt"], /need --user/],
+  ];
+  for (const [words, message] of failures) {
+    assertMatch((await machine.install(...words)).stderr, message);
+  }
+  assertEquals(await machine.version(), "zs3 3.0.0");
+  assertEquals([machine.list("usr/local"), machine.list("usr/local/bin")], [["bin"], ["zs3"]]);
+});
+
 Deno.test("BusyBox has every command that is needed", { ignore: !busybox }, async () => {
   await using machine = await setUp();
   for (const name of ["awk", "chmod", "cp", "mkdir", "mktemp", "mv", "rm", "sha256sum", "wget"]) {

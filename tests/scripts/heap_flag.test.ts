@@ -8,6 +8,7 @@ Deno.test("the launchers that cannot import the heap flag have the same one", as
     "scripts/start_action.sh",
     "scripts/npm/launcher.js",
     "scripts/python/zs3/__main__.py",
+    "scripts/appliance/install.sh",
     "scripts/appliance/zs3.confd",
     "src/manual/installation.md",
   ];
