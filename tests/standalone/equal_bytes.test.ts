@@ -6,6 +6,7 @@ import { MiB } from "../../src/base/limits.ts";
 import { WriteEvents } from "../../src/standalone/catalog/write_events.ts";
 import { md5, patternBytes } from "../support/bytes.ts";
 import { flipByte } from "../support/flip_byte.ts";
+import { runInProcess } from "../support/run_in_process.ts";
 import { ScrubbedServer } from "../support/scrubbed_server.ts";
 import { TempDir } from "../support/temp_dir.ts";
 import { until } from "../support/until.ts";
@@ -50,8 +51,12 @@ Deno.test("new times change no record, on the server or in its mirror", async ()
     shiftAll(data, 12_345);
     assertEquals(await read(server), records);
     await until(() => keys.every((key) => existsSync(`${mirror}/bkt/${key}`)), "the copies");
+    await until(async () => (await server.status()).problems.length === 0, "a current mirror");
   }
   shiftAll(mirror, -3_600_000);
+  const restore = ["restore", "--all", `--from=${mirror}`, `--data-dir=${temp.path}/new`];
+  const { code, output } = await runInProcess(["replication", ...restore]);
+  assertEquals(code, 0, output);
   await using failover = await ScrubbedServer.start(mirror);
   assertEquals(await read(failover), records);
 });
@@ -90,6 +95,39 @@ Deno.test("a file over 64 MiB keeps its record after touch, and loses it after a
   await flipByte(path, 7);
   shift(path, 5_001);
   assertNotEquals((await head())[0], before[0]);
+});
+
+Deno.test("a folder that takes the place of another with the same time is scanned", async () => {
+  await using temp = await TempDir.make();
+  await using server = await ScrubbedServer.start(temp.path);
+  const [old, other] = [`${temp.path}/bkt/album`, `${temp.path}/.other`];
+  for (const folder of [old, other]) await Deno.mkdir(folder);
+  await Deno.writeTextFile(`${other}/new`, "new");
+  await server.send("GET", "/bkt");
+  const { mtime } = await Deno.stat(old);
+  await Deno.utime(other, mtime, mtime);
+  await Deno.rename(other, old);
+  assert((await server.send("GET", "/bkt")).text.includes("<Key>album/new</Key>"));
+});
+
+Deno.test("a folder that is moved away and back is listed completely", async () => {
+  await using temp = await TempDir.make();
+  const folder = `${temp.path}/folder`;
+  await Deno.mkdir(`${folder}/here`, { recursive: true });
+  await Deno.writeTextFile(`${folder}/here/old`, "old");
+  await using server = await ScrubbedServer.start(
+    `${temp.path}/data`,
+    `--buckets=own:dir=${folder}`,
+  );
+  const listAfter = async (request: () => Promise<unknown>) => {
+    await server.send("GET", "/own");
+    await Deno.rename(`${folder}/here`, `${folder}/away`);
+    await request();
+    await Deno.rename(`${folder}/away`, `${folder}/here`);
+    return (await server.send("GET", "/own")).text.match(/(?<=<Key>)[^<]+/g);
+  };
+  assertEquals(await listAfter(() => server.send("HEAD", "/own/here/old")), ["here/old"]);
+  assertEquals(await listAfter(() => server.put("/own/away/new", "new")), ["here/new", "here/old"]);
 });
 
 Deno.test("only writing to an existing file and closing it counts as an edit", () => {

@@ -119,13 +119,14 @@ export class ScrubbedServer implements AsyncDisposable {
 
 function start(dataDir: string, port: string, flags: readonly string[]): Promise<RunningServer> {
   const environment = {
+    ZS3_BUCKETS: "bkt",
     ZS3_PORT: port,
     ZS3_THREADS: "1",
     ZS3_DISK_ALERT: "100",
     ZS3_DURABILITY: "relaxed",
   };
   return startServer(
-    parseConfig([`--data-dir=${dataDir}`, "--buckets=bkt", ...flags], environment),
+    parseConfig([`--data-dir=${dataDir}`, ...flags], environment),
   );
 }
 

@@ -15,7 +15,7 @@ import { publicPolicy } from "../../store/rules/public_policy.ts";
  * - journal: the pending changes of the files (see journal.ts), at most one per key. The key ''
  *   stands for the bucket's directory.
  * - directories: the known directories. `mtime` is the directory's modification time when it last
- *   matched the rows, or NULL if it needs a scan.
+ *   matched the rows, or NULL if it needs a scan. `ino` is REAL, because Deno rounds large inodes.
  * - missing: the rows of objects whose files disappeared recently. A row is restored if the same
  *   file returns.
  * - mounted: the buckets whose directories are mount points.
@@ -89,6 +89,8 @@ export const CATALOG_MIGRATIONS: readonly string[] = [
   `,
   `
   ALTER TABLE objects ADD COLUMN ctime INTEGER;
+  ALTER TABLE directories ADD COLUMN ino REAL;
+  CREATE INDEX directories_by_ino ON directories(bucket, ino) WHERE ino IS NOT NULL;
   `,
 ];
 

@@ -28,7 +28,7 @@ export const RESCAN_BATCH = 1000; // rows that a scan of the catalog reads or de
 /** The columns of ListedRow. */
 const LISTED_COLUMNS = "key, etag, size, modified, mtime, part_count, meta, version, ctime";
 const OBJECT_COLUMNS = "bucket, key, etag, size, modified, mtime, part_count, meta, version";
-const DIRECTORY_COLUMNS = "prefix, path, mtime";
+const DIRECTORY_COLUMNS = "prefix, path, mtime, ino";
 const VERSION_COLUMNS = "bucket, key, id, is_null, etag, size, modified, mtime, part_count, meta";
 
 export class CatalogSession {
@@ -497,6 +497,15 @@ export class CatalogSession {
     this.#rows.run("UPDATE directories SET mtime = NULL WHERE bucket = ?", bucket);
   }
 
+  /** Marks the directory with this inode as needing a scan, under whichever name it is known. */
+  invalidateInode(bucket: string, ino: number): void {
+    this.#rows.run(
+      "UPDATE directories SET mtime = NULL, ino = NULL WHERE bucket = ? AND ino = ?",
+      bucket,
+      ino,
+    );
+  }
+
   findDirectory(bucket: string, prefix: string): DirectoryRow | undefined {
     return this.#rows.get(
       "SELECT * FROM directories WHERE bucket = ? AND prefix = ?",
@@ -525,10 +534,16 @@ export class CatalogSession {
     );
   }
 
-  setDirectoryMtime(bucket: string, prefix: string, mtime: number | null): void {
+  setDirectoryMtime(
+    bucket: string,
+    prefix: string,
+    mtime: number | null,
+    ino: number | null = null,
+  ): void {
     this.#rows.run(
-      "UPDATE directories SET mtime = ? WHERE bucket = ? AND prefix = ?",
+      "UPDATE directories SET mtime = ?, ino = ? WHERE bucket = ? AND prefix = ?",
       mtime,
+      ino,
       bucket,
       prefix,
     );
@@ -577,7 +592,8 @@ export class CatalogSession {
   }
 
   #directories(bucket: string, sql: string, values: readonly SqlValue[]): DirectoryRow[] {
-    return this.#rows.tuples<[prefix: string, path: string, mtime: number | null]>(sql, ...values)
-      .map(([prefix, path, mtime]) => ({ bucket, prefix, path, mtime }));
+    type Columns = [prefix: string, path: string, mtime: number | null, ino: number | null];
+    return this.#rows.tuples<Columns>(sql, ...values)
+      .map(([prefix, path, mtime, ino]) => ({ bucket, prefix, path, mtime, ino }));
   }
 }

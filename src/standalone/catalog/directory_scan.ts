@@ -11,9 +11,10 @@ import { Semaphore } from "../../base/async/semaphore.ts";
 import type { CatalogChange } from "./catalog.ts";
 import type { DirectoryRow, ObjectRow, TextRange } from "../../store/rows/catalog_rows.ts";
 import type { FileStoreContext } from "../files/file_store_context.ts";
-import { isUnreadable } from "../../base/disk/files.ts";
-import { join } from "../../base/disk/paths.ts";
+import { type FileStat, isUnreadable } from "../../base/disk/files.ts";
+import { join, parentsOf } from "../../base/disk/paths.ts";
 import { removeNewFile } from "../files/folder_access.ts";
+import { directoryToPrefix, keyToPath } from "../files/key_path.ts";
 import { readFolder, type TreeEntry } from "../files/tree_walk.ts";
 import {
   boundAfter,
@@ -39,6 +40,7 @@ const SCANNED_RANGES_MAX = 1000; // windows remembered per directory
 interface Progress {
   /** The directory's mtime when the scan began. A different mtime makes the progress obsolete. */
   readonly mtime: number | null;
+  readonly ino: number | null;
   /** The ranges in which the rows match the directory. */
   readonly scanned: KeyRange[];
 }
@@ -133,14 +135,56 @@ export class DirectoryScan {
     }
   }
 
+  /**
+   * Prepares a change of the key in a served folder. zs3 preserves the mtime of a directory that it
+   * writes to, so one that another program has moved would look unchanged if it were moved back.
+   * Returns undefined if all directories above the key are the known ones.
+   */
+  invalidateMoved(bucket: string, key: string): Promise<void> | undefined {
+    const { catalog, tree } = this.#context;
+    if (!tree.places.folders.has(bucket)) return undefined;
+    const moved = parentsOf(keyToPath(key)).flatMap((path) => {
+      const prefix = directoryToPrefix(path);
+      if (prefix === undefined) return [];
+      const ino = this.#findInode(bucket, path);
+      const known = catalog.read.findDirectory(bucket, prefix)?.ino ?? null;
+      return ino === known ? [] : [{ prefix, path, ino }];
+    });
+    if (moved.length === 0) return undefined;
+    return catalog.transact((change) => {
+      for (const { prefix, path, ino } of moved) {
+        if (ino !== null) change.invalidateInode(bucket, ino);
+        change.addDirectory(bucket, prefix, path);
+        change.setDirectoryMtime(bucket, prefix, null, ino);
+      }
+    });
+  }
+
+  #findInode(bucket: string, path: string): number | null {
+    try {
+      const stat = this.#context.files.stat(this.#absolute({ bucket, path }));
+      return stat?.kind === "directory" ? stat.ino : null;
+    } catch (error) {
+      if (!isUnreadable(error)) throw error;
+      return null;
+    }
+  }
+
   /** Returns the least key from `from` onwards whose row may differ from the directory, if any. */
   #findUnscanned(directory: DirectoryRow, from: string): string | undefined {
     const start = compareUtf8(from, directory.prefix) <= 0 ? "" : from;
     const stat = this.#context.files.stat(this.#absolute(directory));
     if (stat?.kind !== "directory") return start;
     const progress = this.#progress.size === 0 ? undefined : this.#progress.get(idOf(directory));
-    if (progress === undefined) return stat.mtimeMs === directory.mtime ? undefined : start;
-    return stat.mtimeMs === progress.mtime ? findGap(progress.scanned, start) : start;
+    if (progress === undefined) return this.#isScanned(directory, stat) ? undefined : start;
+    return isSameDirectory(progress, stat) ? findGap(progress.scanned, start) : start;
+  }
+
+  /** Compares a row with its directory. Only a served folder is scanned to learn a missing inode. */
+  #isScanned(directory: DirectoryRow, stat: FileStat): boolean {
+    return directory.ino === null && !this.#context.tree.places.folders.has(directory.bucket)
+      ? directory.mtime === stat.mtimeMs
+      : isSameDirectory(directory, stat);
   }
 
   async #tryScan(directory: DirectoryRow, query: WindowQuery): Promise<boolean> {
@@ -169,9 +213,9 @@ export class DirectoryScan {
     if (stat === undefined) return await this.#forget(directory);
     removeNewFile(tree, this.#context.files, bucket, path);
     const known = this.#progress.get(id);
-    const progress = known?.mtime === stat.mtimeMs
+    const progress = known !== undefined && isSameDirectory(known, stat)
       ? known
-      : { mtime: this.#mark(this.#absolute(directory), stat.mtimeMs), scanned: [] };
+      : { mtime: this.#mark(this.#absolute(directory), stat.mtimeMs), ino: stat.ino, scanned: [] };
     this.#progress.set(id, progress);
     const window = await readWindow(tree, directory, query);
     await this.#removeMissing(bucket, prefix, "/", window);
@@ -182,7 +226,7 @@ export class DirectoryScan {
     await catalog.transact((change) => {
       if (this.#progress.get(id) !== progress) return;
       const isComplete = findGap(progress.scanned, "") === undefined;
-      change.setDirectoryMtime(bucket, prefix, isComplete ? progress.mtime : null);
+      change.setDirectoryMtime(bucket, prefix, isComplete ? progress.mtime : null, stat.ino);
       change.onCommit(() => {
         if (isComplete && this.#progress.get(id) === progress) this.#progress.delete(id);
       });
@@ -289,7 +333,7 @@ export class DirectoryScan {
     }
   }
 
-  #absolute({ bucket, path }: DirectoryRow): string {
+  #absolute({ bucket, path }: Pick<DirectoryRow, "bucket" | "path">): string {
     return join(this.#context.tree.bucketPath(bucket), path);
   }
 }
@@ -299,6 +343,13 @@ export function textRange({ from, to }: ScanRange<KeyPlace>): TextRange {
   return from.kind === "from"
     ? { from: from.key, isFromIncluded: true, before: to }
     : { from: from.place.key, isFromIncluded: false, before: to };
+}
+
+function isSameDirectory(
+  { mtime, ino }: Pick<DirectoryRow, "mtime" | "ino">,
+  stat: FileStat,
+): boolean {
+  return mtime === stat.mtimeMs && ino === stat.ino;
 }
 
 function idOf({ bucket, prefix }: DirectoryRow): string {

@@ -87,6 +87,7 @@ export class FileIndex implements KeyIndex<FileBlob> {
   readonly #buckets: FileBuckets;
   readonly #reconciler: FileReconciler;
   readonly #hasher: FileHasher;
+  readonly #scan: DirectoryScan;
   readonly #listing: FileListing;
   readonly #survey: StoreSurvey;
   /** The last walk of `listProblems` through each bucket. */
@@ -101,7 +102,7 @@ export class FileIndex implements KeyIndex<FileBlob> {
     this.#buckets = buckets;
     this.#reconciler = new FileReconciler(context);
     this.#hasher = new FileHasher(context, this.#reconciler);
-    const scan = new DirectoryScan(context, this.#reconciler);
+    const scan = this.#scan = new DirectoryScan(context, this.#reconciler);
     this.#listing = new FileListing(context, this.#reconciler, scan);
     this.indexer = new Indexer(context.catalog, scan);
     this.#survey = new StoreSurvey(context);
@@ -270,7 +271,9 @@ export class FileIndex implements KeyIndex<FileBlob> {
   change<Answer>(target: ChangeTarget, rule: Rule<FileBlob, Answer>): Promise<Answer> {
     const { waker, watches } = this.#context;
     watches.noteChange(target.bucket);
-    const change = () => changeKey(this.#context, this.#reconciler, this.#buckets, target, rule);
+    const apply = () => changeKey(this.#context, this.#reconciler, this.#buckets, target, rule);
+    const change = () =>
+      this.#scan.invalidateMoved(target.bucket, target.key)?.then(apply) ?? apply();
     return waker.forWrite(target.bucket)?.then(change) ?? change();
   }
 
@@ -415,11 +418,12 @@ export class FileIndex implements KeyIndex<FileBlob> {
    * Yields the recorded keys whose files were removed or modified by another program. Any other
    * access to such a key adopts the change. Unreadable files are skipped.
    */
-  *listStaleKeys(bucket: string): Generator<string> {
+  async *listStaleKeys(bucket: string): AsyncGenerator<string> {
     for (const keys of this.#context.catalog.read.scanKeys(bucket, "", RESCAN_BATCH)) {
       for (const key of keys) {
         try {
-          if (this.#reconciler.locate(bucket, key).kind === "stale") yield key;
+          const isStale = this.#reconciler.locate(bucket, key).kind === "stale";
+          if (isStale && !await this.#reconciler.hasEqualBytes(bucket, key)) yield key;
         } catch (error) {
           if (!(error instanceof S3Error || isUnreadable(error))) throw error;
         }

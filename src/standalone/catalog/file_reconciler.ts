@@ -11,6 +11,8 @@ import type { CatalogChange } from "./catalog.ts";
 import type { ObjectRow } from "../../store/rows/catalog_rows.ts";
 import type { FileStat } from "../../base/disk/files.ts";
 import { hashFile, type HashOptions } from "../files/file_hash.ts";
+import { parentOf } from "../../base/disk/paths.ts";
+import { directoryToPrefix, keyToPath } from "../files/key_path.ts";
 import type { FoundFile } from "../files/file_tree.ts";
 import type { FileStoreContext } from "../files/file_store_context.ts";
 import type { HotObject } from "./hot_objects.ts";
@@ -229,7 +231,7 @@ export class FileReconciler implements Disposable {
     const { row, found } = comparable;
     const info = objectInfo(row, this.#context.catalog.read.findBucket(bucket)?.versioning ?? null);
     const expected = findContentHash(info);
-    const isEqual = expected !== undefined && await this.#hash(row, found, pace) === expected;
+    const isEqual = await this.#hasRecordedHash(row, found, pace);
     // Known damage stays damage. Otherwise `touch` would send the damaged bytes to the replicas.
     if (!isEqual && isEdited(row, found.stat) && !damaged.has(info)) {
       await this.#recordEdit(row, expected === undefined);
@@ -246,6 +248,13 @@ export class FileReconciler implements Disposable {
       updateRow(change, { ...current, mtime: found.stat.mtimeMs, ctime });
     });
     return true;
+  }
+
+  /** Returns whether a stale file differs from its row only in its times. Records nothing. */
+  async hasEqualBytes(bucket: string, key: string): Promise<boolean> {
+    const comparable = this.#findComparable(bucket, key);
+    return comparable !== undefined &&
+      await this.#hasRecordedHash(comparable.row, comparable.found);
   }
 
   /** Records durably that another program wrote to the key's file, which makes its row stale. */
@@ -283,16 +292,18 @@ export class FileReconciler implements Disposable {
     return read.isReturned(bucket, key, found.stat) ? undefined : { row, found };
   }
 
-  /** Hashes the file in the format of the row's content hash. */
-  #hash(
+  async #hasRecordedHash(
     row: ObjectRow,
     { path }: FoundFile,
-    pace: HashOptions["pace"],
-  ): Promise<string | undefined> {
+    pace?: HashOptions["pace"],
+  ): Promise<boolean> {
     const { catalog, files } = this.#context;
+    const expected = findContentHash(objectInfo(row, null));
+    if (expected === undefined) return false;
     const parts = catalog.read.findObjectParts(row.bucket, row.key);
     const partSizes = parts === undefined ? undefined : filePartSizes(parts, row.meta);
-    return hashFile(files, path, row.size, { partSizes, pace, signal: this.#closing.signal });
+    const { signal } = this.#closing;
+    return await hashFile(files, path, row.size, { partSizes, pace, signal }) === expected;
   }
 
   /** Replaces the row with one for its edited file. Returns false if either changes meanwhile. */
@@ -380,6 +391,9 @@ export class FileReconciler implements Disposable {
     const id = this.#applyRule(change, { bucket, key });
     if (id !== null) change.putVersion(markerRow({ bucket, key }, id, false, now), null);
     change.setObjectMissing(bucket, key, now);
+    // The file's directory may have been moved away, and would return with the recorded mtime.
+    const prefix = directoryToPrefix(parentOf(keyToPath(key)));
+    if (prefix) change.setDirectoryMtime(bucket, prefix, null);
   }
 
   /** Queues the events that `externalChange` decides on, and returns the id of its new version. */

@@ -63,11 +63,18 @@ function findPartSizes(
   return filePartSizes(parts, row.meta ?? "");
 }
 
-function fail({ files, damaged, tree }: Context, { path, hot, noncurrent }: ObjectFile): never {
+function fail(
+  { catalog, files, damaged, tree }: Context,
+  { path, hot, noncurrent }: ObjectFile,
+): never {
   const stat = files.stat(path);
   const info = hot?.info ?? (noncurrent && noncurrentInfo(noncurrent));
   if (stat === undefined || info === undefined) throw new BlobGone();
   if (hot !== undefined && !describesFile(hot.row, stat)) throw new BlobGone();
+  // An edit with the same size and mtime may have been recorded during the read.
+  if (hot && catalog.read.findObject(info.bucket, info.key)?.etag !== hot.row.etag) {
+    throw new BlobGone();
+  }
   const mayBeEdit = tree.places.folders.has(info.bucket) && isJustChanged(stat);
   if (hot !== undefined && mayBeEdit && !damaged.has(info)) {
     hot.isSuspect = true;

@@ -20,7 +20,7 @@ import { explainMissingHash, hashStateOf, NOT_HASHED } from "../../store/etag_ha
 import { SYSTEM_BUCKET } from "../../store/names.ts";
 import type { ObjectInfo } from "../../store/object_store.ts";
 import type { ObjectRow, UploadRow, VersionRow } from "../../store/rows/catalog_rows.ts";
-import { objectInfo } from "../../store/rows/object_row.ts";
+import { objectInfo, wasWritten } from "../../store/rows/object_row.ts";
 import { type CatalogSession, RESCAN_BATCH } from "../catalog/catalog_session.ts";
 import { isSameSnapshot, takeSnapshot } from "../catalog/object_snapshot.ts";
 import type { FileTree } from "../files/file_tree.ts";
@@ -372,8 +372,8 @@ export class StoreCheck {
     const { repair, tree } = this.#store;
     const { bucket, key } = row;
     const { path } = fault;
-    // The times in a served folder belong to its owner, so the catalog records the new one.
-    const kind = fault.kind === "touched" && tree.places.folders.has(bucket)
+    // The time of a file in a read-only folder cannot be set, so the catalog records the new one.
+    const kind = fault.kind === "touched" && (tree.places.isReadOnly(bucket) || wasWritten(row))
       ? "changed"
       : fault.kind;
     if (kind === "missing" || kind === "changed") await repair?.refresh(bucket, key);

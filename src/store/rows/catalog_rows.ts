@@ -80,6 +80,8 @@ export interface DirectoryRow {
   /** The path relative to the bucket's directory, or "" for the bucket's root. */
   readonly path: string;
   readonly mtime: number | null;
+  /** The inode at the last scan, which reveals another directory with the same mtime. */
+  readonly ino?: number | null;
 }
 
 export interface UploadRow {
