@@ -100,6 +100,7 @@ export const ENDPOINTS: readonly Endpoint[] = [
   row("GET", "replication/verify", ADMIN, replication.verify, REPLICATION),
   row("POST", "replication/add", COMMAND, replication.add, REPLICATION),
   row("POST", "replication/remove", COMMAND, replication.remove, REPLICATION),
+  row("POST", "replication/prune", COMMAND, replication.prune, REPLICATION),
 
   row("GET", "ping", localOr(ADMIN), ofNode(node.ping), { name: "Ping", ...NODE }),
   row("GET", "peers", localOr(ADMIN), ofNode(node.listPeers), { name: "Peers", ...NODE }),

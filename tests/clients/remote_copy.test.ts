@@ -3,12 +3,12 @@
 import { assert, assertEquals, assertObjectMatch, assertRejects } from "@std/assert";
 import { checksumOf } from "../../src/base/hashes/checksum.ts";
 import { toHeaderText } from "../../src/base/http/header_text.ts";
-import { compareBucket } from "../../src/jobs/remote/compare_bucket.ts";
 import { copyObject, deleteCopy } from "../../src/jobs/remote/copy_object.ts";
 import { openCopy } from "../../src/jobs/remote/read_copy.ts";
 import type { RemoteBucket } from "../../src/jobs/remote/remote_bucket.ts";
 import { RemoteError } from "../../src/jobs/remote/remote_error.ts";
 import { md5, patternBytes } from "../support/bytes.ts";
+import { compareBucket } from "../support/inspect_copies.ts";
 import { openLocalBucket, readAll } from "../support/local_bucket.ts";
 import { findMc, Mc } from "../support/mc.ts";
 import type { OtherServer } from "../support/other_servers.ts";
@@ -59,7 +59,7 @@ for (const name of ["zs3", "MinIO", "Garage"] as const) {
     const { store, bucket } = local;
     const copy = async (key: string) => (await copyObject(store, { bucket, key }, remote)).outcome;
     const differences = async (prefix = "") =>
-      (await Array.fromAsync(compareBucket(store, bucket, remote, { prefix, isVerifying: true })))
+      (await Array.fromAsync(compareBucket(store, bucket, remote, { prefix, depth: "hash" })))
         .flatMap((batch) => batch.differences).map(({ key, kind }) => `${kind} ${key}`);
 
     await step("discovers the region and the features, and leaves nothing behind", async () => {

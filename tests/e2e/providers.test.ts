@@ -7,13 +7,12 @@ import { gzipSync } from "node:zlib";
 import { checksumOf } from "../../src/base/hashes/checksum.ts";
 import { MiB } from "../../src/base/limits.ts";
 import type { Capability } from "../../src/jobs/remote/capabilities.ts";
-import { compareBucket } from "../../src/jobs/remote/compare_bucket.ts";
 import { copyObject, deleteCopy } from "../../src/jobs/remote/copy_object.ts";
 import { readListPage } from "../../src/jobs/remote/list_page.ts";
 import { findProxyEnv } from "../../src/jobs/remote/proxy_variables.ts";
 import { RemoteError } from "../../src/jobs/remote/remote_error.ts";
 import { findTargetParts } from "../../src/jobs/remote/target_url.ts";
-import { withRetries } from "../../src/jobs/remote/with_retries.ts";
+import { SiteClients } from "../../src/jobs/replication/bucket/site_clients.ts";
 import { TargetStore } from "../../src/jobs/replication/target_store.ts";
 import { openFileStore } from "../../src/standalone/file_store.ts";
 import { allObjects } from "../../src/store/all_versions.ts";
@@ -21,6 +20,7 @@ import type { ObjectStore } from "../../src/store/object_store.ts";
 import { targetsOf } from "../../src/store/rules/replication_targets.ts";
 import { patternBytes } from "../support/bytes.ts";
 import { IS_EXHAUSTIVE } from "../support/exhaustive.ts";
+import { compareBucket } from "../support/inspect_copies.ts";
 import { openLocalBucket } from "../support/local_bucket.ts";
 import { type ProviderMock, startProviderMock } from "../support/provider_mock.ts";
 import { PROVIDERS, QUIRK_NAMES, type QuirkName } from "../support/provider_quirks.ts";
@@ -89,8 +89,7 @@ for (const [title, quirks] of CASES) {
     }
     // Like a target of release 0.3.0 or from the configuration, this one has nothing recorded.
     using remote = openRemote(mock, "offsite");
-    const copy = (key: string, client = remote) =>
-      withRetries(3, () => copyObject(store, { bucket, key }, client));
+    const copy = (key: string, client = remote) => copyObject(store, { bucket, key }, client);
     const hasParts = quirks.some((name) =>
       (IS_EXHAUSTIVE ? /Part|Etags/ : /equalParts/).test(name)
     );
@@ -106,7 +105,7 @@ for (const [title, quirks] of CASES) {
     assertEquals(await deleteCopy(store, { bucket, key: "a//b" }, remote), "deleted");
 
     using reader = openRemote(mock, "offsite");
-    const query = { prefix: "", isVerifying: true };
+    const query = { prefix: "", depth: "hash" };
     const batches = await Array.fromAsync(compareBucket(store, bucket, reader, query));
     assertEquals(batches.flatMap(({ differences }) => differences), []);
     if (!quirks.includes("opaqueEtags")) assertEquals(batches.flatMap((b) => b.unverified), []);
@@ -202,10 +201,11 @@ Deno.test("add names the fallbacks, and records the capabilities and the token",
 Deno.test("a target without recorded capabilities is probed once for each process", async () => {
   await using mock = await startMock(["defaultCacheControl"]);
   await using local = await openLocalBucket();
-  const targets = new TargetStore(local.store, {
+  const cipher = {
     encrypt: (text) => Promise.resolve(text),
     decrypt: (text) => Promise.resolve({ text, isOutdated: false }),
-  });
+  };
+  const targets = new TargetStore(local.store, cipher);
   const { accessKey: accessKeyId, secretKey } = mock;
   await targets.add(local.bucket, {
     url: `${mock.url}/offsite`,
@@ -214,8 +214,9 @@ Deno.test("a target without recorded capabilities is probed once for each proces
     rules: [],
   });
   const [target] = await targets.list(local.bucket);
+  const clients = new SiteClients(target.url, cipher);
   for (let round = 0; round < 2; round++) {
-    using remote = await targets.openRemote(target);
+    using remote = await clients.open(target);
     assertEquals(await remote.can("hasExactHeaders"), false);
   }
   assertEquals(mock.requests.filter(({ method }) => method === "PUT").length, 1);

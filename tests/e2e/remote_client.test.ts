@@ -1,7 +1,6 @@
 /** Tests the guards of the client for other S3 servers, against zs3 with injected faults. */
 
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
-import { compareBucket } from "../../src/jobs/remote/compare_bucket.ts";
 import { copyObject, findObstacle } from "../../src/jobs/remote/copy_object.ts";
 import { openCopy } from "../../src/jobs/remote/read_copy.ts";
 import type { RemoteBucket } from "../../src/jobs/remote/remote_bucket.ts";
@@ -11,6 +10,7 @@ import type { SourceStore } from "../../src/jobs/remote/source_bytes.ts";
 import { findTargetParts } from "../../src/jobs/remote/target_url.ts";
 import { md5, patternBytes } from "../support/bytes.ts";
 import { makeCertificate } from "../support/certificate.ts";
+import { compareBucket } from "../support/inspect_copies.ts";
 import { openLocalBucket, readAll } from "../support/local_bucket.ts";
 import { changedStore } from "../support/memory_store.ts";
 import { openRemote, startZs3 } from "../support/remote_targets.ts";
@@ -92,7 +92,7 @@ Deno.test("copying to zs3", async ({ step }) => {
     await local.putParts("parts", [patternBytes(5 * MiB), patternBytes(9)], "CRC32");
     await server.inject({ operation: "UploadPart", times: 1, fault: "InternalError" });
     const fault = { kind: "errorIn200" } as const;
-    await server.inject({ operation: "CompleteMultipartUpload", times: 1, fault });
+    await server.inject({ operation: "CompleteMultipartUpload", times: 5, fault });
     assertEquals(await failureOf(() => copy("parts")), "temporary InternalError");
     const uploads = await remote.client.call({
       method: "GET",
@@ -107,7 +107,7 @@ Deno.test("copying to zs3", async ({ step }) => {
     await local.put("denied", "x");
     await server.inject({ operation: "PutObject", times: 1, fault: "AccessDenied" });
     assertEquals(await failureOf(() => copy("denied")), "permanent AccessDenied");
-    await server.inject({ operation: "PutObject", times: 1, fault: "SlowDown" });
+    await server.inject({ operation: "PutObject", times: 5, fault: "SlowDown" });
     assertEquals(await failureOf(() => copy("denied")), "temporary SlowDown");
   });
 
@@ -148,7 +148,7 @@ Deno.test("copying to zs3", async ({ step }) => {
       yield* listed;
     };
     const batches = await Array.fromAsync(
-      compareBucket(store, bucket, racing, { prefix: "late/", isVerifying: true }),
+      compareBucket(store, bucket, racing, { prefix: "late/", depth: "hash" }),
     );
     assertEquals(batches.flatMap(({ differences }) => differences), []);
   });

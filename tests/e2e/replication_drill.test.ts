@@ -4,7 +4,7 @@ import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { systemTimers } from "../../src/base/async/timers.ts";
 import { silentLog } from "../../src/base/log.ts";
 import { DAY_MS } from "../../src/base/quantities.ts";
-import { BucketDestination } from "../../src/jobs/replication/bucket_destination.ts";
+import { BucketDestination } from "../../src/jobs/replication/bucket/bucket_destination.ts";
 import { copyObject } from "../../src/jobs/remote/copy_object.ts";
 import { DRILL_OBJECTS_MAX } from "../../src/jobs/replication/drill.ts";
 import { DRILL_RETRY_MS, Drills } from "../../src/jobs/replication/drills.ts";
@@ -50,17 +50,19 @@ Deno.test("the schedule and the budget of drills", async ({ step }) => {
   const restartAfter = async (ms: number, bytesMax = 1e6, intervalMs = WEEK_MS) => {
     nowMs += ms;
     const before = (await server.requests()).length;
-    const openDestination = ({ id, url }) =>
-      Promise.resolve(new BucketDestination(store, id, openRemote(server, `${path}/${url}`)));
+    const open = (place) =>
+      Promise.resolve(
+        new BucketDestination(store, place, openRemote(server, `${path}/${place.bucket}`)),
+      );
     await using drills = new Drills({
-      ...{ store, targets: { openDestination }, log: silentLog, isOwn: () => true },
+      ...{ store, sites: { open, proveState() {} }, log: silentLog, isOwn: () => true },
       timers: { ...systemTimers, now: () => nowMs },
       drill: { intervalMs, bytesMax },
     });
     await drills.update(places);
     const downloads = (await server.requests()).slice(before)
       .filter(({ operation }) => operation === "GetObject").length;
-    return { downloads, ...await drills.reporter()(places[0], { problems: [] }) };
+    return { downloads, ...await drills.reporter()(places[0], { problemDetails: [] }) };
   };
 
   await step(
@@ -135,7 +137,7 @@ Deno.test("a damaged copy is found and sent again", async ({ step }) => {
     await flipByte(path, 0);
 
     await step("by verify --read, and status needs attention until that passes", async () => {
-      await assertRejects(() => run(source, "status", "--read"), Error, "not a flag");
+      await assertRejects(() => run(source, "status", "--read"), Error, "--read is a flag of");
       assertEquals((await run(source, "verify", "photos")).code, 0);
       const { code, output } = await run(source, "verify", "photos", "--read");
       assertEquals(code, 1);

@@ -4,13 +4,13 @@ import { assert, assertEquals, assertMatch } from "@std/assert";
 import { MiB } from "../../src/base/limits.ts";
 import { readBack } from "../../src/jobs/import/read_back.ts";
 import { isOffline } from "../../src/jobs/remote/archived.ts";
-import { compareBucket } from "../../src/jobs/remote/compare_bucket.ts";
 import { copyObject } from "../../src/jobs/remote/copy_object.ts";
 import { readSource, REMOTE_PART_BYTES } from "../../src/jobs/remote/source_bytes.ts";
 import { uploadObject } from "../../src/jobs/remote/upload_object.ts";
 import { openFileStore } from "../../src/standalone/file_store.ts";
 import { patternBytes } from "../support/bytes.ts";
 import { IS_EXHAUSTIVE } from "../support/exhaustive.ts";
+import { compareBucket } from "../support/inspect_copies.ts";
 import { openLocalBucket } from "../support/local_bucket.ts";
 import { type ProviderMock, startProviderMock } from "../support/provider_mock.ts";
 import { createRemoteBucket, openRemote, remoteCredentials } from "../support/remote_targets.ts";
@@ -105,7 +105,7 @@ Deno.test("features of AWS that affect a restore", async ({ step }) => {
     "an object in Glacier fails verify and the drill, and restore explains it",
     async () => {
       mock.quirks.add("archived");
-      const query = { prefix: "", isVerifying: true };
+      const query = { prefix: "", depth: "hash" };
       const [batch] = await Array.fromAsync(compareBucket(store, bucket, remote, query));
       assertEquals([batch.verified, batch.differences[0]?.kind], [0, "archived"]);
       assertEquals((await readBack(remote, "k"))?.kind, "archived");

@@ -11,7 +11,10 @@ import { ObjectStatuses } from "../../src/jobs/replication/object_status.ts";
 import { listProgress, loadProgress, ProgressWriter } from "../../src/jobs/replication/progress.ts";
 import { Replication, type ReplicationOptions } from "../../src/jobs/replication/replication.ts";
 import { REPLICATION_QUEUE_STRETCH } from "../../src/jobs/replication/queue_limits.ts";
-import { PROBE_INTERVAL_MS, PROBE_STALE_MS } from "../../src/jobs/replication/target_probes.ts";
+import {
+  PROBE_INTERVAL_MS,
+  PROBE_STALE_MS,
+} from "../../src/jobs/replication/bucket/host_probes.ts";
 import type { TargetReport } from "../../src/jobs/replication/target_report.ts";
 import type { Store } from "../../src/store/store.ts";
 import { flipByte } from "../support/flip_byte.ts";
@@ -401,7 +404,7 @@ test("a comparison resumes after the last key that it had finished", async () =>
   assertEquals(await readTarget(), { b: "b", c: "c" });
 });
 
-test("a failure that another node recorded during a takeover is retried", async () => {
+test("a failure that another node recorded during a handover is retried", async () => {
   await using local = await openLocalBucket();
   await using source = openJob(local.store);
   const id = await source.add();
@@ -506,7 +509,7 @@ test("a lost catalog is reported, and hides no object that differs from its copy
   await runJob(source.job, store);
   assertMatch((await source.job.status()).problems.join(), /photos to http.* rules were lost/);
   assertEquals(await source.job.targets.remove(bucket, specOf().url), [specOf().url]);
-  assertEquals(await source.job.status(), { problems: [] });
+  assertEquals(await source.job.status(), { problems: [], problemDetails: [] });
   await source.add();
   const { failures } = await source.awaitReport(({ state }) => state === "current");
   assertEquals(failures.map(({ key }) => key), ["rotten"]);
@@ -515,7 +518,7 @@ test("a lost catalog is reported, and hides no object that differs from its copy
   await source.awaitCurrent();
   await source.job.targets.remove(bucket, undefined);
   await source.job.refresh();
-  assertEquals(await source.job.status(), { problems: [] });
+  assertEquals(await source.job.status(), { problems: [], problemDetails: [] });
 });
 
 test("the rules outlive a missing folder", async () => {

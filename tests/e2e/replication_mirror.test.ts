@@ -75,7 +75,7 @@ async function openMirrored(init: Partial<BucketInit> = {}) {
     job: () => job,
     async add(options = {}) {
       using _request = openMirrorRequest(path);
-      await job.targets.mirrors.accept(path);
+      await job.sites.of(spec).accept(spec);
       await job.targets.add(bucket, { ...spec, ...options });
       await job.refresh();
     },
@@ -92,11 +92,10 @@ async function openMirrored(init: Partial<BucketInit> = {}) {
     /** Returns the differences as "kind key". */
     async verify() {
       const [target] = await job.targets.list(bucket);
-      using destination = await job.targets.openDestination(target);
       const found: string[] = [];
       let after: string | undefined;
       do {
-        const batch = await job.verify({ bucket, target, destination }, after);
+        const batch = await job.verify({ bucket, target }, { depth: "hash", after });
         found.push(...batch.differences.map(({ kind, key }) => `${kind} ${key}`));
         after = batch.next;
       } while (after !== undefined);
@@ -269,7 +268,7 @@ Deno.test("a mirror needs an empty directory that no bucket can reach", async ()
   const cases = [[`${it.root}/link/m`, "overlaps"], [it.root, "overlaps"], [it.disk, "not empty"]];
   for (const [path, message] of cases) {
     using _request = openMirrorRequest(path);
-    await assertRejects(() => it.job().targets.mirrors.accept(path), Error, message);
+    await assertRejects(() => it.job().sites.of({ url: path }).accept(it.spec), Error, message);
   }
   assertEquals(await Array.fromAsync(Deno.readDir(`${it.dataDir}/${bucket}`)), []);
 });
@@ -353,7 +352,7 @@ Deno.test("a mirror is not current before it has the present settings", async ()
   await using it = await openMirrored();
   const stateOf = async () => (await it.job().describe()).serverTargets[0].state;
   using _request = openMirrorRequest(it.path);
-  await it.job().targets.mirrors.accept(it.path);
+  await it.job().sites.of(it.spec).accept(it.spec);
   await it.job().serverTargets.add({ ...it.spec, excluded: [bucket] });
   assertEquals(await stateOf(), "copying");
   await it.job().refresh();

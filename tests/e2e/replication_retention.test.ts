@@ -283,8 +283,7 @@ test("a copy that verify has found missing is not evicted during a later outage"
   await remote.call("lost", { method: "DELETE" });
   await target.inject({ operation: "PutObject", fault: "BadDigest" });
   const [stored] = await jobs.job.targets.list(bucket);
-  using destination = await jobs.job.targets.openDestination(stored);
-  await jobs.job.verify({ bucket, target: stored, destination }, undefined);
+  await jobs.job.verify({ bucket, target: stored }, { depth: "hash" });
   assertMatch((await jobs.job.report())[0].problems.join(), /could not copy 1 object/);
   await target.inject({ fault: "ServiceUnavailable" });
   await jobs.expire();
@@ -360,8 +359,13 @@ if (minio !== undefined) {
     await jobs.job.targets.add(bucket, { ...specOf(), ...keys, url: `${server.url}/copy` });
     for (const key of ["a", "a/", "a/b/c", "d/e"]) await local.put(key, "");
     await jobs.settle();
+    // zs3 escapes one of two nested keys, so only another writer's object can hide a copy.
+    using remote = openRemote(server, "copy");
+    await remote.call("d", { method: "PUT", body: "" });
+    const listed = await Array.fromAsync(remote.list(""), ({ key }) => key);
+    assertEquals(listed.sort(), ["a", "a/", "a/b/c", "d"]);
     await jobs.expire();
-    assertEquals(await jobs.keys(), ["a/b/c"]);
+    assertEquals(await jobs.keys(), ["d/e"]);
   });
 }
 

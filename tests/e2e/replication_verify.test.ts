@@ -2,16 +2,15 @@
 
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { MiB } from "../../src/base/limits.ts";
-import { compareBucket } from "../../src/jobs/remote/compare_bucket.ts";
 import { copyObject, findOrigin } from "../../src/jobs/remote/copy_object.ts";
 import { originalOf } from "../../src/jobs/remote/marker.ts";
 import { readSource, REMOTE_PART_BYTES } from "../../src/jobs/remote/source_bytes.ts";
 import { uploadObject } from "../../src/jobs/remote/upload_object.ts";
-import { BucketDestination } from "../../src/jobs/replication/bucket_destination.ts";
 import { verifyBatch } from "../../src/jobs/replication/verify_batch.ts";
 import { ADOPTED_HASH_BYTES_MAX } from "../../src/standalone/catalog/file_reconciler.ts";
 import { md5, patternBytes } from "../support/bytes.ts";
 import { flipByte } from "../support/flip_byte.ts";
+import { compareBucket, openTarget } from "../support/inspect_copies.ts";
 import { openLocalBucket } from "../support/local_bucket.ts";
 import { openRemote, startZs3 } from "../support/remote_targets.ts";
 import { runInProcess } from "../support/run_in_process.ts";
@@ -25,7 +24,7 @@ Deno.test("verifying a copy", async ({ step }) => {
   const { store, bucket } = local;
   const copy = async (key: string) => (await copyObject(store, { bucket, key }, remote)).outcome;
   const verify = async (prefix: string) => {
-    const query = { prefix, isVerifying: true };
+    const query = { prefix, depth: "hash" };
     const [batch] = await Array.fromAsync(compareBucket(store, bucket, remote, query));
     assert(batch);
     return batch;
@@ -100,7 +99,7 @@ Deno.test("verifying a copy", async ({ step }) => {
     const head = remote.head.bind(remote);
     using opaque = openRemote(server, "copy");
     opaque.head = async (key) => ({ ...await head(key), etag: "opaque", hasOpaqueEtag: true });
-    const query = { prefix: "kms", isVerifying: true };
+    const query = { prefix: "kms", depth: "hash" };
     const [batch] = await Array.fromAsync(compareBucket(store, bucket, opaque, query));
     assertEquals([batch.verified, batch.differences, batch.unverified.length], [0, [], 1]);
   });
@@ -117,20 +116,11 @@ Deno.test("verifying a copy", async ({ step }) => {
       const objects = [{ key: `order/${keys[Number(token)]}`, size: 1, etag: "" }];
       return Promise.resolve({ objects, ...(token !== "4" && { token: `${Number(token) + 1}` }) });
     };
-    const target = { rules: [{ prefix: "order/", isEnabled: true, copiesDeletions: true }] };
-    const batches = [
-      await verifyBatch(bucket, target, new BucketDestination(store, "", reversed), undefined),
-    ];
-    while (batches.at(-1).next !== undefined) {
-      batches.push(
-        await verifyBatch(
-          bucket,
-          target,
-          new BucketDestination(store, "", reversed),
-          batches.at(-1).next,
-        ),
-      );
-    }
+    const open = openTarget(store, bucket, reversed, "order/");
+    const batches = [];
+    do batches.push(
+      await verifyBatch(open, { depth: "hash", after: batches.at(-1)?.next }),
+    ); while (batches.at(-1).next !== undefined);
     const differences = batches.flatMap((batch) => batch.differences);
     assertEquals(differences.map(({ kind, key }) => `${kind} ${key}`), ["extra order/0"]);
     assertEquals(batches[0].verified, 3);
@@ -138,14 +128,9 @@ Deno.test("verifying a copy", async ({ step }) => {
 
   await step("an extra copy is a difference even if the bucket evicts", async () => {
     await remote.call("extra/a", { method: "PUT", body: "a" });
-    const target = { rules: [{ prefix: "extra/", isEnabled: true, copiesDeletions: true }] };
+    const open = openTarget(store, bucket, remote, "extra/");
     const count = async () => {
-      const { differences, unverified } = await verifyBatch(
-        bucket,
-        target,
-        new BucketDestination(store, "", remote),
-        "",
-      );
+      const { differences, unverified } = await verifyBatch(open, { depth: "hash" });
       return [differences.length, unverified.length];
     };
     assertEquals(await count(), [1, 0]);

@@ -55,10 +55,14 @@ export async function remove(request: AdminRequest): Promise<unknown> {
 }
 
 export async function verify(request: AdminRequest): Promise<unknown> {
-  const { services } = request;
-  const { bucket, id, after, read } = parseQuery(request);
-  if (bucket === undefined) return { states: await requireReplication(services).verifyStates(id) };
-  return await explainRemoteError(verifyTarget(services, bucket, id, after, read));
+  const { bucket, id } = parseQuery(request);
+  if (bucket !== undefined) return await verifyTarget(request, { deletesExtra: false });
+  return { states: await requireReplication(request.services).sites.verifyStates(id) };
+}
+
+/** Works like `verify` for a bucket, and deletes the copies that only the target has. */
+export function prune(request: AdminRequest): Promise<unknown> {
+  return verifyTarget(request, { deletesExtra: true });
 }
 
 /** Parses the query. With `needsScope`, it must have either a bucket or `all=true`. */
@@ -147,19 +151,15 @@ function parseSpec(fields: Fields, known: readonly ReplicationTarget[]): TargetS
 }
 
 async function verifyTarget(
-  services: Services,
-  bucket: string,
-  id: string | undefined,
-  after: string | undefined,
-  read: string | undefined,
+  request: AdminRequest,
+  { deletesExtra }: { deletesExtra: boolean },
 ): Promise<VerifiedBatch> {
+  const { bucket, id, after, read } = parseQuery(request);
+  if (bucket === undefined) throw new S3Error("InvalidBucketName");
   if (read !== undefined && read !== "true") throw invalidArgument("read must be true or absent.");
-  const { targets } = requireReplication(services);
-  const target = requireTarget(await targets.list(bucket), id);
+  const replication = requireReplication(request.services);
+  const target = requireTarget(await replication.targets.list(bucket), id);
   if (!isActive(target)) throw invalidArgument("The target has no enabled rule.");
-  using destination = await targets.openDestination(target);
-  if (read) {
-    return await requireReplication(services).verifyRead({ bucket, target, destination }, after);
-  }
-  return await requireReplication(services).verify({ bucket, target, destination }, after);
+  const query = { depth: read ? "bytes" : "hash", after, deletesExtra } as const;
+  return await explainRemoteError(replication.verify({ bucket, target }, query));
 }

@@ -40,8 +40,9 @@ export interface CopyResult {
    * - "newer": the target has a newer object from another writer, which was left in place.
    * - "replica": the object came from this target, or is another server's probe.
    * - "gone": the source has no current object.
+   * - "kept": the source has no current object, but a deletion spared another writer's.
    */
-  readonly outcome: "copied" | "updated" | "unchanged" | "newer" | "replica" | "gone";
+  readonly outcome: "copied" | "updated" | "unchanged" | "newer" | "replica" | "gone" | "kept";
   /** The number of object bytes that were sent. */
   readonly bytes: number;
 }
@@ -56,10 +57,10 @@ export async function copyObject(
   remote: RemoteBucket,
   isResend = false,
 ): Promise<CopyResult> {
-  const target = { bucket, key, isBackground: true };
+  const address = { bucket, key, isBackground: true };
   for (let attempt = 1;; attempt++) {
     try {
-      return await attemptCopy(store, target, remote, attempt > 1, isResend);
+      return await attemptCopy(store, address, remote, attempt > 1, isResend);
     } catch (error) {
       if (error instanceof S3Error && error.code === "NoSuchKey") return result("gone");
       if (!isConflict(error)) throw error;
@@ -140,24 +141,24 @@ export async function findOrigin(store: SourceStore, bucket: string): Promise<st
 
 async function attemptCopy(
   store: SourceStore,
-  target: VersionTarget,
+  address: VersionTarget,
   remote: RemoteBucket,
   isRetry: boolean,
   isResend: boolean,
 ): Promise<CopyResult> {
   await remote.features();
-  const origin = await findOrigin(store, target.bucket);
-  const first = await store.head(target);
-  if (isProbeKey(target.key) || await cameFrom(remote, first)) return result("replica");
+  const origin = await findOrigin(store, address.bucket);
+  const first = await store.head(address);
+  if (isProbeKey(address.key) || await cameFrom(remote, first)) return result("replica");
   const obstacle = await findObstacle(first, remote);
   if (obstacle !== undefined) throw obstacle;
-  await remote.place(target.key);
+  await remote.place(address.key);
   using _stream = isBuffered(first) ? undefined : await remote.streams.acquire(1, remote.signal);
   // Most small objects are new, so a conditional PUT without a HEAD halves the requests.
   const isEnforced = await remote.can("hasConditions");
   const skipsHead = first.size <= REMOTE_OPTIMISTIC_BYTES_MAX && isEnforced && !isRetry;
-  const copy = skipsHead ? undefined : await remote.head(target.key);
-  using object = await store.open(target).catch((error) => {
+  const copy = skipsHead ? undefined : await remote.head(address.key);
+  using object = await store.open(address).catch((error) => {
     // A concurrent write has replaced the object with one that needs an SSE-C key.
     throw error instanceof S3Error && error.code === "InvalidRequest" ? sourceChanged() : error;
   });

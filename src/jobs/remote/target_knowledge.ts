@@ -27,15 +27,12 @@ const MINIO: Capabilities = { hasSlashKeys: false, hasNestedKeys: false };
 /** Every method that takes a `Prober` throws RemoteError. */
 export class TargetKnowledge {
   #known: Capabilities;
-  readonly #onLearned: ((known: Capabilities) => void) | undefined;
   readonly #probes = new Map<ProbedCapability, Promise<boolean>>();
   #features: { readonly value: Promise<Features>; readonly expiresMs: number } | undefined;
   #hasEncryption = false;
 
-  /** `onLearned` receives all known capabilities whenever a probe or a refusal adds one. */
-  constructor(recorded: Capabilities = {}, onLearned?: (known: Capabilities) => void) {
+  constructor(recorded: Capabilities = {}) {
     this.#known = recorded;
-    this.#onLearned = onLearned;
   }
 
   features(prober: Prober): Promise<Features> {
@@ -66,7 +63,6 @@ export class TargetKnowledge {
 
   learn(name: ProbedCapability, isCapable: boolean): void {
     this.#known = { ...this.#known, [name]: isCapable };
-    this.#onLearned?.(this.#known);
   }
 
   /** Proves a round trip, and probes every capability that needs only small objects. */

@@ -1,11 +1,12 @@
 /**
- * Finds the changes that the queue does not contain. A comparison with the target covers new rules
- * and overflows. It never deletes anything on the target.
+ * Finds the changes that the queue does not contain. A comparison with the target covers new rules,
+ * overflows and the time under an older release. It never deletes an ordinary copy.
  */
 
 import { backoffMs } from "../../base/async/backoff.ts";
 import { eachLimited } from "../../base/async/concurrency.ts";
 import { sleep } from "../../base/async/timers.ts";
+import { admits, type DailyWindow } from "../daily_window.ts";
 import {
   type KeyCopier,
   reasonOf,
@@ -15,8 +16,7 @@ import {
   type TargetContext,
 } from "./key_copier.ts";
 import type { Comparison, Progress } from "./progress.ts";
-import { commonPrefix, findRule } from "../../store/rules/replication_targets.ts";
-import { admits, type DailyWindow } from "../daily_window.ts";
+import { walk } from "./walk.ts";
 
 const REPLICATION_COMPARE_RETRY_MS_MAX = 86_400_000;
 /** The interval of routine comparisons. Each costs one request per object on the target. */
@@ -49,6 +49,7 @@ export class CatchUp {
 
   constructor(options: CatchUpOptions) {
     this.#options = options;
+    if (options.progress.hasGap) options.progress.isBehind = true;
   }
 
   /** Resumes an interrupted comparison, or runs a new one if it is due. */
@@ -74,6 +75,7 @@ export class CatchUp {
     }
     progress.comparison = undefined;
     progress.isBehind = false;
+    progress.hasGap = undefined;
     progress.comparedMs = timers.now();
     progress.syncedMs = Math.max(progress.syncedMs, comparison.startedMs);
     this.#retries = progress.unlistedFailures > 0 ? this.#retries + 1 : 0;
@@ -92,17 +94,18 @@ export class CatchUp {
   }
 
   async #copyDifferences(comparison: Comparison): Promise<void> {
-    const { bucket, target, destination, copier, signal } = this.#options;
-    const { after } = comparison;
-    const covers = (key: string): boolean => findRule(target, key) !== undefined;
-    const range = { prefix: commonPrefix(target), after, covers };
-    for await (const { differences, last } of destination.compare(bucket, range)) {
-      await eachLimited(differences, REPLICATION_CONCURRENCY, async ({ key }) => {
-        while (!signal.aborted && !await copier.sync({ key, kind: "write" }));
-      });
+    const { destination, copier, progress, signal } = this.#options;
+    const sync = async (key: string): Promise<void> => {
+      while (!signal.aborted && !await copier.sync({ key, kind: "write" }));
+    };
+    for await (const batch of walk(this.#options, "record", comparison.after)) {
+      const outdated = batch.filter(({ kind }) => kind !== "verified");
+      await eachLimited(outdated, REPLICATION_CONCURRENCY, ({ key }) => sync(key));
       signal.throwIfAborted();
-      comparison.after = last;
+      comparison.after = batch.at(-1)?.key;
       comparison.error = undefined;
     }
+    await destination.complete?.(sync, progress.hasGap === true);
+    signal.throwIfAborted();
   }
 }

@@ -8,21 +8,22 @@
 import type { Timers } from "../../base/async/timers.ts";
 import { S3Error } from "../../base/errors.ts";
 import { findObject } from "../../store/find_object.ts";
-import type { QueuedEvent } from "../../store/model.ts";
 import type { ObjectInfo } from "../../store/object_store.ts";
-import { queueOf } from "../../store/rules/replication_queue.ts";
 import {
   findRule,
+  holdsVersions,
   isActive,
   type ReplicationTarget,
   targetsOf,
 } from "../../store/rules/replication_targets.ts";
 import type { Store } from "../../store/store.ts";
 import { isServerDown, RemoteError } from "../remote/remote_error.ts";
-import type { Destination } from "./destination.ts";
+import type { BucketTarget, Destination } from "./destination.ts";
+import { readVersions, toLocalKey } from "./local_keys.ts";
+import { failureOf, listQueuedKeys } from "./lost_copies.ts";
 import { addFailures, type Failure, loadProgress, type Progress } from "./progress.ts";
-import { REPLICATION_BATCH_MAX } from "./queue_drain.ts";
 import { ALL_BUCKETS, covers, listServerTargets, listUnapplied } from "./server/server_target.ts";
+import type { Sites } from "./sites.ts";
 import { isProgressComplete } from "./target_report.ts";
 import { type DeclaredTarget, normalizeUrl, type TargetStore } from "./target_store.ts";
 
@@ -36,6 +37,7 @@ export const COPY_CHECK_BATCH = 1000;
 export interface CopyGuardOptions {
   readonly store: Store<unknown>;
   readonly targets: TargetStore;
+  readonly sites: Pick<Sites, "open">;
   readonly declared: readonly DeclaredTarget[];
   readonly isAlone: boolean;
   readonly timers: Timers;
@@ -52,6 +54,7 @@ export interface CopyCheck extends AsyncDisposable {
 
 /** The reason for a hold that usually ends within a second. */
 export const BEING_COPIED = "it is being copied";
+const NOT_CONFIRMED = "its replication target did not confirm the copy";
 const NOT_COPIED = "it has not been copied yet";
 
 export class CopyGuard {
@@ -82,8 +85,9 @@ export class CopyGuard {
       // A failure is stored before its entry leaves the queue, so the queue is read first.
       const queued = await listQueuedKeys(store, bucket, target);
       const progress = await loadProgress(store, bucket, target);
-      const pauses = this.#pauses;
-      checks.push(new TargetCheck({ ...this.#options, bucket, target, queued, progress, pauses }));
+      const isVersioned = holdsVersions(target) && found.versioning !== undefined;
+      const state = { queued, progress, isVersioned, pauses: this.#pauses };
+      checks.push(new TargetCheck({ ...this.#options, bucket, target, ...state }));
     }
     return {
       async findHold(info) {
@@ -106,9 +110,9 @@ export class CopyGuard {
   }
 }
 
-interface TargetCheckOptions extends CopyGuardOptions {
-  readonly bucket: string;
-  readonly target: ReplicationTarget;
+interface TargetCheckOptions extends CopyGuardOptions, BucketTarget {
+  /** Whether a key can have noncurrent versions on the target. */
+  readonly isVersioned: boolean;
   readonly queued: ReadonlySet<string>;
   readonly progress: Progress;
   readonly pauses: Map<string, number>;
@@ -146,7 +150,7 @@ class TargetCheck implements CopyCheck {
       return await this.#within(destination, this.#ask(destination, info));
     } catch (error) {
       if (!(error instanceof RemoteError)) throw error;
-      return "its replication target did not confirm the copy";
+      return NOT_CONFIRMED;
     }
   }
 
@@ -161,13 +165,13 @@ class TargetCheck implements CopyCheck {
   }
 
   async #connect(): Promise<Destination> {
-    const { targets, pauses, timers } = this.#options;
+    const { sites, pauses, timers } = this.#options;
     if ((pauses.get(this.target.url) ?? -Infinity) > timers.elapsed()) {
       throw new RemoteError("Unreachable", "the target did not respond recently");
     }
     pauses.delete(this.target.url);
-    const destination = this.#opened.use(await targets.openDestination(this.target));
-    await this.#within(destination, destination.connect());
+    const destination = this.#opened.use(await sites.open(this.#options));
+    await this.#within(destination, destination.ping({ isSingleAttempt: true }));
     return destination;
   }
 
@@ -183,30 +187,17 @@ class TargetCheck implements CopyCheck {
   }
 
   async #ask(destination: Destination, info: ObjectInfo): Promise<string | undefined> {
-    const { store, bucket, target, progress } = this.#options;
+    const { store, bucket, target, progress, isVersioned } = this.#options;
     const { key } = info;
-    const copy = await destination.confirm(info);
-    if (copy.kind === "present") return undefined;
+    const versions = isVersioned ? await readVersions(store, info, true) : undefined;
+    const copy = await destination.inspect(toLocalKey(info, versions), "record");
+    if (copy.kind === "verified") return undefined;
+    if (copy.kind === "uncopyable") return NOT_CONFIRMED;
     if (copy.kind === "unlisted") return "its replication target does not list it";
     const current = await findObject(store, { bucket, key, isBackground: true });
     if (current?.modifiedMs === info.modifiedMs && isProgressComplete(target, progress)) {
-      this.#lost.push({ key, kind: "write", reason: copy.reason, attempts: 0, retryAtMs: 0 });
+      this.#lost.push(failureOf(key, copy.reason, copy.needsBytes));
     }
     return NOT_COPIED;
   }
-}
-
-export async function listQueuedKeys(
-  { index }: Store<unknown>,
-  bucket: string,
-  { id }: ReplicationTarget,
-): Promise<Set<string>> {
-  const keys = new Set<string>();
-  let last: QueuedEvent | undefined;
-  do {
-    const events = await index.listEvents(queueOf(bucket, id), REPLICATION_BATCH_MAX, last);
-    for (const { key } of events) keys.add(key);
-    last = events.at(-1);
-  } while (last !== undefined);
-  return keys;
 }

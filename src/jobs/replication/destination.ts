@@ -1,20 +1,32 @@
 /**
- * Defines what the replication tasks need from the place that holds the copies. An instance is
- * bound to the local store and to one target. Failures of the target are thrown as RemoteError.
+ * Defines the copies of one bucket on one target. Every kind of target implements this interface,
+ * and passes tests/contract/targets.test.ts. Failures of the target are thrown as RemoteError.
  */
 
-import type { ObjectInfo, Target } from "../../store/object_store.ts";
-import type { ComparedBatch, CompareQuery } from "../remote/compare_bucket.ts";
-import type { ContentVerdict } from "../remote/compare_content.ts";
+import type { Body, ObjectInfo } from "../../store/object_store.ts";
+import type { ReplicationTarget } from "../../store/rules/replication_targets.ts";
+import type { Store } from "../../store/store.ts";
 import type { CopyResult } from "../remote/copy_object.ts";
+import type { LocalKey } from "./local_keys.ts";
+
+/** One target of one bucket. */
+export interface BucketTarget {
+  readonly bucket: string;
+  readonly target: ReplicationTarget;
+}
+
+/** Both sides of a copy. */
+export interface OpenTarget extends BucketTarget {
+  readonly store: Store<unknown>;
+  readonly destination: Destination;
+}
 
 /** Disposing of a destination aborts its operations. */
-export interface Destination extends Disposable {
+export interface Destination<Listing = unknown> extends Disposable {
+  readonly url: string;
   readonly signal: AbortSignal;
   /** Throws unless the target can receive copies. */
-  ping(): Promise<void>;
-  /** Works like `ping`, and prepares for `confirm`. */
-  connect(): Promise<void>;
+  ping(options?: PingOptions): Promise<void>;
   /** Waits for operations of this destination. If they take longer, disposes of it and throws. */
   within<T>(timeoutMs: number, operations: Promise<T>): Promise<T>;
   /**
@@ -22,18 +34,72 @@ export interface Destination extends Disposable {
    * serialize the calls for each key. Nothing is deleted unless `mayDelete` is set. With
    * `isResend`, the bytes are sent even if the copy's metadata matches.
    */
-  copy(target: Target, mayDelete: boolean, isResend?: boolean): Promise<CopyResult>;
-  /** Compares the local keys with their copies, in key order. */
-  compare(bucket: string, query: CompareQuery): AsyncIterable<ComparedBatch>;
+  copy(key: string, mayDelete: boolean, isResend?: boolean): Promise<CopyResult>;
+  /** Lists the copies of a batch of keys, which spares `inspect` a request for each. */
+  list(range: KeyRange): Promise<Listing>;
+  /**
+   * Compares a local key with its copy. Without a listing, this is a spot check for the eviction
+   * guard or the drill, which asks only whether the key could be restored.
+   */
+  inspect(local: LocalKey, depth: Depth, listing?: Listing): Promise<Finding>;
   /** Returns one page of the keys that only the target has. */
-  findExtras(bucket: string, query: ExtrasQuery): Promise<ExtrasPage>;
-  /** Looks up the copy of a current version, before that version is evicted or expired. */
-  confirm(info: ObjectInfo): Promise<Confirmation>;
-  /** Reads the whole copy as a restore does. Returns undefined if there is none. */
-  readBack(target: Target): Promise<ContentVerdict | undefined>;
+  findExtras(query: ExtrasQuery): Promise<ExtrasPage>;
+  /** Passes the copy of a current version to `consume`. Throws if there is no usable copy. */
+  read(info: ObjectInfo, consume: ConsumeCopy): Promise<void>;
+  /**
+   * Records on the target that a catch-up has visited all local keys. Keys that only the target has
+   * and that need an update go to `sync` first. `hasGap` is the field of `Progress`.
+   */
+  complete?(sync: (key: string) => Promise<void>, hasGap: boolean): Promise<void>;
 }
 
-export interface ExtrasQuery extends Required<Pick<CompareQuery, "prefix" | "covers">> {
+/**
+ * - `record`: compares the metadata of both sides.
+ * - `hash`: also checks that the content exists, and compares the hashes that both sides recorded.
+ * - `bytes`: also reads the content back and verifies it, as a restore does.
+ */
+export type Depth = "record" | "hash" | "bytes";
+
+/** The result of inspecting one key. "verified" means that it matches at the requested depth. */
+export type Finding = { readonly kind: "verified" } | {
+  readonly kind: DifferenceKind | "unverified";
+  readonly reason: string;
+  /** Whether the bytes must be sent again, although the copy's metadata matches. */
+  readonly needsBytes?: boolean;
+};
+
+/**
+ * - "newer": the target has a newer object from another writer.
+ * - "extra": only the target has the key.
+ * - "unlisted": the target has the object but omits it from listings, so a restore misses it.
+ * - "archived": the copy is in an archive storage class, so a restore cannot read it.
+ * - "uncopyable": an error prevents the copy or the comparison of this key.
+ */
+export type DifferenceKind =
+  | "missing"
+  | "different"
+  | "newer"
+  | "extra"
+  | "unlisted"
+  | "archived"
+  | "uncopyable";
+
+/** The keys of one batch, which all start with `prefix` and sort after `after`, up to `last`. */
+export interface KeyRange {
+  readonly keys: ReadonlySet<string>;
+  readonly prefix: string;
+  readonly after: string | undefined;
+  readonly last: string;
+}
+
+export interface PingOptions {
+  /** Whether to skip the retries, for a caller that cannot wait or has its own backoff. */
+  readonly isSingleAttempt?: boolean;
+}
+
+export interface ExtrasQuery {
+  readonly prefix: string;
+  readonly covers: (key: string) => boolean;
   /** The token of the previous page. */
   readonly token: string | undefined;
 }
@@ -44,12 +110,13 @@ export interface ExtrasPage {
   readonly token: string | undefined;
 }
 
-export type Confirmation =
-  | { readonly kind: "present" }
-  /** The target has the copy but omits it from listings, so a restore would miss it. */
-  | { readonly kind: "unlisted" }
-  | { readonly kind: "lost"; readonly reason: string };
+/** Verifies and uses a copy. `isStored` means that an encrypted object arrives as ciphertext. */
+export type ConsumeCopy = (body: Body, isStored: boolean) => Promise<void>;
 
-/** The reason for a difference that neither a queued change nor a comparison would repair. */
-export const DAMAGED_COPY = "a file in the mirror is missing or damaged";
-export const COPY_GONE = "the target no longer has the copy";
+export const VERIFIED = { kind: "verified" } as const;
+export const INSPECT_CONCURRENCY = 16;
+
+/** Returns whether a finding shows that a restore would fail or return another state. */
+export function preventsRestore({ kind }: Finding): boolean {
+  return ["missing", "different", "unlisted", "archived"].includes(kind);
+}

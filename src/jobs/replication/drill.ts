@@ -3,25 +3,22 @@
 import { yieldToEventLoop } from "../../base/async/concurrency.ts";
 import { LIMITS } from "../../base/limits.ts";
 import { count, formatBytes } from "../../base/quantities.ts";
-import type { ReplicationTarget } from "../../store/rules/replication_targets.ts";
 import type { Store } from "../../store/store.ts";
-import type { Destination } from "./destination.ts";
+import { type BucketTarget, preventsRestore } from "./destination.ts";
+import { listLocalKeys, type LocalKey, sizeOf } from "./local_keys.ts";
+import { resendLost } from "./lost_copies.ts";
 import { loadProgress } from "./progress.ts";
 import type { UnrestorableCopy } from "./proof.ts";
-import { listCopiedKeys, proveCopies } from "./prove_copies.ts";
+import type { Sites } from "./sites.ts";
 import { isProgressComplete } from "./target_report.ts";
+import { inspectKeys } from "./walk.ts";
 
 /** Each object costs about four requests. */
 export const DRILL_OBJECTS_MAX = 16;
 
-export interface DrilledTarget {
-  readonly bucket: string;
-  readonly target: ReplicationTarget;
-}
-
 export interface DrillOptions {
   readonly store: Store<unknown>;
-  readonly open: (target: ReplicationTarget) => Promise<Destination>;
+  readonly sites: Pick<Sites, "open">;
   readonly bytesMax: number;
   /** The failures of earlier drills, which are read first. */
   readonly suspects: readonly UnrestorableCopy[];
@@ -40,8 +37,8 @@ export interface DrillResult {
 }
 
 interface Candidate {
-  readonly place: DrilledTarget;
-  readonly key: string;
+  readonly place: BucketTarget;
+  readonly local: LocalKey;
   readonly size: number;
   /** A random number. The lowest ranks form a uniform sample. */
   readonly rank: number;
@@ -57,10 +54,10 @@ interface Sample {
 
 /** Drills the targets together, with one budget. Throws RemoteError and the errors of the store. */
 export async function runDrill(
-  places: readonly DrilledTarget[],
+  places: readonly BucketTarget[],
   options: DrillOptions,
 ): Promise<DrillResult> {
-  const { store, open, bytesMax } = options;
+  const { store, sites, bytesMax, signal } = options;
   const { sample, tooLarge, isEarly, suspects } = await drawSample(places, options);
   let bytesLeft = bytesMax;
   const chosen = sample.filter(({ size }) => size <= bytesLeft && (bytesLeft -= size) >= 0);
@@ -71,22 +68,27 @@ export async function runDrill(
   let verified = 0;
   let unresolved = suspects;
   for (const [place, candidates] of Map.groupBy(chosen, ({ place }) => place)) {
-    const { bucket, target } = place;
-    using destination = await open(target);
-    const keys = candidates.map(({ key }) => key);
-    const batch = await proveCopies({ store, bucket, target, destination }, keys);
-    verified += batch.verified;
-    const judged = new Set(keys).difference(new Set(batch.unverified.map(({ key }) => key)));
-    unresolved = unresolved.filter((it) => it.bucket !== bucket || !judged.has(it.key));
-    failures.push(...batch.differences.map(({ key, reason }) => ({ bucket, key, reason })));
-    notes.push(...batch.unverified.map((it) => `${bucket}/${it.key}: not verified: ${it.reason}`));
+    const { bucket } = place;
+    using destination = await sites.open(place, signal);
+    await destination.ping();
+    const inspected = await inspectKeys(destination, candidates.map(({ local }) => local), "bytes");
+    for (const found of await resendLost({ ...place, store, destination }, inspected)) {
+      const { key } = found;
+      if (found.kind === "verified") verified++;
+      else if (preventsRestore(found)) failures.push({ bucket, key, reason: found.reason });
+      else {
+        notes.push(`${bucket}/${key}: not verified: ${found.reason}`);
+        continue;
+      }
+      unresolved = unresolved.filter((it) => it.bucket !== bucket || it.key !== key);
+    }
   }
   return { verified, failures, unresolved, note: notes.join("; ") || undefined, isEarly };
 }
 
 /** Samples the objects that the progress records as sent, and holds only the sample in memory. */
 async function drawSample(
-  places: readonly DrilledTarget[],
+  places: readonly BucketTarget[],
   { store, bytesMax, suspects, signal }: DrillOptions,
 ): Promise<Sample> {
   const sample: Candidate[] = [];
@@ -105,17 +107,20 @@ async function drawSample(
       continue;
     }
     const failed = new Set(progress.failures.map(({ key }) => key));
-    for await (const { key, size, modifiedMs } of listCopiedKeys({ store, bucket, target })) {
+    for await (const local of listLocalKeys(store, place)) {
+      const { key, versions } = local;
+      const size = sizeOf(local);
       signal.throwIfAborted();
       if (++seen % LIMITS.listKeysMax === 0) await yieldToEventLoop();
       const suspect = suspected.get(key);
       const isSuspect = suspect !== undefined;
       if (isSuspect) remaining.push(suspect);
-      if (modifiedMs > progress.syncedMs || (failed.has(key) && !isSuspect)) continue;
+      const isRecent = versions.values().some(({ info }) => info.modifiedMs > progress.syncedMs);
+      if (isRecent || (failed.has(key) && !isSuspect)) continue;
       const rank = Math.random() - Number(isSuspect);
       if (size > bytesMax) tooLarge++;
       else if (rank < (sample[DRILL_OBJECTS_MAX - 1]?.rank ?? Infinity)) {
-        sample.push({ place, key, size, rank });
+        sample.push({ place, local, size, rank });
         sample.sort((a, b) => a.rank - b.rank).splice(DRILL_OBJECTS_MAX);
       }
     }

@@ -3,11 +3,13 @@
 import { type Background, storeBackground } from "../../base/async/background.ts";
 import type { Timers } from "../../base/async/timers.ts";
 import type { Log } from "../../base/log.ts";
-import { count, formatDuration } from "../../base/quantities.ts";
 import { reportProblems } from "../../base/problem.ts";
+import { count, formatDuration } from "../../base/quantities.ts";
+import type { ReplicationTarget } from "../../store/rules/replication_targets.ts";
 import type { Store } from "../../store/store.ts";
-import type { ContentVerdict } from "../remote/compare_content.ts";
-import { type DrilledTarget, type DrillResult, runDrill } from "./drill.ts";
+import { admits, type DailyWindow, nextOpeningMs, windowFor } from "../daily_window.ts";
+import type { BucketTarget } from "./destination.ts";
+import { type DrillResult, runDrill } from "./drill.ts";
 import { reasonOf } from "./key_copier.ts";
 import {
   changeProof,
@@ -17,9 +19,8 @@ import {
   proofNameOf,
   type UnrestorableCopy,
 } from "./proof.ts";
+import type { Sites } from "./sites.ts";
 import type { TargetReport } from "./target_report.ts";
-import type { TargetStore } from "./target_store.ts";
-import { admits, type DailyWindow, nextOpeningMs, windowFor } from "../daily_window.ts";
 
 /** The delay of a target's first drill, and of the retry of one that reached no result. */
 export const DRILL_RETRY_MS = 3_600_000;
@@ -32,14 +33,12 @@ export interface DrillSettings {
 
 export interface DrillsOptions {
   readonly store: Store<unknown>;
-  readonly targets: Pick<TargetStore, "openDestination">;
+  readonly sites: Pick<Sites, "open" | "proveState">;
   readonly timers: Timers;
   readonly log: Log;
   /** Selects the buckets and the server-wide targets that this node is responsible for. */
   readonly isOwn: (name: string) => boolean;
   readonly drill?: DrillSettings | undefined;
-  /** Reads the users and settings back from a server-wide target, unless a change is waiting. */
-  readonly proveState?: (serverTargetId: string) => Promise<ContentVerdict | undefined>;
   /** The time of day for every drill of a target but its first. */
   readonly window?: DailyWindow | undefined;
 }
@@ -63,15 +62,15 @@ export class Drills implements AsyncDisposable {
   }
 
   /** Runs the drills that are due, one at a time. Never rejects, and need not be awaited. */
-  update(active: readonly DrilledTarget[]): Promise<void> {
+  update(active: readonly BucketTarget[]): Promise<void> {
     return this.#running ??= new Promise<void>((resolve) => {
       if (this.#background.isStopping) resolve();
-      this.#background.run("replication", () => this.#runDue(active).finally(resolve));
+      this.#background.run("restore drills", () => this.#runDue(active).finally(resolve));
     }).finally(() => this.#running = undefined);
   }
 
   /** Returns a function that adds the proof to reports. It reads each proof only once. */
-  reporter(): (place: DrilledTarget, report: TargetReport) => Promise<TargetReport> {
+  reporter(): (place: BucketTarget, report: TargetReport) => Promise<TargetReport> {
     const proofs = new Map<string, Proof>();
     return async ({ bucket, target }, report) => {
       const name = proofNameOf(bucket, target);
@@ -102,7 +101,7 @@ export class Drills implements AsyncDisposable {
     await this.#background[Symbol.asyncDispose]();
   }
 
-  async #runDue(active: readonly DrilledTarget[]): Promise<void> {
+  async #runDue(active: readonly BucketTarget[]): Promise<void> {
     const { store, timers, isOwn } = this.#options;
     const groups = Map.groupBy(active, ({ bucket, target }) => proofNameOf(bucket, target));
     for (const name of this.#dueMs.keys()) {
@@ -140,17 +139,16 @@ export class Drills implements AsyncDisposable {
 
   async #drill(
     name: string,
-    places: readonly DrilledTarget[],
+    places: readonly BucketTarget[],
     suspects: readonly UnrestorableCopy[],
   ): Promise<void> {
-    const { store, targets, timers, log } = this.#options;
+    const { store, sites, timers, log } = this.#options;
     const { signal } = this.#background;
     // The start is stored first, so that a server that keeps restarting does not keep downloading.
     await changeProof(store, name, () => ({ startedMs: timers.now() }));
     let result: DrillResult;
     try {
-      const open = (target: DrilledTarget["target"]) => targets.openDestination(target, signal);
-      result = await runDrill(places, { ...this.#settings, store, open, suspects, signal });
+      result = await runDrill(places, { ...this.#settings, store, sites, suspects, signal });
       result = await this.#addState(result, places);
     } catch (error) {
       if (signal.aborted) return;
@@ -171,9 +169,9 @@ export class Drills implements AsyncDisposable {
     await changeProof(store, name, () => ({ drilledMs: timers.now(), failures, note, ...proved }));
   }
 
-  async #addState(result: DrillResult, [first]: readonly DrilledTarget[]): Promise<DrillResult> {
+  async #addState(result: DrillResult, [first]: readonly BucketTarget[]): Promise<DrillResult> {
     const id = first?.target.serverTargetId;
-    const verdict = id === undefined ? undefined : await this.#options.proveState?.(id);
+    const verdict = id === undefined ? undefined : await this.#options.sites.proveState(id);
     if (first === undefined || verdict === undefined) return result;
     if (verdict.kind !== "verified") {
       const failure = { bucket: first.bucket, key: STATE_NAME, reason: verdict.reason };
@@ -194,7 +192,7 @@ export class Drills implements AsyncDisposable {
 
 function describeFailures(
   failures: readonly UnrestorableCopy[],
-  { serverTargetId }: DrilledTarget["target"],
+  { serverTargetId }: ReplicationTarget,
 ): string | undefined {
   const [first] = failures;
   return first &&

@@ -11,12 +11,11 @@ import { messageOf } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
 import type { Log } from "../../base/log.ts";
 import { DamagedBytes } from "../../store/encryption/decrypt_range.ts";
-import { RemoteError } from "../remote/remote_error.ts";
-import type { Store } from "../../store/store.ts";
-import type { Destination } from "./destination.ts";
-import type { Progress } from "./progress.ts";
 import { type ChangeKind, mergeKinds } from "../../store/rules/replication_queue.ts";
-import { findRule, type ReplicationTarget } from "../../store/rules/replication_targets.ts";
+import { findRule } from "../../store/rules/replication_targets.ts";
+import { RemoteError } from "../remote/remote_error.ts";
+import type { OpenTarget } from "./destination.ts";
+import type { Progress } from "./progress.ts";
 
 export const REPLICATION_CONCURRENCY = 32; // objects copied at the same time
 const REPLICATION_REASON_CHARS_MAX = 300;
@@ -26,11 +25,7 @@ export const REPLICATION_PROBE_MS_MAX = 10_000;
 const REPLICATION_OBJECT_RETRY_MS_MAX = 900_000;
 
 /** The state that the components of one `Replicator` share. */
-export interface TargetContext {
-  readonly store: Store<unknown>;
-  readonly bucket: string;
-  readonly target: ReplicationTarget;
-  readonly destination: Destination;
+export interface TargetContext extends OpenTarget {
   readonly progress: Progress;
   readonly timers: Timers;
   readonly log: Log;
@@ -107,11 +102,11 @@ export class KeyCopier {
   }
 
   async #transfer({ key, kind, isDamaged }: DirtyKey): Promise<void> {
-    const { bucket, target, destination, progress } = this.#context;
+    const { target, destination, progress } = this.#context;
     const rule = findRule(target, key);
     if (rule === undefined) return;
     const mayDelete = kind === "delete" && rule.copiesDeletions;
-    const { outcome, bytes } = await destination.copy({ bucket, key }, mayDelete, isDamaged);
+    const { outcome, bytes } = await destination.copy(key, mayDelete, isDamaged);
     if (outcome === "newer") throw new RemoteError("Superseded", SUPERSEDED);
     if (outcome === "copied") progress.copiedObjects++;
     progress.copiedBytes += bytes;
@@ -181,7 +176,7 @@ export class KeyCopier {
     const { store, bucket, destination } = this.#context;
     const found = await store.findBucket(bucket);
     if (found === undefined || found.isMissing) return "the source bucket's directory is missing";
-    await destination.ping();
+    await destination.ping({ isSingleAttempt: true });
     return await store.findOutage("reads");
   }
 }

@@ -3,42 +3,54 @@
  * responsible node send them again, shows in the reports, and prevents their eviction until then.
  */
 
+import { eachLimited } from "../../base/async/concurrency.ts";
+import type { QueuedEvent } from "../../store/model.ts";
 import { compareUtf8 } from "../../store/names.ts";
+import { queueOf } from "../../store/rules/replication_queue.ts";
 import {
-  isDirectory,
+  holdsVersions,
   type ReplicationTarget,
   targetsOf,
 } from "../../store/rules/replication_targets.ts";
 import type { Store } from "../../store/store.ts";
-import type { Difference } from "../remote/compare_bucket.ts";
-import { listQueuedKeys } from "./copy_guard.ts";
-import { DAMAGED_COPY } from "./destination.ts";
+import { type Finding, INSPECT_CONCURRENCY, type OpenTarget } from "./destination.ts";
+import { type LocalKey, readVersions, type Versions } from "./local_keys.ts";
 import { addFailures, type Failure, loadProgress } from "./progress.ts";
+import { REPLICATION_BATCH_MAX } from "./queue_drain.ts";
 import { markChanged, type TargetStore } from "./target_store.ts";
+import type { InspectedKey } from "./walk.ts";
 
-/** Stores the differences that `verify` has found as failures, unless a copy is still to come. */
-export async function recordLostCopies(
-  store: Store<unknown>,
-  bucket: string,
-  target: ReplicationTarget,
-  differences: readonly Difference[],
-): Promise<void> {
-  const lost = differences.filter(({ kind }) => kind === "missing" || kind === "different");
-  if (lost.length === 0) return;
+const CHANGING = { kind: "unverified", reason: "it changed while its copy was read" } as const;
+
+/**
+ * Has the missing, different and damaged copies sent again. A copy differs legitimately while its
+ * key is changing. Returns the findings, in which such keys count as unverified.
+ */
+export async function resendLost(
+  open: OpenTarget,
+  findings: readonly InspectedKey[],
+): Promise<readonly InspectedKey[]> {
+  const { store, bucket, target } = open;
+  if (!findings.some(isLost)) return findings;
   const queued = await listQueuedKeys(store, bucket, target);
   const { isBehind, comparison } = await loadProgress(store, bucket, target);
-  const isSent = (key: string): boolean =>
-    !queued.has(key) && (!isBehind || compareUtf8(key, comparison?.after ?? "") <= 0);
-  // A mirror can tell which versions are damaged, so it never replaces an intact copy.
-  const retry = {
-    kind: "write",
-    isDamaged: isDirectory(target),
-    attempts: 0,
-    retryAtMs: 0,
-  } as const;
-  const failures = lost.filter(({ key, reason }) => reason === DAMAGED_COPY || isSent(key))
-    .map(({ key, reason }): Failure => ({ ...retry, key, reason }));
+  const changing = new Set<string>();
+  const failures: Failure[] = [];
+  await eachLimited(findings, INSPECT_CONCURRENCY, async (found) => {
+    if (found.kind === "verified" || !isLost(found)) return;
+    const { key, reason, needsBytes } = found;
+    const awaitsCatchUp = isBehind && compareUtf8(key, comparison?.after ?? "") > 0;
+    if (awaitsCatchUp && !needsBytes) return;
+    if (queued.has(key) || await hasChanged(open, found, needsBytes)) changing.add(key);
+    else failures.push(failureOf(key, reason, needsBytes));
+  });
   await addFailures(store, bucket, target, failures);
+  return findings.map((found) => changing.has(found.key) ? { ...found, ...CHANGING } : found);
+}
+
+/** Returns a failure that the replicator retries immediately. */
+export function failureOf(key: string, reason: string, isDamaged: boolean | undefined): Failure {
+  return { key, kind: "write", reason, isDamaged, attempts: 0, retryAtMs: 0 };
 }
 
 /** Starts a new comparison of a target that has lost all copies, unless none counts as sent. */
@@ -58,4 +70,39 @@ export async function recordLostBucket(
     bucket,
     (all, nowMs) => all.map((each) => each.id === target.id ? markChanged(each, nowMs) : each),
   );
+}
+
+export async function listQueuedKeys(
+  { index }: Store<unknown>,
+  bucket: string,
+  { id }: ReplicationTarget,
+): Promise<Set<string>> {
+  const keys = new Set<string>();
+  let last: QueuedEvent | undefined;
+  do {
+    const events = await index.listEvents(queueOf(bucket, id), REPLICATION_BATCH_MAX, last);
+    for (const { key } of events) keys.add(key);
+    last = events.at(-1);
+  } while (last !== undefined);
+  return keys;
+}
+
+function isLost(found: Finding): boolean {
+  if (found.kind === "unverified") return found.needsBytes === true;
+  return found.kind === "missing" || found.kind === "different";
+}
+
+/** Returns whether the key was written, or its copy has arrived, since it was inspected. */
+async function hasChanged(
+  { store, bucket, target, destination }: OpenTarget,
+  { key, versions: before }: LocalKey,
+  needsBytes = false,
+): Promise<boolean> {
+  const isVersioned = holdsVersions(target) &&
+    (await store.findBucket(bucket))?.versioning !== undefined;
+  const versions = await readVersions(store, { bucket, key }, isVersioned);
+  const timesOf = (all: Versions): string =>
+    [...all.values()].map(({ info }) => info.modifiedMs).join();
+  if (timesOf(versions) !== timesOf(before)) return true;
+  return !needsBytes && !isLost(await destination.inspect({ key, versions }, "hash"));
 }

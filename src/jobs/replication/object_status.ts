@@ -23,10 +23,10 @@ export type ObjectStatus = "FAILED" | "PENDING" | "COMPLETED" | "REPLICA";
 const PRECEDENCE = ["FAILED", "PENDING", "COMPLETED"] as const;
 
 export class ObjectStatuses {
-  readonly #store: Pick<ObjectStore, "open" | "knownSettings">;
+  readonly #store: Pick<ObjectStore, "open" | "head" | "knownSettings">;
   readonly #cache = new LRUCache<string, CachedProgress>({ max: REPLICATION_CACHED_MAX });
 
-  constructor(store: Pick<ObjectStore, "open" | "knownSettings">) {
+  constructor(store: Pick<ObjectStore, "open" | "head" | "knownSettings">) {
     this.#store = store;
   }
 

@@ -1,16 +1,22 @@
 /**
  * Stores the progress of a target as an object in the system bucket. The node that does the work
- * writes it. It is read after a restart or a takeover, and by other nodes and workers for reports.
+ * writes it. It is read after a restart or a handover, and by other nodes and workers for reports.
  */
 
 import { KeyedQueue } from "../../base/async/keyed_queue.ts";
 import { LIMITS } from "../../base/limits.ts";
 import { allObjects } from "../../store/all_versions.ts";
+import { findObject } from "../../store/find_object.ts";
 import { SYSTEM_BUCKET } from "../../store/names.ts";
-import type { ObjectStore, Target } from "../../store/object_store.ts";
+import type { ObjectStore } from "../../store/object_store.ts";
 import type { ChangeKind } from "../../store/rules/replication_queue.ts";
 import type { ReplicationTarget } from "../../store/rules/replication_targets.ts";
-import { deleteStored, findStored, putStored, retryConflicts } from "./stored_state.ts";
+import {
+  changeSystemRecord,
+  deleteSystemRecord,
+  findRebuildable,
+  writeSystemRecord,
+} from "./server/system_record.ts";
 
 /** The components of one `Replicator` share and update a single instance. */
 export interface Progress {
@@ -21,6 +27,11 @@ export interface Progress {
   changedMs: number;
   /** Whether changes were not queued, and no comparison has caught up with them yet. */
   isBehind: boolean;
+  /**
+   * Whether an older release has worked on a server-wide target since the last comparison. Release
+   * 0.3.0 treats it as a bucket's own target, and so records neither versions nor deletions.
+   */
+  hasGap?: true | undefined;
   /** Whether files were changed by hand, and the bucket has not been searched for more yet. */
   hasFoundFiles: boolean;
   /** The comparison that is running or was interrupted. */
@@ -46,7 +57,7 @@ export interface Progress {
 export interface Comparison {
   readonly startedMs: number;
   /** The last key that was compared and copied. */
-  after?: string;
+  after?: string | undefined;
   /**
    * The value of `unlistedFailures` when this comparison started. The comparison resets that
    * counter and recounts, so reports show the larger of the two numbers until it ends.
@@ -77,11 +88,23 @@ const PROGRESS_KEY = /\/(.+)\.(\w+)\.json$/;
 
 /** Returns the stored progress, or that of a new target if there is none. */
 export async function loadProgress(
-  store: Pick<ObjectStore, "open">,
+  store: Pick<ObjectStore, "open" | "head">,
   bucket: string,
-  { id, url, addedMs, changedMs }: ReplicationTarget,
+  target: ReplicationTarget,
 ): Promise<Progress> {
-  const stored = await findStored<Progress>(store, placeOf(bucket, id));
+  const record = await findRebuildable<Progress>(store, keyOf(bucket, target.id));
+  return resume(target, record?.value, record?.isStamped ?? true);
+}
+
+/** Adapts a stored progress to the present settings of its target. */
+function resume(
+  { url, addedMs, changedMs, serverTargetId }: ReplicationTarget,
+  stored: Progress | undefined,
+  isStamped: boolean,
+): Progress {
+  if (stored !== undefined && !isStamped && serverTargetId !== undefined) {
+    stored = { ...stored, hasGap: true, comparison: undefined };
+  }
   if (stored?.addedMs === addedMs) {
     if (stored.changedMs === changedMs) return stored;
     return { ...stored, changedMs, isBehind: true, comparison: undefined };
@@ -91,6 +114,7 @@ export async function loadProgress(
     addedMs,
     changedMs,
     isBehind: true,
+    ...(stored?.hasGap && { hasGap: true }),
     hasFoundFiles: false,
     comparedMs: 0,
     syncedMs: 0,
@@ -106,13 +130,13 @@ export async function loadProgress(
 /** Stores the progress of one target whenever it has changed. */
 export class ProgressWriter {
   readonly #store: ObjectStore;
-  readonly #place: Target;
+  readonly #key: string;
   readonly #saves = new KeyedQueue();
   #saved: { readonly text: string; readonly etag: string } | undefined;
 
   constructor(store: ObjectStore, bucket: string, targetId: string) {
     this.#store = store;
-    this.#place = placeOf(bucket, targetId);
+    this.#key = keyOf(bucket, targetId);
   }
 
   /**
@@ -121,15 +145,18 @@ export class ProgressWriter {
    */
   save(progress: Progress): Promise<void> {
     return this.#saves.run("", async () => {
-      const store = this.#store;
-      let text = "";
-      const etag = await putStored(store, this.#place, async (current) => {
-        const isOwn = current !== undefined && current === this.#saved?.etag;
-        if (!isOwn) adoptFailures(progress, await findStored<Progress>(store, this.#place));
-        text = JSON.stringify(progress);
-        return isOwn && text === this.#saved?.text ? undefined : text;
-      });
-      if (etag !== undefined) this.#saved = { text, etag };
+      const [store, key] = [this.#store, this.#key];
+      // The ETag suffices while nothing changes, so an idle replicator reads no file.
+      let etag = this.#saved &&
+        (await findObject(store, { bucket: SYSTEM_BUCKET, key }).catch(() => undefined))?.etag;
+      if (etag === undefined || etag !== this.#saved?.etag) {
+        const other = await findRebuildable<Progress>(store, key);
+        adoptFailures(progress, other?.value);
+        etag = other?.etag;
+      } else if (JSON.stringify(progress) === this.#saved.text) return;
+      const text = JSON.stringify(progress);
+      const written = await writeSystemRecord(store, key, JSON.parse(text), etag);
+      this.#saved = { text, etag: written.etag };
     });
   }
 }
@@ -142,15 +169,15 @@ export async function addFailures(
   failures: readonly Failure[],
 ): Promise<void> {
   if (failures.length === 0) return;
-  await retryConflicts(async () => {
-    const progress = await loadProgress(store, bucket, target);
+  await changeSystemRecord<Progress>(store, keyOf(bucket, target.id), (stored, isStamped) => {
+    const progress = resume(target, stored, isStamped);
     const known = new Set(progress.failures.map(({ key }) => key));
     const added = failures.filter(({ key }) => !known.has(key));
     const room = Math.max(0, LIMITS.replicationFailuresMax - progress.failures.length);
     progress.failures.push(...added.splice(0, room));
     progress.unlistedFailures += added.length;
-    await new ProgressWriter(store, bucket, target.id).save(progress);
-  });
+    return progress;
+  }, findRebuildable);
 }
 
 export async function deleteProgress(
@@ -158,7 +185,7 @@ export async function deleteProgress(
   bucket: string,
   targetId: string,
 ): Promise<void> {
-  await deleteStored(store, placeOf(bucket, targetId));
+  await deleteSystemRecord(store, keyOf(bucket, targetId));
 }
 
 /** Returns the targets that have a stored progress. On one server, it outlives the catalog. */
@@ -177,11 +204,11 @@ export async function listProgress(
   return found;
 }
 
-export function findProgress(
-  store: Pick<ObjectStore, "open">,
+export async function findProgress(
+  store: Pick<ObjectStore, "open" | "head">,
   { bucket, id }: StoredTarget,
 ): Promise<Progress | undefined> {
-  return findStored(store, placeOf(bucket, id));
+  return (await findRebuildable<Progress>(store, keyOf(bucket, id)))?.value;
 }
 
 /** Returns the number of objects that could not be copied. */
@@ -199,6 +226,6 @@ function adoptFailures(progress: Progress, other: Progress | undefined): void {
   }
 }
 
-function placeOf(bucket: string, targetId: string): Target {
-  return { bucket: SYSTEM_BUCKET, key: `${FOLDER}${bucket}.${targetId}.json` };
+function keyOf(bucket: string, targetId: string): string {
+  return `${FOLDER}${bucket}.${targetId}.json`;
 }

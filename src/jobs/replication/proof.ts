@@ -1,9 +1,8 @@
 /** Stores when a target was last read back, and with which result, in the system bucket. */
 
-import { SYSTEM_BUCKET } from "../../store/names.ts";
-import type { ObjectStore, Target } from "../../store/object_store.ts";
+import type { ObjectStore } from "../../store/object_store.ts";
 import type { ReplicationTarget } from "../../store/rules/replication_targets.ts";
-import { deleteStored, findStored, putStored, retryConflicts } from "./stored_state.ts";
+import { changeSystemRecord, deleteSystemRecord, findRebuildable } from "./server/system_record.ts";
 
 /** Times are absent until the event has happened. */
 export interface Proof {
@@ -34,7 +33,7 @@ export function proofNameOf(
 }
 
 export async function loadProof(store: ObjectStore, name: string): Promise<Proof> {
-  return await findStored<Proof>(store, placeOf(name)) ?? {};
+  return (await findRebuildable<Proof>(store, keyOf(name)))?.value ?? {};
 }
 
 /** Changes some fields atomically. `edit` may be called more than once. */
@@ -43,18 +42,14 @@ export function changeProof(
   name: string,
   edit: (proof: Proof) => Proof,
 ): Promise<void> {
-  return retryConflicts(() =>
-    putStored(store, placeOf(name), async () => {
-      const proof = await loadProof(store, name);
-      return JSON.stringify({ ...proof, ...edit(proof) });
-    })
-  );
+  const merge = (proof: Proof = {}): Proof => ({ ...proof, ...edit(proof) });
+  return changeSystemRecord(store, keyOf(name), merge, findRebuildable);
 }
 
 export async function deleteProof(store: ObjectStore, name: string): Promise<void> {
-  await deleteStored(store, placeOf(name));
+  await deleteSystemRecord(store, keyOf(name));
 }
 
-function placeOf(name: string): Target {
-  return { bucket: SYSTEM_BUCKET, key: `replication/${name}.proof` };
+function keyOf(name: string): string {
+  return `replication/${name}.proof`;
 }

@@ -96,7 +96,7 @@ export class QueueDrain {
       ? await this.#largeSlots.acquire(1, signal)
       : await this.#slots.acquire(isSmall ? 1 : REPLICATION_SMALL_PER_SLOT, signal);
     this.#busy.add(key);
-    background.run("replication", async () => {
+    background.run("replication copies", async () => {
       using _slot = slot;
       if (!await copier.sync({ key, kind })) return void this.#busy.delete(key);
       this.#finished.push(...events);

@@ -37,14 +37,22 @@ export class Replicator implements AsyncDisposable {
     const drain = this.#drain = new QueueDrain({ ...context, copier, background, save: this.save });
     const settleMs = options.isAlone ? 0 : REPLICATION_SETTLE_MS;
     const catchUp = new CatchUp({ ...context, copier, settleMs });
-    const every = (ms: number, work: () => Promise<void>) =>
-      background.every("replication", ms, work);
     options.progress.outage = undefined;
-    every(REPLICATION_POLL_MS, () => drain.run());
-    every(REPLICATION_POLL_MS, () => copier.retryFailures());
-    every(REPLICATION_POLL_MS, () => catchUp.compare());
-    if (options.isAlone) every(REPLICATION_SAVE_MS, () => options.scan.runIfDue(context));
-    every(REPLICATION_SAVE_MS, () => drain.updateSyncedTime().then(this.save));
+    background.every("replication queue", REPLICATION_POLL_MS, () => drain.run());
+    background.every("replication retries", REPLICATION_POLL_MS, () => copier.retryFailures());
+    background.every("replication catch-up", REPLICATION_POLL_MS, () => catchUp.compare());
+    if (options.isAlone) {
+      background.every(
+        "replication search",
+        REPLICATION_SAVE_MS,
+        () => options.scan.runIfDue(context),
+      );
+    }
+    background.every(
+      "replication progress",
+      REPLICATION_SAVE_MS,
+      () => drain.updateSyncedTime().then(this.save),
+    );
   }
 
   get progress(): Readonly<Progress> {

@@ -11,8 +11,10 @@ import { S3Error } from "../../base/errors.ts";
 import type { EventQueue } from "../../store/model.ts";
 import { parseEntry, queueOf } from "../../store/rules/replication_queue.ts";
 import type { ReplicationTarget } from "../../store/rules/replication_targets.ts";
+import type { DailyWindow } from "../daily_window.ts";
 import { isRoutineDue } from "./catch_up.ts";
-import { FileScan, REPLICATION_SCAN_MS_MIN } from "./file_scan.ts";
+import type { BucketTarget } from "./destination.ts";
+import { FileScan } from "./file_scan.ts";
 import { reasonOf } from "./key_copier.ts";
 import {
   deleteProgress,
@@ -23,8 +25,7 @@ import {
 } from "./progress.ts";
 import { REPLICATION_BATCH_MAX } from "./queue_drain.ts";
 import { REPLICATION_POLL_MS, Replicator, type ReplicatorOptions } from "./replicator.ts";
-import type { TargetStore } from "./target_store.ts";
-import type { DailyWindow } from "../daily_window.ts";
+import type { Sites } from "./sites.ts";
 
 /** The number of derived targets that run concurrently. One more starts each second if others wait. */
 const AWAKE_MAX = 16;
@@ -35,19 +36,13 @@ const AWAKE_OVERFLOW_MAX = 64;
 const IDLE_MS = 10_000;
 /** The interval for reading failures that a guard, a drill or another node has stored. */
 const RELOAD_MS = 15_000;
-/** The pause after each shared loop, as a multiple of the time that it took. */
+/** The pause after each poll, as a multiple of the time that it took. */
 const POLL_SHARE = 20;
-const SCAN_SHARE = 200;
 
 export interface ReplicatorsOptions
   extends Pick<ReplicatorOptions, "store" | "timers" | "log" | "isAlone"> {
-  readonly targets: Pick<TargetStore, "openDestination">;
+  readonly sites: Pick<Sites, "open">;
   readonly window?: DailyWindow | undefined;
-}
-
-export interface BucketTarget {
-  readonly bucket: string;
-  readonly target: ReplicationTarget;
 }
 
 /** The state of a target that this node is responsible for. */
@@ -74,8 +69,8 @@ export class Replicators implements AsyncDisposable {
   /** The ids of the server-wide targets that may be written to. */
   #writable: ReadonlySet<string> = new Set();
   #isWatching = false;
-  /** The elapsed times of the shared loops' last actions, and of the next complete search. */
-  readonly #times = { reloadedMs: -Infinity, overflowedMs: -Infinity, scanDueMs: -Infinity };
+  /** The elapsed times of the shared loops' last actions. */
+  readonly #times = { reloadedMs: -Infinity, overflowedMs: -Infinity };
 
   constructor(options: ReplicatorsOptions) {
     this.#options = options;
@@ -148,7 +143,7 @@ export class Replicators implements AsyncDisposable {
       // Without the last second of progress, the next start would repeat finished comparisons. A
       // node of a cluster does not wait for a quorum that may be shutting down too.
       for (const replicator of this.#options.isAlone ? running : []) {
-        await this.#background.attempt("replication", () => replicator.finish());
+        await this.#background.attempt("replication progress", () => replicator.finish());
       }
     });
   }
@@ -177,7 +172,7 @@ export class Replicators implements AsyncDisposable {
     const { bucket, target, scan } = replica;
     try {
       const progress = await loadProgress(this.#options.store, bucket, target);
-      const destination = await this.#options.targets.openDestination(target);
+      const destination = await this.#options.sites.open(replica);
       const context = { ...this.#options, bucket, target, progress, destination, scan };
       Object.assign(replica, { progress, replicator: new Replicator(context) });
     } catch (error) {
@@ -197,8 +192,10 @@ export class Replicators implements AsyncDisposable {
   #watch(): void {
     if (this.#isWatching) return;
     this.#isWatching = true;
-    this.#background.every("replication", REPLICATION_POLL_MS, () => this.#poll());
-    if (this.#options.isAlone) this.#background.every("replication", 1000, () => this.#scan());
+    this.#background.every("replication wake-up", REPLICATION_POLL_MS, () => this.#poll());
+    if (this.#options.isAlone) {
+      this.#background.every("replication idle buckets", 1000, () => this.#scan());
+    }
   }
 
   async #poll(): Promise<void> {
@@ -262,20 +259,14 @@ export class Replicators implements AsyncDisposable {
     }
   }
 
-  /** Searches the buckets that have no replicator. Between the rounds, it takes only new ones. */
+  /** Searches the buckets that have no replicator. Each search decides when it is due. */
   async #scan(): Promise<void> {
-    const { timers } = this.#options;
     const { signal } = this.#background;
-    const startedMs = timers.elapsed();
-    const isRound = startedMs >= this.#times.scanDueMs;
-    const due = [...this.#replicas.values()].filter(({ scan }) => isRound || !scan.hasScanned);
-    for (const { bucket, target, scan, replicator, progress } of due) {
+    for (const { bucket, target, scan, replicator, progress } of [...this.#replicas.values()]) {
       if (replicator !== undefined || progress === undefined || signal.aborted) continue;
       const context = { ...this.#options, bucket, target, progress, signal };
-      await this.#background.attempt("replication", () => scan.runIfDue(context));
+      await this.#background.attempt("replication search", () => scan.runIfDue(context));
     }
-    const restMs = Math.max(REPLICATION_SCAN_MS_MIN, (timers.elapsed() - startedMs) * SCAN_SHARE);
-    if (isRound) this.#times.scanDueMs = timers.elapsed() + restMs;
   }
 }
 
@@ -301,7 +292,7 @@ function hasWork(
   if (progress === undefined) return false;
   const { isBehind, hasFoundFiles, hasBacklog, comparison, unlistedFailures, outage } = progress;
   return isBehind || hasFoundFiles || hasBacklog === true || unlistedFailures > 0 ||
-    comparison !== undefined || outage !== undefined ||
+    comparison !== undefined || outage !== undefined || progress.hasGap === true ||
     isRoutineDue(progress, window, nowMs) ||
     progress.failures.some(({ retryAtMs }) => retryAtMs <= nowMs);
 }

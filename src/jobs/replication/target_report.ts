@@ -44,6 +44,8 @@ export interface TargetReport extends
   readonly hasFailedDrill?: boolean;
   /** The gaps of the last drill, or the reason why it reached no result. */
   readonly drillNote?: string | undefined;
+  /** The reason why changes by other programs are found late, and the delay. */
+  readonly searchNote?: string | undefined;
 }
 
 export interface Backlog {

@@ -1,39 +1,28 @@
 /** Reads and changes the replication targets in the settings of buckets. */
 
 import { isAbsolute } from "node:path";
-import { LRUCache } from "lru-cache";
 import { resolveAbsolute } from "../../base/disk/system_paths.ts";
 import { S3Error } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
-import type { BucketInfo, Target } from "../../store/object_store.ts";
-import type { Capabilities } from "../remote/capabilities.ts";
-import { parseTargetUrl, RemoteBucket, type RemoteTarget } from "../remote/remote_bucket.ts";
-import { RemoteError } from "../remote/remote_error.ts";
+import type { BucketInfo } from "../../store/object_store.ts";
 import { updateBucket } from "../../store/rules/changes.ts";
-import type { Store } from "../../store/store.ts";
-import { BucketDestination } from "./bucket_destination.ts";
-import type { Destination } from "./destination.ts";
-import type { MirrorDestination } from "./mirror/mirror_destination.ts";
-import { type Mirrors, NO_MIRRORS } from "./mirror/mirrors.ts";
-import { HistoryDestination } from "./server/history_destination.ts";
 import {
-  type BucketChoice,
-  type ServerTarget,
-  serverUrlOf,
-  targetIdOf,
-  withServerTargets,
-} from "./server/server_target.ts";
-import { deleteProgress, findProgress, listProgress, type StoredTarget } from "./progress.ts";
-import {
-  findRule,
-  isDirectory,
   ownTargets,
-  REPLICATION_CACHED_MAX,
   type ReplicationRule,
   type ReplicationTarget,
   ruleTargets,
   targetsOf,
 } from "../../store/rules/replication_targets.ts";
+import type { Store } from "../../store/store.ts";
+import { parseTargetUrl, type RemoteTarget } from "../remote/remote_bucket.ts";
+import { RemoteError } from "../remote/remote_error.ts";
+import { deleteProgress, findProgress, listProgress, type StoredTarget } from "./progress.ts";
+import {
+  type BucketChoice,
+  type ServerTarget,
+  targetIdOf,
+  withServerTargets,
+} from "./server/server_target.ts";
 
 /** Encrypts the credentials of targets with a secret from the server's configuration. */
 export interface CredentialCipher {
@@ -62,36 +51,15 @@ export interface LostTarget extends StoredTarget {
   readonly url: string;
 }
 
-type TargetAccess = Pick<
-  ReplicationTarget,
-  "url" | "region" | "bytesPerSecond" | "sealed" | "capabilities"
->;
 type Targets = readonly ReplicationTarget[];
 
 export class TargetStore {
   readonly #store: Store<unknown>;
   readonly #cipher: CredentialCipher;
-  readonly #mirrors: Mirrors | undefined;
-  /**
-   * The holders of the bandwidth limit and the probe results of each server-wide target. They send
-   * no request. The key is `sealed`, which is new each time that a target is added.
-   */
-  readonly #shared = new LRUCache<string, RemoteBucket>({
-    max: 2 * LIMITS.replicationServerTargetsMax,
-  });
-  /** The capabilities that were probed after a target was added, by URL and credentials. */
-  readonly #learned = new LRUCache<string, Capabilities>({ max: REPLICATION_CACHED_MAX });
 
-  constructor(store: Store<unknown>, cipher: CredentialCipher, mirrors?: Mirrors) {
-    this.#mirrors = mirrors;
+  constructor(store: Store<unknown>, cipher: CredentialCipher) {
     this.#store = store;
     this.#cipher = cipher;
-  }
-
-  /** Throws InvalidArgument in a cluster. */
-  get mirrors(): Mirrors {
-    if (this.#mirrors !== undefined) return this.#mirrors;
-    throw new S3Error("InvalidArgument", { message: NO_MIRRORS });
   }
 
   /** Throws NoSuchBucket. */
@@ -213,39 +181,6 @@ export class TargetStore {
     for (const { id } of removed) await deleteProgress(this.#store, bucket, id);
   }
 
-  /** Opens a destination that the caller must dispose of. Throws like `openRemote`. */
-  async openDestination(target: ReplicationTarget, signal?: AbortSignal): Promise<Destination> {
-    if (isDirectory(target)) return this.mirrors.openDestination(target, signal);
-    const store = this.#store;
-    const ordinary = new BucketDestination(store, target.id, await this.openRemote(target, signal));
-    if (target.serverTargetId === undefined) return ordinary;
-    const root = await this.openRoot({ ...target, url: serverUrlOf(target) }, signal);
-    const copiesDeletions = target.rules.some((rule) => rule.copiesDeletions);
-    return new HistoryDestination({ store, ordinary, root, copiesDeletions });
-  }
-
-  /** Opens a client that the caller must dispose of. Throws if the credentials are unreadable. */
-  async openRemote(target: ReplicationTarget, signal?: AbortSignal): Promise<RemoteBucket> {
-    const serverUrl = target.serverTargetId && serverUrlOf(target);
-    return await this.#open(target, serverUrl, signal);
-  }
-
-  /** Works like `openRemote`, for the address of a server-wide target. */
-  openRoot(server: TargetAccess, signal?: AbortSignal): Promise<RemoteBucket> {
-    return this.#open(server, server.url, signal);
-  }
-
-  /** Opens the usable targets that may have a copy of the object. The caller disposes of them. */
-  async openRemotes({ bucket, key }: Target): Promise<(RemoteBucket | MirrorDestination)[]> {
-    const targets = (await this.list(bucket)).filter((target) => findRule(target, key));
-    const open = async (target: ReplicationTarget): Promise<RemoteBucket | MirrorDestination> =>
-      isDirectory(target) ? this.mirrors.openDestination(target) : await this.openRemote(target);
-    // A mirror comes first, because reading it costs nothing.
-    targets.sort((a, b) => Number(isDirectory(b)) - Number(isDirectory(a)));
-    const opened = await Promise.allSettled(targets.map(open));
-    return opened.flatMap((result) => result.status === "fulfilled" ? [result.value] : []);
-  }
-
   /** Encrypts the credentials again if the server's secret has changed. */
   async renewCredentials(bucket: string, { sealed: old }: ReplicationTarget): Promise<void> {
     const opened = await this.#cipher.decrypt(old);
@@ -262,31 +197,6 @@ export class TargetStore {
     return (await this.#cipher.decrypt(sealed))?.text === credentialsText(other);
   }
 
-  async #open(
-    { url, region, bytesPerSecond, sealed, capabilities }: TargetAccess,
-    serverUrl: string | undefined,
-    signal: AbortSignal | undefined,
-  ): Promise<RemoteBucket> {
-    const opened = await this.#cipher.decrypt(sealed);
-    if (opened === undefined) throw new S3Error("InvalidRequest", { message: UNREADABLE });
-    const [accessKeyId, secretKey, sessionToken] = JSON.parse(opened.text);
-    const access = { url, accessKeyId, secretKey, sessionToken, region, capabilities };
-    if (serverUrl === undefined) {
-      const id = `${url} ${sealed}`;
-      const onLearned = (known: Capabilities) => this.#learned.set(id, known);
-      const known = { ...capabilities, ...this.#learned.get(id) };
-      return new RemoteBucket({ ...access, capabilities: known }, {
-        bytesPerSecond,
-        signal,
-        onLearned,
-      });
-    }
-    const sharesWith = this.#shared.get(sealed) ??
-      new RemoteBucket({ ...access, url: serverUrl }, { bytesPerSecond });
-    this.#shared.set(sealed, sharesWith);
-    return new RemoteBucket(access, { signal, sharesWith });
-  }
-
   async #matches(old: ReplicationTarget, spec: TargetSpec): Promise<boolean> {
     const textOf = ({ region, bytesPerSecond, rules }: ReplicationTarget | TargetSpec) =>
       JSON.stringify([
@@ -297,9 +207,6 @@ export class TargetStore {
     return old.isDeclared && textOf(old) === textOf(spec) && await this.hasCredentials(old, spec);
   }
 }
-
-const UNREADABLE = "the target's credentials are encrypted with an earlier secret key of the " +
-  "administrator: add the target again";
 
 /** Returns the target in a state that starts a comparison and queues all changes again. */
 export function markChanged(target: ReplicationTarget, nowMs: number): ReplicationTarget {

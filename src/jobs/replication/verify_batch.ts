@@ -1,49 +1,172 @@
 /** Runs one step of `zs3 replication verify`: the local keys first, and then the target's. */
 
+import { eachLimited } from "../../base/async/concurrency.ts";
+import { isKey } from "../../store/names.ts";
+import { commonPrefix, copiesDeletions, findRule } from "../../store/rules/replication_targets.ts";
 import {
-  commonPrefix,
-  findRule,
-  type ReplicationTarget,
-} from "../../store/rules/replication_targets.ts";
-import type { ComparedBatch } from "../remote/compare_bucket.ts";
-import type { Destination } from "./destination.ts";
+  type Depth,
+  type DifferenceKind,
+  type Finding,
+  INSPECT_CONCURRENCY,
+  type OpenTarget,
+  preventsRestore,
+} from "./destination.ts";
+import { DRILL_OBJECTS_MAX } from "./drill.ts";
+import { readVersions } from "./local_keys.ts";
+import { resendLost } from "./lost_copies.ts";
+import { changeProof, proofNameOf } from "./proof.ts";
+import { walk } from "./walk.ts";
+
+export interface VerifyQuery {
+  readonly depth: Exclude<Depth, "record">;
+  /** The `next` of the previous step. */
+  readonly after?: string | undefined;
+  /** Whether to delete the copies of the keys and versions that the server no longer has. */
+  readonly deletesExtra?: boolean;
+}
 
 /** The response of the endpoint. Each compared key is verified, unverified or a difference. */
-export interface VerifiedBatch extends Omit<ComparedBatch, "last"> {
+export interface VerifiedBatch {
+  readonly differences: readonly Difference[];
+  /** The keys without a difference whose content could not be compared. */
+  readonly unverified: readonly Omit<Difference, "kind">[];
+  readonly verified: number;
+  readonly compared: number;
+  /** The keys whose extra copies were deleted. */
+  readonly deleted?: readonly string[];
   /** The position to pass as `after`, or undefined at the end. */
   readonly next?: string | undefined;
   /** Whether a rule copies deletions. */
   readonly deletes: boolean;
 }
 
+interface Difference {
+  readonly key: string;
+  readonly kind: DifferenceKind;
+  readonly reason: string;
+}
+
+type KeyFinding = Finding & { readonly key: string };
+
+interface Step {
+  readonly findings: readonly KeyFinding[];
+  readonly next: string | undefined;
+}
+
 /** Precedes a continuation token of the target in a position. No key starts with it. */
 const TARGET_POSITION = "../";
-const EMPTY = { differences: [], unverified: [], verified: 0, compared: 0 };
+/** The state of `verify --read`, which is the first character of its positions. It only increases. */
+const [NOTHING_READ, PASSING, FAILED] = [0, 1, 2];
+const EXTRA_REMEDY = ". Files that are removed or renamed by hand keep their copies: restore " +
+  "what you need, and then run zs3 replication verify with --delete-extra";
 
+/** Has lost copies sent again. At the depth "bytes", also records the result in the proof. */
 export async function verifyBatch(
-  bucket: string,
-  target: ReplicationTarget,
-  destination: Destination,
-  after: string | undefined,
+  open: OpenTarget,
+  { depth, after = "", deletesExtra = false }: VerifyQuery,
 ): Promise<VerifiedBatch> {
-  const deletes = target.rules.some((rule) => rule.isEnabled && rule.copiesDeletions);
-  const prefix = commonPrefix(target);
-  const token = after?.startsWith(TARGET_POSITION)
-    ? after.slice(TARGET_POSITION.length)
+  const position = (depth === "bytes" ? after.slice(1) : after) || undefined;
+  const step = await inspectNext(open, depth, position);
+  const { findings, deleted } = deletesExtra
+    ? await deleteExtras(open, step.findings, depth)
+    : { ...step, deleted: undefined };
+  const state = depth === "bytes"
+    ? await recordProof(open, { ...step, findings }, Number(after[0]) || NOTHING_READ)
+    : "";
+  const next = step.next && state + step.next;
+  return {
+    ...tally(findings),
+    ...(deleted && { deleted }),
+    next,
+    deletes: copiesDeletions(open.target),
+  };
+}
+
+export function tally(findings: readonly KeyFinding[]): Omit<VerifiedBatch, "deletes"> {
+  const differences: Difference[] = [];
+  const unverified: Omit<Difference, "kind">[] = [];
+  for (const found of findings) {
+    if (found.kind === "verified") continue;
+    const { key, kind, reason } = found;
+    if (kind === "unverified") unverified.push({ key, reason });
+    else differences.push({ key, kind, reason: kind === "extra" ? reason + EXTRA_REMEDY : reason });
+  }
+  const verified = findings.length - differences.length - unverified.length;
+  return { differences, unverified, verified, compared: findings.length };
+}
+
+async function inspectNext(open: OpenTarget, depth: Depth, position?: string): Promise<Step> {
+  const { target, destination } = open;
+  const token = position?.startsWith(TARGET_POSITION)
+    ? position.slice(TARGET_POSITION.length)
     : undefined;
   if (token === undefined) {
-    const covers = (key: string): boolean => findRule(target, key) !== undefined;
-    const query = { prefix, after, covers, isVerifying: true };
-    for await (const { last, ...batch } of destination.compare(bucket, query)) {
-      return { ...batch, next: last, deletes };
+    for await (const inspected of walk(open, depth, position)) {
+      const settled = await resendLost(open, inspected);
+      // A queued change is a difference, but it must not fail the proof that reading records.
+      return { findings: depth === "bytes" ? settled : inspected, next: inspected.at(-1)?.key };
     }
+    // A walk of an empty bucket sends no request, and so would pass during an outage.
+    await destination.ping();
   }
   // An object that only the target has is expected unless its rule copies deletions.
-  if (!deletes) return { ...EMPTY, deletes };
+  if (!copiesDeletions(target)) return { findings: [], next: undefined };
   const covers = (key: string): boolean => findRule(target, key)?.copiesDeletions === true;
-  const page = await destination.findExtras(bucket, { prefix, covers, token });
+  const page = await destination.findExtras({ prefix: commonPrefix(target), covers, token });
   const reason = "only the target has this object";
-  const differences = page.keys.map((key) => ({ key, kind: "extra", reason } as const));
-  const next = page.token && TARGET_POSITION + page.token;
-  return { ...EMPTY, compared: differences.length, differences, next, deletes };
+  return {
+    findings: page.keys.map((key) => ({ key, kind: "extra", reason })),
+    next: page.token && TARGET_POSITION + page.token,
+  };
+}
+
+/** Deletes the extra copies, and replaces their findings with the state afterwards. */
+async function deleteExtras(
+  { store, bucket, destination }: OpenTarget,
+  before: readonly KeyFinding[],
+  depth: Depth,
+): Promise<{ findings: KeyFinding[]; deleted: string[] }> {
+  const findings = before.filter(({ kind }) => kind !== "extra");
+  const deleted: string[] = [];
+  await eachLimited(before, INSPECT_CONCURRENCY, async ({ key, kind }) => {
+    if (kind !== "extra") return;
+    if (!isKey(key) || (await destination.copy(key, true)).outcome === "kept") {
+      const reason =
+        "only the target has this object, and another writer stored it: delete it there";
+      return void findings.push({ key, kind: "newer", reason });
+    }
+    deleted.push(key);
+    const versions = await readVersions(store, { bucket, key }, true);
+    if (versions.size === 0) return;
+    // The replicator does not serialize this deletion, which may have hit a concurrent copy.
+    await destination.copy(key, false);
+    findings.push({ key, ...await destination.inspect({ key, versions }, depth) });
+  });
+  return { findings, deleted };
+}
+
+/** Stores failures immediately, and a success at the end. Returns the new state of the run. */
+async function recordProof(
+  { store, bucket, target }: OpenTarget,
+  { findings, next }: Step,
+  earlier: number,
+): Promise<number> {
+  const { differences, verified } = tally(findings);
+  const failures = differences.filter(preventsRestore).map(({ key, reason }) => ({
+    bucket,
+    key,
+    reason,
+  }));
+  const found = failures.length > 0 ? FAILED : verified > 0 ? PASSING : NOTHING_READ;
+  const state = Math.max(earlier, found);
+  if (found === FAILED || (next === undefined && state !== FAILED)) {
+    await changeProof(store, proofNameOf(bucket, target), (proof) => {
+      const others = (proof.failures ?? []).filter((failure) => failure.bucket !== bucket);
+      return {
+        failures: [...others, ...failures.slice(0, DRILL_OBJECTS_MAX)],
+        ...(state === PASSING && others.length === 0 && { provedMs: Date.now() }),
+      };
+    });
+  }
+  return state;
 }

@@ -6,7 +6,13 @@
 import type { Change, EventQueue, KeyState, NewEvent, Rule } from "../model.ts";
 import type { BucketSettings } from "../object_store.ts";
 import { versionIdOf } from "../version_id.ts";
-import { findRule, isDirectory, type ReplicationTarget, targetsOf } from "./replication_targets.ts";
+import {
+  findRule,
+  holdsVersions,
+  needsEveryDeletion,
+  type ReplicationTarget,
+  targetsOf,
+} from "./replication_targets.ts";
 
 /**
  * - `write`: a request stored a new object.
@@ -79,11 +85,10 @@ export function newEntries(
   const events: NewEvent[] = [];
   for (const target of targetsOf(settings)) {
     const rule = findRule(target, key);
-    const hasHistory = target.serverTargetId !== undefined || isDirectory(target);
+    const hasHistory = holdsVersions(target);
     if (rule === undefined || (isNoncurrent && !hasHistory)) continue;
     const takesDeletions = rule.copiesDeletions || hasHistory;
-    // A mirror deletes a version only on an entry that says so.
-    const own = removesVersion && isDirectory(target) ? "delete" : kind;
+    const own = removesVersion && needsEveryDeletion(target) ? "delete" : kind;
     const queued = own === "delete" && mayPromote && !takesDeletions ? "update" : own;
     if (queued === "delete" ? !takesDeletions : target.isOverflowed) continue;
     events.push({ target: QUEUE_PREFIX + target.id, text: `${queued} ${timeMs} ${size}` });
@@ -100,7 +105,9 @@ export function mergeKinds(
   earlier: ChangeKind,
   later: ChangeKind,
 ): ChangeKind {
-  return later === "update" || (earlier === "delete" && isDirectory(target)) ? earlier : later;
+  return later === "update" || (earlier === "delete" && needsEveryDeletion(target))
+    ? earlier
+    : later;
 }
 
 export function parseEntry({ text }: NewEvent): QueueEntry {

@@ -76,6 +76,20 @@ export function isDirectory({ url }: Pick<ReplicationTarget, "url">): boolean {
   return /^(?:[/\\]|[a-z]:[/\\])/i.test(url);
 }
 
+/** Returns whether the target receives all versions of a key, rather than only the current one. */
+export function holdsVersions(target: ReplicationTarget): boolean {
+  return target.serverTargetId !== undefined || isDirectory(target);
+}
+
+/** Returns whether the target deletes a version only on a queue entry of the kind "delete". */
+export function needsEveryDeletion(target: ReplicationTarget): boolean {
+  return isDirectory(target);
+}
+
+export function copiesDeletions({ rules }: ReplicationTarget): boolean {
+  return rules.some((rule) => rule.isEnabled && rule.copiesDeletions);
+}
+
 /** Returns the own targets that S3's and MinIO's replication APIs can describe and change. */
 export function ruleTargets(targets: readonly ReplicationTarget[]): ReplicationTarget[] {
   return ownTargets(targets).filter((target) => !isDirectory(target));

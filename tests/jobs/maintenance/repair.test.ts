@@ -4,6 +4,7 @@ import { silentLog } from "../../../src/base/log.ts";
 import type { Pass } from "../../../src/jobs/scheduler.ts";
 import { DamagedObjects, WRONG_HASH } from "../../../src/store/damaged_objects.ts";
 import { Repair, type RepairOptions } from "../../../src/jobs/maintenance/repair.ts";
+import { BucketDestination } from "../../../src/jobs/replication/bucket/bucket_destination.ts";
 import { openLocalBucket } from "../../support/local_bucket.ts";
 import { StepTimers } from "../../support/step_timers.ts";
 
@@ -14,13 +15,18 @@ async function repairSecret({ hasPeer }: { hasPeer: boolean }): Promise<string> 
   damaged.add(await local.put("secret", "x", {}, { kind: "AES256" }), WRONG_HASH);
   // The stand-in has no connection, so the repair cannot send anything.
   const remote = { client: { origin: "http://backup.test" }, [Symbol.dispose]() {} };
+  const copy = new BucketDestination(
+    local.store,
+    { target: { url: remote.client.origin } },
+    remote,
+  );
   const verifyStored = () =>
     hasPeer ? Promise.resolve() : Promise.reject(new S3Error("InternalError"));
   const lines: string[] = [];
   const repair = new Repair({
     store: { index: local.store.index, verifyStored },
     integrity: { damaged, repairFromPeers: () => Promise.resolve(hasPeer) },
-    targets: { openRemotes: () => Promise.resolve([remote]) },
+    sites: { openCopies: () => Promise.resolve([copy]) },
     createPace: () => () => Promise.resolve(),
     timers: new StepTimers(),
     log: { ...silentLog, notice: (line: string) => lines.push(line) },

@@ -3,15 +3,12 @@
 import { S3Error } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import type { Capabilities } from "../../../jobs/remote/capabilities.ts";
-import { originOf } from "../../../jobs/remote/marker.ts";
-import { RemoteBucket } from "../../../jobs/remote/remote_bucket.ts";
 import { RemoteError } from "../../../jobs/remote/remote_error.ts";
 import { isRemoteRegion } from "../../../jobs/remote/target_url.ts";
 import type { Replication } from "../../../jobs/replication/replication.ts";
 import { targetIdOf } from "../../../jobs/replication/server/server_target.ts";
 import type { ServerTargetSpec } from "../../../jobs/replication/server/server_target_store.ts";
 import { normalizeUrl, type TargetSpec } from "../../../jobs/replication/target_store.ts";
-import { isDirectory } from "../../../store/rules/replication_targets.ts";
 import { invalidArgument } from "../../protocol/invalid_argument.ts";
 import { requireBucket } from "../buckets/bucket.ts";
 import type { Services } from "../call.ts";
@@ -29,74 +26,38 @@ export async function addTarget(
 ): Promise<AddedTarget> {
   requireValid(spec);
   const replication = requireReplication(services);
-  const source = await requireBucket(services.store, bucket);
-  if (isDirectory(spec)) {
-    return await addMirror(replication, spec, (all) => replication.targets.add(bucket, all));
-  }
-  using remote = new RemoteBucket(spec);
-  if ((await explainRemoteError(remote.features())).origin === originOf(source)) {
-    throw invalidArgument("A bucket cannot be replicated to itself.");
-  }
-  const known = await replication.targets.list(bucket);
-  if (!known.some(({ url }) => url === normalizeUrl(spec.url))) {
-    await explainRemoteError(replication.serverCopies.requireOutsideOtherCopies(spec, remote));
-  }
-  const capabilities = await explainRemoteError(remote.check());
-  const id = await replication.targets.add(bucket, { ...spec, capabilities });
+  const url = normalizeUrl(spec.url);
+  const buckets = [await requireBucket(services.store, bucket)];
+  const isKnown = (await replication.targets.list(bucket)).some((target) => target.url === url);
+  const site = replication.sites.of({ url });
+  const accepted = await explainRemoteError(site.accept(spec, { buckets, isKnown }));
+  const id = await replication.targets.add(bucket, accepted);
   await replication.refresh();
-  return { id, capabilities };
+  return { id, capabilities: accepted.capabilities };
 }
 
 /** Works like `addTarget`, for all present and future buckets. */
 export async function addServerTarget(
   services: Pick<Services, "replication" | "store">,
   spec: ServerTargetSpec,
-  takesOver: boolean,
+  replacesOwner: boolean,
 ): Promise<AddedTarget> {
   requireValid(spec);
   const replication = requireReplication(services);
-  if (isDirectory(spec)) {
-    return await addMirror(replication, spec, (all) => replication.serverTargets.add(all));
-  }
-  using remote = new RemoteBucket(spec);
-  const { origin } = await explainRemoteError(remote.features());
-  if ((await services.store.listBuckets()).some((bucket) => originOf(bucket) === origin)) {
-    throw invalidArgument("A server cannot be replicated to one of its own buckets.");
-  }
-  const { serverTargets, serverCopies } = replication;
-  const id = targetIdOf(normalizeUrl(spec.url));
-  await explainRemoteError(serverCopies.requireClaimable(id, remote, takesOver));
-  const find = async () => (await serverTargets.list()).find((server) => server.id === id);
-  if (!takesOver && await find() === undefined) {
-    await explainRemoteError(serverCopies.requireOutsideOtherCopies(spec, remote));
-  }
-  const capabilities = await explainRemoteError(remote.check());
-  // A target from the configuration can be taken over, but not changed.
-  if (!(takesOver && (await find())?.isDeclared)) {
-    await serverTargets.add({ ...spec, capabilities });
-  }
+  const { serverTargets, sites } = replication;
+  const url = normalizeUrl(spec.url);
+  const find = async () => (await serverTargets.list()).find((server) => server.url === url);
+  const old = await find();
+  const site = sites.ofServer({ url });
+  const buckets = await services.store.listBuckets();
+  const addition = { buckets, isKnown: old !== undefined, replacesOwner };
+  const accepted = await explainRemoteError(site.accept(spec, addition));
+  // A target from the configuration can get a new owner, but no other change.
+  if (!(replacesOwner && old?.isDeclared)) await serverTargets.add({ ...spec, ...accepted });
   const server = await find();
-  if (server !== undefined) await serverCopies.start(server);
+  if (server !== undefined) await site.start?.(server);
   await replication.refresh();
-  return { id, capabilities };
-}
-
-/** Prepares the directory, and stores the target with `add`. A mirror always copies deletions. */
-async function addMirror<Spec extends TargetSpec>(
-  replication: Replication,
-  spec: Spec,
-  add: (spec: Spec) => Promise<string>,
-): Promise<AddedTarget> {
-  const { mirrors } = replication.targets;
-  await replication.refresh(); // A server that has just started must learn which mirrors it has.
-  await explainRemoteError(mirrors.accept(normalizeUrl(spec.url)));
-  const rules = spec.rules.map((rule) => ({ ...rule, copiesDeletions: true }));
-  const id = await add({ ...spec, rules });
-  await replication.refresh();
-  return {
-    id,
-    capabilities: { hasTags: true, hasLock: true, hasEncryption: true, isLockDenied: false },
-  };
+  return { id: targetIdOf(url), capabilities: accepted.capabilities };
 }
 
 export function requireReplication({ replication }: Pick<Services, "replication">): Replication {
@@ -121,17 +82,7 @@ export function requirePrefix(prefix: string): string {
 }
 
 function requireValid(spec: TargetSpec): void {
-  const { url, accessKeyId, secretKey, sessionToken, region, bytesPerSecond, rules } = spec;
-  normalizeUrl(url);
-  if (isDirectory({ url })) {
-    if (accessKeyId || secretKey || region) {
-      throw invalidArgument("The target must be an http or https URL if it has credentials.");
-    }
-  } else if (!/^[!-~]{1,256}$/.test(accessKeyId) || secretKey === "" || secretKey.length > 256) {
-    throw invalidArgument(
-      "The target needs an access key and a secret key of up to 256 characters each.",
-    );
-  }
+  const { sessionToken, region, bytesPerSecond, rules } = spec;
   if (sessionToken !== undefined && !/^[!-~]{1,8192}$/.test(sessionToken)) {
     throw invalidArgument("The session token must have up to 8192 visible ASCII characters.");
   }

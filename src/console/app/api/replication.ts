@@ -1,6 +1,6 @@
 /** Manages replication targets and their rules. No response contains a target's credentials. */
 
-import type { ReplicationOverview } from "../../../jobs/replication/replication.ts";
+import type { ReplicationOverview } from "../../../jobs/replication/reports.ts";
 import type { ServerTargetReport } from "../../../jobs/replication/server/server_report.ts";
 import type { TargetReport } from "../../../jobs/replication/target_report.ts";
 import type { ReplicationRule } from "../../../store/rules/replication_targets.ts";

@@ -3,11 +3,11 @@
  * transfers them: as stored, with their ids and times, and checked against their recorded hashes.
  */
 
-import { S3Error } from "../../../base/errors.ts";
 import { isUnreadable } from "../../../base/disk/files.ts";
+import { S3Error } from "../../../base/errors.ts";
 import { recycleChunks } from "../../../base/http/chunk_stream.ts";
-import { INLINE_BODY_BYTES_MAX } from "../../../store/hashed_body.ts";
 import { findContentHash } from "../../../store/etag_hash.ts";
+import { INLINE_BODY_BYTES_MAX } from "../../../store/hashed_body.ts";
 import type { Change, Version } from "../../../store/model.ts";
 import type { Body, ObjectInfo, OpenObject, Target } from "../../../store/object_store.ts";
 import { WrongHash } from "../../../store/restore.ts";
@@ -16,13 +16,8 @@ import type { Store } from "../../../store/store.ts";
 import { NULL_VERSION, versionIdOf } from "../../../store/version_id.ts";
 import type { CopyResult } from "../../remote/copy_object.ts";
 import { sourceChanged, sourceDamaged } from "../../remote/source_bytes.ts";
-import {
-  compareVersion,
-  currentId,
-  readVersions,
-  targetOf,
-  type Versions,
-} from "./key_versions.ts";
+import { readVersions, type Versions } from "../local_keys.ts";
+import { addressOf, compareVersion, currentId } from "./compare_versions.ts";
 
 export interface KeyMirroring {
   readonly source: Store<unknown>;
@@ -39,10 +34,10 @@ export interface KeyMirroring {
 }
 
 /** Throws the first failure, but only after it has copied the versions that it can. */
-export async function mirrorKey(target: Target, options: KeyMirroring): Promise<CopyResult> {
+export async function mirrorKey(address: Target, options: KeyMirroring): Promise<CopyResult> {
   const { source, mirror, isVersioned, mayDelete, isResend } = options;
-  const versions = await readVersions(source, target, isVersioned);
-  const copies = await readVersions(mirror, target, isVersioned);
+  const versions = await readVersions(source, address, isVersioned);
+  const copies = await readVersions(mirror, address, isVersioned);
   const missing: Version[] = [];
   for (const [id, version] of versions) {
     const copy = copies.get(id);
@@ -60,11 +55,11 @@ export async function mirrorKey(target: Target, options: KeyMirroring): Promise<
   // Deletions come last, so that a failed copy never leaves the mirror without the key.
   for (const [id, copy] of [...copies].toReversed()) {
     if (versions.has(id) || !(mayDelete || copy.kind === "marker")) continue;
-    if (await source.index.find(targetOf(copy)) === undefined) await remove(mirror, copy);
+    if (await source.index.find(addressOf(copy)) === undefined) await remove(mirror, copy);
   }
   const [current] = versions.values();
   if (current === undefined) return { outcome: "gone", bytes };
-  const shown = isVersioned ? await mirror.index.find(target) : current;
+  const shown = isVersioned ? await mirror.index.find(address) : current;
   const isHidden = shown === undefined || versionIdOf(shown.info) !== currentId(versions);
   // Another version can be current in the mirror if its deletion was not allowed, or if a repair
   // was interrupted. Adding the source's current version again makes it current.
@@ -73,8 +68,8 @@ export async function mirrorKey(target: Target, options: KeyMirroring): Promise<
 }
 
 /** Deletes all versions of a key. */
-export async function removeKey(mirror: Store<unknown>, target: Target): Promise<void> {
-  const copies = await readVersions(mirror, target, true);
+export async function removeKey(mirror: Store<unknown>, address: Target): Promise<void> {
+  const copies = await readVersions(mirror, address, true);
   for (const copy of [...copies.values()].toReversed()) await remove(mirror, copy);
 }
 
@@ -97,7 +92,7 @@ export async function* bodyOf(object: OpenObject, pace?: (bytes: number) => Prom
 export async function isIntact(store: Store<unknown>, version: Version): Promise<boolean> {
   if (version.kind === "marker") return true;
   try {
-    await store.verify(targetOf(version));
+    await store.verify(addressOf(version));
     return true;
   } catch (error) {
     if (error instanceof S3Error || isUnreadable(error)) return false;
@@ -135,7 +130,10 @@ async function planAdditions(
   return all.filter((version) => wanted.has(version));
 }
 
-async function areIntact(store: Store<unknown>, versions: readonly Version[]): Promise<boolean> {
+export async function areIntact(
+  store: Store<unknown>,
+  versions: readonly Version[],
+): Promise<boolean> {
   for (const version of versions) if (!await isIntact(store, version)) return false;
   return true;
 }
@@ -146,10 +144,10 @@ async function addVersion(version: Version, options: KeyMirroring): Promise<numb
   if (version.kind === "marker") return await mirror.restoreMarker(version.info).then(() => 0);
   try {
     using _admitted = await admit?.(version.info);
-    const target = targetOf(version);
+    const address = addressOf(version);
     const isMultipart = version.info.partCount !== undefined;
-    const parts = isMultipart ? await source.findParts(target) : undefined;
-    using object = await source.openStored(target);
+    const parts = isMultipart ? await source.findParts(address) : undefined;
+    using object = await source.openStored(address);
     const { info } = object;
     const isReplaced = compareVersion(version, { kind: "object", info }) === "missing";
     // A key that is overwritten constantly must still be copied, so a plain object may be newer.
@@ -184,5 +182,5 @@ function remove(mirror: Store<unknown>, copy: Version): Promise<void> {
 
 /** Bypasses the rules of S3, such as Object Lock, which the source has already enforced. */
 function apply(mirror: Store<unknown>, copy: Version, change: Change<unknown>): Promise<void> {
-  return mirror.index.change(targetOf(copy), () => ({ change, answer: undefined }));
+  return mirror.index.change(addressOf(copy), () => ({ change, answer: undefined }));
 }

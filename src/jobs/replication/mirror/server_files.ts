@@ -38,13 +38,13 @@ export function masterKeyFile(dataDir: string, path: string): ServerFile {
 }
 
 export function usersFile(source: Store<unknown>): ServerFile {
-  const target = { bucket: SYSTEM_BUCKET, key: IDENTITIES_KEY };
-  const readState = async () => (await findObject(source, target))?.etag;
+  const address = { bucket: SYSTEM_BUCKET, key: IDENTITIES_KEY };
+  const readState = async () => (await findObject(source, address))?.etag;
   const options = { source, isVersioned: false, mayDelete: false, isResend: true, read: bodyOf };
   return {
     name: `${SYSTEM_BUCKET}/${IDENTITIES_KEY}`,
     readState,
-    write: async ({ store }) => void await mirrorKey(target, { ...options, mirror: store }),
+    write: async ({ store }) => void await mirrorKey(address, { ...options, mirror: store }),
     async isCopied({ store }) {
       const etag = await readState();
       return etag === undefined || etag === await findIntactEtag(store, IDENTITIES_KEY);
@@ -55,11 +55,11 @@ export function usersFile(source: Store<unknown>): ServerFile {
 /** Describes the targets for `--all`. A server on the mirror gets only those on S3 servers. */
 export function serverTargetsFile(source: Store<unknown>): ServerFile {
   const key = SERVER_TARGETS_KEY;
-  const target = { bucket: SYSTEM_BUCKET, key };
+  const address = { bucket: SYSTEM_BUCKET, key };
   const readState = async () =>
     (await listServerTargets(source)).filter((server) => !isDirectory(server));
   const isDamaged = async (store: Store<unknown>): Promise<boolean> =>
-    (await findObject(store, target))?.etag !== await findIntactEtag(store, key);
+    (await findObject(store, address))?.etag !== await findIntactEtag(store, key);
   const isCopied = async ({ store }: OpenMirror): Promise<boolean> =>
     !await isDamaged(store) && isDeepStrictEqual(await readState(), await listServerTargets(store));
   return {
@@ -68,7 +68,7 @@ export function serverTargetsFile(source: Store<unknown>): ServerFile {
     isCopied,
     async write(mirror) {
       if (await isCopied(mirror)) return;
-      if (await isDamaged(mirror.store)) await removeKey(mirror.store, target);
+      if (await isDamaged(mirror.store)) await removeKey(mirror.store, address);
       const servers = await readState();
       await changeSystemRecord(mirror.store, key, () => servers);
     },

@@ -2,28 +2,32 @@
 
 import { eachLimited } from "../../../base/async/concurrency.ts";
 import { S3Error } from "../../../base/errors.ts";
-import { LIMITS } from "../../../base/limits.ts";
-import { allVersions, infoOf } from "../../../store/all_versions.ts";
-import { compareUtf8, isKey } from "../../../store/names.ts";
-import type { ObjectInfo, Target } from "../../../store/object_store.ts";
+import { isKey } from "../../../store/names.ts";
+import type { BucketInfo, ObjectInfo } from "../../../store/object_store.ts";
 import type { Store } from "../../../store/store.ts";
-import {
-  type ComparedBatch,
-  type CompareQuery,
-  type Difference,
-  REMOTE_COMPARE_CONCURRENCY,
-} from "../../remote/compare_bucket.ts";
-import type { ContentVerdict } from "../../remote/compare_content.ts";
-import { type CopyResult, findOrigin } from "../../remote/copy_object.ts";
+import type { CopyResult } from "../../remote/copy_object.ts";
 import { originOf } from "../../remote/marker.ts";
 import type { RemoteBucket } from "../../remote/remote_bucket.ts";
 import { RemoteError } from "../../remote/remote_error.ts";
-import type { BucketDestination } from "../bucket_destination.ts";
-import type { Confirmation, Destination, ExtrasPage, ExtrasQuery } from "../destination.ts";
-import { HistoryFolder } from "./history_folder.ts";
-import { findCopy, HistoryWriter, readVersions } from "./history_writer.ts";
+import { type BucketDestination, compareAndRead } from "../bucket/bucket_destination.ts";
+import type { RangeListing } from "../bucket/range_listing.ts";
 import {
-  describes,
+  type ConsumeCopy,
+  type Depth,
+  type Destination,
+  type ExtrasPage,
+  type ExtrasQuery,
+  type Finding,
+  INSPECT_CONCURRENCY,
+  type KeyRange,
+  type PingOptions,
+  VERIFIED,
+} from "../destination.ts";
+import type { LocalKey } from "../local_keys.ts";
+import { HistoryFolder } from "./history_folder.ts";
+import { readBackVersions } from "./history_source.ts";
+import { findCopy, HistoryWriter, readRecorded } from "./history_writer.ts";
+import {
   existingVersions,
   hasVersions,
   historyNameOf,
@@ -31,29 +35,38 @@ import {
   isPlain,
   isSaved,
   type KeyHistory,
+  recordedIdOf,
   type RecordedVersion,
   toRecorded,
 } from "./key_history.ts";
 
 export interface HistoryDestinationOptions {
   readonly store: Store<unknown>;
+  readonly bucket: string;
   readonly ordinary: BucketDestination;
   /** The server-wide target. */
   readonly root: RemoteBucket;
   readonly copiesDeletions: boolean;
 }
 
+interface Listing {
+  readonly copies: RangeListing;
+  /** The names of all histories, if they fit into one page. */
+  readonly histories: ReadonlySet<string> | undefined;
+}
+
 /** The errors of objects that cannot have an ordinary copy. Their history saves their content. */
 const OBSTACLES = ["CustomerKey", "InsecureTransport", "EncryptionUnsupported", "KeyTooLongError"];
-const NO_DIFFERENCES = { differences: [], unverified: [], verified: 0, compared: 0 };
 const CONTENT_LOST = "the saved content of one of its versions is damaged or missing";
 
-export class HistoryDestination implements Destination {
+export class HistoryDestination implements Destination<Listing> {
+  readonly url: string;
   readonly #options: HistoryDestinationOptions;
   readonly #ordinary: BucketDestination;
 
   /** Takes ownership of `ordinary` and `root`. */
   constructor(options: HistoryDestinationOptions) {
+    this.url = options.ordinary.url;
     this.#options = options;
     this.#ordinary = options.ordinary;
     this.signal.addEventListener("abort", () => options.root[Symbol.dispose]());
@@ -68,177 +81,128 @@ export class HistoryDestination implements Destination {
     this.#options.root[Symbol.dispose]();
   }
 
-  ping(): Promise<void> {
-    return this.#ordinary.ping();
-  }
-
-  connect(): Promise<void> {
-    return this.#ordinary.connect();
+  ping(options?: PingOptions): Promise<void> {
+    return this.#ordinary.ping(options);
   }
 
   within<T>(timeoutMs: number, operations: Promise<T>): Promise<T> {
     return this.#ordinary.within(timeoutMs, operations);
   }
 
-  findExtras(bucket: string, query: ExtrasQuery): Promise<ExtrasPage> {
-    return this.#ordinary.findExtras(bucket, query);
+  findExtras(query: ExtrasQuery): Promise<ExtrasPage> {
+    return this.#ordinary.findExtras(query);
   }
 
-  async copy(target: Target, mayDelete: boolean, isResend = false): Promise<CopyResult> {
+  async copy(key: string, mayDelete: boolean, isResend = false): Promise<CopyResult> {
     const { store, root, copiesDeletions } = this.#options;
-    const bucket = await store.findBucket(target.bucket);
-    if (bucket === undefined) throw new S3Error("NoSuchBucket");
+    const bucket = await this.#findBucket();
+    const address = { bucket: bucket.name, key };
     const openWriter = () =>
       HistoryWriter.open({
-        ...{ store, target, copiesDeletions, remote: this.#ordinary.remote },
+        ...{ store, address, copiesDeletions, remote: this.#ordinary.remote },
         folder: new HistoryFolder(root, bucket.name, originOf(bucket)),
         isResend,
       });
     let writer = bucket.versioning === undefined ? undefined : await openWriter();
     await writer?.prepare();
-    const result = await this.#ordinary.copy(target, mayDelete, isResend)
+    const result = await this.#ordinary.copy(key, mayDelete, isResend)
       .catch((error): CopyResult => {
         if (!(error instanceof RemoteError && OBSTACLES.includes(error.code))) throw error;
         return { outcome: "unchanged", bytes: 0 };
       });
     // A new ordinary copy has a new identity, which outdates any history.
     const isDone = writer === undefined && result.outcome === "copied" && !isResend &&
-      await this.#isPlain(target);
+      isPlain(await readRecorded(store, address));
     if (isDone) return result;
     writer ??= await openWriter();
     await writer.finish();
-    const isSaved = result.outcome === "unchanged" && writer.sentBytes > 0;
-    return { outcome: isSaved ? "copied" : result.outcome, bytes: result.bytes + writer.sentBytes };
+    const hasSaved = result.outcome === "unchanged" && writer.sentBytes > 0;
+    return {
+      outcome: hasSaved ? "copied" : result.outcome,
+      bytes: result.bytes + writer.sentBytes,
+    };
   }
 
-  /** Adds the differences of the histories to those of the ordinary copies. */
-  async *compare(bucket: string, query: CompareQuery): AsyncGenerator<ComparedBatch> {
-    const { store } = this.#options;
-    const folder = await this.#openFolder(bucket);
+  async list(range: KeyRange): Promise<Listing> {
     // Most buckets have few histories, so one listing spares a request for each plain key.
-    const listed = await folder.listNames();
-    const names = listed.token === undefined ? new Set(listed.names) : undefined;
-    const after = query.after ? { key: query.after, versionId: undefined } : undefined;
-    const keys = allVersions(store, bucket, { prefix: query.prefix, after });
-    let next = await keys.next();
-    let last = query.after ?? "";
-    /** Takes the next keys up to `end`, but no more than one batch. */
-    const take = async (end: string | undefined): Promise<RecordedVersion[][]> => {
-      const taken: RecordedVersion[][] = [];
-      for (; !next.done && taken.length < LIMITS.listKeysMax; next = await keys.next()) {
-        const [{ key } = { key: "" }] = next.value.map(infoOf);
-        if (end !== undefined && compareUtf8(key, end) > 0) break;
-        taken.push(next.value.map(toRecorded));
-        last = key;
-      }
-      return taken;
-    };
-    for await (let batch of this.#ordinary.compare(bucket, query)) {
-      for (let taken; (taken = await take(batch.last)).length > 0;) {
-        batch = await this.#compareKeys(batch, taken, { folder, names, query });
-      }
-      yield batch;
-      last = batch.last;
-    }
-    for (let taken; (taken = await take(undefined)).length > 0;) {
-      yield await this.#compareKeys({ ...NO_DIFFERENCES, last }, taken, { folder, names, query });
-    }
-    if (query.isVerifying) return;
-    for await (const differences of this.#findStrays(bucket, folder)) {
-      yield { ...NO_DIFFERENCES, differences, last };
-    }
+    const { names, token } = await (await this.#openFolder()).listNames();
+    const histories = token === undefined ? new Set(names) : undefined;
+    return { copies: await this.#ordinary.list(range), histories };
+  }
+
+  inspect(local: LocalKey, depth: Depth, listing?: Listing): Promise<Finding> {
+    const { root, ordinary: { remote } } = this.#options;
+    const read = async () => readBackVersions(root, remote, await this.#findBucket(), local.key);
+    return compareAndRead(local, depth, listing, (at) => this.#compare(local, at, listing), read);
+  }
+
+  async read(info: ObjectInfo, consume: ConsumeCopy): Promise<void> {
+    const folder = await this.#openFolder();
+    const history = await folder.find(info.key);
+    const id = recordedIdOf({ kind: "object", info });
+    const saved = existingVersions(history === "damaged" ? undefined : history).filter(isSaved)
+      .find((version) => recordedIdOf(version) === id);
+    if (saved === undefined) await this.#ordinary.read(info, consume);
+    else await consume(folder.readContent(saved), true);
+  }
+
+  async complete(sync: (key: string) => Promise<void>, hasGap: boolean): Promise<void> {
+    const folder = await this.#openFolder();
+    // A target that copies deletions has received them from every release.
+    await this.#syncStrays(folder, sync, hasGap && !this.#options.copiesDeletions);
+    if (hasGap) await this.#syncOrphans(folder, sync);
     await folder.markComplete();
   }
 
-  async confirm(info: ObjectInfo): Promise<Confirmation> {
-    const folder = await this.#openFolder(info.bucket);
-    const version = toRecorded({ kind: "object", object: info, isLatest: true });
-    const history = isPlain([version]) ? undefined : await folder.find(info.key);
-    const [recorded] = existingVersions(history === "damaged" ? undefined : history);
-    const isRecorded = recorded !== undefined && describes(recorded, version);
-    if (isRecorded && isSaved(recorded) && await folder.hasContent(recorded)) {
-      return { kind: "present" };
+  async #findBucket(): Promise<BucketInfo> {
+    const bucket = await this.#options.store.findBucket(this.#options.bucket);
+    if (bucket === undefined) throw new S3Error("NoSuchBucket");
+    return bucket;
+  }
+
+  async #openFolder(): Promise<HistoryFolder> {
+    const bucket = await this.#findBucket();
+    return new HistoryFolder(this.#options.root, bucket.name, originOf(bucket));
+  }
+
+  async #compare(local: LocalKey, depth: Depth, listing?: Listing): Promise<Finding> {
+    const versions = [...local.versions.values()].map(toRecorded);
+    const isSpotCheck = listing === undefined && depth === "record";
+    const ordinary = await this.#ordinary.compare(local, depth, listing?.copies);
+    const skipsHistory = isSpotCheck || listing?.histories?.has(historyNameOf(local.key)) === false;
+    if (skipsHistory && isPlain(versions) && ordinary.kind === "verified") return ordinary;
+    // Saved content replaces an ordinary copy that the target cannot hold.
+    const mayBeSaved = ordinary.kind === "uncopyable" ||
+      (isSpotCheck && ordinary.kind !== "verified");
+    if (!mayBeSaved && ordinary.kind !== "verified" && ordinary.kind !== "unverified") {
+      return ordinary;
     }
-    const confirmation = await this.#ordinary.confirm(info);
-    if (confirmation.kind !== "present" || isRecorded || isPlain([version])) return confirmation;
-    return { kind: "lost", reason: "the target has no record of this version" };
-  }
-
-  /** Reads the saved content of all versions, and the ordinary copy if a restore needs it. */
-  async readBack(target: Target): Promise<ContentVerdict | undefined> {
-    const folder = await this.#openFolder(target.bucket);
-    const history = await folder.find(target.key);
-    if (history === "damaged") return { kind: "different", reason: "its history is damaged" };
-    const copy = history && await findCopy(this.#ordinary.remote, target.key);
-    const isOutdated = copy !== undefined && identityOf(copy) !== history?.copy;
-    const versions = isOutdated ? [] : existingVersions(history);
-    for (const version of versions.filter(isSaved)) {
-      if (!await folder.isContentIntact(version)) {
-        return { kind: "different", reason: CONTENT_LOST };
-      }
+    const folder = await this.#openFolder();
+    const history = await folder.find(local.key);
+    if (history === "damaged") {
+      return { kind: "different", reason: "its history is damaged on the target" };
     }
-    const [current] = versions;
-    if (current?.kind === "marker" || (current && isSaved(current))) return { kind: "verified" };
-    const [local] = await readVersions(this.#options.store, target);
-    return local?.kind === "marker" ? undefined : await this.#ordinary.readBack(target);
-  }
-
-  async #isPlain(target: Target): Promise<boolean> {
-    return isPlain(await readVersions(this.#options.store, target));
-  }
-
-  async #openFolder(bucket: string): Promise<HistoryFolder> {
-    const { store, root } = this.#options;
-    return new HistoryFolder(root, bucket, await findOrigin(store, bucket));
-  }
-
-  async #compareKeys(
-    batch: ComparedBatch,
-    keys: readonly (readonly RecordedVersion[])[],
-    context: { folder: HistoryFolder; names: Set<string> | undefined; query: CompareQuery },
-  ): Promise<ComparedBatch> {
-    const { folder, names, query } = context;
-    const differences = new Map(batch.differences.map((each) => [each.key, each]));
-    const unverified = new Map(batch.unverified.map((each) => [each.key, each]));
-    let { compared } = batch;
-    await eachLimited(keys, REMOTE_COMPARE_CONCURRENCY, async (versions) => {
-      const [current] = versions;
-      if (current === undefined) return;
-      const { key } = current.info;
-      if (current.kind === "marker") compared++;
-      const ordinary = differences.get(key);
-      if (ordinary !== undefined && ordinary.kind !== "uncopyable") return;
-      const history = names?.has(historyNameOf(key)) === false ? undefined : await folder.find(key);
-      const reason = await this.#findDifference(folder, history, versions);
-      if (reason !== undefined) {
-        differences.set(key, { key, kind: "different", reason });
-        unverified.delete(key);
-      } else if (typeof history === "object" && history.versions.slice(0, 1).some(isSaved)) {
-        differences.delete(key);
-      }
-    });
-    return {
-      ...batch,
-      differences: [...differences.values()].sort((a, b) => compareUtf8(a.key, b.key)),
-      unverified: [...unverified.values()],
-      verified: query.isVerifying ? Math.max(0, compared - differences.size - unverified.size) : 0,
-      compared,
-    };
+    const reason = await this.#findDifference(folder, history, versions);
+    if (reason !== undefined) return { kind: "different", reason };
+    const isCurrentSaved = history && hasVersions(history, versions) &&
+      history.versions.slice(0, 1).some(isSaved);
+    return mayBeSaved && isCurrentSaved ? VERIFIED : ordinary;
   }
 
   async #findDifference(
     folder: HistoryFolder,
-    history: KeyHistory | "damaged" | undefined,
+    history: KeyHistory | undefined,
     versions: readonly RecordedVersion[],
   ): Promise<string | undefined> {
-    if (history === "damaged") return "its history is damaged on the target";
     if (history === undefined) {
       return isPlain(versions) ? undefined : "the target lacks its versions or attributes";
     }
     if (!hasVersions(history, versions)) {
-      const copy = isPlain(versions) && await findCopy(this.#ordinary.remote, history.key);
-      const isOutdated = copy && identityOf(copy) !== history.copy;
-      return isOutdated ? undefined : "the target has other versions or attributes";
+      const isReplaced = isPlain(versions) && await this.#isOutdated(history);
+      return isReplaced ? undefined : "the target has other versions or attributes";
+    }
+    if (versions[0]?.kind === "marker" && await this.#isOutdated(history)) {
+      return "it is deleted, but the target has a later object";
     }
     for (const version of existingVersions(history).filter(isSaved)) {
       if (!await folder.hasContent(version)) return CONTENT_LOST;
@@ -246,24 +210,48 @@ export class HistoryDestination implements Destination {
     return undefined;
   }
 
+  /** Returns whether the ordinary copy was written after the history, so a restore prefers it. */
+  async #isOutdated(history: KeyHistory): Promise<boolean> {
+    const copy = await findCopy(this.#ordinary.remote, history.key);
+    return copy !== undefined && identityOf(copy) !== history.copy;
+  }
+
   /**
-   * Yields the objects that something else left on the target, such as an earlier bucket with this
-   * name. Their histories must record them as deleted, or a restore would bring them back.
+   * Syncs the objects that something else left on the target, such as an earlier bucket with this
+   * name. Their histories must record them as deleted, or a restore would bring them back. This
+   * bucket's own copies usually belong to lost files, so they stay current unless `includesOwn`.
    */
-  async *#findStrays(bucket: string, folder: HistoryFolder): AsyncGenerator<Difference[]> {
-    const origin = await findOrigin(this.#options.store, bucket);
+  async #syncStrays(
+    folder: HistoryFolder,
+    sync: (key: string) => Promise<void>,
+    includesOwn: boolean,
+  ): Promise<void> {
+    const origin = originOf(await this.#findBucket());
     let token: string | undefined;
     do {
-      const page = await this.findExtras(bucket, { prefix: "", covers: isKey, token });
-      const strays: Difference[] = [];
-      await eachLimited(page.keys, REMOTE_COMPARE_CONCURRENCY, async (key) => {
+      const page = await this.findExtras({ prefix: "", covers: isKey, token });
+      await eachLimited(page.keys, INSPECT_CONCURRENCY, async (key) => {
         const copy = await findCopy(this.#ordinary.remote, key);
-        if (copy === undefined || copy.marker?.origin === origin) return;
+        if (copy === undefined || (copy.marker?.origin === origin && !includesOwn)) return;
         const history = await folder.find(key);
-        if (typeof history === "object" && history.copy === identityOf(copy)) return;
-        strays.push({ key, kind: "extra", reason: "only the target has this object" });
+        if (typeof history !== "object" || history.copy !== identityOf(copy)) await sync(key);
       });
-      yield strays;
+      token = page.token;
+    } while (token !== undefined);
+  }
+
+  /** Syncs the keys that no longer exist, although their histories say that they do. */
+  async #syncOrphans(folder: HistoryFolder, sync: (key: string) => Promise<void>): Promise<void> {
+    const { store, bucket } = this.#options;
+    let token: string | undefined;
+    do {
+      const page = await folder.listNames(token);
+      await eachLimited(page.names, INSPECT_CONCURRENCY, async (name) => {
+        const history = await folder.findByName(name);
+        if (typeof history !== "object" || existingVersions(history).length === 0) return;
+        const { key } = history;
+        if (await store.index.find({ bucket, key }) === undefined) await sync(key);
+      });
       token = page.token;
     } while (token !== undefined);
   }

@@ -11,7 +11,6 @@ import type { Body } from "../../../store/object_store.ts";
 import type { RemoteBucket } from "../../remote/remote_bucket.ts";
 import { unlessStatus } from "../../remote/remote_error.ts";
 import { sourceDamaged } from "../../remote/source_bytes.ts";
-import { REMOTE_READ_ATTEMPTS_MAX, withRetries } from "../../remote/with_retries.ts";
 import {
   bucketFolderOf,
   COMPLETE,
@@ -123,8 +122,7 @@ export class HistoryFolder {
   /** Yields the saved bytes. The caller verifies them. */
   async *readContent(version: RecordedObject): Body {
     for (const { key } of this.#chunksOf(version)) {
-      const read = () => findBytes(this.#root, key);
-      const bytes = await withRetries(REMOTE_READ_ATTEMPTS_MAX, read, this.#root.signal);
+      const bytes = await findBytes(this.#root, key);
       if (bytes === undefined) throw damaged(key);
       yield bytes;
     }
@@ -137,14 +135,6 @@ export class HistoryFolder {
       if (chunk?.size !== size || chunk.isArchived || chunk.isDamaged) return false;
     }
     return true;
-  }
-
-  /** Reads the saved bytes, and returns whether they have their hash. */
-  async isContentIntact(version: RecordedObject): Promise<boolean> {
-    if (!await this.hasContent(version)) return false;
-    const hash = hashOf(version);
-    for await (const bytes of this.readContent(version)) hash.update(bytes);
-    return hash.digest() === version.savedHash;
   }
 
   async deleteContent(version: RecordedObject): Promise<void> {

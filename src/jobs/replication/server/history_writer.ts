@@ -5,15 +5,15 @@
 
 import { isDeepStrictEqual } from "node:util";
 import { S3Error } from "../../../base/errors.ts";
-import { allVersions, infoOf } from "../../../store/all_versions.ts";
 import type { Body, Target } from "../../../store/object_store.ts";
 import type { Store } from "../../../store/store.ts";
 import { NULL_VERSION, versionIdOf } from "../../../store/version_id.ts";
+import { ImportStopped } from "../../import/import_contract.ts";
+import { download } from "../../import/remote_read.ts";
 import type { RemoteBucket } from "../../remote/remote_bucket.ts";
 import { RemoteError, unlessStatus } from "../../remote/remote_error.ts";
 import type { RemoteObject } from "../../remote/remote_object.ts";
-import { ImportStopped } from "../../import/import_contract.ts";
-import { download } from "../../import/remote_read.ts";
+import { readVersions } from "../local_keys.ts";
 import type { HistoryFolder } from "./history_folder.ts";
 import {
   identityOf,
@@ -30,7 +30,7 @@ import {
 
 export interface HistoryWriterOptions {
   readonly store: Store<unknown>;
-  readonly target: Target;
+  readonly address: Target;
   /** The place of the ordinary copies. */
   readonly remote: RemoteBucket;
   readonly folder: HistoryFolder;
@@ -43,18 +43,11 @@ export interface HistoryWriterOptions {
 class VersionGone extends Error {}
 
 /** Returns the versions of a key, newest first. */
-export async function readVersions(
+export async function readRecorded(
   store: Store<unknown>,
-  { bucket, key }: Target,
+  address: Target,
 ): Promise<RecordedVersion[]> {
-  const query = { prefix: key, delimiter: "", after: undefined, limit: 2 };
-  const first = (await store.listVersions(bucket, query)).entries
-    .filter((entry) => entry.kind !== "prefix").filter((entry) => infoOf(entry).key === key);
-  if (first.length < query.limit) return first.map(toRecorded);
-  for await (const versions of allVersions(store, bucket, { prefix: key })) {
-    return versions.filter((entry) => infoOf(entry).key === key).map(toRecorded);
-  }
-  return [];
+  return [...(await readVersions(store, address, true)).values()].map(toRecorded);
 }
 
 /** Returns the ordinary copy. A key that is too long for the target has none. */
@@ -74,7 +67,7 @@ export class HistoryWriter {
   sentBytes = 0;
 
   static async open(options: HistoryWriterOptions): Promise<HistoryWriter> {
-    return new HistoryWriter(options, await options.folder.find(options.target.key));
+    return new HistoryWriter(options, await options.folder.find(options.address.key));
   }
 
   private constructor(options: HistoryWriterOptions, old: KeyHistory | "damaged" | undefined) {
@@ -88,7 +81,7 @@ export class HistoryWriter {
 
   /** Saves the content that would be lost when the ordinary copy is replaced or deleted. */
   async prepare(): Promise<void> {
-    const [current, ...noncurrent] = await readVersions(this.#options.store, this.#options.target);
+    const [current, ...noncurrent] = await readRecorded(this.#options.store, this.#options.address);
     try {
       for (const version of noncurrent) await this.#complete(version, true);
     } catch (error) {
@@ -99,12 +92,12 @@ export class HistoryWriter {
 
   /** Writes the history, after the ordinary copy has been updated. */
   async finish(): Promise<void> {
-    const { store, target, remote, folder, copiesDeletions } = this.#options;
-    const { key } = target;
+    const { store, address, remote, folder, copiesDeletions } = this.#options;
+    const { key } = address;
     const copy = await findCopy(remote, key);
     const existing: RecordedVersion[] = [];
     try {
-      for (const [index, version] of (await readVersions(store, target)).entries()) {
+      for (const [index, version] of (await readRecorded(store, address)).entries()) {
         const isCopied = index === 0 && version.kind === "object" && isInCopy(version.info, copy);
         existing.push(await this.#complete(version, !isCopied));
       }
@@ -173,7 +166,7 @@ export class HistoryWriter {
    * current version first, and the version that then becomes current would overwrite that copy.
    */
   async #saveRemoved(existing: readonly RecordedVersion[]): Promise<void> {
-    const { target: { key }, remote, folder, copiesDeletions } = this.#options;
+    const { address: { key }, remote, folder, copiesDeletions } = this.#options;
     const ids = new Set(existing.map(({ info }) => versionIdOf(info)));
     const version = this.#known.values().find(({ info, savedHash }) =>
       savedHash === undefined && !ids.has(versionIdOf(info)) && info.meta.encryption === undefined

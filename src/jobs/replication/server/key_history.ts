@@ -7,12 +7,8 @@
 import { hash } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
 import { hashStateOf, storedBytesOf, withHashState } from "../../../store/etag_hash.ts";
-import type {
-  DeleteMarker,
-  ListedVersionEntry,
-  ObjectInfo,
-  ObjectPart,
-} from "../../../store/object_store.ts";
+import type { Version } from "../../../store/model.ts";
+import type { DeleteMarker, ObjectInfo, ObjectPart } from "../../../store/object_store.ts";
 import { NULL_VERSION, versionIdOf } from "../../../store/version_id.ts";
 import { isReplica, originalOf } from "../../remote/marker.ts";
 import type { RemoteObject } from "../../remote/remote_object.ts";
@@ -92,12 +88,12 @@ export function isPlain([version, other]: readonly RecordedVersion[]): boolean {
     Object.keys(tags).length === 0 && !isReplica(info);
 }
 
-/** Converts a listed version to the form in which it is read back from a history. */
-export function toRecorded(version: ListedVersionEntry): RecordedVersion {
+/** Converts a version to the form in which it is read back from a history. */
+export function toRecorded(version: Version): RecordedVersion {
   const { kind } = version;
   const info = kind === "marker"
-    ? version.marker
-    : { ...version.object, meta: withHashState(version.object, hashStateOf(version.object)) };
+    ? version.info
+    : { ...version.info, meta: withHashState(version.info, hashStateOf(version.info)) };
   return JSON.parse(JSON.stringify({ kind, info: { ...info, versionId: versionIdOf(info) } }));
 }
 

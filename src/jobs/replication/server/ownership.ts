@@ -4,10 +4,13 @@
  * the original and a restored or cloned one, therefore diverge as soon as the second one starts.
  */
 
+import { S3Error } from "../../../base/errors.ts";
 import type { ObjectStore } from "../../../store/object_store.ts";
-import type { RemoteBucket } from "../../remote/remote_bucket.ts";
-import { RemoteError } from "../../remote/remote_error.ts";
+import { RemoteBucket, type RemoteTarget } from "../../remote/remote_bucket.ts";
+import { RemoteError, unlessStatus } from "../../remote/remote_error.ts";
+import { normalizeUrl } from "../target_store.ts";
 import { findBytes, putBytes, RESERVED } from "./reserved_objects.ts";
+import { targetIdOf } from "./server_target.ts";
 import {
   changeSystemRecord,
   findSystemRecord,
@@ -50,6 +53,35 @@ export function serverProgressKeyOf(targetId: string): string {
 
 export async function findOwner(root: RemoteBucket): Promise<string | undefined> {
   return (await findBytes(root, OWNER_KEY))?.toString();
+}
+
+/**
+ * Throws InvalidRequest if a new target is at or inside the prefix of another server's copy, and
+ * RemoteError if the target fails to answer.
+ */
+export async function requireOutsideOtherCopies(
+  store: ObjectStore,
+  target: RemoteTarget,
+  remote: RemoteBucket,
+): Promise<void> {
+  for (const url of listEnclosingUrls(normalizeUrl(target.url))) {
+    using root = new RemoteBucket({ ...target, url }, { sharesWith: remote });
+    // The credentials may be limited to the target's own prefix.
+    const owner = await unlessStatus([403], findOwner(root));
+    if (owner === undefined) continue;
+    const key = serverProgressKeyOf(targetIdOf(url));
+    const progress = (await findSystemRecord<ServerProgress>(store, key))?.value;
+    if (progress?.tokens.includes(owner)) continue;
+    const message = `Refused: ${url} holds the copy of another server, which this target ` +
+      "could overwrite. Use a bucket or prefix outside it.";
+    throw new S3Error("InvalidRequest", { message });
+  }
+}
+
+/** Returns a normalized URL, and those of the shorter prefixes and of the bucket. */
+function listEnclosingUrls(url: string): string[] {
+  const segments = url.split("/");
+  return segments.slice(3).map((_, index) => segments.slice(0, 4 + index).join("/"));
 }
 
 /** Writes a token and returns the one that the target then has, which may be another server's. */

@@ -6,7 +6,6 @@ import { gunzipSync, gzipSync } from "node:zlib";
 import { MiB } from "../../../base/limits.ts";
 import type { RemoteBucket } from "../../remote/remote_bucket.ts";
 import { RemoteError, unlessStatus } from "../../remote/remote_error.ts";
-import { REMOTE_PART_ATTEMPTS_MAX, withRetries } from "../../remote/with_retries.ts";
 
 /** The prefix of everything except current objects. No bucket can have this name. */
 export const RESERVED = ".zs3/";
@@ -19,21 +18,23 @@ export async function putBytes(remote: RemoteBucket, key: string, body: Uint8Arr
     "content-type": "application/octet-stream",
     "content-md5": hash("md5", body, "base64"),
   };
-  const put = () => remote.call(key, { method: "PUT", headers, body });
-  await withRetries(REMOTE_PART_ATTEMPTS_MAX, put, remote.signal);
+  await remote.call(key, { method: "PUT", headers, body });
 }
 
 export async function findBytes(remote: RemoteBucket, key: string): Promise<Buffer | undefined> {
   const request = { method: "GET", ...remote.locate(key) } as const;
-  using response = await unlessStatus([404], remote.client.open(request));
-  if (response === undefined) return undefined;
-  const chunks: Uint8Array[] = [];
-  let size = 0;
-  for await (const chunk of response.body) {
-    if ((size += chunk.length) > OBJECT_BYTES_MAX) throw damaged(key);
-    chunks.push(chunk);
-  }
-  return Buffer.concat(chunks);
+  return await unlessStatus(
+    [404],
+    remote.client.read(request, async (response) => {
+      const chunks: Uint8Array[] = [];
+      let size = 0;
+      for await (const chunk of response.body) {
+        if ((size += chunk.length) > OBJECT_BYTES_MAX) throw damaged(key);
+        chunks.push(chunk);
+      }
+      return Buffer.concat(chunks);
+    }),
+  );
 }
 
 /** Credentials that may not delete anything only make unused objects accumulate. */

@@ -1,9 +1,9 @@
 /** Describes the server-wide targets, and the buckets that have no target, for the operator. */
 
-import { count } from "../../../base/quantities.ts";
 import { type Problem, type ProblemReport, reportProblems } from "../../../base/problem.ts";
+import { count } from "../../../base/quantities.ts";
+import type { ServerHealth } from "../site.ts";
 import type { TargetReport } from "../target_report.ts";
-import type { ServerHealth } from "./server_copies.ts";
 import type { ServerTarget } from "./server_target.ts";
 
 /**

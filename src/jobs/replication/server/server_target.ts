@@ -65,7 +65,7 @@ export function bucketUrlOf({ url }: Pick<ServerTarget, "url">, bucket: string):
 }
 
 /** Returns the address of the server-wide target on an S3 server that a target is derived from. */
-export function serverUrlOf({ url }: ReplicationTarget): string {
+export function serverUrlOf({ url }: Pick<ReplicationTarget, "url">): string {
   return url.slice(0, url.lastIndexOf("/"));
 }
 

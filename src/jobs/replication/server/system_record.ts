@@ -1,13 +1,19 @@
 /** Reads and writes small JSON documents in the system bucket, which all nodes share. */
 
 import { S3Error } from "../../../base/errors.ts";
+import { ObjectDamaged } from "../../../store/damaged_objects.ts";
 import { SYSTEM_BUCKET } from "../../../store/names.ts";
 import type { ObjectStore } from "../../../store/object_store.ts";
 
 export interface SystemRecord<Value> {
   readonly value: Value;
   readonly etag: string;
+  /** Whether release 0.5.0 or later wrote the record last. */
+  readonly isStamped: boolean;
 }
+
+/** Earlier releases preserve the JSON fields that they do not know, but not the user metadata. */
+const STAMP = "zs3-stamp";
 
 export async function findSystemRecord<Value>(
   store: Pick<ObjectStore, "open">,
@@ -15,11 +21,32 @@ export async function findSystemRecord<Value>(
 ): Promise<SystemRecord<Value> | undefined> {
   try {
     using object = await store.open({ bucket: SYSTEM_BUCKET, key });
-    return { value: await new Response(object.body()).json(), etag: object.info.etag };
+    const { etag, meta } = object.info;
+    return { value: await new Response(object.body()).json(), etag, isStamped: STAMP in meta.user };
   } catch (error) {
     if (hasCode(error, "NoSuchBucket", "NoSuchKey")) return undefined;
     throw error;
   }
+}
+
+/** Treats a damaged record as empty, for the records that a comparison or a drill rebuilds. */
+export async function findRebuildable<Value>(
+  store: Pick<ObjectStore, "open" | "head">,
+  key: string,
+): Promise<SystemRecord<Value | undefined> | undefined> {
+  try {
+    return await findSystemRecord<Value>(store, key);
+  } catch (error) {
+    if (!(error instanceof SyntaxError || error instanceof ObjectDamaged)) throw error;
+    const { etag } = await store.head({ bucket: SYSTEM_BUCKET, key });
+    return { value: undefined, etag, isStamped: true };
+  }
+}
+
+export async function deleteSystemRecord(store: ObjectStore, key: string): Promise<void> {
+  await store.delete({ bucket: SYSTEM_BUCKET, key }).catch((error) =>
+    hasCode(error, "NoSuchBucket") || Promise.reject(error)
+  );
 }
 
 /**
@@ -43,10 +70,10 @@ export async function writeSystemRecord<Value>(
     key,
     body: ReadableStream.from([bytes]),
     sizeHint: bytes.length,
-    seal: () => ({ headers, user: {}, tags: {}, acl: "private" }),
+    seal: () => ({ headers, user: { [STAMP]: "1" }, tags: {}, acl: "private" }),
     condition: etag === undefined ? { ifAbsent: true } : { ifMatch: etag },
   });
-  return { value, etag: written.etag };
+  return { value, etag: written.etag, isStamped: true };
 }
 
 const ATTEMPTS_MAX = 10;
@@ -55,12 +82,18 @@ const ATTEMPTS_MAX = 10;
 export async function changeSystemRecord<Value>(
   store: ObjectStore,
   key: string,
-  edit: (old: Value | undefined) => Value,
+  edit: (old: Value | undefined, isStamped: boolean) => Value,
+  find: typeof findRebuildable<Value> = findSystemRecord,
 ): Promise<void> {
   for (let attempt = 1;; attempt++) {
-    const old = await findSystemRecord<Value>(store, key);
+    const old = await find(store, key);
     try {
-      return void await writeSystemRecord(store, key, edit(old?.value), old?.etag);
+      return void await writeSystemRecord(
+        store,
+        key,
+        edit(old?.value, old?.isStamped ?? true),
+        old?.etag,
+      );
     } catch (error) {
       if (attempt === ATTEMPTS_MAX || !hasCode(error, "PreconditionFailed", "NoSuchKey")) {
         throw error;

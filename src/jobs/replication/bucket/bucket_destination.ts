@@ -1,0 +1,231 @@
+/** The destination that is a bucket on another S3 server. It receives only current versions. */
+
+import { eachLimited } from "../../../base/async/concurrency.ts";
+import { S3Error } from "../../../base/errors.ts";
+import { systemReason } from "../../../base/start_error.ts";
+import { hashStateOf, UNPROVEN } from "../../../store/etag_hash.ts";
+import { findObject } from "../../../store/find_object.ts";
+import { isKey } from "../../../store/names.ts";
+import type { ObjectInfo } from "../../../store/object_store.ts";
+import { targetsOf } from "../../../store/rules/replication_targets.ts";
+import type { Store } from "../../../store/store.ts";
+import { readBack } from "../../import/read_back.ts";
+import { ARCHIVED, isOffline } from "../../remote/archived.ts";
+import { compareContent } from "../../remote/compare_content.ts";
+import {
+  cameFrom,
+  copyObject,
+  type CopyResult,
+  deleteCopy,
+  findObstacle,
+  findOrigin,
+} from "../../remote/copy_object.ts";
+import { findChange } from "../../remote/find_change.ts";
+import { findMarker, isReplica, originOf } from "../../remote/marker.ts";
+import { openCopy } from "../../remote/read_copy.ts";
+import type { RemoteBucket } from "../../remote/remote_bucket.ts";
+import { findTransportError, RemoteError } from "../../remote/remote_error.ts";
+import {
+  type BucketTarget,
+  type ConsumeCopy,
+  type Depth,
+  type Destination,
+  type ExtrasPage,
+  type ExtrasQuery,
+  type Finding,
+  INSPECT_CONCURRENCY,
+  type KeyRange,
+  type PingOptions,
+  VERIFIED,
+} from "../destination.ts";
+import type { LocalKey } from "../local_keys.ts";
+import { RangeListing } from "./range_listing.ts";
+
+/** MinIO stores each object as a directory, and its listings do not descend into one. */
+const UNLISTED = "the target has this object but does not list it, so a restore would miss it. " +
+  "MinIO hides a/b if it also has a key a: add the target again, which copies a/b to another name";
+const GONE_AT_ORIGIN = {
+  kind: "unverified",
+  reason: "it came from the target, which no longer has it",
+} as const;
+const MISSING = { kind: "missing", reason: "the target does not have this object" } as const;
+
+export class BucketDestination implements Destination<RangeListing> {
+  readonly url: string;
+  readonly remote: RemoteBucket;
+  readonly #store: Store<unknown>;
+  readonly #bucket: string;
+  /** Whether the target has an object at a key, for the keys that could hide others. */
+  readonly #parents = new Map<string, Promise<boolean>>();
+
+  /** Takes ownership of `remote`. */
+  constructor(store: Store<unknown>, { bucket, target }: BucketTarget, remote: RemoteBucket) {
+    this.url = target.url;
+    this.remote = remote;
+    this.#store = store;
+    this.#bucket = bucket;
+  }
+
+  get signal(): AbortSignal {
+    return this.remote.signal;
+  }
+
+  [Symbol.dispose](): void {
+    this.remote[Symbol.dispose]();
+  }
+
+  async ping(options?: PingOptions): Promise<void> {
+    await this.remote.ping(options);
+  }
+
+  within<T>(timeoutMs: number, operations: Promise<T>): Promise<T> {
+    return this.remote.within(timeoutMs, operations);
+  }
+
+  async copy(key: string, mayDelete: boolean, isResend = false): Promise<CopyResult> {
+    const address = { bucket: this.#bucket, key };
+    const result = await copyObject(this.#store, address, this.remote, isResend);
+    if (result.outcome !== "gone" || !mayDelete) return result;
+    const outcome = await deleteCopy(
+      this.#store,
+      address,
+      this.remote,
+      (it) => this.#isSibling(it),
+    );
+    return outcome === "kept" ? { ...result, outcome } : result;
+  }
+
+  async list(range: KeyRange): Promise<RangeListing> {
+    const listing = new RangeListing(this.remote, range);
+    await listing.read();
+    return listing;
+  }
+
+  /** Costs a HEAD request, because listings show neither metadata nor tags. */
+  async inspect(local: LocalKey, depth: Depth, listing?: RangeListing): Promise<Finding> {
+    const read = () => readBack(this.remote, local.key);
+    return await compareAndRead(
+      local,
+      depth,
+      listing,
+      (at) => this.compare(local, at, listing),
+      read,
+    );
+  }
+
+  /** Reports a failure as a difference of the key, unless it concerns the whole bucket or target. */
+  async compare({ versions }: LocalKey, depth: Depth, listing?: RangeListing): Promise<Finding> {
+    const [current] = versions.values();
+    try {
+      return current?.kind === "object"
+        ? await this.#compare(current.info, depth, listing)
+        : VERIFIED;
+    } catch (error) {
+      const isGone = error instanceof S3Error && error.code === "NoSuchKey";
+      if (isGone) return { kind: "unverified", reason: "it was deleted during the comparison" };
+      if (error instanceof S3Error && error.code !== "InternalError") throw error;
+      if (!(error instanceof RemoteError) || error.isRetryable) await this.ping();
+      return { kind: "uncopyable", reason: systemReason(error) };
+    }
+  }
+
+  /** Looks up each listed key on both sides, so the listing's order does not matter. */
+  async findExtras({ prefix, covers, token }: ExtrasQuery): Promise<ExtrasPage> {
+    const bucket = this.#bucket;
+    const page = await this.remote.listPage(prefix, { "continuation-token": token });
+    const keys = page.objects.map(({ key }) => key).filter(covers);
+    const found = new Set<string>();
+    await eachLimited(keys, INSPECT_CONCURRENCY, async (key) => {
+      if (isKey(key) && await findObject(this.#store, { bucket, key, isBackground: true })) return;
+      if (!isKey(key) || await this.remote.head(key) !== undefined) found.add(key);
+    });
+    return { keys: keys.filter((key) => found.has(key)), token: page.token };
+  }
+
+  async read({ key, size, meta: { encryption } }: ObjectInfo, consume: ConsumeCopy): Promise<void> {
+    if ((encryption?.kind ?? "AES256") !== "AES256") {
+      throw new Error("no hash of the plaintext is recorded for SSE-KMS and SSE-C objects");
+    }
+    const insecure = encryption && findTransportError(this.remote.client.origin);
+    if (insecure) throw insecure;
+    using opened = await openCopy(this.remote, key);
+    if (opened === undefined) throw new Error("it does not exist");
+    if (opened.size !== size) throw new Error("it does not have the recorded size");
+    await consume(opened.body, false);
+  }
+
+  async #compare(listed: ObjectInfo, depth: Depth, listing?: RangeListing): Promise<Finding> {
+    const { remote } = this;
+    const { bucket, key } = listed;
+    // The catch-up needs no HEAD request for an unlisted key, because the copy confirms its absence.
+    const skipsHead = depth === "record" && listing?.has(key) === false;
+    const copy = skipsHead ? undefined : await remote.head(key);
+    // `findChange` requires the source to be read after the target, and a batch may be minutes old.
+    const info = copy && listing
+      ? await this.#store.head({ bucket, key, isBackground: true })
+      : listed;
+    if (await cameFrom(remote, info)) {
+      if (depth === "record") return VERIFIED;
+      if (copy === undefined || copy.etag !== findMarker(info)?.etag) return GONE_AT_ORIGIN;
+    } else {
+      const obstacle = listing && await findObstacle(info, remote);
+      if (obstacle !== undefined) throw obstacle;
+      if (copy === undefined) return MISSING;
+      const change = await findChange(info, await findOrigin(this.#store, bucket), copy, remote);
+      if (change !== undefined) {
+        return { kind: change.kind === "newer" ? "newer" : "different", reason: change.reason };
+      }
+    }
+    const isListed = listing ? await listing.search(key) : !await this.#isHidden(key);
+    if (!isListed) return { kind: "unlisted", reason: UNLISTED };
+    if (depth === "record") return VERIFIED;
+    if (await isOffline(remote, key, copy)) return { kind: "archived", reason: ARCHIVED };
+    return await compareContent(this.#store, info, copy, remote);
+  }
+
+  /** Returns whether `origin` is another bucket of this server that has the same target. */
+  async #isSibling(origin: string): Promise<boolean> {
+    if (origin === await findOrigin(this.#store, this.#bucket)) return false;
+    const other = (await this.#store.listBuckets()).find((each) => originOf(each) === origin);
+    return targetsOf(other?.settings).some(({ url }) => url === this.url);
+  }
+
+  /** Returns whether MinIO omits the key from listings. An escaped name hides nothing. */
+  async #isHidden(key: string): Promise<boolean> {
+    if (!(await this.remote.features()).isMinio) return false;
+    const isEscaped = (it: string): boolean =>
+      this.remote.locate(it).key !== this.remote.prefix + it;
+    if (isEscaped(key)) return false;
+    for (const { index } of key.matchAll(/(?<=[^/])\/(?!$)/g)) {
+      const parent = key.slice(0, index);
+      const exists = this.#parents.get(parent) ?? this.remote.head(parent).then(Boolean);
+      this.#parents.set(parent, exists);
+      if (!isEscaped(parent) && await exists) return true;
+    }
+    return false;
+  }
+}
+
+/** Inspects a key on an S3 server: compares it, and at the depth "bytes" then reads it back. */
+export async function compareAndRead(
+  { versions }: LocalKey,
+  depth: Depth,
+  listing: unknown,
+  compare: (depth: Depth) => Promise<Finding>,
+  restore: () => Promise<Finding | undefined>,
+): Promise<Finding> {
+  if (depth !== "bytes") return await compare(depth);
+  // Comparing hashes can download the copy, which would exceed the budget of a drill.
+  const compared = await compare(listing === undefined ? "record" : "hash");
+  if (!["verified", "unverified", "different"].includes(compared.kind)) return compared;
+  const restored = await restore();
+  if (restored?.kind === "different") return { ...restored, needsBytes: true };
+  // Reading does not reveal every difference, such as an original that is damaged.
+  if (compared.kind === "different") return compared;
+  const [current] = versions.values();
+  const info = current?.kind === "object" ? current.info : undefined;
+  if (info !== undefined && isReplica(info)) return restored ?? GONE_AT_ORIGIN;
+  if (restored?.kind !== "unverified") return restored ?? MISSING;
+  // A copy by release 0.3.0 may lack a hash. A new copy has one if the original does.
+  return { ...restored, needsBytes: info !== undefined && hashStateOf(info) !== UNPROVEN };
+}

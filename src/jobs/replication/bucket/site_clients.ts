@@ -1,0 +1,54 @@
+/** Opens the S3 clients of one site, which share its bandwidth limit and its probe results. */
+
+import { LRUCache } from "lru-cache";
+import { S3Error } from "../../../base/errors.ts";
+import type { ReplicationTarget } from "../../../store/rules/replication_targets.ts";
+import { RemoteBucket } from "../../remote/remote_bucket.ts";
+import type { CredentialCipher, TargetSpec } from "../target_store.ts";
+
+type TargetAccess = Pick<
+  ReplicationTarget,
+  "url" | "region" | "bytesPerSecond" | "sealed" | "capabilities"
+>;
+
+const UNREADABLE = "the target's credentials are encrypted with an earlier secret key of the " +
+  "administrator: add the target again";
+
+/** The number of different credentials and limits that are remembered for one URL. */
+const SETTINGS_MAX = 16;
+
+export class SiteClients {
+  readonly #url: string;
+  readonly #cipher: CredentialCipher;
+  /** The holders of the shared state, by the settings of their clients. They send no request. */
+  readonly #shared = new LRUCache<string, RemoteBucket>({ max: SETTINGS_MAX });
+
+  constructor(url: string, cipher: CredentialCipher) {
+    this.#url = url;
+    this.#cipher = cipher;
+  }
+
+  /** Opens a client that the caller must dispose of. Throws if the credentials are unreadable. */
+  async open(target: TargetAccess, signal?: AbortSignal): Promise<RemoteBucket> {
+    const { url, region, bytesPerSecond, sealed, capabilities } = target;
+    const opened = await this.#cipher.decrypt(sealed);
+    if (opened === undefined) throw new S3Error("InvalidRequest", { message: UNREADABLE });
+    const [accessKeyId, secretKey, sessionToken] = JSON.parse(opened.text);
+    const access = { url, accessKeyId, secretKey, sessionToken, region, capabilities };
+    const settings = JSON.stringify([opened.text, region, bytesPerSecond, capabilities]);
+    const sharesWith = this.#shared.get(settings) ??
+      new RemoteBucket({ ...access, url: this.#url }, { bytesPerSecond });
+    this.#shared.set(settings, sharesWith);
+    return new RemoteBucket(access, { signal, sharesWith });
+  }
+}
+
+/** Opens a client for a target that is being added. Throws InvalidArgument without credentials. */
+export function openNewTarget(spec: TargetSpec): RemoteBucket {
+  const { accessKeyId, secretKey } = spec;
+  if (/^[!-~]{1,256}$/.test(accessKeyId) && secretKey !== "" && secretKey.length <= 256) {
+    return new RemoteBucket(spec);
+  }
+  const message = "The target needs an access key and a secret key of up to 256 characters each.";
+  throw new S3Error("InvalidArgument", { message });
+}

@@ -1,0 +1,189 @@
+/** The site that is a directory. It checks the mirror periodically, and copies the settings. */
+
+import { TimeSlice } from "../../../base/async/concurrency.ts";
+import { ReadRateLimiter } from "../../../base/async/read_rate_limiter.ts";
+import { sleep } from "../../../base/async/timers.ts";
+import { diskFiles } from "../../../base/disk/files.ts";
+import { S3Error } from "../../../base/errors.ts";
+import { SYSTEM_BUCKET } from "../../../store/names.ts";
+import type { BucketInfo } from "../../../store/object_store.ts";
+import { type BucketTarget, type Destination, type Finding, VERIFIED } from "../destination.ts";
+import { reasonOf } from "../key_copier.ts";
+import { recordLostBucket } from "../lost_copies.ts";
+import { covers, type ServerTarget } from "../server/server_target.ts";
+import type {
+  AcceptedSpec,
+  ServerHealth,
+  ServerSite,
+  Site,
+  SiteContext,
+  SiteUsage,
+} from "../site.ts";
+import type { TargetSpec } from "../target_store.ts";
+import { Mirror, type MirrorOptions } from "./mirror.ts";
+import { MirrorDestination } from "./mirror_destination.ts";
+import { hasGrant, MIRROR_REQUEST } from "./mirror_identity.ts";
+
+export const NO_MIRRORS = "a cluster cannot be mirrored to a directory: use an S3 server as its " +
+  "target, or zs3 backup";
+
+/** The interval of the checks, which bounds the lag of settings and users. */
+const MIRROR_CHECK_MS = 500;
+
+/** The services of a standalone server that mirrors need. */
+export type Mirroring = Pick<MirrorOptions, "dataDir" | "folders" | "openStore">;
+
+type MirrorContext = SiteContext & Mirroring & Pick<MirrorOptions, "isConfigured">;
+
+/** The site of a directory in a cluster, whose buckets can have imported such a target. */
+export const UNSUPPORTED_MIRROR: ServerSite = {
+  accept: () => Promise.reject(new S3Error("InvalidArgument", { message: NO_MIRRORS })),
+  open: () => Promise.reject(new S3Error("InvalidArgument", { message: NO_MIRRORS })),
+  update() {},
+  findProbe: () => ({ outage: NO_MIRRORS }),
+  findHealth: () =>
+    Promise.resolve({ mayWrite: false, outage: NO_MIRRORS, savedMs: undefined, isSaved: false }),
+  verifyState: () => Promise.resolve({ kind: "different", reason: NO_MIRRORS }),
+};
+
+export class MirrorSite implements ServerSite {
+  readonly #context: MirrorContext;
+  readonly #mirror: Mirror;
+  /** The limiters by their rate. Buckets that were added separately can have different limits. */
+  readonly #rates = new Map<number, ReadRateLimiter>();
+  /** The mirrored buckets, or undefined while no target uses the mirror. */
+  #buckets: readonly string[] | undefined;
+  /** The last check's outages by bucket. SYSTEM_BUCKET stands for the whole mirror. */
+  #outages = new Map<string, string | undefined>();
+  #bucketCount: number | undefined;
+  #wake: (() => void) | undefined;
+
+  constructor(path: string, context: MirrorContext) {
+    const { store, targets } = context;
+    const onEmpty = (bucket: string) => recordLostBucket(store, targets, bucket, path);
+    this.#context = context;
+    this.#mirror = new Mirror({ ...context, path, onEmpty });
+  }
+
+  /** Requires the request that `zs3 replication add` leaves in the directory. */
+  async accept(spec: TargetSpec): Promise<AcceptedSpec> {
+    const { path, disk } = this.#mirror;
+    if (spec.accessKeyId || spec.secretKey || spec.region) {
+      const message = "The target must be an http or https URL if it has credentials.";
+      throw new S3Error("InvalidArgument", { message });
+    }
+    if (!isRequested(path)) {
+      const message = "A directory can be added only in the setting replicate, or by running " +
+        "zs3 replication add on the server's machine, as the server's user.";
+      throw new S3Error("AccessDenied", { message });
+    }
+    // A server that has just started must learn which mirrors it has.
+    await this.#context.onChange();
+    // A mirror that has targets is never replaced, because its disk may only be unmounted.
+    const isUsed = this.#buckets !== undefined && hasGrant(this.#context.dataDir, path);
+    if (!isUsed) await disk.ping().catch(() => disk.create());
+    await disk.ping();
+    return {
+      ...spec,
+      // A mirror always copies deletions.
+      rules: spec.rules.map((rule) => ({ ...rule, copiesDeletions: true })),
+      capabilities: { hasTags: true, hasLock: true, hasEncryption: true, isLockDenied: false },
+    };
+  }
+
+  open(
+    { bucket, target: { bytesPerSecond } }: BucketTarget,
+    signal?: AbortSignal,
+  ): Promise<Destination> {
+    const { store, timers } = this.#context;
+    const create = (limit: number) =>
+      new ReadRateLimiter(limit, timers, (ms, stop) => sleep(timers, ms, stop));
+    const rate = bytesPerSecond
+      ? this.#rates.getOrInsertComputed(bytesPerSecond, create)
+      : undefined;
+    return Promise.resolve(
+      new MirrorDestination({ store, bucket, mirror: this.#mirror, rate, signal }),
+    );
+  }
+
+  /** Also deletes the buckets from the mirror that the server has deleted. */
+  async update({ server, places, buckets }: SiteUsage): Promise<void> {
+    this.#buckets = server || places.length > 0 ? places.map(({ bucket }) => bucket) : undefined;
+    // The next check reports a mirror that is down.
+    const isDown = this.#outages.get(SYSTEM_BUCKET) !== undefined;
+    this.#wake ??= this.#context.background.every(
+      "mirror check",
+      MIRROR_CHECK_MS,
+      () => this.#check(),
+    );
+    this.#wake();
+    if (!isDown) {
+      await findOutage(this.#mirror.removeDeleted(new Set(buckets.map(({ name }) => name))));
+    }
+  }
+
+  findProbe({ bucket }: BucketTarget): ReturnType<Site["findProbe"]> {
+    const outage = this.#outages.get(SYSTEM_BUCKET) ?? this.#outages.get(bucket);
+    return outage !== undefined || this.#outages.has(bucket) ? { outage } : undefined;
+  }
+
+  /** Always permits writes, because every file operation checks the mirror's identity. */
+  async findHealth(server: ServerTarget, buckets?: readonly BucketInfo[]): Promise<ServerHealth> {
+    const covered = buckets?.filter((bucket) => covers(server, bucket));
+    const isSaved = covered !== undefined && await this.#mirror.isSaved(covered);
+    return {
+      mayWrite: true,
+      outage: this.#outages.get(SYSTEM_BUCKET),
+      savedMs: undefined,
+      isSaved,
+    };
+  }
+
+  async verifyState(): Promise<Finding> {
+    const reason = await this.#mirror.disk.ping()
+      .then(() => this.#mirror.verifyServer(this.#buckets ?? [])).catch(reasonOf);
+    return reason === undefined ? VERIFIED : { kind: "different", reason };
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.#mirror.disk[Symbol.asyncDispose]();
+  }
+
+  async #check(): Promise<void> {
+    const { store, background, onChange } = this.#context;
+    if (this.#buckets === undefined) return this.#outages.clear();
+    // A bucket that was created or deleted reaches the mirror without waiting for the job.
+    const known = store.knownBucketCount();
+    if (known !== (this.#bucketCount ?? known)) background.run("mirror buckets", onChange);
+    this.#bucketCount = known;
+    this.#outages = await checkMirror(this.#mirror, this.#buckets);
+  }
+}
+
+async function checkMirror(
+  mirror: Mirror,
+  buckets: readonly string[],
+): Promise<Map<string, string | undefined>> {
+  const outage = await findOutage(mirror.disk.ping().then(() => mirror.syncServer()));
+  const outages = new Map([[SYSTEM_BUCKET, outage]]);
+  const turn = new TimeSlice();
+  for (const bucket of outage === undefined ? buckets : []) {
+    if (turn.isOver) await turn.rest();
+    mirror.checkDirectory(bucket);
+    outages.set(bucket, await findOutage(mirror.syncBucket(bucket)));
+  }
+  return outages;
+}
+
+function findOutage(work: Promise<unknown>): Promise<string | undefined> {
+  return work.then(() => undefined, reasonOf);
+}
+
+/** Treats every failure alike, so that a caller learns nothing about the server's files. */
+function isRequested(path: string): boolean {
+  try {
+    return diskFiles.stat(`${path}/${MIRROR_REQUEST}`)?.kind === "file";
+  } catch {
+    return false;
+  }
+}

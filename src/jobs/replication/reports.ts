@@ -1,0 +1,154 @@
+/** Collects the reports of all targets. Any node can answer. */
+
+import { type ProblemReport, reportProblems } from "../../base/problem.ts";
+import type { EventQueue } from "../../store/model.ts";
+import { SYSTEM_BUCKET } from "../../store/names.ts";
+import type { BucketInfo } from "../../store/object_store.ts";
+import { parseEntry } from "../../store/rules/replication_queue.ts";
+import { targetsOf } from "../../store/rules/replication_targets.ts";
+import type { BucketTarget } from "./destination.ts";
+import type { Drills } from "./drills.ts";
+import { loadProgress } from "./progress.ts";
+import { nameOf, nameOfQueue, queueNameOf, type Replicators } from "./replicators.ts";
+import { reportServerTarget, type ServerTargetReport } from "./server/server_report.ts";
+import {
+  ALL_BUCKETS,
+  deriveTarget,
+  listServerTargets,
+  listUnapplied,
+  type ServerTarget,
+} from "./server/server_target.ts";
+import type { ServerHealth } from "./site.ts";
+import type { Sites, SitesOptions } from "./sites.ts";
+import {
+  type Backlog,
+  reportLostTarget,
+  reportTarget,
+  type TargetReport,
+} from "./target_report.ts";
+import type { DeclaredTarget } from "./target_store.ts";
+
+const NOT_PROBED = "the target has not been probed recently";
+const NOT_SCANNED = "the bucket has not been searched for files that were changed by hand yet";
+
+/** The fields of `zs3 status` and of `GET /_zs3/replication`. */
+export interface ReplicationOverview extends ProblemReport {
+  readonly targets: readonly TargetReport[];
+  readonly serverTargets: readonly ServerTargetReport[];
+  /** The buckets that nothing copies. The list is empty unless some target exists. */
+  readonly bucketsWithoutTarget: readonly string[];
+}
+
+export interface ReportSources
+  extends Pick<SitesOptions, "store" | "targets" | "timers" | "declared" | "isOwn" | "isAlone"> {
+  readonly sites: Sites;
+  readonly replicators: Replicators;
+  readonly drills: Drills;
+}
+
+export async function describeReplication(sources: ReportSources): Promise<ReplicationOverview> {
+  const { store, sites, declared } = sources;
+  const buckets = await store.listBuckets();
+  const servers = await listServerTargets(store);
+  const targets = await reportTargets(sources, buckets, servers, undefined);
+  const serverTargets: ServerTargetReport[] = [];
+  for (const server of servers) {
+    const health = await sites.ofServer(server).findHealth(server, buckets);
+    serverTargets.push(reportServerTarget(server, health, targets));
+  }
+  const copied = new Set(targets.filter((it) => it.state !== "off").map(({ bucket }) => bucket));
+  const names = targets.length + servers.length === 0 ? [] : buckets.map(({ name }) => name);
+  const isApplied = ({ bucket, url }: DeclaredTarget): boolean =>
+    bucket === ALL_BUCKETS
+      ? servers.some((server) => server.url === url)
+      : targets.some((target) => target.bucket === bucket && target.url === url);
+  const unapplied = declared.filter((one) => !isApplied(one)).map((one) => ({
+    kind: "target-not-started",
+    subject: `${one.bucket} to ${one.url}`,
+    message: `replication of ${one.bucket} to ${one.url} is configured but has not started` +
+      (one.bucket === ALL_BUCKETS ? "" : ": check that the bucket exists"),
+  }));
+  const reporters = [
+    ...serverTargets,
+    ...targets.filter((it) => it.serverTargetId === undefined),
+  ];
+  return {
+    targets,
+    serverTargets,
+    bucketsWithoutTarget: names.filter((name) => name !== SYSTEM_BUCKET && !copied.has(name)),
+    ...reportProblems([...reporters.flatMap((one) => one.problemDetails), ...unapplied]),
+  };
+}
+
+/** Reports the targets of `buckets`, which are all buckets unless `only` names the one. */
+export async function reportTargets(
+  sources: ReportSources,
+  buckets: readonly BucketInfo[],
+  servers: readonly ServerTarget[],
+  only: string | undefined,
+): Promise<TargetReport[]> {
+  const { store, targets, sites, replicators, drills, isOwn, isAlone } = sources;
+  const all = listExpectedTargets(buckets, servers);
+  const listed = all.length === 0 ? [] : await store.index.listEventQueues();
+  const queues = new Map(listed.map((queue) => [nameOfQueue(queue), queue]));
+  const checks = new Map<string | undefined, ServerHealth>();
+  for (const server of servers) {
+    checks.set(server.id, await sites.ofServer(server).findHealth(server));
+  }
+  const reports: TargetReport[] = [];
+  const withProof = drills.reporter();
+  for (const each of all) {
+    const { bucket, target } = each;
+    const replica = replicators.find(each);
+    const running = replica?.target.changedMs === target.changedMs && replica.replicator;
+    const progress = running
+      ? { ...running.progress, hasBacklog: false }
+      : await loadProgress(store, bucket, target);
+    const check = checks.get(target.serverTargetId);
+    const probe = sites.of(target).findProbe(each);
+    const outage = replica?.startError ?? check?.outage ?? progress.outage ?? probe?.outage;
+    const isProbed = probe !== undefined && check?.mayWrite !== false;
+    const isScanned = !isAlone || replica?.scan.hasScanned;
+    const doubt = !isProbed ? NOT_PROBED : isScanned ? undefined : NOT_SCANNED;
+    const backlog = await measure(sources, queues.get(queueNameOf(each)));
+    // During a rolling upgrade, the responsible node may still run the release that causes a gap.
+    const isBehind = progress.isBehind || (progress.hasGap === true && isOwn(bucket));
+    const report = reportTarget(bucket, target, { ...progress, outage, isBehind }, {
+      ...backlog,
+      doubt,
+    });
+    reports.push(await withProof(each, { ...report, searchNote: replica?.scan.note }));
+  }
+  if (!isAlone) return reports;
+  // A replicator stores its progress until the job notices that its target was removed.
+  const expected = new Set(all.map(nameOf));
+  const lost = (await targets.listLost(only)).filter(({ bucket, id }) => {
+    const each = { bucket, target: { id } };
+    return !expected.has(nameOf(each)) && replicators.find(each) === undefined;
+  });
+  return [...reports, ...lost.map(reportLostTarget)];
+}
+
+async function measure(
+  { store, timers }: ReportSources,
+  queue: EventQueue | undefined,
+): Promise<Backlog> {
+  const [oldest] = queue === undefined ? [] : await store.index.listEvents(queue, 1);
+  if (queue === undefined || oldest === undefined) return { waiting: 0, lagMs: 0 };
+  return { waiting: queue.waiting, lagMs: Math.max(0, timers.now() - parseEntry(oldest).timeMs) };
+}
+
+/** Lists the targets as they will be once the server-wide targets have reached all buckets. */
+function listExpectedTargets(
+  buckets: readonly BucketInfo[],
+  servers: readonly ServerTarget[],
+): BucketTarget[] {
+  return buckets.flatMap((info) => {
+    const added = listUnapplied(servers, info).map((server) => deriveTarget(server, info.name, 0));
+    const kept = targetsOf(info.settings).filter(({ id, serverTargetId }) =>
+      !added.some((target) => target.id === id) &&
+      (serverTargetId === undefined || servers.some((server) => server.id === serverTargetId))
+    );
+    return [...kept, ...added].map((target) => ({ bucket: info.name, target }));
+  });
+}

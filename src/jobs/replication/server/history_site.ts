@@ -1,0 +1,244 @@
+/**
+ * The site of a server-wide target on an S3 server. It maintains the target's owner and the saved
+ * server state. One node does that and stores the result, which all nodes read. The check of the
+ * owner is also the only probe of the target, however many buckets it receives.
+ */
+
+import { isDeepStrictEqual } from "node:util";
+import { backoffMs } from "../../../base/async/backoff.ts";
+import { KeyedQueue } from "../../../base/async/keyed_queue.ts";
+import { S3Error } from "../../../base/errors.ts";
+import { SYSTEM_BUCKET } from "../../../store/names.ts";
+import type { BucketInfo } from "../../../store/object_store.ts";
+import { copiesDeletions } from "../../../store/rules/replication_targets.ts";
+import { originOf } from "../../remote/marker.ts";
+import type { RemoteBucket } from "../../remote/remote_bucket.ts";
+import { RemoteError } from "../../remote/remote_error.ts";
+import { BucketDestination } from "../bucket/bucket_destination.ts";
+import { openNewTarget, SiteClients } from "../bucket/site_clients.ts";
+import { type BucketTarget, type Destination, type Finding, VERIFIED } from "../destination.ts";
+import { reasonOf } from "../key_copier.ts";
+import type {
+  AcceptedSpec,
+  Addition,
+  ServerHealth,
+  ServerSite,
+  Site,
+  SiteContext,
+  SiteUsage,
+} from "../site.ts";
+import type { TargetSpec } from "../target_store.ts";
+import { captureState } from "./capture_state.ts";
+import { HistoryDestination } from "./history_destination.ts";
+import {
+  allowOwner,
+  claim,
+  findOwner,
+  ProgressRecord,
+  requireOutsideOtherCopies,
+  type ServerProgress,
+  serverProgressKeyOf,
+  TAKEN,
+  withTokens,
+} from "./ownership.ts";
+import { listGenerations, readState, saveState } from "./server_state.ts";
+import { type ServerTarget, targetIdOf } from "./server_target.ts";
+import { findSystemRecord } from "./system_record.ts";
+
+/** The interval of the check, which makes 60 requests an hour. */
+export const OWNER_CHECK_MS = 60_000;
+/** The age at which a check no longer allows writes to the target. */
+const OWNER_STALE_MS = 3 * OWNER_CHECK_MS;
+const RETRY_MS = 1_000;
+const RETRY_MS_MAX = 40_000;
+const UPDATE_TIMEOUT_MS = 30_000;
+
+export class HistorySite implements ServerSite {
+  readonly #url: string;
+  readonly #context: SiteContext;
+  readonly #clients: SiteClients;
+  /** Serializes the uses of the owner and of the saved state. */
+  readonly #updates = new KeyedQueue();
+  /** The time of this process's last successful check. The first check replaces the token. */
+  #checkedMs: number | undefined;
+  /** The number of consecutive failures, and the elapsed time of the next check. */
+  #schedule = { failures: 0, dueMs: -Infinity };
+  #isRunning = false;
+
+  constructor(url: string, context: SiteContext) {
+    this.#url = url;
+    this.#context = context;
+    this.#clients = new SiteClients(url, context.cipher);
+  }
+
+  async accept(
+    spec: TargetSpec,
+    { buckets, isKnown, replacesOwner }: Addition,
+  ): Promise<AcceptedSpec> {
+    const { store } = this.#context;
+    using root = openNewTarget(spec);
+    const { origin } = await root.features();
+    if (buckets.some((bucket) => originOf(bucket) === origin)) {
+      const message = "A server cannot be replicated to one of its own buckets.";
+      throw new S3Error("InvalidArgument", { message });
+    }
+    await this.#updates.run("", async () => {
+      const id = targetIdOf(this.#url);
+      const owner = await findOwner(root);
+      const { tokens } = (await ProgressRecord.open(store, id)).value;
+      if (owner === undefined || tokens.includes(owner)) return;
+      if (!replacesOwner) throw new S3Error("InvalidRequest", { message: `Refused: ${TAKEN}.` });
+      await allowOwner(store, id, owner);
+    });
+    if (!replacesOwner && !isKnown) await requireOutsideOtherCopies(store, spec, root);
+    return { ...spec, capabilities: await root.check() };
+  }
+
+  /** Claims the target, and saves the state. */
+  async start(server: ServerTarget): Promise<void> {
+    this.#schedule = { failures: 0, dueMs: -Infinity };
+    await this.#maintain(server, await this.#context.store.listBuckets());
+  }
+
+  async open(place: BucketTarget, signal?: AbortSignal): Promise<Destination> {
+    const { store } = this.#context;
+    const { bucket, target } = place;
+    return new HistoryDestination({
+      store,
+      bucket,
+      ordinary: new BucketDestination(store, place, await this.#clients.open(target, signal)),
+      root: await this.#clients.open({ ...target, url: this.#url }, signal),
+      copiesDeletions: copiesDeletions(target),
+    });
+  }
+
+  update({ server, buckets }: Omit<SiteUsage, "places">): void {
+    const { background, isOwn } = this.#context;
+    if (server === undefined || this.#isRunning || !isOwn(SYSTEM_BUCKET)) return;
+    this.#isRunning = true;
+    const run = () => this.#maintain(server, buckets).finally(() => this.#isRunning = false);
+    background.run("replication state", run);
+  }
+
+  /** Reports no outage, because the check of the owner covers all buckets. */
+  findProbe(): ReturnType<Site["findProbe"]> {
+    return { outage: undefined };
+  }
+
+  verifyState(): Promise<Finding> {
+    const { store, serverTargets, secrets, background } = this.#context;
+    return this.#updates.run("", async (): Promise<Finding> => {
+      const server = (await serverTargets.list()).find(({ url }) => url === this.#url);
+      if (server === undefined) return { kind: "unverified", reason: "the target was removed" };
+      try {
+        const state = await captureState(this.#context, server, await store.listBuckets());
+        using root = await this.#clients.open(server, background.signal);
+        await root.features();
+        const newest = (await listGenerations(root)).at(-1);
+        const saved = newest && await readState(root, newest, secrets);
+        if (isDeepStrictEqual(saved, JSON.parse(JSON.stringify(await state.complete())))) {
+          return VERIFIED;
+        }
+        throw new RemoteError("Outdated", "the target does not have the present ones yet");
+      } catch (error) {
+        if (!(error instanceof RemoteError)) throw error;
+        await (await ProgressRecord.open(store, server.id)).patch({ stateHash: undefined });
+        return { kind: "different", reason: reasonOf(error) };
+      }
+    });
+  }
+
+  async findHealth(server: ServerTarget, buckets?: readonly BucketInfo[]): Promise<ServerHealth> {
+    const { store, timers, isOwn } = this.#context;
+    const record = await findSystemRecord<ServerProgress>(store, serverProgressKeyOf(server.id));
+    const { claimedFor, isTaken, outage, savedMs, stateHash, stateKeys } = record?.value ?? {};
+    const checkedMs = (isOwn(SYSTEM_BUCKET) ? this.#checkedMs : record?.value.checkedMs) ??
+      -Infinity;
+    const mayWrite = claimedFor === server.addedMs && !isTaken &&
+      Math.abs(timers.now() - checkedMs) < OWNER_STALE_MS;
+    const state = buckets && await captureState(this.#context, server, buckets);
+    const key = state && stateKeys && await this.#context.secrets.requireStateKey(stateKeys);
+    const isSaved = state?.hash === stateHash && key?.wrapped.join() === stateKeys?.join();
+    // An operator who waits for a change to be copied need not also wait for the job.
+    if (buckets && mayWrite && !isSaved) this.update({ server, buckets });
+    return { mayWrite, outage: isTaken ? TAKEN : outage, savedMs, isSaved };
+  }
+
+  async #maintain(server: ServerTarget, buckets: readonly BucketInfo[]): Promise<void> {
+    const before = await this.findHealth(server);
+    await this.#updates.run("", () => this.#updateIfDue(server, buckets));
+    const after = await this.findHealth(server);
+    const hasChanged = after.mayWrite !== before.mayWrite || after.savedMs !== before.savedMs;
+    if (hasChanged) await this.#context.onChange();
+  }
+
+  async #updateIfDue(server: ServerTarget, buckets: readonly BucketInfo[]): Promise<void> {
+    const { store, serverTargets, secrets, background, timers, log } = this.#context;
+    const schedule = this.#schedule;
+    const isDue = timers.elapsed() >= schedule.dueMs;
+    if (!isDue && schedule.failures > 0) return;
+    const progress = await ProgressRecord.open(store, server.id);
+    const { stateHash, stateKeys, outage } = progress.value;
+    const state = await captureState(this.#context, server, buckets);
+    const key = await secrets.requireStateKey(stateKeys);
+    const isChanged = state.hash !== stateHash || key.wrapped.join() !== stateKeys?.join();
+    if (!isDue && !isChanged) return;
+    const isCurrent = (await serverTargets.list())
+      .some(({ id, addedMs }) => id === server.id && addedMs === server.addedMs);
+    if (!isCurrent) return;
+    try {
+      using root = await this.#clients.open(server, background.signal);
+      await root.within(UPDATE_TIMEOUT_MS, this.#check(server, root, progress));
+      if (isChanged) {
+        const saving = saveState(root, await state.complete(), key, timers.now());
+        const { savedMs } = await root.within(UPDATE_TIMEOUT_MS, saving);
+        await progress.patch({ stateHash: state.hash, stateKeys: key.wrapped, savedMs });
+      }
+      await progress.patch({ outage: undefined });
+      Object.assign(schedule, { failures: 0, dueMs: timers.elapsed() + OWNER_CHECK_MS });
+      if (outage !== undefined) log.notice(`replication to ${server.url} has resumed`);
+    } catch (error) {
+      if (background.isStopping) return;
+      if (!(error instanceof RemoteError || error instanceof S3Error)) throw error;
+      schedule.dueMs = timers.elapsed() + backoffMs(schedule.failures++, RETRY_MS, RETRY_MS_MAX);
+      const reason = progress.value.isTaken ? TAKEN : reasonOf(error);
+      // The copies must not count as sent if the target's server fails next.
+      const isLost = error.code === "NoSuchBucket" && reason !== outage;
+      if (isLost) await serverTargets.restart(server.id);
+      await progress.patch({ outage: reason });
+      if (outage === undefined) {
+        log.notice(`replication to ${server.url} is interrupted: ${reason}`);
+      }
+    }
+  }
+
+  /** Throws RemoteError unless this server owns the target. */
+  async #check(server: ServerTarget, root: RemoteBucket, progress: ProgressRecord): Promise<void> {
+    const { serverTargets, timers, isAlone } = this.#context;
+    const hasClaimed = this.#checkedMs !== undefined;
+    // The first request to a server discovers its region and its style of addressing.
+    if (!hasClaimed) await root.features();
+    let owner = await findOwner(root);
+    const wasClaimed = progress.value.claimedFor === server.addedMs;
+    if (owner === undefined && wasClaimed) {
+      // The target was emptied, so its objects must be compared and sent again.
+      await serverTargets.restart(server.id);
+    }
+    const isOurs = (): boolean => owner !== undefined && progress.value.tokens.includes(owner);
+    if (owner === undefined || (isOurs() && !(hasClaimed && wasClaimed))) {
+      const token = crypto.randomUUID();
+      // The token is stored here first, so that a crash cannot leave an unknown one on the target.
+      await progress.patch(withTokens(progress.value, token, ...owner ? [owner] : []));
+      owner = await claim(root, token);
+    }
+    if (!isOurs()) {
+      await progress.patch({ isTaken: true });
+      throw new RemoteError("Taken", TAKEN);
+    }
+    const checkedMs = timers.now();
+    // A single server does not store the time, because a write every minute keeps its disk awake.
+    const shared = isAlone ? {} : { checkedMs };
+    await progress.patch({ isTaken: undefined, claimedFor: server.addedMs, ...shared });
+    this.#checkedMs = checkedMs;
+  }
+}

@@ -1,0 +1,90 @@
+/** Writes the configured and the server-wide targets into the stored settings. */
+
+import { eachLimited } from "../../base/async/concurrency.ts";
+import { S3Error } from "../../base/errors.ts";
+import { SYSTEM_BUCKET } from "../../store/names.ts";
+import type { BucketInfo } from "../../store/object_store.ts";
+import { ownTargets, targetsOf } from "../../store/rules/replication_targets.ts";
+import { ALL_BUCKETS, isApplied, type ServerTarget } from "./server/server_target.ts";
+import type { SitesOptions } from "./sites.ts";
+
+/** The buckets whose settings are changed concurrently, so that they share commits. */
+const APPLY_CONCURRENCY = 16;
+
+type TargetSettingsOptions = Pick<
+  SitesOptions,
+  "store" | "targets" | "serverTargets" | "declared" | "isOwn" | "log"
+>;
+
+export class TargetSettings {
+  readonly #options: TargetSettingsOptions;
+  /** The buckets whose declared targets have been applied, with their creation times. */
+  readonly #declared = new Map<string, number>();
+  #hasDeclaredAll = false;
+
+  constructor(options: TargetSettingsOptions) {
+    this.#options = options;
+  }
+
+  /** Applies the configuration to a bucket, and renews the encryption of its credentials. */
+  async maintainBucket(bucket: BucketInfo): Promise<void> {
+    const { targets, isOwn } = this.#options;
+    await this.#declare(bucket);
+    if (!isOwn(bucket.name)) return;
+    for (const target of ownTargets(targetsOf(bucket.settings))) {
+      await targets.renewCredentials(bucket.name, target);
+    }
+  }
+
+  /** Applies the configuration to the server-wide targets once, and returns those targets. */
+  async maintainServerTargets(): Promise<readonly ServerTarget[]> {
+    const { serverTargets, declared, isOwn, log } = this.#options;
+    if (!this.#hasDeclaredAll) {
+      const specs = declared.filter(({ bucket }) => bucket === ALL_BUCKETS);
+      for (const url of isOwn(SYSTEM_BUCKET) ? await serverTargets.undeclare(specs) : []) {
+        log.notice(`replication of all buckets to ${url} is no longer configured`);
+      }
+      await serverTargets.declare(specs);
+      this.#hasDeclaredAll = true;
+    }
+    const servers = await serverTargets.list();
+    if (isOwn(SYSTEM_BUCKET)) {
+      for (const server of servers) await serverTargets.renewCredentials(server);
+    }
+    return servers;
+  }
+
+  /** Gives this node's buckets the targets that the server-wide ones imply. */
+  async applyServerTargets(): Promise<
+    { buckets: readonly BucketInfo[]; servers: readonly ServerTarget[] }
+  > {
+    const { store, targets, serverTargets, isOwn } = this.#options;
+    // In this order, a target that another node has just added never looks like a removed one.
+    const buckets = await store.listBuckets();
+    const servers = await serverTargets.list();
+    const outdated = buckets.filter((bucket) => !isApplied(servers, bucket) && isOwn(bucket.name));
+    await eachLimited(outdated, APPLY_CONCURRENCY, async ({ name }) => {
+      await targets.applyServerTargets(name, servers).catch((error) => {
+        // The reports show the bucket as behind, and the next run tries again.
+        if (!(error instanceof S3Error)) throw error;
+      });
+    });
+    return { servers, buckets: outdated.length === 0 ? buckets : await store.listBuckets() };
+  }
+
+  /**
+   * Applies the configuration to a bucket once. Only the responsible node removes declared targets,
+   * so that starting one node without the setting does not always end the replication.
+   */
+  async #declare({ name, createdMs, settings }: BucketInfo): Promise<void> {
+    const specs = this.#options.declared.filter(({ bucket }) => bucket === name);
+    const isAffected = specs.length > 0 ||
+      (targetsOf(settings).some(({ isDeclared }) => isDeclared) && this.#options.isOwn(name));
+    const isDone = this.#declared.get(name) === createdMs && settings?.replication !== undefined;
+    if (!isAffected || isDone) return;
+    for (const url of await this.#options.targets.declare(name, specs)) {
+      this.#options.log.notice(`replication of ${name} to ${url} is no longer configured`);
+    }
+    this.#declared.set(name, createdMs);
+  }
+}

@@ -1,0 +1,76 @@
+/** Inspects the copies of a bucket's keys, for the catch-up, `verify` and the drill. */
+
+import { eachLimited } from "../../base/async/concurrency.ts";
+import { GiB, LIMITS } from "../../base/limits.ts";
+import { compareUtf8 } from "../../store/names.ts";
+import { commonPrefix } from "../../store/rules/replication_targets.ts";
+import {
+  type Depth,
+  type Destination,
+  type Finding,
+  INSPECT_CONCURRENCY,
+  type OpenTarget,
+} from "./destination.ts";
+import { listLocalKeys, type LocalKey, sizeOf } from "./local_keys.ts";
+
+/** Ends a batch early, because verifying it may read its objects. */
+const VERIFY_BATCH_BYTES_MAX = 4 * GiB;
+const READ_CONCURRENCY = 4;
+
+export type InspectedKey = LocalKey & Finding;
+
+/**
+ * Yields the findings for all keys after `after`, in batches and in key order. The last key of a
+ * batch resumes the walk. Throws RemoteError and the errors of the store.
+ */
+export async function* walk(
+  open: OpenTarget,
+  depth: Depth,
+  after?: string,
+): AsyncGenerator<InspectedKey[]> {
+  const { store, target, destination } = open;
+  const bytesMax = depth === "record" ? Infinity : VERIFY_BATCH_BYTES_MAX;
+  for await (const batch of inBatches(listLocalKeys(store, open, after), bytesMax)) {
+    const keys = new Set(batch.map(({ key }) => key));
+    const last = batch.at(-1)?.key ?? "";
+    const listing = await destination.list({ keys, prefix: commonPrefix(target), after, last });
+    yield await inspectKeys(destination, batch, depth, listing);
+    after = last;
+  }
+}
+
+/** Inspects the keys concurrently. After a failure, it waits for the running ones and throws. */
+export async function inspectKeys(
+  destination: Destination,
+  keys: readonly LocalKey[],
+  depth: Depth,
+  listing?: unknown,
+): Promise<InspectedKey[]> {
+  const inspected: InspectedKey[] = [];
+  const errors: unknown[] = [];
+  const concurrency = depth === "bytes" ? READ_CONCURRENCY : INSPECT_CONCURRENCY;
+  await eachLimited(keys, concurrency, async (local) => {
+    if (errors.length > 0) return;
+    await destination.inspect(local, depth, listing)
+      .then((finding) => inspected.push({ ...local, ...finding }), (error) => errors.push(error));
+  });
+  if (errors.length > 0) throw errors[0];
+  return inspected.sort((a, b) => compareUtf8(a.key, b.key));
+}
+
+async function* inBatches(
+  keys: AsyncIterable<LocalKey>,
+  bytesMax: number,
+): AsyncGenerator<LocalKey[]> {
+  let batch: LocalKey[] = [];
+  let [versions, bytes] = [0, 0];
+  for await (const local of keys) {
+    batch.push(local);
+    versions += local.versions.size;
+    bytes += sizeOf(local);
+    if (versions < LIMITS.listKeysMax && bytes < bytesMax) continue;
+    yield batch;
+    [batch, versions, bytes] = [[], 0, 0];
+  }
+  if (batch.length > 0) yield batch;
+}

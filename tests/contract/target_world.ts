@@ -1,0 +1,109 @@
+/** A server with one kind of replication target, which the tests drive as an operator does. */
+
+import { S3Client } from "@aws-sdk/client-s3";
+import { assertEquals } from "@std/assert";
+import { Buffer } from "node:buffer";
+import { readdirSync } from "node:fs";
+import { describeServer } from "../support/describe_server.ts";
+import { rejectsChecksumMode, splitsEncodedWords } from "../support/dialects.ts";
+import { startProviderMock } from "../support/provider_mock.ts";
+import { createRemoteBucket, remoteCredentials } from "../support/remote_targets.ts";
+import { runInProcess } from "../support/run_in_process.ts";
+import { TempDir } from "../support/temp_dir.ts";
+import { until } from "../support/until.ts";
+import { ADMIN, startSource } from "../support/whole_server.ts";
+
+export const TARGET_KINDS = [
+  { name: "one bucket on S3", isDirectory: false, isWhole: false, holdsVersions: false },
+  { name: "the whole server on S3", isDirectory: false, isWhole: true, holdsVersions: true },
+  { name: "one bucket in a directory", isDirectory: true, isWhole: false, holdsVersions: true },
+  {
+    name: "the whole server in a directory",
+    isDirectory: true,
+    isWhole: true,
+    holdsVersions: true,
+  },
+];
+
+export type TargetKind = (typeof TARGET_KINDS)[number];
+
+/** Starts a server with the bucket `photos`. Nothing is copied until `add` is called. */
+export async function openTargetWorld({ isDirectory, isWhole }: TargetKind) {
+  const stack = new AsyncDisposableStack();
+  const root = stack.use(await TempDir.make()).path;
+  const dataDir = `${root}/source`;
+  const remote = isDirectory ? undefined : stack.use(await startProviderMock());
+  remote?.faults.add(rejectsChecksumMode).add(splitsEncodedWords);
+  if (remote !== undefined) await createRemoteBucket(remote.direct, "copy");
+  const copyDir = remote?.direct.dataDir ?? `${root}/copy`;
+  const url = remote === undefined ? copyDir : `${remote.url}/copy`;
+  const running = stack.use(new AsyncDisposableStack());
+  const source = running.use(await startSource({ dataDir, buckets: ["photos"] }));
+  const scope = isWhole ? "--all" : "photos";
+  const environment = {
+    ...(remote && remoteCredentials(remote)),
+    ZS3_ACCESS_KEY: ADMIN.accessKeyId,
+    ZS3_SECRET_KEY: ADMIN.secretAccessKey,
+    ZS3_DURABILITY: "relaxed",
+  };
+  const run = (...words: string[]) =>
+    runInProcess(["replication", ...words, `--port=${new URL(source.url).port}`], environment);
+  return {
+    ...{ source, remote, dataDir, copyDir },
+    async add(flags: string[], bucket = "photos"): Promise<void> {
+      const { code, output } = await run("add", isWhole ? scope : bucket, `--to=${url}`, ...flags);
+      assertEquals(code, 0, output);
+    },
+    async settle(): Promise<void> {
+      let reports;
+      await until(async () => {
+        const { replication, serverTargets = [] } = await source.status();
+        reports = [...replication, ...serverTargets];
+        return reports.every(({ state, failedObjects }) => state === "current" && !failedObjects);
+      }, () => `a current copy: ${JSON.stringify(reports)}`);
+    },
+    /** Runs `verify`, and adds the keys that it names to the result. */
+    async verify(...flags: string[]) {
+      const { code, output } = await run("verify", scope, ...flags);
+      return { code, output, keys: [...output.matchAll(/^\w+: (\S+): /gm)].map(([, key]) => key) };
+    },
+    /** Stops the server, restores the copy to a new one, and describes that server. */
+    async restore() {
+      await running.disposeAsync();
+      const restored = `${root}/restored`;
+      const words = ["replication", "restore", scope, `--from=${url}`, `--data-dir=${restored}`];
+      await Deno.mkdir(restored);
+      await Deno.copyFile(`${dataDir}/.encryption-keys`, `${restored}/.encryption-keys`);
+      const { code, output } = await runInProcess(words, environment);
+      assertEquals(code, 0, output);
+      await using server = await startSource({ dataDir: restored });
+      return await describePhotos(server.url);
+    },
+    [Symbol.asyncDispose]: () => stack.disposeAsync(),
+  };
+}
+
+export async function describePhotos(endpoint: string) {
+  const options = { endpoint, region: "us-east-1", forcePathStyle: true };
+  const client = new S3Client({ ...options, credentials: { ...ADMIN } });
+  try {
+    return (await describeServer(client)).photos;
+  } finally {
+    client.destroy();
+  }
+}
+
+/** Waits for the file that has this content, so that no test depends on a target's layout. */
+export async function findFile(directory: string, content: string): Promise<string> {
+  const hasContent = (path: string) =>
+    Deno.readFile(path).then((bytes) => Buffer.from(content).equals(bytes), () => false);
+  let found = "";
+  await until(async () => {
+    for (const name of readdirSync(directory, { recursive: true, encoding: "utf8" })) {
+      if (/^\.(index|tmp|damaged)/.test(name)) continue;
+      if (await hasContent(found = `${directory}/${name}`)) return true;
+    }
+    return false;
+  }, `a file in ${directory} that starts with ${content.slice(0, 20)}`);
+  return found;
+}
