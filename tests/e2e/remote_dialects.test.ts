@@ -3,13 +3,13 @@
 import { assertEquals, assertRejects } from "@std/assert";
 import { decodeWord, encodeWord } from "../../src/base/http/encoded_words.ts";
 import { toHeaderText } from "../../src/base/http/header_text.ts";
+import { rejectsChecksumMode, splitsEncodedWords, TITLE } from "../support/dialects.ts";
 import { startProviderMock } from "../support/provider_mock.ts";
 import { errorReply, type Quirk } from "../support/provider_quirks.ts";
 import { createRemoteBucket, openRemote, startZs3 } from "../support/remote_targets.ts";
 import { TempDir } from "../support/temp_dir.ts";
 import { restoreAll, startSource } from "../support/whole_server.ts";
 
-const TITLE = "x-amz-meta-title";
 const TEXT = toHeaderText("Größenwahn in Köln ".repeat(8).trim());
 const HEADERS = { [TITLE]: encodeWord(TEXT), "x-amz-checksum-crc32": "NhCmhg==" };
 
@@ -20,16 +20,8 @@ const TARGETS: Record<string, Quirk> = {
     memory.set(name, 1);
     return errorReply(503, "SlowDown");
   },
-  "rejects x-amz-checksum-mode": async (request, next) =>
-    "x-amz-checksum-mode" in request.headers
-      ? errorReply(400, "InvalidArgument")
-      : await next(request),
-  async "returns metadata in several encoded words"(request, next) {
-    const reply = await next(request);
-    if (!(TITLE in reply.headers)) return reply;
-    const words = TEXT.match(/.{1,44}/gs)?.map((bytes) => `=?UTF-8?B?${btoa(bytes)}?=`) ?? [];
-    return { ...reply, headers: { ...reply.headers, [TITLE]: words.join(" ") } };
-  },
+  "rejects x-amz-checksum-mode": rejectsChecksumMode,
+  "returns metadata in several encoded words": splitsEncodedWords,
 };
 
 for (const [name, quirk] of Object.entries(TARGETS)) {

@@ -11,7 +11,7 @@ import { idOfName } from "../../jobs/replication/target_store.ts";
 import { Account } from "../../jobs/account.ts";
 import type { VerifiedBatch } from "../../jobs/replication/verify_batch.ts";
 import { type Capabilities, describeFallbacks } from "../../jobs/remote/capabilities.ts";
-import type { ReplicationOverview } from "../../jobs/replication/replication.ts";
+import type { ReplicationOverview } from "../../jobs/replication/reports.ts";
 import type { ServerTargetReport } from "../../jobs/replication/server/server_report.ts";
 import type { TargetReport } from "../../jobs/replication/target_report.ts";
 import { diskFiles } from "../../base/disk/files.ts";
@@ -215,8 +215,14 @@ async function verify(config: Config, print: Print): Promise<number> {
     let batch: Omit<VerifiedBatch, NewFields> & Partial<Pick<VerifiedBatch, NewFields>>;
     let after: string | undefined;
     do {
-      batch = await call(config, "GET", "/verify", { bucket, id: url, after, read });
+      const query = { all: undefined, bucket, id: url, after, read };
+      batch = config.deletesExtra
+        ? await call(config, "POST", "/prune", query)
+        : await call(config, "GET", "/verify", query);
       bar.erase();
+      for (const key of batch.deleted ?? []) {
+        print(isJson ? JSON.stringify({ url, deleted: key }) : `deleted: ${subjectOf(key)}`);
+      }
       for (const difference of batch.differences) {
         if (isJson) print(JSON.stringify({ url, ...difference }));
         label = `${difference.kind}: `;
@@ -265,6 +271,6 @@ async function call<Response>(
   const query = Object.entries({ bucket: config.operands[1], all, ...parameters })
     .flatMap(([name, value]) => value === undefined ? [] : `${name}=${encodeURIComponent(value)}`);
   const target = `/_zs3/replication${path}?${query.join("&")}`;
-  const timeoutMs = path === "/verify" ? VERIFY_TIMEOUT_MS : undefined;
+  const timeoutMs = ["/verify", "/prune"].includes(path) ? VERIFY_TIMEOUT_MS : undefined;
   return await callAdminEndpoint(config, method, target, body, timeoutMs) as Response;
 }

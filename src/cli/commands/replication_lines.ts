@@ -2,7 +2,7 @@
 
 import { alignColumns } from "../../base/one_line.ts";
 import { count, formatBytes, formatDuration } from "../../base/quantities.ts";
-import type { ReplicationOverview } from "../../jobs/replication/replication.ts";
+import type { ReplicationOverview } from "../../jobs/replication/reports.ts";
 import type { ServerTargetReport } from "../../jobs/replication/server/server_report.ts";
 import { describeProof, type TargetReport } from "../../jobs/replication/target_report.ts";
 

@@ -16,9 +16,7 @@ import { describeProblem, type Problem } from "../../base/problem.ts";
 import type { Pass } from "../scheduler.ts";
 import type { StoredObject } from "../../store/model.ts";
 import type { ObjectInfo, Target } from "../../store/object_store.ts";
-import { findTransportError } from "../remote/remote_error.ts";
-import { openCopy } from "../remote/read_copy.ts";
-import type { TargetStore } from "../replication/target_store.ts";
+import type { Sites } from "../replication/sites.ts";
 import type { Store } from "../../store/store.ts";
 import type { CheckWatch } from "./check.ts";
 import {
@@ -38,7 +36,7 @@ const UNDECIDED = "its file is in a served folder, and only zs3 repair replaces 
 export interface RepairOptions {
   readonly store: Store<unknown>;
   readonly integrity: Integrity;
-  readonly targets: Pick<TargetStore, "openRemotes">;
+  readonly sites: Pick<Sites, "openCopies">;
   readonly dataDir: string;
   readonly createPace: (signal: AbortSignal) => CheckWatch["pace"];
   readonly timers: Timers;
@@ -221,38 +219,24 @@ export class Repair {
    * Returns the address of the target whose copy had the recorded hash. Throws if there is none.
    */
   async #repairFromCopy(object: StoredObject<unknown>, signal?: AbortSignal): Promise<string> {
-    const { store, integrity, targets } = this.#options;
+    const { store, integrity, sites } = this.#options;
     const { info } = object;
-    const remotes = await targets.openRemotes(info);
-    if (remotes.length === 0) throw new Error("it has no replication target");
+    const copies = await sites.openCopies(info, signal);
+    if (copies.length === 0) throw new Error("it has no replication target");
     using cleanup = new DisposableStack();
-    for (const remote of remotes) cleanup.use(remote);
-    const abort = () => cleanup.dispose();
-    signal?.addEventListener("abort", abort);
-    cleanup.defer(() => signal?.removeEventListener("abort", abort));
+    for (const copy of copies) cleanup.use(copy);
     await this.#requireCurrent(info);
     const keepAside = () => integrity.keepAside(object, () => this.#createAsidePath(info));
     const failures: string[] = [];
-    for (const remote of remotes) {
-      const isMirror = "readStored" in remote;
-      const name = isMirror ? remote.path : `${remote.client.origin}/${remote.bucket}`;
+    for (const copy of copies) {
       try {
-        if (isMirror) {
-          await remote.readStored(info, (body) => store.replaceBytes(info, body, keepAside, true));
-          return name;
-        }
-        if ((info.meta.encryption?.kind ?? "AES256") !== "AES256") {
-          throw new Error("no hash of the plaintext is recorded for SSE-KMS and SSE-C objects");
-        }
-        const insecure = info.meta.encryption && findTransportError(remote.client.origin);
-        if (insecure) throw insecure;
-        using opened = await openCopy(remote, info.key);
-        if (opened === undefined) throw new Error("it does not exist");
-        if (opened.size !== info.size) throw new Error("it does not have the recorded size");
-        await store.replaceBytes(info, opened.body, keepAside);
-        return name;
+        await copy.read(
+          info,
+          (body, isStored) => store.replaceBytes(info, body, keepAside, isStored),
+        );
+        return copy.url;
       } catch (error) {
-        failures.push(`the copy at ${name} cannot be used (${messageOf(error)})`);
+        failures.push(`the copy at ${copy.url} cannot be used (${messageOf(error)})`);
       }
     }
     throw new Error(failures.join(", and "));

@@ -40,8 +40,6 @@ export interface RemoteOptions {
   readonly signal?: AbortSignal | undefined;
   /** Another prefix of the same bucket, whose limits and probe results this one shares. */
   readonly sharesWith?: RemoteBucket | undefined;
-  /** Receives the known capabilities after each probe, so that later clients need not repeat it. */
-  readonly onLearned?: (known: Capabilities) => void;
 }
 
 interface Throttle {
@@ -93,8 +91,7 @@ export class RemoteBucket implements Disposable {
     this.bucket = bucket;
     this.prefix = prefix;
     this.streams = other?.streams ?? new Semaphore(REMOTE_STREAM_CONCURRENCY);
-    this.knowledge = other?.knowledge ??
-      new TargetKnowledge(target.capabilities, options.onLearned);
+    this.knowledge = other?.knowledge ?? new TargetKnowledge(target.capabilities);
     this.#listing = new KeyListing(this.client, { bucket, key: prefix }, this.#names);
     this.#throttle = other === undefined ? throttleOf(bytesPerSecond, timers) : other.#throttle;
     signal?.addEventListener("abort", () => this[Symbol.dispose](), { signal: this.signal });

@@ -27,7 +27,7 @@ const WINDOW_POLL_MS = 60_000; // how soon a job notices that the maintenance wi
 const ACCESS_LOG_INTERVAL_MS = 60_000;
 const EVENTS_POLL_MS = 500; // the polling interval of the event queues
 const READ_NOTIFICATIONS_MS = 30_000; // the interval for reloading notification rules
-const REPLICATION_INTERVAL_MS = 5_000; // the interval for noticing takeovers and full queues
+const REPLICATION_INTERVAL_MS = 5_000; // the interval for noticing handovers and full queues
 const QUOTA_INTERVAL_MS = 60_000;
 const CACHE_INTERVAL_MS = 5_000; // the interval for saving uses, and for noticing a full disk
 
@@ -77,7 +77,7 @@ export function openJobs(
       isAlone: deployment.cluster === undefined,
     }),
   );
-  const { targets, copies } = replication;
+  const { sites, copies } = replication;
   const folder = `${config.dataDir}/.index/reads`;
   const quotas = opened.use(
     new Quotas({
@@ -105,7 +105,7 @@ export function openJobs(
     fileChanges,
     isOwn: ownsLifecycle,
   });
-  const integrity = createIntegrityJobs({ config, deployment, load, log, targets });
+  const integrity = createIntegrityJobs({ config, deployment, load, log, sites });
 
   const jobs: Job[] = [
     {

@@ -20,7 +20,7 @@ import { windowFor } from "../../jobs/daily_window.ts";
 const SCRUB_POLL_MS = 1_000; // how soon a requested pass or a repair starts
 
 export interface IntegrityJobsOptions {
-  readonly targets: RepairOptions["targets"];
+  readonly sites: RepairOptions["sites"];
   readonly config: Config;
   readonly deployment: Deployment;
   readonly load: SharedLoad;
@@ -38,7 +38,7 @@ export interface IntegrityJobs {
 }
 
 export function createIntegrityJobs(
-  { config, deployment: { store, integrity }, load, log, targets }: IntegrityJobsOptions,
+  { config, deployment: { store, integrity }, load, log, sites }: IntegrityJobsOptions,
 ): IntegrityJobs {
   const { dataDir, scrub: { intervalMs, bytesPerSecondMax } } = config;
   const pacing = { timers, bytesPerSecondMax, wasBusy: () => takeActivity(load) };
@@ -50,7 +50,7 @@ export function createIntegrityJobs(
     checkKey,
     window: windowFor(config.maintenanceWindow, intervalMs),
   });
-  const repair = new Repair({ ...common, store, targets });
+  const repair = new Repair({ ...common, store, sites });
   const status = () => ({ ...scrub.status(), ...repair.status() });
   const { hashing } = integrity;
   return {

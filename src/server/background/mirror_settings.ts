@@ -4,7 +4,7 @@ import { resolveAbsolute } from "../../base/disk/system_paths.ts";
 import type { Log } from "../../base/log.ts";
 import { StartError } from "../../base/start_error.ts";
 import { overlaps, wasServed } from "../../jobs/replication/mirror/mirror_identity.ts";
-import { NO_MIRRORS } from "../../jobs/replication/mirror/mirrors.ts";
+import { NO_MIRRORS } from "../../jobs/replication/mirror/mirror_site.ts";
 import type { ReplicationOptions } from "../../jobs/replication/replication.ts";
 import { isMemoryTight } from "../../base/memory.ts";
 import { openFileStore } from "../../standalone/file_store.ts";
