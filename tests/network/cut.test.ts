@@ -62,7 +62,7 @@ clusterTest(
 );
 
 clusterTest(
-  "two nodes that are cut off from each other read each other's writes",
+  "two nodes that are cut off from each other read each other's writes, and get all blocks",
   {},
   async (cluster) => {
     await createBucket(cluster.store(1), BUCKET);
@@ -78,6 +78,18 @@ clusterTest(
       const keys = (await cluster.list(reader, BUCKET)).map((line) => line.split(" ")[0]);
       assertEquals(keys, ["key"]);
     }
+    const brokenLinks = async () =>
+      (await cluster.status(1)).problemDetails.filter(({ kind }) => kind === "link-broken");
+    await eventually("the status names both directions", async () => {
+      assertEquals((await brokenLinks()).length, 2);
+    });
+    const pushed = async () => (await cluster.status(1)).counters["blocks_pushed"];
+    const before = await pushed();
+    await put(cluster.store(1), "large", new Uint8Array(1024 * 1024).fill(7));
+    await eventually("the block is forwarded", async () => assert(await pushed() >= before + 2));
+    await cluster.whole();
+    await cluster.network.healAll();
+    await eventually("the link is used again", async () => assertEquals(await brokenLinks(), []));
   },
 );
 

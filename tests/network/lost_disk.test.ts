@@ -1,6 +1,6 @@
 /**
  * Tests that a node which loses its disk rejoins as a new node, and that its old identity is
- * evicted.
+ * evicted. A node that loses only its block disk stays a member.
  */
 
 import { assert, assertEquals } from "@std/assert";
@@ -76,3 +76,36 @@ clusterTest(
     }
   },
 );
+
+clusterTest("spares hold the blocks of a dead disk until it is replaced", {
+  nodes: 4,
+  isUnstarted: true,
+}, async (cluster) => {
+  const disk = `${cluster.real.dataDir(4)}-disk`;
+  await Deno.mkdir(disk);
+  await cluster.start(4, { flags: [`--block-dirs=${disk}`] });
+  const others = [1, 2, 3];
+  await all(others.map((number) => cluster.start(number, { flags: [cluster.bootstrap(4)] })));
+  await cluster.whole();
+  await createBucket(cluster.store(1), BUCKET);
+  for (let key = 1; key <= OBJECTS; key++) {
+    await put(cluster.store(1), `${key}`, patternBytes(5_000, key));
+  }
+  await cluster.whole();
+  const countOnOthers = async () =>
+    (await all(others.map((number) => cluster.blocks(number)))).flat().length;
+  const share = await countOnOthers();
+  assert(share < 3 * OBJECTS);
+
+  await Deno.rename(disk, `${disk}-dead`);
+  await eventually(
+    "the others have every copy",
+    async () => assertEquals(await countOnOthers(), 3 * OBJECTS),
+  );
+  await cluster.whole();
+
+  await Deno.mkdir(disk);
+  await Deno.writeTextFile(`${disk}/.disk_id`, "");
+  await eventually("the blocks move home", async () => assertEquals(await countOnOthers(), share));
+  await cluster.whole();
+});

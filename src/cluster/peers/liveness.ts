@@ -38,6 +38,11 @@ export class Liveness {
     if (!this.isLost(id)) this.#stateOf(id).contactAt = this.#timers.elapsed();
   }
 
+  /** Gives a lost node that rejoins the full `goneAfterMs` to make contact. */
+  recordJoin(id: NodeId): void {
+    if (this.isLost(id)) this.#nodes.delete(id);
+  }
+
   /** Records an exchange of views that the node did not answer. */
   recordFailure(id: NodeId): void {
     const state = this.#stateOf(id);

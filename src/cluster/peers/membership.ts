@@ -386,6 +386,7 @@ export class Membership implements Members {
     if (this.others().length + 1 >= LIMITS.membersMax) return false;
     const stage = firstStage(reported);
     if (stage === undefined) return false;
+    if (isStaying(stage)) this.liveness.recordJoin(nodeOf(member));
     this.#setStage(member, stage);
     return true;
   }

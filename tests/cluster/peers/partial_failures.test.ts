@@ -1,0 +1,107 @@
+/** Tests single partial failures and their end. tests/sim/progress.ts combines them at random. */
+
+import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
+import { RELAY_KIND } from "../../../src/cluster/members/relay.ts";
+import { STAGE } from "../../../src/cluster/peers/stages.ts";
+import { PeerError, PeerFault } from "../../../src/cluster/transport/transport.ts";
+import { contactOf, keyOf } from "./bench.ts";
+import { NodeBench } from "./node_bench.ts";
+
+const { settled, gone } = STAGE;
+const stagesOf = (node) => node.members().map(({ stage }) => stage).sort();
+
+function dropCalls(bench, isDropped) {
+  bench.gate = (from, to, { kind }) => {
+    if (isDropped(from, to, kind)) throw new PeerError("unreachable", "the call was dropped");
+  };
+}
+
+Deno.test("links: a node that a majority reaches is not evicted, even without forwarding", async () => {
+  await using bench = await NodeBench.open(3);
+  dropCalls(bench, (from, to, kind) => from + to === 1 || kind === RELAY_KIND);
+  await bench.sleep(60_000);
+  for (const node of bench.nodes) assertEquals(stagesOf(node), [settled, settled, settled]);
+});
+
+Deno.test("links: no node is evicted when a long outage of the whole network ends", async () => {
+  await using bench = await NodeBench.open(3);
+  dropCalls(bench, () => true);
+  await bench.sleep(60_000);
+  dropCalls(bench, (from, to) => from + to !== 1);
+  await bench.sleep(900);
+  dropCalls(bench, () => false);
+  await bench.sleep(10_000);
+  for (const node of bench.nodes) assertEquals(stagesOf(node), [settled, settled, settled]);
+});
+
+Deno.test("links: a chain of five nodes works like a complete network", async () => {
+  await using bench = await NodeBench.open(5);
+  dropCalls(bench, (from, to) => Math.abs(from - to) > 1);
+  await bench.sleep(40_000);
+  const reports = await bench.drive(bench.node(0).reports());
+  assertEquals(reports.map(({ report }) => report.brokenLinks.length).sort(), [2, 2, 2, 3, 3]);
+  await bench.createBucket(0);
+  await bench.put(0, "key", "x".repeat(5000));
+  assertEquals(await bench.get(4, "key"), "x".repeat(5000));
+});
+
+Deno.test("links: a node that cannot be called is evicted once, says why, and later rejoins", async () => {
+  await using bench = await NodeBench.open(3);
+  dropCalls(bench, (_, to) => to === 2);
+  await bench.sleep(90_000);
+  assertEquals(stagesOf(bench.node(0)), [settled, settled, gone]);
+  assertMatch(bench.node(2).obstacle, /cannot connect to 127\.0\.0\.1:9002\. Check the firewall/);
+  dropCalls(bench, () => false);
+  await bench.sleep(10_000);
+  assert(bench.node(2).isReady);
+  assertEquals(stagesOf(bench.node(0)), [settled, settled, settled, gone]);
+});
+
+Deno.test("links: an evicted node and a new one join over a single link each", async () => {
+  await using bench = await NodeBench.open(5);
+  dropCalls(bench, (from, to) => from === 4 || to === 4);
+  await bench.sleep(40_000);
+  dropCalls(bench, (from, to) => Math.max(from, to) >= 4 && Math.min(from, to) > 0);
+  await bench.sleep(20_000);
+  await bench.start(5);
+  await bench.sleep(20_000);
+  assert(bench.nodes.every(({ isReady }) => isReady));
+  assertEquals(stagesOf(bench.node(0)), [...Array(6).fill(settled), gone]);
+});
+
+Deno.test("links: a node forwards only well-formed messages, to members, and never in a loop", async () => {
+  await using bench = await NodeBench.open(3);
+  const [from, to] = [contactOf(0), contactOf(2).id];
+  const send = (changes) => {
+    const enclosed = { kind: "record.read", data: { as: keyOf(0), names: [] } };
+    const data = { ...enclosed, to, path: [from.id], timeoutMs: 1_000, ...changes };
+    return bench.drive(bench.node(1).handle(from, { kind: RELAY_KIND, data }));
+  };
+  assertEquals((await send({})).data.as, keyOf(2));
+  for (
+    const [code, changes] of [
+      ["noRoute", { to: contactOf(7).id }],
+      ["noRoute", { path: [from.id, to] }],
+      ["malformed", { kind: RELAY_KIND }],
+      ["malformed", { timeoutMs: -1 }],
+      ["unknownKind", { kind: "other" }],
+    ]
+  ) assertEquals((await assertRejects(() => send(changes), PeerFault)).code, code);
+});
+
+Deno.test("repair: a copy that does not finish is reported as waiting", async () => {
+  await using bench = await NodeBench.open(3);
+  await bench.createBucket(0);
+  const { blocks } = bench.content(2);
+  const [write, disk] = [blocks.write.bind(blocks), Promise.withResolvers()];
+  blocks.write = (...block) => disk.promise.then(() => write(...block));
+  await bench.put(0, "key", "x".repeat(5000));
+  const waitsAfter = async (ms) => {
+    await bench.sleep(ms);
+    const reports = await bench.drive(bench.node(0).reports());
+    return reports.flatMap(({ report }) => report.repairWaits);
+  };
+  const waits = [await waitsAfter(5_000), await waitsAfter(40_000)];
+  disk.resolve();
+  assertEquals([...waits, await waitsAfter(5_000)], [[], ["a slow disk or connection"], []]);
+});
