@@ -1,8 +1,10 @@
 /** Tests that changes by other programs reach the mirror, whatever else is in the folder. */
 
-import { assertThrows } from "@std/assert";
+import { assertEquals, assertThrows } from "@std/assert";
 import { constants, openSync } from "node:fs";
 import { ChildOutput, killChild, scriptOptions } from "../support/child.ts";
+import { ObjectClient } from "../support/object_client.ts";
+import { Program, runProgram } from "../support/program.ts";
 import { TempDir } from "../support/temp_dir.ts";
 import { findTool, runTool } from "../support/tools.ts";
 import { canRunUnprivileged } from "../support/unprivileged.ts";
@@ -27,7 +29,14 @@ async function serve(root: string, watchesMax: number) {
   const [, url] = await output.ready;
   child.kill("SIGUSR2");
   return {
-    url,
+    async expectStatus(pattern: RegExp) {
+      const port = `--port=${new URL(url).port}`;
+      let stdout = "";
+      await until(async () => {
+        ({ stdout } = await runProgram(["status", "--host=127.0.0.1", port]));
+        return pattern.test(stdout);
+      }, () => `${pattern} in ${stdout}`);
+    },
     countWatches: () => countWatches(child.pid),
     async expectCopy(path: string, text: string) {
       await Deno.writeTextFile(`${root}/photos/${path}`, text);
@@ -95,4 +104,24 @@ Deno.test("a folder that cannot be watched is searched, and the status says why"
   await server.expectCopy("9/second", "second");
   await server.expectCopy("9/third", "third");
   await until(async () => await server.countWatches() === 0, "the release of the watches");
+  await server.expectStatus(/photos: .* every \d+ seconds, because .*max_user_watches/);
 });
+
+Deno.test(
+  "a watcher that is stuck on a pipe delays neither requests nor SIGTERM",
+  { ignore },
+  async () => {
+    await using temp = await TempDir.make();
+    const photos = `${temp.path}/photos`;
+    makeFolders(photos, 500);
+    await Deno.mkdir(`${photos}/not padded`);
+    const flags = [`--buckets=photos:dir=${photos}`, `--replicate=photos=${temp.path}/mirror`];
+    await using program = await Program.start({ flags });
+    await until(async () => await countWatches(program.pid) === 502, "the watches");
+    await runTool(findTool("mkfifo"), [`${photos}/not padded/pipe`]);
+    using client = new ObjectClient(program);
+    assertEquals(await client.put("photos", "key", "This write closes the watch."), "ok");
+    assertEquals(await client.list("photos"), ["key"]);
+    assertEquals((await program.stop()).code, 0);
+  },
+);

@@ -44,6 +44,7 @@ export function statusLines(overview: ReplicationOverview): string[] {
     ...alignColumns([[...heading, "proved restorable"], ...rows]),
     ...serverTargets.map(describeServerTarget),
     ...uncopiedLines(bucketsWithoutTarget),
+    ...searchLines(targets),
     ...Array.from(notes, (note) => `last restore drill: ${note}`),
     ...(problems.length === 0 ? ["nothing needs attention"] : problems.map((it) => `! ${it}`)),
     ...targets.flatMap(({ bucket, failures }) =>
@@ -62,6 +63,14 @@ export function describeServerTarget(server: ServerTargetReport): string {
 /** Returns whether `zs3 status` gives a target a line besides that of its server-wide target. */
 export function isNotable({ serverTargetId, backlog, failedObjects }: TargetReport): boolean {
   return serverTargetId === undefined || backlog + failedObjects > 0;
+}
+
+/** Returns one line for each bucket whose changed files are found late. */
+export function searchLines(targets: readonly TargetReport[]): string[] {
+  const notes = new Map(
+    targets.flatMap(({ bucket, searchNote }) => searchNote ? [[bucket, searchNote]] : []),
+  );
+  return Array.from(notes, ([bucket, note]) => `${bucket}: ${note}`);
 }
 
 export function uncopiedLines(buckets: readonly string[]): string[] {

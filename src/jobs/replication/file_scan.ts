@@ -12,7 +12,7 @@ import type { FileSearch, WatchGap } from "../../store/key_index.ts";
 
 const SCAN_BATCH = 1000;
 /** The delay that the manual promises. A longer one is shown in the status. */
-export const REPLICATION_SCAN_MS_MIN = 60_000;
+const PROMISED_DELAY_MS = 60_000;
 
 /** The pause between searches: at least `msMin`, and `share` times the duration of a search. */
 const RESTS = {
@@ -44,7 +44,7 @@ export class FileScan {
     const intervalMs = this.#restMs(gap?.kind ?? "watched") + tookMs;
     const delay = `changes by other programs are searched for every ${formatSeconds(intervalMs)}`;
     if (gap?.kind === "failed") return `${delay}, because the bucket is not watched: ${gap.reason}`;
-    if (intervalMs <= REPLICATION_SCAN_MS_MIN) return undefined;
+    if (intervalMs <= PROMISED_DELAY_MS) return undefined;
     return `${delay} at most, because a search takes ${formatSeconds(tookMs)}`;
   }
 

@@ -66,6 +66,7 @@ export function TargetCard({ target, canChange, onChange }: TargetCardProps) {
       {target.isDeclared && <p class="hint">This target is set in the server's configuration.</p>}
       <Facts facts={facts} />
       {target.drillNote && <p class="hint">Last restore drill: {target.drillNote}</p>}
+      {target.searchNote && <p class="hint">Files: {target.searchNote}</p>}
       {problems.map((text, at) => <p key={at} class="problem">{text}</p>)}
       {failures.length > 0 && (
         <details>
