@@ -8,7 +8,12 @@ import type { JobStatus } from "../../jobs/scheduler.ts";
 import { describeCounts } from "../../jobs/account.ts";
 import type { PassStatus, ScrubStatus } from "../../jobs/maintenance/integrity.ts";
 import { describeProof, type TargetReport } from "../../jobs/replication/target_report.ts";
-import { describeServerTarget, isNotable, uncopiedLines } from "./replication_lines.ts";
+import {
+  describeServerTarget,
+  isNotable,
+  searchLines,
+  uncopiedLines,
+} from "./replication_lines.ts";
 
 /** The first release's nodes report neither a version nor problems, so their health is unknown. */
 const NO_REPORT = "this node is too old to report its problems: upgrade it, or ask a newer node";
@@ -40,6 +45,7 @@ function statusLines(status: Partial<Status>, problems: readonly string[]): stri
     ...loopLines(status.loops ?? []),
     ...serverTargets.map(describeServerTarget),
     ...alignColumns(replication.filter(isNotable).map(targetRow)),
+    ...searchLines(replication),
     ...uncopiedLines(status.bucketsWithoutTarget ?? []),
   ];
   return [
