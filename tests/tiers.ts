@@ -100,6 +100,7 @@ const SOAK = [
   "sim/cluster_sim.test.ts",
   "sim/failing_disks.test.ts",
   "sim/failover.test.ts",
+  "sim/progress.test.ts",
   "sim/scenarios.test.ts",
   "sim/shared_index.test.ts",
 ];
