@@ -12,8 +12,8 @@ import {
   withHashState,
 } from "./etag_hash.ts";
 import type { NewObject } from "./model.ts";
-import type { Body, ObjectInfo, ObjectPart } from "./object_store.ts";
-import { withMeta } from "./rules/changes.ts";
+import type { Body, ObjectInfo, ObjectPart, WriteCondition } from "./object_store.ts";
+import { putObject, withMeta } from "./rules/changes.ts";
 import { digested } from "./rules/copy_plan.ts";
 import { withReplication } from "./rules/replication_queue.ts";
 import type { StoreCore } from "./store_core.ts";
@@ -45,6 +45,27 @@ export async function restore<Blob>(
   };
   await core.orDiscard(object.blob, () => core.commit(object, commit));
   core.blobs.forgetDamage?.(info);
+}
+
+/** Stores an earlier state as a new write, to which versioning, quotas and events apply. */
+export async function rewrite<Blob>(
+  core: StoreCore<Blob>,
+  info: ObjectInfo,
+  parts: Parts,
+  body: Body,
+  condition: WriteCondition,
+): Promise<void> {
+  const { bucket, key, size } = info;
+  const quota = core.quotaOf(core.index.knownSettings(bucket));
+  using reservation = quota && await core.reserveForBody(bucket, quota, size);
+  const object = await write(core, info, parts, body, info.meta.encryption?.bytes !== undefined);
+  await core.orDiscard(object.blob, async () => {
+    await reservation?.fill(size);
+    await core.commit(
+      object,
+      (draft) => core.change({ bucket, key }, putObject(draft, condition), "ObjectCreated:Put"),
+    );
+  });
 }
 
 export async function replaceBytes<Blob>(

@@ -305,7 +305,7 @@ export function joinedRuns(parts: readonly PlainPart[]): Run[] {
   return runs;
 }
 
-function partsOf({ size }: ObjectInfo, { bytes }: Encryption): PlainPart[] {
+export function partsOf({ size }: ObjectInfo, { bytes }: Encryption): PlainPart[] {
   if (bytes?.parts === undefined) return [{ number: ONLY_PART, size }];
   return bytes.parts.flatMap(([first, count, size]) =>
     Array.from({ length: count }, (_, index) => ({ number: first + index, size }))
