@@ -128,6 +128,7 @@ function verifyV4(
   const signingKey = keyring.signingKey(pair, date, region);
   const timestamp = checkSignatureV4(request, claim, signingKey);
   const { form, signature } = claim;
+  if (form === "header") clock.noteSigner?.(claim.timeMs);
   return {
     caller: callerOf(pair),
     signing: { form, signingKey, timestamp, scope, signature },
@@ -156,8 +157,9 @@ function verifyV2(
 ): Authentication {
   const pair = requireCredentials(keyring, claim.accessKeyId, findToken(request));
   if (claim.form === "header") checkSkew(claim, nowFor(clock, claim));
-  else checkExpiry(claim.expiresMs, clock.now());
+  else checkExpiry(claim.expiresMs, nowFor(clock, claim));
   checkSignatureV2(request, claim, pair.secretKey, hostBucket);
+  if (claim.form === "header") clock.noteSigner?.(claim.timeMs);
   return { caller: callerOf(pair), signing: undefined, contentSha256: bodyHashV2(request, claim) };
 }
 

@@ -23,7 +23,7 @@ interface SignedTime {
 /** Returns the time by which to judge the skew, age or expiry of a signature. */
 export function nowFor(
   clock: Clock,
-  { timeMs, form }: { readonly timeMs: number; readonly form: "header" | "presigned" },
+  { timeMs, form }: { readonly timeMs?: number | undefined; readonly form: "header" | "presigned" },
 ): number {
   return clock.nowForSigner?.(timeMs, form) ?? clock.now();
 }

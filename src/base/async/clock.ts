@@ -7,9 +7,12 @@ export interface Clock {
   now(): number;
   /**
    * Returns the time by which to judge a signature that is dated `signedMs`. Only the clock of
-   * `--testing` has this method, because it runs ahead of the clocks of its clients.
+   * `--testing` has this method, because it runs ahead of the clocks of its clients. A URL or form
+   * with Signature Version 2 has no date.
    */
-  nowForSigner?(signedMs: number, form: "header" | "presigned"): number;
+  nowForSigner?(signedMs: number | undefined, form: "header" | "presigned"): number;
+  /** Reports the time of a verified signature in a header, which is the client's current time. */
+  noteSigner?(signedMs: number): void;
 }
 
 /** A source of cryptographically secure random bytes. Simulations substitute a seeded generator. */

@@ -1,5 +1,6 @@
 /** Builds the object that `startServer` returns. This module runs in Node.js as well as in Deno. */
 
+import { applyEnv } from "./apply_env.ts";
 import type { RecordedRequest, TestingClient, TestServer } from "./types.d.ts";
 
 /** The facts about a running server. They are JSON, so that a child process can report them. */
@@ -26,7 +27,7 @@ export interface LaunchedServer {
 
 export function createTestServer({ endpoint, call, close }: LaunchedServer): TestServer {
   const { url, dataDir, region, accessKeyId, secretAccessKey } = endpoint;
-  return {
+  const server: TestServer = {
     ...createTestingMethods(call),
     url,
     dataDir,
@@ -45,9 +46,11 @@ export function createTestServer({ endpoint, call, close }: LaunchedServer): Tes
       AWS_SECRET_ACCESS_KEY: secretAccessKey,
       AWS_SESSION_TOKEN: "", // An inherited token would not match these credentials.
     },
+    applyEnv: (variables) => applyEnv(server, variables),
     close,
     [Symbol.asyncDispose]: close,
   };
+  return server;
 }
 
 export function createTestingMethods(call: TestingCall): TestingClient {

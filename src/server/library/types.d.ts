@@ -48,6 +48,11 @@ export interface TestServer extends TestingClient, AsyncDisposable {
     /** An empty string, which overrides an inherited token. */
     readonly AWS_SESSION_TOKEN: string;
   };
+  /**
+   * Adds `env` to `variables`, usually `process.env`, and hides all other AWS credentials, profiles
+   * and endpoints. Call it before the application is imported.
+   */
+  applyEnv(variables: Record<string, string | undefined>): void;
   /** Stops the server and removes its temporary directory. Idempotent. */
   close(): Promise<void>;
 }

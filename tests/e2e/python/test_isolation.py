@@ -10,7 +10,9 @@ from unittest import mock
 
 import boto3
 import pytest
+import requests
 import time_machine
+from botocore.config import Config
 from freezegun import freeze_time
 from moto import mock_aws
 
@@ -86,3 +88,33 @@ def test_env_directs_the_clients_of_the_code_under_test(zs3, monkeypatch):
     assert client.meta.endpoint_url == zs3.url
     client.create_bucket(Bucket="uploads")
     assert (zs3.data_dir / "uploads").is_dir()
+
+
+@pytest.mark.parametrize("version", ["s3", "s3v4"])
+@pytest.mark.parametrize("day", ["2001-01-01", "2099-01-01"])
+def test_an_ordinary_client_uploads_and_presigns_with_a_frozen_clock(zs3, day, version):
+    session = boto3.Session("minioadmin", "minioadmin", region_name="us-east-1")
+    client = session.client("s3", endpoint_url=zs3.url, config=Config(signature_version=version))
+    target = {"Bucket": "uploads", "Key": "a.txt"}
+    with freeze_time(day) as clock:
+        client.create_bucket(Bucket="uploads")
+        client.put_object(**target, Body=b"hello")
+        urls = [client.generate_presigned_url("get_object", target, life) for life in (60, 3600)]
+        form = client.generate_presigned_post(**target)
+
+        def statuses():
+            posted = requests.post(form["url"], form["fields"], files={"file": b"hello"})
+            return [response.status_code for response in [*map(requests.get, urls), posted]]
+
+        assert statuses() == [200, 200, 204]
+        clock.tick(120)
+        client.head_object(**target)
+        assert statuses() == [403, 200, 204]
+        zs3.advance_clock("1h")
+        assert statuses() == [403, 403, 403]
+
+
+def test_a_url_that_was_signed_in_the_past_has_expired(zs3):
+    with freeze_time("2001-01-01"):
+        url = zs3.client.generate_presigned_url("get_object", {"Bucket": "uploads", "Key": "a"})
+    assert "Request has expired" in requests.get(url).text

@@ -106,7 +106,7 @@ async function authenticate(
   const target = withStoredKey(call.services.store, { bucket, key: fields.get("key") ?? "" });
   await authorizeWrite({ ...call, caller }, target, UNKNOWN);
   const timeMs = findTimestampMs(fields.get("x-amz-date") ?? "");
-  const nowMs = timeMs === undefined ? clock.now() : nowFor(clock, { timeMs, form: "presigned" });
+  const nowMs = nowFor(clock, { timeMs, form: "presigned" });
   // A form without a policy is anonymous, and the check above showed that it may write here.
   const bounds = policy === undefined
     ? { min: 0, max: LIMITS.putBytesMax }

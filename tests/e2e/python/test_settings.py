@@ -1,0 +1,77 @@
+"""Runs the manual's main example in shells that are configured for a second local server."""
+
+import os
+import re
+import subprocess
+import sys
+from importlib.metadata import metadata
+
+import pytest
+
+MANUAL = metadata("zs3").json["description"]
+
+
+def block(language):
+    return re.search(f"```{language}\n(.*?)```", MANUAL, re.DOTALL)[1]
+
+
+@pytest.fixture
+def run(zs3, tmp_path):
+    """Returns a function that runs pytest. The server `zs3` stands for the developer's account."""
+    (tmp_path / "pyproject.toml").write_text(block("toml"))
+    (tmp_path / "test_app.py").write_text(block("python"))
+    (tmp_path / "conftest.py").write_text("import test_app")
+    account = f"""endpoint_url = {zs3.url}
+region = us-east-1
+aws_access_key_id = minioadmin
+aws_secret_access_key = minioadmin
+"""
+    (tmp_path / ".aws").mkdir()
+    (tmp_path / ".aws/config").write_text(f"[default]\n{account}[profile work]\n{account}")
+
+    def run(*words, **variables):
+        home = {"HOME": str(tmp_path), "AWS_EC2_METADATA_DISABLED": "true"}
+        return subprocess.run(
+            [sys.executable, "-m", "pytest", *words],
+            cwd=tmp_path,
+            env={**os.environ, **home, **variables},
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+            text=True,
+            timeout=300,
+        ).stdout
+
+    return run
+
+
+def test_without_the_setting_the_shells_account_is_used(zs3, run):
+    assert "1 failed" in run("-o", "zs3_env=false", "--tb=no")
+    assert [request.operation for request in zs3.requests()] == ["PutObject"]
+
+
+def test_each_xdist_worker_uses_its_own_server(zs3, run):
+    assert "2 passed" in run("-n2", "--dist=each", AWS_PROFILE="work")
+    assert zs3.requests() == []
+
+
+def test_no_variable_or_profile_leads_to_the_shells_account(zs3, run, tmp_path):
+    (tmp_path / "test_more.py").write_text("""
+import os, boto3
+
+def test_other_clients(zs3):
+    assert boto3.Session().available_profiles == []
+    assert boto3.client("sts").meta.endpoint_url == zs3.url
+    assert os.environ["AWS_STORAGE_BUCKET_NAME"] == "reports"
+""")
+    # The proxy is the second server too, so even a client that ignored the endpoint stays local.
+    urls = dict.fromkeys(["AWS_ENDPOINT_URL_STS", "http_proxy", "https_proxy"], zs3.url)
+    switches = ["AWS_IGNORE_CONFIGURED_ENDPOINT_URLS", "AWS_USE_FIPS_ENDPOINT"]
+    shell = {**zs3.env, **urls, **dict.fromkeys(switches, "true"), "AWS_SESSION_TOKEN": "old"}
+    output = run(**shell, no_proxy="other.test", AWS_STORAGE_BUCKET_NAME="reports")
+    assert "2 passed" in output
+    assert zs3.requests() == []
+
+
+def test_a_client_of_an_earlier_plugin_stops_the_run(zs3, run):
+    assert "a plugin created an AWS client" in run("-p", "test_app")
+    assert zs3.requests() == []
