@@ -3,12 +3,14 @@
 import { openTrustingClient } from "../../base/http/trusting_client.ts";
 
 const REQUEST_MS_MAX = 15_000;
-/** Discord accepts 2,000 characters, Slack 4,000, and ntfy 4,096 bytes. */
+const ANSWER_CHARS = 32;
+/** Discord accepts 2,000 characters, Slack 4,000, and ntfy 4,096 bytes for both copies. */
 const MESSAGE_BYTES_MAX = 1_900;
 
 /**
  * Posts a message as `{"text": …}`, which is the format of Slack's webhooks. The headers make ntfy
- * 2.10 and later show that field. Returns the reason if the message was not accepted.
+ * 2.10 and later show that field, and Gotify reads a copy in `message`.
+ * Returns the reason if the message was not accepted.
  */
 export function sendAlert(
   url: string,
@@ -24,7 +26,11 @@ export function sendAlert(
     "x-template": "yes",
     "x-message": "{{.text}}",
   };
-  return request(url, { method: "POST", headers, body: JSON.stringify({ text }) }, signal);
+  return request(
+    url,
+    { method: "POST", headers, body: JSON.stringify({ text, message: text }) },
+    signal,
+  );
 }
 
 /** Returns the reason if the heartbeat was not accepted. */
@@ -47,11 +53,24 @@ async function request(
       redirect: "manual",
       signal,
     });
-    await response.body?.cancel();
-    return response.ok ? undefined : `it answered with the status ${response.status}`;
+    const answer = await readStart(response);
+    if (!response.ok) return `it answered with the status ${response.status}`;
+    // Healthchecks answers 200 to a ping that it ignores: https://healthchecks.io/docs/http_api/
+    const [ignored] = /^OK \((?:not found|rate limited)\)/.exec(answer) ?? [];
+    return ignored && `it ignored the request, and answered "${ignored}"`;
   } catch (error) {
     if (timeout.aborted) return "it does not answer";
     const isUntrusted = /certificate/i.test(`${error} ${Object(error).cause}`);
     return isUntrusted ? "its certificate is not trusted" : "no connection could be made";
   }
+}
+
+/** Returns the first characters of the body, and discards the rest. */
+async function readStart({ body }: Response): Promise<string> {
+  let text = "";
+  for await (const chunk of body ?? []) {
+    text += String.fromCharCode(...chunk.subarray(0, ANSWER_CHARS));
+    if (text.length >= ANSWER_CHARS) break;
+  }
+  return text;
 }
