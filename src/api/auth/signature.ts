@@ -70,8 +70,13 @@ export function signatureMismatch(
   accessKeyId: string,
   signature: string,
   signed: SignedText | undefined,
+  absentHeaders: readonly string[] = [],
 ): S3Error {
   return new S3Error("SignatureDoesNotMatch", {
+    ...(absentHeaders.length > 0 && {
+      message: "The signature does not match, and these signed headers did not arrive: " +
+        `${absentHeaders.join(", ")}. A proxy may have removed them.`,
+    }),
     details: { AWSAccessKeyId: accessKeyId, SignatureProvided: signature, ...signed },
   });
 }

@@ -54,7 +54,10 @@ export function checkSignatureV4(
     const { StringToSign } = signedText(request, claim, candidate);
     if (isSameString(hmacHex(key, StringToSign), claim.signature)) return candidate.timestamp;
   }
-  throw signatureMismatch(claim.credential.accessKeyId, claim.signature, signed);
+  const absent = claim.signedHeaders.filter((name) =>
+    name !== "expect" && !request.headers.has(name)
+  );
+  throw signatureMismatch(claim.credential.accessKeyId, claim.signature, signed, absent);
 }
 
 /**
@@ -92,10 +95,10 @@ function signedText(request: IncomingRequest, claim: SignatureClaim, candidate: 
 
 /**
  * Returns a header's canonical value. A signed header that is missing counts as empty, because some
- * HTTP libraries drop empty headers.
+ * HTTP libraries drop empty headers. Proxies answer and remove `Expect`, which has only one value.
  */
 function canonicalHeader(request: IncomingRequest, name: string): string {
-  const value = request.headers.get(name) ?? "";
+  const value = request.headers.get(name) ?? (name === "expect" ? "100-continue" : "");
   if (name === COPY_SOURCE) return value;
   return EXTRA_WHITESPACE.test(value) ? collapseWhitespace(value) : value;
 }
