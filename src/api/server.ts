@@ -18,12 +18,13 @@ import { splitUrl } from "../base/http/incoming_request.ts";
 import { S3Error } from "../base/errors.ts";
 import { LIMITS } from "../base/limits.ts";
 import { MainThreadNeeded, needMainThread } from "../base/main_thread_needed.ts";
+import { isCache } from "../store/quota.ts";
 import { UnsignedForms } from "./admission/unsigned_forms.ts";
 import { UserRequests } from "./admission/user_shares.ts";
 import { ADMIN_PREFIX, METRICS_PATH } from "./minio/admin_path.ts";
 import { createRequestIds, Reply } from "./protocol/reply.ts";
 import { addCorsHeaders, findConsoleDecision } from "./s3/cors.ts";
-import { errorReply, toS3Error } from "./protocol/error_reply.ts";
+import { errorReply, statusOf, toS3Error } from "./protocol/error_reply.ts";
 import { bucketOfHost, findWebsite } from "./s3/recognize.ts";
 import { sandboxForeignLink } from "./s3/web_pages.ts";
 import { serveWebsite } from "./s3/website/website.ts";
@@ -214,6 +215,7 @@ function answerError(
     ? askToRetry(cause)
     : toS3Error(cause, requestId, state.services.log);
   progress.error = error;
+  progress.isCacheRefusal = isCacheRefusal(state, progress, error);
   if (progress.caller?.kind !== "signed") {
     progress.claimedKey = findClaimedKey(raw, state.services.keyring);
   }
@@ -227,7 +229,21 @@ function answerError(
   const isAction = progress.address?.kind === "service" &&
     (raw.method === "POST" || /[?&]Action=/.test(raw.url));
   const { isMinioAdmin: isJson = false } = progress;
-  return errorReply(error, { id: requestId, method: raw.method, resource, isAction, isJson });
+  const key = progress.address?.kind === "object" ? progress.address.key : undefined;
+  return errorReply(error, { id: requestId, method: raw.method, resource, key, isAction, isJson });
+}
+
+/** S3's statuses for a refusal. Misses and failed conditions are part of a cache's normal use. */
+const REFUSALS: readonly number[] = [400, 403, 507];
+
+function isCacheRefusal({ services }: ServerState, { address }: Progress, error: S3Error): boolean {
+  if (address === undefined || address.kind === "service") return false;
+  if (!REFUSALS.includes(statusOf(error))) return false;
+  try {
+    return isCache(services.store.knownSettings(address.bucket));
+  } catch {
+    return false; // A failing catalog must not keep the refusal from being sent.
+  }
 }
 
 /**

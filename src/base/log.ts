@@ -72,6 +72,8 @@ export interface RequestRecord {
   readonly sentBytes: number | undefined;
   /** Whether the response is a range after the first byte, as in a parallel download. */
   readonly isLaterRange?: boolean;
+  /** Whether a cache refused the request for its credentials, its size or its form. */
+  readonly isCacheRefusal?: boolean;
   /** The time until the response headers were ready. It excludes sending the body. */
   readonly durationMs: number;
 }

@@ -520,6 +520,8 @@ export interface ObjectStore extends AsyncDisposable {
   head(target: VersionTarget): Promise<ObjectInfo>;
   /** Returns whether the version is known to be damaged, without reading it. */
   isDamaged?(target: VersionTarget): Promise<boolean>;
+  /** Throws ObjectDamaged if the version is damaged. It reads the version unless `open` verifies. */
+  verifyBeforeRead?(target: VersionTarget): Promise<void>;
   /**
    * Opens an object, which the caller must dispose of. `customerKey` is required for SSE-C objects
    * and forbidden for others. Throws InvalidRequest, AccessDenied or KMS.NotFoundException.

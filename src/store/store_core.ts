@@ -66,7 +66,7 @@ export class StoreCore<Blob> {
   ): Promise<T> {
     return retryOnBlobGone(async () => {
       const version = await this.index.find(await withStoredVersionId(this.index, target));
-      if (version?.kind !== "object") throw rules.notFoundError(version, target.versionId);
+      if (version?.kind !== "object") throw rules.notFoundError(version, target);
       this.blobs.requireSound?.(version.info, version.blob);
       return await work(version);
     });

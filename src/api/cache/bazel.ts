@@ -3,6 +3,7 @@
 import { eachLimited, TimeSlice } from "../../base/async/concurrency.ts";
 import { S3Error } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
+import { requireSoundEntry } from "../../store/cache_entries.ts";
 import { findObject } from "../../store/find_object.ts";
 import { READ_WHOLE_BYTES_MAX } from "../../store/hashed_body.ts";
 import type { BodyMemory } from "../admission/body_memory.ts";
@@ -15,24 +16,24 @@ import {
   type Schema,
   TREE,
 } from "./action_result.ts";
+import { requireDigest } from "./blob_digest.ts";
 import type { Protocol } from "./protocol.ts";
 
-const SHA256 = /^[0-9a-f]{64}$/;
+const DIGEST = /^[0-9a-f]{64}$/;
 const CONCURRENT_LOOKUPS = 16;
 /** The memory for a message and its parsed references, as a multiple of the message's size. */
 const MEMORY_FACTOR = 3;
 
-/** The content-addressable store, whose entries are named after their SHA-256. */
+/** The content-addressable store, whose entries are named after their SHA-256 or BLAKE3. */
 export const BAZEL_BLOBS: Protocol = {
   keys: /(?:^|\/)cas\/[^/]+$/,
-  prepareWrite(headers, key) {
+  checkWrite({ operation: { key }, payload }) {
     const name = key.slice(key.lastIndexOf("/") + 1);
-    if (!SHA256.test(name)) {
-      throw new S3Error("InvalidDigest", {
-        message: "The name of an entry in cas/ must be its SHA-256, as 64 lowercase hex digits.",
-      });
-    }
-    headers.set("x-amz-checksum-sha256", Uint8Array.fromHex(name).toBase64());
+    if (DIGEST.test(name)) return requireDigest(payload, name);
+    throw new S3Error("InvalidDigest", {
+      message: "The name of an entry in cas/ must be its SHA-256 or BLAKE3 hash, as 64 lowercase " +
+        "hex digits. Set Bazel's --digest_function to one of these.",
+    });
   },
 };
 
@@ -70,6 +71,7 @@ class BlobCheck {
 
   async #checkMessage(key: string, schema: Schema): Promise<void> {
     const { operation: { bucket }, services: { store }, caller } = this.#call;
+    await requireSoundEntry(store, { bucket, key });
     using object = await store.open({ bucket, key });
     this.#bytesLeft -= object.info.size;
     if (this.#bytesLeft < 0) throw miss("The action's result is too large to be checked.");
@@ -98,7 +100,7 @@ class BlobCheck {
     const { operation: { bucket }, services: { store } } = this.#call;
     while (this.#turn.isOver) await this.#turn.rest();
     const key = this.#prefix + hash;
-    const blob = SHA256.test(hash) ? await findObject(store, { bucket, key }) : undefined;
+    const blob = DIGEST.test(hash) ? await findObject(store, { bucket, key }) : undefined;
     if (blob?.size !== size) throw miss("The action names a blob that is not in the cache.");
     if (kind === "tree") this.#trees.add(key);
   }

@@ -114,8 +114,16 @@ function recognizeIn(
     throw new S3Error("MethodNotAllowed", { headers: { allow: METHODS.join(", ") } });
   }
   const recognized = recognize(request, address);
-  if (method !== "GET" && method !== "HEAD") return recognized;
   const operation: ObjectOperation = { ...address, name: recognized.operation.name };
+  const { checkWrite } = protocol;
+  if (method === "PUT" && checkWrite !== undefined) {
+    return {
+      ...recognized,
+      handle: async (call) =>
+        recognized.handle({ ...call, payload: await checkWrite({ ...call, operation }) }),
+    };
+  }
+  if (method !== "GET" && method !== "HEAD") return recognized;
   return {
     ...recognized,
     async handle(call) {

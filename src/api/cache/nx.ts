@@ -4,6 +4,8 @@
  */
 
 import { STATUS_CODE } from "@std/http/status";
+import { S3Error } from "../../base/errors.ts";
+import { requireSoundEntry } from "../../store/cache_entries.ts";
 import { type Protocol, withoutSpace } from "./protocol.ts";
 
 export const NX: Protocol = {
@@ -11,4 +13,11 @@ export const NX: Protocol = {
   statuses: { PreconditionFailed: STATUS_CODE.Conflict, ...withoutSpace(STATUS_CODE.Forbidden) },
   // Entries are immutable, so that a later build cannot poison the result of an earlier one.
   prepareWrite: (headers) => void headers.set("if-none-match", "*"),
+  // A damaged entry must not keep its replacement out.
+  async checkWrite({ operation, payload, services: { store } }) {
+    await requireSoundEntry(store, operation).catch((error) => {
+      if (!(error instanceof S3Error && error.code === "NoSuchKey")) throw error;
+    });
+    return payload;
+  },
 };

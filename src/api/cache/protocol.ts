@@ -3,6 +3,7 @@
 import { STATUS_CODE } from "@std/http/status";
 import type { S3Error, S3ErrorCode } from "../../base/errors.ts";
 import type { BodyMemory } from "../admission/body_memory.ts";
+import type { Payload } from "../auth/body/payload.ts";
 import type { ObjectOperation } from "../protocol/operation.ts";
 import type { Reply } from "../protocol/reply.ts";
 import type { Call, Handler } from "../s3/call.ts";
@@ -24,6 +25,8 @@ export interface Protocol {
   findOwnOperation?(method: string, key: string): OwnOperation | undefined;
   /** Adds the S3 headers that express the protocol's rules for a PUT. */
   prepareWrite?(headers: Map<string, string>, key: string): void;
+  /** Runs before an authorized PUT. Returns the payload to store. */
+  checkWrite?(call: Call<ObjectOperation>): Payload | Promise<Payload>;
   /** Runs before an authorized GET or HEAD. Throws NoSuchKey if the entry must not be served. */
   checkRead?(call: Call<ObjectOperation>, memory: BodyMemory): Promise<void>;
   /** The request headers that are stored with an entry and returned with it. */

@@ -16,6 +16,8 @@ export interface FailedRequest {
   readonly id: string;
   readonly method: string;
   readonly resource: string;
+  /** The key that the request addresses, which NoSuchKey names unless it has its own. */
+  readonly key?: string | undefined;
   /** Whether the request is for IAM or STS, which use a different error format. */
   readonly isAction?: boolean;
   /** Whether the request is for MinIO's admin API, whose errors are JSON. */
@@ -88,7 +90,10 @@ export function errorMessage(error: S3Error): string {
 /** Returns the XML body of an error. slow_reply.ts uses it after the headers have been sent. */
 export function errorDocument(error: S3Error, request: FailedRequest): Xml {
   if (request.isAction) return actionErrorDocument(error, request);
-  const details = Object.entries(error.details).map(([name, value]) => leaf(name, value));
+  const own = error.code === "NoSuchKey" && request.key !== undefined && { Key: request.key };
+  const details = Object.entries({ ...own, ...error.details }).map(([name, value]) =>
+    leaf(name, value)
+  );
   return plainXmlDocument("Error", [
     leaf("Code", error.code),
     leaf("Message", errorMessage(error)),

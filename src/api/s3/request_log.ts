@@ -29,6 +29,7 @@ export interface Progress {
   /** Builds an error's reply in a build tool's protocol. Set only for a request with a token. */
   replyToError?: (error: S3Error) => Reply;
   error?: S3Error;
+  isCacheRefusal?: boolean;
 }
 
 /** One request, and what has been learned about it so far. */
@@ -46,7 +47,7 @@ type Measured = Pick<
 
 export function describeRequest(
   measured: Measured,
-  { sender, address, operation, caller, claimedKey, error, headers }: Progress,
+  { sender, address, operation, caller, claimedKey, error, headers, isCacheRefusal }: Progress,
   reply: Reply,
 ): RequestRecord {
   const signer = caller?.kind === "signed" ? caller : undefined;
@@ -61,6 +62,7 @@ export function describeRequest(
     userName: signer?.identity && (signer.role === "admin" ? ADMINISTRATOR : signer.identity.name),
     keyGroup: signer && findKeyGroup(signer),
     ...(claimedKey !== undefined && { claimedKeyId: claimedKey }),
+    ...(isCacheRefusal && { isCacheRefusal }),
     status: reply.status,
     errorCode: error?.code,
     reason: error && findReason(error, caller),

@@ -55,6 +55,7 @@ function cacheLines(cache: CacheStats): string[] {
     ["hits", `${cache.hits}`],
     ["misses", `${cache.misses}`],
     ["hit rate", hitRate === null ? "none yet" : percent(hitRate)],
+    ["refused", describeRefused(cache)],
     ["served", formatBytes(cache.servedBytes)],
     ["used", `${describeUse(cache)} of ${formatBytes(cache.sizeBytes)}`],
     ["evicted", `${count(evictions, "entry", "entries")} (${formatBytes(cache.evictedBytes)})`],
@@ -82,6 +83,11 @@ function accessKeyRow(stats: AccessKeyStats): string[] {
     bound + formatBytes(receivedBytes),
     bound + formatBytes(sentBytes),
   ];
+}
+
+function describeRefused({ refused = null }: CacheStats): string {
+  if (refused === null) return "unknown";
+  return refused === 0 ? "0" : `${refused} (check the tokens; the server's log has each reason)`;
 }
 
 function describeUse({ usedBytes, fill }: CacheStats): string {

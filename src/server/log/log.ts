@@ -88,7 +88,14 @@ const formatSecond = memoizeLast((second: number) =>
 );
 
 function requestJson(record: RequestRecord): string {
-  const { timeMs, userName: _user, keyGroup: _group, isLaterRange: _range, ...rest } = record;
+  const {
+    timeMs,
+    userName: _user,
+    keyGroup: _group,
+    isLaterRange: _range,
+    isCacheRefusal: _refusal,
+    ...rest
+  } = record;
   return JSON.stringify({ time: new Date(timeMs).toISOString(), ...rest });
 }
 

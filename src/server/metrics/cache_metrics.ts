@@ -13,8 +13,8 @@ export function exposeCaches(
   snapshots: readonly CacheSnapshot[],
 ): void {
   const measured = snapshots.slice(0, LIMITS.bucketsMeasuredMax);
-  const samples = (name: CacheCounter | "usedBytes", divisor = 1): Sample[] =>
-    measured.flatMap(({ bucket, [name]: value }) =>
+  const samples = (name: CacheCounter | "usedBytes" | "refused", divisor = 1): Sample[] =>
+    measured.flatMap(({ bucket, [name]: value = null }) =>
       value === null ? [] : [[{ bucket }, value / divisor] as const]
     );
   metrics.gauge(
@@ -31,6 +31,11 @@ export function exposeCaches(
     "zs3_cache_misses_total",
     "Number of GET requests that did not find their entry, by cache. Bazel's `cas` entries are not counted.",
     samples("misses"),
+  );
+  metrics.counter(
+    "zs3_cache_refused_total",
+    "Number of requests that were refused for their credentials, size or form, by cache.",
+    samples("refused"),
   );
   metrics.counter(
     "zs3_cache_served_bytes_total",

@@ -21,6 +21,8 @@ export interface UsageSnapshot {
 
 export interface CacheSnapshot extends Readonly<Record<CacheCounter, number>> {
   readonly bucket: string;
+  /** The refused requests. Releases before 0.5.0 do not count them. */
+  readonly refused?: number;
   /** The stored bytes in the whole cluster, or null if this server has not counted them. */
   readonly usedBytes: number | null;
   readonly accessKeys: readonly AccessKeyStats[];
@@ -45,6 +47,7 @@ interface CacheTotals {
   readonly createdMs: number;
   hits: number;
   misses: number;
+  refused: number;
   servedBytes: number;
   /** The number of evictions that the history already includes. */
   recordedEvictions: number;
@@ -88,12 +91,14 @@ export class NodeUsage {
   /** Returns the figures of one cache with its history, or of all caches without theirs. */
   snapshot(only?: string): UsageSnapshot {
     const chosen = [...this.#caches].filter(([bucket]) => only === undefined || bucket === only);
-    const caches = chosen.map(([bucket, { hits, misses, servedBytes, accessKeys, steps }]) => {
+    const caches = chosen.map(([bucket, totals]) => {
+      const { hits, misses, refused, servedBytes, accessKeys, steps } = totals;
       const state = this.#describe(bucket);
       return {
         bucket,
         hits,
         misses,
+        refused,
         servedBytes,
         usedBytes: state?.isCounted ? state.bytes : null,
         // A cache that this server has not opened has had no evictions here.
@@ -114,6 +119,7 @@ export class NodeUsage {
     // These requests went to an earlier bucket of the same name. A creation time in the future
     // proves nothing, because it comes from another node's clock or from that of `--testing`.
     if (batch.lastMs < totals.createdMs && totals.createdMs <= nowMs) return;
+    totals.refused += batch.refused;
     totals.accessKeys.add(batch.accessKeys);
     for (const counts of [totals, stepAt(totals, nowMs)]) {
       counts.hits += batch.hits;
@@ -128,7 +134,7 @@ export function emptyStep(timeMs: number): Step {
 }
 
 function emptyTotals(createdMs: number): CacheTotals {
-  const counts = { hits: 0, misses: 0, servedBytes: 0, recordedEvictions: 0 };
+  const counts = { hits: 0, misses: 0, refused: 0, servedBytes: 0, recordedEvictions: 0 };
   return { createdMs, ...counts, accessKeys: new AccessKeyTable(), steps: [] };
 }
 

@@ -17,6 +17,7 @@ export interface BucketBatch {
   readonly lastMs: number;
   readonly hits: number;
   readonly misses: number;
+  readonly refused: number;
   readonly servedBytes: number;
   readonly accessKeys: readonly AccessKeyStats[];
 }
@@ -25,6 +26,7 @@ interface BucketCounts {
   lastMs: number;
   hits: number;
   misses: number;
+  refused: number;
   servedBytes: number;
   readonly accessKeys: AccessKeyTable;
 }
@@ -49,12 +51,14 @@ export class UsageCounter {
     const isMissing = record.errorCode === "NoSuchKey";
     // Only these responses prove that the bucket exists, so invented names take no memory.
     const isAnswered = (status < 400 || isMissing) && record.method !== "OPTIONS";
-    if (bucket === undefined || key === undefined || !isAnswered) return;
+    const isCounted = record.isCacheRefusal || (key !== undefined && isAnswered);
+    if (bucket === undefined || !isCounted) return;
     const counts = this.#buckets.get(bucket) ?? this.#addBucket(bucket);
     if (counts === undefined) return;
     counts.lastMs = record.timeMs + record.durationMs;
+    if (record.isCacheRefusal) return void counts.refused++;
     counts.accessKeys.count(record);
-    if (record.operation !== "GetObject") return;
+    if (record.operation !== "GetObject" || key === undefined) return;
     if (!isMissing) counts.servedBytes += record.sentBytes ?? 0;
     if (record.isLaterRange || record.isConsole || NOT_A_LOOKUP.test(key)) return;
     if (isMissing) counts.misses++;
@@ -78,7 +82,7 @@ export class UsageCounter {
   #addBucket(bucket: string): BucketCounts | undefined {
     if (this.#buckets.size >= LIMITS.bucketsMax) return undefined;
     const accessKeys = new AccessKeyTable();
-    const counts = { lastMs: 0, hits: 0, misses: 0, servedBytes: 0, accessKeys };
+    const counts = { lastMs: 0, hits: 0, misses: 0, refused: 0, servedBytes: 0, accessKeys };
     this.#buckets.set(bucket, counts);
     return counts;
   }

@@ -168,24 +168,28 @@ export function updateObject<Blob>(
 /** Returns the version's object. Throws NoSuchKey, NoSuchVersion or MethodNotAllowed. */
 export function requireObject<V extends Version>(
   version: V | undefined,
-  { versionId }: VersionTarget,
+  target: VersionTarget,
 ): Extract<V, { kind: "object" }>["info"] {
   if (version?.kind === "object") return version.info;
-  throw notFoundError(version, versionId);
+  throw notFoundError(version, target);
 }
 
 /**
  * Returns the error for a missing object or a delete marker. See
  * https://docs.aws.amazon.com/AmazonS3/latest/userguide/DeleteMarker.html
  */
-export function notFoundError(marker: Version | undefined, versionId: string | undefined): S3Error {
+export function notFoundError(
+  marker: Version | undefined,
+  { key, versionId }: VersionTarget,
+): S3Error {
+  const details = { Key: key };
   if (marker === undefined) {
-    if (versionId === undefined) return new S3Error("NoSuchKey");
-    return new S3Error("NoSuchVersion", { details: { VersionId: versionId } });
+    if (versionId === undefined) return new S3Error("NoSuchKey", { details });
+    return new S3Error("NoSuchVersion", { details: { ...details, VersionId: versionId } });
   }
   const { versionId: markerId = NULL_VERSION, modifiedMs } = marker.info;
   const deleteMarker = { versionId: markerId, modifiedMs };
-  if (versionId === undefined) return new S3Error("NoSuchKey", { deleteMarker });
+  if (versionId === undefined) return new S3Error("NoSuchKey", { deleteMarker, details });
   return new S3Error("MethodNotAllowed", {
     deleteMarker,
     details: { ResourceType: "DeleteMarker" },

@@ -1,7 +1,8 @@
 import { assertEquals } from "@std/assert";
+import { blake3Hex } from "../../../src/base/hashes/blake3.ts";
 import { openCacheWorld, sha256 } from "./cache_world.ts";
 
-Deno.test("Bazel: a blob is stored only under its SHA-256", async () => {
+Deno.test("Bazel: a blob is stored only under its hash", async () => {
   const { write } = await openCacheWorld();
   for (const folder of ["/cache/cas", "/cache/linux/cas"]) {
     const path = `${folder}/${sha256("blob")}`;
@@ -14,6 +15,18 @@ Deno.test("Bazel: a blob is stored only under its SHA-256", async () => {
     for (const name of ["blob", sha256("blob").toUpperCase(), sha256("blob").slice(0, 40)]) {
       assertEquals((await write("PUT", `${folder}/${name}`, "blob")).status, 400);
     }
+  }
+});
+
+Deno.test("Bazel: a blob may be named after its BLAKE3 hash", async () => {
+  const { write } = await openCacheWorld();
+  for (const size of [0, 1, 1024, 65_536, 65_537, 131_072, 300_000]) {
+    const blob = "b".repeat(size);
+    const path = `/cache/cas/${blake3Hex(blob)}`;
+    const refused = await write("PUT", path, `x${blob.slice(1)}`);
+    assertEquals([refused.status, /SHA-256 nor its BLAKE3/.test(refused.text)], [400, true]);
+    assertEquals((await write("PUT", path, blob)).status, 200);
+    assertEquals((await write("GET", path)).text, blob);
   }
 });
 

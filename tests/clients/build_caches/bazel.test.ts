@@ -75,4 +75,12 @@ testBuildTool("Bazel", findTool("bazel", ["version"]), async (world, test) => {
     // The server reported the miss. Bazel did not have to discover it.
     assertEquals(await world.counts(), { hits: 3, misses: 4 });
   });
+
+  await test.step("a build with BLAKE3 digests has hits", async () => {
+    const bazelrc = `${settings.write}\nstartup --digest_function=blake3`;
+    assertNotMatch(await build(bazelrc, "small large"), /remote cache/i);
+    const outputs = await hashOutputs();
+    assertMatch(await build(bazelrc, "small large"), /2 remote cache hit/);
+    assertEquals(await hashOutputs(), outputs);
+  });
 });

@@ -89,7 +89,7 @@ async function runCacheCommand({ url }: Program, action: string, ...flags: strin
   return JSON.parse(output);
 }
 
-function withReadToken(settings: string, { writeToken, readToken }: CreatedCache): string {
+export function withReadToken(settings: string, { writeToken, readToken }: CreatedCache): string {
   const [writeKey, writeSecret] = writeToken.split(":");
   const [readKey, readSecret] = readToken.split(":");
   return settings.replaceAll(writeKey, readKey).replaceAll(writeSecret, readSecret);

@@ -1,4 +1,5 @@
 import { assertEquals, assertMatch, assertNotEquals, assertNotMatch } from "@std/assert";
+import { flipByte } from "../../support/flip_byte.ts";
 import { findTool } from "../../support/tools.ts";
 import { OVERSIZED_BYTES, testBuildTool, withReadAdvice } from "./build_cache.ts";
 
@@ -46,6 +47,16 @@ testBuildTool("Nx", findTool("nx"), async (world, test) => {
     assertMatch(await build(settings.read, "other"), /Successfully ran/);
     assertMatch(await build(settings.write, "oversized"), /Successfully ran/);
     assertEquals(await world.counts(), { hits: 1, misses: 3 });
+  });
+
+  await test.step("a damaged entry is a miss, and the build replaces it", async () => {
+    const folder = `${world.program.dataDir}/builds/v1/cache`;
+    const [{ name }] = Deno.readDirSync(folder);
+    await flipByte(`${folder}/${name}`, 1_500_000);
+    assertNotMatch(await build(settings.write, "build"), /remote cache/);
+    const rebuilt = await hashOutput();
+    assertMatch(await build(settings.read, "build"), /\[remote cache\]/);
+    assertEquals(await hashOutput(), rebuilt);
   });
 
   await test.step("a wrong token is explained", async () => {

@@ -32,6 +32,25 @@ export function listToolSettings({ origin, name, region, token }: CacheAddress):
       "}",
       "gradle.startParameter.buildCacheEnabled = true",
     ]),
+    settings("Maven", SHELL, [
+      "# Maven 3.9 or later also needs the extension and the credentials below.",
+      `export MAVEN_ARGS="-Dmaven.build.cache.remote.url=${url} \\`,
+      "  -Dmaven.build.cache.remote.enabled=true -Dmaven.build.cache.remote.server.id=zs3 \\",
+      // Maven would otherwise wait for a challenge, which protocol.ts in api/cache omits.
+      '  -Daether.connector.http.preemptiveAuth=true -Dmaven.build.cache.remote.save.enabled=true"',
+      "# With the read token, set save.enabled=false",
+    ]),
+    settings("Maven's extension", "in the project's .mvn/extensions.xml", [
+      "<extensions><extension>",
+      "  <groupId>org.apache.maven.extensions</groupId>",
+      "  <artifactId>maven-build-cache-extension</artifactId><version>1.2.3</version>",
+      "</extension></extensions>",
+    ]),
+    settings("Maven's credentials", "in ~/.m2/settings.xml", [
+      "<settings><servers><server>",
+      `  <id>zs3</id><username>${accessKey}</username><password>${secretKey}</password>`,
+      "</server></servers></settings>",
+    ]),
     settings("Bazel", "in ~/.bazelrc", [
       `build --remote_cache=${url}`,
       `build --remote_header="Authorization=Bearer ${token}"`,

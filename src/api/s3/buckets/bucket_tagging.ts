@@ -23,7 +23,7 @@ import { findChild, malformed, parseXml } from "../../protocol/xml_reader.ts";
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_GetBucketTagging.html */
 export const getBucketTagging: Handler<BucketOperation> = async ({ operation, services }) => {
   const { tags } = await requireBucket(services.store, operation.bucket);
-  if (tags === undefined) {
+  if (tags === undefined || Object.keys(tags).length === 0) {
     throw new S3Error("NoSuchTagSet", { details: { BucketName: operation.bucket } });
   }
   return xmlReply(taggingDocument(tags));

@@ -10,6 +10,9 @@ import type { EventName } from "../../../store/events.ts";
 import { S3Error } from "../../../base/errors.ts";
 import { findQuery, type IncomingRequest } from "../../../base/http/incoming_request.ts";
 import { requireCustomerKey } from "../../../store/encryption/object_key.ts";
+import { requireSoundEntry } from "../../../store/cache_entries.ts";
+import { ObjectDamaged } from "../../../store/damaged_objects.ts";
+import { isCache } from "../../../store/quota.ts";
 import { plainHashStateOf } from "../../../store/etag_hash.ts";
 import type { ByteRange, ObjectInfo } from "../../../store/object_store.ts";
 import {
@@ -43,9 +46,19 @@ type ReadCall = Pick<Call<ObjectOperation>, "operation" | "request" | "caller" |
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_GetObject.html */
 export async function getObject(call: ReadCall): Promise<Reply> {
   const wanted = await prepareRead(call);
-  using object = await call.services.store.open(call.operation, readReaderKey(call));
+  const { operation, services: { store } } = call;
+  using object = await store.open(operation, readReaderKey(call)).catch(async (error) => {
+    if (error instanceof ObjectDamaged && isCacheRead(call)) {
+      await requireSoundEntry(store, operation);
+    }
+    throw error;
+  });
   const plan = planRead(call, object.info, wanted);
   const { range, length, headers } = plan;
+  // Opening verified a small object. A download in ranges is verified once, with its first range.
+  if (object.info.size > READ_WHOLE_BYTES_MAX && (range?.start ?? 0) === 0 && isCacheRead(call)) {
+    await requireSoundEntry(store, operation);
+  }
   if (call.services.readEvents.areWanted) notifyRead("ObjectAccessed:Get", call, object.info);
   addExpiration(headers, call, object.info);
   const replicating = addReplicationStatus(headers, call, object.info);
@@ -72,6 +85,10 @@ export async function headObject(call: ReadCall): Promise<Reply> {
   if (replicating !== undefined) await replicating;
   if (TAG_COUNT_HEADER in headers) await describeTags(call, info, headers);
   return new Reply(null, { status, headers });
+}
+
+function isCacheRead({ operation: { bucket, versionId }, services: { store } }: ReadCall): boolean {
+  return versionId === undefined && isCache(store.knownSettings(bucket));
 }
 
 /** S3 reports no expiration for a request that names a version. */

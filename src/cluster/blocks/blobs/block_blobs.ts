@@ -32,6 +32,7 @@ export interface BlockBlobsOptions {
 }
 
 export class BlockBlobs implements Blobs<BlockBlob> {
+  readonly verifiesEveryRead = true;
   readonly #options: BlockBlobsOptions;
 
   constructor(options: BlockBlobsOptions) {

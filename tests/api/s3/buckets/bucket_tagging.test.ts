@@ -48,3 +48,10 @@ for (const [why, body, code] of REFUSED) {
     assertEquals((await send("GET", "/bkt?tagging")).code, "NoSuchTagSet");
   });
 }
+
+Deno.test("a tag set that was emptied does not exist", async () => {
+  const send = await openBucket();
+  await send("PUT", "/bkt?tagging", { body: tagging(["one", "1"]) });
+  assertEquals((await send("PUT", "/bkt?tagging", { body: tagging() })).status, 204);
+  assertEquals((await send("GET", "/bkt?tagging")).code, "NoSuchTagSet");
+});

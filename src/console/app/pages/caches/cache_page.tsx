@@ -62,6 +62,9 @@ function Figures({ cache }: { readonly cache: CacheStats }) {
         <dd class="hint">
           {counted(hits, "hit")}, {formatCount(misses)} {misses === 1 ? "miss" : "misses"}
         </dd>
+        {!!cache.refused && (
+          <dd class="hint">{counted(cache.refused, "refused request")}: check the tokens</dd>
+        )}
       </div>
       <div>
         <dt>Served</dt>
