@@ -35,6 +35,10 @@ export function decodeWord(value: string): string {
   return isIntact ? bytes : value;
 }
 
+export function hasSeveralWords(value: string): boolean {
+  return WORD_BOUNDARY.test(value);
+}
+
 function decodeOne(word: string): string | undefined {
   const [, encoding, text] = ENCODED_WORD.exec(word) ?? [];
   if (text === undefined) return undefined;

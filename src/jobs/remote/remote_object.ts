@@ -1,7 +1,7 @@
 /** Converts between an object's metadata and the headers of another S3 server. */
 
 import { CHECKSUM_ALGORITHMS, checksumHeaderName } from "../../base/hashes/checksum.ts";
-import { decodeWord, encodeWord } from "../../base/http/encoded_words.ts";
+import { decodeWord, encodeWord, hasSeveralWords } from "../../base/http/encoded_words.ts";
 import { isHeaderName, isHeaderValue } from "../../base/http/header_text.ts";
 import type { Checksum, ObjectLock, ObjectMeta, Tags, Target } from "../../store/object_store.ts";
 import {
@@ -112,7 +112,7 @@ export function metadataHeaders(
     const header = USER_PREFIX + name;
     if (!isHeaderName(header) || !isHeaderValue(value)) continue;
     // Releases up to 0.4.0 stored a value of several encoded words without decoding it.
-    headers[header] = encodeWord(decodeWord(value));
+    headers[header] = encodeWord(hasSeveralWords(value) ? decodeWord(value) : value);
   }
   return headers;
 }
