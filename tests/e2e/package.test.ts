@@ -22,6 +22,7 @@ import { TempDir } from "../support/temp_dir.ts";
 import { findTool, tryTool } from "../support/tools.ts";
 import { until } from "../support/until.ts";
 import { commitWorkingTree } from "../support/working_tree.ts";
+import { checkApplicationSetups } from "./package/application_setup.ts";
 import { checkCommand, isListening, serve, spawn } from "./package/command.ts";
 import { restoreStep } from "./package/restore.ts";
 import { listLeftovers, makeProject, run, withVariables } from "./package/workspace.ts";
@@ -216,6 +217,11 @@ async function testLibrary(t, project) {
       assertEquals(listLeftovers(project), []);
     });
   }
+
+  await t.step(
+    "the manual's setups hide the shell's account",
+    () => checkApplicationSetups(project),
+  );
 
   for (const runtime of ["node", "deno run -A"]) {
     const name = `the library ignores replaced globals and variables in ${runtime}`;

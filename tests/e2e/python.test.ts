@@ -86,10 +86,11 @@ Deno.test("the Python package", { ignore: !python || !git }, async (t) => {
   await t.step("the tests in python/ and all examples pass, and leave nothing", async () => {
     const manual = await Deno.readTextFile(`${ROOT}src/manual/python.md`);
     const blocks = Array.from(manual.matchAll(/^```python\n(.*?)^```$/gms), ([, code]) => code);
-    await Deno.writeTextFile(`${project.cwd}/tests/test_manual.py`, blocks.join("\n"));
+    // The first example needs its own pytest settings, with which test_settings.py runs it.
+    await Deno.writeTextFile(`${project.cwd}/tests/test_manual.py`, blocks.slice(1).join("\n"));
     await cp(`${ROOT}scripts/examples/with_pytest.py`, `${project.cwd}/tests/test_example.py`);
     const { stdout } = await project.run("pytest", ["--verbose", "--tb=short", "tests"]);
-    for (const name of ["example", "isolation", "library", "lifetime", "manual"]) {
+    for (const name of ["example", "isolation", "library", "lifetime", "manual", "settings"]) {
       assertMatch(stdout, new RegExp(`test_${name}\\.py::.* PASSED`));
     }
     assertEquals(readdirSync(`${project.cwd}/tmp`).filter((name) => /^zs3-/.test(name)), []);

@@ -2,10 +2,10 @@
 
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { assertEquals, assertMatch } from "@std/assert";
-import { startServer } from "../../src/mod.ts";
-import { listLeftovers, type Project, run, withVariables } from "./package/workspace.ts";
+import { startServer } from "../../../src/mod.ts";
+import { listLeftovers, type Project, run, withVariables } from "./workspace.ts";
 
-const MANUAL = readFileSync(new URL("../../src/manual/testing.md", import.meta.url), "utf8");
+const MANUAL = readFileSync(new URL("../../../src/manual/testing.md", import.meta.url), "utf8");
 const TEST = `
 const client = new sdk.S3Client();
 test("the application uploads", async () => {
