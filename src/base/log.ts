@@ -16,6 +16,7 @@ export type EndpointName =
   | "ListFolders"
   | "Replication"
   | "ChangeCache"
+  | "Restore"
   | "Address"
   | "DownloadZip"
   | "Ping"
