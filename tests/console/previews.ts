@@ -35,6 +35,33 @@ export async function lookAtObjects(t: Deno.TestContext): Promise<void> {
       await visit.page.waitForFunction(`document.querySelector(".preview ${element}")?.${test}`);
     });
   }
+  const { page } = visit;
+  const shows = (name, button = "Next object") =>
+    page.waitForFunction(`document.querySelector(".panel h2")?.textContent === "${name}" &&
+      document.querySelector('[aria-label="${button}"]:enabled')`);
+  await step("buttons and arrow keys step through a folder, across list pages", async () => {
+    const folder = `${visit.program.dataDir}/${Bucket}/many`;
+    Deno.mkdirSync(folder);
+    for (let n = 1000; n <= 2001; n++) Deno.writeTextFileSync(`${folder}/${n}`, "");
+    await client.send(new PutObjectCommand({ Bucket, Key: "many/2000x/skipped", Body: "a" }));
+    await visit.open(`#/objects/${Bucket}/many/?key=many/1999`);
+    await shows("1999");
+    await visit.press("Next object");
+    await shows("2000");
+    await page.keyboard.press("ArrowRight");
+    await shows("2001", "Previous object");
+    await page.waitForSelector('[aria-label="Next object"]:disabled');
+    await page.keyboard.press("ArrowLeft");
+    await shows("2000");
+    await visit.press("Previous object");
+    await shows("1999");
+  });
+  await step("the arrow keys keep their meaning in a text field", async () => {
+    const before = await page.evaluate("location.hash");
+    await page.focus(".toolbar input");
+    await page.keyboard.press("ArrowLeft");
+    assertEquals(await page.evaluate("location.hash"), before);
+  });
   assertEquals(visit.faults, []);
 }
 

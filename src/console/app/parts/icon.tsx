@@ -31,6 +31,8 @@ const PATHS = {
     "M2.5 8a.5.5 0 1 0 1 0 .5.5 0 0 0-1 0M7.5 8a.5.5 0 1 0 1 0 .5.5 0 0 0-1 0M12.5 8a.5.5 0 1 0 1 0 .5.5 0 0 0-1 0",
   edit: "M2.5 13.5l.6-3L11 2.6 13.4 5l-7.9 7.9zM9.5 4.1l2.4 2.4",
   move: "M2.5 8h11M9.5 4l4 4-4 4",
+  previous: "M10 3 5 8l5 5",
+  next: "M6 3l5 5-5 5",
 } as const;
 
 export type IconName = keyof typeof PATHS;

@@ -2,6 +2,7 @@
  * The details panel for one object. It is shown next to the list, or replaces it on small screens.
  */
 
+import type { ComponentChildren } from "preact";
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 import { startDownload } from "../../api/downloads.ts";
 import { isWrittenBy } from "../../api/history.ts";
@@ -27,6 +28,8 @@ export interface ObjectPanelProps {
   readonly at: Date | undefined;
   /** A counter that changes when the object may have changed. */
   readonly revision: number;
+  /** The buttons that lead to other objects. */
+  readonly children: ComponentChildren;
   readonly onClose: () => void;
   /** Called after the object is modified. */
   readonly onChange: () => void;
@@ -59,6 +62,7 @@ export function ObjectPanel(props: ObjectPanelProps) {
     <aside class="panel" aria-label="Details">
       <header>
         <h2 ref={title} tabIndex={-1}>{key.replace(/^.*\/(?=.)/, "")}</h2>
+        {props.children}
         <Button kind="quiet" icon="close" label="Close details" onPress={onClose} />
       </header>
       <div class="panel-body">

@@ -16,6 +16,7 @@ import { addUploads, arrivals } from "../../uploads/uploads.ts";
 import { ListingFailure } from "../folder_list.tsx";
 import { type Action, ActionDialog } from "./action_dialog.tsx";
 import { type EntryOrder, nextOrder, sortEntries } from "./entry_order.ts";
+import { Neighbors } from "./neighbors.tsx";
 import { FolderActions, SelectionActions, UploadButtons } from "./object_actions.tsx";
 import { ObjectList } from "./object_list.tsx";
 import { ObjectPanel } from "./object_panel.tsx";
@@ -141,7 +142,13 @@ export function ObjectsPage({ bucket, prefix, at, openKey }: ObjectsPageProps) {
           onClose={closePanel}
           onChange={refresh}
           onAction={(action, entry) => setDialog({ action, entries: [entry] })}
-        />
+        >
+          <Neighbors
+            {...{ openKey, entries }}
+            loadMore={scan === undefined ? list.loadMore : undefined}
+            onOpen={(key) => goTo({ page: "objects", ...folder, key })}
+          />
+        </ObjectPanel>
       )}
       {dialog && (
         <ActionDialog
