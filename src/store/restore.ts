@@ -20,6 +20,9 @@ import type { StoreCore } from "./store_core.ts";
 
 type Parts = readonly ObjectPart[] | undefined;
 
+/** Changes a written blob before it is committed, such as to give its file an earlier time. */
+export type FinishBlob<Blob> = (blob: Blob) => Promise<Blob>;
+
 /** The bytes did not have the expected hash, and nothing was stored. */
 export class WrongHash extends Error {
   constructor() {
@@ -33,9 +36,11 @@ export async function restore<Blob>(
   parts: Parts,
   body: Body,
   expectedHash: string | undefined,
+  finish?: FinishBlob<Blob>,
 ): Promise<void> {
   const isCiphertext = info.meta.encryption?.bytes !== undefined;
-  const object = await write(core, info, parts, body, isCiphertext, expectedHash);
+  const written = await write(core, info, parts, body, isCiphertext, expectedHash);
+  const object = await finished(core, written, finish);
   const commit = (add: NewObject<Blob>) => {
     const rule = withReplication<Blob, void>(
       () => ({ change: { add }, answer: undefined }),
@@ -54,11 +59,13 @@ export async function rewrite<Blob>(
   parts: Parts,
   body: Body,
   condition: WriteCondition,
+  finish?: FinishBlob<Blob>,
 ): Promise<void> {
   const { bucket, key, size } = info;
   const quota = core.quotaOf(core.index.knownSettings(bucket));
   using reservation = quota && await core.reserveForBody(bucket, quota, size);
-  const object = await write(core, info, parts, body, info.meta.encryption?.bytes !== undefined);
+  const written = await write(core, info, parts, body, info.meta.encryption?.bytes !== undefined);
+  const object = await finished(core, written, finish);
   await core.orDiscard(object.blob, async () => {
     await reservation?.fill(size);
     await core.commit(
@@ -99,6 +106,15 @@ export async function replaceBytes<Blob>(
       };
     });
   });
+}
+
+async function finished<Blob>(
+  core: StoreCore<Blob>,
+  object: NewObject<Blob>,
+  finish: FinishBlob<Blob> | undefined,
+): Promise<NewObject<Blob>> {
+  if (finish === undefined) return object;
+  return { ...object, blob: await core.orDiscard(object.blob, () => finish(object.blob)) };
 }
 
 /** Writes the body, and returns the object with the hash of the bytes that were stored. */

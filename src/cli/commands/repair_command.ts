@@ -12,7 +12,9 @@ const REPAIR_TIMEOUT_MS = 6 * 3_600_000; // The server may have to download a ve
 export async function repairObject({ config, settings }: Loaded): Promise<string> {
   const { bucket, key } = parseObjectName(config.operands[0] ?? "");
   const keep = settings.value("keep");
-  if (keep === undefined) throw new UsageError("repair needs --keep=file or --keep=copy");
+  if (keep !== "file" && keep !== "copy") {
+    throw new UsageError("repair needs --keep=file or --keep=copy");
+  }
   const path = `/_zs3/repair?bucket=${bucket}&key=${encodeURIComponent(key)}&keep=${keep}`;
   const { message } = await callAdminEndpoint(config, "POST", path, undefined, REPAIR_TIMEOUT_MS);
   return oneLine(String(message));

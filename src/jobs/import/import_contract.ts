@@ -117,7 +117,14 @@ export type Evidence =
     readonly readAgain?: () => Body;
   };
 
+/** The attributes that an object's file had on the original server. */
+export interface FileAttributes {
+  readonly mtimeMs: number;
+  readonly mode: number | undefined;
+}
+
 export interface SourceObject extends Disposable {
+  readonly file?: FileAttributes | undefined;
   readonly info: ObjectInfo;
   /** The parts, if `info.partCount` is set. */
   readonly parts: readonly ObjectPart[] | undefined;

@@ -123,7 +123,7 @@ export const COMMAND_TABLE = {
     actions: [
       {
         usage: "add BUCKET --to=TARGET",
-        flags: ["to", "prefix", "deletions", "bandwidth", ...REMOTE],
+        flags: ["to", "prefix", "deletions", "keep", "bandwidth", ...REMOTE],
       },
       {
         usage: "add --all --to=TARGET",
@@ -134,6 +134,7 @@ export const COMMAND_TABLE = {
           "include",
           "take-over",
           "deletions",
+          "keep",
           "bandwidth",
           ...REMOTE,
         ],
@@ -187,6 +188,9 @@ export const COMMAND_TABLE = {
     summary: "Decide about a file in a served folder that differs from its recorded hash.",
     example: "zs3 repair photos/cat.jpg --keep=file",
     flags: ["keep", ...CLIENT],
+    flagHelp: {
+      keep: "With file, accept the file as it is. With copy, replace it with an intact copy.",
+    },
     actions: [{ usage: "BUCKET/KEY --keep=file|copy" }],
   },
   index: {

@@ -3,7 +3,6 @@
 import type { Flag } from "./flag.ts";
 import {
   integer,
-  oneOf,
   parseBandwidth,
   parseLinkDurationMs,
   parseRemoteRegion,
@@ -47,9 +46,10 @@ export const COMMAND_FLAGS = {
     parse: parseSwitch,
   },
   "keep": {
-    help: "With file, accept the file as it is. With copy, replace it with an intact copy.",
-    placeholder: "file|copy",
-    parse: oneOf("file", "copy"),
+    help:
+      "How long a copy of the whole server or a mirror keeps replaced and deleted content, or off. A new target without --deletions keeps it for 30d.",
+    placeholder: "VALUE",
+    parse: parseText,
   },
   "to": {
     help: "Directory for the backup, in which an earlier backup is replaced.",
