@@ -7,10 +7,16 @@ import { findObject } from "../../../store/find_object.ts";
 import { IDENTITIES_KEY, SYSTEM_BUCKET } from "../../../store/names.ts";
 import { isDirectory } from "../../../store/rules/replication_targets.ts";
 import type { Store } from "../../../store/store.ts";
-import { listServerTargets, SERVER_TARGETS_KEY } from "../server/server_target.ts";
-import { changeSystemRecord } from "../server/system_record.ts";
+import {
+  listServerTargets,
+  SERVER_TARGETS_KEY,
+  type ServerTarget,
+} from "../server/server_target.ts";
+import { changeSystemRecord, findSystemRecord } from "../server/system_record.ts";
 import { bodyOf, isIntact, mirrorKey, removeKey } from "./mirror_key.ts";
 import type { OpenMirror } from "./mirror_store.ts";
+
+export const MIRROR_TARGETS_KEY = "mirror_targets.json";
 
 export interface ServerFile {
   /** The path inside the data directory, which is never a bucket's name. */
@@ -54,14 +60,26 @@ export function usersFile(source: Store<unknown>): ServerFile {
 
 /** Describes the targets for `--all`. A server on the mirror gets only those on S3 servers. */
 export function serverTargetsFile(source: Store<unknown>): ServerFile {
-  const key = SERVER_TARGETS_KEY;
+  return targetsFile(source, SERVER_TARGETS_KEY, (server) => !isDirectory(server));
+}
+
+/** Describes the mirrors for `--all`, so that a restored server continues with their options. */
+export function mirrorTargetsFile(source: Store<unknown>): ServerFile {
+  return targetsFile(source, MIRROR_TARGETS_KEY, isDirectory);
+}
+
+function targetsFile(
+  source: Store<unknown>,
+  key: string,
+  isWanted: (server: ServerTarget) => boolean,
+): ServerFile {
   const address = { bucket: SYSTEM_BUCKET, key };
-  const readState = async () =>
-    (await listServerTargets(source)).filter((server) => !isDirectory(server));
+  const readState = async () => (await listServerTargets(source)).filter(isWanted);
   const isDamaged = async (store: Store<unknown>): Promise<boolean> =>
     (await findObject(store, address))?.etag !== await findIntactEtag(store, key);
   const isCopied = async ({ store }: OpenMirror): Promise<boolean> =>
-    !await isDamaged(store) && isDeepStrictEqual(await readState(), await listServerTargets(store));
+    !await isDamaged(store) &&
+    isDeepStrictEqual(await readState(), (await findSystemRecord(store, key))?.value ?? []);
   return {
     name: `${SYSTEM_BUCKET}/${key}`,
     readState,
