@@ -18,7 +18,7 @@ import { withStoredVersionId } from "./minio_origin.ts";
 import type { StoredObject } from "./model.ts";
 import type * as api from "./object_store.ts";
 import type { QuotaTracker } from "./quota.ts";
-import { replaceBytes, restore, rewrite } from "./restore.ts";
+import { type FinishBlob, replaceBytes, restore, rewrite } from "./restore.ts";
 import * as rules from "./rules/changes.ts";
 import { digested } from "./rules/copy_plan.ts";
 import { objectOf, StoreCore } from "./store_core.ts";
@@ -194,8 +194,9 @@ export class Store<Blob, Index extends KeyIndex<Blob> = KeyIndex<Blob>> implemen
     parts: readonly api.ObjectPart[] | undefined,
     body: api.Body,
     expectedHash?: string,
+    finish?: FinishBlob<Blob>,
   ): Promise<void> {
-    return restore(this.#core, info, parts, body, expectedHash);
+    return restore(this.#core, info, parts, body, expectedHash, finish);
   }
 
   /** Works like `restore`, but gives the object a new time and version id, as `put` does. */
@@ -204,8 +205,9 @@ export class Store<Blob, Index extends KeyIndex<Blob> = KeyIndex<Blob>> implemen
     parts: readonly api.ObjectPart[] | undefined,
     body: api.Body,
     condition: api.WriteCondition,
+    finish?: FinishBlob<Blob>,
   ): Promise<void> {
-    return rewrite(this.#core, info, parts, body, condition);
+    return rewrite(this.#core, info, parts, body, condition, finish);
   }
 
   /** Stores a delete marker from another store, preserving its time and version id. */
