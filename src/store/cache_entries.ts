@@ -1,6 +1,7 @@
 /** Turns the damaged entries of a cache into misses, so that a build writes them again. */
 
 import { S3Error } from "../base/errors.ts";
+import { isCache } from "./quota.ts";
 import { ObjectDamaged } from "./damaged_objects.ts";
 import type { ObjectInfo, ObjectStore, Target } from "./object_store.ts";
 
@@ -14,19 +15,25 @@ export async function requireSoundEntry(store: ObjectStore, target: Target): Pro
     await store.verifyBeforeRead?.(target);
   } catch (cause) {
     if (!(cause instanceof ObjectDamaged)) throw cause;
-    // A replicated entry is left to the repair job, because a deletion could reach its intact copy.
-    if (store.knownSettings(info.bucket)?.replication === undefined) await dropEntry(store, info);
+    await dropEntry(store, info);
     throw new S3Error("NoSuchKey", { message: "The entry is damaged.", cause });
   }
 }
 
-/** Deletes an entry as an eviction does, unless it has been replaced or deleted already. */
-export async function dropEntry(store: ObjectStore, info: ObjectInfo): Promise<void> {
+/**
+ * Deletes a damaged object as an eviction does, and returns whether it did. An object outside a
+ * cache stays. So does a replicated one, because the deletion could reach its intact copy.
+ */
+export async function dropEntry(store: ObjectStore, info: ObjectInfo): Promise<boolean> {
+  const settings = store.knownSettings(info.bucket);
+  if (!isCache(settings) || settings?.replication !== undefined) return false;
   const { bucket, key, etag: ifMatch, modifiedMs: ifMatchModifiedMs } = info;
   try {
     await store.delete({ bucket, key }, { ifMatch, ifMatchModifiedMs }, { by: "lifecycle" });
+    return true;
   } catch (error) {
     const code = error instanceof S3Error ? error.code : undefined;
     if (code !== "PreconditionFailed" && code !== "NoSuchKey") throw error;
+    return false;
   }
 }
