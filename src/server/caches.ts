@@ -1,7 +1,7 @@
 /** Applies the setting `caches`, and connects the admin endpoints for caches to the server. */
 
 import type { CacheView } from "../api/admin/caches/cache_types.ts";
-import type { CacheServices } from "../api/admin/caches/put_cache.ts";
+import type { CacheServices } from "../api/admin/caches/provision.ts";
 import { invalidArgument } from "../api/protocol/invalid_argument.ts";
 import { systemRandom } from "../base/async/clock.ts";
 import { S3Error } from "../base/errors.ts";

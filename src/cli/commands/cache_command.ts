@@ -21,7 +21,8 @@ export async function runCacheCommand(config: Config, print: Print, warn: Print)
   if (action === "create") {
     const request = { ...config.cacheRequest, origin: config.serverUrl };
     const cache = await post<CreatedCache>(config, "create", request);
-    show(cache, createdLines(cache, request.rotates === true && cache.outcome !== "created"));
+    const isRotated = config.cacheRequest?.rotates === true && cache.outcome !== "created";
+    show(cache, createdLines(cache, isRotated));
     cache.warnings.forEach(warn);
     return 0;
   }

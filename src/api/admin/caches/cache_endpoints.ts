@@ -1,4 +1,4 @@
-/** The endpoints that create, clear and remove caches, for administrators. */
+/** The endpoints that create, clear and remove caches, and create artifact buckets. */
 
 import { isOperatorBucketName } from "../../../store/names.ts";
 import { accessKeyIdOf } from "../../auth/keyring.ts";
@@ -7,10 +7,18 @@ import type { Fields } from "../../protocol/json_fields.ts";
 import { type AdminRequest, readCommandBody } from "../admin_request.ts";
 import type { OperatorView } from "../operator_endpoints.ts";
 import { findPublicAddress } from "../public_address.ts";
-import type { ClearedBatch, CreatedCache, RemovedBatch } from "./cache_types.ts";
+import {
+  ARTIFACT_DAYS_MAX,
+  type ArtifactBucket,
+  type ClearedBatch,
+  type CreatedCache,
+  type RemovedBatch,
+} from "./cache_types.ts";
 import { clearCache, removeCache } from "./clear_cache.ts";
+import { putWithUsers } from "./provision.ts";
+import { putArtifactBucket } from "./put_artifacts.ts";
 import { putCache } from "./put_cache.ts";
-import { listToolSettings } from "./tool_settings.ts";
+import { listToolSettings, splitToken } from "./tool_settings.ts";
 
 export async function create(view: OperatorView, request: AdminRequest): Promise<CreatedCache> {
   const { services, progress: { caller } } = request;
@@ -22,15 +30,7 @@ export async function create(view: OperatorView, request: AdminRequest): Promise
     rotates: fields.boolean("rotates"),
     converts: fields.boolean("converts"),
   };
-  const origin = fields.string("origin");
-  fields.refuseOthers();
-  if (origin !== undefined && URL.parse(origin)?.origin !== origin) {
-    throw invalidArgument("origin must be a URL without a path.");
-  }
-  if (view.caches.findFolder(name)?.isReadOnly) {
-    throw invalidArgument(`The bucket ${name} is read-only, so it cannot be a cache.`);
-  }
-  const address = origin ? { url: origin, warnings: [] } : findPublicAddress(view, request);
+  const address = checkTarget(view, request, fields, name, "a cache");
   const cache = await putCache(services, spec, caller && accessKeyIdOf(caller));
   const losesTokens = spec.rotates && view.caches.findDeclaration(name)?.hasSecrets;
   const sizeWarning = view.caches.findSizeWarning(name, cache.bytes);
@@ -48,6 +48,36 @@ export async function create(view: OperatorView, request: AdminRequest): Promise
       ...(losesTokens ? warnIfDeclared(view, name, "restore its own secret keys") : []),
       ...address.warnings,
     ],
+  };
+}
+
+export async function createArtifacts(
+  view: OperatorView,
+  request: AdminRequest,
+): Promise<ArtifactBucket> {
+  const { services, progress: { caller } } = request;
+  const fields = await readCommandBody(request);
+  const name = parseName(fields, "an artifact bucket");
+  const days = fields.integer("days", 1, ARTIFACT_DAYS_MAX);
+  if (days === undefined) throw invalidArgument("days is required.");
+  const spec = {
+    name,
+    days,
+    rotates: fields.boolean("rotates"),
+    converts: fields.boolean("converts"),
+  };
+  const address = checkTarget(view, request, fields, name, "an artifact bucket");
+  const putBucket = () => putArtifactBucket(services.store, spec, caller && accessKeyIdOf(caller));
+  const result = await putWithUsers(services, "artifacts", spec, putBucket);
+  return {
+    name,
+    days,
+    outcome: result.outcome,
+    endpoint: address.url,
+    region: services.region,
+    write: splitToken(result.writeToken),
+    read: splitToken(result.readToken),
+    warnings: [...result.warnings, ...address.warnings],
   };
 }
 
@@ -74,11 +104,30 @@ async function readBatch(request: AdminRequest): Promise<Parameters<typeof clear
   return batch;
 }
 
-function parseName(fields: Fields): string {
+/** Reads the last field, refuses a read-only bucket, and returns the address for clients. */
+function checkTarget(
+  view: OperatorView,
+  request: AdminRequest,
+  fields: Fields,
+  name: string,
+  noun: string,
+): ReturnType<typeof findPublicAddress> {
+  const origin = fields.string("origin");
+  fields.refuseOthers();
+  if (origin !== undefined && URL.parse(origin)?.origin !== origin) {
+    throw invalidArgument("origin must be a URL without a path.");
+  }
+  if (view.caches.findFolder(name)?.isReadOnly) {
+    throw invalidArgument(`The bucket ${name} is read-only, so it cannot be ${noun}.`);
+  }
+  return origin ? { url: origin, warnings: [] } : findPublicAddress(view, request);
+}
+
+function parseName(fields: Fields, noun = "a cache"): string {
   const name = fields.string("name") ?? "";
   if (isOperatorBucketName(name)) return name;
   throw invalidArgument(
-    "The name of a cache must be a bucket name: up to 63 lowercase letters, digits, dots and hyphens.",
+    `The name of ${noun} must be a bucket name: up to 63 lowercase letters, digits, dots and hyphens.`,
   );
 }
 

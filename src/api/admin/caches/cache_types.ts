@@ -1,4 +1,4 @@
-/** The JSON of the endpoints that create, clear and remove caches. */
+/** The JSON of the endpoints that create, clear and remove caches, and create artifact buckets. */
 
 export const CACHE_ACCESSES = ["write", "read"] as const;
 export type CacheAccess = typeof CACHE_ACCESSES[number];
@@ -80,4 +80,26 @@ export interface RemovedBatch extends ClearedBatch {
   readonly accessKeys: readonly string[];
   readonly isBucketDeleted: boolean;
   readonly warnings: readonly string[];
+}
+
+export const ARTIFACT_DAYS_MAX = 36_500;
+
+/** The body of `POST /_zs3/artifacts/create`. */
+export interface ArtifactsRequest extends Omit<CacheRequest, "size" | "unused"> {
+  /** The number of days after its upload at which an object expires. */
+  readonly days: number;
+}
+
+/** The response of `POST /_zs3/artifacts/create`. */
+export interface ArtifactBucket extends Pick<Cache, "name" | "outcome" | "warnings"> {
+  readonly days: number;
+  readonly endpoint: string;
+  readonly region: string;
+  readonly write: BucketCredentials;
+  readonly read: BucketCredentials;
+}
+
+export interface BucketCredentials {
+  readonly accessKey: string;
+  readonly secretKey: string;
 }

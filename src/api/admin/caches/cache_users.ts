@@ -1,6 +1,6 @@
 /**
- * The two IAM users of a cache. Each has an access key of the same name and one inline policy. Its
- * IAM path distinguishes it from an unrelated user that happens to have that name.
+ * The two IAM users of a cache or an artifact bucket. Each has an access key of the same name and
+ * one inline policy. Its IAM path distinguishes it from an unrelated user with that name.
  */
 
 import { S3Error } from "../../../base/errors.ts";
@@ -24,6 +24,9 @@ import { CACHE_ACCESSES, type CacheAccess, type CacheTokens } from "./cache_type
 /** The secret keys that the configuration chooses. The others are generated. */
 export type DeclaredSecrets = Readonly<Partial<Record<CacheAccess, string>>>;
 
+/** The purpose of the bucket, which is the first word of its users' names. */
+export type BucketKind = "cache" | "artifacts";
+
 export interface UserChanges {
   readonly rotates?: boolean | undefined;
   readonly secrets?: DeclaredSecrets | undefined;
@@ -44,20 +47,28 @@ const ACTIONS: Readonly<Record<CacheAccess, readonly string[]>> = {
 };
 
 /** Returns the name of the user, which is also its access key. */
-function cacheUserName(cache: string, access: CacheAccess): string {
-  return `cache-${cache}-${access}`;
+function cacheUserName(cache: string, access: CacheAccess, kind: BucketKind = "cache"): string {
+  return `${kind}-${cache}-${access}`;
 }
 
 /** Throws EntityAlreadyExists if other credentials have the name of one of the cache's users. */
-export function requireFreeNames(identities: Identities, configured: Keyring, cache: string): void {
+export function requireFreeNames(
+  identities: Identities,
+  configured: Keyring,
+  cache: string,
+  kind: BucketKind = "cache",
+): void {
   const { users, serviceAccounts = [] } = identities;
   for (const access of CACHE_ACCESSES) {
-    const name = cacheUserName(cache, access);
+    const name = cacheUserName(cache, access, kind);
     const others = users.filter((user) => !isCacheUser(user, name));
     if (others.some((user) => user.name === name)) {
       throw new S3Error("EntityAlreadyExists", {
-        message: `The user ${name} exists and does not belong to a cache. ` +
-          "Remove that user, or choose another name for the cache.",
+        message:
+          `The user ${name} exists and does not belong to ${
+            kind === "cache" ? "a cache" : "this bucket"
+          }. ` +
+          "Remove that user, or choose another name.",
       });
     }
     const keys = [...others.flatMap(({ keys }) => keys), ...serviceAccounts];
@@ -70,10 +81,11 @@ export function putCacheUsers(
   draft: Draft,
   cache: string,
   changes: UserChanges,
+  kind: BucketKind = "cache",
 ): CacheTokens & { readonly warnings: readonly string[] } {
   const warnings: string[] = [];
   const putUser = (access: CacheAccess): string => {
-    const name = cacheUserName(cache, access);
+    const name = cacheUserName(cache, access, kind);
     const old = findUser(draft.identities, name)?.keys.find(({ id }) => id === name);
     const current = old && !changes.rotates ? unseal(draft.dataKey, old.secret, name) : undefined;
     const secretKey = changes.secrets?.[access] ?? current ?? newSecret(draft.random);

@@ -13,7 +13,7 @@ import type {
 import { isCache } from "../../../store/quota.ts";
 import type { ClearedBatch, RemovedBatch } from "./cache_types.ts";
 import { hasCacheUsers, removeCacheUsers } from "./cache_users.ts";
-import type { CacheServices } from "./put_cache.ts";
+import type { CacheServices } from "./provision.ts";
 
 export interface BatchRequest {
   readonly name: string;

@@ -1,6 +1,6 @@
 /** The settings with which each build tool uses a cache. */
 
-import type { ToolSettings } from "./cache_types.ts";
+import type { BucketCredentials, ToolSettings } from "./cache_types.ts";
 
 export interface CacheAddress {
   /** The server's origin. */
@@ -15,8 +15,7 @@ const SHELL = "in the environment";
 /** Returns the settings for builds that write. A comment in each says how a build only reads. */
 export function listToolSettings({ origin, name, region, token }: CacheAddress): ToolSettings[] {
   const url = `${origin}/${name}`;
-  const accessKey = token.slice(0, token.indexOf(":"));
-  const secretKey = token.slice(accessKey.length + 1);
+  const { accessKey, secretKey } = splitToken(token);
   const isTls = origin.startsWith("https:");
   const credentials = `export AWS_ACCESS_KEY_ID=${accessKey} AWS_SECRET_ACCESS_KEY=${secretKey}`;
   return [
@@ -91,6 +90,11 @@ export function listToolSettings({ origin, name, region, token }: CacheAddress):
       credentials,
     ]),
   ];
+}
+
+export function splitToken(token: string): BucketCredentials {
+  const colon = token.indexOf(":");
+  return { accessKey: token.slice(0, colon), secretKey: token.slice(colon + 1) };
 }
 
 function settings(tool: string, place: string, lines: readonly string[]): ToolSettings {

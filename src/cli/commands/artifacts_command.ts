@@ -1,0 +1,39 @@
+/** `zs3 artifacts create`: creates a bucket whose objects expire, and prints its credentials. */
+
+import type { ArtifactBucket, BucketCredentials } from "../../api/admin/caches/cache_types.ts";
+import { count } from "../../base/quantities.ts";
+import type { Config } from "../../server/config/config.ts";
+import { callAdminEndpoint } from "./admin_client.ts";
+
+type Print = (line: string) => void;
+
+/** Throws StartError if the server refuses the request. */
+export async function createArtifacts(config: Config, print: Print, warn: Print): Promise<void> {
+  const body = JSON.stringify({ ...config.cacheRequest, origin: config.serverUrl });
+  const bucket = await callAdminEndpoint<ArtifactBucket>(
+    config,
+    "POST",
+    "/_zs3/artifacts/create",
+    body,
+  );
+  print(config.check.isJson ? JSON.stringify(bucket) : describe(bucket).join("\n"));
+  bucket.warnings.forEach(warn);
+}
+
+/** Returns lines that a shell can evaluate. */
+function describe(
+  { name, days, outcome, endpoint, region, write, read }: ArtifactBucket,
+): string[] {
+  const change = outcome === "unchanged" ? "exists" : `was ${outcome}`;
+  return [
+    `# The bucket ${name} ${change}. Its objects expire after ${count(days, "day")}.`,
+    `export AWS_ENDPOINT_URL=${endpoint} AWS_REGION=${region}`,
+    exportLine(write),
+    "# These credentials can only read:",
+    `# ${exportLine(read)}`,
+  ];
+}
+
+function exportLine({ accessKey, secretKey }: BucketCredentials): string {
+  return `export AWS_ACCESS_KEY_ID=${accessKey} AWS_SECRET_ACCESS_KEY=${secretKey}`;
+}
