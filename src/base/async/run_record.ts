@@ -69,12 +69,19 @@ export class LoopRecords {
   }
 
   track(name: string, work: () => Promise<void>): Promise<void> {
-    const record = this.#records.get(name) ?? new RunRecord(name, this.#clock);
-    this.#records.set(name, record);
-    return record.track(work);
+    return this.#recordOf(name).track(work);
+  }
+
+  /** Records a failure that a loop handles itself, so that its run does not count as a success. */
+  noteError(name: string, error: unknown): void {
+    this.#recordOf(name).noteError(error);
   }
 
   status(): RunStatus[] {
     return Array.from(this.#records.values(), (record) => record.status());
+  }
+
+  #recordOf(name: string): RunRecord {
+    return this.#records.getOrInsertComputed(name, () => new RunRecord(name, this.#clock));
   }
 }

@@ -9,7 +9,9 @@ import { beaconAddress, encodeBeacon, findBeacon } from "./beacon_packet.ts";
 import type { SelfNode } from "./hello.ts";
 import { Multicast, type MulticastGroup } from "./multicast.ts";
 import type { ProofKey } from "./proof_key.ts";
+import type { LoopRecords } from "../../base/async/run_record.ts";
 
+const LOOP_NAME = "LAN discovery";
 const BEACON_PORT = 9099;
 const BEACON_INTERVAL_MS = 10_000;
 export const BEACON_ANSWER_MS = 250; // the minimum interval between beacons sent as replies
@@ -29,6 +31,7 @@ export interface BeaconOptions {
   readonly found: (address: string) => void;
   /** Receives each distinct send or receive error once. The beacon retries at every interval. */
   readonly onFault: (what: string, cause: unknown) => void;
+  readonly loops?: LoopRecords | undefined;
   /** The IPv4 multicast address. The port defaults to `BEACON_PORT`. */
   readonly group?: string | undefined;
   readonly port?: number | undefined;
@@ -76,10 +79,10 @@ export class Beacon implements AsyncDisposable {
   }
 
   async #run(): Promise<void> {
-    const { timers, intervalMs = BEACON_INTERVAL_MS } = this.#options;
+    const { timers, loops, intervalMs = BEACON_INTERVAL_MS } = this.#options;
+    const announce = () => this.#rejoin().then(() => this.#send());
     for (let round = 0; !this.#stop.signal.aborted; round++) {
-      await this.#rejoin();
-      this.#send();
+      await (loops?.track(LOOP_NAME, announce) ?? announce());
       const pauseMs = Math.min(FIRST_PAUSES_MS[round] ?? intervalMs, intervalMs);
       await sleep(timers, pauseMs, this.#stop.signal);
     }
@@ -157,6 +160,7 @@ export class Beacon implements AsyncDisposable {
 
   #report(cause: unknown): void {
     this.#hasFailed = true;
+    this.#options.loops?.noteError(LOOP_NAME, cause);
     const fault = String(cause);
     if (this.#reported.has(fault) || this.#stop.signal.aborted) return;
     this.#reported.add(fault);

@@ -78,9 +78,12 @@ export class Alerts implements AsyncDisposable {
   }
 
   start(): void {
-    const { alertUrl, heartbeatUrl } = this.#options;
+    const { alertUrl, heartbeatUrl, log } = this.#options;
     if (alertUrl === undefined && heartbeatUrl === undefined) return;
-    this.#background.every("alerts", ALERT_CHECK_MS, () => this.check());
+    this.#background.every("alerts", ALERT_CHECK_MS, async () => {
+      await this.check();
+      for (const { message } of this.listProblems()) log.loops?.noteError("alerts", message);
+    });
   }
 
   /** Looks for problems once, and sends what is due. */

@@ -155,7 +155,10 @@ export class EventDelivery implements ReadEvents, AsyncDisposable {
         const failure = await this.#post({ bucket, key, target, text, sequencer })
           .finally(() => this.#sending--);
         if (failure === undefined) this.#delivered++;
-        else this.#dropped++;
+        else {
+          this.#dropped++;
+          this.#options.log.loops?.noteError("delivering a read event", failure.reason);
+        }
       });
     }
   }
@@ -222,6 +225,7 @@ export class EventDelivery implements ReadEvents, AsyncDisposable {
       round.hasDelivered ||= delivered.size > 0;
       if (failure !== undefined) {
         report(`${name}: ${failure.reason}`);
+        log.loops?.noteError("delivering events", failure.reason);
         this.#problems.set(id, {
           kind: "events-undelivered",
           subject: name,

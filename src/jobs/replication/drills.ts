@@ -152,6 +152,7 @@ export class Drills implements AsyncDisposable {
       result = await this.#addState(result, places);
     } catch (error) {
       if (signal.aborted) return;
+      log.loops?.noteError("restore drills", reasonOf(error));
       return await changeProof(store, name, () => ({ note: reasonOf(error) }));
     }
     const { verified, note, isEarly } = result;

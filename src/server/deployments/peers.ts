@@ -212,6 +212,7 @@ function createBeacon({ host }: Config, port: PeerPort, node: ClusterNode, log: 
     timers: systemTimers,
     found: (address) => node.discovered(address),
     onFault: (what, cause) => logFault(log, what, cause),
+    loops: log.loops,
     interfaceAddress: isSingleAddress ? host : undefined,
   });
 }

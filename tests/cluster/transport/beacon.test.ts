@@ -19,6 +19,7 @@ import {
 } from "../../support/beacons.ts";
 import { LONG_TIMEOUT_MS, PeerNode, testKey } from "../../support/peer_node.ts";
 import { LINUX_ONLY } from "../../support/platform.ts";
+import { LoopRecords } from "../../../src/base/async/run_record.ts";
 
 /** A beacon that records the addresses and errors that it reports. */
 class Finder implements AsyncDisposable {
@@ -182,8 +183,12 @@ Deno.test("a port that is in use is retried until it is free", async () => {
   const port = freeUdpPort();
   // Without `reuseAddress`, this socket holds the port exclusively.
   const taken = Deno.listenDatagram({ transport: "udp", hostname: TEST_GROUP, port });
-  await using finder = new Finder(self("a"), port, { intervalMs: 20 });
+  const loops = new LoopRecords(systemTimers);
+  await using finder = new Finder(self("a"), port, { intervalMs: 20, loops });
   await finder.until(({ faults }) => faults.length > 0);
+  const [{ name, lastSuccess, lastError }] = loops.status();
+  assertEquals([name, lastSuccess], ["LAN discovery", null]);
+  assertMatch(lastError.message, /in ?use/i);
   taken.close();
   await using other = new Finder(self("b", 7), port, { intervalMs: 20 });
   await finder.until(({ found }) => found.length > 0);

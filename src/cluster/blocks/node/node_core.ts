@@ -87,7 +87,7 @@ export class NodeCore {
     const ledger = this.#ledger = new Ledger(options.ledgerDatabase ?? openMemoryLedger(), timers);
     const parts = { ...options, counters: this.counters, leases: new Leases(ledger, gcGraceMs) };
     this.#options = options;
-    this.background = new Background(timers, options.onFault);
+    this.background = new Background(timers, options.onFault, options.loops);
     this.relay = new Relay({ ...options, background: this.background });
     this.peers = new Peers({ ...parts, transport: this.relay });
     const exchange = this.exchange = new BlockExchange({
@@ -107,14 +107,14 @@ export class NodeCore {
 
   /** Runs work once in the background. An unreachable peer or index is not reported as a fault. */
   readonly run: RunInBackground = (what, work) =>
-    this.background.run(what, () => work().catch(ignoreUnavailable));
+    this.background.run(what, () => work().catch((error) => this.#tolerate(what, error)));
 
-  /** Repeats work, with the error handling of `run`. The status shows every kind of error. */
+  /** Repeats work, with the error handling of `run`. */
   readonly every: Background["every"] = (what, intervalMs, work) =>
     this.background.every(
       what,
       intervalMs,
-      () => (this.#options.loops?.track(what, work) ?? work()).catch(ignoreUnavailable),
+      () => work().catch((error) => this.#tolerate(what, error)),
     );
 
   /** Returns the store over `index`, and the subscriptions to changes made through any node. */
@@ -181,6 +181,12 @@ export class NodeCore {
     });
     while (!isUpdated() && timers.elapsed() < endMs) await sleep(timers, waitMs / 100);
     return isUpdated();
+  }
+
+  /** Shows an unreachable peer or index only in the status, and rethrows any other error. */
+  #tolerate(what: string, error: unknown): void {
+    ignoreUnavailable(error);
+    this.#options.loops?.noteError(what, error);
   }
 }
 

@@ -67,8 +67,9 @@ export class BucketSite implements Site {
       await remote.within(PROBE_TIMEOUT_MS, remote.ping({ isSingleAttempt: true }));
       return undefined;
     } catch (error) {
-      if (error instanceof RemoteError || error instanceof S3Error) return error;
-      throw error;
+      if (!(error instanceof RemoteError || error instanceof S3Error)) throw error;
+      this.#context.log.loops?.noteError("replication probes", error);
+      return error;
     }
   }
 }
