@@ -23,8 +23,9 @@ export interface ProblemReport {
   readonly problemDetails: readonly Problem[];
 }
 
+/** Joins the sentences. A message that ends with a quoted error may already have a period. */
 export function describeProblem({ message, remedy }: Problem): string {
-  return remedy === undefined ? message : `${message}. ${remedy}`;
+  return remedy === undefined ? message : `${message.replace(/\.$/, "")}. ${remedy}`;
 }
 
 export function reportProblems(problems: readonly Problem[]): ProblemReport {

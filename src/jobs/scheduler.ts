@@ -109,6 +109,7 @@ export class Scheduler implements AsyncDisposable {
       subject: state.job.name,
       message: `the job ${state.job.name} has failed ${state.failedRuns} times in a row: ` +
         state.record.status().lastError?.message,
+      remedy: "Remove that cause, and the job resumes by itself",
     }));
   }
 

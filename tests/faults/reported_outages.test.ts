@@ -50,7 +50,10 @@ for (const limit of ["size=1m", "nr_inodes=1"]) {
       assertEquals((await send(server, "PUT", "/own/a", "text"))[0], 507);
       assertEquals((await send(server, "PUT", "/other/a", "text"))[0], 200);
       const [, status] = await send(server, "GET", "/_zs3/status");
-      const problems = ["the disk of a bucket is full", "the disk of the bucket own is full"];
+      const problems = [
+        "the disk of a bucket is full",
+        "the disk of the bucket own is full. Free some space",
+      ];
       assertEquals(JSON.parse(status).problems, problems);
       await assertReported(server, [200, "OK, but the disk of a bucket is full\n"], problems);
       await mount.remount("size=256m,nr_inodes=10000");

@@ -96,7 +96,7 @@ Deno.test("a status that fails is a problem, and resolves no other", async () =>
   await using world = await setUp();
   await world.pass(2, { shared: [problem("down")] });
   assertEquals(await world.pass(5, new Error("broken")), [
-    "zs3 on nas: needs attention\n- the status cannot be determined: Error: broken",
+    "zs3 on nas: needs attention\n- the status cannot be determined: Error: broken. Run zs3 status",
   ]);
 });
 

@@ -40,6 +40,7 @@ export function findSpaceProblem(
       kind: "disk-space-unknown",
       subject: disk,
       message: `the free space of ${disk} is unknown`,
+      remedy: "Check it with df",
     };
   }
   // As in df, the reserved blocks count as neither used nor available.

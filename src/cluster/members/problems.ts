@@ -289,6 +289,7 @@ function* findClusterProblems(
       kind: "mixed-versions",
       subject: "",
       message: `the nodes run different versions of zs3: ${[...versions].sort().join(", ")}`,
+      remedy: "Finish the upgrade (see zs3 help upgrades)",
     };
   }
 }

@@ -95,7 +95,7 @@ export class Alerts implements AsyncDisposable {
       isComplete = false;
       const message = `the status cannot be determined: ${error}`;
       return {
-        own: [{ kind: "status-unknown", subject: "", message }],
+        own: [{ kind: "status-unknown", subject: "", message, remedy: "Run zs3 status" }],
         shared: [],
         isSpeaker: false,
       };
@@ -134,6 +134,7 @@ export class Alerts implements AsyncDisposable {
         kind: "monitor-unreachable",
         subject: "--heartbeat-url",
         message: `--heartbeat-url cannot be requested, because ${this.#heartbeatFailure}`,
+        remedy: "Check the URL and its service",
       });
     }
     return problems;

@@ -203,6 +203,7 @@ export class BucketFolders {
       kind: "disk-full",
       subject: bucket,
       message: `the disk of the bucket ${bucket} is full`,
+      remedy: "Free some space",
     }));
     return [...this.#options.outages.list(), ...full];
   }

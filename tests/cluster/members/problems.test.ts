@@ -50,7 +50,7 @@ const CASES: Record<string, { members: readonly MemberView[]; problems: readonly
   },
   "a disk that cannot be measured": {
     members: [...THREE.slice(1), { address: "a:1", silentMs: 0, report: { version: "1" } }],
-    problems: ["the free space of the disk of a:1 is unknown"],
+    problems: ["the free space of the disk of a:1 is unknown. Check it with df"],
   },
   "copies that have not been counted": {
     members: [...THREE.slice(1), member("a:1", { underReplicatedBlocks: 0, isScanning: true })],
@@ -67,7 +67,9 @@ const CASES: Record<string, { members: readonly MemberView[]; problems: readonly
   },
   "different versions": {
     members: [...THREE.slice(1), member("a:1", { version: "2" })],
-    problems: ["the nodes run different versions of zs3: 1, 2"],
+    problems: [
+      "the nodes run different versions of zs3: 1, 2. Finish the upgrade (see zs3 help upgrades)",
+    ],
   },
 };
 
