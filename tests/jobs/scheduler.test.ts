@@ -93,7 +93,7 @@ Deno.test("a job is a problem from its second failure in a row until it succeeds
   assertEquals(scheduler.listProblems(), []);
   await scheduler.tick();
   assertEquals(scheduler.listProblems().map(describeProblem), [
-    "the job quotas has failed 2 times in a row: SlowDown",
+    "the job quotas has failed 2 times in a row: SlowDown. Remove that cause, and the job resumes by itself",
   ]);
   isFailing = false;
   await scheduler.tick();

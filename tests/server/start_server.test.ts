@@ -135,7 +135,7 @@ Deno.test("the status reports users whose secret keys cannot be decrypted", asyn
   assertEquals(await run("second-secret", []), []);
 });
 
-Deno.test("the status of a cluster node includes the block scan and the block repair", async () => {
+Deno.test("the status of a cluster node includes its block jobs and its loops", async () => {
   await using dir = await TempDir.make();
   await using node = await startServer(configure(dir.path, "--distributed", "--gc-grace=4s"));
   let names = [];
@@ -144,4 +144,11 @@ Deno.test("the status of a cluster node includes the block scan and the block re
     names = jobs.filter(({ lastRun }) => lastRun !== null).map(({ name }) => name);
     return ["lifecycle", "block scan", "block repair"].every((name) => names.includes(name));
   }, () => `the block jobs in ${names}`);
+  await until(async () => {
+    const { loops } = JSON.parse(String((await send(node, "GET", "/_zs3/status"))[1]));
+    names = loops.filter(({ lastSuccess }) => lastSuccess !== null).map(({ name }) => name);
+    return ["joining", "gossip", "reaping", "scanning blocks"].every((name) =>
+      names.includes(name)
+    );
+  }, () => `the loops of a peer in ${names}`);
 });
