@@ -152,6 +152,13 @@ export class S3Error extends Error {
   }
 }
 
+/** Returns a rejection handler that ignores S3 errors with these codes, and rethrows all others. */
+export function ignoreCodes(...codes: readonly S3ErrorCode[]): (error: unknown) => undefined {
+  return (error) => {
+    if (!(error instanceof S3Error && codes.includes(error.code))) throw error;
+  };
+}
+
 /** Returns an error's message, or the code of an S3Error that has none. */
 export function messageOf(error: unknown): string {
   if (error instanceof S3Error) return error.message || error.code;

@@ -2,7 +2,7 @@
 
 import type { Clock } from "../base/async/clock.ts";
 import { eachLimited, TimeSlice } from "../base/async/concurrency.ts";
-import { S3Error } from "../base/errors.ts";
+import { ignoreCodes, S3Error } from "../base/errors.ts";
 import type { Log } from "../base/log.ts";
 import {
   findRemovals,
@@ -244,16 +244,12 @@ export class Lifecycle {
   }
 }
 
-function ignoreChange(error: unknown): undefined {
-  if (!(error instanceof S3Error && CHANGED.has(error.code))) throw error;
-}
-
 const CAUSE = { by: "lifecycle" } as const;
 
-const CHANGED: ReadonlySet<string> = new Set([
+const ignoreChange = ignoreCodes(
   "AccessDenied", // the version is locked
   "NoSuchKey",
   "NoSuchVersion",
   "NoSuchBucket",
   "PreconditionFailed",
-]);
+);

@@ -1,7 +1,7 @@
 /** Aborts multipart uploads that were left unfinished for longer than `--upload-max-age`. */
 
 import type { Clock } from "../base/async/clock.ts";
-import { S3Error } from "../base/errors.ts";
+import { ignoreCodes } from "../base/errors.ts";
 import { allUploads } from "../store/all_versions.ts";
 import type { ObjectStore } from "../store/object_store.ts";
 import type { Pass } from "./scheduler.ts";
@@ -25,10 +25,8 @@ export function expireUploads(
     for await (const upload of allUploads(store, name)) {
       if (pass.signal.aborted) return;
       if (clock.now() - upload.initiatedMs <= ageMsMax) continue;
-      await store.abortUpload(upload).catch((error) => {
-        // A client completed or aborted the upload after it was listed.
-        if (!(error instanceof S3Error && error.code === "NoSuchUpload")) throw error;
-      });
+      // A client may have completed or aborted the upload since it was listed.
+      await store.abortUpload(upload).catch(ignoreCodes("NoSuchUpload"));
     }
   });
 }

@@ -5,7 +5,7 @@
 
 import { TimeSlice } from "../../base/async/concurrency.ts";
 import { accessKeyIdOf, type Caller, type PrincipalIds, type Role } from "../auth/keyring.ts";
-import { S3Error } from "../../base/errors.ts";
+import { ignoreCodes, S3Error } from "../../base/errors.ts";
 import { findQuery, type IncomingRequest } from "../../base/http/incoming_request.ts";
 import { findObject } from "../../store/find_object.ts";
 import { SYSTEM_BUCKET } from "../../store/names.ts";
@@ -184,12 +184,7 @@ async function findUpload(
 ): Promise<UploadInfo | undefined> {
   const uploadId = findQuery(request, "uploadId");
   if (key === undefined || uploadId === undefined) return undefined;
-  try {
-    return await store.findUpload({ bucket, key, uploadId });
-  } catch (error) {
-    if (error instanceof S3Error && error.code === "NoSuchUpload") return undefined;
-    throw error;
-  }
+  return await store.findUpload({ bucket, key, uploadId }).catch(ignoreCodes("NoSuchUpload"));
 }
 
 async function evaluateAccess(

@@ -8,7 +8,7 @@ import { backoffMs } from "../../base/async/backoff.ts";
 import type { Timers } from "../../base/async/timers.ts";
 import { PRIVATE_FOLDER } from "../../base/disk/file_access.ts";
 import { diskFiles, isUnreadable } from "../../base/disk/files.ts";
-import { messageOf, S3Error } from "../../base/errors.ts";
+import { ignoreCodes, messageOf, S3Error } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
 import type { Log } from "../../base/log.ts";
 import { count } from "../../base/quantities.ts";
@@ -255,9 +255,7 @@ export class Repair {
     const { bucket, key, versionId } = entry;
     // An object that had no version id becomes the null version when versioning is enabled.
     for (const target of [{ bucket, key }, { bucket, key, versionId: versionId ?? "null" }]) {
-      const found = await this.#options.store.index.find(target).catch((error) => {
-        if (!(error instanceof S3Error && error.code === "NoSuchBucket")) throw error;
-      });
+      const found = await this.#options.store.index.find(target).catch(ignoreCodes("NoSuchBucket"));
       if (found?.kind === "object" && identify(found.info) === identify(entry)) return found;
     }
     return undefined;

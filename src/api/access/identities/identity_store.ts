@@ -5,7 +5,7 @@
  */
 
 import { KeyedQueue } from "../../../base/async/keyed_queue.ts";
-import { S3Error } from "../../../base/errors.ts";
+import { ignoreCodes, S3Error } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import type { Log } from "../../../base/log.ts";
 import { HashedChunks } from "../../../store/hashed_body.ts";
@@ -17,6 +17,7 @@ import { newDataKey, seal, unseal, unwrapKey, wrapKey, type WrappedKey } from ".
 import { WorkingCopy } from "./working_copy.ts";
 
 const TARGET = { bucket: SYSTEM_BUCKET, key: IDENTITIES_KEY };
+const ignoreMissing = ignoreCodes("NoSuchBucket", "NoSuchKey");
 
 /** The identities at one point in time. Callers must not modify a snapshot. */
 export interface Snapshot {
@@ -164,11 +165,11 @@ export class IdentityStore {
   }
 
   async #read(): Promise<Snapshot> {
-    const { etag } = await undefinedIfMissing(this.#store.head(TARGET)) ?? {};
+    const { etag } = await this.#store.head(TARGET).catch(ignoreMissing) ?? {};
     if (etag === this.#known.etag) return this.#known;
     const object = etag === undefined
       ? undefined
-      : await undefinedIfMissing(this.#store.open(TARGET));
+      : await this.#store.open(TARGET).catch(ignoreMissing);
     if (object === undefined) return this.#known = EMPTY;
     const identities: Identities = JSON.parse(await textOf(object));
     const dataKey = await this.#openDataKey(identities.dataKey);
@@ -247,7 +248,7 @@ export class IdentityStore {
       });
     if (await this.#store.findBucket(SYSTEM_BUCKET) === undefined) {
       await this.#store.createBucket(SYSTEM_BUCKET, { owner: undefined, acl: "private" })
-        .catch(ignoreExisting);
+        .catch(ignoreCodes("BucketAlreadyExists"));
     }
     const written = await put();
     // Saves reading and parsing the object again, unless a concurrent read has already seen more.
@@ -271,18 +272,4 @@ function hasKeys(identities: Identities): boolean {
 async function textOf(object: OpenObject): Promise<string> {
   using _open = object;
   return await new Response(object.body()).text();
-}
-
-async function undefinedIfMissing<T>(found: Promise<T>): Promise<T | undefined> {
-  try {
-    return await found;
-  } catch (error) {
-    const isAbsent = error instanceof S3Error && ["NoSuchBucket", "NoSuchKey"].includes(error.code);
-    if (isAbsent) return undefined;
-    throw error;
-  }
-}
-
-function ignoreExisting(error: unknown): void {
-  if (!(error instanceof S3Error && error.code === "BucketAlreadyExists")) throw error;
 }

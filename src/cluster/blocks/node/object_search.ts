@@ -1,6 +1,6 @@
 /** Finds the objects of a cluster whose blocks are lost or whose inline bytes are damaged. */
 
-import { S3Error } from "../../../base/errors.ts";
+import { ignoreCodes } from "../../../base/errors.ts";
 import { allVersions, infoOf } from "../../../store/all_versions.ts";
 import type { CheckPoint, CheckWatch } from "../../../jobs/maintenance/check.ts";
 import { type DamagedObjects, describeObject, WRONG_HASH } from "../../../store/damaged_objects.ts";
@@ -162,6 +162,4 @@ async function* walk(
   }
 }
 
-function ignoreDeletedBucket(error: unknown): undefined {
-  if (!(error instanceof S3Error && error.code === "NoSuchBucket")) throw error;
-}
+const ignoreDeletedBucket = ignoreCodes("NoSuchBucket");

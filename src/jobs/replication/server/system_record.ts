@@ -1,6 +1,6 @@
 /** Reads and writes small JSON documents in the system bucket, which all nodes share. */
 
-import { S3Error } from "../../../base/errors.ts";
+import { ignoreCodes, S3Error } from "../../../base/errors.ts";
 import { ObjectDamaged } from "../../../store/damaged_objects.ts";
 import { SYSTEM_BUCKET } from "../../../store/names.ts";
 import type { ObjectStore } from "../../../store/object_store.ts";
@@ -44,9 +44,7 @@ export async function findRebuildable<Value>(
 }
 
 export async function deleteSystemRecord(store: ObjectStore, key: string): Promise<void> {
-  await store.delete({ bucket: SYSTEM_BUCKET, key }).catch((error) =>
-    hasCode(error, "NoSuchBucket") || Promise.reject(error)
-  );
+  await store.delete({ bucket: SYSTEM_BUCKET, key }).catch(ignoreCodes("NoSuchBucket"));
 }
 
 /**
@@ -61,7 +59,7 @@ export async function writeSystemRecord<Value>(
 ): Promise<SystemRecord<Value>> {
   if (etag === undefined && await store.findBucket(SYSTEM_BUCKET) === undefined) {
     await store.createBucket(SYSTEM_BUCKET, { owner: undefined, acl: "private" })
-      .catch((error) => hasCode(error, "BucketAlreadyExists") || Promise.reject(error));
+      .catch(ignoreCodes("BucketAlreadyExists"));
   }
   const bytes = new TextEncoder().encode(JSON.stringify(value));
   const headers = { "content-type": "application/json" };
