@@ -4,6 +4,8 @@ import { Buffer } from "node:buffer";
 import { blake3Hex } from "../../base/hashes/blake3.ts";
 import { KiB, LIMITS } from "../../base/limits.ts";
 
+const HASH_BYTES = 32;
+const ENTRY_BYTES = HASH_BYTES + 4;
 const LISTING_HASHES_MIN = 100; // the size from which `findHeld` lists the store
 export const RECORD_INLINE_BYTES_MAX = 4 * KiB; // an object up to this size is stored in its record
 
@@ -105,6 +107,29 @@ export function hashToBytes(hash: string): Uint8Array {
 
 export function bytesToHash(bytes: Uint8Array): string {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString("hex");
+}
+
+/** Packs each block as a 32-byte hash and a 4-byte big-endian size. Returns null for no blocks. */
+export function packBlocks(blocks: readonly BlockRef[]): Buffer | null {
+  if (blocks.length === 0) return null;
+  const packed = Buffer.allocUnsafe(blocks.length * ENTRY_BYTES);
+  for (const [index, { hash, size }] of blocks.entries()) {
+    packed.write(hash, index * ENTRY_BYTES, HASH_BYTES, "hex");
+    packed.writeUInt32BE(size, index * ENTRY_BYTES + HASH_BYTES);
+  }
+  return packed;
+}
+
+export function unpackBlocks(bytes: Uint8Array | null): BlockRef[] {
+  if (bytes === null) return [];
+  const packed = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+  return Array.from({ length: packed.length / ENTRY_BYTES }, (_, index) => {
+    const at = index * ENTRY_BYTES;
+    return {
+      hash: packed.toString("hex", at, at + HASH_BYTES),
+      size: packed.readUInt32BE(at + HASH_BYTES),
+    };
+  });
 }
 
 /** An empty block store, for a process that has no data directory. */

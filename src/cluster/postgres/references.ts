@@ -4,8 +4,9 @@ import { Buffer } from "node:buffer";
 import type { References } from "../blocks/references.ts";
 import { type Database, retryConflicts } from "./index/database.ts";
 import { bindQuery, statement } from "./index/statement.ts";
-import { decodeBlocks, hashesOf } from "./index/rows.ts";
+import { hashesOf } from "./index/rows.ts";
 import type { Registry } from "./registry.ts";
+import { unpackBlocks } from "../blocks/block.ts";
 
 const BODY_PURGE_BATCH = 100; // rows of unreferenced bodies deleted per statement
 
@@ -64,7 +65,10 @@ export class PostgresReferences implements References {
       const bodies = await retryConflicts(() =>
         this.#database.transact([bindQuery(FORGOTTEN, BODY_PURGE_BATCH)], ([found]) => {
           const rows = (found?.rows ?? [])
-            .map(({ body, blocks }) => ({ body, blocks: decodeBlocks(blocks) }));
+            .map(({ body, blocks }) => ({
+              body,
+              blocks: unpackBlocks(blocks as Uint8Array | null),
+            }));
           const writes = rows.flatMap(({ body, blocks }) => [
             bindQuery(REMOVE_REFS, hashesOf(blocks), body),
             bindQuery(REMOVE_FORGOTTEN, body),

@@ -13,11 +13,11 @@ import {
   type RecordName,
   stampOf,
 } from "./record.ts";
-import type { BlockRef } from "../../blocks/block.ts";
+import { type BlockRef, packBlocks } from "../../blocks/block.ts";
 import { hashOfRecord } from "./record_digest.ts";
 import type { RecordFeed } from "./record_feed.ts";
 import { RecordPieces } from "./record_pieces.ts";
-import { packBlocks, patchesToJson } from "./record_rows.ts";
+import { patchesToJson } from "./record_rows.ts";
 import { TotalsChange } from "./record_totals.ts";
 import type { Statements } from "../../../base/disk/statements.ts";
 
@@ -141,7 +141,7 @@ export class RecordWriter {
     countBytes(totals, -1, blocks, this.#references.release(blocks));
     this.#statements.run(
       "UPDATE bodies SET blocks = ?, inline = ? WHERE id = ?",
-      incoming.blocks.length === 0 ? null : packBlocks(incoming.blocks),
+      packBlocks(incoming.blocks),
       incoming.inline ?? null,
       body,
     );
@@ -194,7 +194,7 @@ export class RecordWriter {
     this.#statements.run(
       "INSERT INTO bodies(id, blocks, inline) VALUES(?, ?, ?)",
       id,
-      blocks.length === 0 ? null : packBlocks(blocks),
+      packBlocks(blocks),
       inline ?? null,
     );
     return id;

@@ -13,7 +13,8 @@ import { addEvent } from "./postgres_events.ts";
 import { single } from "./database.ts";
 import { bindQuery, type Query, statement } from "./statement.ts";
 import type { KeyFacts } from "./key_facts.ts";
-import { encodeBlocks, encodeKey, hashesOf, type PlacedRow } from "./rows.ts";
+import { encodeKey, hashesOf, type PlacedRow } from "./rows.ts";
+import { packBlocks } from "../../blocks/block.ts";
 
 /**
  * The condition that the bucket still has the revision that the rule saw. The shared lock on the
@@ -191,7 +192,7 @@ export class KeyWrites {
         meta,
         parts === undefined ? null : encodeParts(parts),
         body,
-        encodeBlocks(blob.blocks),
+        packBlocks(blob.blocks),
         blob.inline ?? null,
       ),
     ];

@@ -22,8 +22,9 @@ import { bindQuery, statement } from "./statement.ts";
 import { references, removalOfUpload } from "./key_writes.ts";
 import type { PostgresBuckets } from "./postgres_buckets.ts";
 import { upperKey } from "./postgres_listing.ts";
-import { blobOf, encodeBlocks, encodeKey, newNumber } from "./rows.ts";
+import { blobOf, encodeKey, newNumber } from "./rows.ts";
 import { decodeUpload, encodeUpload, findUpload, holdUpload, uploadState } from "./upload_rows.ts";
+import { packBlocks } from "../../blocks/block.ts";
 
 /** The shared lock on the gate prevents a concurrent deletion of the bucket. */
 const ADD = single(
@@ -134,7 +135,7 @@ export class PostgresUploads {
         const writes = [
           bindQuery(FORGET_PART, ...place),
           ...references(blob, body),
-          bindQuery(PUT_PART, ...place, JSON.stringify(info), body, encodeBlocks(blob.blocks)),
+          bindQuery(PUT_PART, ...place, JSON.stringify(info), body, packBlocks(blob.blocks)),
         ];
         return { writes, answer: undefined };
       })

@@ -2,7 +2,7 @@
 
 import { Buffer } from "node:buffer";
 import type { BlockBlob } from "../../blocks/blobs/block_blobs.ts";
-import type { BlockRef } from "../../blocks/block.ts";
+import { type BlockRef, unpackBlocks } from "../../blocks/block.ts";
 import type { Random } from "../../../base/async/clock.ts";
 import type { ObjectRow, VersionRow } from "../../../store/rows/catalog_rows.ts";
 import type { Row } from "./statement.ts";
@@ -75,30 +75,6 @@ function int32s(...numbers: readonly number[]): Buffer {
   return bytes;
 }
 
-const HASH_BYTES = 32;
-const REF_BYTES = HASH_BYTES + 4;
-
-/** Packs each block as a 32-byte hash and a 4-byte big-endian size. Returns null for no blocks. */
-export function encodeBlocks(blocks: readonly BlockRef[]): Buffer | null {
-  if (blocks.length === 0) return null;
-  const bytes = Buffer.alloc(blocks.length * REF_BYTES);
-  for (const [index, { hash, size }] of blocks.entries()) {
-    bytes.write(hash, index * REF_BYTES, "hex");
-    bytes.writeUInt32BE(size, index * REF_BYTES + HASH_BYTES);
-  }
-  return bytes;
-}
-
-export function decodeBlocks(bytes: unknown): BlockRef[] {
-  if (bytes === null) return [];
-  const packed = bytes as Buffer;
-  return Array.from({ length: packed.length / REF_BYTES }, (_, index) => {
-    const at = index * REF_BYTES;
-    const hash = packed.toString("hex", at, at + HASH_BYTES);
-    return { hash, size: packed.readUInt32BE(at + HASH_BYTES) };
-  });
-}
-
 /** Returns the distinct hashes of the blocks, in binary. */
 export function hashesOf(blocks: readonly BlockRef[]): Buffer[] {
   return Array.from(new Set(blocks.map(({ hash }) => hash)), (hash) => Buffer.from(hash, "hex"));
@@ -107,7 +83,7 @@ export function hashesOf(blocks: readonly BlockRef[]): Buffer[] {
 export function blobOf(row: Row, heldSince: number): BlockBlob {
   const inline = row["inline"] as Buffer | null | undefined;
   return {
-    blocks: decodeBlocks(row["blocks"]),
+    blocks: unpackBlocks(row["blocks"] as Uint8Array | null),
     inline: inline ? new Uint8Array(inline) : undefined,
     heldSince,
   };
