@@ -10,6 +10,7 @@ import type { Log } from "../../base/log.ts";
 import { errorDocument, toS3Error } from "../protocol/error_reply.ts";
 import { Reply } from "../protocol/reply.ts";
 import { XML_DECLARATION } from "../protocol/xml.ts";
+import { systemTimers, waitAtMost } from "../../base/async/timers.ts";
 
 export interface SlowReplyTiming {
   /** The delay before the 200 is sent. An error within this period keeps its own status. */
@@ -52,12 +53,6 @@ async function* beatUntilSettled(
 }
 
 async function settlesWithin(work: Promise<unknown>, ms: number): Promise<boolean> {
-  const { promise, resolve } = Promise.withResolvers<boolean>();
-  const timer = setTimeout(() => resolve(false), ms);
-  work.then(() => resolve(true), () => resolve(true));
-  try {
-    return await promise;
-  } finally {
-    clearTimeout(timer);
-  }
+  const settled = work.then(() => true, () => true);
+  return await waitAtMost(systemTimers, ms, settled) ?? false;
 }

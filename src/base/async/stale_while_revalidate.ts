@@ -3,7 +3,7 @@
  * which continues in the background if it is slow.
  */
 
-import { systemTimers } from "./timers.ts";
+import { systemTimers, waitAtMost } from "./timers.ts";
 
 const REFRESH_SHARE = 100; // the lifetime of a value, as a multiple of the time to compute it
 const REFRESH_WAIT_MS = 2_000; // how long a reader waits for a refresh
@@ -56,7 +56,9 @@ export class StaleWhileRevalidate<T> {
     if (isCheap || calledMs - startMs >= tookMs * REFRESH_SHARE) {
       this.#refreshing ??= this.#refresh().catch(this.#onFault)
         .finally(() => this.#refreshing = undefined);
-      if (tookMs < REFRESH_WAIT_MS) await this.#awaitRefresh();
+      if (tookMs < REFRESH_WAIT_MS) {
+        await waitAtMost(systemTimers, REFRESH_WAIT_MS, this.#refreshing);
+      }
     }
     const last = this.#last;
     if (last === undefined) return undefined;
@@ -74,11 +76,5 @@ export class StaleWhileRevalidate<T> {
     const startMs = performance.now();
     const revision = this.#findRevision?.();
     this.#last = { ...await this.#compute(), startMs, revision };
-  }
-
-  async #awaitRefresh(): Promise<void> {
-    const timeout = Promise.withResolvers<void>();
-    const cancel = systemTimers.after(REFRESH_WAIT_MS, timeout.resolve);
-    await Promise.race([this.#refreshing, timeout.promise]).finally(cancel);
   }
 }

@@ -60,3 +60,14 @@ export function sleep(timers: Timers, ms: number, signal?: AbortSignal): Promise
   signal?.addEventListener("abort", end);
   return promise;
 }
+
+/** Settles as `work` does, or resolves to undefined after `ms`. The work is not canceled. */
+export function waitAtMost<T>(
+  timers: Timers,
+  ms: number,
+  work: Promise<T>,
+): Promise<T | undefined> {
+  const timeout = Promise.withResolvers<undefined>();
+  const cancel = timers.after(ms, () => timeout.resolve(undefined));
+  return Promise.race([work, timeout.promise]).finally(cancel);
+}

@@ -4,7 +4,7 @@
  * instance replaces it.
  */
 
-import { sleep, type Timers } from "../async/timers.ts";
+import { sleep, type Timers, waitAtMost } from "../async/timers.ts";
 import { recycleChunks } from "./chunk_stream.ts";
 import { RESTART_BACKOFF_MS_MAX } from "../async/backoff.ts";
 
@@ -202,10 +202,7 @@ class ServerRun {
   /** Closes the port. Resolves when all responses have been sent, or after `msMax`. */
   async shutdown(msMax: number): Promise<void> {
     this.#isClosed = true;
-    const sent = new AbortController();
-    const end = () => sent.abort();
-    this.#server.shutdown().then(end, end);
-    await sleep(this.#options.timers, msMax, sent.signal);
+    await waitAtMost(this.#options.timers, msMax, this.#server.shutdown().catch(() => {}));
   }
 
   #answer(request: Request, info: RequestInfo<Response>): Promise<Response> {

@@ -4,7 +4,7 @@
  * and a writer waits only if it outruns the eviction.
  */
 
-import { sleep } from "../../base/async/timers.ts";
+import { sleep, waitAtMost } from "../../base/async/timers.ts";
 import { S3Error } from "../../base/errors.ts";
 import { KiB, MiB } from "../../base/limits.ts";
 import { count } from "../../base/quantities.ts";
@@ -209,10 +209,8 @@ export class Cache implements Evictable, Disposable {
   }
 
   async #awaitFirstScan(): Promise<void> {
-    const ended = new AbortController();
-    const end = () => ended.abort();
-    this.scan().then(end, end); // The job repeats a listing that has failed, and reports the error.
-    await sleep(this.#options.timers, FIRST_SCAN_WAIT_MS, ended.signal);
+    // The job repeats a listing that has failed, and reports the error.
+    await waitAtMost(this.#options.timers, FIRST_SCAN_WAIT_MS, this.scan().catch(() => {}));
   }
 
   async #countUploads(): Promise<void> {

@@ -2,7 +2,7 @@
 
 import type { CacheStatsReport } from "../../api/admin/cache_stats.ts";
 import { KeyedQueue } from "../../base/async/keyed_queue.ts";
-import { sleep, type Timers } from "../../base/async/timers.ts";
+import { sleep, type Timers, waitAtMost } from "../../base/async/timers.ts";
 import { S3Error } from "../../base/errors.ts";
 import type { Exposition } from "../../base/metrics/exposition.ts";
 import type { PeerUsage } from "../../cluster/members/peer_usage.ts";
@@ -95,10 +95,9 @@ export class CacheStatistics {
   /** Lists the caches. Returns undefined during a store outage, which the status reports. */
   async #findCaches(): Promise<ReportedCache[] | undefined> {
     const { store, timers } = this.#options;
-    const timeout = Promise.withResolvers<undefined>();
-    const cancel = timers.after(LIST_MS_MAX, () => timeout.resolve(undefined));
-    const buckets = await Promise.race([store.listBuckets(), timeout.promise])
-      .catch(() => undefined).finally(cancel);
+    const buckets = await waitAtMost(timers, LIST_MS_MAX, store.listBuckets()).catch(() =>
+      undefined
+    );
     const caches = buckets?.flatMap(({ name, createdMs, settings }) => {
       const quota = findQuota(settings);
       return quota?.whenFull === "evict" ? [{ name, createdMs, quota }] : [];
