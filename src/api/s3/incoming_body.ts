@@ -1,9 +1,10 @@
 /** Wraps request bodies for the store with a size limit and a streaming checksum. */
 
 import { checkMd5, type Payload, type PayloadChecksum } from "../auth/body/payload.ts";
-import { type Digest, openDigest } from "../../base/hashes/checksum.ts";
+import { openDigest } from "../../base/hashes/checksum.ts";
 import { S3Error } from "../../base/errors.ts";
 import type { Body, BodyDigest, ChecksumAlgorithm } from "../../store/object_store.ts";
+import { digested } from "../../store/rules/copy_plan.ts";
 
 /** A request body and its integrity check. */
 export interface IncomingBody {
@@ -53,7 +54,7 @@ interface ChecksummedBody {
 export function computeChecksum(body: Body, algorithm: ChecksumAlgorithm): ChecksummedBody {
   const digest = openDigest(algorithm);
   return {
-    body: digestBody(body, digest),
+    body: digested(body, digest),
     checksum: () => ({ algorithm, value: digest.base64() }),
   };
 }
@@ -64,14 +65,6 @@ export async function* limitBody(body: Body, bytesMax: number): AsyncGenerator<U
   for await (const chunk of body) {
     bytes += chunk.length;
     if (bytes > bytesMax) throw tooLarge(bytes, bytesMax);
-    yield chunk;
-  }
-}
-
-/** Yields the body's chunks, updating the digest with each one first. */
-async function* digestBody(body: Body, digest: Digest): AsyncGenerator<Uint8Array> {
-  for await (const chunk of body) {
-    digest.update(chunk);
     yield chunk;
   }
 }

@@ -1,9 +1,9 @@
 /** The node's identity: 160 random bits in `.node_id`, which last as long as the data directory. */
 
-import { Buffer } from "node:buffer";
 import { type Random, systemRandom } from "../async/clock.ts";
 import { diskFiles, type Files } from "./files.ts";
 import { replaceFile } from "./replace_file.ts";
+import { readSmallFile } from "./small_files.ts";
 
 export interface NodeIdOptions {
   /** The absolute path of an existing directory that no other process uses. */
@@ -15,7 +15,6 @@ export interface NodeIdOptions {
 const ID_BYTES = 20;
 /** The trailing newline is optional, because the file may have been written with an editor. */
 const TEXT = /^([0-9a-f]{40})\n?$/;
-const TEXT_BYTES_MAX = 100;
 
 /**
  * Returns the node id as 40 hex digits. If there is none, creates one and syncs it first. Throws if
@@ -24,7 +23,7 @@ const TEXT_BYTES_MAX = 100;
 export async function openNodeId(options: NodeIdOptions): Promise<string> {
   const { dataDir, files = diskFiles, random = systemRandom } = options;
   const path = `${dataDir}/.node_id`;
-  const known = readText(path, files);
+  const known = readSmallFile(files, path)?.toString();
   if (known === undefined) {
     const id = random.bytes(ID_BYTES).toHex();
     await replaceFile(files, path, `${id}\n`);
@@ -35,12 +34,4 @@ export async function openNodeId(options: NodeIdOptions): Promise<string> {
   throw new Error(
     `${path} does not contain a valid node id (40 hex digits): restore it, or remove it to join the cluster as a new node`,
   );
-}
-
-function readText(path: string, files: Files): string | undefined {
-  using file = files.open(path);
-  if (file === undefined) return undefined;
-  const buffer = Buffer.alloc(TEXT_BYTES_MAX);
-  const length = file.readSync(buffer);
-  return buffer.toString("latin1", 0, length);
 }

@@ -1,5 +1,6 @@
 /** Reads and atomically replaces small private files, such as master keys. */
 
+import { Buffer } from "node:buffer";
 import type { Files } from "./files.ts";
 import { replaceFile } from "./replace_file.ts";
 
@@ -7,11 +8,15 @@ const FILE_BYTES_MAX = 64 * 1024;
 /** Only the server's user may read the files. */
 const MODE = 0o600;
 
-/** Returns undefined if the file is missing. */
-export function readSmallFile(files: Files, path: string): Uint8Array | undefined {
+/** Returns the first `bytesMax` bytes, or undefined if the file is missing. */
+export function readSmallFile(
+  files: Files,
+  path: string,
+  bytesMax = FILE_BYTES_MAX,
+): Buffer | undefined {
   using file = files.open(path);
   if (file === undefined) return undefined;
-  const buffer = new Uint8Array(FILE_BYTES_MAX);
+  const buffer = Buffer.alloc(bytesMax);
   return buffer.subarray(0, file.readSync(buffer));
 }
 

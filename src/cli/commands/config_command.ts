@@ -5,7 +5,7 @@ import { DEFAULT_KEY_PAIR } from "../../api/auth/keyring.ts";
 import { SETTINGS } from "../../server/config/commands.ts";
 import { type FlagName, flagOf, isSwitch } from "../../server/config/flags/flags.ts";
 import type { Loaded } from "../../server/config/load.ts";
-import { oneLine } from "../../base/one_line.ts";
+import { alignColumns, oneLine } from "../../base/one_line.ts";
 import { splitList } from "../../server/config/flags/values.ts";
 
 const MASK = "***";
@@ -13,11 +13,7 @@ const UNSET = "-";
 
 /** Returns one line per server flag, with its name, its value and its origin (or "default"). */
 export function configLines(loaded: Loaded): string[] {
-  const rows = SETTINGS.map((name) => rowOf(name, loaded));
-  const widths = [0, 1].map((column) => Math.max(...rows.map((row) => (row[column] ?? "").length)));
-  return rows.map((row) =>
-    row.map((cell, at) => cell.padEnd(widths[at] ?? 0)).join("  ").trimEnd()
-  );
+  return alignColumns(SETTINGS.map((name) => rowOf(name, loaded)));
 }
 
 function rowOf(name: FlagName, { config, settings }: Loaded): string[] {

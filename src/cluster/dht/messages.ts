@@ -6,6 +6,7 @@ import type { DhtKey } from "./dht.ts";
 import { isId } from "./distance.ts";
 import { DHT_ANSWER_CONTACTS_MAX } from "./lookup.ts";
 import { DHT_ANNOUNCED_KEYS_MAX } from "./announcer.ts";
+import { isArray } from "../transport/message_fields.ts";
 
 const DHT_ADDRESS_CHARS_MAX = 262;
 
@@ -79,7 +80,7 @@ function parseContacts(value: Json | undefined): readonly Contact[] {
 }
 
 function parseList(value: Json | undefined, lengthMax: number): readonly Json[] {
-  if (!isList(value)) throw malformed("not a list");
+  if (!isArray(value)) throw malformed("not a list");
   if (value.length > lengthMax) throw malformed(`more than ${lengthMax} in a list`);
   return value;
 }
@@ -87,11 +88,6 @@ function parseList(value: Json | undefined, lengthMax: number): readonly Json[] 
 function parseId(value: Json | undefined): DhtKey {
   if (!isId(value)) throw malformed("not an id");
   return value;
-}
-
-/** Narrows to a read-only array, which `Array.isArray` does not do. */
-function isList(value: Json | undefined): value is readonly Json[] {
-  return Array.isArray(value);
 }
 
 const ADDRESS = /^(?:[0-9A-Za-z._-]+|\[[0-9A-Fa-f:.]+(?:%[0-9A-Za-z._-]+)?\]):[1-9][0-9]{0,4}$/;

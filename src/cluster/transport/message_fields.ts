@@ -19,6 +19,7 @@ export function isCount(json: Json | undefined): json is number {
   return typeof json === "number" && Number.isSafeInteger(json) && json >= 0;
 }
 
+/** Narrows to a read-only array, which `Array.isArray` does not do. */
 export function isArray(json: Json | undefined): json is readonly Json[] {
   return Array.isArray(json);
 }

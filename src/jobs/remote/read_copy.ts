@@ -7,8 +7,6 @@ import { parseRemoteObject } from "./remote_object.ts";
 
 export interface OpenCopy extends Disposable {
   readonly size: number;
-  /** The source's ETag at the time of the copy, or the server's ETag if there is no marker. */
-  readonly etag: string;
   /** The plaintext, which the caller must verify. It throws RemoteError if it is cut short. */
   readonly body: Body;
 }
@@ -28,7 +26,6 @@ export async function openCopy(
   const object = parseRemoteObject(target, response.headers);
   return {
     size: object.size,
-    etag: object.marker?.etag ?? object.etag,
     body: response.body,
     [Symbol.dispose]: () => response[Symbol.dispose](),
   };

@@ -12,7 +12,9 @@ import { findUnmountedReason } from "../../base/disk/fstab.ts";
  * cannot be created, is not writable, or holds data in MinIO's format. Leaves no files behind.
  */
 export async function prepareDataDir(dataDir: string): Promise<string> {
-  if (await holdsMinioFormat(dataDir)) {
+  // The files of MinIO's "xl" format cannot be served as objects. Its older "fs" format has plain
+  // files and is accepted, as is any directory that zs3 has already used.
+  if (await findMinioFormat(dataDir) === "xl") {
     throw new StartError(
       `the data directory ${dataDir} holds MinIO's data in a format that zs3 cannot serve: convert it with zs3 import ` +
         `--from=${dataDir} --data-dir=NEW (MinIO does not need to run)`,
@@ -47,15 +49,6 @@ export async function prepareDataDir(dataDir: string): Promise<string> {
 }
 
 /**
- * Returns whether a directory holds objects in MinIO's "xl" format, whose files zs3 cannot serve as
- * objects. MinIO's older "fs" format has plain files and is accepted, as is any directory that zs3
- * has already used.
- */
-async function holdsMinioFormat(dataDir: string): Promise<boolean> {
-  return await findMinioFormat(dataDir) === "xl";
-}
-
-/**
  * Returns MinIO's storage format, or undefined if the directory is not MinIO's or already has a zs3
  * catalog.
  */
@@ -68,11 +61,7 @@ export async function findMinioFormat(dataDir: string): Promise<"xl" | "fs" | un
 
 /** Returns the absolute path of an existing zs3 data directory, or throws StartError. */
 export async function findDataDir(dataDir: string): Promise<string> {
-  const path = await realPath(dataDir).catch((error) => {
-    throw new StartError(`the data directory ${dataDir} can't be read: ${systemReason(error)}`, {
-      cause: error,
-    });
-  });
+  const path = await resolveDataDir(dataDir);
   if (await isDataDir(path)) return path;
   throw new StartError(`${dataDir} is not a zs3 data directory: check --data-dir`);
 }
@@ -101,16 +90,20 @@ export async function isPeerDataDir(dataDir: string): Promise<boolean> {
  * zs3 or MinIO, or if the source and the target overlap.
  */
 export async function findImportSource(from: string, target: string | undefined): Promise<string> {
-  const source = await realPath(from).catch((error) => {
-    throw new StartError(`the data directory ${from} can't be read: ${systemReason(error)}`, {
-      cause: error,
-    });
-  });
+  const source = await resolveDataDir(from);
   refuseOverlap(source, target);
   const isKnown = await isPeerDataDir(source) || await exists(catalogPath(source)) ||
     await findMinioFormat(source) !== undefined;
   if (isKnown) return source;
   throw new StartError(`${from} is not a data directory of zs3 or MinIO: nothing was imported`);
+}
+
+function resolveDataDir(dataDir: string): Promise<string> {
+  return realPath(dataDir).catch((error) => {
+    throw new StartError(`the data directory ${dataDir} can't be read: ${systemReason(error)}`, {
+      cause: error,
+    });
+  });
 }
 
 /** Throws StartError if one of the two absolute paths contains the other. */

@@ -4,11 +4,11 @@
  * marker is not that disk, and may be an empty mount point.
  */
 
-import { Buffer } from "node:buffer";
 import { type Files, isUnreadable } from "../../../base/disk/files.ts";
 import { replaceFile } from "../../../base/disk/replace_file.ts";
 import { isJsonObject } from "../../../base/json.ts";
 import { StartError, systemReason } from "../../../base/start_error.ts";
+import { readSmallFile } from "../../../base/disk/small_files.ts";
 
 export interface DiskEntry {
   /**
@@ -40,7 +40,7 @@ export function readDiskList(dataDir: string, files: Files): DiskEntry[] | undef
   const path = listPath(dataDir);
   const size = files.stat(path)?.size;
   if (size === undefined) return undefined;
-  const entries = parseList(readText(path, size, files) ?? "");
+  const entries = parseList(readSmallFile(files, path, size)?.toString() ?? "");
   if (entries === undefined) {
     throw new StartError(`${path} is damaged: delete it, and pass all disks in --block-dirs`);
   }
@@ -70,7 +70,7 @@ export function removeBlockIndex(dataDir: string, id: string, files: Files): voi
 
 export function readMarker(dir: string, files: Files): Marker {
   try {
-    const text = readText(`${dir}/${MARKER}`, MARKER_BYTES_MAX, files);
+    const text = readSmallFile(files, `${dir}/${MARKER}`, MARKER_BYTES_MAX)?.toString();
     if (text === undefined) return { kind: "missing" };
     if (text === "") return { kind: "empty" };
     const [, nodeId, id] = MARKER_TEXT.exec(text) ?? [];
@@ -130,13 +130,6 @@ function isEntry(entry: unknown): entry is DiskEntry {
   return isJsonObject(entry) && /^(data|[0-9a-f]{32})$/.test(String(entry["id"])) &&
     typeof entry["path"] === "string" && typeof entry["isDraining"] === "boolean" &&
     typeof entry["totalBytes"] === "number";
-}
-
-function readText(path: string, bytesMax: number, files: Files): string | undefined {
-  using file = files.open(path);
-  if (file === undefined) return undefined;
-  const buffer = Buffer.alloc(bytesMax);
-  return buffer.toString("utf8", 0, file.readSync(buffer));
 }
 
 function listPath(dataDir: string): string {

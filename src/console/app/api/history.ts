@@ -1,22 +1,14 @@
 /** Reconstructs the state of a versioned bucket at an earlier time. */
 
-import { readSetting } from "./bucket_settings.ts";
 import type { Client } from "./client.ts";
 import { type Version, versionPages } from "./object_details.ts";
 import type { Entry } from "./objects.ts";
-import { parseXml, textOf } from "./xml.ts";
 
 export interface KeyHistory {
   readonly key: string;
   /** The version at the chosen time, or undefined if the object did not exist then. */
   readonly earlier: Version | undefined;
   readonly existsNow: boolean;
-}
-
-/** Returns "Enabled", "Suspended", or "" if versioning has never been enabled. */
-export async function readVersioning(client: Client, bucket: string): Promise<string> {
-  const document = await readSetting(client, bucket, "versioning");
-  return document === undefined ? "" : textOf(parseXml(document), "Status");
 }
 
 /**

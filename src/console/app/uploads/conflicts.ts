@@ -5,10 +5,10 @@
 
 import type { Client } from "../api/client.ts";
 import type { RequestHeaders } from "../api/copy.ts";
-import { readVersioning } from "../api/history.ts";
 import { type ObjectDetails, readDetails } from "../api/object_details.ts";
 import { hasCode } from "../api/server_error.ts";
 import { Store } from "../parts/store.ts";
+import { readVersioning } from "../api/bucket_settings.ts";
 
 export type Resolution = "replace" | "skip" | "keepBoth";
 

@@ -3,7 +3,7 @@
 import { useState } from "preact/hooks";
 import type { Client } from "../../api/client.ts";
 import { restoreVersion } from "../../api/copy.ts";
-import { historyPages, type KeyHistory, readVersioning } from "../../api/history.ts";
+import { historyPages, type KeyHistory } from "../../api/history.ts";
 import { SERVER } from "../../api/server.ts";
 import { deleteObjects } from "../../api/objects.ts";
 import { useClient } from "../../parts/client_context.ts";
@@ -20,6 +20,7 @@ import {
   tooMany,
 } from "./selection.ts";
 import { TaskDialog } from "./task_dialog.tsx";
+import { readVersioning } from "../../api/bucket_settings.ts";
 
 export function TimeDialog({ selection: { bucket, prefix, at }, onClose }: SelectionDialogProps) {
   const client = useClient();

@@ -1,12 +1,12 @@
 /** States what a new lifecycle rule will delete, and asks for confirmation. */
 
 import { useState } from "preact/hooks";
-import { readVersioning } from "../../api/history.ts";
 import { entryPages } from "../../api/objects.ts";
 import { useClient } from "../../parts/client_context.ts";
 import { Dialog } from "../../parts/dialog.tsx";
 import { counted, formatBytes } from "../../parts/format.ts";
 import { useLoad } from "../../parts/use_load.ts";
+import { readVersioning } from "../../api/bucket_settings.ts";
 
 /** The data that each lifecycle action deletes, and the event from which it counts the days. */
 const EFFECTS = {
