@@ -52,6 +52,11 @@ export interface CountedMembers {
   readonly needed: number;
 }
 
+/** Returns how many of the quorum's members are in `set`. */
+export function countIn({ members }: CountedMembers, set: Pick<Set<MemberKey>, "has">): number {
+  return members.reduce((count, member) => count + Number(set.has(member)), 0);
+}
+
 type StageTest = (stage: Stage) => boolean;
 
 interface RankedMember {
@@ -105,6 +110,18 @@ export class Placement implements BlockPlacement {
       if (membership.stages.get(member) === STAGE.settled) settled++;
     }
     return { members, needed: this.#readsNeeded(members.length) };
+  }
+
+  /**
+   * Returns a second quorum that every read and write needs: half of the established members. It
+   * intersects any majority that evicts the other members, which a record's own quorum does not in
+   * a large cluster. It is empty if a write quorum is already that large.
+   */
+  half(): CountedMembers {
+    const established = this.#matching(isEstablishedVoter);
+    const needed = Math.ceil(established.length / 2);
+    if (needed <= this.#options.terms.writeQuorum) return { members: [], needed: 0 };
+    return { members: established.map(({ member }) => member), needed };
   }
 
   /** Returns all members, and the number of responses needed to see every acknowledged record. */
@@ -215,6 +232,10 @@ export class Placement implements BlockPlacement {
 
 function isHolder(stage: Stage): boolean {
   return stage >= STAGE.voting && stage <= STAGE.settled;
+}
+
+function isEstablishedVoter(stage: Stage): boolean {
+  return stage === STAGE.settled || stage === STAGE.leaving;
 }
 
 function isSettled(stage: Stage): boolean {

@@ -23,6 +23,9 @@
  * - All nodes stop relying on an evicted member before any stops counting it. It is forgotten only
  *   after the remaining members have pulled from each other.
  *
+ * A majority may evict all holders of a record's quorum. Every read and write therefore also needs
+ * half of the members (`Placement.half`), of which at least one remains.
+ *
  * An eviction spreads to every node that learns of it, and is final. Requests from the evicted
  * member are rejected, and its node rejoins as a new member with the next incarnation number.
  */

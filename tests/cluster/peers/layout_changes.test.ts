@@ -4,6 +4,7 @@
 
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { blake3Hex } from "../../../src/base/hashes/blake3.ts";
+import { keyOf } from "./bench.ts";
 import { PeerError } from "../../../src/cluster/transport/transport.ts";
 import { NodeBench } from "./node_bench.ts";
 
@@ -103,6 +104,8 @@ Deno.test("replicas: after a change of quorums, a node serves only when it has h
   await bench.sleep(5_000);
   bench.gate = (from, to, { kind }) => {
     if (isLagging(from) === isLagging(to) || kind === "record.read") return;
+    // The forged reply reproduces the writes of 0.4.0, which did not wait for a third node.
+    if (to === 2 && kind === "record.write") return { data: { as: keyOf(2) } };
     throw new PeerError("unreachable", "the message was lost");
   };
   // Two nodes are a write quorum for some keys, and the other three become a read quorum.

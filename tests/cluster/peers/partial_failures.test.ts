@@ -2,6 +2,8 @@
 
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { RELAY_KIND } from "../../../src/cluster/members/relay.ts";
+import { nearest } from "../../../src/cluster/dht/distance.ts";
+import { placeOf } from "../../../src/cluster/peers/placement.ts";
 import { STAGE } from "../../../src/cluster/peers/stages.ts";
 import { PeerError, PeerFault } from "../../../src/cluster/transport/transport.ts";
 import { contactOf, keyOf } from "./bench.ts";
@@ -105,3 +107,37 @@ Deno.test("repair: a copy that does not finish is reported as waiting", async ()
   disk.resolve();
   assertEquals([...waits, await waitsAfter(5_000)], [[], ["a slow disk or connection"], []]);
 });
+
+for (const [nodes, cutOff] of [[5, 2], [7, 3]]) {
+  Deno.test(`partitions: ${cutOff} of ${nodes} nodes lose no write and serve no stale read`, async () => {
+    await using bench = await NodeBench.open(nodes, { gossipIntervalMs: 4_000 });
+    await bench.createBucket(0);
+    await bench.sleep(5_000);
+    // Requests also read the bucket's record, so the minority must be a quorum for that.
+    const ranked = nearest(
+      placeOf({ bucket: "bucket", key: "" }),
+      bench.nodes.map((_, index) => ({ ...contactOf(index), index })),
+      nodes,
+    ).map(({ index }) => index);
+    const [inside, outside] = [ranked[0], ranked.at(-1)];
+    const crosses = (from, to) => ranked.indexOf(from) < cutOff !== ranked.indexOf(to) < cutOff;
+    const keys = Array.from({ length: 8 }, (_, number) => `key${number}`);
+    const assertRefused = async (request) => {
+      for (const key of keys) {
+        assertEquals((await assertRejects(() => request(key))).code, "ServiceUnavailable");
+      }
+    };
+    for (const key of keys) await bench.put(inside, key, "old");
+
+    // The partition begins between the two phases of a write. No read may return its value.
+    dropCalls(bench, (from, to, kind) => crosses(from, to) && kind !== "record.read");
+    await assertRefused((key) => bench.put(inside, key, "lost"));
+    await assertRefused((key) => bench.get(inside, key));
+
+    dropCalls(bench, crosses);
+    await bench.sleep(60_000);
+    assertEquals(stagesOf(bench.node(outside)).filter((stage) => stage === gone).length, cutOff);
+    for (const key of keys) await bench.put(outside, `new ${key}`, "new");
+    await assertRefused((key) => bench.get(inside, `new ${key}`));
+  });
+}

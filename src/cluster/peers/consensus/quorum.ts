@@ -18,7 +18,7 @@ import {
 } from "../records/record.ts";
 import type { Membership } from "../membership.ts";
 import { type Peers, WRITE_CALL_MS } from "../../members/peers.ts";
-import { type Placement, placeOf } from "../placement.ts";
+import { countIn, type Placement, placeOf } from "../placement.ts";
 import type { ClusterRules } from "../rules.ts";
 import { probeQuorum, tooFewWritable } from "../../members/quorum_probe.ts";
 import { type MemberKey, nodeOf } from "../../members/member.ts";
@@ -217,10 +217,12 @@ export class Quorum {
     return newest;
   }
 
-  /** Counts the members of the write set that have the newest version. */
-  #confirm({ name, holders }: Answer) {
-    const { members, needed } = this.#options.placement.writers(placeOf(name));
-    return { confirmed: members.filter((member) => holders.has(member)).length, needed };
+  /** Counts the holders of the newest version in the first write quorum that may lack it. */
+  #confirm({ name, holders }: Answer): { confirmed: number; needed: number } {
+    const { placement } = this.#options;
+    const half = placement.half();
+    const quorum = countIn(half, holders) < half.needed ? half : placement.writers(placeOf(name));
+    return { confirmed: countIn(quorum, holders), needed: quorum.needed };
   }
 
   /**
@@ -241,21 +243,20 @@ export class Quorum {
     return new Promise<MemberKey[]>((resolve, reject) => {
       // The quorum is recomputed after each response, because the membership may have changed.
       const checkQuorum = () => {
-        const { members, needed } = write.isForAll === true
-          ? placement.allReaders()
-          : placement.writers(place);
-        const count = members.filter((member) => acked.has(member)).length;
-        if (count >= needed && acked.has(self)) return resolve(Array.from(acked));
-        const possible = members.filter((member) => acked.has(member) || pending.has(member));
-        const hasFailedLocally = !acked.has(self) && !pending.has(self);
-        if (hasFailedLocally || possible.length < needed) {
-          const named = members.filter((member) => full.has(member)).map((one) =>
-            peers.describe(one)
-          );
-          reject(
-            findDecisiveFault(faults) ?? missedWriteQuorum(named, count, members.length, needed),
-          );
-        }
+        const own = write.isForAll === true ? placement.allReaders() : placement.writers(place);
+        const unmet = [own, placement.half()].filter((one) => countIn(one, acked) < one.needed);
+        if (unmet.length === 0 && acked.has(self)) return resolve(Array.from(acked));
+        const possible = acked.union(pending);
+        const missed = possible.has(self)
+          ? unmet.find((one) => countIn(one, possible) < one.needed)
+          : own;
+        if (missed === undefined) return;
+        const { members, needed } = missed;
+        const named = members.filter((one) => full.has(one)).map((one) => peers.describe(one));
+        reject(
+          findDecisiveFault(faults) ??
+            missedWriteQuorum(named, countIn(missed, acked), members.length, needed),
+        );
       };
       for (const member of pending) {
         const sent = member === self

@@ -17,7 +17,7 @@ import {
 import { isJsonObject, type Json } from "../../../base/json.ts";
 import type { Membership } from "../membership.ts";
 import type { Peers } from "../../members/peers.ts";
-import { type Placement, placeOf } from "../placement.ts";
+import { type CountedMembers, countIn, type Placement, placeOf } from "../placement.ts";
 import type { ClusterRules } from "../rules.ts";
 import { type MemberKey, nodeOf } from "../../members/member.ts";
 import { ignoreUnavailable, unavailable } from "../../members/unavailable.ts";
@@ -32,7 +32,7 @@ export const READ_TURN_MS = 100; // how long concurrent reads prefer the same me
 
 export interface QuorumReadsOptions {
   readonly membership: Pick<Membership, "self">;
-  readonly placement: Pick<Placement, "readers" | "writers">;
+  readonly placement: Pick<Placement, "readers" | "writers" | "half">;
   readonly peers: Pick<Peers, "call" | "isSuspect">;
   readonly records: Pick<RecordStore, "find">;
   readonly promises: Pick<Promises, "give">;
@@ -60,13 +60,14 @@ export interface Answer {
 
 /** The state of one read in flight. */
 interface PendingRead extends Question {
+  /** The record's read set. Only these members promise a ballot. */
   readonly members: readonly MemberKey[];
-  /** The number of members that must respond. */
-  readonly needed: number;
+  /** The quorums that must all respond. */
+  readonly quorums: readonly CountedMembers[];
   /** The stamp (version and patches) of each responder's copy of the record. */
   readonly stamps: Map<MemberKey, string | undefined>;
-  /** The number of requests in flight. */
-  pending: number;
+  /** The members whose responses are outstanding. */
+  readonly pending: Set<MemberKey>;
   newest: ClusterRecord | undefined;
   /** The highest promised ballot that preempts this one. */
   overtakenBy: Timestamp | undefined;
@@ -105,15 +106,16 @@ export class QuorumReads {
     const { placement } = this.#options;
     const place = placeOf(name);
     const { members, needed } = placement.readers(place);
+    // A proposer must know whether a write quorum has the current version. With few replicas, a
+    // read quorum is too small to show that.
+    const neededMin = ballot === undefined ? 0 : placement.writers(place).needed;
     return {
       name,
       ballot,
       members,
-      // A proposer must know whether a write quorum has the current version. With few replicas, a
-      // read quorum is too small to show that.
-      needed: ballot === undefined ? needed : Math.max(needed, placement.writers(place).needed),
+      quorums: [{ members, needed: Math.max(needed, neededMin) }, placement.half()],
       stamps: new Map(),
-      pending: 0,
+      pending: new Set(),
       newest: undefined,
       overtakenBy: undefined,
     };
@@ -125,10 +127,10 @@ export class QuorumReads {
     return new Promise((resolve, reject) => {
       const ask = (asked: ReadonlyMap<MemberKey, readonly PendingRead[]>) => {
         for (const [member, some] of asked) {
-          for (const reading of some) reading.pending++;
+          for (const reading of some) reading.pending.add(member);
           this.#askMember(member, some, askRest).catch(ignoreUnavailable).catch(fail).finally(
             () => {
-              for (const reading of some) reading.pending--;
+              for (const reading of some) reading.pending.delete(member);
               checkQuorum();
             },
           );
@@ -140,7 +142,7 @@ export class QuorumReads {
         ask(others);
       };
       const checkQuorum = () => {
-        if (readings.every(({ stamps, needed }) => stamps.size >= needed)) {
+        if (readings.every(isComplete)) {
           rest.clear();
           return resolve();
         }
@@ -148,10 +150,13 @@ export class QuorumReads {
         // anyway.
         const overtaken = readings.find(({ overtakenBy }) => overtakenBy !== undefined);
         if (overtaken !== undefined) return fail(new Preempted(overtaken.overtakenBy));
-        if (readings.some(isShort)) askRest();
-        const short = readings.find(isShort);
-        if (short === undefined) return;
-        fail(unavailable("The read", short.stamps.size, short.members.length, short.needed));
+        if (readings.some(findShortQuorum)) askRest();
+        for (const reading of readings) {
+          const short = findShortQuorum(reading);
+          if (short === undefined) continue;
+          const answered = countIn(short, reading.stamps);
+          return fail(unavailable("The read", answered, short.members.length, short.needed));
+        }
       };
       const fail = (fault: unknown) => {
         rest.clear();
@@ -173,19 +178,25 @@ export class QuorumReads {
     const first = new Map<MemberKey, PendingRead[]>();
     const rest = new Map<MemberKey, PendingRead[]>();
     for (const reading of readings) {
-      const { members, needed, stamps } = reading;
+      const { quorums, stamps } = reading;
+      const members = new Set(quorums.flatMap((quorum) => quorum.members));
       // The local copy is used even if this node is not in the read set, because it can only make
       // the result newer.
       const local = records.find(reading.name);
       reading.newest = local;
-      if (members.includes(self)) stamps.set(self, local && stampOf(local));
+      if (members.delete(self)) stamps.set(self, local && stampOf(local));
       // Prefers members that are already being queried, so that one call covers several records.
       const rank = (member: MemberKey) => peers.isSuspect(member) ? 2 : first.has(member) ? 0 : 1;
-      const sorted = members.filter((member) => member !== self)
+      const sorted = [...members]
         .sort((a, b) => rank(a) - rank(b) || compareDistance(place, nodeOf(a), nodeOf(b)));
-      const firstCount = needed - stamps.size;
-      for (const [index, member] of sorted.entries()) {
-        const asked = index < firstCount ? first : rest;
+      const chosen = new Set(stamps.keys());
+      for (const quorum of quorums) {
+        const unused = sorted.filter((one) => quorum.members.includes(one) && !chosen.has(one));
+        const lacking = Math.max(0, quorum.needed - countIn(quorum, chosen));
+        for (const member of unused.slice(0, lacking)) chosen.add(member);
+      }
+      for (const member of sorted) {
+        const asked = chosen.has(member) ? first : rest;
         const others = asked.get(member);
         if (others === undefined) asked.set(member, [reading]);
         else others.push(reading);
@@ -214,10 +225,10 @@ export class QuorumReads {
   ): Promise<void> {
     for (let start = 0; start < readings.length; start += RECORD_NAMES_MAX) {
       const batch = readings.slice(start, start + RECORD_NAMES_MAX);
-      const names = batch.map(({ name, newest, ballot }) => [
+      const names = batch.map(({ name, newest, ballot, members }) => [
         encodeName(name),
         newest === undefined ? null : stampOf(newest),
-        ...(ballot === undefined ? [] : [ballot]),
+        ...(ballot === undefined || !members.includes(member) ? [] : [ballot]),
       ]);
       const known = batch.map(({ newest }) => newest);
       const answers = await this.#calls.read(member, names, onLate);
@@ -263,9 +274,14 @@ function answerOf({ name, newest, stamps }: PendingRead): Answer {
   return { name, newest, holders, isStale: holders.size < stamps.size };
 }
 
-/** Returns whether the responses and the requests in flight are too few for a quorum. */
-function isShort({ stamps, pending, needed }: PendingRead): boolean {
-  return stamps.size + pending < needed;
+function isComplete({ quorums, stamps }: PendingRead): boolean {
+  return quorums.every((quorum) => countIn(quorum, stamps) >= quorum.needed);
+}
+
+/** Returns a quorum for which the responses and the requests in flight are too few. */
+function findShortQuorum({ quorums, stamps, pending }: PendingRead): CountedMembers | undefined {
+  const possible = pending.union(stamps);
+  return quorums.find((quorum) => countIn(quorum, possible) < quorum.needed);
 }
 
 /** Returns the higher ballot with which a member rejected a prepare request, if any. */
