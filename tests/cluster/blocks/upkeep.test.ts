@@ -2,7 +2,7 @@
  * Tests repair and garbage collection with a shared index, where nodes push the missing replicas.
  */
 
-import { assertEquals, assertMatch, assertRejects } from "@std/assert";
+import { assertEquals, assertLess, assertMatch, assertRejects } from "@std/assert";
 import { blake3Hex } from "../../../src/base/hashes/blake3.ts";
 import { ChangeNotices } from "../../../src/cluster/blocks/upkeep/change_notices.ts";
 import { placeOfBlock } from "../../../src/cluster/blocks/placement/placement.ts";
@@ -296,3 +296,26 @@ for (const kind of ["a shared", "a local"]) {
     assertEquals([[...upkeep.missingByMember()], upkeep.waiting], [[[lacking, 200]], 200]);
   });
 }
+
+Deno.test("upkeep: blocks on a spare are rechecked at a bounded rate, and a loss is counted in full", async () => {
+  const world = new World(2, { terms: { replicas: 1, writeQuorum: 1, readQuorum: 1 } });
+  const { placement, blocks, counters } = world.node(0);
+  const hashes = Array.from({ length: 4_000 }, (_, number) => `${number}`)
+    .filter((text) => placement.homes(placeOfBlock(blake3Hex(text)))[0] === keyOf(0));
+  for (const [index, text] of hashes.entries()) hashes[index] = await world.add(text, [1]);
+  blocks.isFull = true;
+  const list = (after, limit) => firstAfter(hashes.toSorted(), after, limit);
+  world.upkeeps = [0, 1].map((index) =>
+    world.upkeepOf(index, { ...world.references, list }, 1_000)
+  );
+  await world.scan();
+  const visited = () => [counters, world.node(1).counters].map((one) => one.all().blocks_visited);
+  const before = visited();
+  await world.rounds(3);
+  for (const [index, after] of visited().entries()) assertLess(after - before[index], 700);
+  assertEquals(world.upkeeps[0].knownMissing, 0);
+
+  for (const hash of hashes) await world.drive(world.node(1).blocks.remove(hash));
+  await world.drive(world.upkeeps[0].round());
+  assertEquals(world.upkeeps[0].knownMissing, hashes.length);
+});

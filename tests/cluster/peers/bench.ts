@@ -108,7 +108,7 @@ export class Bench {
   }
 
   /** Creates the node's block upkeep, by default over its own records. */
-  upkeepOf(index: number, references: Partial<References> = {}): Upkeep {
+  upkeepOf(index: number, references: Partial<References> = {}, recheckMs = LEASE_MS / 4): Upkeep {
     const { membership, placement, exchange, records, blocks, leases, counters, sync } = this.node(
       index,
     );
@@ -120,7 +120,7 @@ export class Bench {
       rules: CLUSTER_RULES,
       ledger: this.node(index).ledger,
       gcGraceMs: LEASE_MS,
-      recheckMs: LEASE_MS / 4,
+      recheckMs,
       signal: new AbortController().signal,
     });
   }

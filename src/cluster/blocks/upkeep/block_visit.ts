@@ -8,6 +8,7 @@
  */
 
 import type { Timers } from "../../../base/async/timers.ts";
+import type { RecheckSchedule } from "./recheck_schedule.ts";
 import type { Dht } from "../../dht/dht.ts";
 import type { MemberKey } from "../../members/member.ts";
 import { ignoreUnavailable, succeeds } from "../../members/unavailable.ts";
@@ -26,13 +27,14 @@ export interface VisitOptions extends RepairQueueOptions {
   readonly timers: Timers;
   readonly rules: { readonly isGarbage: typeof isGarbage };
   readonly gcGraceMs: number;
-  /** The interval between the visits of a block that waits for another node. */
+  /** The shortest interval between the visits of a block that waits for another node. */
   readonly recheckMs: number;
 }
 
 interface Visit extends VisitOptions {
   readonly queue: RepairQueue;
   readonly spares: SpareCopies;
+  readonly rechecks: RecheckSchedule;
   /** The members that did not answer a probe, and are not asked again. */
   readonly unreachable: Set<MemberKey>;
   /** The blocks that were leased or changed during this visit. None of them is deleted. */
@@ -248,9 +250,11 @@ function planVisit(visit: Visit, block: Block, isChecked: boolean): LedgerEntry 
   const soonMs = nowMs + (blocks.isFull ? Math.min(recheckMs, FULL_RECHECK_MS) : recheckMs);
   if (visit.removed.has(hash)) return undefined;
   // Nothing reports that the spare has lost its copy, or that the home has room again.
-  if (visit.covered.has(hash)) return visitAt(nowMs + recheckMs);
+  if (visit.covered.has(hash)) return visitAt(visit.rechecks.plan(nowMs));
   if (!block.isHeld) return undefined; // The repair queue takes over an absent block.
-  if (isChecked && !homes.includes(membership.self)) return visitAt(soonMs);
+  if (isChecked && !homes.includes(membership.self)) {
+    return visitAt(blocks.isFull ? soonMs : visit.rechecks.plan(nowMs));
+  }
   const leaseEndMs = leases.endOf(entry);
   if (isIndexShared(references) && leaseEndMs > nowMs) {
     return visitAt(isChecked ? leaseEndMs : CHANGED);

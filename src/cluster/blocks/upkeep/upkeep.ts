@@ -16,6 +16,7 @@ import type { MemberKey } from "../../members/member.ts";
 import { visitBlocks, type VisitOptions } from "./block_visit.ts";
 import { placeOfBlock } from "../placement/placement.ts";
 import { BATCH_BLOCKS, hashBatches } from "../references.ts";
+import { RecheckSchedule } from "./recheck_schedule.ts";
 import { RepairQueue } from "./repair_queue.ts";
 import { type MemberProbe, SpareCopies } from "./spare_copies.ts";
 
@@ -38,6 +39,7 @@ export class Upkeep {
   readonly #options: UpkeepOptions;
   readonly #queue: RepairQueue;
   readonly #spares: SpareCopies;
+  readonly #rechecks: RecheckSchedule;
   readonly #unreachable = new Set<MemberKey>();
   #scan: Scan | undefined;
   #scannedLayout: string | undefined;
@@ -55,6 +57,7 @@ export class Upkeep {
     this.#scans = new RunRecord("block scan", options.timers);
     this.#repairs = new RunRecord("block repair", options.timers);
     this.#spares = new SpareCopies(options);
+    this.#rechecks = new RecheckSchedule(options.recheckMs);
     this.#queue = new RepairQueue(options, this.#spares);
   }
 
@@ -123,8 +126,7 @@ export class Upkeep {
 
   /** Runs a round that includes a complete scan. */
   scan(): Promise<void> {
-    this.#scannedLayout = undefined;
-    this.#scanRequests++;
+    this.#requestUrgentScan();
     return this.round();
   }
 
@@ -156,12 +158,25 @@ export class Upkeep {
       }
       // Deletions come first, because the other visits need disk space for the ledger.
       const due = ledger.listDue(BATCH_BLOCKS);
-      await this.#visit(due);
+      await this.#visitDue(due);
       ledger.flush();
       if (isLong || this.#updates.served < this.#updates.requested) await this.#visitChanged();
       await this.#advanceScan();
       if (this.isCurrent && (due.length < BATCH_BLOCKS || timers.elapsed() > endMs)) return;
     }
+  }
+
+  async #visitDue(hashes: readonly string[]): Promise<void> {
+    const before = this.missing;
+    await this.#visit(hashes);
+    if (this.missing <= before || !this.isCurrent) return;
+    // A spare may have lost its disk, and the remaining visits could take hours to show that.
+    if (this.#rechecks.isStretched(this.#options.ledger.nowMs)) this.#requestUrgentScan();
+  }
+
+  #requestUrgentScan(): void {
+    this.#scannedLayout = undefined;
+    this.#scanRequests++;
   }
 
   async #visitChanged(): Promise<void> {
@@ -226,6 +241,7 @@ export class Upkeep {
     if (this.isCurrent && timers.elapsed() < this.#routineScanMs) return undefined;
     const isPartial = this.#scannedLayout === layout && this.#suspects.size > 0;
     if (!isPartial) this.#routineScanMs = timers.elapsed() + ROUTINE_SCAN_MS;
+    this.#rechecks.reset();
     return { layout, requests, isPartial, after: "" };
   }
 
@@ -233,6 +249,6 @@ export class Upkeep {
     if (hashes.length === 0) return;
     this.#options.counters.add("blocks_visited", hashes.length);
     const state = { queue: this.#queue, spares: this.#spares, unreachable: this.#unreachable };
-    await visitBlocks({ ...this.#options, ...state }, hashes);
+    await visitBlocks({ ...this.#options, ...state, rechecks: this.#rechecks }, hashes);
   }
 }
