@@ -72,6 +72,10 @@ export async function* measureCluster(
     Object.entries(goals).map(([what, isDone]) => waitFor(isDone).then(() => sinceStart(what))),
   );
   await waitFor(() => isWhole(nodes[0]));
+  for (const node of nodes) {
+    await waitFor(async () => await readMetric(node, "zs3_cluster_dedup_saved_bytes") >= 0);
+  }
+  yield sinceStart("start until the deduplicated bytes are counted");
   yield await measure("status", nodes, () => isWhole(nodes[0]));
   yield await measure("rest", nodes, () => delay(restSeconds * 1000));
   yield await measureMonitoring(cluster, nodes, restSeconds);

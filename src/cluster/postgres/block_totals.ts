@@ -1,7 +1,8 @@
 /**
  * Counts the bytes that deduplication saves. The database keeps no totals, because all writes would
  * contend for their row. A small index is counted when the totals are asked for. A large one is
- * counted only by the scrub, which reads all objects anyway, so that monitoring never reads it.
+ * counted in the background, at most once a day and only after changes, so that neither monitoring
+ * nor an idle cluster reads it.
  */
 
 import { Buffer } from "node:buffer";
@@ -17,6 +18,7 @@ const BLOCKS_PER_QUERY = 5000;
 // they can lag by ten seconds.
 const CHEAP_ITEMS_MAX = 1000;
 const ON_DEMAND_ITEMS_MAX = 100_000; // the rows and blocks of a small index
+const RECOUNT_MS = 24 * 3_600_000;
 
 export interface BlockTotals {
   /** The logical size of all versions and parts that are stored in blocks. */
@@ -28,11 +30,13 @@ export interface BlockTotals {
 export interface DatedTotals extends BlockTotals {
   /** The time at which the count began. */
   readonly countedMs: number;
+  /** The changes that the statistics showed at that time, if this was a background count. */
+  readonly changes?: unknown;
 }
 
 export interface BlockSurveyOptions {
   readonly database: Database;
-  /** The file that retains the scrub's count across restarts. */
+  /** The file that retains the background count across restarts. */
   readonly path: string;
   readonly onFault: (error: unknown) => void;
 }
@@ -69,15 +73,15 @@ export class BlockSurvey implements AsyncDisposable {
   readonly #database: Database;
   readonly #file: CheckStateFile<DatedTotals & { readonly format: typeof CHECK_FORMAT }>;
   readonly #refreshes: StaleWhileRevalidate<void>;
-  readonly #onFault: BlockSurveyOptions["onFault"];
   #totals: DatedTotals | undefined;
   /** The changes that the statistics showed before the last costly count on demand. */
   #countedChanges: unknown;
+  /** Whether the last count on demand found a large index, contrary to the statistics. */
+  #isUnderestimated = false;
   #isClosed = false;
 
   constructor({ database, path, onFault }: BlockSurveyOptions) {
     this.#database = database;
-    this.#onFault = onFault;
     this.#file = new CheckStateFile(path);
     this.#totals = this.#file.find();
     this.#refreshes = new StaleWhileRevalidate(async () => {
@@ -95,16 +99,16 @@ export class BlockSurvey implements AsyncDisposable {
     return this.#totals;
   }
 
-  /** Counts an index of any size, and saves the result. Calls `pause` after each query. */
-  async countAll(pause: () => Promise<void> | void): Promise<void> {
+  /** Counts a large index if its totals are absent or outdated. Calls `pause` after each query. */
+  async countIfDue(nowMs: number, pause: () => Promise<void> | void): Promise<void> {
+    if (Math.abs(nowMs - (this.#totals?.countedMs ?? -Infinity)) < RECOUNT_MS) return;
+    const [{ items, changes } = {}] = await this.#database.read(bindQuery(FIND_STATISTICS));
+    if (Number(items) <= ON_DEMAND_ITEMS_MAX && !this.#isUnderestimated) return;
+    if (changes !== null && changes === this.#totals?.changes) return;
     const totals = await count(this.#database, async () => (await pause(), !this.#isClosed));
     if (totals === undefined) return;
-    this.#totals = totals;
-    try {
-      this.#file.save({ format: CHECK_FORMAT, ...totals });
-    } catch (error) {
-      this.#onFault(error); // A full or read-only disk must not stop the scrub.
-    }
+    this.#totals = { ...totals, changes };
+    this.#file.save({ format: CHECK_FORMAT, ...this.#totals });
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -122,6 +126,7 @@ export class BlockSurvey implements AsyncDisposable {
       (read) => read <= ON_DEMAND_ITEMS_MAX && !this.#isClosed,
     );
     this.#countedChanges = totals && totals.items <= CHEAP_ITEMS_MAX ? undefined : changes;
+    this.#isUnderestimated = totals === undefined;
     this.#totals = totals ?? this.#totals;
   }
 }

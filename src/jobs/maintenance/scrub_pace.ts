@@ -6,6 +6,8 @@ import type { CheckWatch } from "./check.ts";
 
 const SCRUB_SLICE_MS = 2; // the work between two rests, which bounds the delay that a request sees
 export const SCRUB_BUSY_SHARE = 0.04; // the scrub's share of the time while requests are arriving
+/** The share of object repair, which is larger because clients cannot read a damaged object. */
+export const REPAIR_BUSY_SHARE = 0.5;
 /** The longest rest, so that a saturated server still makes progress. */
 const SCRUB_REST_MS_MAX = 2_000;
 
@@ -14,6 +16,8 @@ export interface PaceOptions {
   readonly bytesPerSecondMax: number;
   /** Returns whether the server has handled a request since the last call. */
   readonly wasBusy: () => boolean;
+  /** The share of the time for the work on a busy server, by default that of the scrub. */
+  readonly busyShare?: number;
 }
 
 /**
@@ -23,7 +27,7 @@ export interface PaceOptions {
  * loop. A busier disk or thread therefore causes longer rests.
  */
 export function createPace(
-  { timers, bytesPerSecondMax, wasBusy }: PaceOptions,
+  { timers, bytesPerSecondMax, wasBusy, busyShare = SCRUB_BUSY_SHARE }: PaceOptions,
   signal: AbortSignal,
 ): CheckWatch["pace"] {
   const rest = (ms: number) => sleep(timers, ms, signal);
@@ -33,7 +37,7 @@ export function createPace(
   return async (bytes) => {
     workedMs += timers.elapsed() - resumedMs;
     if (workedMs >= SCRUB_SLICE_MS) {
-      const restMs = wasBusy() ? workedMs * (1 / SCRUB_BUSY_SHARE - 1) : 0;
+      const restMs = wasBusy() ? workedMs * (1 / busyShare - 1) : 0;
       workedMs = 0;
       await rest(Math.min(restMs, SCRUB_REST_MS_MAX));
     }

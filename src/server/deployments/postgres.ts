@@ -9,6 +9,8 @@ import type { Log } from "../../base/log.ts";
 import { formatDuration } from "../../base/quantities.ts";
 import { StartError } from "../../base/start_error.ts";
 import { VERSION } from "../../base/version.ts";
+import { storeBackground } from "../../base/async/background.ts";
+import { createPace, type PaceOptions } from "../../jobs/maintenance/scrub_pace.ts";
 import { NO_BLOCKS } from "../../cluster/blocks/block.ts";
 import { NodeRoom } from "../../cluster/blocks/node/node_room.ts";
 import { openNodeBlocks } from "../../cluster/blocks/node/node_blocks.ts";
@@ -51,6 +53,15 @@ import {
   measureBlockSpace,
   measureUsableSpace,
 } from "./status_parts.ts";
+
+const SURVEY_POLL_MS = 60_000;
+/** The count always yields, because other nodes may be using the database. */
+const SURVEY_PACE: PaceOptions = {
+  timers: systemTimers,
+  bytesPerSecondMax: Infinity,
+  wasBusy: () => true,
+  busyShare: 0.5,
+};
 
 export const POSTGRES: DeploymentKind = {
   isOfflineLocal: false,
@@ -103,6 +114,7 @@ async function open(config: Config, log: Log): Promise<Deployment> {
       onFault: (error) => logFault(log, "counting the blocks", error),
     }),
   );
+  const background = opened.use(storeBackground(systemTimers, log));
   const resources = opened.move();
   return {
     store,
@@ -110,7 +122,6 @@ async function open(config: Config, log: Log): Promise<Deployment> {
       ...integrity,
       traceLostBlocks: createLostBlockTracer(store, node.lostBlocks, damaged),
       async check(watch, from) {
-        if (from === undefined) await survey.countAll(() => watch.pace(0));
         await integrity.check(watch, from);
         await checkSharedObjects(node, owns, watch, from);
       },
@@ -164,6 +175,10 @@ async function open(config: Config, log: Log): Promise<Deployment> {
       await node.start();
       if (registry.isRemoved) throw removedNodeError(dataDir);
       await createBuckets(store, config);
+      background.every("counting deduplicated bytes", SURVEY_POLL_MS, () => {
+        const pace = createPace(SURVEY_PACE, background.signal);
+        return survey.countIfDue(systemClock.now(), () => pace(0));
+      });
     },
     endStreams() {
       listening.endAll();

@@ -91,8 +91,20 @@ Deno.test("block totals: each block counts once, and a request reads no unchange
     await using large = open("second");
     assertEquals(await large.latest(), undefined);
     assertEquals(database.queries - before, 1, "only the statistics are read");
-    await large.countAll(() => {});
+    await large.countIfDue(Date.now(), () => {});
   }
   await using restarted = open("second");
   assertEquals((await restarted.latest()).referencedBytes, 25_000);
+
+  const isCounted = async (days) => {
+    let hasRead = false;
+    await restarted.countIfDue(Date.now() + days * 86_400_000, () => void (hasRead = true));
+    return hasRead;
+  };
+  assertEquals(await isCounted(30), false, "an idle cluster is not counted again");
+  const statistics =
+    "SELECT n_tup_del FROM pg_stat_user_tables WHERE relid = 'forgotten'::regclass";
+  await sql(url, "DELETE FROM forgotten");
+  await until(async () => (await sql(url, statistics))[0].n_tup_del > 0, "the statistics");
+  assertEquals([await isCounted(0), await isCounted(1)], [false, true]);
 });
