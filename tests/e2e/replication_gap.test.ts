@@ -20,16 +20,19 @@ Deno.test(
     await using temp = await TempDir.make();
     await using target = await startZs3({ buckets: ["keeps", "deletes"] });
     const dataDir = `${temp.path}/source`;
+    const mirror = `${temp.path}/disk`;
     const environment = {
       ZS3_ACCESS_KEY: ADMIN.accessKeyId,
       ZS3_SECRET_KEY: ADMIN.secretAccessKey,
     };
     const start = (main?: string) =>
       Program.start({ main, dataDir, environment, flags: ["--buckets=photos", "--log=off"] });
-    const settle = ({ status }) =>
+    const settle = ({ status }, ignored?: string) =>
       until(async () => {
         const { replication = [{}], serverTargets = [] } = await status();
-        return [...replication, ...serverTargets].every(({ state }) => state === "current");
+        return [...replication, ...serverTargets].filter((one) =>
+          !ignored || !JSON.stringify(one).includes(ignored)
+        ).every(({ state }) => state === "current");
       }, "current copies");
     {
       await using program = await start(newer);
@@ -50,6 +53,9 @@ Deno.test(
           [COMMAND_HEADER]: "1",
         });
       }
+      await Deno.mkdir(mirror);
+      const added = await client.replication(target, "add", "--all", `--to=${mirror}`);
+      assertEquals(added.code, 0, added.output);
       await settle(client);
       await program.stop("SIGTERM");
     }
@@ -60,17 +66,22 @@ Deno.test(
       await client.must("PUT", "/photos?versioning", VERSIONING);
       await client.must("DELETE", "/photos/marked");
       await client.must("PUT", "/photos/kept", "a second version");
-      await settle(client);
+      await settle(client, mirror); // This release cannot write to a mirror.
       await program.stop("SIGTERM");
     }
     await using source = await startSource({ dataDir });
     await settle(source);
-    for (const name of ["keeps", "deletes"]) {
+    const expected = await describePhotos(source.url);
+    await source.close();
+    for (const name of ["keeps", "deletes", "mirror"]) {
+      const from = name === "mirror"
+        ? [`--from=${mirror}`]
+        : [`--from=${target.url}/${name}`, "--detached"];
       const dataDir = `${temp.path}/${name}`;
-      const words = [`--from=${target.url}/${name}`, `--data-dir=${dataDir}`, "--detached"];
+      const words = [...from, `--data-dir=${dataDir}`];
       assertMatch((await restoreAll(target, words)).output, /: no problems/);
       await using restored = await startSource({ dataDir });
-      assertEquals(await describePhotos(restored.url), await describePhotos(source.url), name);
+      assertEquals(await describePhotos(restored.url), expected, name);
     }
   },
 );
