@@ -21,6 +21,8 @@ export interface ServerOptions {
     readonly keyring: Keyring;
     readonly operator: OperatorView;
     readonly cluster: ClusterView | undefined;
+    /** Returns whether the buckets and users of the configuration exist. */
+    readonly isStarted?: () => boolean;
   };
   /**
    * The maximum number of concurrent requests, by default LIMITS.requestsMax. Anonymous requests

@@ -40,13 +40,19 @@ interface CachedProbe {
 export class HealthCheck {
   readonly #store: Pick<ObjectStore, "findOutage">;
   readonly #elapsed: () => number;
+  readonly #isStarted: () => boolean;
   readonly #probes = new Map<Need, CachedProbe>();
 
-  /** `elapsed` is a monotonic clock in milliseconds. */
+  /**
+   * `elapsed` is a monotonic clock in milliseconds. `isStarted` returns whether the buckets and
+   * users of the configuration exist.
+   */
   constructor(
     store: Pick<ObjectStore, "findOutage">,
     elapsed: () => number = () => performance.now(),
+    isStarted: () => boolean = () => true,
   ) {
+    this.#isStarted = isStarted;
     this.#store = store;
     this.#elapsed = elapsed;
   }
@@ -62,7 +68,9 @@ export class HealthCheck {
     if (/(?:^|&)maintenance=true(?:&|$)/.test(rawQuery)) throw new S3Error("NotImplemented");
     const needs = NEEDS.get(rawPath) ?? [];
     const outages = await Promise.all(needs.map((need) => this.#find(need)));
-    const outage = outages.find((outage) => outage !== undefined);
+    const isStarting = needs.length > 0 && !this.#isStarted();
+    const outage = outages.find((outage) => outage !== undefined) ??
+      (isStarting ? "this node is creating its buckets and users" : undefined);
     // One read-only bucket does not fail the check, because a load balancer would then take all
     // buckets out of service.
     const partial = needs.includes("writes") ? await this.#find("buckets") : undefined;
