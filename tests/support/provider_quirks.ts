@@ -247,6 +247,20 @@ export const QUIRKS = {
   ),
 } satisfies Record<string, Quirk>;
 
+/**
+ * The bucket lock of R2: https://github.com/cloudflare/cloudflare-docs/pull/19477. It is a setting of
+ * the bucket, so it is not among the switches that every test must pass.
+ */
+export const bucketLock: Quirk = async (request, next) => {
+  const { method, key, query } = request;
+  const isChange = method === "POST"
+    ? "uploadId" in query
+    : (method === "PUT" || method === "DELETE") && Object.keys(query).length === 0;
+  const head = { ...request, method: "HEAD", query: {}, headers: {}, body: Buffer.of() };
+  const isLocked = isChange && key !== "" && (await next(head)).status === 200;
+  return isLocked ? errorReply(409, "ObjectLockedByBucketPolicy") : await next(request);
+};
+
 export type QuirkName = keyof typeof QUIRKS;
 export const QUIRK_NAMES = Object.keys(QUIRKS) as QuirkName[];
 

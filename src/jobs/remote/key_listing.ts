@@ -2,7 +2,8 @@
 
 import { compareUtf8 } from "../../store/names.ts";
 import type { Target } from "../../store/object_store.ts";
-import { type ListPage, type PageQuery, readListPage } from "./list_page.ts";
+import type { ListPage, PageQuery } from "./bucket_view.ts";
+import { readListPage } from "./list_page.ts";
 import { ESCAPED_FOLDER, type ObjectNames } from "./object_names.ts";
 import { RemoteError } from "./remote_error.ts";
 import { unquote } from "./remote_object.ts";

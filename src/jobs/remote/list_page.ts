@@ -1,32 +1,16 @@
 /** Lists the current objects of another server with ListObjectsV2, or else with ListObjects. */
 
-import type { RemoteRequest } from "./permissions.ts";
+import type { ListPage, PageQuery } from "./bucket_view.ts";
 import { RemoteError, unlessStatus } from "./remote_error.ts";
 import { childrenOf, listedKey, textOf, type XmlElement } from "./response_xml.ts";
 import type { S3Client } from "./s3_client.ts";
-
-export interface PageQuery extends Pick<RemoteRequest, "isSingleAttempt"> {
-  readonly bucket: string;
-  readonly prefix: string;
-  /** The name after which the listing starts. A server with only ListObjects ignores it. */
-  readonly after?: string | undefined;
-  /** The token of the previous page. */
-  readonly token?: string | undefined;
-  readonly keysMax?: number;
-}
-
-export interface ListPage {
-  /** The objects by their full names on the server. */
-  readonly entries: readonly { readonly name: string; readonly entry: XmlElement }[];
-  /** The token for the next page, unless this is the last one. */
-  readonly token: string | undefined;
-}
 
 /** Starts a token that holds the marker of ListObjects. */
 const MARKER = "marker:";
 
 /** Throws RemoteError. */
 export async function readListPage(client: S3Client, query: PageQuery): Promise<ListPage> {
+  if (client.dialect.view !== undefined) return await client.dialect.view.list(query);
   const page = await requestPage(client, query);
   const decode = listedKey(page);
   const all = childrenOf(page, "Contents")

@@ -25,6 +25,9 @@ export class RemoteError extends Error {
   }
 }
 
+/** The code with which a bucket lock of Cloudflare R2 refuses an overwrite or a deletion. */
+export const BUCKET_LOCKED = "ObjectLockedByBucketPolicy";
+
 /** The codes below status 500 that describe the server, the bucket or the credentials. */
 const RETRYABLE_CODES = new Set([
   "AccountProblem",
@@ -53,6 +56,10 @@ export function isRetryableResponse(status: number, code: string): boolean {
 export function isServerDown(error: unknown): boolean {
   return error instanceof RemoteError &&
     (error.code === "Unreachable" || (error.status ?? 0) >= 500);
+}
+
+export function isBucketLocked(error: unknown): boolean {
+  return error instanceof RemoteError && error.code === BUCKET_LOCKED;
 }
 
 /** Resolves to undefined if the request fails permanently with one of the statuses. */

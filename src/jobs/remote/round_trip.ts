@@ -12,7 +12,7 @@ import type { Target } from "../../store/object_store.ts";
 import type { Capability } from "./capabilities.ts";
 import { readListPage } from "./list_page.ts";
 import type { RemoteRequest } from "./permissions.ts";
-import { RemoteError, unlessStatus } from "./remote_error.ts";
+import { isBucketLocked, RemoteError, unlessStatus } from "./remote_error.ts";
 import { ENCRYPTION_HEADER, REDIRECT_HEADER, unquote, USER_PREFIX } from "./remote_object.ts";
 import { findRoot, textElement, textOf } from "./response_xml.ts";
 import type { ResponseHeaders, S3Client } from "./s3_client.ts";
@@ -87,13 +87,18 @@ export async function probeCapability(
   }
 }
 
-/** Writes, overwrites, lists and reads an object. Throws RemoteError unless all of that works. */
+/**
+ * Writes, overwrites, lists and reads an object. Throws RemoteError unless all of that works, except
+ * that a bucket lock may refuse the overwrite.
+ */
 export async function proveRoundTrip(client: S3Client, root: Target): Promise<void> {
   await using trip = new RoundTrip(client, root);
   const name = "a b+c%20\u00e9";
   await trip.put(name, {}, Buffer.from("overwritten"));
   const headers = { "content-type": "text/x-probe", [`${USER_PREFIX}zs3-probe`]: "a b" };
-  const fault = !await trip.keeps(headers, BODY, headers, name)
+  const isKept = await trip.keeps(headers, BODY, headers, name)
+    .catch((error) => isBucketLocked(error) ? trip.keeps(headers) : Promise.reject(error));
+  const fault = !isKept
     ? "returned other bytes or metadata than it was sent"
     : !await trip.lists([name]) && "does not list an object that it has stored";
   if (fault) throw new RemoteError("RoundTrip", `${client.origin} ${fault}`);

@@ -14,9 +14,10 @@ import { hostOf } from "../../base/http/this_machine.ts";
 import { MiB } from "../../base/limits.ts";
 import { systemReason } from "../../base/start_error.ts";
 import type { Body } from "../../store/object_store.ts";
+import type { BucketView } from "./bucket_view.ts";
 import { permissionsOf, type RemoteRequest } from "./permissions.ts";
 import { findProxyEnv } from "./proxy_variables.ts";
-import { isRetryableResponse, RemoteError, unlessStatus } from "./remote_error.ts";
+import { BUCKET_LOCKED, isRetryableResponse, RemoteError, unlessStatus } from "./remote_error.ts";
 import { findRoot, textOf, type XmlElement } from "./response_xml.ts";
 import { addressOf, findRegionalRoute, findVirtualRoute, firstRoute, type Route } from "./route.ts";
 import { type Credentials, encodeQuery, RequestSigner } from "./sign_request.ts";
@@ -48,6 +49,10 @@ export interface Dialect {
   hasUppercaseEtags?: boolean;
   /** Whether the server rejects reads that ask for a checksum. */
   refusesChecksumMode?: boolean;
+  /** Whether a bucket lock has refused an overwrite or a deletion. */
+  isLocked?: boolean;
+  /** The versions that a restore reads instead of the current objects. */
+  view?: BucketView;
 }
 
 export type ResponseHeaders = Readonly<Record<string, string | undefined>>;
@@ -171,7 +176,9 @@ export class S3Client implements Disposable {
   }
 
   /** Sends the request, without `x-amz-checksum-mode` if the server rejects that header. */
-  async #open(request: RemoteRequest): Promise<StreamedResponse> {
+  async #open(original: RemoteRequest): Promise<StreamedResponse> {
+    const { view } = this.dialect;
+    const request = view === undefined ? original : await inView(view, original);
     const { "x-amz-checksum-mode": mode, ...headers } = request.headers ?? {};
     if (mode === undefined) return await this.#openExact(request);
     if (!this.dialect.refusesChecksumMode) {
@@ -329,6 +336,7 @@ export class S3Client implements Disposable {
 
   #errorOf(status: number, error: XmlElement | undefined, hint = ""): RemoteError {
     const code = textOf(error, "Code") ?? `status ${status}`;
+    if (code === BUCKET_LOCKED) this.dialect.isLocked = true;
     const detail = [code + (hint && ` (${hint})`), textOf(error, "Message")]
       .filter((part) => part).join(": ")
       .replace(/\p{Cc}+/gu, " ").slice(0, REMOTE_MESSAGE_CHARS_MAX);
@@ -338,6 +346,14 @@ export class S3Client implements Disposable {
       status,
     });
   }
+}
+
+/** Directs the read of a current object to the version that the view has chosen. */
+async function inView(view: BucketView, request: RemoteRequest): Promise<RemoteRequest> {
+  const { method, key, query } = request;
+  const isRead = method === "GET" || method === "HEAD";
+  if (!isRead || key === undefined || query?.versionId !== undefined) return request;
+  return { ...request, query: { ...query, versionId: await view.findVersionId(key) } };
 }
 
 function openAgent(server: URL): http.Agent {

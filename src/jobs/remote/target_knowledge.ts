@@ -30,6 +30,7 @@ export class TargetKnowledge {
   readonly #probes = new Map<ProbedCapability, Promise<boolean>>();
   #features: { readonly value: Promise<Features>; readonly expiresMs: number } | undefined;
   #hasEncryption = false;
+  #hasRevisions: Promise<boolean> | undefined;
 
   constructor(recorded: Capabilities = {}) {
     this.#known = recorded;
@@ -37,11 +38,20 @@ export class TargetKnowledge {
 
   features(prober: Prober): Promise<Features> {
     if (this.#features === undefined || performance.now() > this.#features.expiresMs) {
+      this.#hasRevisions = undefined;
       const value = this.#probeFeatures(prober);
       this.#features = { value, expiresMs: performance.now() + REMOTE_FEATURES_MS };
       value.catch(() => this.#features = undefined);
     }
     return this.#features.value;
+  }
+
+  /** Caches `probe` until the features are probed again, which an idle server never does. */
+  hasRevisions(probe: () => Promise<boolean>): Promise<boolean> {
+    return this.#hasRevisions ??= probe().catch((error) => {
+      this.#hasRevisions = undefined;
+      throw error;
+    });
   }
 
   async hasEncryption(prober: Prober): Promise<boolean> {
@@ -52,6 +62,8 @@ export class TargetKnowledge {
   async can(prober: Prober, name: ProbedCapability): Promise<boolean> {
     const { origin, hasTags } = await this.features(prober);
     if (origin !== undefined) return true;
+    // A bucket lock refuses the write before it evaluates the condition.
+    if (name === "hasConditions" && prober.client.dialect.isLocked) return false;
     if (name === "hasTags" && !hasTags) return false;
     return this.#known[name] ?? await this.#probe(prober, name);
   }

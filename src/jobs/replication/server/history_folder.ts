@@ -9,7 +9,6 @@ import { encryptedSize } from "../../../store/encryption/chunk_format.ts";
 import { EtagHash, findContentHash, storedBytesOf } from "../../../store/etag_hash.ts";
 import type { Body } from "../../../store/object_store.ts";
 import type { RemoteBucket } from "../../remote/remote_bucket.ts";
-import { unlessStatus } from "../../remote/remote_error.ts";
 import { sourceDamaged } from "../../remote/source_bytes.ts";
 import {
   bucketFolderOf,
@@ -27,6 +26,7 @@ import {
   encodeDocument,
   findBytes,
   putBytes,
+  removeBytes,
 } from "./reserved_objects.ts";
 
 /** This size is part of the stored format. */
@@ -72,11 +72,8 @@ export class HistoryFolder {
     return putBytes(this.#root, this.#path + historyNameOf(history.key), encodeDocument(history));
   }
 
-  async delete(key: string): Promise<void> {
-    await unlessStatus(
-      [404],
-      this.#root.call(this.#path + historyNameOf(key), { method: "DELETE" }),
-    );
+  delete(key: string): Promise<void> {
+    return removeBytes(this.#root, this.#path + historyNameOf(key));
   }
 
   markComplete(): Promise<void> {

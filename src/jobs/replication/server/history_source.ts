@@ -230,9 +230,17 @@ export class HistorySource implements ImportSource, Disposable {
     return { kind: "object", object, isLatest };
   }
 
-  #describeCopy(listed: api.ObjectInfo): Promise<SourceObject> {
+  async #describeCopy(listed: api.ObjectInfo): Promise<SourceObject> {
     const place = { remote: this.#remoteOf(listed.bucket), key: listed.key, versionId: undefined };
-    return describeRemote(place, listed, this.#attributes, () => Promise.resolve(undefined));
+    const copy = await describeRemote(
+      place,
+      listed,
+      this.#attributes,
+      () => Promise.resolve(undefined),
+    );
+    // A lock that no history records comes from the target, such as its default retention.
+    const { lock: _, ...meta } = copy.info.meta;
+    return { ...copy, info: { ...copy.info, meta } };
   }
 
   /** Combines the recorded metadata with the content of the ordinary copy, which is plaintext. */

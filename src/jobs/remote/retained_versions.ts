@@ -1,0 +1,179 @@
+/**
+ * Shows a restore what a versioned target has retained. A plain DELETE or PUT there only hides an
+ * object, so listings and reads are redirected to the version from before that request.
+ */
+
+import { LRUCache } from "lru-cache";
+import { eachLimited } from "../../base/async/concurrency.ts";
+import { compareUtf8 } from "../../store/names.ts";
+import type { RemoteRequest } from "./permissions.ts";
+import type { RemoteBucket } from "./remote_bucket.ts";
+import { RemoteError, unlessStatus } from "./remote_error.ts";
+import { parseRemoteObject } from "./remote_object.ts";
+import { childrenOf, listedKey, textOf, type XmlElement } from "./response_xml.ts";
+import type { BucketView, ListPage, PageQuery } from "./bucket_view.ts";
+
+type Query = NonNullable<RemoteRequest["query"]>;
+
+interface VersionPage {
+  /** The versions and delete markers by name, in the order of the names. */
+  readonly versions: Map<string, XmlElement[]>;
+  readonly next: Query | undefined;
+}
+
+const CHOICES_CACHED_MAX = 5000;
+const CONCURRENCY = 16;
+/** The page size for one key's versions. The listing continues with longer names. */
+const KEY_PAGE = "100";
+const UNSUPPORTED = [400, 404, 405, 501];
+/** The reserved objects of a server-wide target, and those among them that zs3 never changes. */
+const RESERVED = /^\.zs3\//;
+const IMMUTABLE = /^\.zs3\/(?:state|buckets\/[^/]+\/[^/]+\/manifest)\//;
+const OWNER = ".zs3/owner";
+
+/**
+ * Makes `root`, and the buckets that share with it, undo the deletions and overwrites since `atMs`.
+ * They must not be written to afterwards. Returns undefined if the target retains no versions.
+ */
+export async function readRetainedVersions(
+  root: RemoteBucket,
+  atMs: number,
+  print: (line: string) => void,
+): Promise<RetainedVersions | undefined> {
+  if (atMs === Infinity) return undefined;
+  const { client, bucket } = root;
+  await root.ping();
+  const view = new RetainedVersions(root, atMs);
+  try {
+    const request = client.call({ method: "GET", bucket, query: { versioning: "" } });
+    const response = await unlessStatus(UNSUPPORTED, request);
+    if (!response?.text.includes("<Status>")) return undefined;
+    await view.list({ bucket, prefix: root.prefix, keysMax: 1 });
+  } catch (error) {
+    if (!(error instanceof RemoteError) || (error.isRetryable && error.code !== "NotS3")) {
+      throw error;
+    }
+    print(`any versions that the target retains are not read: ${error.message}`);
+    return undefined;
+  }
+  return client.dialect.view = view;
+}
+
+export class RetainedVersions implements BucketView {
+  /**
+   * Whether the copy records its own past. The overwrites by zs3 are then not undone, because the
+   * target's lifecycle rules may have expired some of the versions that they replaced.
+   */
+  keepsPast = false;
+  readonly #root: RemoteBucket;
+  readonly #atMs: number;
+  /** The version to read by name, or "" for the current one. */
+  readonly #choices = new LRUCache<string, string>({ max: CHOICES_CACHED_MAX });
+
+  constructor(root: RemoteBucket, atMs: number) {
+    this.#root = root;
+    this.#atMs = atMs;
+  }
+
+  async findVersionId(name: string): Promise<string | undefined> {
+    // Ownership concerns the present.
+    if (name === this.#root.prefix + OWNER) return undefined;
+    const id = this.#choices.get(this.#cacheKeyOf(name)) ??
+      idToRead(await this.#choose(name, await this.#listVersions(name)));
+    return id || undefined;
+  }
+
+  async list({ prefix, after, token = after, keysMax }: PageQuery): Promise<ListPage> {
+    const query = { prefix, "key-marker": token, "max-keys": keysMax?.toString() };
+    const { versions, next } = await this.#readPage(query);
+    const last = next && [...versions.keys()].at(-1);
+    if (last !== undefined) versions.set(last, await this.#listVersions(last));
+    const chosen = new Map<string, XmlElement | undefined>();
+    await eachLimited([...versions], CONCURRENCY, async ([name, all]) => {
+      chosen.set(name, await this.#choose(name, all));
+    });
+    const entries = [...versions.keys()].flatMap((name) => {
+      const entry = chosen.get(name);
+      return entry === undefined ? [] : { name, entry };
+    });
+    return { entries, token: last ?? next?.["key-marker"] };
+  }
+
+  async #choose(name: string, versions: readonly XmlElement[]): Promise<XmlElement | undefined> {
+    const sorted = versions.toSorted((a, b) =>
+      +isLatest(b) - +isLatest(a) || timeOf(b) - timeOf(a)
+    );
+    const later = sorted.filter((it) => timeOf(it) >= this.#atMs && it.name === "Version");
+    const then = sorted.find((it) => timeOf(it) < this.#atMs);
+    const candidates = then?.name === "Version" ? [...later, then] : later;
+    const chosen = await this.#findOwnWrite(name, candidates.slice(0, -1)) ?? candidates.at(-1);
+    this.#choices.set(this.#cacheKeyOf(name), idToRead(chosen));
+    return chosen;
+  }
+
+  /** Returns the newest of the overwrites that must not be undone. */
+  async #findOwnWrite(key: string, writes: readonly XmlElement[]): Promise<XmlElement | undefined> {
+    const { client, bucket, prefix } = this.#root;
+    if (!this.keepsPast || IMMUTABLE.test(key.slice(prefix.length))) return undefined;
+    if (RESERVED.test(key.slice(prefix.length))) return writes[0];
+    for (const write of writes) {
+      const query = { versionId: textOf(write, "VersionId") || "null" };
+      const { headers } = await client.call({ method: "HEAD", bucket, key, query });
+      if (parseRemoteObject({ bucket, key }, headers).marker !== undefined) return write;
+    }
+    return undefined;
+  }
+
+  #cacheKeyOf(name: string): string {
+    return `${this.keepsPast} ${name}`;
+  }
+
+  /** Returns the versions of one object, at least down to the first one from before the time. */
+  async #listVersions(name: string): Promise<XmlElement[]> {
+    const found: XmlElement[] = [];
+    for (let position: RemoteRequest["query"] = {}; position !== undefined;) {
+      const { versions, next } = await this.#readPage({
+        prefix: name,
+        "max-keys": KEY_PAGE,
+        ...position,
+      });
+      found.push(...versions.get(name) ?? []);
+      const isDone = versions.keys().some((other) => other !== name) ||
+        found.some((it) => timeOf(it) < this.#atMs);
+      position = isDone ? undefined : next;
+    }
+    return found;
+  }
+
+  async #readPage(position: Query): Promise<VersionPage> {
+    const { client, bucket } = this.#root;
+    const query = { versions: "", "encoding-type": "url", ...position };
+    const page = await client.callXml({ method: "GET", bucket, query }, "ListVersionsResult");
+    const decode = listedKey(page);
+    // Some servers list the delete markers after all objects.
+    const all = childrenOf(page, "Version", "DeleteMarker");
+    const groups = [...Map.groupBy(all, (entry) => decode(textOf(entry, "Key")))];
+    const versions = new Map(groups.sort(([a], [b]) => compareUtf8(a, b)));
+    if (textOf(page, "IsTruncated") !== "true") return { versions, next: undefined };
+    const next = {
+      "key-marker": decode(textOf(page, "NextKeyMarker")) || undefined,
+      "version-id-marker": textOf(page, "NextVersionIdMarker") || undefined,
+    };
+    const isAdvancing = Object.entries(next).some(([name, value]) => value !== position[name]);
+    if (isAdvancing && next["key-marker"] !== undefined) return { versions, next };
+    throw new RemoteError("NotS3", `the listing of ${client.origin} does not advance`);
+  }
+}
+
+/** Names no id for the current version, whose read then needs no further permission. */
+function idToRead(version: XmlElement | undefined): string {
+  return version === undefined || isLatest(version) ? "" : textOf(version, "VersionId") || "null";
+}
+
+function isLatest(version: XmlElement): boolean {
+  return textOf(version, "IsLatest") === "true";
+}
+
+function timeOf(version: XmlElement): number {
+  return Date.parse(textOf(version, "LastModified") ?? "");
+}
