@@ -6,6 +6,7 @@ import type { BucketInfo, ObjectStore } from "../../../store/object_store.ts";
 import { ownTargets, targetsOf } from "../../../store/rules/replication_targets.ts";
 import { findObject } from "../../../store/find_object.ts";
 import type { CredentialCipher } from "../target_store.ts";
+import { manifestRecordKeyOf, withManifests } from "./manifest_record.ts";
 import { IDENTITIES_KEY, type ServerState, type StateSecrets } from "./server_state.ts";
 import { covers, type ServerTarget } from "./server_target.ts";
 import { findSystemRecord } from "./system_record.ts";
@@ -32,10 +33,13 @@ export async function captureState(
   const options = { bytesPerSecond, copiesDeletions, excluded, included };
   const buckets = all.filter(({ name }) => name !== SYSTEM_BUCKET)
     .map((info) => ({ info: withOwnTargets(info), hasObjects: covers(server, info) }));
-  const users = await store.findBucket(SYSTEM_BUCKET) &&
-    await findObject(store, { bucket: SYSTEM_BUCKET, key: IDENTITIES_KEY });
+  const hasRecords = await store.findBucket(SYSTEM_BUCKET) !== undefined;
+  const etags = [];
+  for (const key of hasRecords ? [IDENTITIES_KEY, manifestRecordKeyOf(server.id)] : []) {
+    etags.push((await findObject(store, { bucket: SYSTEM_BUCKET, key }))?.etag);
+  }
   return {
-    hash: hash("sha256", JSON.stringify([options, buckets, users?.etag, server.addedMs])),
+    hash: hash("sha256", JSON.stringify([options, buckets, etags, server.addedMs])),
     async complete() {
       const record = await findSystemRecord(store, IDENTITIES_KEY);
       const identities = record && await secrets.exportIdentities(JSON.stringify(record.value));
@@ -44,7 +48,12 @@ export async function captureState(
         const opened = await cipher.decrypt(sealed);
         if (opened !== undefined) credentials[sealed] = opened.text;
       }
-      return { buckets, identities, credentials, options };
+      return {
+        buckets: await withManifests(store, server.id, buckets),
+        identities,
+        credentials,
+        options,
+      };
     },
   };
 }

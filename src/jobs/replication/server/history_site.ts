@@ -30,6 +30,7 @@ import type {
 import type { TargetSpec } from "../target_store.ts";
 import { captureState } from "./capture_state.ts";
 import { HistoryDestination } from "./history_destination.ts";
+import { forgetManifests } from "./manifest_record.ts";
 import {
   allowOwner,
   claim,
@@ -64,6 +65,8 @@ export class HistorySite implements ServerSite {
   /** The number of consecutive failures, and the elapsed time of the next check. */
   #schedule = { failures: 0, dueMs: -Infinity };
   #isRunning = false;
+  /** The number of buckets at the last update. */
+  #bucketCount = 0;
 
   constructor(url: string, context: SiteContext) {
     this.#url = url;
@@ -179,6 +182,8 @@ export class HistorySite implements ServerSite {
     if (!isDue && schedule.failures > 0) return;
     const progress = await ProgressRecord.open(store, server.id);
     const { stateHash, stateKeys, outage } = progress.value;
+    if (buckets.length !== this.#bucketCount) await forgetManifests(store, server.id);
+    this.#bucketCount = buckets.length;
     const state = await captureState(this.#context, server, buckets);
     const key = await secrets.requireStateKey(stateKeys);
     const isChanged = state.hash !== stateHash || key.wrapped.join() !== stateKeys?.join();

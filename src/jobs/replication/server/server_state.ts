@@ -9,6 +9,7 @@ import { DAY_MS } from "../../../base/quantities.ts";
 import type { BucketInfo } from "../../../store/object_store.ts";
 import type { RemoteBucket } from "../../remote/remote_bucket.ts";
 import { RemoteError } from "../../remote/remote_error.ts";
+import type { ManifestName } from "./manifest.ts";
 import {
   damaged,
   decodeDocument,
@@ -37,6 +38,8 @@ export interface ServerState {
 export interface SavedBucket {
   readonly info: BucketInfo;
   readonly hasObjects: boolean;
+  /** The newest manifest. Release 0.4.0 wrote none. */
+  readonly manifest?: ManifestName | undefined;
 }
 
 export interface SavedIdentities {
