@@ -11,7 +11,7 @@ import { diskFiles } from "../../base/disk/files.ts";
 import type { Problem } from "../../base/problem.ts";
 import { createKeyCheck } from "../../store/encryption/key_file.ts";
 import { Scrub } from "../../jobs/maintenance/scrub.ts";
-import { createPace } from "../../jobs/maintenance/scrub_pace.ts";
+import { createPace, REPAIR_BUSY_SHARE } from "../../jobs/maintenance/scrub_pace.ts";
 import type { Config } from "../config/config.ts";
 import type { Deployment } from "../deployments/deployment.ts";
 import { exposeScrub } from "../metrics/scrub_metrics.ts";
@@ -50,7 +50,12 @@ export function createIntegrityJobs(
     checkKey,
     window: windowFor(config.maintenanceWindow, intervalMs),
   });
-  const repair = new Repair({ ...common, store, sites });
+  const repair = new Repair({
+    ...common,
+    store,
+    sites,
+    createPace: (signal) => createPace({ ...pacing, busyShare: REPAIR_BUSY_SHARE }, signal),
+  });
   const status = () => ({ ...scrub.status(), ...repair.status() });
   const { hashing } = integrity;
   return {
