@@ -3,7 +3,7 @@
  * working. A value that this deployment does not measure is omitted, not reported as zero.
  */
 
-import { type Exposition, known, type Labels, type Sample } from "../../base/metrics/exposition.ts";
+import type { Exposition, Labels, Sample } from "../../base/metrics/exposition.ts";
 import type { BucketInfo } from "../../store/object_store.ts";
 import { parseQuota } from "../../store/quota.ts";
 import type { Status } from "../admin/status.ts";
@@ -70,7 +70,7 @@ async function exposeCluster(metrics: Exposition, sources: MetricSources): Promi
   const { own } = sources;
   const status = await sources.status();
   const gauge = (name: string, help: string, value: number | undefined) =>
-    metrics.gauge(`minio_cluster_${name}`, help, known(value));
+    metrics.gauge(`minio_cluster_${name}`, help, value);
   const { online, offline } = exposeServer(metrics, own, status);
   gauge("health_status", "1 if reads and writes succeed.", Number(await sources.isHealthy()));
   gauge("drive_online_total", "Reachable data directories, one for each node.", online);
@@ -144,8 +144,8 @@ function exposeServer(
   exposeRequests(metrics, own);
   const offline = nodes?.filter(({ isReachable }) => !isReachable).length ?? 0;
   const online = (nodes?.length ?? 1) - offline;
-  metrics.gauge("minio_cluster_nodes_online_total", "Reachable nodes.", [[{}, online]]);
-  metrics.gauge("minio_cluster_nodes_offline_total", "Unreachable nodes.", [[{}, offline]]);
+  metrics.gauge("minio_cluster_nodes_online_total", "Reachable nodes.", online);
+  metrics.gauge("minio_cluster_nodes_offline_total", "Unreachable nodes.", offline);
   return { online, offline };
 }
 

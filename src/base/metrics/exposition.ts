@@ -14,10 +14,8 @@ export type Labels = Readonly<Record<string, string>>;
 
 export type Sample = readonly [labels: Labels, value: number];
 
-/** Returns the sample of an unlabeled value. An unknown value has none, and so never reads as 0. */
-export function known(value: number | undefined): Sample[] {
-  return value === undefined ? [] : [[{}, value]];
-}
+/** Labeled samples, or one unlabeled value. An unknown value is omitted, so it never reads as 0. */
+type Samples = Iterable<Sample> | number | undefined;
 
 /** Builds a metrics exposition, one metric family at a time. */
 export class Exposition {
@@ -39,11 +37,11 @@ export class Exposition {
     return this.#samples.get(name) ?? [];
   }
 
-  counter(name: string, help: string, samples: Iterable<Sample>): void {
+  counter(name: string, help: string, samples: Samples): void {
     this.#family(name, help, "counter", samples);
   }
 
-  gauge(name: string, help: string, samples: Iterable<Sample>): void {
+  gauge(name: string, help: string, samples: Samples): void {
     this.#family(name, help, "gauge", samples);
   }
 
@@ -61,9 +59,10 @@ export class Exposition {
     }
   }
 
-  #family(name: string, help: string, type: string, samples: Iterable<Sample>): void {
+  #family(name: string, help: string, type: string, samples: Samples): void {
     this.#head(name, help, type);
-    for (const [labels, value] of samples) this.#sample(name, labels, value);
+    if (typeof samples === "number") return this.#sample(name, {}, samples);
+    for (const [labels, value] of samples ?? []) this.#sample(name, labels, value);
   }
 
   #head(name: string, help: string, type: string): void {

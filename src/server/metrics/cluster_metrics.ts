@@ -3,7 +3,7 @@
 import type { RecordStoreStats } from "../../cluster/peers/records/content_store.ts";
 import type { BlockStoreStats } from "../../cluster/blocks/block.ts";
 import type { BlockTotals } from "../../cluster/postgres/block_totals.ts";
-import { type Exposition, known } from "../../base/metrics/exposition.ts";
+import type { Exposition } from "../../base/metrics/exposition.ts";
 
 /** The values that a node reports about itself. */
 export interface NodeGauges {
@@ -38,7 +38,7 @@ export function exposeNode(metrics: Exposition, node: NodeGauges): void {
   metrics.gauge(
     "zs3_cluster_records_behind",
     "Number of metadata changes on other nodes that this node has not replicated yet. Absent until the node has joined.",
-    known(node.isReady ? node.recordsBehind : undefined),
+    node.isReady ? node.recordsBehind : undefined,
   );
 }
 
@@ -47,17 +47,17 @@ export function exposeBlockTotals(metrics: Exposition, totals: BlockTotals | und
   metrics.gauge(
     "zs3_cluster_referenced_bytes",
     "Logical size in bytes of the objects and parts that are stored in blocks, before deduplication.",
-    known(totals?.referencedBytes),
+    totals?.referencedBytes,
   );
   metrics.gauge(
     "zs3_cluster_distinct_bytes",
     "Size in bytes of the blocks that objects and parts reference, after deduplication.",
-    known(totals?.distinctBytes),
+    totals?.distinctBytes,
   );
   metrics.gauge(
     "zs3_cluster_dedup_saved_bytes",
     "Bytes that deduplication saves in the whole cluster, before replication.",
-    known(totals && totals.referencedBytes - totals.distinctBytes),
+    totals && totals.referencedBytes - totals.distinctBytes,
   );
 }
 
@@ -69,7 +69,7 @@ export function exposeDatabaseNode(
   metrics.gauge(
     "zs3_cluster_ready",
     "1 if this node has joined the cluster and serves requests, otherwise 0.",
-    [[{}, Number(node.isReady)]],
+    Number(node.isReady),
   );
   metrics.gauge(
     "zs3_cluster_member_silent_seconds",
@@ -79,28 +79,23 @@ export function exposeDatabaseNode(
   metrics.gauge(
     "zs3_cluster_under_replicated_blocks",
     "Number of missing block replicas that this node is responsible for restoring. Absent while they are being counted.",
-    known(node.underReplicatedBlocks),
+    node.underReplicatedBlocks,
   );
   metrics.gauge(
     "zs3_cluster_garbage_blocks",
     "Number of unreferenced blocks on this node that await deletion after the grace period.",
-    [
-      [{}, node.garbageWaitingBlocks],
-    ],
+    node.garbageWaitingBlocks,
   );
-  metrics.gauge("zs3_cluster_blocks", "Number of blocks stored on this node.", [[
-    {},
-    node.blocks.blocks,
-  ]]);
+  metrics.gauge("zs3_cluster_blocks", "Number of blocks stored on this node.", node.blocks.blocks);
   metrics.gauge(
     "zs3_cluster_block_bytes",
     "Total size in bytes of the blocks stored on this node.",
-    [[{}, node.blocks.bytes]],
+    node.blocks.bytes,
   );
   metrics.counter(
     "zs3_cluster_damaged_blocks_total",
     "Number of damaged blocks detected on this node. They are fetched again from other nodes.",
-    [[{}, node.blocks.damaged]],
+    node.blocks.damaged,
   );
   metrics.counter(
     "zs3_cluster_events_total",

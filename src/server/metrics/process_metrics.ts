@@ -1,7 +1,7 @@
 /** The version, start time and memory metrics of the process. */
 
 import { VERSION } from "../../base/version.ts";
-import { type Exposition, known } from "../../base/metrics/exposition.ts";
+import type { Exposition } from "../../base/metrics/exposition.ts";
 
 export function exposeProcess(metrics: Exposition, startedMs: number): void {
   const { rss, heapUsed, external } = Deno.memoryUsage();
@@ -11,20 +11,22 @@ export function exposeProcess(metrics: Exposition, startedMs: number): void {
   metrics.gauge(
     "process_start_time_seconds",
     "Start time of the process in seconds since the Unix epoch.",
-    [[{}, startedMs / 1000]],
+    startedMs / 1000,
   );
-  metrics.gauge("process_resident_memory_bytes", "Resident memory size of the process in bytes.", [[
-    {},
+  metrics.gauge(
+    "process_resident_memory_bytes",
+    "Resident memory size of the process in bytes.",
     rss,
-  ]]);
-  metrics.gauge("zs3_heap_bytes", "Bytes in use on the JavaScript heap of the main thread.", [[
-    {},
+  );
+  metrics.gauge(
+    "zs3_heap_bytes",
+    "Bytes in use on the JavaScript heap of the main thread.",
     heapUsed,
-  ]]);
+  );
   metrics.gauge(
     "zs3_buffer_bytes",
     "Bytes of buffers that the main thread holds outside the JavaScript heap.",
-    [[{}, external]],
+    external,
   );
 }
 
@@ -32,7 +34,7 @@ export function exposeCertificate(metrics: Exposition, expiryMs: number | undefi
   metrics.gauge(
     "zs3_certificate_expiry_time_seconds",
     "Unix time at which the first certificate of the TLS chain in use expires. Absent without TLS.",
-    known(expiryMs && expiryMs / 1000),
+    expiryMs && expiryMs / 1000,
   );
 }
 
@@ -40,6 +42,6 @@ export function exposeProblems(metrics: Exposition, count: number | undefined): 
   metrics.gauge(
     "zs3_problems",
     "Number of problems that zs3 status reports. Absent if the status cannot be determined.",
-    known(count),
+    count,
   );
 }

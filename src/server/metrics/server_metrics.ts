@@ -71,9 +71,7 @@ export class ServerMetrics {
     metrics.gauge(
       "zs3_requests_in_flight",
       "Number of requests whose response has not been sent completely.",
-      [
-        [{}, inFlight],
-      ],
+      inFlight,
     );
     const all = new RequestMetrics();
     for (const counts of [...threads, this.#polls.counts]) all.add(counts);
@@ -174,12 +172,12 @@ class RequestMetrics {
     metrics.counter(
       "zs3_received_bytes_total",
       "Total size in bytes of request bodies, according to their Content-Length.",
-      [[{}, this.#receivedBytes]],
+      this.#receivedBytes,
     );
     metrics.counter(
       "zs3_sent_bytes_total",
       "Total size in bytes of response bodies, according to their Content-Length.",
-      [[{}, this.#sentBytes]],
+      this.#sentBytes,
     );
   }
 

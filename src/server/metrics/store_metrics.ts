@@ -8,7 +8,7 @@ import type { DiskSpace } from "../../base/disk/files.ts";
 import type { CommitMetrics } from "../../base/disk/group_commit.ts";
 import type { Survey } from "../../standalone/maintenance/store_survey.ts";
 import { type BucketTotal, sumOf } from "../../store/totals.ts";
-import { type Exposition, known, type Sample } from "../../base/metrics/exposition.ts";
+import type { Exposition, Sample } from "../../base/metrics/exposition.ts";
 
 export function exposeCommits(metrics: Exposition, { changes, seconds }: CommitMetrics): void {
   metrics.histogram(
@@ -30,12 +30,12 @@ export function exposeJournal(
   metrics.gauge(
     "zs3_journal_entries",
     "Number of committed changes in the journal whose object files are not finalized on disk yet.",
-    [[{}, entries]],
+    entries,
   );
   metrics.gauge(
     "zs3_journal_bytes",
     "Total size in bytes of the object bodies whose changes are pending in the journal.",
-    [[{}, bytes]],
+    bytes,
   );
 }
 
@@ -44,22 +44,22 @@ export function exposeDisk(metrics: Exposition, space: DiskSpace | undefined): v
   metrics.gauge(
     "zs3_disk_free_bytes",
     "Free space in bytes on the file system of the data directory.",
-    known(space?.freeBytes),
+    space?.freeBytes,
   );
   metrics.gauge(
     "zs3_disk_bytes",
     "Total size in bytes of the file system of the data directory.",
-    known(space?.totalBytes),
+    space?.totalBytes,
   );
   metrics.gauge(
     "zs3_disk_free_inodes",
     "Number of free inodes on the file system of the data directory, if it has a fixed number.",
-    known(inodes?.freeFiles),
+    inodes?.freeFiles,
   );
   metrics.gauge(
     "zs3_disk_inodes",
     "Total number of inodes on the file system of the data directory, if it has a fixed number.",
-    known(inodes?.totalFiles),
+    inodes?.totalFiles,
   );
 }
 
@@ -81,7 +81,7 @@ export function exposeIndexing(metrics: Exposition, foldersLeft: number): void {
   metrics.gauge(
     "zs3_indexing_folders",
     "Number of folders with existing files that await indexing. The bucket totals are too low until it is 0.",
-    known(foldersLeft),
+    foldersLeft,
   );
 }
 
@@ -114,17 +114,17 @@ export function exposeEvents(metrics: Exposition, counts: EventCounts): void {
   metrics.counter(
     "zs3_events_delivered_total",
     "Number of event notifications delivered to webhooks.",
-    [[{}, delivered]],
+    delivered,
   );
   metrics.counter(
     "zs3_events_failed_total",
     "Number of failed attempts to deliver an event notification to a webhook.",
-    [[{}, failed]],
+    failed,
   );
   metrics.counter(
     "zs3_events_dropped_total",
     "Number of event notifications discarded because a queue was full or a read event could not be delivered.",
-    [[{}, dropped]],
+    dropped,
   );
 }
 
@@ -162,22 +162,22 @@ export function exposeBuckets(
   metrics.gauge(
     "zs3_counted_age_seconds",
     "Seconds since objects, multipart uploads and temporary files were last counted. The counts are absent before the first count.",
-    [[{}, ageMs / 1000]],
+    ageMs / 1000,
   );
 }
 
 export function exposeSurvey(metrics: Exposition, { value: survey, ageMs }: Aged<Survey>): void {
   exposeBuckets(metrics, { value: survey.buckets, ageMs });
-  metrics.gauge("zs3_uploads", "Number of incomplete multipart uploads.", [[{}, survey.uploads]]);
+  metrics.gauge("zs3_uploads", "Number of incomplete multipart uploads.", survey.uploads);
   metrics.gauge(
     "zs3_temp_files",
     "Number of temporary files, which hold parts of multipart uploads and incoming request bodies.",
-    [[{}, survey.tempFiles]],
+    survey.tempFiles,
   );
   metrics.gauge(
     "zs3_temp_bytes",
     "Total size in bytes of the temporary files for multipart uploads and incoming request bodies.",
-    [[{}, survey.tempBytes]],
+    survey.tempBytes,
   );
 }
 
