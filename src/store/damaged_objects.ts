@@ -8,7 +8,7 @@ import { hash } from "node:crypto";
 import { diskFiles, type Files, isMissing, isUnreadable } from "../base/disk/files.ts";
 import { S3Error } from "../base/errors.ts";
 import { LIMITS } from "../base/limits.ts";
-import { replaceFileUnsynced } from "../base/disk/replace_file.ts";
+import { replaceFileUnsynced } from "../base/disk/small_files.ts";
 import type { ObjectInfo } from "./object_store.ts";
 
 export const DAMAGED_OBJECTS_NAMED_MAX = 10; // entries among the problems that `zs3 status` prints

@@ -2,8 +2,7 @@
 
 import { type Random, systemRandom } from "../async/clock.ts";
 import { diskFiles, type Files } from "./files.ts";
-import { replaceFile } from "./replace_file.ts";
-import { readSmallFile } from "./small_files.ts";
+import { readSmallFile, replaceFile } from "./small_files.ts";
 
 export interface NodeIdOptions {
   /** The absolute path of an existing directory that no other process uses. */

@@ -6,7 +6,7 @@
 import { count } from "../../base/quantities.ts";
 import type { Problem } from "../../base/problem.ts";
 import { diskFiles } from "../../base/disk/files.ts";
-import { replaceFileUnsynced } from "../../base/disk/replace_file.ts";
+import { replaceFileUnsynced } from "../../base/disk/small_files.ts";
 import type { AccountReport } from "../account.ts";
 import type { CheckPoint, CheckProblem } from "./check.ts";
 

@@ -6,7 +6,7 @@
 
 import { type Files, isMissing } from "../../base/disk/files.ts";
 import { isWithin } from "../../base/disk/paths.ts";
-import { replaceFile } from "../../base/disk/replace_file.ts";
+import { replaceFile } from "../../base/disk/small_files.ts";
 import { readOnlyFiles } from "../../base/disk/read_only_files.ts";
 import { isStoredBucketName } from "../../store/names.ts";
 

@@ -2,7 +2,7 @@
 
 import { diskFiles } from "../../../base/disk/files.ts";
 import { StartError } from "../../../base/start_error.ts";
-import { replaceFile } from "../../../base/disk/replace_file.ts";
+import { replaceFile } from "../../../base/disk/small_files.ts";
 import { orMissing } from "../../../jobs/minio_drives/layout.ts";
 
 export const STATE_FILE = ".minio-import";

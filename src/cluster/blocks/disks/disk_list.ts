@@ -5,10 +5,9 @@
  */
 
 import { type Files, isUnreadable } from "../../../base/disk/files.ts";
-import { replaceFile } from "../../../base/disk/replace_file.ts";
 import { isJsonObject } from "../../../base/json.ts";
 import { StartError, systemReason } from "../../../base/start_error.ts";
-import { readSmallFile } from "../../../base/disk/small_files.ts";
+import { readSmallFile, replaceFile } from "../../../base/disk/small_files.ts";
 
 export interface DiskEntry {
   /**

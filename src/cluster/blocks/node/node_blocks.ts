@@ -10,7 +10,7 @@ import { LEDGER_BYTES_PER_BLOCK } from "../ledger/ledger.ts";
 import { DiskReserve } from "../../../base/disk/disk_reserve.ts";
 import { diskFiles } from "../../../base/disk/files.ts";
 import type { Durability } from "../../../base/disk/group_commit.ts";
-import { replaceFile } from "../../../base/disk/replace_file.ts";
+import { replaceFile } from "../../../base/disk/small_files.ts";
 
 export interface NodeBlocksOptions extends DisksOptions {
   /** The absolute path of an existing directory. */
