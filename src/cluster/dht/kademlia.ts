@@ -31,9 +31,11 @@ import { Providers } from "./providers.ts";
 import { RoutingTable } from "./routing_table.ts";
 
 export const DHT_BUCKET_CONTACTS_MAX = 20; // k in the Kademlia paper
-export const DHT_LOOKUP_CONCURRENCY = 3; // α in the Kademlia paper
+export const DHT_LOOKUP_CONCURRENCY = 3; // concurrent requests in one lookup, α in the paper
 export const DHT_CALL_MS = 2_000;
-export const DHT_IDLE_MS = 3_600_000; // a bucket unused for this long is refreshed
+const DHT_SLOW_MS = 300; // a lookup stops waiting for a call that takes longer
+/** The time after which a k-bucket without lookups is refreshed, and an unseen contact is pinged. */
+export const DHT_IDLE_MS = 3_600_000;
 export const DHT_PROVIDERS_FOUND_MAX = 64;
 
 export interface KademliaOptions {
@@ -45,16 +47,7 @@ export interface KademliaOptions {
    * The size of a k-bucket and of a lookup's result, and the replica count of a provider record.
    */
   readonly k?: number;
-  /** The number of concurrent requests in one lookup. */
-  readonly alpha?: number;
-  readonly callTimeoutMs?: number;
-  /** The time after which a lookup proceeds without waiting for a response. */
-  readonly slowMs?: number;
   readonly providerTtlMs?: number;
-  /**
-   * The time after which a k-bucket without lookups is refreshed, and an unseen contact is pinged.
-   */
-  readonly idleMs?: number;
   /** Receives the report of every finished lookup. */
   readonly onLookup?: (report: LookupReport) => void;
 }
@@ -76,11 +69,7 @@ export interface KademliaStats {
 
 const DEFAULTS = {
   k: DHT_BUCKET_CONTACTS_MAX,
-  alpha: DHT_LOOKUP_CONCURRENCY,
-  callTimeoutMs: DHT_CALL_MS,
-  slowMs: 300, // a lookup stops waiting for a call that takes longer
   providerTtlMs: 24 * 3_600_000, // the lifetime of a provider record
-  idleMs: DHT_IDLE_MS,
   onLookup: (_report: LookupReport) => {},
 };
 
@@ -198,11 +187,11 @@ export class Kademlia implements Dht, AsyncDisposable {
   async maintain(): Promise<void> {
     this.#providers.expire();
     await eachLimited(
-      this.#table.contactsToPing(this.#options.idleMs),
+      this.#table.contactsToPing(DHT_IDLE_MS),
       DHT_UPKEEP_CONCURRENCY,
       (contact) => this.#ping(contact),
     );
-    for (const bucket of this.#table.idleBuckets(this.#options.idleMs)) {
+    for (const bucket of this.#table.idleBuckets(DHT_IDLE_MS)) {
       await this.#refresh(bucket);
     }
     if (!this.#stopping.signal.aborted) this.#announcer.retry();
@@ -280,9 +269,9 @@ export class Kademlia implements Dht, AsyncDisposable {
 
   /** Creates a lookup that is seeded with the closest known contacts and with `others`. */
   #openLookup(key: DhtKey, others: readonly Contact[]): Lookup {
-    const { self, k, alpha } = this.#options;
+    const { self, k } = this.#options;
     this.#table.markLookup(key);
-    const lookup = new Lookup(key, { self: self.id, k, alpha });
+    const lookup = new Lookup(key, { self: self.id, k, alpha: DHT_LOOKUP_CONCURRENCY });
     // Seeds more than k contacts, because the closest ones may have failed undetected.
     lookup.offer(this.#table.closest(key, 3 * k));
     lookup.offer(others);
@@ -293,8 +282,8 @@ export class Kademlia implements Dht, AsyncDisposable {
     lookup: Lookup,
     ask: (contact: Contact) => Promise<readonly Contact[] | undefined>,
   ): Promise<void> {
-    const { timers, slowMs, onLookup } = this.#options;
-    await driveLookup(lookup, ask, { timers, slowMs, signal: this.#stopping.signal });
+    const { timers, onLookup } = this.#options;
+    await driveLookup(lookup, ask, { timers, slowMs: DHT_SLOW_MS, signal: this.#stopping.signal });
     const { report } = lookup;
     this.#lookups++;
     this.#lookupMessages += report.messages;
@@ -339,10 +328,10 @@ export class Kademlia implements Dht, AsyncDisposable {
     message: Message,
     parse: (reply: Reply) => T,
   ): Promise<T | undefined> {
-    const { transport, timers, callTimeoutMs } = this.#options;
+    const { transport, timers } = this.#options;
     const calledAt = timers.elapsed();
     try {
-      const answer = parse(await transport.call(contact, message, callTimeoutMs));
+      const answer = parse(await transport.call(contact, message, DHT_CALL_MS));
       this.seen(contact);
       return answer;
     } catch (error) {
