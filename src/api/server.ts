@@ -54,7 +54,7 @@ export function createServer(
   const memory = new BodyMemory(bodyMemoryBytesMax, load);
   const users = new UserRequests(requestsMax, load?.userRequests);
   const forms = new UnsignedForms(requestsMax);
-  const health = new HealthCheck(options.services.store);
+  const health = new HealthCheck(options.services.store, undefined, options.admin?.isStarted);
   const state = { ...options, memory, users, forms, health };
   if (!options.hasLocalHosts) return (request, info) => respond(state, request, info, nextId());
   const virtualHosted = { ...state, domains: [...state.domains, "localhost"] };

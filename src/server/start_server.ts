@@ -159,13 +159,15 @@ export async function openServer(
     await declareUsers();
   };
   const testing = testingMode?.createApi({ store, scheduler: jobs.scheduler, refreshUsers });
+  // A cluster node can create its buckets and users only after it has joined.
+  let isStarted = cluster === undefined;
   const api = createConfiguredServer({
     config,
     clock,
     testing,
     configured: keyring,
     load,
-    admin: { keyring, operator, cluster },
+    admin: { keyring, operator, cluster, isStarted: () => isStarted },
     services: {
       store,
       log,
@@ -236,6 +238,7 @@ export async function openServer(
 
   const ready = deployment.start(port).then(async () => {
     await refreshUsers();
+    isStarted = true;
     jobs.scheduler.start();
   });
   ready.catch(() => {}); // A server that is closed before it is ready may have no caller waiting.

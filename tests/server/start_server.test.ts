@@ -3,6 +3,7 @@
 import { assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { AwsClient } from "aws4fetch";
 import { StartError } from "../../src/base/start_error.ts";
+import { Store } from "../../src/store/store.ts";
 import { announce } from "../../src/cli/announce.ts";
 import { showStatus } from "../../src/cli/commands/status_command.ts";
 import { type Config, parseConfig } from "../../src/server/config/config.ts";
@@ -151,4 +152,22 @@ Deno.test("the status of a cluster node includes its block jobs and its loops", 
       names.includes(name)
     );
   }, () => `the loops of a peer in ${names}`);
+});
+
+Deno.test("a node is healthy only after it has created its buckets and users", async () => {
+  await using dir = await TempDir.make();
+  const [reached, released] = [Promise.withResolvers(), Promise.withResolvers()];
+  const { createBucket } = Store.prototype;
+  using cleanup = new DisposableStack();
+  cleanup.defer(() => Store.prototype.createBucket = createBucket);
+  Store.prototype.createBucket = function (...parameters) {
+    reached.resolve();
+    return released.promise.then(() => createBucket.apply(this, parameters));
+  };
+  await using node = await openServer(configure(dir.path, "--distributed", "--discovery=off"));
+  await reached.promise;
+  const [early] = await send(node, "GET", "/_zs3/health");
+  released.resolve();
+  await node.ready;
+  assertEquals([early, await send(node, "GET", "/_zs3/health")], [503, [200, "OK\n"]]);
 });
