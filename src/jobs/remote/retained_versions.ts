@@ -7,9 +7,9 @@ import { LRUCache } from "lru-cache";
 import { eachLimited } from "../../base/async/concurrency.ts";
 import { compareUtf8 } from "../../store/names.ts";
 import type { RemoteRequest } from "./permissions.ts";
-import type { RemoteBucket } from "./remote_bucket.ts";
+import { DESCRIBE_HEADERS, type RemoteBucket } from "./remote_bucket.ts";
 import { RemoteError, unlessStatus } from "./remote_error.ts";
-import { parseRemoteObject } from "./remote_object.ts";
+import { parseRemoteObject, type RemoteObject } from "./remote_object.ts";
 import { childrenOf, listedKey, textOf, type XmlElement } from "./response_xml.ts";
 import type { BucketView, ListPage, PageQuery } from "./bucket_view.ts";
 
@@ -103,23 +103,40 @@ export class RetainedVersions implements BucketView {
     const sorted = versions.toSorted((a, b) =>
       +isLatest(b) - +isLatest(a) || timeOf(b) - timeOf(a)
     );
-    const later = sorted.filter((it) => timeOf(it) >= this.#atMs && it.name === "Version");
-    const then = sorted.find((it) => timeOf(it) < this.#atMs);
-    const candidates = then?.name === "Version" ? [...later, then] : later;
+    // The candidates are the later writes, followed by the object that was current at the time.
+    const candidates: XmlElement[] = [];
+    for (const version of sorted) {
+      if (version.name === "Version") candidates.push(version);
+      if (version === sorted.at(-1) || await this.#isEarlier(name, version)) break;
+    }
     const chosen = await this.#findOwnWrite(name, candidates.slice(0, -1)) ?? candidates.at(-1);
     this.#choices.set(this.#cacheKeyOf(name), idToRead(chosen));
     return chosen;
   }
 
+  /** Most listings show whole seconds. If the order remains unknown, the change is undone. */
+  async #isEarlier(name: string, version: XmlElement): Promise<boolean> {
+    if (timeOf(version) >= this.#atMs) return false;
+    if (endOf(timeOf(version)) < this.#atMs) return true;
+    if (version.name !== "Version") return false;
+    const { marker, modifiedMs } = await this.#head(name, version);
+    return endOf(Math.max(marker?.modifiedMs ?? 0, modifiedMs)) < this.#atMs;
+  }
+
+  async #head(key: string, version: XmlElement): Promise<RemoteObject> {
+    const { client, bucket } = this.#root;
+    const query = { versionId: textOf(version, "VersionId") || "null" };
+    const request = { method: "HEAD", bucket, key, query, headers: DESCRIBE_HEADERS } as const;
+    return parseRemoteObject({ bucket, key }, (await client.call(request)).headers);
+  }
+
   /** Returns the newest of the overwrites that must not be undone. */
   async #findOwnWrite(key: string, writes: readonly XmlElement[]): Promise<XmlElement | undefined> {
-    const { client, bucket, prefix } = this.#root;
+    const { prefix } = this.#root;
     if (!this.keepsPast || IMMUTABLE.test(key.slice(prefix.length))) return undefined;
     if (RESERVED.test(key.slice(prefix.length))) return writes[0];
     for (const write of writes) {
-      const query = { versionId: textOf(write, "VersionId") || "null" };
-      const { headers } = await client.call({ method: "HEAD", bucket, key, query });
-      if (parseRemoteObject({ bucket, key }, headers).marker !== undefined) return write;
+      if ((await this.#head(key, write)).marker !== undefined) return write;
     }
     return undefined;
   }
@@ -139,7 +156,7 @@ export class RetainedVersions implements BucketView {
       });
       found.push(...versions.get(name) ?? []);
       const isDone = versions.keys().some((other) => other !== name) ||
-        found.some((it) => timeOf(it) < this.#atMs);
+        found.some((it) => endOf(timeOf(it)) < this.#atMs);
       position = isDone ? undefined : next;
     }
     return found;
@@ -172,6 +189,11 @@ function idToRead(version: XmlElement | undefined): string {
 
 function isLatest(version: XmlElement): boolean {
   return textOf(version, "IsLatest") === "true";
+}
+
+/** Returns the latest moment that a time may stand for. */
+function endOf(timeMs: number): number {
+  return timeMs % 1000 === 0 ? timeMs + 999 : timeMs;
 }
 
 function timeOf(version: XmlElement): number {

@@ -56,8 +56,10 @@ export async function checkCompleteness(
       continue;
     }
     try {
-      await checkBucket(options, bucket, manifest, account);
-      oldestMs = Math.min(oldestMs, manifest.timeMs);
+      const { root, atMs = Infinity } = options;
+      const chosen = await new Manifests(root, bucket.info).choose(manifest, atMs);
+      await checkBucket(options, bucket, chosen, account);
+      oldestMs = Math.min(oldestMs, chosen.timeMs);
     } catch (error) {
       if (!(error instanceof RemoteError && error.code === "Damaged")) throw error;
       account.add("notVerified", name, `its manifest is damaged or gone, so ${UNVERIFIED}`);

@@ -97,6 +97,18 @@ export class Manifests {
     return { timeMs, hash: rootHash };
   }
 
+  /** Returns the last manifest up to a time, or `newest` if there is none. */
+  async choose(newest: ManifestName, atMs: number): Promise<ManifestName> {
+    if (newest.timeMs <= atMs) return newest;
+    let chosen: ManifestName | undefined;
+    for await (const { key } of this.#root.list(this.#path)) {
+      const [, time, hash] = ROOT_NAME.exec(key.slice(this.#path.length)) ?? [];
+      const timeMs = Number(time);
+      if (timeMs <= atMs && timeMs > (chosen?.timeMs ?? 0)) chosen = { timeMs, hash };
+    }
+    return chosen ?? newest;
+  }
+
   /** Yields the entries under a prefix, and reads only their pages. Throws Damaged. */
   async *read({ timeMs, hash }: ManifestName, prefix = ""): AsyncGenerator<ManifestEntry[]> {
     if (hash === undefined) return;
