@@ -94,6 +94,7 @@ export const ENDPOINTS: readonly Endpoint[] = [
   row("POST", "caches/create", COMMAND, changeCache("create"), CACHE),
   row("POST", "caches/clear", COMMAND, changeCache("clear"), CACHE),
   row("POST", "caches/remove", COMMAND, changeCache("remove"), CACHE),
+  row("POST", "artifacts/create", COMMAND, changeCache("createArtifacts"), CACHE),
 
   // The server's status contains the same reports, so the same permission grants them.
   row("GET", "replication", SERVER_INFO, replication.report, REPLICATION),
@@ -171,7 +172,7 @@ async function answerZip(request: OwnRequest, authentication: Authentication): P
   return await zip.answerZip(request.state, request, authentication, request.handle);
 }
 
-function changeCache(action: "create" | "clear" | "remove"): Answer {
+function changeCache(action: "create" | "clear" | "remove" | "createArtifacts"): Answer {
   return ofServer(async (view, request) =>
     (await import("./admin/caches/cache_endpoints.ts"))[action](view, request)
   );

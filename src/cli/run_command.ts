@@ -76,6 +76,11 @@ export async function runCommand(
         print,
         printWarning,
       );
+    case "artifacts": {
+      const { createArtifacts } = await import("./commands/artifacts_command.ts");
+      await createArtifacts(config, print, printWarning);
+      return 0;
+    }
     case "share":
       await (await import("./commands/share_command.ts")).share(config, print, printWarning);
       return 0;

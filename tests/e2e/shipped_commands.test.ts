@@ -166,6 +166,9 @@ async function testCaches(zs3: Shell, { url }: Program): Promise<void> {
   assertEquals((await send("GET", "/builds/entry")).status, 404);
   await zs3.run("cache remove builds");
   assertEquals((await send("HEAD", "/builds")).status, 404);
+  assertMatch(await zs3.run("artifacts create builds --days=30"), /=artifacts-builds-write /);
+  await must("DELETE", "/builds");
+  for (const access of ["write", "read"]) await zs3.run(`user remove artifacts-builds-${access}`);
 }
 
 async function testReplication(

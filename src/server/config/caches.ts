@@ -1,6 +1,10 @@
 /** Parses the size and the expiry of a cache, and the flags of `zs3 cache`. */
 
-import type { CacheLimits, CacheRequest } from "../../api/admin/caches/cache_types.ts";
+import type {
+  ArtifactsRequest,
+  CacheLimits,
+  CacheRequest,
+} from "../../api/admin/caches/cache_types.ts";
 import type { Command } from "./arguments.ts";
 import { parseBytes, parseDurationMs } from "./flags/values.ts";
 import type { Settings } from "./settings.ts";
@@ -25,12 +29,18 @@ export function parseCacheLimits(
   };
 }
 
-/** Returns the request of `zs3 cache create`. Throws UsageError for invalid limits. */
+/** Returns the request of `zs3 cache create` or `zs3 artifacts create`. Throws UsageError. */
 export function parseCacheRequest(
   command: Command,
   [action, name = ""]: readonly string[],
   settings: Settings,
-): CacheRequest | undefined {
+): CacheRequest | ArtifactsRequest | undefined {
+  const common = { name, rotates: settings.value("rotate"), converts: settings.value("force") };
+  if (command === "artifacts") {
+    const days = settings.value("days");
+    if (days === undefined) throw new UsageError("artifacts create needs --days=DAYS");
+    return { ...common, days };
+  }
   if (command !== "cache" || action !== "create") return undefined;
   const limits = { size: settings.value("size"), unused: settings.value("unused") };
   try {
@@ -38,5 +48,5 @@ export function parseCacheRequest(
   } catch (error) {
     throw error instanceof ValueError ? new UsageError(error.message) : error;
   }
-  return { name, ...limits, rotates: settings.value("rotate"), converts: settings.value("force") };
+  return { ...common, ...limits };
 }

@@ -82,6 +82,17 @@ export const COMMAND_TABLE = {
       { usage: "remove NAME" },
     ],
   },
+  artifacts: {
+    group: "Server",
+    summary: "Create a bucket whose objects expire, with credentials for it alone.",
+    example: "zs3 artifacts create builds --days=30",
+    flags: ["days", "server-url", ...CLIENT, "json"],
+    flagHelp: {
+      force: "Use a bucket even if it has objects, which will then expire.",
+      rotate: "Replace both secret keys. The old ones stop working immediately.",
+    },
+    actions: [{ usage: "create NAME --days=DAYS", flags: ["rotate", "force"] }],
+  },
   status: {
     group: "Monitoring",
     summary: "Show the state of a running server and anything that needs attention.",

@@ -5,7 +5,7 @@
 
 import { DEFAULT_KEY_PAIR, type KeyPair } from "../../api/auth/keyring.ts";
 import { type Command, type HelpRequest, parseArguments } from "./arguments.ts";
-import type { CacheRequest } from "../../api/admin/caches/cache_types.ts";
+import type { ArtifactsRequest, CacheRequest } from "../../api/admin/caches/cache_types.ts";
 import { parseCacheRequest } from "./caches.ts";
 import { type CheckConfig, parseCheck } from "./check.ts";
 import { type Action, COMMAND_TABLE, flagsOf } from "./commands.ts";
@@ -156,7 +156,7 @@ export interface Config {
   readonly deletesExtra: boolean;
   readonly check: CheckConfig;
   /** The request of `cache create`, or undefined for any other command. */
-  readonly cacheRequest: CacheRequest | undefined;
+  readonly cacheRequest: CacheRequest | ArtifactsRequest | undefined;
   /** The time for which the link of `share` is valid. */
   readonly linkLifetimeMs: number;
   /**
@@ -203,7 +203,7 @@ export function parseConfig(
     tls: parseTls(settings),
     http: parseHttp(settings, minio !== undefined),
     // Only these two commands and the console fail for an invalid URL. See `serverUrlWarning`.
-    serverUrl: command === "cache" || command === "share"
+    serverUrl: ["cache", "artifacts", "share"].includes(command)
       ? settings.value("server-url")
       : settings.valueIfValid("server-url"),
     console: parseConsole(settings, environment),

@@ -511,7 +511,7 @@ const REFUSED: readonly (readonly [words: readonly string[], message: string])[]
   [["sevre"], 'unknown command "sevre": did you mean serve?'],
   [
     ["/data"],
-    'unknown command "/data": the commands are serve, config, nodes, cache, status, doctor, health, alert, replication, backup, check, scrub, repair, index, import, rm-minio, user, key, policy, share, help, version',
+    'unknown command "/data": the commands are serve, config, nodes, cache, artifacts, status, doctor, health, alert, replication, backup, check, scrub, repair, index, import, rm-minio, user, key, policy, share, help, version',
   ],
   [["nodes"], "usage: zs3 nodes remove ADDRESS | safe-to-stop ADDRESS"],
   [["server", "/data1", "/data2"], "server takes one directory: zs3 uses one data directory"],
@@ -766,6 +766,7 @@ Deno.test("every flag has its own variable, except command-line-only flags", () 
     "remote-region",
     "size",
     "unused",
+    "days",
     "rotate",
     "expires",
     "force",

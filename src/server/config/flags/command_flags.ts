@@ -9,6 +9,7 @@ import {
   parseSwitch,
   parseText,
 } from "./values.ts";
+import { ARTIFACT_DAYS_MAX } from "../../../api/admin/caches/cache_types.ts";
 
 export const COMMAND_FLAGS = {
   "check-rate": {
@@ -154,6 +155,11 @@ export const COMMAND_FLAGS = {
     help: "Time after its last use at which an entry expires, such as 14d, or off.",
     placeholder: "DURATION",
     parse: parseText,
+  },
+  "days": {
+    help: "Number of days after its upload at which an artifact expires.",
+    placeholder: "DAYS",
+    parse: integer(1, ARTIFACT_DAYS_MAX),
   },
   "rotate": {
     help: "Replace both tokens. The old tokens stop working immediately.",
