@@ -27,6 +27,7 @@ import type {
   VersionQuery,
   VersionTarget,
 } from "./object_store.ts";
+import type { FolderTree } from "./folder_tree.ts";
 
 /** Runs a search of a bucket's files if it is forced, or if they may have changed. */
 export type FileSearch = (search: () => Promise<void>, isForced?: boolean) => Promise<void>;
@@ -51,6 +52,7 @@ export interface FileChanges {
 export interface KeyIndex<Blob> extends AsyncDisposable, Pick<ObjectStore, "findOutage"> {
   /** Present if the objects are files that other programs can change. */
   readonly fileChanges?: FileChanges;
+  readonly tree?: FolderTree;
   /** Lists the buckets, sorted by name. */
   listBuckets(): Promise<readonly BucketInfo[]>;
   findBucket(name: string): Promise<BucketInfo | undefined>;

@@ -144,6 +144,7 @@ function parseSpec(fields: Fields, known: readonly ReplicationTarget[]): TargetS
     region: fields.string("region"),
     bytesPerSecond: fields.integer("bytesPerSecond", LIMITS.replicationBytesPerSecondMin) ??
       (isNewPrefix ? old?.bytesPerSecond : undefined),
+    keepMs: fields.integer("keepMs", 0),
     rules: prefixes.map((prefix) => ({ prefix, copiesDeletions })),
   };
   fields.refuseOthers();

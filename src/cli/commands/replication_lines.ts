@@ -44,6 +44,7 @@ export function statusLines(overview: ReplicationOverview): string[] {
     ...alignColumns([[...heading, "proved restorable"], ...rows]),
     ...serverTargets.map(describeServerTarget),
     ...uncopiedLines(bucketsWithoutTarget),
+    ...pastLines(targets, serverTargets),
     ...searchLines(targets),
     ...Array.from(notes, (note) => `last restore drill: ${note}`),
     ...(problems.length === 0 ? ["nothing needs attention"] : problems.map((it) => `! ${it}`)),
@@ -58,6 +59,28 @@ export function describeServerTarget(server: ServerTargetReport): string {
   return `replication of the server to ${url}: ${state}, ${count(buckets, "bucket")}, ` +
     (savedAt === null ? "" : `users and settings as of ${savedAt}, `) +
     `proved restorable: ${describeProof(server)}`;
+}
+
+export function describeKeep(keepMs: number | undefined): string {
+  return keepMs
+    ? `replaced and deleted content is kept for ${formatDuration(keepMs)}`
+    : "this copy keeps no past: add the target again with --keep=30d to change that";
+}
+
+/** Says for each copy how far back it reaches, and what that takes. */
+export function pastLines(
+  targets: readonly TargetReport[],
+  servers: readonly ServerTargetReport[],
+): string[] {
+  const own = targets.filter((it) => !servers.some(({ id }) => id === it.serverTargetId));
+  return [...servers, ...own].map((copy) => {
+    const { url, keepMs, past } = copy;
+    const name = `the copy of ${"bucket" in copy ? copy.bucket : "the server"} in ${url}`;
+    if (!keepMs || past === undefined) return `${name} keeps no past`;
+    const reach = past.reachesBackTo === null ? "" : `, and reaches back to ${past.reachesBackTo}`;
+    return `${name} keeps the past for ${formatDuration(keepMs)}${reach}: ` +
+      `${count(past.objects, "earlier object")} of ${formatBytes(past.bytes)}`;
+  });
 }
 
 /** Returns whether `zs3 status` gives a target a line besides that of its server-wide target. */

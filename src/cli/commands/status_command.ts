@@ -11,6 +11,7 @@ import { describeProof, type TargetReport } from "../../jobs/replication/target_
 import {
   describeServerTarget,
   isNotable,
+  pastLines,
   searchLines,
   uncopiedLines,
 } from "./replication_lines.ts";
@@ -45,6 +46,7 @@ function statusLines(status: Partial<Status>, problems: readonly string[]): stri
     ...loopLines(status.loops ?? []),
     ...serverTargets.map(describeServerTarget),
     ...alignColumns(replication.filter(isNotable).map(targetRow)),
+    ...pastLines(replication, serverTargets),
     ...searchLines(replication),
     ...uncopiedLines(status.bucketsWithoutTarget ?? []),
   ];

@@ -47,6 +47,9 @@ export interface CopyResult {
   readonly bytes: number;
 }
 
+/** Runs before `next` replaces an existing copy. A failure leaves that copy in place. */
+export type BeforeReplace = (next: ObjectInfo) => Promise<void>;
+
 /**
  * Copies the current version of a key. With `isResend`, it replaces a copy whose metadata matches.
  * Throws RemoteError and the errors of the store.
@@ -56,11 +59,12 @@ export async function copyObject(
   { bucket, key }: Target,
   remote: RemoteBucket,
   isResend = false,
+  beforeReplace?: BeforeReplace,
 ): Promise<CopyResult> {
   const address = { bucket, key, isBackground: true };
   for (let attempt = 1;; attempt++) {
     try {
-      return await attemptCopy(store, address, remote, attempt > 1, isResend);
+      return await attemptCopy(store, address, remote, attempt > 1, isResend, beforeReplace);
     } catch (error) {
       if (error instanceof S3Error && error.code === "NoSuchKey") return result("gone");
       if (!isConflict(error)) throw error;
@@ -145,6 +149,7 @@ async function attemptCopy(
   remote: RemoteBucket,
   isRetry: boolean,
   isResend: boolean,
+  beforeReplace: BeforeReplace | undefined,
 ): Promise<CopyResult> {
   await remote.features();
   const origin = await findOrigin(store, address.bucket);
@@ -186,6 +191,7 @@ async function attemptCopy(
   // A file that had no hash yet may have been damaged since its first copy recorded one.
   const earlier = copy?.marker?.etag === marker.etag ? copy.marker.hash : undefined;
   if (earlier !== undefined && earlier !== (marker.hash ?? earlier)) throw sourceDamaged();
+  if (copy !== undefined) await beforeReplace?.(info);
   await uploadObject(remote, { info, bytes, marker, replaces: copy?.etag });
   return { outcome: "copied", bytes: info.size };
 }

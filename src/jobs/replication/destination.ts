@@ -8,6 +8,9 @@ import type { ReplicationTarget } from "../../store/rules/replication_targets.ts
 import type { Store } from "../../store/store.ts";
 import type { CopyResult } from "../remote/copy_object.ts";
 import type { LocalKey } from "./local_keys.ts";
+import type { Keeping } from "./past/past_keeper.ts";
+import type { PastSource } from "./past/past_source.ts";
+import type { PastStorage } from "./past/past_storage.ts";
 
 /** One target of one bucket. */
 export interface BucketTarget {
@@ -32,9 +35,14 @@ export interface Destination<Listing = unknown> extends Disposable {
   /**
    * Makes the key on the target match its current state. It is idempotent, and the caller must
    * serialize the calls for each key. Nothing is deleted unless `mayDelete` is set. With
-   * `isResend`, the bytes are sent even if the copy's metadata matches.
+   * `isResend`, the bytes are sent even if the copy's metadata matches. With `keeping`, the
+   * state that is replaced stays in the copy's past.
    */
-  copy(key: string, mayDelete: boolean, isResend?: boolean): Promise<CopyResult>;
+  copy(key: string, mayDelete: boolean, isResend?: boolean, keeping?: Keeping): Promise<CopyResult>;
+  /** Gives `work` the storage of the past. A single bucket on S3 has none. */
+  usePast?<T>(work: (storage: PastStorage) => Promise<T>): Promise<T>;
+  /** Gives `work` the bucket that had this name at `atMs`, as a source for a restore. */
+  readPast?<T>(atMs: number, work: (source: PastSource) => Promise<T>): Promise<T>;
   /** Lists the copies of a batch of keys, which spares `inspect` a request for each. */
   list(range: KeyRange): Promise<Listing>;
   /**

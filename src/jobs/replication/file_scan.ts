@@ -9,6 +9,7 @@ import type { ListPosition } from "../../store/object_store.ts";
 import { commonPrefix } from "../../store/rules/replication_targets.ts";
 import type { TargetContext } from "./key_copier.ts";
 import type { FileSearch, WatchGap } from "../../store/key_index.ts";
+import { hashFolders } from "./past/bucket_past.ts";
 
 const SCAN_BATCH = 1000;
 /** The delay that the manual promises. A longer one is shown in the status. */
@@ -31,6 +32,8 @@ export class FileScan {
   #durationsMs: readonly [number, number] = [0, 0];
   #search: FileSearch | undefined;
   #gap: WatchGap | undefined;
+  /** The hash of the folders, with the watched revision and the time of the search that read them. */
+  #folders: { hash: string; revision: number | undefined; timeMs: number } | undefined;
 
   /** Whether a search has completed, and so found the files that changed before the start. */
   get hasScanned(): boolean {
@@ -52,16 +55,34 @@ export class FileScan {
   async runIfDue(context: ScanContext): Promise<void> {
     const { store: { index: { fileChanges } }, bucket, progress, timers } = context;
     const gap = this.#gap = fileChanges ? fileChanges.findWatchGap(bucket) : { kind: "paused" };
+    this.#reportFolders(context);
     const startedMs = timers.elapsed();
     const restMs = this.#restMs(progress.hasFoundFiles ? "found" : gap?.kind ?? "watched");
     if (startedMs < this.#endedMs + restMs) return;
     this.#search ??= fileChanges?.openSearch(bucket) ?? ((search) => search());
     await this.#search(async () => {
+      await this.#readFolders(context);
       await listAll(context);
       this.#endedMs = timers.elapsed();
       this.#durationsMs = [this.#durationsMs[1], this.#endedMs - startedMs];
     }, gap?.kind === "failed");
     progress.hasFoundFiles = false;
+  }
+
+  async #readFolders(context: ScanContext): Promise<void> {
+    const { store: { index: { tree, fileChanges } }, bucket, progress, timers } = context;
+    if (tree === undefined || progress.past === undefined) return;
+    const revision = this.#gap === undefined ? fileChanges?.revisionOf(bucket) : undefined;
+    if (revision !== undefined && revision === this.#folders?.revision) return;
+    const timeMs = timers.now();
+    this.#folders = { hash: await hashFolders(tree.listFolders(bucket)), revision, timeMs };
+    this.#reportFolders(context);
+  }
+
+  #reportFolders({ progress: { past } }: ScanContext): void {
+    if (!past || !this.#folders || past.foldersHash === this.#folders.hash) return;
+    past.foldersHash = this.#folders.hash;
+    past.foldersChangedMs = this.#folders.timeMs;
   }
 
   #restMs(kind: keyof typeof RESTS): number {

@@ -7,7 +7,7 @@ import { backoffMs } from "../../base/async/backoff.ts";
 import { eachLimited } from "../../base/async/concurrency.ts";
 import { KeyedQueue } from "../../base/async/keyed_queue.ts";
 import { sleep, type Timers } from "../../base/async/timers.ts";
-import { messageOf } from "../../base/errors.ts";
+import { messageOf, S3Error } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
 import type { Log } from "../../base/log.ts";
 import { DamagedBytes } from "../../store/encryption/decrypt_range.ts";
@@ -16,6 +16,7 @@ import { findRule } from "../../store/rules/replication_targets.ts";
 import { RemoteError } from "../remote/remote_error.ts";
 import type { OpenTarget } from "./destination.ts";
 import type { Progress } from "./progress.ts";
+import { type Keeping, keepPast } from "./past/past_keeper.ts";
 
 export const REPLICATION_CONCURRENCY = 32; // objects copied at the same time
 const REPLICATION_REASON_CHARS_MAX = 300;
@@ -36,6 +37,8 @@ export interface DirtyKey {
   readonly key: string;
   readonly kind: ChangeKind;
   readonly isDamaged?: boolean | undefined;
+  /** The times of the changes, if they were queued. */
+  readonly changesMs?: readonly number[] | undefined;
 }
 
 const SUPERSEDED = "the target has another object that is not older, and it was left in place: " +
@@ -45,6 +48,8 @@ export class KeyCopier {
   readonly #context: TargetContext;
   /** Serializes the work on each key, so that an older state never lands after a newer one. */
   readonly #keys = new KeyedQueue();
+  /** Excludes the expiry from a transfer. Unlike `#keys`, it is not held during an outage. */
+  readonly #transfers = new KeyedQueue();
   #probing: Promise<string | undefined> | undefined;
   #pausing: Promise<void> | undefined;
   /** The number of pauses since the last success, which determines the backoff. */
@@ -70,12 +75,13 @@ export class KeyCopier {
       if (signal.aborted) return false;
       const failed = progress.failures.find(({ key }) => key === dirty.key);
       // An update must not cancel a deletion that is still waiting for its retry.
-      const kind = failed?.kind === "delete"
-        ? mergeKinds(target, "delete", dirty.kind)
+      const kind = failed && (failed.kind === "delete" || dirty.kind === "missing")
+        ? mergeKinds(target, failed.kind, dirty.kind)
         : dirty.kind;
-      const work = { key: dirty.key, kind, isDamaged: failed?.isDamaged };
+      const changesMs = [...failed?.changesMs ?? [], ...dirty.changesMs ?? []];
+      const work = { key: dirty.key, kind, isDamaged: failed?.isDamaged, changesMs };
       try {
-        await this.#transfer(work);
+        await this.exclusively(work.key, () => this.#transfer(work));
         if (failed !== undefined) this.#forgetFailure(dirty.key);
         this.#pauses = 0;
         return true;
@@ -83,6 +89,11 @@ export class KeyCopier {
         return !signal.aborted && await this.#noteError(work, error, failed?.attempts ?? 0);
       }
     });
+  }
+
+  /** Runs `work` while the key is not being copied. */
+  exclusively(key: string, work: () => Promise<void>): Promise<void> {
+    return this.#transfers.run(key, work);
   }
 
   /** Retries the recorded failures whose backoff has expired. */
@@ -101,15 +112,28 @@ export class KeyCopier {
     return outage !== undefined;
   }
 
-  async #transfer({ key, kind, isDamaged }: DirtyKey): Promise<void> {
-    const { target, destination, progress } = this.#context;
+  async #transfer({ key, kind, isDamaged, changesMs = [] }: DirtyKey): Promise<void> {
+    const { target, destination, progress, timers } = this.#context;
     const rule = findRule(target, key);
     if (rule === undefined) return;
+    const { past: usage } = progress;
+    const keeping = usage?.keepMs
+      ? { keepMs: usage.keepMs, nowMs: timers.now(), changesMs, usage }
+      : undefined;
+    if (kind === "missing") return keeping && await this.#recordMissing(key, keeping);
     const mayDelete = kind === "delete" && rule.copiesDeletions;
-    const { outcome, bytes } = await destination.copy(key, mayDelete, isDamaged);
+    const { outcome, bytes } = await destination.copy(key, mayDelete, isDamaged, keeping);
     if (outcome === "newer") throw new RemoteError("Superseded", SUPERSEDED);
     if (outcome === "copied") progress.copiedObjects++;
     progress.copiedBytes += bytes;
+  }
+
+  /** Records the absence in the past. The copy stays, because the file may have been lost. */
+  async #recordMissing(key: string, keeping: Keeping): Promise<void> {
+    const { store, bucket, destination } = this.#context;
+    if ((await store.index.find({ bucket, key }))?.kind === "object") return;
+    const change = { key, next: undefined, isDestructive: false };
+    await destination.usePast?.((storage) => keepPast(storage, change, keeping));
   }
 
   async #noteError(dirty: DirtyKey, error: unknown, attempts: number): Promise<boolean> {
@@ -126,7 +150,9 @@ export class KeyCopier {
     if (progress.failures.length < LIMITS.replicationFailuresMax) {
       const retryAtMs = timers.now() +
         backoffMs(attempts, REPLICATION_RETRY_MS, REPLICATION_OBJECT_RETRY_MS_MAX);
-      progress.failures.push({ ...dirty, reason, attempts: attempts + 1, retryAtMs });
+      const changesMs = dirty.changesMs?.filter((_, at, all) => at === 0 || at === all.length - 1);
+      const details = { changesMs, reason, ...(isFull(error) && { isFull: true }) };
+      progress.failures.push({ ...dirty, ...details, attempts: attempts + 1, retryAtMs });
       return true;
     }
     // So many temporary failures suggest a target that answers reads but refuses writes.
@@ -183,4 +209,11 @@ export class KeyCopier {
 
 export function reasonOf(error: unknown): string {
   return messageOf(error).slice(0, REPLICATION_REASON_CHARS_MAX);
+}
+
+/** Recognizes a full disk or an exceeded quota. */
+function isFull(error: unknown): boolean {
+  if (!(error instanceof RemoteError || error instanceof S3Error)) return false;
+  return error.status === 507 || /StorageFull|Quota/.test(error.code) ||
+    /quota is reached|storage cap exceeded/i.test(error.message);
 }

@@ -17,6 +17,7 @@ import {
   findRebuildable,
   writeSystemRecord,
 } from "./server/system_record.ts";
+import type { PastUsage } from "./past/past_keeper.ts";
 
 /** The components of one `Replicator` share and update a single instance. */
 export interface Progress {
@@ -52,6 +53,23 @@ export interface Progress {
   lostDeletions: number;
   copiedObjects: number;
   copiedBytes: number;
+  /** Present if the target has a `keepMs`. */
+  readonly past?: PastProgress | undefined;
+}
+
+export interface PastProgress extends PastUsage {
+  readonly keepMs: number;
+  /** The `sinceMs` of the bucket's record on the target, once that has been written. */
+  sinceMs?: number | undefined;
+  /** The start of the last complete expiry. */
+  expiredMs?: number | undefined;
+  /** The result of `hashFolders` in the last search. */
+  foldersHash?: string | undefined;
+  /** The start of the search that found a change which is not recorded yet. */
+  foldersChangedMs?: number | undefined;
+  hasTooManyFolders?: true | undefined;
+  /** The reason why the record cannot be written, or why the expiry fails. */
+  error?: string | undefined;
 }
 
 export interface Comparison {
@@ -73,6 +91,9 @@ export interface Failure {
   readonly reason: string;
   /** Whether the copy failed a drill, so it is sent again although its metadata matches. */
   readonly isDamaged?: boolean | undefined;
+  /** Whether the target had no room for it. */
+  readonly isFull?: boolean | undefined;
+  readonly changesMs?: readonly number[] | undefined;
   readonly attempts: number;
   readonly retryAtMs: number;
 }
@@ -98,14 +119,16 @@ export async function loadProgress(
 
 /** Adapts a stored progress to the present settings of its target. */
 function resume(
-  { url, addedMs, changedMs, serverTargetId }: ReplicationTarget,
+  { url, addedMs, changedMs, serverTargetId, keepMs }: ReplicationTarget,
   stored: Progress | undefined,
   isStamped: boolean,
 ): Progress {
   if (stored !== undefined && !isStamped && serverTargetId !== undefined) {
     stored = { ...stored, hasGap: true, comparison: undefined };
   }
+  const past = keepMs === undefined ? undefined : { keepMs, objects: 0, bytes: 0 };
   if (stored?.addedMs === addedMs) {
+    if (stored.past?.keepMs !== keepMs) stored = { ...stored, past };
     if (stored.changedMs === changedMs) return stored;
     return { ...stored, changedMs, isBehind: true, comparison: undefined };
   }
@@ -124,6 +147,7 @@ function resume(
     lostDeletions: 0,
     copiedObjects: 0,
     copiedBytes: 0,
+    ...(past && { past }),
   };
 }
 

@@ -89,6 +89,8 @@ export class QueueDrain {
     const entries = events.map(parseEntry);
     const kind = entries.map(({ kind }) => kind).reduce((a, b) => mergeKinds(target, a, b));
     if (entries.some(({ kind }) => kind === "found")) progress.hasFoundFiles = true;
+    const changes = entries.filter((entry) => entry.kind !== "update" || kind === "update");
+    const changesMs = changes.map(({ timeMs }) => timeMs);
     const isLarge = entries.some(({ size }) => size > REPLICATION_LARGE_BYTES_MIN);
     const isSmall = kind === "write" &&
       entries.every(({ size }) => size <= REMOTE_OPTIMISTIC_BYTES_MAX);
@@ -98,7 +100,7 @@ export class QueueDrain {
     this.#busy.add(key);
     background.run("replication copies", async () => {
       using _slot = slot;
-      if (!await copier.sync({ key, kind })) return void this.#busy.delete(key);
+      if (!await copier.sync({ key, kind, changesMs })) return void this.#busy.delete(key);
       this.#finished.push(...events);
       this.#latestMs = Math.max(this.#latestMs, ...entries.map(({ timeMs }) => timeMs));
     });

@@ -7,6 +7,7 @@ import { KeyCopier, type TargetContext } from "./key_copier.ts";
 import { type Progress, ProgressWriter } from "./progress.ts";
 import { QueueDrain } from "./queue_drain.ts";
 import { REPLICATION_SAVE_MS } from "./object_status.ts";
+import { PastUpkeep } from "./past/past_upkeep.ts";
 
 /** The polling interval of an idle queue, which bounds the usual lag. */
 export const REPLICATION_POLL_MS = 250;
@@ -41,6 +42,11 @@ export class Replicator implements AsyncDisposable {
     background.every("replication queue", REPLICATION_POLL_MS, () => drain.run());
     background.every("replication retries", REPLICATION_POLL_MS, () => copier.retryFailures());
     background.every("replication catch-up", REPLICATION_POLL_MS, () => catchUp.compare());
+    const { past } = options.progress;
+    if (past !== undefined) {
+      const upkeep = new PastUpkeep({ ...context, copier, past });
+      background.every("replication past", REPLICATION_POLL_MS, () => upkeep.run());
+    }
     if (options.isAlone) {
       background.every(
         "replication search",

@@ -1,18 +1,21 @@
 /** Describes the state of a target for the operator. A report never contains credentials. */
 
 import { LIMITS } from "../../base/limits.ts";
-import { count, formatDuration } from "../../base/quantities.ts";
+import { count, formatBytes, formatDuration } from "../../base/quantities.ts";
 import { type Problem, type ProblemReport, reportProblems } from "../../base/problem.ts";
 import { countFailures, type Progress } from "./progress.ts";
 import type { LostTarget } from "./target_store.ts";
 import { isActive, type ReplicationTarget } from "../../store/rules/replication_targets.ts";
+import { ATTRIBUTES_MAX } from "./past/bucket_past.ts";
+import { type PastReport, reportPast } from "./past/past_report.ts";
+import { isRecordDue } from "./past/past_upkeep.ts";
 
 /** Scripts depend on this type, so fields are added but never changed. */
 export interface TargetReport extends
   ProblemReport,
   Pick<
     ReplicationTarget,
-    "id" | "url" | "region" | "bytesPerSecond" | "isDeclared" | "rules" | "serverTargetId"
+    "id" | "url" | "region" | "bytesPerSecond" | "isDeclared" | "rules" | "serverTargetId" | "keepMs"
   > {
   readonly bucket: string;
   /**
@@ -36,6 +39,8 @@ export interface TargetReport extends
   readonly copiedObjects: number;
   readonly copiedBytes: number;
   readonly failedObjects: number;
+  /** The past that the copy keeps. It is absent if the copy keeps none. */
+  readonly past?: PastReport | undefined;
   /** The first LIMITS.replicationFailuresMax of the failed objects. */
   readonly failures: readonly { readonly key: string; readonly reason: string }[];
   /** The end of the last restore drill or `verify --read` that passed, in ISO 8601. */
@@ -65,6 +70,8 @@ export function reportTarget(
   const report = {
     ...{ bucket, id, url, region, bytesPerSecond, isDeclared, rules },
     ...(target.serverTargetId !== undefined && { serverTargetId: target.serverTargetId }),
+    ...(target.keepMs !== undefined && { keepMs: target.keepMs }),
+    ...(progress.past?.keepMs ? { past: reportPast(progress.past) } : {}),
     ...stateOf(target, progress, waiting, doubt),
     isBehind: isActive(target) && findBehindReason(target, progress) !== undefined,
     backlog: waiting,
@@ -129,13 +136,15 @@ function stateOf(
   const reason = findBehindReason(target, progress);
   if (reason !== undefined) return { state: "behind", reason };
   if (waiting === 0 && doubt !== undefined) return { state: "unknown", reason: doubt };
-  return { state: waiting > 0 || progress.hasBacklog ? "copying" : "current" };
+  const isCopying = waiting > 0 || progress.hasBacklog || isRecordDue(progress);
+  return { state: isCopying ? "copying" : "current" };
 }
 
 function* problemsOf(
   report: Omit<TargetReport, keyof ProblemReport>,
-  { comparison, lostDeletions }: Readonly<Progress>,
+  progress: Readonly<Progress>,
 ): Generator<Problem> {
+  const { comparison, lostDeletions } = progress;
   const { bucket, url, state, reason, backlog, lagSeconds, failedObjects, failures } = report;
   const subject = `${bucket} to ${url}`;
   const name = `replication of ${subject}`;
@@ -169,6 +178,7 @@ function* problemsOf(
       message: `${name} cannot compare: ${comparison.error}`,
     };
   }
+  yield* pastProblemsOf(subject, progress);
   if (failedObjects > 0) {
     const [first] = failures;
     const example = first ? `, such as ${JSON.stringify(first.key)}: ${first.reason}` : "";
@@ -186,5 +196,23 @@ function* problemsOf(
         `${name} dropped ${count(lostDeletions, "deletion")}: zs3 replication verify names ` +
         "the objects, and adding the target again clears this message",
     };
+  }
+}
+
+function* pastProblemsOf(subject: string, { past, failures }: Readonly<Progress>): Generator<Problem> {
+  const name = `replication of ${subject}`;
+  if (past?.keepMs && failures.some(({ isFull }) => isFull)) {
+    const message = `${name} has filled its target, where the past takes ${formatBytes(past.bytes)}`;
+    const remedy = "add space, or add the target again with a shorter --keep";
+    yield { kind: "target-full", subject, message, remedy };
+  }
+  if (past?.error !== undefined) {
+    const message = `${name} cannot record folders or expire old content: ${past.error}`;
+    yield { kind: "past-upkeep", subject, message };
+  }
+  if (past?.hasTooManyFolders) {
+    const message = `${name} no longer records modes and empty folders, because more than ` +
+      `${ATTRIBUTES_MAX} are unusual`;
+    yield { kind: "past-folders", subject, message, remedy: "divide the bucket" };
   }
 }

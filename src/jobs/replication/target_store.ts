@@ -7,6 +7,7 @@ import { LIMITS } from "../../base/limits.ts";
 import type { BucketInfo } from "../../store/object_store.ts";
 import { updateBucket } from "../../store/rules/changes.ts";
 import {
+  isDirectory,
   ownTargets,
   type ReplicationRule,
   type ReplicationTarget,
@@ -23,6 +24,7 @@ import {
   targetIdOf,
   withServerTargets,
 } from "./server/server_target.ts";
+import { chooseKeepMs } from "./past/retention.ts";
 
 /** Encrypts the credentials of targets with a secret from the server's configuration. */
 export interface CredentialCipher {
@@ -37,6 +39,8 @@ export interface CredentialCipher {
 /** A target as an administrator describes it. */
 export interface TargetSpec extends RemoteTarget {
   readonly bytesPerSecond?: number | undefined;
+  /** The time for which the past is kept, or 0. See `chooseKeepMs` for the default. */
+  readonly keepMs?: number | undefined;
   /** The rules to add. Each replaces any rule of the target that has the same prefix. */
   readonly rules: readonly Pick<ReplicationRule, "prefix" | "copiesDeletions">[];
 }
@@ -84,7 +88,8 @@ export class TargetStore {
       const rules = withRules(kept, spec.rules, id, others.flatMap(({ rules }) => rules));
       const addedMs = Math.max(nowMs, (old?.changedMs ?? 0) + 1);
       const times = { addedMs, changedMs: addedMs };
-      const access = { url, region, bytesPerSecond, sealed, capabilities };
+      const keepMs = isDirectory({ url }) ? chooseKeepMs(spec, old) : undefined;
+      const access = { url, region, bytesPerSecond, keepMs, sealed, capabilities };
       return [...others, { id, ...access, isDeclared, rules, ...times }];
     });
     return id;
@@ -204,6 +209,7 @@ export class TargetStore {
         bytesPerSecond,
         rules.map(({ prefix, copiesDeletions }) => `${copiesDeletions} ${prefix}`).sort(),
       ]);
+    if (chooseKeepMs(spec, old) !== old.keepMs) return false;
     return old.isDeclared && textOf(old) === textOf(spec) && await this.hasCredentials(old, spec);
   }
 }

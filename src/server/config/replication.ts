@@ -4,7 +4,7 @@ import { S3Error } from "../../base/errors.ts";
 import { isOperatorBucketName } from "../../store/names.ts";
 import { ALL_BUCKETS } from "../../jobs/replication/server/server_target.ts";
 import { type DeclaredTarget, normalizeUrl } from "../../jobs/replication/target_store.ts";
-import { parseBandwidth, type Parser, parseRemoteRegion, splitList } from "./flags/values.ts";
+import { parseBandwidth, parseDurationMs, type Parser, parseRemoteRegion, splitList } from "./flags/values.ts";
 import { ValueError } from "./usage_error.ts";
 
 /** A secret key may contain `/` and `@` without escaping, so the last `@` ends it. */
@@ -12,7 +12,7 @@ const ENTRY = /^([^=]+)=(https?:\/\/)([^:;]+):([^;]+)@([^;@]+)((?:;[^;]*)*)$/;
 /** A mirror, with the same groups as ENTRY. It always copies deletions. */
 const DIRECTORY_ENTRY = /^([^=]+)=()()()((?:\/|[a-z]:[/\\])[^;]*)((?:;[^;]*)*)$/i;
 const FORM = "must be BUCKET=https://ACCESS_KEY:SECRET_KEY@HOST/BUCKET or BUCKET=/DIRECTORY, " +
-  "optionally followed by ;prefix=PREFIX, ;deletions, ;bandwidth=10M, ;region=NAME and " +
+  "optionally followed by ;prefix=PREFIX, ;deletions, ;keep=30d, ;bandwidth=10M, ;region=NAME and " +
   ";token=SESSION_TOKEN";
 
 export const parseReplicate: Parser<readonly DeclaredTarget[]> = Object.assign((text: string) => {
@@ -27,6 +27,11 @@ export const parseReplicate: Parser<readonly DeclaredTarget[]> = Object.assign((
   }
   return targets;
 }, { json: { kind: "list" } } as const);
+
+/** Parses the time for which a copy keeps the past. Throws ValueError. */
+export function parseKeep(text: string): number {
+  return text === "off" ? 0 : parseDurationMs(text);
+}
 
 /** Merges the entries that differ only in their rule. */
 function addEntry(targets: DeclaredTarget[], entry: DeclaredTarget): void {
@@ -60,7 +65,7 @@ function parseEntry(entry: string): DeclaredTarget {
     return [value.length === 0 ? name : `${name}=`, value.join("=")];
   }));
   const isKnown = options.size === words.length && options.keys()
-    .every((name) => ["prefix=", "deletions", "bandwidth=", "region=", "token="].includes(name));
+    .every((name) => ["prefix=", "deletions", "keep=", "bandwidth=", "region=", "token="].includes(name));
   const names = isAll ? [...excluded, ...included] : [bucket];
   if (!names.every((name) => isOperatorBucketName(name)) || !isKnown) throw new ValueError(FORM);
   if (isAll && options.has("prefix=")) {
@@ -71,6 +76,10 @@ function parseEntry(entry: string): DeclaredTarget {
   }
   const [region, bandwidth] = [options.get("region="), options.get("bandwidth=")];
   const token = options.get("token=");
+  const keep = options.get("keep=");
+  if (keep !== undefined && scheme !== "" && !isAll) {
+    throw new ValueError("has ;keep=, so it must be a directory or be for all buckets");
+  }
   if (scheme === "" && (region ?? token) !== undefined) {
     throw new ValueError("is a directory, so it has no region or token");
   }
@@ -84,6 +93,7 @@ function parseEntry(entry: string): DeclaredTarget {
       ...(token && { sessionToken: decodeURIComponent(token) }),
       ...(region !== undefined && { region: parseRemoteRegion(region) }),
       bytesPerSecond: bandwidth === undefined ? undefined : parseBandwidth(bandwidth),
+      ...(keep !== undefined && { keepMs: parseKeep(keep) }),
       rules: [{ prefix, copiesDeletions: options.has("deletions") || scheme === "" }],
       ...(isAll && { excluded, included }),
     };

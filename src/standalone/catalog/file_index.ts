@@ -63,6 +63,8 @@ import { createStoreRepair } from "../maintenance/store_repair.ts";
 import { StoreSurvey, type Survey } from "../maintenance/store_survey.ts";
 import type { BucketPlaces } from "../files/bucket_places.ts";
 import { SKIPPED_ENTRIES_NAMED_MAX } from "../files/skipped_files.ts";
+import type { FolderTree } from "../../store/folder_tree.ts";
+import { folderTreeOf } from "../files/folder_tree.ts";
 
 /** Files that one status request opens to find unreadable ones, at about 20 µs each. */
 const STATUS_WALK_ENTRIES_MAX = 1_000;
@@ -82,6 +84,7 @@ export interface FileIndexOptions {
 
 export class FileIndex implements KeyIndex<FileBlob> {
   readonly indexer: Indexer;
+  readonly tree: FolderTree;
   readonly #options: FileIndexOptions;
   readonly #context: FileStoreContext;
   readonly #buckets: FileBuckets;
@@ -105,6 +108,7 @@ export class FileIndex implements KeyIndex<FileBlob> {
     const scan = this.#scan = new DirectoryScan(context, this.#reconciler);
     this.#listing = new FileListing(context, this.#reconciler, scan);
     this.indexer = new Indexer(context.catalog, scan);
+    this.tree = folderTreeOf(context);
     this.#survey = new StoreSurvey(context);
     const writes = new WriteEvents();
     context.watches.onFileEvent = (bucket, path, kind) => {

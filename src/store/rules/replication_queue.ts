@@ -19,8 +19,9 @@ import {
  * - `found`: another program added or changed the object's file.
  * - `update`: the metadata changed, or a noncurrent version became current.
  * - `delete`: a request removed the current object. A file that disappears is never a deletion.
+ * - `missing`: the file disappeared. Only the past of a copy records that.
  */
-export type ChangeKind = "write" | "found" | "update" | "delete";
+export type ChangeKind = "write" | "found" | "update" | "delete" | "missing";
 
 export interface QueueEntry {
   readonly kind: ChangeKind;
@@ -87,6 +88,7 @@ export function newEntries(
     const rule = findRule(target, key);
     const hasHistory = holdsVersions(target);
     if (rule === undefined || (isNoncurrent && !hasHistory)) continue;
+    if (kind === "missing" && !target.keepMs) continue;
     const takesDeletions = rule.copiesDeletions || hasHistory;
     const own = removesVersion && needsEveryDeletion(target) ? "delete" : kind;
     const queued = own === "delete" && mayPromote && !takesDeletions ? "update" : own;
@@ -105,6 +107,7 @@ export function mergeKinds(
   earlier: ChangeKind,
   later: ChangeKind,
 ): ChangeKind {
+  if (earlier === "missing" || later === "missing") return later === "missing" ? earlier : later;
   return later === "update" || (earlier === "delete" && needsEveryDeletion(target))
     ? earlier
     : later;

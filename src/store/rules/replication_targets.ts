@@ -14,6 +14,11 @@ export interface ReplicationTarget {
   readonly url: string;
   readonly region?: string | undefined;
   readonly bytesPerSecond?: number | undefined;
+  /**
+   * The time for which replaced and deleted content is kept. It is undefined for a single bucket on
+   * S3, and for targets of releases up to 0.4.0, which also record no modes or empty folders.
+   */
+  readonly keepMs?: number | undefined;
   /** The credentials, as encrypted by a `CredentialCipher`. */
   readonly sealed: string;
   /** The results of the round trip when the target was added, by the name of the capability. */

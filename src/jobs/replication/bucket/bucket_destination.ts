@@ -13,7 +13,7 @@ import { readBack } from "../../import/read_back.ts";
 import { ARCHIVED, isOffline } from "../../remote/archived.ts";
 import { compareContent } from "../../remote/compare_content.ts";
 import {
-  cameFrom,
+  type BeforeReplace, cameFrom,
   copyObject,
   type CopyResult,
   deleteCopy,
@@ -53,6 +53,7 @@ const MISSING = { kind: "missing", reason: "the target does not have this object
 export class BucketDestination implements Destination<RangeListing> {
   readonly url: string;
   readonly remote: RemoteBucket;
+  readonly target: BucketTarget["target"];
   readonly #store: Store<unknown>;
   readonly #bucket: string;
   /** Whether the target has an object at a key, for the keys that could hide others. */
@@ -62,6 +63,7 @@ export class BucketDestination implements Destination<RangeListing> {
   constructor(store: Store<unknown>, { bucket, target }: BucketTarget, remote: RemoteBucket) {
     this.url = target.url;
     this.remote = remote;
+    this.target = target;
     this.#store = store;
     this.#bucket = bucket;
   }
@@ -82,9 +84,14 @@ export class BucketDestination implements Destination<RangeListing> {
     return this.remote.within(timeoutMs, operations);
   }
 
-  async copy(key: string, mayDelete: boolean, isResend = false): Promise<CopyResult> {
+  copy(key: string, mayDelete: boolean, isResend = false): Promise<CopyResult> {
+    return this.replace(key, mayDelete, isResend);
+  }
+
+  /** Works like `copy`, and lets the caller save an existing copy first. */
+  async replace(key: string, mayDelete: boolean, isResend: boolean, before?: BeforeReplace): Promise<CopyResult> {
     const address = { bucket: this.#bucket, key };
-    const result = await copyObject(this.#store, address, this.remote, isResend);
+    const result = await copyObject(this.#store, address, this.remote, isResend, before);
     if (result.outcome !== "gone" || !mayDelete) return result;
     const outcome = await deleteCopy(
       this.#store,

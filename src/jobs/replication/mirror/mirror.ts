@@ -5,6 +5,7 @@
  */
 
 import { isDeepStrictEqual } from "node:util";
+import { eachLimited } from "../../../base/async/concurrency.ts";
 import { KeyedQueue } from "../../../base/async/keyed_queue.ts";
 import { Semaphore } from "../../../base/async/semaphore.ts";
 import { diskFiles } from "../../../base/disk/files.ts";
@@ -16,12 +17,14 @@ import { parseEntry, queueOf } from "../../../store/rules/replication_queue.ts";
 import { ruleTargets, targetsOf } from "../../../store/rules/replication_targets.ts";
 import type { Store } from "../../../store/store.ts";
 import { RemoteError } from "../../remote/remote_error.ts";
+import { keepPast } from "../past/past_keeper.ts";
 import { REPLICATION_BATCH_MAX } from "../queue_drain.ts";
 import { targetIdOf } from "../server/server_target.ts";
 import { setIncomplete } from "./incomplete_buckets.ts";
 import { removeKey } from "./mirror_key.ts";
+import { expireDeletedBuckets, MirrorPast } from "./mirror_past.ts";
 import { MirrorStore, type MirrorStoreOptions, type OpenMirror } from "./mirror_store.ts";
-import { masterKeyFile, type ServerFile, serverTargetsFile, usersFile } from "./server_files.ts";
+import { masterKeyFile, mirrorTargetsFile, type ServerFile, serverTargetsFile, usersFile } from "./server_files.ts";
 
 /** The large objects that are copied concurrently. More would only make the disks seek. */
 const MIRROR_STREAMS = 8;
@@ -44,19 +47,23 @@ export class Mirror {
   readonly path: string;
   readonly disk: MirrorStore;
   readonly streams = new Semaphore(MIRROR_STREAMS);
+  /** Serializes the copying of `BUCKET/KEY` with the removal of its bucket. */
+  readonly keys = new KeyedQueue();
   readonly #options: MirrorOptions;
   /** Serializes the changes to each bucket and file. */
   readonly #changes = new KeyedQueue();
   readonly #masterKey: ServerFile;
   readonly #records: readonly ServerFile[];
   #written: Written | undefined;
+  /** The time at which the past of a deleted bucket may next expire. */
+  #expiryMs = -Infinity;
 
   constructor(options: MirrorOptions) {
     this.#options = options;
     this.path = options.path;
     this.disk = new MirrorStore(options);
     this.#masterKey = masterKeyFile(options.dataDir, options.path);
-    this.#records = [usersFile(options.store), serverTargetsFile(options.store)];
+    this.#records = [usersFile(options.store), serverTargetsFile(options.store), mirrorTargetsFile(options.store)];
   }
 
   /** Copies the master key, the users and the server-wide targets, if they have changed. */
@@ -143,13 +150,16 @@ export class Mirror {
       await this.#changes.run(name, async () => {
         if (await this.#options.store.findBucket(name) !== undefined) return;
         await this.disk.use(async ({ store, files }) => {
-          if (!await this.#removeBucket(store, name, Infinity)) return;
+          if (!await this.#removeBucket({ store, files }, name, Infinity)) return;
           await setIncomplete(files, this.path, name, false);
         });
         buckets.delete(name);
         states.delete(name);
       });
     }
+    const nowMs = this.#options.timers.now();
+    if (nowMs < this.#expiryMs) return;
+    this.#expiryMs = await this.disk.use((open) => expireDeletedBuckets(open, this.path, nowMs));
   }
 
   async #syncFile({ name, readState, write }: ServerFile): Promise<void> {
@@ -193,7 +203,7 @@ export class Mirror {
     let old = await mirror.findBucket(name);
     if (old !== undefined && old.createdMs !== createdMs && name !== SYSTEM_BUCKET) {
       // The earlier objects must not appear under the new bucket's owner and policy.
-      if (!await this.#removeBucket(mirror, name, createdMs)) throw this.#earlierBucket(name);
+      if (!await this.#removeBucket({ store: mirror, files }, name, createdMs)) throw this.#earlierBucket(name);
       old = undefined;
     }
     if (old === undefined || old.isMissing) {
@@ -207,11 +217,22 @@ export class Mirror {
   }
 
   /** Applies the deletions that were queued until `untilMs`. Returns whether the bucket is gone. */
-  async #removeBucket(mirror: Store<unknown>, bucket: string, untilMs: number): Promise<boolean> {
-    const { index } = this.#options.store;
+  async #removeBucket(open: OpenMirror, bucket: string, untilMs: number): Promise<boolean> {
+    const { store: mirror } = open;
+    const { store: { index }, timers } = this.#options;
     const queue = queueOf(bucket, targetIdOf(this.path));
     const found = await mirror.findBucket(bucket);
     if (found === undefined) return true;
+    const past = new MirrorPast(open, this.path, found);
+    const keepMs = await past.findKeepMs();
+    const usage = { objects: 0, bytes: 0 };
+    const remove = async (key: string, events: readonly QueuedEvent[]): Promise<void> => {
+      const changesMs = events.map((event) => parseEntry(event).timeMs);
+      const change = { key, next: undefined, isDestructive: true };
+      if (keepMs) await keepPast(past, change, { keepMs, nowMs: timers.now(), changesMs, usage });
+      await removeKey(mirror, { bucket, key });
+    };
+    this.#expiryMs = -Infinity;
     let last: QueuedEvent | undefined;
     while (!found.isMissing) {
       const events = await index.listEvents(queue, REPLICATION_BATCH_MAX, last);
@@ -221,8 +242,9 @@ export class Mirror {
         const { kind, timeMs } = parseEntry(event);
         return kind === "delete" && timeMs <= untilMs;
       });
-      const keys = [...new Set(deletions.map(({ key }) => key))];
-      await Promise.all(keys.map((key) => removeKey(mirror, { bucket, key })));
+      const byKey = [...Map.groupBy(deletions, ({ key }) => key)];
+      await eachLimited(byKey, MIRROR_STREAMS, ([key, ofKey]) =>
+        this.keys.run(`${bucket}/${key}`, () => remove(key, ofKey)));
     }
     return await mirror.deleteBucket(bucket).then(() => true, (error) => {
       if (error instanceof S3Error && error.code === "BucketNotEmpty") return false;

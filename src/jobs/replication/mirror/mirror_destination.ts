@@ -23,9 +23,12 @@ import {
   VERIFIED,
 } from "../destination.ts";
 import { listVersionedKeys, type LocalKey, readVersions, type Versions } from "../local_keys.ts";
+import { type Keeping, keepPast, type KeyChange } from "../past/past_keeper.ts";
+import type { PastSource } from "../past/past_source.ts";
 import { addressOf, findGap } from "./compare_versions.ts";
 import type { Mirror } from "./mirror.ts";
 import { areIntact, bodyOf, mirrorKey } from "./mirror_key.ts";
+import { MirrorPast, openMirrorPast } from "./mirror_past.ts";
 
 const CHANGE_ATTEMPTS_MAX = 4; // attempts to copy a key that changes concurrently
 const NO_VERSIONS: Versions = new Map();
@@ -73,7 +76,7 @@ export class MirrorDestination implements Destination<Listing> {
     return operations;
   }
 
-  async copy(key: string, mayDelete: boolean, isResend = false): Promise<CopyResult> {
+  async copy(key: string, mayDelete: boolean, isResend = false, keeping?: Keeping): Promise<CopyResult> {
     const address = { bucket: this.#bucket, key };
     for (let attempt = 1;; attempt++) {
       const bucket = await this.#mirror.syncBucket(this.#bucket);
@@ -87,12 +90,32 @@ export class MirrorDestination implements Destination<Listing> {
         admit: (info: ObjectInfo) => this.#admit(info),
       };
       try {
-        return await this.#use((mirror) => mirrorKey(address, { ...options, mirror }));
+        this.signal.throwIfAborted();
+        return await this.#mirror.disk.use((open) => {
+          const past = new MirrorPast(open, this.url, bucket);
+          const keep = keeping && ((change: KeyChange) => keepPast(past, change, keeping));
+          const run = () => mirrorKey(address, { ...options, keep, mirror: open.store });
+          return this.#mirror.keys.run(`${bucket.name}/${key}`, run);
+        });
       } catch (error) {
         const isChanged = error instanceof RemoteError && error.code === "SourceChanged";
         if (!isChanged || attempt === CHANGE_ATTEMPTS_MAX) throw error;
       }
     }
+  }
+
+  async usePast<T>(work: (storage: MirrorPast) => Promise<T>): Promise<T> {
+    const bucket = await this.#mirror.syncBucket(this.#bucket);
+    if (bucket === undefined) throw new S3Error("NoSuchBucket");
+    return await this.#mirror.disk.use((open) => work(new MirrorPast(open, this.url, bucket)));
+  }
+
+  readPast<T>(atMs: number, work: (source: PastSource) => Promise<T>): Promise<T> {
+    return this.#use(async (mirror) => {
+      const source = await openMirrorPast(mirror, this.url, this.#bucket, atMs);
+      if (source === undefined) throw new S3Error("NoSuchBucket");
+      return await work(source);
+    });
   }
 
   async list(range: KeyRange): Promise<Listing> {

@@ -14,9 +14,12 @@ import { WrongHash } from "../../../store/restore.ts";
 import { withMeta } from "../../../store/rules/changes.ts";
 import type { Store } from "../../../store/store.ts";
 import { NULL_VERSION, versionIdOf } from "../../../store/version_id.ts";
+import { ContentCheck, ObjectProblem } from "../../import/source_content.ts";
+import { storeSource } from "../../import/store_sink.ts";
 import type { CopyResult } from "../../remote/copy_object.ts";
 import { sourceChanged, sourceDamaged } from "../../remote/source_bytes.ts";
 import { readVersions, type Versions } from "../local_keys.ts";
+import type { KeyChange } from "../past/past_keeper.ts";
 import { addressOf, compareVersion, currentId } from "./compare_versions.ts";
 
 export interface KeyMirroring {
@@ -27,6 +30,8 @@ export interface KeyMirroring {
   readonly mayDelete: boolean;
   /** Whether the copies are read, and replaced if they are damaged. */
   readonly isResend?: boolean;
+  /** Runs before any change, with the object that will be current. */
+  readonly keep?: ((change: KeyChange) => Promise<void>) | undefined;
   /** Waits until the object may be copied. The result is disposed of afterwards. */
   readonly admit?: (info: ObjectInfo) => Promise<Disposable | undefined>;
   /** Returns the body of an object. Nothing is read until the body is iterated. */
@@ -38,6 +43,9 @@ export async function mirrorKey(address: Target, options: KeyMirroring): Promise
   const { source, mirror, isVersioned, mayDelete, isResend } = options;
   const versions = await readVersions(source, address, isVersioned);
   const copies = await readVersions(mirror, address, isVersioned);
+  const [current] = versions.values();
+  const next = current?.kind === "object" ? current.info : undefined;
+  await options.keep?.({ key: address.key, next, isDestructive: mayDelete || versions.size > 0 });
   const missing: Version[] = [];
   for (const [id, version] of versions) {
     const copy = copies.get(id);
@@ -57,7 +65,6 @@ export async function mirrorKey(address: Target, options: KeyMirroring): Promise
     if (versions.has(id) || !(mayDelete || copy.kind === "marker")) continue;
     if (await source.index.find(addressOf(copy)) === undefined) await remove(mirror, copy);
   }
-  const [current] = versions.values();
   if (current === undefined) return { outcome: "gone", bytes };
   const shown = isVersioned ? await mirror.index.find(address) : current;
   const isHidden = shown === undefined || versionIdOf(shown.info) !== currentId(versions);
@@ -88,15 +95,20 @@ export async function* bodyOf(object: OpenObject, pace?: (bytes: number) => Prom
   }
 }
 
-/** Reads a version, and returns whether it has its recorded hash. */
+/** Reads a version with the steps of a restore, and returns whether it has its recorded hash. */
 export async function isIntact(store: Store<unknown>, version: Version): Promise<boolean> {
   if (version.kind === "marker") return true;
   try {
-    await store.verify(addressOf(version));
+    using object = await storeSource(store).open(addressOf(version));
+    await new ContentCheck(object).drain(() => object.body());
     return true;
   } catch (error) {
-    if (error instanceof S3Error || isUnreadable(error)) return false;
-    throw error;
+    if (!(error instanceof S3Error || error instanceof ObjectProblem || isUnreadable(error))) {
+      throw error;
+    }
+    // The store records the damage when it sees it, which later spot checks rely on.
+    await store.verify(addressOf(version)).catch(() => {});
+    return false;
   }
 }
 

@@ -24,6 +24,9 @@ import {
   VERIFIED,
 } from "../destination.ts";
 import type { LocalKey } from "../local_keys.ts";
+import { pastNameOf } from "../past/key_past.ts";
+import { type Keeping, keepPast } from "../past/past_keeper.ts";
+import type { PastSource } from "../past/past_source.ts";
 import { HistoryFolder } from "./history_folder.ts";
 import { readBackVersions } from "./history_source.ts";
 import { findCopy, HistoryWriter, readRecorded } from "./history_writer.ts";
@@ -39,6 +42,7 @@ import {
   type RecordedVersion,
   toRecorded,
 } from "./key_history.ts";
+import { openRemotePast, pastHooksOf, RemotePast } from "./remote_past.ts";
 
 export interface HistoryDestinationOptions {
   readonly store: Store<unknown>;
@@ -56,7 +60,7 @@ interface Listing {
 }
 
 /** The errors of objects that cannot have an ordinary copy. Their history saves their content. */
-const OBSTACLES = ["CustomerKey", "InsecureTransport", "EncryptionUnsupported", "KeyTooLongError"];
+const OBSTACLES = ["CustomerKey", "InsecureTransport", "EncryptionUnsupported", "KeyTooLongError", "ObjectLockedByBucketPolicy"];
 const CONTENT_LOST = "the saved content of one of its versions is damaged or missing";
 
 export class HistoryDestination implements Destination<Listing> {
@@ -93,19 +97,28 @@ export class HistoryDestination implements Destination<Listing> {
     return this.#ordinary.findExtras(query);
   }
 
-  async copy(key: string, mayDelete: boolean, isResend = false): Promise<CopyResult> {
+  async copy(key: string, mayDelete: boolean, isResend = false, keeping?: Keeping): Promise<CopyResult> {
     const { store, root, copiesDeletions } = this.#options;
     const bucket = await this.#findBucket();
     const address = { bucket: bucket.name, key };
+    const storage = new RemotePast(root, this.#ordinary.remote, bucket);
+    const keep = keeping &&
+      ((next?: ObjectInfo) => keepPast(storage, { key, next, isDestructive: true }, keeping));
     const openWriter = () =>
       HistoryWriter.open({
         ...{ store, address, copiesDeletions, remote: this.#ordinary.remote },
-        folder: new HistoryFolder(root, bucket.name, originOf(bucket)),
+        folder: storage.folder,
+        past: keeping && pastHooksOf(storage, key, keeping),
         isResend,
       });
     let writer = bucket.versioning === undefined ? undefined : await openWriter();
     await writer?.prepare();
-    const result = await this.#ordinary.copy(key, mayDelete, isResend)
+    if (keep && mayDelete) {
+      // A deletion that follows this check has its own queue entry.
+      mayDelete = (await store.index.find(address))?.kind !== "object";
+      if (mayDelete) await keep();
+    }
+    const result = await this.#ordinary.replace(key, mayDelete, isResend, keep)
       .catch((error): CopyResult => {
         if (!(error instanceof RemoteError && OBSTACLES.includes(error.code))) throw error;
         return { outcome: "unchanged", bytes: 0 };
@@ -113,6 +126,10 @@ export class HistoryDestination implements Destination<Listing> {
     // A new ordinary copy has a new identity, which outdates any history.
     const isDone = writer === undefined && result.outcome === "copied" && !isResend &&
       isPlain(await readRecorded(store, address));
+    // Without a copy to replace, nothing has recorded the return of a deleted key yet.
+    if (isDone && keeping && copiesDeletions) {
+      await keepPast(storage, { key, next: "copied", isDestructive: false }, keeping);
+    }
     if (isDone) return result;
     writer ??= await openWriter();
     await writer.finish();
@@ -121,6 +138,15 @@ export class HistoryDestination implements Destination<Listing> {
       outcome: hasSaved ? "copied" : result.outcome,
       bytes: result.bytes + writer.sentBytes,
     };
+  }
+
+  async usePast<T>(work: (storage: RemotePast) => Promise<T>): Promise<T> {
+    return work(new RemotePast(this.#options.root, this.#ordinary.remote, await this.#findBucket()));
+  }
+
+  async readPast<T>(_atMs: number, work: (source: PastSource) => Promise<T>): Promise<T> {
+    const bucket = await this.#findBucket();
+    return work(await openRemotePast(this.#options.root, this.#ordinary.remote, bucket));
   }
 
   async list(range: KeyRange): Promise<Listing> {
@@ -151,6 +177,7 @@ export class HistoryDestination implements Destination<Listing> {
     // A target that copies deletions has received them from every release.
     await this.#syncStrays(folder, sync, hasGap && !this.#options.copiesDeletions);
     if (hasGap) await this.#syncOrphans(folder, sync);
+    if (this.#ordinary.target.keepMs && await folder.isComplete()) await this.#syncUnlisted(sync);
     await folder.markComplete();
   }
 
@@ -238,6 +265,16 @@ export class HistoryDestination implements Destination<Listing> {
       });
       token = page.token;
     } while (token !== undefined);
+  }
+
+  /** Gives a past to the keys without an ordinary copy that were sent before any past was kept. */
+  #syncUnlisted(sync: (key: string) => Promise<void>): Promise<void> {
+    return this.usePast(async (storage) => {
+      for await (const history of storage.listHistories()) {
+        if (history.copy !== undefined || existingVersions(history).length === 0) continue;
+        if (await storage.read(pastNameOf(history.key)) === undefined) await sync(history.key);
+      }
+    });
   }
 
   /** Syncs the keys that no longer exist, although their histories say that they do. */

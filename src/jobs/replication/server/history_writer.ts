@@ -37,6 +37,15 @@ export interface HistoryWriterOptions {
   readonly copiesDeletions: boolean;
   /** Whether content that the history records as saved must be sent again. */
   readonly isResend: boolean;
+  readonly past?: PastHooks | undefined;
+}
+
+/** Connects a history to the past of its key, with which it shares saved content. */
+export interface PastHooks {
+  /** Runs before the history is changed to have these versions. */
+  record(existing: readonly RecordedVersion[], copy: RemoteObject | undefined): Promise<void>;
+  /** Returns the `recordedIdOf` each version whose chunks the past uses. */
+  listUsed(): Promise<readonly string[]>;
 }
 
 /** A version was removed or replaced while it was read. The queue has an entry for that change. */
@@ -105,6 +114,7 @@ export class HistoryWriter {
       if (isGone(error)) return;
       throw error;
     }
+    await this.#options.past?.record(existing, copy);
     const old = this.#old?.versions.map((it) => ({ ...it, ...this.#contentOf(it) })) ?? [];
     const removed = copiesDeletions ? [] : keepRemoved(old, existing, copy, Date.now());
     const versions = [...existing, ...removed];
@@ -119,9 +129,9 @@ export class HistoryWriter {
     else if (isDeepStrictEqual(history, this.#old)) await this.#resendLost(existing);
     else if (isStored || isNeeded) await folder.put(history);
     const kept = new Set(versions.map(recordedIdOf));
-    for (const [id, version] of this.#known) {
-      if (version.savedHash !== undefined && !kept.has(id)) await folder.deleteContent(version);
-    }
+    const unused = [...this.#known].filter(([id, it]) => it.savedHash && !kept.has(id));
+    const inPast = unused.length > 0 ? await this.#options.past?.listUsed() : [];
+    for (const [id, version] of unused) if (!inPast?.includes(id)) await folder.deleteContent(version);
   }
 
   /** Checks the saved content. An update that changes nothing comes from a failed comparison. */

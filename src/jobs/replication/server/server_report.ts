@@ -5,6 +5,7 @@ import { count } from "../../../base/quantities.ts";
 import type { ServerHealth } from "../site.ts";
 import type { TargetReport } from "../target_report.ts";
 import type { ServerTarget } from "./server_target.ts";
+import { type PastReport, sumPasts } from "../past/past_report.ts";
 
 /**
  * Scripts depend on this type, so fields are added but never changed. The problems replace those of
@@ -18,6 +19,7 @@ export interface ServerTargetReport extends
     | "url"
     | "region"
     | "bytesPerSecond"
+    | "keepMs"
     | "isDeclared"
     | "copiesDeletions"
     | "excluded"
@@ -32,6 +34,8 @@ export interface ServerTargetReport extends
   /** The time at which a restore drill last succeeded, in ISO 8601. */
   readonly provedAt: string | null;
   readonly hasFailedDrill: boolean;
+  /** The past of all buckets. It is absent if the copy keeps none. */
+  readonly past?: PastReport | undefined;
 }
 
 const WORST_FIRST = ["down", "behind", "unknown", "copying"] as const;
@@ -73,6 +77,8 @@ export function reportServerTarget(
     ...{ id, url, region, bytesPerSecond, isDeclared, copiesDeletions, excluded, included },
     state: WORST_FIRST.find((state) => states.has(state)) ?? "current",
     buckets: buckets.length,
+    keepMs: server.keepMs,
+    past: server.keepMs ? sumPasts(buckets.flatMap(({ past }) => past ?? [])) : undefined,
     savedAt: savedMs === undefined ? null : new Date(savedMs).toISOString(),
     provedAt: buckets[0]?.provedAt ?? null,
     hasFailedDrill: buckets.some(({ hasFailedDrill }) => hasFailedDrill),

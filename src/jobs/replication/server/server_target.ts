@@ -34,6 +34,7 @@ export interface ServerTarget extends
     | "url"
     | "region"
     | "bytesPerSecond"
+    | "keepMs"
     | "sealed"
     | "capabilities"
     | "isDeclared"
@@ -86,7 +87,7 @@ export function isApplied(servers: readonly ServerTarget[], bucket: BucketInfo):
   const covering = servers.filter((server) => covers(server, bucket));
   return derived.length === covering.length &&
     covering.every((server) =>
-      derived.some((target) => isDerivedFrom(server, target) && target.sealed === server.sealed)
+      derived.some((target) => isDerivedFrom(server, target) && target.sealed === server.sealed && target.keepMs === server.keepMs)
     );
 }
 
@@ -103,7 +104,8 @@ export function withServerTargets(
   const derived = servers.filter((server) => covers(server, bucket)).map((server) => {
     const kept = old.find((target) => isDerivedFrom(server, target));
     const addedMs = Math.max(nowMs, ...old.map(({ changedMs }) => changedMs + 1));
-    return { ...kept ?? deriveTarget(server, bucket.name, addedMs), sealed: server.sealed };
+    const { sealed, keepMs } = server;
+    return { ...kept ?? deriveTarget(server, bucket.name, addedMs), sealed, keepMs };
   });
   const own = old.filter(({ id, serverTargetId }) =>
     serverTargetId === undefined && !derived.some((target) => target.id === id)
@@ -123,6 +125,7 @@ export function deriveTarget(
     ...{ id, url, region, bytesPerSecond, sealed, isDeclared: false, addedMs, changedMs: addedMs },
     rules: [{ id: `${id}-all`, priority: 0, prefix: "", copiesDeletions, isEnabled: true }],
     ...(capabilities && { capabilities }),
+    ...(server.keepMs !== undefined && { keepMs: server.keepMs }),
     serverTargetId: server.id,
     serverAddedMs: server.addedMs,
   };

@@ -20,6 +20,7 @@ import {
   targetIdOf,
 } from "./server_target.ts";
 import { changeSystemRecord } from "./system_record.ts";
+import { chooseKeepMs } from "../past/retention.ts";
 
 /** A server-wide target as an administrator describes it. Its one rule has no prefix. */
 export type ServerTargetSpec = TargetSpec & Partial<BucketChoice>;
@@ -53,8 +54,9 @@ export class ServerTargetStore {
       const others = targets.filter((target) => target !== old);
       requireRoom(others, url);
       const options = optionsOf(spec, isDeclared ? undefined : old);
+      const keepMs = chooseKeepMs(spec, old);
       const addedMs = Math.max(Date.now(), (old?.addedMs ?? 0) + 1);
-      return [...others, { id, url, sealed, isDeclared, addedMs, ...options }];
+      return [...others, { id, url, sealed, isDeclared, addedMs, keepMs, ...options }];
     });
     return id;
   }
@@ -79,7 +81,7 @@ export class ServerTargetStore {
   async declare(specs: readonly ServerTargetSpec[]): Promise<void> {
     for (const spec of specs) {
       const old = (await this.list()).find(({ url }) => url === normalizeUrl(spec.url));
-      const isSame = old?.isDeclared &&
+      const isSame = old?.isDeclared && chooseKeepMs(spec, old) === old.keepMs &&
         isDeepStrictEqual(old, JSON.parse(JSON.stringify({ ...old, ...optionsOf(spec) }))) &&
         (await this.#cipher.decrypt(old.sealed))?.text === credentialsText(spec);
       if (!isSame) await this.add(spec, true);

@@ -1,0 +1,85 @@
+/** Copies an object to another name in its bucket, on the server itself if that is supported. */
+
+import { Buffer } from "node:buffer";
+import { hash } from "node:crypto";
+import { MiB } from "../../base/limits.ts";
+import type { Target } from "../../store/object_store.ts";
+import { download, type RemotePlace } from "../import/remote_read.ts";
+import type { RemoteRequest } from "./permissions.ts";
+import { unlessStatus } from "./remote_error.ts";
+import { ENCRYPTION_HEADER, type RemoteObject } from "./remote_object.ts";
+import { textElement, textOf } from "./response_xml.ts";
+import { encodeComponent } from "./sign_request.ts";
+
+/** The most that one request copies, so that it ends within the client's timeout. */
+const COPIED_PART_BYTES = 256 * MiB;
+const RELAYED_PART_BYTES = 8 * MiB;
+/** The lowest limit among the supported providers. */
+const PARTS_MAX = 1000;
+
+/** Sends one range, or without a range the whole object. Returns the ETag of the result. */
+type Send = (request: RemoteRequest, range?: readonly [number, number]) => Promise<string>;
+
+/** Copies only the content and its encryption. Throws RemoteError. */
+export async function copyWithin(
+  from: RemotePlace,
+  object: RemoteObject,
+  to: Target,
+  partBytes = COPIED_PART_BYTES,
+): Promise<void> {
+  const { client } = from.remote;
+  const { bucket, key } = from.remote.locate(from.key);
+  const copy: Send = async (request, range) => {
+    const headers = {
+      ...request.headers,
+      "x-amz-copy-source": `/${bucket}/${key.split("/").map(encodeComponent).join("/")}`,
+      "x-amz-copy-source-if-match": `"${object.etag}"`,
+      ...(range
+        ? { "x-amz-copy-source-range": `bytes=${range[0]}-${range[1] - 1}` }
+        : { "x-amz-metadata-directive": "REPLACE" }),
+    };
+    const root = range ? "CopyPartResult" : "CopyObjectResult";
+    return textOf(await client.callXml({ ...request, headers }, root), "ETag") ?? "";
+  };
+  const relay: Send = async (request, [start, end] = [0, object.size]) => {
+    const body = Buffer.concat(await Array.fromAsync(download(from, object, start, end)));
+    const headers = { ...request.headers, "content-md5": hash("md5", body, "base64") };
+    return (await client.call({ ...request, headers, body })).headers.etag ?? "";
+  };
+  const copied = assemble(from, object, to, partBytes, copy).then(() => true);
+  if (await unlessStatus([400, 403, 404, 405, 412, 501], copied)) return;
+  await assemble(from, object, to, RELAYED_PART_BYTES, relay);
+}
+
+async function assemble(
+  { remote: { client } }: RemotePlace,
+  { size, marker, isEncrypted }: RemoteObject,
+  to: Target,
+  partBytesMin: number,
+  send: Send,
+): Promise<void> {
+  const headers = {
+    "content-type": "application/octet-stream",
+    ...((marker?.isEncrypted ?? isEncrypted) && { [ENCRYPTION_HEADER]: "AES256" }),
+  };
+  if (size <= partBytesMin) return void await send({ method: "PUT", ...to, headers });
+  const partBytes = Math.max(partBytesMin, Math.ceil(size / PARTS_MAX));
+  const create = { method: "POST", ...to, query: { uploads: "" }, headers } as const;
+  const created = await client.callXml(create, "InitiateMultipartUploadResult");
+  const upload = { ...to, query: { uploadId: textOf(created, "UploadId") ?? "" } };
+  try {
+    let list = "";
+    for (let number = 1, start = 0; start < size; number++, start += partBytes) {
+      const query = { ...upload.query, partNumber: String(number) };
+      const end = Math.min(size, start + partBytes);
+      const etag = await send({ method: "PUT", ...to, query }, [start, end]);
+      list += `<Part>${textElement("PartNumber", number)}${textElement("ETag", etag)}</Part>`;
+    }
+    const body = `<CompleteMultipartUpload>${list}</CompleteMultipartUpload>`;
+    await client.callXml({ method: "POST", ...upload, body }, "CompleteMultipartUploadResult");
+  } catch (error) {
+    // The first error is the one to report. The abort fails too if the target is down.
+    await client.call({ method: "DELETE", ...upload }).catch(() => {});
+    throw error;
+  }
+}

@@ -1,0 +1,165 @@
+/**
+ * Defines the document that a copy has once for each bucket. It says how far back the copy reaches,
+ * and records the folders that are empty, or that have unusual modes or times.
+ */
+
+import { createHash } from "node:crypto";
+import { isDeepStrictEqual } from "node:util";
+import {
+  type FileAttributes,
+  type FolderTree,
+  type ListedFolder,
+  USUAL_FILE_MODE,
+  USUAL_FOLDER_MODE,
+} from "../../../store/folder_tree.ts";
+import type { ObjectInfo } from "../../../store/object_store.ts";
+import { type Period, thin } from "./retention.ts";
+
+export const BUCKET_PAST = "folders";
+/** The folders and files in one document, which is held in memory. */
+export const ATTRIBUTES_MAX = 100_000;
+const COMMON_FILES_MIN = 16;
+
+export interface BucketPast {
+  /** The time since which replaced states have been kept. */
+  readonly sinceMs: number;
+  readonly keepMs: number;
+  /** The bucket's `dir=`. Only a mirror has it here, because S3 targets encrypt their settings. */
+  readonly servedFolder?: ReturnType<FolderTree["findServedFolder"]>;
+  /** The states of folders by prefix, newest first. It is absent if objects are not files. */
+  readonly folders?: Folders | undefined;
+}
+
+export type Folders = Readonly<Record<string, readonly FolderState[]>>;
+
+export interface FolderState extends Period {
+  readonly mode: number;
+  readonly content: "some" | "none" | "gone";
+  /** The mode of the files that `files` does not name. */
+  readonly fileMode: number;
+  /** The exceptions. Those of removed files remain, because a copy may still have the files. */
+  readonly files: readonly FileAttributes[];
+}
+
+export interface PastFolder {
+  readonly prefix: string;
+  readonly mode: number;
+  readonly isEmpty: boolean;
+}
+
+const USUAL: FolderState = {
+  fromMs: 0,
+  mode: USUAL_FOLDER_MODE,
+  content: "some",
+  fileMode: USUAL_FILE_MODE,
+  files: [],
+};
+
+/** Returns the earliest time for which the copy knows all keys. */
+export function reachOf(past: Pick<BucketPast, "sinceMs" | "keepMs">, nowMs: number): number {
+  return Math.max(past.sinceMs, nowMs - past.keepMs);
+}
+
+/** Returns a hash that changes whenever `updateFolders` has something to record. */
+export async function hashFolders(listed: AsyncIterable<ListedFolder>): Promise<string> {
+  const hash = createHash("sha256");
+  for await (const { prefix, mode, isEmpty, files } of listed) {
+    if (mode !== USUAL_FOLDER_MODE || (isEmpty && prefix !== "")) {
+      hash.update(JSON.stringify([prefix, mode, isEmpty]));
+    }
+    if (files.every((file) => file.mode === USUAL_FILE_MODE && !file.times)) continue;
+    for (const file of files) hash.update(JSON.stringify(file));
+  }
+  return hash.digest("base64");
+}
+
+/** Merges the present folders into the record. Returns undefined beyond ATTRIBUTES_MAX. */
+export async function updateFolders(
+  recorded: Folders | undefined,
+  listed: AsyncIterable<ListedFolder>,
+  keepMs: number,
+  nowMs: number,
+): Promise<Folders | undefined> {
+  const folders: Record<string, readonly FolderState[]> = {};
+  const [old, isFirst] = [recorded ?? {}, recorded === undefined];
+  let size = 0;
+  const add = (prefix: string, next: FolderState): void => {
+    if (!(prefix in old) && isDeepStrictEqual(next, USUAL)) return;
+    const [last = USUAL, ...older] = old[prefix] ?? [];
+    const states = isDeepStrictEqual(last, next)
+      ? [last, ...older]
+      : [{ ...next, fromMs: nowMs }, { ...last, untilMs: nowMs }, ...older];
+    // The assumed first state neither takes an hour's place, nor predates the first search.
+    const groups = Map.groupBy(states, ({ fromMs }) => fromMs === 0);
+    if (isFirst) groups.delete(true);
+    const kept = new Set(groups.values().flatMap((group) => thin(group, keepMs, nowMs)));
+    // The state before a removal is needed to refill a lost disk.
+    folders[prefix] = states.filter((it, at) => kept.has(it) || (at < 2 && next.content === "gone"));
+    for (const { files } of folders[prefix]) size += files.length;
+    size++;
+  };
+  for await (const folder of listed) {
+    add(folder.prefix, nextState(old[folder.prefix]?.[0], folder));
+    if (size > ATTRIBUTES_MAX) return undefined;
+  }
+  for (const [prefix, [last, before]] of Object.entries(old)) {
+    if (last === undefined || prefix in folders) continue;
+    const isExpired = last.content === "gone" && nowMs - last.fromMs >= keepMs;
+    const isNeeded = !isExpired || (before?.content === "some" && size < ATTRIBUTES_MAX / 2);
+    if (isNeeded) add(prefix, { ...last, content: "gone" });
+  }
+  return folders;
+}
+
+/** Returns the recorded folders below a prefix. Infinity includes those that were removed. */
+export function foldersAt(folders: Folders, start: string, atMs: number): PastFolder[] {
+  return Object.entries(folders).flatMap(([prefix, states]) => {
+    const state = folderAt(states, atMs);
+    if (!prefix.startsWith(start) || state.content === "gone") return [];
+    const isEmpty = state.content === "none";
+    const isWanted = isEmpty ? state.fromMs <= atMs : state.mode !== USUAL_FOLDER_MODE;
+    return isWanted && prefix !== "" ? [{ prefix, mode: state.mode, isEmpty }] : [];
+  });
+}
+
+const fileIndexes = new WeakMap<FolderState, ReadonlyMap<string, FileAttributes>>();
+
+export function attributesAt(
+  folders: Folders | undefined,
+  { key, modifiedMs }: ObjectInfo,
+  atMs: number,
+): { readonly mtimeMs: number; readonly mode: number | undefined } {
+  if (folders === undefined) return { mtimeMs: modifiedMs, mode: undefined };
+  const state = folderAt(folders[key.slice(0, key.lastIndexOf("/") + 1)] ?? [], atMs);
+  const index = () => new Map(state.files.map((file) => [file.key, file]));
+  const file = fileIndexes.getOrInsertComputed(state, index).get(key);
+  const mtimeMs = file?.times?.[0] === modifiedMs ? file.times[1] : modifiedMs;
+  return { mtimeMs, mode: file?.mode ?? state.fileMode };
+}
+
+/** Returns the state at that time, or the next one that is kept. */
+function folderAt(states: readonly FolderState[], atMs: number): FolderState {
+  return states.findLast(({ untilMs = Infinity }) => atMs < untilMs) ??
+    states.find(({ content }) => content !== "gone") ?? USUAL;
+}
+
+function nextState(last: FolderState | undefined, folder: ListedFolder): FolderState {
+  const { fromMs, fileMode: lastMode, files: lastFiles } = last ?? USUAL;
+  const fileMode = chooseFileMode(folder.files, lastMode);
+  const files = new Map(lastFiles.map((file) => [file.key, file]));
+  for (const file of folder.files) {
+    if (file.mode !== fileMode || file.times !== undefined) files.set(file.key, file);
+    else files.delete(file.key);
+  }
+  const content = folder.isEmpty && folder.prefix !== "" ? "none" : "some";
+  return { fromMs, mode: folder.mode, content, fileMode, files: [...files.values()] };
+}
+
+/** Prefers the last mode, because the files that were removed rely on it. */
+function chooseFileMode(files: readonly FileAttributes[], lastMode: number): number {
+  const groups = Map.groupBy(files, ({ mode }) => mode);
+  const [commonest] = [...groups].sort(([, a], [, b]) => b.length - a.length);
+  if (commonest === undefined) return lastMode;
+  if (commonest[1].length >= COMMON_FILES_MIN) return commonest[0];
+  return groups.has(lastMode) ? lastMode : USUAL_FILE_MODE;
+}

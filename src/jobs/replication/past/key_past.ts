@@ -1,0 +1,137 @@
+/**
+ * Defines the past of a key: which object was current at which time. Both kinds of copy store this
+ * document, and all its rules are pure functions. It is stored apart from the key's versions,
+ * because it must be found by prefix, and because release 0.4.0 would drop it on rewriting them.
+ */
+
+import { Buffer } from "node:buffer";
+import { hash } from "node:crypto";
+import { DAY_MS } from "../../../base/quantities.ts";
+import type { ObjectInfo } from "../../../store/object_store.ts";
+import type { Evidence } from "../../import/import_contract.ts";
+import { originalOf } from "../../remote/marker.ts";
+import type { RecordedObject } from "../server/key_history.ts";
+import { HOURLY_MS, type Period, thin } from "./retention.ts";
+
+export interface KeyPast {
+  readonly key: string;
+  /** The id of the copy's current object at the time of writing. Any other is a later write. */
+  readonly copy?: string | undefined;
+  /** Whether a listing of the copy omits the key, so that this document must not expire. */
+  readonly isUnlisted?: true | undefined;
+  /** The states, newest first. A time that none of them covers is no longer kept. */
+  readonly states: readonly KeyState[];
+}
+
+export interface KeyState extends Period {
+  /** The `stateIdOf` the object, or undefined if the key was absent. */
+  readonly id?: string | undefined;
+  /** The saved object. Without it, only the copy's current object can have the content. */
+  readonly saved?: SavedObject | undefined;
+}
+
+/** An object in `versions/`. It is a history's chunks if it has `savedHash`, and else one file. */
+export interface SavedObject extends RecordedObject {
+  readonly evidence: Evidence;
+}
+
+/** The object that a copy holds as the current one of a key. */
+export interface CurrentCopy {
+  readonly id: string;
+  readonly fromMs: number;
+  /** The time of the deletion, if the copy has outlived one. */
+  readonly deletedMs?: number | undefined;
+}
+
+export type StateAt =
+  /** Without `saved`, the state is the copy's current object. */
+  | { readonly kind: "present"; readonly saved: SavedObject | undefined }
+  | { readonly kind: "absent" }
+  /** `nearestMs` is the last earlier time at which the key's state is known. */
+  | { readonly kind: "notKept"; readonly nearestMs: number | undefined };
+
+/** The folder of these documents inside a bucket's folder. */
+export const PASTS = "past/";
+/** The bytes of a key in its document's name, which must fit into a file name. */
+const NAMED_BYTES_MAX = 100;
+
+/** Returns the start that the names of all keys with this prefix share. */
+export function pastPrefixOf(prefix: string): string {
+  return PASTS + Buffer.from(prefix).toString("hex", 0, NAMED_BYTES_MAX);
+}
+
+export function pastNameOf(key: string): string {
+  return `${pastPrefixOf(key)}.${hash("sha256", key).slice(0, 32)}`;
+}
+
+/** Identifies a write. The result equals the `identityOf` its ordinary copy. */
+export function stateIdOf(info: ObjectInfo): string {
+  const { modifiedMs, etag } = originalOf(info, "");
+  return `${modifiedMs} ${etag}`;
+}
+
+/** Returns a key's state. Before `reachMs`, the lack of a record does not prove an absence. */
+export function stateAt(
+  past: KeyPast | undefined,
+  current: CurrentCopy | undefined,
+  atMs: number,
+  reachMs: number,
+): StateAt {
+  const state = statesOf(past, current).find((it) => it.fromMs <= atMs && isReadable(it, current));
+  if (state === undefined) return { kind: "notKept", nearestMs: undefined };
+  const { id, saved, fromMs, untilMs = Infinity } = state;
+  if (atMs >= untilMs) return { kind: "notKept", nearestMs: untilMs - 1 };
+  if (id !== undefined) return { kind: "present", saved };
+  const isAssumed = fromMs === 0 && atMs < reachMs;
+  return isAssumed ? { kind: "notKept", nearestMs: undefined } : { kind: "absent" };
+}
+
+/** Returns the states of a key, including a write that needed no document. */
+export function statesOf(
+  past: KeyPast | undefined,
+  current: CurrentCopy | undefined,
+): readonly KeyState[] {
+  const states = past?.states ?? [{ fromMs: 0 }];
+  if (current === undefined || current.id === past?.copy) return states;
+  const { id, fromMs, deletedMs } = current;
+  if (deletedMs === undefined) return withState(states, id, [fromMs]);
+  return past?.states ?? withState(withState(states, id, [fromMs]), undefined, [deletedMs]);
+}
+
+/**
+ * Adds the state that one or more changes have led to. The states between the first and the last
+ * change were never copied, so that period is left uncovered.
+ */
+export function withState(
+  states: readonly KeyState[],
+  id: string | undefined,
+  changesMs: readonly number[],
+): readonly KeyState[] {
+  const [last, ...older] = states;
+  if (last === undefined) return [{ id, fromMs: Math.max(...changesMs) }];
+  if (last.id === id) return states;
+  // A crash repeats queue entries, and a clock can go back.
+  const fromMs = Math.max(last.fromMs + 1, ...changesMs);
+  const untilMs = Math.min(fromMs, ...changesMs.filter((ms) => ms > last.fromMs));
+  return [{ id, fromMs }, { ...last, untilMs }, ...older];
+}
+
+export function isReadable({ id, saved }: KeyState, current: CurrentCopy | undefined): boolean {
+  return id === undefined || saved !== undefined || id === current?.id;
+}
+
+/** Returns the states that are due to be kept. The last content of a deleted key always is. */
+export function retain(states: readonly KeyState[], keepMs: number, nowMs: number): KeyState[] {
+  const objects = states.filter(({ id }) => id !== undefined);
+  const groups = [objects, objects.slice(0, 1), states.filter(({ id }) => id === undefined)];
+  const kept = new Set(groups.flatMap((group) => thin(group, keepMs, nowMs)));
+  return states.filter((state) => kept.has(state));
+}
+
+/** Returns the time from which `retain` may drop another state. */
+export function findDueMs(states: readonly KeyState[], keepMs: number, nowMs: number): number {
+  const ends = states.flatMap(({ untilMs }) => untilMs ?? []);
+  const laterMs = nowMs + HOURLY_MS + DAY_MS;
+  const willThin = retain(states, Infinity, laterMs).length < states.length;
+  return Math.min(...ends.map((ms) => ms + (willThin ? Math.min(HOURLY_MS, keepMs) : keepMs)));
+}

@@ -1,0 +1,72 @@
+/** Defines what a kind of copy provides so that the past of one bucket can be kept and read. */
+
+import type { Body, ObjectInfo } from "../../../store/object_store.ts";
+import type { SourceObject } from "../../import/import_contract.ts";
+import { decodeDocument } from "../server/reserved_objects.ts";
+import { type CurrentCopy, type KeyPast, pastNameOf, type SavedObject } from "./key_past.ts";
+
+/** Names are relative to the bucket's folder. A write is atomic, and durable when it resolves. */
+export interface PastStorage {
+  read(name: string): Promise<Uint8Array | undefined>;
+  write(name: string, bytes: Uint8Array): Promise<void>;
+  delete(name: string): Promise<void>;
+  /** Yields the names in `past/` that start with `start`. */
+  listNames(start: string): AsyncIterable<string>;
+  /** Yields the keys that have a current object or versions, at least once each. */
+  listKeys(prefix: string): AsyncIterable<string>;
+  findKey(key: string): Promise<CopiedKey>;
+  readSaved(saved: SavedObject): Body;
+  discard(saved: SavedObject): Promise<void>;
+}
+
+export interface CopiedKey {
+  readonly current: CurrentObject | undefined;
+  /** The reason why a restore cannot rely on this description. */
+  readonly problem?: string | undefined;
+  /** Returns the versions of a versioned key, newest first. */
+  listVersions(): Promise<readonly CopiedVersion[]>;
+}
+
+export interface CopiedVersion {
+  readonly versionId: string;
+  readonly modifiedMs: number;
+  /** Undefined for a delete marker. */
+  readonly describe: (() => Promise<CopiedObject>) | undefined;
+}
+
+export interface CurrentObject extends CurrentCopy {
+  describe(): Promise<CopiedObject>;
+  /** Saves the content in `versions/`. Returns undefined if the copy has lost that content. */
+  save(): Promise<SavedObject | undefined>;
+}
+
+export interface CopiedObject {
+  readonly info: ObjectInfo;
+  open(): Promise<SourceObject>;
+}
+
+export async function findPast(
+  storage: PastStorage,
+  name: string,
+): Promise<KeyPast | "damaged" | undefined> {
+  const bytes = await storage.read(name);
+  if (bytes === undefined) return undefined;
+  const past = decodeDocument<KeyPast>(bytes);
+  return typeof past?.key === "string" && pastNameOf(past.key) === name ? past : "damaged";
+}
+
+export function describeSaved(storage: PastStorage, saved: SavedObject): CopiedObject {
+  const { info, parts, evidence } = saved;
+  const body = (): Body => storage.readSaved(saved);
+  return {
+    info,
+    open: () => Promise.resolve({ info, parts, evidence, body, [Symbol.dispose]() {} }),
+  };
+}
+
+/** Yields the items in groups, each of which can be processed concurrently. */
+export async function* inBatches<T>(items: AsyncIterable<T>, size: number): AsyncGenerator<T[]> {
+  const batch: T[] = [];
+  for await (const item of items) if (batch.push(item) === size) yield batch.splice(0);
+  if (batch.length > 0) yield batch;
+}

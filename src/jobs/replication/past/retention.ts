@@ -1,0 +1,46 @@
+/** Decides how long a copy keeps the past, and which states it keeps. */
+
+import { DAY_MS } from "../../../base/quantities.ts";
+import { isDirectory, type ReplicationRule } from "../../../store/rules/replication_targets.ts";
+
+export interface Period {
+  readonly fromMs: number;
+  /** The exclusive end, or undefined for the present state. */
+  readonly untilMs?: number | undefined;
+}
+
+interface KeepRequest {
+  readonly url: string;
+  readonly keepMs?: number | undefined;
+  readonly rules: readonly Pick<ReplicationRule, "copiesDeletions">[];
+}
+
+const DEFAULT_KEEP_MS = 30 * DAY_MS;
+const HOUR_MS = 3_600_000;
+/** The age up to which one state is kept for each hour, rather than for each day. */
+export const HOURLY_MS = 2 * DAY_MS;
+
+/** Returns the `keepMs` to store. An existing target changes only on an explicit request. */
+export function chooseKeepMs(
+  spec: KeepRequest,
+  old: Pick<KeepRequest, "keepMs"> | undefined,
+): number | undefined {
+  if (spec.keepMs !== undefined || old !== undefined) return spec.keepMs ?? old?.keepMs;
+  const deletes = !isDirectory(spec) && spec.rules.some((rule) => rule.copiesDeletions);
+  return deletes ? 0 : DEFAULT_KEEP_MS;
+}
+
+/**
+ * Keeps the first state that ended in each hour, or after two days in each day of UTC. A later
+ * state therefore never displaces an earlier one. `states` and the result are newest first.
+ */
+export function thin<T extends Period>(states: readonly T[], keepMs: number, nowMs: number): T[] {
+  return states.filter(({ untilMs }, index) => {
+    if (untilMs === undefined) return true;
+    const slotMs = nowMs - untilMs < HOURLY_MS ? HOUR_MS : DAY_MS;
+    const earlierMs = states[index + 1]?.untilMs ?? -Infinity;
+    const isFirst = Math.ceil(earlierMs / slotMs) !== Math.ceil(untilMs / slotMs) ||
+      nowMs - earlierMs >= keepMs;
+    return isFirst && nowMs - untilMs < keepMs;
+  });
+}
