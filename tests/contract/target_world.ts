@@ -100,7 +100,7 @@ export async function findFile(directory: string, content: string): Promise<stri
   let found = "";
   await until(async () => {
     for (const name of readdirSync(directory, { recursive: true, encoding: "utf8" })) {
-      if (/^\.(index|tmp|damaged)/.test(name)) continue;
+      if (/^\.(index|tmp|damaged|past)/.test(name)) continue;
       if (await hasContent(found = `${directory}/${name}`)) return true;
     }
     return false;

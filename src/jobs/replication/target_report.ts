@@ -15,7 +15,14 @@ export interface TargetReport extends
   ProblemReport,
   Pick<
     ReplicationTarget,
-    "id" | "url" | "region" | "bytesPerSecond" | "isDeclared" | "rules" | "serverTargetId" | "keepMs"
+    | "id"
+    | "url"
+    | "region"
+    | "bytesPerSecond"
+    | "isDeclared"
+    | "rules"
+    | "serverTargetId"
+    | "keepMs"
   > {
   readonly bucket: string;
   /**
@@ -199,10 +206,15 @@ function* problemsOf(
   }
 }
 
-function* pastProblemsOf(subject: string, { past, failures }: Readonly<Progress>): Generator<Problem> {
+function* pastProblemsOf(
+  subject: string,
+  { past, failures }: Readonly<Progress>,
+): Generator<Problem> {
   const name = `replication of ${subject}`;
   if (past?.keepMs && failures.some(({ isFull }) => isFull)) {
-    const message = `${name} has filled its target, where the past takes ${formatBytes(past.bytes)}`;
+    const message = `${name} has filled its target, where the past takes ${
+      formatBytes(past.bytes)
+    }`;
     const remedy = "add space, or add the target again with a shorter --keep";
     yield { kind: "target-full", subject, message, remedy };
   }

@@ -5,8 +5,9 @@ import { isOperatorBucketName } from "../../store/names.ts";
 import type { RemoteTarget } from "../../jobs/remote/remote_bucket.ts";
 import { findTargetParts } from "../../jobs/remote/target_url.ts";
 import type { Command } from "./arguments.ts";
+import { parseKeep } from "./replication.ts";
 import type { Settings } from "./settings.ts";
-import { UsageError } from "./usage_error.ts";
+import { UsageError, ValueError } from "./usage_error.ts";
 
 export interface RemoteConfig {
   /**
@@ -15,6 +16,7 @@ export interface RemoteConfig {
   readonly target: RemoteTarget;
   readonly prefix: string | undefined;
   readonly copiesDeletions: boolean;
+  readonly keepMs?: number;
   readonly bytesPerSecond: number | undefined;
 }
 
@@ -54,12 +56,15 @@ function parseMirror(path: string, settings: Settings): RemoteConfig {
     if (settings.find(name) !== undefined) throw new UsageError(`a directory has no --${name}`);
   }
   if (settings.value("deletions") === false) {
-    throw new UsageError("a mirror always copies deletions: use zs3 backup to keep old states");
+    throw new UsageError(
+      "a mirror always copies deletions: --keep sets how long it keeps their content",
+    );
   }
   return {
     target: { url: resolveAbsolute(path), accessKeyId: "", secretKey: "" },
     prefix: settings.value("prefix"),
     copiesDeletions: true,
+    ...parseKeepFlag(settings),
     bytesPerSecond: settings.value("bandwidth"),
   };
 }
@@ -124,6 +129,16 @@ export function parseRemote(
     target: { url, accessKeyId, secretKey, sessionToken, region: settings.value("remote-region") },
     prefix: settings.value("prefix"),
     copiesDeletions: settings.value("deletions") ?? false,
+    ...parseKeepFlag(settings),
     bytesPerSecond: settings.value("bandwidth"),
   };
+}
+
+function parseKeepFlag(settings: Settings): Pick<RemoteConfig, "keepMs"> {
+  const text = settings.find("keep")?.text;
+  try {
+    return text === undefined ? {} : { keepMs: parseKeep(text) };
+  } catch (error) {
+    throw error instanceof ValueError ? new UsageError(`--keep ${error.message}, or off`) : error;
+  }
 }

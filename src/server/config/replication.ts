@@ -4,7 +4,13 @@ import { S3Error } from "../../base/errors.ts";
 import { isOperatorBucketName } from "../../store/names.ts";
 import { ALL_BUCKETS } from "../../jobs/replication/server/server_target.ts";
 import { type DeclaredTarget, normalizeUrl } from "../../jobs/replication/target_store.ts";
-import { parseBandwidth, parseDurationMs, type Parser, parseRemoteRegion, splitList } from "./flags/values.ts";
+import {
+  parseBandwidth,
+  parseDurationMs,
+  type Parser,
+  parseRemoteRegion,
+  splitList,
+} from "./flags/values.ts";
 import { ValueError } from "./usage_error.ts";
 
 /** A secret key may contain `/` and `@` without escaping, so the last `@` ends it. */
@@ -65,7 +71,9 @@ function parseEntry(entry: string): DeclaredTarget {
     return [value.length === 0 ? name : `${name}=`, value.join("=")];
   }));
   const isKnown = options.size === words.length && options.keys()
-    .every((name) => ["prefix=", "deletions", "keep=", "bandwidth=", "region=", "token="].includes(name));
+    .every((name) =>
+      ["prefix=", "deletions", "keep=", "bandwidth=", "region=", "token="].includes(name)
+    );
   const names = isAll ? [...excluded, ...included] : [bucket];
   if (!names.every((name) => isOperatorBucketName(name)) || !isKnown) throw new ValueError(FORM);
   if (isAll && options.has("prefix=")) {

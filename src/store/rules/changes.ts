@@ -199,7 +199,7 @@ export function notFoundError(
 /**
  * Decides what follows when another program writes an object's file of `size` bytes, or removes it.
  * In a versioned bucket a new version replaces the current one, whose data is gone. After a removal
- * that is a delete marker, so that no noncurrent version reappears. Removals are not replicated.
+ * that is a delete marker, so that no noncurrent version reappears. A removal deletes no copy.
  */
 export function externalChange(
   bucket: BucketInfo,
@@ -208,8 +208,8 @@ export function externalChange(
   size?: number,
 ): { readonly versionId: string | undefined; readonly events: readonly NewEvent[] } {
   const versionId = bucket.versioning && stamp.versionId;
-  if (size === undefined) return { versionId, events: [] };
-  const entry = { kind: "found", timeMs: stamp.timeMs, size } as const;
+  const kind = size === undefined ? "missing" : "found";
+  const entry = { kind, timeMs: stamp.timeMs, size: size ?? 0 } as const;
   return { versionId, events: newEntries(bucket.settings, key, entry) };
 }
 

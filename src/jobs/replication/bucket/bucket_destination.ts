@@ -13,7 +13,8 @@ import { readBack } from "../../import/read_back.ts";
 import { ARCHIVED, isOffline } from "../../remote/archived.ts";
 import { compareContent } from "../../remote/compare_content.ts";
 import {
-  type BeforeReplace, cameFrom,
+  type BeforeReplace,
+  cameFrom,
   copyObject,
   type CopyResult,
   deleteCopy,
@@ -89,7 +90,12 @@ export class BucketDestination implements Destination<RangeListing> {
   }
 
   /** Works like `copy`, and lets the caller save an existing copy first. */
-  async replace(key: string, mayDelete: boolean, isResend: boolean, before?: BeforeReplace): Promise<CopyResult> {
+  async replace(
+    key: string,
+    mayDelete: boolean,
+    isResend: boolean,
+    before?: BeforeReplace,
+  ): Promise<CopyResult> {
     const address = { bucket: this.#bucket, key };
     const result = await copyObject(this.#store, address, this.remote, isResend, before);
     if (result.outcome !== "gone" || !mayDelete) return result;

@@ -24,7 +24,13 @@ import { setIncomplete } from "./incomplete_buckets.ts";
 import { removeKey } from "./mirror_key.ts";
 import { expireDeletedBuckets, MirrorPast } from "./mirror_past.ts";
 import { MirrorStore, type MirrorStoreOptions, type OpenMirror } from "./mirror_store.ts";
-import { masterKeyFile, mirrorTargetsFile, type ServerFile, serverTargetsFile, usersFile } from "./server_files.ts";
+import {
+  masterKeyFile,
+  mirrorTargetsFile,
+  type ServerFile,
+  serverTargetsFile,
+  usersFile,
+} from "./server_files.ts";
 
 /** The large objects that are copied concurrently. More would only make the disks seek. */
 const MIRROR_STREAMS = 8;
@@ -63,7 +69,11 @@ export class Mirror {
     this.path = options.path;
     this.disk = new MirrorStore(options);
     this.#masterKey = masterKeyFile(options.dataDir, options.path);
-    this.#records = [usersFile(options.store), serverTargetsFile(options.store), mirrorTargetsFile(options.store)];
+    this.#records = [
+      usersFile(options.store),
+      serverTargetsFile(options.store),
+      mirrorTargetsFile(options.store),
+    ];
   }
 
   /** Copies the master key, the users and the server-wide targets, if they have changed. */
@@ -203,7 +213,9 @@ export class Mirror {
     let old = await mirror.findBucket(name);
     if (old !== undefined && old.createdMs !== createdMs && name !== SYSTEM_BUCKET) {
       // The earlier objects must not appear under the new bucket's owner and policy.
-      if (!await this.#removeBucket({ store: mirror, files }, name, createdMs)) throw this.#earlierBucket(name);
+      if (!await this.#removeBucket({ store: mirror, files }, name, createdMs)) {
+        throw this.#earlierBucket(name);
+      }
       old = undefined;
     }
     if (old === undefined || old.isMissing) {
@@ -243,8 +255,11 @@ export class Mirror {
         return kind === "delete" && timeMs <= untilMs;
       });
       const byKey = [...Map.groupBy(deletions, ({ key }) => key)];
-      await eachLimited(byKey, MIRROR_STREAMS, ([key, ofKey]) =>
-        this.keys.run(`${bucket}/${key}`, () => remove(key, ofKey)));
+      await eachLimited(
+        byKey,
+        MIRROR_STREAMS,
+        ([key, ofKey]) => this.keys.run(`${bucket}/${key}`, () => remove(key, ofKey)),
+      );
     }
     return await mirror.deleteBucket(bucket).then(() => true, (error) => {
       if (error instanceof S3Error && error.code === "BucketNotEmpty") return false;

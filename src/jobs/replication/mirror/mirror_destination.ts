@@ -76,7 +76,12 @@ export class MirrorDestination implements Destination<Listing> {
     return operations;
   }
 
-  async copy(key: string, mayDelete: boolean, isResend = false, keeping?: Keeping): Promise<CopyResult> {
+  async copy(
+    key: string,
+    mayDelete: boolean,
+    isResend = false,
+    keeping?: Keeping,
+  ): Promise<CopyResult> {
     const address = { bucket: this.#bucket, key };
     for (let attempt = 1;; attempt++) {
       const bucket = await this.#mirror.syncBucket(this.#bucket);

@@ -205,7 +205,9 @@ export class MirrorPast implements PastStorage {
       if (original === undefined || !files.link(original, temp)) {
         using file = files.create(temp, 0o600);
         const body = open();
-        for await (const chunk of body instanceof Uint8Array ? [body] : body) await file.write(chunk);
+        for await (const chunk of body instanceof Uint8Array ? [body] : body) {
+          await file.write(chunk);
+        }
       }
       await files.sync(temp);
       files.rename(temp, path);

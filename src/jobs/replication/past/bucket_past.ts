@@ -94,7 +94,9 @@ export async function updateFolders(
     if (isFirst) groups.delete(true);
     const kept = new Set(groups.values().flatMap((group) => thin(group, keepMs, nowMs)));
     // The state before a removal is needed to refill a lost disk.
-    folders[prefix] = states.filter((it, at) => kept.has(it) || (at < 2 && next.content === "gone"));
+    folders[prefix] = states.filter((it, at) =>
+      kept.has(it) || (at < 2 && next.content === "gone")
+    );
     for (const { files } of folders[prefix]) size += files.length;
     size++;
   };

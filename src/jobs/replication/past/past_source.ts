@@ -59,7 +59,11 @@ export async function openPastSource(
   const bytes = await storage.read(BUCKET_PAST);
   const bucket = bytes && decodeDocument<BucketPast>(bytes);
   const reachMs = bucket?.keepMs ? reachOf(bucket, nowMs) : undefined;
-  const entryOf = async (key: string, atMs: number, state: Promise<FoundState>): Promise<PastEntry> => {
+  const entryOf = async (
+    key: string,
+    atMs: number,
+    state: Promise<FoundState>,
+  ): Promise<PastEntry> => {
     try {
       const found = await state;
       if ("kind" in found) return { key, ...found };

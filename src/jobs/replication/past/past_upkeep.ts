@@ -5,21 +5,18 @@ import { backoffMs } from "../../../base/async/backoff.ts";
 import { eachLimited } from "../../../base/async/concurrency.ts";
 import { DAY_MS } from "../../../base/quantities.ts";
 import type { FolderTree, ListedFolder } from "../../../store/folder_tree.ts";
-import {
-  findRule,
-  isDirectory,
-} from "../../../store/rules/replication_targets.ts";
+import { findRule, isDirectory } from "../../../store/rules/replication_targets.ts";
 import { admits, type DailyWindow } from "../../daily_window.ts";
 import { INSPECT_CONCURRENCY } from "../destination.ts";
-import { type KeyCopier, reasonOf, REPLICATION_PROBE_MS_MAX, type TargetContext } from "../key_copier.ts";
+import {
+  type KeyCopier,
+  reasonOf,
+  REPLICATION_PROBE_MS_MAX,
+  type TargetContext,
+} from "../key_copier.ts";
 import type { PastProgress, Progress } from "../progress.ts";
 import { decodeDocument, encodeDocument } from "../server/reserved_objects.ts";
-import {
-  BUCKET_PAST,
-  type BucketPast,
-  reachOf,
-  updateFolders,
-} from "./bucket_past.ts";
+import { BUCKET_PAST, type BucketPast, reachOf, updateFolders } from "./bucket_past.ts";
 import { PASTS, retain } from "./key_past.ts";
 import { addUsage, expirePast, type Keeping, scheduleExpiry } from "./past_keeper.ts";
 import { findPast, inBatches, type PastStorage } from "./past_storage.ts";
@@ -139,7 +136,10 @@ export class PastUpkeep {
           const found = await findPast(storage, name);
           if (typeof found !== "object") return;
           if (keepMs === 0 || retain(found.states, keepMs, nowMs).length < found.states.length) {
-            return await copier.exclusively(found.key, () => expirePast(storage, found.key, keeping));
+            return await copier.exclusively(
+              found.key,
+              () => expirePast(storage, found.key, keeping),
+            );
           }
           // The states that were replaced during this run have already adjusted the usage.
           addUsage(keeping, found.states.filter(({ untilMs = 0 }) => untilMs <= nowMs), 1);

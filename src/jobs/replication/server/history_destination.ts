@@ -60,7 +60,13 @@ interface Listing {
 }
 
 /** The errors of objects that cannot have an ordinary copy. Their history saves their content. */
-const OBSTACLES = ["CustomerKey", "InsecureTransport", "EncryptionUnsupported", "KeyTooLongError", "ObjectLockedByBucketPolicy"];
+const OBSTACLES = [
+  "CustomerKey",
+  "InsecureTransport",
+  "EncryptionUnsupported",
+  "KeyTooLongError",
+  "ObjectLockedByBucketPolicy",
+];
 const CONTENT_LOST = "the saved content of one of its versions is damaged or missing";
 
 export class HistoryDestination implements Destination<Listing> {
@@ -97,7 +103,12 @@ export class HistoryDestination implements Destination<Listing> {
     return this.#ordinary.findExtras(query);
   }
 
-  async copy(key: string, mayDelete: boolean, isResend = false, keeping?: Keeping): Promise<CopyResult> {
+  async copy(
+    key: string,
+    mayDelete: boolean,
+    isResend = false,
+    keeping?: Keeping,
+  ): Promise<CopyResult> {
     const { store, root, copiesDeletions } = this.#options;
     const bucket = await this.#findBucket();
     const address = { bucket: bucket.name, key };
@@ -141,7 +152,9 @@ export class HistoryDestination implements Destination<Listing> {
   }
 
   async usePast<T>(work: (storage: RemotePast) => Promise<T>): Promise<T> {
-    return work(new RemotePast(this.#options.root, this.#ordinary.remote, await this.#findBucket()));
+    return work(
+      new RemotePast(this.#options.root, this.#ordinary.remote, await this.#findBucket()),
+    );
   }
 
   async readPast<T>(_atMs: number, work: (source: PastSource) => Promise<T>): Promise<T> {

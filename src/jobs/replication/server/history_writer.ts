@@ -131,7 +131,9 @@ export class HistoryWriter {
     const kept = new Set(versions.map(recordedIdOf));
     const unused = [...this.#known].filter(([id, it]) => it.savedHash && !kept.has(id));
     const inPast = unused.length > 0 ? await this.#options.past?.listUsed() : [];
-    for (const [id, version] of unused) if (!inPast?.includes(id)) await folder.deleteContent(version);
+    for (const [id, version] of unused) {
+      if (!inPast?.includes(id)) await folder.deleteContent(version);
+    }
   }
 
   /** Checks the saved content. An update that changes nothing comes from a failed comparison. */

@@ -63,7 +63,11 @@ export function pastHooksOf(storage: RemotePast, key: string, keeping: Keeping):
     record([newest], copy) {
       const isUnlisted = copy === undefined && newest !== undefined;
       if (newest?.kind !== "object") {
-        return keepPast(storage, { key, next: undefined, isDestructive: false, isUnlisted }, keeping);
+        return keepPast(
+          storage,
+          { key, next: undefined, isDestructive: false, isUnlisted },
+          keeping,
+        );
       }
       const change = isInCopy(newest.info, copy)
         ? { next: "copied", isDestructive: false } as const
@@ -222,7 +226,9 @@ export class RemotePast implements PastStorage {
     };
     const findNone = () => Promise.resolve(undefined);
     const object = await describeRemote(place, listed, this.#attributes, findNone);
-    if (object.info.size !== size || object.info.modifiedMs !== (marker?.modifiedMs ?? modifiedMs)) {
+    if (
+      object.info.size !== size || object.info.modifiedMs !== (marker?.modifiedMs ?? modifiedMs)
+    ) {
       throw new Error("it changed on the target while it was read");
     }
     // A lock that the history does not record is the target's own.

@@ -87,7 +87,10 @@ export function isApplied(servers: readonly ServerTarget[], bucket: BucketInfo):
   const covering = servers.filter((server) => covers(server, bucket));
   return derived.length === covering.length &&
     covering.every((server) =>
-      derived.some((target) => isDerivedFrom(server, target) && target.sealed === server.sealed && target.keepMs === server.keepMs)
+      derived.some((target) =>
+        isDerivedFrom(server, target) && target.sealed === server.sealed &&
+        target.keepMs === server.keepMs
+      )
     );
 }
 
