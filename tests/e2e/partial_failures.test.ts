@@ -52,6 +52,23 @@ for (const kind of ["peers", "PostgreSQL"]) {
   });
 }
 
+Deno.test("peers take over from a running node that has lost its data directory", async () => {
+  await using group = await NodeGroup.start(4, (index, port) => [
+    "--gone-after=3s",
+    "--gossip-interval-ms=1000",
+    ...(index === 0 ? [] : [`--bootstrap=127.0.0.1:${port}`]),
+  ]);
+  await put(group, "/bkt", "");
+  for (const path of PATHS) await put(group, path);
+  const dataDir = filesOf(group, 3)[0].split("/.cas/")[0];
+  await Deno.rename(dataDir, `${dataDir}.away`);
+  await until(() => [0, 1, 2].every((index) => group.blocks(index).length === 20), "all copies");
+  for (const path of PATHS) await assertReadable(group, path);
+  await Deno.rename(`${dataDir}.away`, dataDir);
+  const health = `${group.nodes[3].url}/_zs3/health`;
+  await until(async () => await (await fetch(health)).text() === "OK\n", "the node's return");
+});
+
 Deno.test("two nodes with PostgreSQL", { ignore: url === undefined }, async ({ step }) => {
   await emptyDatabase(url);
   await using target = await startZs3({ buckets: ["copy"] });

@@ -182,6 +182,7 @@ export class Joining {
         this.start();
       }
     }
+    if (membership.diskFailure !== undefined) return;
     // The node that purged a tombstone may have a clock that is ahead of this one.
     const marginMs = Math.min(2 * LIMITS.clockAheadMsMax, tombstoneAgeMs / 4);
     const dropBefore = versionAt(timers.now() - tombstoneAgeMs + marginMs);

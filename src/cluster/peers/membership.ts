@@ -12,6 +12,7 @@ import type { Timers } from "../../base/async/timers.ts";
 import { malformed } from "../transport/message_fields.ts";
 import { type NodeStorage, steadyCapacity } from "../blocks/placement/layout.ts";
 import { encodeStorage, MemberStorage, parseStorage } from "./member_storage.ts";
+import { FailedDisks } from "./failed_disks.ts";
 import { Liveness } from "./liveness.ts";
 import { CLUSTER_RULES, type ClusterRules } from "./rules.ts";
 import { isReplaced } from "./replacement.ts";
@@ -42,6 +43,8 @@ export interface MembershipOptions {
   readonly rules?: Pick<ClusterRules, "isLossAgreed">;
   /** Measures this node's storage. Without it, the node places data as 0.3.0 does. */
   readonly describeStorage?: (() => NodeStorage) | undefined;
+  /** Returns a failure of the data directory for which this node should be evicted. */
+  readonly findDiskFailure?: () => string | undefined;
 }
 
 const VIEW = "cluster.view";
@@ -50,6 +53,7 @@ export class Membership implements Members {
   readonly storage = new MemberStorage();
   readonly liveness: Liveness;
   readonly #options: MembershipOptions;
+  readonly #failedDisks: FailedDisks;
   readonly #stages = new Map<MemberKey, Stage>();
   readonly #peerViews = new Map<MemberKey, Map<MemberKey, Stage>>();
   readonly #addresses = new Map<NodeId, string>();
@@ -71,6 +75,7 @@ export class Membership implements Members {
   constructor(options: MembershipOptions) {
     this.#options = options;
     this.liveness = new Liveness(options.timers, options.goneAfterMs);
+    this.#failedDisks = new FailedDisks(options.timers, options.goneAfterMs);
     this.#self = memberKey(options.self.id, 1);
     this.#load();
     if (!this.#stages.has(this.#self)) this.#setStage(this.#self, STAGE.known);
@@ -134,6 +139,11 @@ export class Membership implements Members {
    */
   get hasForeignRecords(): boolean {
     return this.#hasForeignRecords;
+  }
+
+  /** The failure of this node's data directory that makes it unfit to be a member, if any. */
+  get diskFailure(): string | undefined {
+    return this.#options.findDiskFailure?.();
   }
 
   get stages(): Stages {
@@ -233,6 +243,7 @@ export class Membership implements Members {
       stages: this.#savedStages,
       addresses: Object.fromEntries(this.#addresses),
       storage: encodeStorage(this.storage.find(this.#options.self.id) ?? "legacy"),
+      ...(this.diskFailure !== undefined && { hasFailedDisk: true }),
       ...(isEvicted && { expelled: to }),
       ...(to !== undefined && this.liveness.describeFor(nodeOf(to), this.staying().map(nodeOf))),
     };
@@ -250,6 +261,8 @@ export class Membership implements Members {
     let isNew = this.#admit(as, STAGE.known);
     for (const [member, stage] of stages) isNew = this.#admit(member, stage) || isNew;
     if (this.#stages.has(as)) isNew = this.storage.set(from.id, storage) || isNew;
+    // A node whose own disk has failed could not persist an eviction.
+    this.#failedDisks.record(as, data["hasFailedDisk"] === true && this.diskFailure === undefined);
     this.#learnAddresses(addresses);
     const reported = this.#peerViews.get(as) ?? new Map<MemberKey, Stage>();
     for (const [member, stage] of stages) {
@@ -351,9 +364,17 @@ export class Membership implements Members {
       self: this.#self,
       stages: this.#stages,
       peerViews: this.#peerViews,
-      shouldEvict: (member) => this.#isObsolete(member) || this.liveness.isOverdue(nodeOf(member)),
-      isDisputed: (member) => !this.#isObsolete(member) && !this.#isLossAgreed(nodeOf(member)),
+      shouldEvict: (member) =>
+        this.#isObsolete(member) || this.#failedDisks.has(member) ||
+        this.liveness.isOverdue(nodeOf(member)),
+      isDisputed: (member) => !this.#isEvictionDue(member),
     });
+  }
+
+  #isEvictionDue(member: MemberKey): boolean {
+    const id = nodeOf(member);
+    return this.#isObsolete(member) || this.#failedDisks.isOverdue(member) ||
+      (this.liveness.isOverdue(id) && this.#isLossAgreed(id));
   }
 
   /** Returns whether the member was removed, or has a successor. */

@@ -1,6 +1,7 @@
 /** Creates the components of a peer node, and connects them to each other. */
 
 import type { JsonObject } from "../../base/json.ts";
+import { DISK_FULL } from "../../base/disk/outages.ts";
 import type { Store } from "../../store/store.ts";
 import type { BlockBlob } from "../blocks/blobs/block_blobs.ts";
 import { NodeCore, type NodeOptions } from "../blocks/node/node_core.ts";
@@ -98,6 +99,11 @@ export function assembleNode(options: ClusterNodeOptions, onChange: () => void):
     goneAfterMs: options.goneAfterMs,
     rules,
     describeStorage: options.describeStorage,
+    findDiskFailure() {
+      // A node stays if its disk is merely full, or may hold the only copy of a write.
+      const outage = terms.writeQuorum > 1 ? records.findOutage("writes") : undefined;
+      return outage === DISK_FULL ? undefined : outage;
+    },
   });
   const placement = new Placement({ membership, terms, rules });
   const relayed: Transport = {

@@ -94,6 +94,8 @@ export async function reportSelf(parts: NodeParts, isProbe: boolean): Promise<Js
 export function findJoinObstacle(parts: NodeParts): string | undefined {
   const { membership, discovery, joining } = parts;
   if (joining.isReady) return undefined;
+  const { diskFailure } = membership;
+  if (diskFailure !== undefined) return `cannot join its cluster, because ${diskFailure}`;
   const staying = new Set(membership.staying());
   const joined = new Set(membership.complete());
   const others = membership.list().filter(({ member }) => staying.has(member));

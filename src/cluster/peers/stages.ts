@@ -76,10 +76,10 @@ export interface StageFacts {
   readonly peerViews: ReadonlyMap<MemberKey, Stages>;
   /**
    * Returns whether this node itself wants to evict the member, because it is unreachable, removed
-   * or replaced by a new incarnation.
+   * or replaced by a new incarnation, or because its data directory has failed.
    */
   shouldEvict(member: MemberKey): boolean;
-  /** Returns whether too few other nodes confirm that the member is unreachable. */
+  /** Returns whether the member's failure is too recent, or too few other nodes confirm it. */
   isDisputed?(member: MemberKey): boolean;
 }
 

@@ -1,6 +1,7 @@
 /** Tests single partial failures and their end. tests/sim/progress.ts combines them at random. */
 
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
+import { DISK_FULL } from "../../../src/base/disk/outages.ts";
 import { RELAY_KIND } from "../../../src/cluster/members/relay.ts";
 import { nearest } from "../../../src/cluster/dht/distance.ts";
 import { placeOf } from "../../../src/cluster/peers/placement.ts";
@@ -139,5 +140,54 @@ for (const [nodes, cutOff] of [[5, 2], [7, 3]]) {
     assertEquals(stagesOf(bench.node(outside)).filter((stage) => stage === gone).length, cutOff);
     for (const key of keys) await bench.put(outside, `new ${key}`, "new");
     await assertRefused((key) => bench.get(inside, `new ${key}`));
+  });
+}
+
+/** Makes the disk with the node's records and ledger refuse writes, until the result is called. */
+function failDataDisk(bench, index, outage = "the disk has failed") {
+  const { records, ledgerDatabase } = bench.content(index);
+  records.findOutage = () => outage;
+  records.apply = records.setValue = () => Promise.reject(new Error(outage));
+  ledgerDatabase.exec("PRAGMA query_only = ON");
+  return () => {
+    for (const name of ["findOutage", "apply", "setValue"]) delete records[name];
+    ledgerDatabase.exec("PRAGMA query_only = OFF");
+  };
+}
+
+Deno.test("disks: a running node whose data directory has failed is replaced, and later rejoins", async () => {
+  await using bench = await NodeBench.open(4);
+  await bench.createBucket(0);
+  for (let key = 0; key < 8; key++) await bench.put(0, `${key}`, `${key}`.repeat(5000));
+  await bench.sleep(5_000);
+  const recover = failDataDisk(bench, 3);
+  bench.content(3).blocks.fail();
+  await bench.sleep(15_000);
+  assertEquals(stagesOf(bench.node(0)), [settled, settled, settled, settled]);
+  await bench.sleep(60_000);
+  assertEquals([0, 1, 2].map((index) => bench.content(index).blocks.stats().blocks), [8, 8, 8]);
+  assertEquals(stagesOf(bench.node(0)), [settled, settled, settled, gone]);
+  assertMatch(bench.node(3).obstacle, /the disk has failed/);
+  recover();
+  await bench.sleep(20_000);
+  assertEquals(stagesOf(bench.node(0)), [settled, settled, settled, settled, gone]);
+});
+
+for (
+  const [what, failed, outage, options] of [
+    ["its disk is only full", [2], DISK_FULL],
+    ["most disks have failed", [1, 2]],
+    ["it has the only copies", [2], undefined, {
+      terms: { replicas: 1, writeQuorum: 1, readQuorum: 1 },
+    }],
+  ]
+) {
+  Deno.test(`disks: a running node is not evicted if ${what}`, async () => {
+    await using bench = await NodeBench.open(3, options);
+    await bench.sleep(3_000);
+    const recoveries = failed.map((index) => failDataDisk(bench, index, outage));
+    await bench.sleep(40_000);
+    for (const recover of recoveries) recover();
+    for (const node of bench.nodes) assertEquals(stagesOf(node), [settled, settled, settled]);
   });
 }
