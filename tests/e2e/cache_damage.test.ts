@@ -5,7 +5,7 @@ import { assertEquals, assertMatch } from "@std/assert";
 import { AwsClient } from "aws4fetch";
 import { flipByte } from "../support/flip_byte.ts";
 import { readMetric } from "../support/metric.ts";
-import { Program } from "../support/program.ts";
+import { Program, runProgram } from "../support/program.ts";
 import { runInProcess } from "../support/run_in_process.ts";
 import { TempDir } from "../support/temp_dir.ts";
 import { until } from "../support/until.ts";
@@ -27,7 +27,7 @@ Deno.test("a cache with damaged entries", async (t) => {
       fetch(`${url}/${path}`, { method, body, headers: { authorization: `Bearer ${token}` } }),
     );
   const put = (path, size) => send("PUT", path, writeToken, new Uint8Array(size));
-  const entries = [...READERS, "unread/v1/cache"]
+  const entries = [...READERS, "unread/v1/cache", "scrubbed"]
     .flatMap((folder) => SIZES.map((size) => [pathOf(folder, size), size]));
   for (const [path, size] of entries) assertEquals(await put(path, size), 200);
   await first.stop();
@@ -58,6 +58,12 @@ Deno.test("a cache with damaged entries", async (t) => {
       const path = pathOf("unread/v1/cache", size);
       assertEquals([await put(path, size), await put(path, size)], [200, 409]);
     }
+  });
+
+  await t.step("the scrub drops the others, and no damage remains on record", async () => {
+    assertEquals((await runProgram(["scrub", `--port=${new URL(url).port}`])).code, 0);
+    const exists = (size) => existsSync(`${temp.path}/${pathOf("scrubbed", size)}`);
+    await until(() => !SIZES.some(exists), "the entries to be dropped");
     await until(async () => await readMetric(program, "zs3_damaged_objects") === 0, "no damage");
   });
 

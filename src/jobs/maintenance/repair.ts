@@ -13,6 +13,7 @@ import { LIMITS } from "../../base/limits.ts";
 import type { Log } from "../../base/log.ts";
 import { count } from "../../base/quantities.ts";
 import { describeProblem, type Problem } from "../../base/problem.ts";
+import { dropEntry } from "../../store/cache_entries.ts";
 import type { Pass } from "../scheduler.ts";
 import type { StoredObject } from "../../store/model.ts";
 import type { ObjectInfo, Target } from "../../store/object_store.ts";
@@ -196,6 +197,12 @@ export class Repair {
       if (!this.#failures.has(entry)) log.notice(describeProblem(undecidedFile(entry, file)));
       // A retry would only wake the disk. The store notices by itself if the file changes.
       return void this.#failures.set(entry, { message: UNDECIDED, retries: 0, retryMs: Infinity });
+    }
+    if (
+      !isIntact && await dropEntry(this.#options.store, object.info) && !await this.#find(entry)
+    ) {
+      integrity.damaged.remove(entry);
+      return log.notice(`${describeObject(entry)} was damaged, and was dropped from its cache`);
     }
     const source = isIntact ? peer : await this.#repairFromCopy(object, signal);
     integrity.damaged.remove(entry);
