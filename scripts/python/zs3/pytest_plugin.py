@@ -35,11 +35,20 @@ def pytest_load_initial_conftests(early_config: pytest.Config) -> Iterator[None]
     yield
 
 
-@pytest.hookimpl(specname="pytest_load_initial_conftests")
-def pytest_restore_environment(early_config: pytest.Config) -> None:
+class _Restorer:
     """Overrides plugins such as pytest-env, which set variables after the wrapper above."""
-    if SERVER in early_config.stash:
-        apply_environment(early_config.stash[SERVER], early_config.stash[PATCH])
+
+    def pytest_load_initial_conftests(self, early_config: pytest.Config) -> None:
+        if SERVER in early_config.stash:
+            apply_environment(early_config.stash[SERVER], early_config.stash[PATCH])
+
+
+def pytest_plugin_registered(plugin: object, manager: pytest.PytestPluginManager) -> None:
+    """Keeps `_Restorer` the newest plugin, which runs right after the hooks marked `tryfirst`."""
+    if hasattr(plugin, "pytest_load_initial_conftests") and not isinstance(plugin, _Restorer):
+        if manager.has_plugin("zs3-restorer"):
+            manager.unregister(name="zs3-restorer")
+        manager.register(_Restorer(), "zs3-restorer")
 
 
 @pytest.fixture(scope="session")

@@ -75,3 +75,13 @@ def test_other_clients(zs3):
 def test_a_client_of_an_earlier_plugin_stops_the_run(zs3, run):
     assert "a plugin created an AWS client" in run("-p", "test_app")
     assert zs3.requests() == []
+
+
+def test_later_plugins_cannot_set_another_endpoint(zs3, run, tmp_path):
+    # These plugins use the hook as pytest-env and pytest-django do.
+    hook = "import os, pytest\n@pytest.hookimpl({})\ndef pytest_load_initial_conftests(): {}"
+    setting = f"os.environ['AWS_ENDPOINT_URL_S3'] = '{zs3.url}'"
+    (tmp_path / "sets.py").write_text(hook.format("tryfirst=True", setting))
+    (tmp_path / "imports.py").write_text(hook.format("", "import test_app"))
+    assert "1 passed" in run(PYTEST_PLUGINS="sets,imports")
+    assert zs3.requests() == []
