@@ -12,7 +12,7 @@ export const CACHE_BYTES = 8 * 1024 * 1024;
 /** The size of an output that does not fit into the cache. */
 export const OVERSIZED_BYTES = CACHE_BYTES + 1024 * 1024;
 
-/** Turns off telemetry, update checks and daemons, also for the version check of `findTool`. */
+/** Turns off telemetry, update checks, downloads and daemons, also for `findTool`. */
 const OFFLINE = {
   CI: "true",
   DO_NOT_TRACK: "1",
@@ -21,6 +21,9 @@ const OFFLINE = {
   NX_USE_LOCAL: "true",
   TURBO_NO_UPDATE_NOTIFIER: "1",
   TURBO_TELEMETRY_DISABLED: "1",
+  VCPKG_DISABLE_METRICS: "1",
+  VCPKG_FORCE_SYSTEM_BINARIES: "1",
+  X_VCPKG_ASSET_SOURCES: "x-block-origin",
 };
 for (const [name, value] of Object.entries(OFFLINE)) Deno.env.set(name, value);
 
