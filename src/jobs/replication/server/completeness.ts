@@ -7,12 +7,12 @@ import { eachLimited } from "../../../base/async/concurrency.ts";
 import { compareUtf8 } from "../../../store/names.ts";
 import { NULL_VERSION, versionIdOf } from "../../../store/version_id.ts";
 import type { Account } from "../../account.ts";
-import { originOf } from "../../remote/marker.ts";
 import type { RemoteBucket } from "../../remote/remote_bucket.ts";
 import { RemoteError } from "../../remote/remote_error.ts";
 import type { RemoteObject } from "../../remote/remote_object.ts";
 import { INSPECT_CONCURRENCY } from "../destination.ts";
-import { HistoryFolder } from "./history_folder.ts";
+import { pastNameOf } from "../past/key_past.ts";
+import { findPast } from "../past/past_storage.ts";
 import { findCopy } from "./history_writer.ts";
 import type { KeyHistory } from "./key_history.ts";
 import {
@@ -21,6 +21,7 @@ import {
   Manifests,
   type ManifestVersion,
 } from "./manifest.ts";
+import { RemotePast } from "./remote_past.ts";
 import type { SavedBucket } from "./server_state.ts";
 
 export interface CompletenessOptions {
@@ -80,36 +81,43 @@ async function checkBucket(
   const { root, prefix = "", covers = () => true, atMs = Infinity, copiesDeletions } = options;
   using cleanup = new DisposableStack();
   const remote = options.openBucket(info.name, cleanup);
-  const folder = new HistoryFolder(root, info.name, originOf(info));
   const report = (item: string, what: string): void => {
     const reason = `${what} existed at ${timeOf(manifest.timeMs)}, but is missing from the copy`;
     if (!copiesDeletions) return account.add("failed", `${info.name}/${item}`, reason);
     account.add("notVerified", `${info.name}/${item}`, `${reason}: it was deleted since, or lost`);
   };
+  const storage = new RemotePast(root, remote, info);
+  const check = async (entry: ManifestEntry): Promise<void> => {
+    const { key } = entry;
+    const found = await storage.folder.find(key);
+    const history = found === "damaged" ? undefined : found;
+    const unrecorded = listUnrecorded(entry, history, manifest.timeMs)
+      .filter(([, modifiedMs]) => modifiedMs <= atMs);
+    if (unrecorded.length === 0) return;
+    const copy = await findCopy(remote, key);
+    for (const version of unrecorded) {
+      const [id, modifiedMs] = version;
+      if (id !== NULL_VERSION) report(`${key} (version of ${timeOf(modifiedMs)})`, "it");
+      else if (copy === undefined || !hasContent(copy, version)) {
+        const isReplaced = copy !== undefined && isLaterWrite(copy, version, manifest.timeMs);
+        if (isReplaced && (copy.marker ?? copy).modifiedMs <= atMs) continue;
+        if (!await isInPast(storage, key, atMs)) report(key, copy ? "other content" : "it");
+      } else if (entry.needsHistory && !found && !isLaterWrite(copy, version, manifest.timeMs)) {
+        report(key, "its history");
+      }
+    }
+  };
   const pages = new Manifests(root, info).read(manifest, prefix);
   for await (const entries of withoutListed(pages, remote, prefix)) {
-    await eachLimited(
-      entries.filter(({ key }) => covers(key)),
-      INSPECT_CONCURRENCY,
-      async (entry) => {
-        const { key } = entry;
-        const found = await folder.find(key);
-        const history = found === "damaged" ? undefined : found;
-        const unrecorded = listUnrecorded(entry, history, manifest.timeMs)
-          .filter(([, modifiedMs]) => modifiedMs <= atMs);
-        if (unrecorded.length === 0) return;
-        const copy = await findCopy(remote, key);
-        for (const version of unrecorded) {
-          const [id, modifiedMs] = version;
-          if (id !== NULL_VERSION) report(`${key} (version of ${timeOf(modifiedMs)})`, "it");
-          else if (copy === undefined) report(key, "it");
-          else if (isLaterWrite(copy, version, manifest.timeMs)) continue;
-          else if (!hasContent(copy, version)) report(key, "other content");
-          else if (entry.needsHistory && found === undefined) report(key, "its history");
-        }
-      },
-    );
+    await eachLimited(entries.filter(({ key }) => covers(key)), INSPECT_CONCURRENCY, check);
   }
+}
+
+/** Returns whether the key's past decides its state, and the restore needs no ordinary copy. */
+async function isInPast(storage: RemotePast, key: string, atMs: number): Promise<boolean> {
+  const past = await findPast(storage, pastNameOf(key));
+  const [newest] = typeof past === "object" ? past.states : [];
+  return newest !== undefined && (newest.id === undefined || newest.fromMs > atMs);
 }
 
 /**

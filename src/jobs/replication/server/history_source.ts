@@ -21,6 +21,9 @@ import type { ContentVerdict } from "../../remote/compare_content.ts";
 import { originOf } from "../../remote/marker.ts";
 import type { RemoteBucket } from "../../remote/remote_bucket.ts";
 import type { RemoteObject } from "../../remote/remote_object.ts";
+import { attributesAt, BUCKET_PAST, type BucketPast } from "../past/bucket_past.ts";
+import { PASTS, type SavedObject, stateAt } from "../past/key_past.ts";
+import { describeSaved, findPast, inBatches } from "../past/past_storage.ts";
 import { HistoryFolder } from "./history_folder.ts";
 import { findCopy } from "./history_writer.ts";
 import {
@@ -30,6 +33,8 @@ import {
   type KeyHistory,
   type RecordedObject,
 } from "./key_history.ts";
+import { RemotePast } from "./remote_past.ts";
+import { decodeDocument } from "./reserved_objects.ts";
 import type { SavedBucket } from "./server_state.ts";
 
 export interface HistorySourceOptions {
@@ -37,7 +42,7 @@ export interface HistorySourceOptions {
   /** Opens the place of one bucket's ordinary copies. `cleanup` runs after its last use. */
   readonly openBucket: (bucket: string, cleanup: DisposableStack) => RemoteBucket;
   readonly buckets: readonly SavedBucket[];
-  /** The time since which deletions are undone, or Infinity. */
+  /** The time since which deletions and overwrites are undone, or Infinity. */
   readonly sinceMs: number;
   readonly account: Account;
   /** Returns whether the master key of an encrypted object is available. */
@@ -48,6 +53,8 @@ export interface HistorySourceOptions {
 type PlannedVersion =
   | { readonly kind: "marker"; readonly info: api.DeleteMarker }
   | (RecordedObject & { readonly isInCopy: boolean })
+  /** An object that was overwritten or deleted, from the past of its key. */
+  | { readonly kind: "past"; readonly info: api.ObjectInfo; readonly saved: SavedObject }
   /** An ordinary copy that no history describes. */
   | { readonly kind: "copy"; readonly info: api.ObjectInfo };
 
@@ -90,6 +97,8 @@ export class HistorySource implements ImportSource, Disposable {
   readonly #plans = openScratchDatabase();
   readonly #insertPlan: Statement;
   readonly #findPlan: Statement;
+  /** The recorded modes and times of the files, by bucket. */
+  readonly #folders = new Map<string, BucketPast["folders"] | undefined>();
   readonly #planned = new Set<string>();
   readonly #versions = new WeakMap<api.VersionTarget, PlannedVersion>();
   readonly #described = new WeakMap<api.VersionTarget, SourceObject>();
@@ -142,12 +151,15 @@ export class HistorySource implements ImportSource, Disposable {
 
   async describe(listed: api.ObjectInfo): Promise<api.ObjectInfo> {
     const version = required(this.#versions.get(listed));
-    const object = version.kind !== "object"
+    const object = version.kind === "past"
+      ? { ...await describeSaved(this.#pastOf(listed.bucket), version.saved).open(), info: listed }
+      : version.kind !== "object"
       ? await this.#describeCopy(listed)
       : version.isInCopy
       ? await this.#describeRecordedCopy(listed, version)
       : this.#describeSaved(listed, version);
-    this.#described.set(object.info, object);
+    const file = attributesAt(this.#folders.get(listed.bucket), object.info, this.#options.sinceMs);
+    this.#described.set(object.info, { ...object, file });
     return object.info;
   }
 
@@ -172,7 +184,33 @@ export class HistorySource implements ImportSource, Disposable {
       await eachLimited(page.names, IMPORT_CONCURRENCY, (it) => this.#planHistory(bucket, it));
       token = page.token;
     } while (token !== undefined);
+    const record = await this.#pastOf(name).read(BUCKET_PAST);
+    this.#folders.set(name, record && decodeDocument<BucketPast>(record)?.folders);
+    // A versioned bucket gets its overwritten objects back as noncurrent versions.
+    if (this.#options.sinceMs < Infinity && bucket.versioning === undefined) {
+      for await (const names of inBatches(this.#pastOf(name).listNames(PASTS), PLAN_BATCH)) {
+        await eachLimited(names, IMPORT_CONCURRENCY, (it) => this.#planPast(name, it));
+      }
+    }
     this.#planned.add(name);
+  }
+
+  /** Replaces the plan of a key whose object at that time is no longer its ordinary copy. */
+  async #planPast(bucket: string, pastName: string): Promise<void> {
+    const { account, sinceMs } = this.#options;
+    const storage = this.#pastOf(bucket);
+    const past = await findPast(storage, pastName);
+    if (past === "damaged") {
+      account.add("failed", `${bucket} (${pastName})`, "the past of a key is damaged");
+    }
+    if (typeof past !== "object") return;
+    const state = stateAt(past, (await storage.findKey(past.key)).current, sinceMs, 0);
+    if (state.kind === "notKept") {
+      account.add("leftOut", `${bucket}/${past.key}`, "its state at that time is no longer kept");
+    } else if (state.kind === "present" && state.saved !== undefined) {
+      const version: PlannedVersion = { kind: "past", info: state.saved.info, saved: state.saved };
+      this.#insertPlan.run(bucket, JSON.stringify(past.key), JSON.stringify([version]));
+    }
   }
 
   async #planHistory(bucket: api.BucketInfo, historyName: string): Promise<void> {
@@ -279,6 +317,11 @@ export class HistorySource implements ImportSource, Disposable {
   #folderOf(name: string): HistoryFolder {
     const { info } = required(this.#buckets.get(name));
     return new HistoryFolder(this.#options.root, name, originOf(info));
+  }
+
+  #pastOf(name: string): RemotePast {
+    const { info } = required(this.#buckets.get(name));
+    return new RemotePast(this.#options.root, this.#remoteOf(name), info);
   }
 
   /** An import works on one bucket at a time, so only one client is open. */
