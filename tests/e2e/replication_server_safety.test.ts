@@ -276,7 +276,7 @@ Deno.test("damage under the reserved prefix fails a restore, and verify repairs 
   const failed = await world.restore("failed");
   assertMatch(failed.output, /replication stays off[^]*2 failed/);
   assertEquals((await (await world.start("failed")).status()).serverTargets, undefined);
-  const [state] = await world.listKeys(".zs3/state/");
+  const state = (await world.listKeys(".zs3/state/")).at(-1);
   await world.direct.must("PUT", `/backup/${state}`, "damaged");
   assertMatch((await run("verify", "--all", "--read")).output, /3 failed/);
   await until(async () => (await run("verify", "--all", "--read")).code === 0, "the repair");
@@ -288,7 +288,9 @@ Deno.test("a restart sends no request for an idle bucket", async () => {
   const buckets = Array.from({ length: 40 }, (_, number) => `bucket-${number}`);
   const source = await world.start("source", { buckets, flags: [world.declared] });
   await source.settle();
-  await until(async () => (await world.listKeys(".zs3/buckets/")).length === 40, "all buckets");
+  const isMark = (key: string) => key.endsWith("/complete");
+  await until(async () => (await world.listKeys()).filter(isMark).length === 40, "all buckets");
+  await source.settle();
   await source.close();
   world.target.requests.length = 0;
   await (await world.start("source", { flags: [world.declared] })).settle();

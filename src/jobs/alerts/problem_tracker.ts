@@ -8,6 +8,8 @@ export const APPEARANCE_MS = 45_000;
 /** The time for which a problem must stay away. It doubles whenever it returns within a day. */
 export const RESOLUTION_MS = 45_000;
 const RESOLUTION_MS_MAX = 4 * 3_600_000;
+/** The kinds of past events. The status lists them for a while, and their end resolves nothing. */
+const EVENT_KINDS = ["mass-change"];
 
 /** A problem that is present or was resolved recently. It is stored as JSON. */
 export interface TrackedProblem {
@@ -63,7 +65,7 @@ export function trackProblems(
       appeared.push(text);
     } else if (!isPresent && problem.isAnnounced && lastedMs >= resolutionMsOf(problem)) {
       problem.isAnnounced = false;
-      resolved.push(problem.text);
+      if (!EVENT_KINDS.includes(JSON.parse(problem.id)[0])) resolved.push(problem.text);
     }
     const isRemembered = problem.announcements > 0 && lastedMs < DAY_MS;
     if (isPresent || problem.isAnnounced || isRemembered) tracked.push(problem);

@@ -16,6 +16,7 @@ import {
   type TargetContext,
 } from "./key_copier.ts";
 import type { Comparison, Progress } from "./progress.ts";
+import { isManifestDue, updateManifest } from "./update_manifest.ts";
 import { walk } from "./walk.ts";
 
 const REPLICATION_COMPARE_RETRY_MS_MAX = 86_400_000;
@@ -52,7 +53,7 @@ export class CatchUp {
     if (options.progress.hasGap) options.progress.isBehind = true;
   }
 
-  /** Resumes an interrupted comparison, or runs a new one if it is due. */
+  /** Resumes an interrupted comparison, or runs a new one if it is due. Keeps the manifest fresh. */
   async compare(): Promise<void> {
     const { progress, copier, timers, signal } = this.#options;
     if (progress.comparison === undefined && this.#isComparisonDue()) {
@@ -60,7 +61,7 @@ export class CatchUp {
       progress.unlistedFailures = 0;
     }
     const { comparison } = progress;
-    if (comparison === undefined) return;
+    if (comparison === undefined) return await this.#renewManifest();
     try {
       await copier.ready();
       await this.#copyDifferences(comparison);
@@ -79,6 +80,18 @@ export class CatchUp {
     progress.comparedMs = timers.now();
     progress.syncedMs = Math.max(progress.syncedMs, comparison.startedMs);
     this.#retries = progress.unlistedFailures > 0 ? this.#retries + 1 : 0;
+  }
+
+  async #renewManifest(): Promise<void> {
+    const { progress, copier, timers, window, signal } = this.#options;
+    if (progress.isBehind || !isManifestDue(progress, window, timers.now())) return;
+    await copier.ready();
+    try {
+      await updateManifest(this.#options);
+    } catch {
+      // A comparison also ends with a manifest. It retries with backoff, and reports its error.
+      if (!signal.aborted && !await copier.pauseIfDown()) progress.isBehind = true;
+    }
   }
 
   #isComparisonDue(): boolean {
@@ -106,6 +119,7 @@ export class CatchUp {
       comparison.error = undefined;
     }
     await destination.complete?.(sync, progress.hasGap === true);
+    await updateManifest(this.#options);
     signal.throwIfAborted();
   }
 }

@@ -11,6 +11,7 @@ import type { LocalKey } from "./local_keys.ts";
 import type { Keeping } from "./past/past_keeper.ts";
 import type { PastSource } from "./past/past_source.ts";
 import type { PastStorage } from "./past/past_storage.ts";
+import type { ManifestDraft, ManifestName } from "./server/manifest.ts";
 
 /** One target of one bucket. */
 export interface BucketTarget {
@@ -59,6 +60,8 @@ export interface Destination<Listing = unknown> extends Disposable {
    * and that need an update go to `sync` first. `hasGap` is the field of `Progress`.
    */
   complete?(sync: (key: string) => Promise<void>, hasGap: boolean): Promise<void>;
+  /** Stores the list of what a restore must find. A mirror has its catalog instead. */
+  writeManifest?(draft: ManifestDraft): Promise<ManifestName>;
 }
 
 /**

@@ -17,6 +17,7 @@ import {
   findRebuildable,
   writeSystemRecord,
 } from "./server/system_record.ts";
+import type { ChangeCounts } from "./mass_change.ts";
 import type { PastUsage } from "./past/past_keeper.ts";
 
 /** The components of one `Replicator` share and update a single instance. */
@@ -53,6 +54,9 @@ export interface Progress {
   lostDeletions: number;
   copiedObjects: number;
   copiedBytes: number;
+  /** The time of the last manifest, if the target has them. */
+  manifestMs?: number | undefined;
+  changes?: ChangeCounts | undefined;
   /** Present if the target has a `keepMs`. */
   readonly past?: PastProgress | undefined;
 }

@@ -9,6 +9,7 @@ import { sleep } from "../../base/async/timers.ts";
 import { MiB } from "../../base/limits.ts";
 import type { EventQueue, QueuedEvent } from "../../store/model.ts";
 import { type KeyCopier, REPLICATION_CONCURRENCY, type TargetContext } from "./key_copier.ts";
+import { countChanges } from "./mass_change.ts";
 import { mergeKinds, parseEntry, queueOf } from "../../store/rules/replication_queue.ts";
 import { REMOTE_OPTIMISTIC_BYTES_MAX } from "../remote/copy_object.ts";
 
@@ -38,6 +39,8 @@ export class QueueDrain {
   readonly #largeSlots = new Semaphore(REPLICATION_LARGE_WAITING_MAX);
   /** The keys that are being copied, or whose entries have not been removed yet. */
   readonly #busy = new Set<string>();
+  /** The keys whose entries have been counted, but must be processed again. */
+  readonly #retried = new Set<string>();
   /** The entries that have been processed and can be removed. */
   #finished: QueuedEvent[] = [];
   /** The time of the latest change that has been processed. */
@@ -87,6 +90,7 @@ export class QueueDrain {
   async #start(key: string, events: readonly QueuedEvent[]): Promise<void> {
     const { copier, background, progress, target, signal } = this.#options;
     const entries = events.map(parseEntry);
+    if (!this.#retried.delete(key)) countChanges(progress, entries);
     const kind = entries.map(({ kind }) => kind).reduce((a, b) => mergeKinds(target, a, b));
     if (entries.some(({ kind }) => kind === "found")) progress.hasFoundFiles = true;
     const changes = entries.filter((entry) => entry.kind !== "update" || kind === "update");
@@ -100,7 +104,10 @@ export class QueueDrain {
     this.#busy.add(key);
     background.run("replication copies", async () => {
       using _slot = slot;
-      if (!await copier.sync({ key, kind, changesMs })) return void this.#busy.delete(key);
+      if (!await copier.sync({ key, kind, changesMs })) {
+        this.#retried.add(key);
+        return void this.#busy.delete(key);
+      }
       this.#finished.push(...events);
       this.#latestMs = Math.max(this.#latestMs, ...entries.map(({ timeMs }) => timeMs));
     });

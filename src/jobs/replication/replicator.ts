@@ -4,6 +4,7 @@ import { type Background, storeBackground } from "../../base/async/background.ts
 import { CatchUp } from "./catch_up.ts";
 import type { FileScan } from "./file_scan.ts";
 import { KeyCopier, type TargetContext } from "./key_copier.ts";
+import { detectMassChange } from "./mass_change.ts";
 import { type Progress, ProgressWriter } from "./progress.ts";
 import { QueueDrain } from "./queue_drain.ts";
 import { REPLICATION_SAVE_MS } from "./object_status.ts";
@@ -57,7 +58,7 @@ export class Replicator implements AsyncDisposable {
     background.every(
       "replication progress",
       REPLICATION_SAVE_MS,
-      () => drain.updateSyncedTime().then(this.save),
+      () => this.#update(),
     );
   }
 
@@ -68,8 +69,7 @@ export class Replicator implements AsyncDisposable {
   /** Stops the work, and stores the final progress. */
   async finish(): Promise<void> {
     await this[Symbol.asyncDispose]();
-    await this.#drain.updateSyncedTime();
-    await this.save();
+    await this.#update();
   }
 
   /** Aborts the requests in flight. Their entries stay in the queue. */
@@ -77,5 +77,11 @@ export class Replicator implements AsyncDisposable {
     const stopped = this.#background[Symbol.asyncDispose]();
     this.#options.destination[Symbol.dispose]();
     await stopped;
+  }
+
+  async #update(): Promise<void> {
+    const { store, bucket, progress, timers } = this.#options;
+    await this.#drain.updateSyncedTime();
+    await detectMassChange(store, bucket, progress.changes, timers.now()).finally(this.save);
   }
 }

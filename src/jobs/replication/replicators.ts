@@ -16,6 +16,7 @@ import { isRoutineDue } from "./catch_up.ts";
 import type { BucketTarget } from "./destination.ts";
 import { FileScan } from "./file_scan.ts";
 import { reasonOf } from "./key_copier.ts";
+import { isUpkeepDue } from "./past/past_upkeep.ts";
 import {
   deleteProgress,
   listProgress,
@@ -26,6 +27,7 @@ import {
 import { REPLICATION_BATCH_MAX } from "./queue_drain.ts";
 import { REPLICATION_POLL_MS, Replicator, type ReplicatorOptions } from "./replicator.ts";
 import type { Sites } from "./sites.ts";
+import { isManifestDue } from "./update_manifest.ts";
 
 /** The number of derived targets that run concurrently. One more starts each second if others wait. */
 const AWAKE_MAX = 16;
@@ -293,6 +295,7 @@ function hasWork(
   const { isBehind, hasFoundFiles, hasBacklog, comparison, unlistedFailures, outage } = progress;
   return isBehind || hasFoundFiles || hasBacklog === true || unlistedFailures > 0 ||
     comparison !== undefined || outage !== undefined || progress.hasGap === true ||
-    isRoutineDue(progress, window, nowMs) ||
+    isRoutineDue(progress, window, nowMs) || isManifestDue(progress, window, nowMs) ||
+    isUpkeepDue(progress, window, nowMs) ||
     progress.failures.some(({ retryAtMs }) => retryAtMs <= nowMs);
 }

@@ -1,6 +1,6 @@
 /** Collects the reports of all targets. Any node can answer. */
 
-import { type ProblemReport, reportProblems } from "../../base/problem.ts";
+import { type Problem, type ProblemReport, reportProblems } from "../../base/problem.ts";
 import type { EventQueue } from "../../store/model.ts";
 import { SYSTEM_BUCKET } from "../../store/names.ts";
 import type { BucketInfo } from "../../store/object_store.ts";
@@ -8,7 +8,8 @@ import { parseEntry } from "../../store/rules/replication_queue.ts";
 import { targetsOf } from "../../store/rules/replication_targets.ts";
 import type { BucketTarget } from "./destination.ts";
 import type { Drills } from "./drills.ts";
-import { loadProgress } from "./progress.ts";
+import { findMassChange } from "./mass_change.ts";
+import { loadProgress, type Progress } from "./progress.ts";
 import { nameOf, nameOfQueue, queueNameOf, type Replicators } from "./replicators.ts";
 import { reportServerTarget, type ServerTargetReport } from "./server/server_report.ts";
 import {
@@ -50,7 +51,12 @@ export async function describeReplication(sources: ReportSources): Promise<Repli
   const { store, sites, declared } = sources;
   const buckets = await store.listBuckets();
   const servers = await listServerTargets(store);
-  const targets = await reportTargets(sources, buckets, servers, undefined);
+  // Each target of a bucket notices a mass change, but it is one problem.
+  const massChanges = new Map<string, Problem>();
+  const targets = await reportTargets(sources, buckets, servers, undefined, (bucket, progress) => {
+    const problem = findMassChange(bucket, progress.changes, sources.timers.now());
+    if (problem !== undefined) massChanges.set(bucket, problem);
+  });
   const serverTargets: ServerTargetReport[] = [];
   for (const server of servers) {
     const health = await sites.ofServer(server).findHealth(server, buckets);
@@ -76,7 +82,11 @@ export async function describeReplication(sources: ReportSources): Promise<Repli
     targets,
     serverTargets,
     bucketsWithoutTarget: names.filter((name) => name !== SYSTEM_BUCKET && !copied.has(name)),
-    ...reportProblems([...reporters.flatMap((one) => one.problemDetails), ...unapplied]),
+    ...reportProblems([
+      ...reporters.flatMap((one) => one.problemDetails),
+      ...unapplied,
+      ...massChanges.values(),
+    ]),
   };
 }
 
@@ -86,6 +96,7 @@ export async function reportTargets(
   buckets: readonly BucketInfo[],
   servers: readonly ServerTarget[],
   only: string | undefined,
+  onProgress?: (bucket: string, progress: Progress) => void,
 ): Promise<TargetReport[]> {
   const { store, targets, sites, replicators, drills, isOwn, isAlone } = sources;
   const all = listExpectedTargets(buckets, servers);
@@ -104,6 +115,7 @@ export async function reportTargets(
     const progress = running
       ? { ...running.progress, hasBacklog: false }
       : await loadProgress(store, bucket, target);
+    onProgress?.(bucket, progress);
     const check = checks.get(target.serverTargetId);
     const probe = sites.of(target).findProbe(each);
     const outage = replica?.startError ?? check?.outage ?? progress.outage ?? probe?.outage;

@@ -58,7 +58,7 @@ export async function inspectKeys(
   return inspected.sort((a, b) => compareUtf8(a.key, b.key));
 }
 
-async function* inBatches(
+export async function* inBatches(
   keys: AsyncIterable<LocalKey>,
   bytesMax: number,
 ): AsyncGenerator<LocalKey[]> {

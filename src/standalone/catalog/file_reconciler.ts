@@ -400,12 +400,15 @@ export class FileReconciler implements Disposable {
   #applyRule(change: CatalogChange, { bucket, key }: Target, size?: number): string | null {
     const row = change.findBucket(bucket);
     if (row === undefined) return null;
+    const old = change.findObject(bucket, key);
     const stamp = newStamp(
       this.#context.clock.now(),
       this.#context.random,
-      () => change.findObject(bucket, key)?.version ?? change.findLastVersion(bucket, key)?.id,
+      () => old?.version ?? change.findLastVersion(bucket, key)?.id,
     );
-    const { versionId, events } = externalChange(bucketInfo(row), key, stamp, size);
+    // A row without an ETag is from the discovery of this same file.
+    const replacedMs = old?.etag ? old.modified : undefined;
+    const { versionId, events } = externalChange(bucketInfo(row), key, stamp, size, replacedMs);
     for (const event of events) change.events.add({ bucket, key, ...event }, stamp.timeMs);
     return versionId ?? null;
   }

@@ -206,10 +206,11 @@ export function externalChange(
   key: string,
   stamp: Stamp,
   size?: number,
+  replacedMs?: number,
 ): { readonly versionId: string | undefined; readonly events: readonly NewEvent[] } {
   const versionId = bucket.versioning && stamp.versionId;
   const kind = size === undefined ? "missing" : "found";
-  const entry = { kind, timeMs: stamp.timeMs, size: size ?? 0 } as const;
+  const entry = { kind, timeMs: stamp.timeMs, size: size ?? 0, replacedMs } as const;
   return { versionId, events: newEntries(bucket.settings, key, entry) };
 }
 

@@ -25,6 +25,10 @@ export function findDefaultRetention(
     : JSON.parse(settings.lock) as DefaultRetention | null;
 }
 
+export function retentionMsOf(defaults: DefaultRetention): number {
+  return "days" in defaults ? defaults.days * DAY_MS : defaults.years * YEAR_MS;
+}
+
 /** Returns the lock of a new version. Throws InvalidRequest or InvalidArgument. */
 export function lockOfNew(
   requested: ObjectLock | undefined,
@@ -38,7 +42,7 @@ export function lockOfNew(
   }
   if (requested?.retention !== undefined) requireFuture(requested.retention, nowMs);
   if (requested?.retention !== undefined || defaults === null) return requested;
-  const lengthMs = "days" in defaults ? defaults.days * DAY_MS : defaults.years * YEAR_MS;
+  const lengthMs = retentionMsOf(defaults);
   return { ...requested, retention: { mode: defaults.mode, untilMs: nowMs + lengthMs } };
 }
 

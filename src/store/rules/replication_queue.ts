@@ -4,7 +4,7 @@
  */
 
 import type { Change, EventQueue, KeyState, NewEvent, Rule } from "../model.ts";
-import type { BucketSettings } from "../object_store.ts";
+import type { BucketSettings, Cause, ObjectInfo } from "../object_store.ts";
 import { versionIdOf } from "../version_id.ts";
 import {
   findRule,
@@ -28,6 +28,11 @@ export interface QueueEntry {
   readonly timeMs: number;
   /** The size of a new object, or 0. */
   readonly size: number;
+  /**
+   * The time of the object that the change overwrote or deleted. It is omitted for lifecycle rules
+   * and evictions, and for targets that hold only current objects.
+   */
+  readonly replacedMs?: number | undefined;
 }
 
 const QUEUE_PREFIX = "replication:";
@@ -44,6 +49,7 @@ export function isReplicationQueue({ target }: Pick<EventQueue, "target">): bool
 export function withReplication<Blob, Answer>(
   rule: Rule<Blob, Answer>,
   key: string,
+  cause: Cause = {},
 ): Rule<Blob, Answer> {
   return (state, stamp) => {
     const decision = rule(state, stamp);
@@ -57,7 +63,13 @@ export function withReplication<Blob, Answer>(
     if (kind === undefined && (change.add ?? change.update ?? change.remove) === undefined) {
       return decision;
     }
-    const entry = { kind: kind ?? "update", timeMs: stamp.timeMs, size };
+    const isCounted = (kind === "write" || kind === "delete") && cause.by !== "lifecycle" &&
+      targetsOf(settings).some(holdsVersions);
+    const replaced = isCounted ? state.newest : undefined;
+    const replacedMs = replaced?.kind === "object" && !hasSameContent(replaced.info, change)
+      ? replaced.info.modifiedMs
+      : undefined;
+    const entry = { kind: kind ?? "update", timeMs: stamp.timeMs, size, replacedMs };
     const entries = newEntries(
       settings,
       key,
@@ -78,7 +90,7 @@ export function withReplication<Blob, Answer>(
 export function newEntries(
   settings: BucketSettings | undefined,
   key: string,
-  { kind, timeMs, size }: QueueEntry,
+  { kind, timeMs, size, replacedMs }: QueueEntry,
   mayPromote = false,
   isNoncurrent = false,
   removesVersion = false,
@@ -88,12 +100,16 @@ export function newEntries(
     const rule = findRule(target, key);
     const hasHistory = holdsVersions(target);
     if (rule === undefined || (isNoncurrent && !hasHistory)) continue;
-    if (kind === "missing" && !target.keepMs) continue;
+    if (kind === "missing" && !hasHistory) continue;
     const takesDeletions = rule.copiesDeletions || hasHistory;
     const own = removesVersion && needsEveryDeletion(target) ? "delete" : kind;
     const queued = own === "delete" && mayPromote && !takesDeletions ? "update" : own;
     if (queued === "delete" ? !takesDeletions : target.isOverflowed) continue;
-    events.push({ target: QUEUE_PREFIX + target.id, text: `${queued} ${timeMs} ${size}` });
+    const replaced = hasHistory && replacedMs !== undefined ? ` ${replacedMs}` : "";
+    events.push({
+      target: QUEUE_PREFIX + target.id,
+      text: `${queued} ${timeMs} ${size}${replaced}`,
+    });
   }
   return events;
 }
@@ -114,8 +130,17 @@ export function mergeKinds(
 }
 
 export function parseEntry({ text }: NewEvent): QueueEntry {
-  const [kind, time, size] = text.split(" ");
-  return { kind: kind as ChangeKind, timeMs: Number(time), size: Number(size) };
+  const [kind, time, size, replaced] = text.split(" ");
+  return {
+    kind: kind as ChangeKind,
+    timeMs: Number(time),
+    size: Number(size),
+    ...(replaced !== undefined && { replacedMs: Number(replaced) }),
+  };
+}
+
+function hasSameContent<Blob>({ etag }: ObjectInfo, { add }: Change<Blob>): boolean {
+  return add?.kind === "object" && add.info.etag === etag;
 }
 
 /** Classifies a change. Returns undefined if it does not affect the current version. */

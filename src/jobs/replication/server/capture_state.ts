@@ -2,8 +2,9 @@
 
 import { hash } from "node:crypto";
 import { SYSTEM_BUCKET } from "../../../store/names.ts";
-import type { BucketInfo, ObjectStore } from "../../../store/object_store.ts";
+import type { BucketInfo } from "../../../store/object_store.ts";
 import { ownTargets, targetsOf } from "../../../store/rules/replication_targets.ts";
+import type { Store } from "../../../store/store.ts";
 import { findObject } from "../../../store/find_object.ts";
 import type { CredentialCipher } from "../target_store.ts";
 import { manifestRecordKeyOf, withManifests } from "./manifest_record.ts";
@@ -12,7 +13,7 @@ import { covers, type ServerTarget } from "./server_target.ts";
 import { findSystemRecord } from "./system_record.ts";
 
 export interface CaptureOptions {
-  readonly store: ObjectStore;
+  readonly store: Store<unknown>;
   readonly cipher: CredentialCipher;
   readonly secrets: StateSecrets;
 }
@@ -29,10 +30,14 @@ export async function captureState(
   server: ServerTarget,
   all: readonly BucketInfo[],
 ): Promise<CapturedState> {
-  const { bytesPerSecond, copiesDeletions, excluded, included } = server;
-  const options = { bytesPerSecond, copiesDeletions, excluded, included };
+  const { bytesPerSecond, keepMs, copiesDeletions, excluded, included } = server;
+  const options = { bytesPerSecond, keepMs, copiesDeletions, excluded, included };
   const buckets = all.filter(({ name }) => name !== SYSTEM_BUCKET)
-    .map((info) => ({ info: withOwnTargets(info), hasObjects: covers(server, info) }));
+    .map((info) => ({
+      info: withOwnTargets(info),
+      hasObjects: covers(server, info),
+      folder: store.index.tree?.findServedFolder(info.name),
+    }));
   const hasRecords = await store.findBucket(SYSTEM_BUCKET) !== undefined;
   const etags = [];
   for (const key of hasRecords ? [IDENTITIES_KEY, manifestRecordKeyOf(server.id)] : []) {

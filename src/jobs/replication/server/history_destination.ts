@@ -8,7 +8,7 @@ import type { Store } from "../../../store/store.ts";
 import type { CopyResult } from "../../remote/copy_object.ts";
 import { originOf } from "../../remote/marker.ts";
 import type { RemoteBucket } from "../../remote/remote_bucket.ts";
-import { RemoteError } from "../../remote/remote_error.ts";
+import { BUCKET_LOCKED, RemoteError } from "../../remote/remote_error.ts";
 import { type BucketDestination, compareAndRead } from "../bucket/bucket_destination.ts";
 import type { RangeListing } from "../bucket/range_listing.ts";
 import {
@@ -42,7 +42,9 @@ import {
   type RecordedVersion,
   toRecorded,
 } from "./key_history.ts";
+import { type ManifestDraft, type ManifestName, Manifests } from "./manifest.ts";
 import { openRemotePast, pastHooksOf, RemotePast } from "./remote_past.ts";
+import { refusesOverwrites } from "./revisions.ts";
 
 export interface HistoryDestinationOptions {
   readonly store: Store<unknown>;
@@ -65,7 +67,7 @@ const OBSTACLES = [
   "InsecureTransport",
   "EncryptionUnsupported",
   "KeyTooLongError",
-  "ObjectLockedByBucketPolicy",
+  BUCKET_LOCKED,
 ];
 const CONTENT_LOST = "the saved content of one of its versions is damaged or missing";
 
@@ -194,6 +196,10 @@ export class HistoryDestination implements Destination<Listing> {
     await folder.markComplete();
   }
 
+  async writeManifest(draft: ManifestDraft): Promise<ManifestName> {
+    return new Manifests(this.#options.root, await this.#findBucket()).write(draft);
+  }
+
   async #findBucket(): Promise<BucketInfo> {
     const bucket = await this.#options.store.findBucket(this.#options.bucket);
     if (bucket === undefined) throw new S3Error("NoSuchBucket");
@@ -213,6 +219,7 @@ export class HistoryDestination implements Destination<Listing> {
     if (skipsHistory && isPlain(versions) && ordinary.kind === "verified") return ordinary;
     // Saved content replaces an ordinary copy that the target cannot hold.
     const mayBeSaved = ordinary.kind === "uncopyable" ||
+      (ordinary.kind === "different" && await refusesOverwrites(this.#options.root)) ||
       (isSpotCheck && ordinary.kind !== "verified");
     if (!mayBeSaved && ordinary.kind !== "verified" && ordinary.kind !== "unverified") {
       return ordinary;

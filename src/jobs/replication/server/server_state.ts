@@ -29,6 +29,7 @@ export interface ServerState {
   /** The options of the server-wide target that holds this state. */
   readonly options: {
     readonly bytesPerSecond?: number | undefined;
+    readonly keepMs?: number | undefined;
     readonly copiesDeletions: boolean;
     readonly excluded: readonly string[];
     readonly included: readonly string[];
@@ -38,6 +39,8 @@ export interface ServerState {
 export interface SavedBucket {
   readonly info: BucketInfo;
   readonly hasObjects: boolean;
+  /** The folder outside the data directory that the bucket serves. */
+  readonly folder?: { readonly path: string; readonly isReadOnly: boolean } | undefined;
   /** The newest manifest. Release 0.4.0 wrote none. */
   readonly manifest?: ManifestName | undefined;
 }
