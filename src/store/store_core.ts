@@ -44,7 +44,7 @@ export class StoreCore<Blob> {
     cause: api.Cause = {},
   ): Promise<Answer> {
     const effects: ChangeEffects = { isListening: !this.listeners.isEmpty };
-    const queuing = withReplication(withEvents(rule, name, cause, effects), target.key);
+    const queuing = withReplication(withEvents(rule, name, cause, effects), target.key, cause);
     const answer = await this.index.change(target, queuing);
     if (effects.event !== undefined) this.listeners.notify(effects.event);
     if (effects.resized !== undefined) this.quotas?.noteChange(target.bucket, effects.resized);

@@ -49,7 +49,7 @@ export function isReplicationQueue({ target }: Pick<EventQueue, "target">): bool
 export function withReplication<Blob, Answer>(
   rule: Rule<Blob, Answer>,
   key: string,
-  cause: Cause = {},
+  cause: Cause,
 ): Rule<Blob, Answer> {
   return (state, stamp) => {
     const decision = rule(state, stamp);
