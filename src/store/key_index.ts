@@ -53,6 +53,8 @@ export interface KeyIndex<Blob> extends AsyncDisposable, Pick<ObjectStore, "find
   /** Present if the objects are files that other programs can change. */
   readonly fileChanges?: FileChanges;
   readonly tree?: FolderTree;
+  /** Yields the recorded keys whose files are missing or were modified, and records nothing. */
+  listStaleKeys?(bucket: string, prefix?: string): AsyncIterable<string>;
   /** Lists the buckets, sorted by name. */
   listBuckets(): Promise<readonly BucketInfo[]>;
   findBucket(name: string): Promise<BucketInfo | undefined>;

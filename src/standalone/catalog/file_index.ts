@@ -422,9 +422,13 @@ export class FileIndex implements KeyIndex<FileBlob> {
    * Yields the recorded keys whose files were removed or modified by another program. Any other
    * access to such a key adopts the change. Unreadable files are skipped.
    */
-  async *listStaleKeys(bucket: string): AsyncGenerator<string> {
-    for (const keys of this.#context.catalog.read.scanKeys(bucket, "", RESCAN_BATCH)) {
+  async *listStaleKeys(bucket: string, prefix = ""): AsyncGenerator<string> {
+    const { read } = this.#context.catalog;
+    const exact = read.findObject(bucket, prefix) === undefined ? [] : [[prefix]];
+    const later = read.scanKeys(bucket, prefix, RESCAN_BATCH);
+    for (const keys of [exact, later].values().flatMap((batches) => batches)) {
       for (const key of keys) {
+        if (!key.startsWith(prefix)) return;
         try {
           const isStale = this.#reconciler.locate(bucket, key).kind === "stale";
           if (isStale && !await this.#reconciler.hasEqualBytes(bucket, key)) yield key;

@@ -42,7 +42,15 @@ export async function openMirrorPast(
     : times.findLast((ms) => ms <= atMs) ?? times[0];
   if (createdMs === undefined) return undefined;
   const storage = new MirrorPast({ store, files: diskFiles }, path, { name, createdMs });
-  return await openPastSource(storage, !listIncomplete(path).includes(name));
+  const source = await openPastSource(storage, !listIncomplete(path).includes(name));
+  return {
+    ...source,
+    find: (key, ms) => storage.noteLosses(key).then(() => source.find(key, ms)),
+    async *list(prefix, ms) {
+      await storage.noteLosses(prefix);
+      yield* source.list(prefix, ms);
+    },
+  };
 }
 
 /** Removes the expired past of deleted buckets. Returns the time at which more of it expires. */
@@ -71,12 +79,20 @@ export class MirrorPast implements PastStorage {
   readonly #store: Store<unknown>;
   readonly #files: Files;
   readonly #bucket: Bucket;
+  readonly #lost = new Set<string>();
 
   constructor({ store, files }: OpenMirror, mirrorPath: string, bucket: Bucket) {
     this.path = `${mirrorPath}/.past/${bucket.name}/${bucket.createdMs}/`;
     this.#store = store;
     this.#files = files;
     this.#bucket = bucket;
+  }
+
+  /** Finds the lost and modified files, which the store would take for deliberate changes. */
+  async noteLosses(prefix: string): Promise<void> {
+    if (await this.#findBucket() === undefined) return;
+    const keys = this.#store.index.listStaleKeys?.(this.#bucket.name, prefix) ?? [];
+    for await (const key of keys) this.#lost.add(key);
   }
 
   async findKeepMs(): Promise<number | undefined> {
@@ -114,11 +130,16 @@ export class MirrorPast implements PastStorage {
 
   async *listKeys(prefix: string): AsyncGenerator<string> {
     if (await this.#findBucket() === undefined) return;
+    yield* this.#lost.values().filter((key) => key.startsWith(prefix));
     const keys = listVersionedKeys(this.#store, this.#bucket.name, { prefix, after: undefined });
     for await (const { key } of keys) yield key;
   }
 
   async findKey(key: string): Promise<CopiedKey> {
+    if (this.#lost.has(key)) {
+      const problem = "its file in the mirror is missing or was modified";
+      return { current: undefined, problem, listVersions: () => Promise.resolve([]) };
+    }
     const address = { bucket: this.#bucket.name, key };
     const bucket = await this.#findBucket();
     const newest = bucket && await this.#store.index.find(address);

@@ -2,6 +2,7 @@
 
 import { openScratchDatabase } from "../../../base/disk/scratch_database.ts";
 import { messageOf } from "../../../base/errors.ts";
+import type { ObjectInfo } from "../../../store/object_store.ts";
 import { versionIdOf } from "../../../store/version_id.ts";
 import { IMPORT_CONCURRENCY } from "../../import/import_contract.ts";
 import { RemoteError } from "../../remote/remote_error.ts";
@@ -34,6 +35,8 @@ export interface PastSource {
   list(prefix: string, atMs: number): AsyncIterable<PastEntry>;
   find(key: string, atMs: number): Promise<PastEntry>;
   findVersion(key: string, versionId: string): Promise<PastEntry>;
+  /** Returns the latest time and mode of an object's file. */
+  attributesOf(info: ObjectInfo): ReturnType<typeof attributesAt>;
   /** Returns the folders that were empty, or whose mode was not 0755. */
   listFolders(prefix: string, atMs: number): PastFolder[];
 }
@@ -79,6 +82,7 @@ export async function openPastSource(
     reachMs,
     isComplete,
     servedFolder: bucket?.servedFolder,
+    attributesOf: (info) => attributesAt(bucket?.folders, info, Infinity),
     listFolders: (prefix, atMs) => foldersAt(bucket?.folders ?? {}, prefix, atMs),
     find: async (key, atMs) => resolve(key, await findPast(storage, pastNameOf(key)), atMs),
     findVersion: (key, id) => entryOf(key, Infinity, findVersion(storage, key, id)),
@@ -128,15 +132,15 @@ async function findState(
   reachMs: number,
 ): Promise<FoundState> {
   const { current, problem, listVersions } = await storage.findKey(key);
-  if (problem !== undefined) throw new Error(problem);
   if (atMs === Infinity) {
+    if (problem !== undefined) throw new Error(problem);
     return current && current.deletedMs === undefined ? current.describe() : ABSENT;
   }
   if (past === "damaged") throw new Error("the record of its past is damaged");
   const state = stateAt(past, current, atMs, reachMs);
-  if (state.kind === "present") {
-    return state.saved ? describeSaved(storage, state.saved) : current?.describe() ?? ABSENT;
-  }
+  if (state.kind === "present" && state.saved) return describeSaved(storage, state.saved);
+  if (problem !== undefined) throw new Error(problem);
+  if (state.kind === "present") return current?.describe() ?? ABSENT;
   if (state.kind === "absent" && past !== undefined) return state;
   // A versioned bucket can still have a state that was thinned out, or was never copied as current.
   const version = (await listVersions()).find(({ modifiedMs }) => modifiedMs <= atMs);

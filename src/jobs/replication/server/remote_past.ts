@@ -238,7 +238,10 @@ export class RemotePast implements PastStorage {
     const hash = info.meta.encryption === undefined ? findContentHash(info) : undefined;
     if (hash !== undefined) return { ...object, info, parts, evidence: { kind: "hash", hash } };
     const { encryption: _key, contentHash: _hash, checksum: _checksum, ...meta } = info.meta;
-    return { ...object, info: { ...object.info, meta: { ...own, ...meta } } };
+    return {
+      ...object,
+      info: { ...object.info, versionId: info.versionId, meta: { ...own, ...meta } },
+    };
   }
 
   async #save(

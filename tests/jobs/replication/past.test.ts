@@ -1,0 +1,101 @@
+/** Simulates weeks of changes to one key, with a crash at random writes to the target. */
+
+import { assert, assertEquals } from "@std/assert";
+import { NO_META } from "../../../src/jobs/import/remote_source.ts";
+import {
+  pastNameOf,
+  stateAt,
+  stateIdOf,
+  withState,
+} from "../../../src/jobs/replication/past/key_past.ts";
+import { expirePast, keepPast } from "../../../src/jobs/replication/past/past_keeper.ts";
+import { findPast } from "../../../src/jobs/replication/past/past_storage.ts";
+import { chooseKeepMs } from "../../../src/jobs/replication/past/retention.ts";
+import { withSeed } from "../../support/seed.ts";
+
+const [HOUR, DAY] = [3_600_000, 86_400_000];
+const [key, keepMs] = ["a", 10 * DAY];
+
+class Crash extends Error {}
+
+function memoryCopy(mayCrash: () => void) {
+  const [documents, contents] = [new Map(), new Set()];
+  const step = (change) => Promise.resolve().then(mayCrash).then(change);
+  const copy = {
+    ...{ documents, contents, step, info: undefined },
+    read: (name) => Promise.resolve(documents.get(name)),
+    write: (name, bytes) => step(() => documents.set(name, bytes)),
+    delete: (name) => step(() => documents.delete(name)),
+    discard: ({ info }) => step(() => contents.delete(info.etag)),
+    findKey() {
+      const { info } = copy;
+      const save = () => step(() => (contents.add(info.etag), { kind: "object", info }));
+      const current = info && { id: stateIdOf(info), fromMs: info.modifiedMs, save };
+      return Promise.resolve({ current, listVersions: () => Promise.resolve([]) });
+    },
+  };
+  return copy;
+}
+
+Deno.test("a key's past has every full hour and day, is bounded, and expires", () =>
+  withSeed(import.meta.url, async (random) => {
+    const copy = memoryCopy(() => {
+      if (random.below(8) === 0) throw new Crash();
+    });
+    const retry = (work) =>
+      work().catch((e) => e instanceof Crash ? retry(work) : Promise.reject(e));
+    const model = [];
+    const usage = { objects: 0, bytes: 0 };
+    let nowMs = 1000 * DAY;
+    while (nowMs < 1012 * DAY) {
+      nowMs += 1 + random.below(random.below(4) ? HOUR / 4 : 5 * HOUR);
+      // Every write after the first keeps the file's time, as some programs do.
+      const info = { key, size: 1, etag: `${nowMs}`, modifiedMs: 1000 * DAY, meta: NO_META };
+      const next = random.below(6) ? info : undefined;
+      await retry(async () => {
+        const keeping = { keepMs, nowMs, changesMs: [nowMs], usage };
+        await keepPast(copy, { key, next, isDestructive: true }, keeping);
+        await copy.step(() => copy.info = next);
+      });
+      model.unshift({ fromMs: nowMs, etag: next?.etag });
+    }
+    const past = await findPast(copy, pastNameOf(key));
+    const { current } = await copy.findKey();
+    for (let atMs = 1003 * DAY; atMs < nowMs; atMs += HOUR / 4) {
+      const state = stateAt(past, current, atMs, 0);
+      const isDue = atMs % (nowMs - atMs < 2 * DAY ? HOUR : DAY) === 0;
+      if (state.kind === "notKept" && !isDue) continue;
+      const etag = state.kind === "present" ? (state.saved ?? copy).info.etag : state.kind;
+      assertEquals(etag, model.find(({ fromMs }) => fromMs <= atMs).etag ?? "absent");
+      if (state.saved) assert(copy.contents.has(etag));
+    }
+    assert(copy.contents.size <= 49 + 9 + 1, `${copy.contents.size} states`);
+    assertEquals(usage.objects, copy.contents.size);
+    assertEquals(stateAt(past, current, 1001 * DAY, 0).kind, "notKept");
+    await retry(() =>
+      expirePast(copy, key, { keepMs, nowMs: nowMs + keepMs, changesMs: [], usage })
+    );
+    assertEquals([copy.documents.size, copy.contents.size], [0, 0]);
+  }));
+
+Deno.test("the states between changes that were copied together are not kept", () => {
+  const states = withState([{ fromMs: 5 }], "new", [10, 20]);
+  const at = (ms) => stateAt({ key, states }, { id: "new", fromMs: 20 }, ms, 0);
+  assertEquals([9, 10, 19, 20].map((ms) => at(ms).kind), [
+    "absent",
+    "notKept",
+    "notKept",
+    "present",
+  ]);
+  assertEquals(at(15).nearestMs, 9);
+});
+
+Deno.test("only a new target keeps the past by default", () => {
+  const spec = (url, copiesDeletions, keepMs?) => ({ url, keepMs, rules: [{ copiesDeletions }] });
+  assertEquals(chooseKeepMs(spec("https://host/b", false), undefined), 30 * DAY);
+  assertEquals(chooseKeepMs(spec("/mirror", true), undefined), 30 * DAY);
+  assertEquals(chooseKeepMs(spec("https://host/b", true), undefined), 0);
+  assertEquals(chooseKeepMs(spec("/mirror", true), {}), undefined);
+  assertEquals(chooseKeepMs(spec("/mirror", true), { keepMs: DAY }), DAY);
+  assertEquals(chooseKeepMs(spec("/mirror", true, 0), { keepMs: DAY }), 0);
+});
