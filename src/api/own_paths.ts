@@ -16,6 +16,7 @@ import * as node from "./admin/node_endpoints.ts";
 import * as operator from "./admin/operator_endpoints.ts";
 import { findPublicAddress } from "./admin/public_address.ts";
 import * as replication from "./admin/replication_endpoints.ts";
+import { answerRestore } from "./admin/restore_endpoint.ts";
 import { answerFolders } from "./console/folders.ts";
 import type { Authentication } from "./auth/authenticate.ts";
 import type { Reply } from "./protocol/reply.ts";
@@ -82,6 +83,11 @@ export const ENDPOINTS: readonly Endpoint[] = [
   row("POST", "scrub", COMMAND, ofServer(operator.startScrub), { name: "Scrub" }),
   row("POST", "repair", COMMAND, ofServer(operator.repair), {
     name: "Repair",
+    ...STORE,
+    hasJsonErrors: true,
+  }),
+  row("POST", "restore", COMMAND, ofServer(answerRestore), {
+    name: "Restore",
     ...STORE,
     hasJsonErrors: true,
   }),

@@ -36,6 +36,9 @@ export async function runCommand(
     case "replication":
       return await (await import("./commands/replication_command.ts"))
         .runReplicationCommand({ config, log, print });
+    case "restore":
+      return await (await import("./commands/restore_command.ts"))
+        .runRestoreCommand({ config, log, print });
     case "rm-minio": {
       const { removeMinioFiles } = await import("./import/minio/volume_removal.ts");
       return await removeMinioFiles({ config, log, print });

@@ -120,6 +120,10 @@ export async function openServer(
     status: () => readStatus(findSources()),
     startScrub: jobs.integrity.startScrub,
     resolveDamage: jobs.integrity.resolveDamage,
+    async restore(request, emit) {
+      const { restoreOnline } = await import("./restore/restore_online.ts");
+      return await restoreOnline({ ...jobs, config, store }, request, emit);
+    },
     reload,
     findListener: () => (
       { serverUrl: config.serverUrl, host: config.host, port, certificate: main.tls?.cert }

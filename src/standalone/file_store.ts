@@ -40,6 +40,7 @@ import {
   type ServedFolders,
 } from "./files/bucket_places.ts";
 import { DirectoryProbe } from "../base/disk/directory_probe.ts";
+import { DiskRecovery } from "./maintenance/disk_recovery.ts";
 import type { DailyWindow } from "../jobs/daily_window.ts";
 import { FolderWatches } from "./catalog/folder_watches.ts";
 import { CacheRoom } from "./files/cache_room.ts";
@@ -79,6 +80,7 @@ export interface FileStoreOptions extends Partial<OutageLog> {
 export type FileStore = Store<FileBlob, FileIndex> & {
   readonly blobs: FileBlobs;
   readonly room: CacheRoom;
+  readonly recovery: DiskRecovery;
 };
 
 /**
@@ -101,7 +103,11 @@ export async function openFileStore(options: FileStoreOptions): Promise<FileStor
     const index = new FileIndex({ context, buckets, lock });
     await index.sweep().catch((error) => context.onFault("removing expired catalog rows", error));
     const blobs = new FileBlobs(context, buckets);
-    return Object.assign(new Store(index, blobs, masterKeys), { blobs, room: context.room });
+    return Object.assign(new Store(index, blobs, masterKeys), {
+      blobs,
+      room: context.room,
+      recovery: new DiskRecovery(context),
+    });
   } catch (error) {
     lock[Symbol.dispose]();
     throw explainFailure(error, catalogPath(dataDir));

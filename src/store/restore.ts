@@ -45,6 +45,7 @@ export async function restore<Blob>(
     const rule = withReplication<Blob, void>(
       () => ({ change: { add }, answer: undefined }),
       info.key,
+      {},
     );
     return core.index.change(info, rule);
   };

@@ -195,6 +195,9 @@ async function testReplication(
   }
   await server.stop();
   const commands = copies.map(([scope, from]) => `replication restore ${scope} --from=${from}`);
+  commands.push(`restore --all --detached --from=${dir}/mirror`);
+  await zs3.run(`restore photos --from=${targetUrl}/photos --to=${dir}/plain`);
+  assertEquals(read(`${dir}/plain/beach`), TEXT);
   for (const [index, line] of [...commands, `import --from=${targetUrl}/photos`].entries()) {
     await zs3.run(`${line} --data-dir=${dir}/restored-${index}`);
     assertEquals(read(`${dir}/restored-${index}/photos/beach`), TEXT);

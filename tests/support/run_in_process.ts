@@ -1,10 +1,11 @@
-/** Runs `zs3 cache`, `replication` and `import` in this process, which is cheaper than a child. */
+/** Runs `zs3 cache`, `replication`, `restore` and `import` without the cost of a child process. */
 
 import { runCacheCommand } from "../../src/cli/commands/cache_command.ts";
 import { runReplicationCommand } from "../../src/cli/commands/replication_command.ts";
 import { importData } from "../../src/cli/import/transfer.ts";
 import { parseConfig } from "../../src/server/config/config.ts";
 import { lineLog } from "../../src/server/log/log.ts";
+import { runRestoreCommand } from "../../src/cli/commands/restore_command.ts";
 
 export async function runInProcess(
   words: readonly string[],
@@ -13,7 +14,8 @@ export async function runInProcess(
   const lines: string[] = [];
   const print = (line: string) => void lines.push(line);
   const config = parseConfig(words, environment);
-  const run = config.command === "import" ? importData : runReplicationCommand;
+  const run = { import: importData, restore: runRestoreCommand }[config.command] ??
+    runReplicationCommand;
   const code = config.command === "cache"
     ? await runCacheCommand(config, print, () => {})
     : await run({ config, log: lineLog("text", print), print });

@@ -2,6 +2,7 @@
 
 import { isSameString } from "../../base/hashes/constant_time.ts";
 import { CONTENT_TYPE, Exposition } from "../../base/metrics/exposition.ts";
+import type { Emit, FolderRequest, RestoreReport } from "../../jobs/restore/restore_contract.ts";
 import { isKey, isOperatorBucketName } from "../../store/names.ts";
 import type { Target } from "../../store/object_store.ts";
 import { invalidArgument } from "../protocol/invalid_argument.ts";
@@ -31,6 +32,8 @@ export interface OperatorView {
   startScrub(): boolean;
   /** Accepts or replaces a file that differs from its hash. Resolves to a message for the user. */
   resolveDamage(target: Target, keep: "file" | "copy"): Promise<string>;
+  /** Restores a folder from the server's copies, and stops once `emit` rejects. */
+  restore(request: FolderRequest, emit: Emit): Promise<RestoreReport>;
   /**
    * Reloads the configuration. Resolves to the reason if some of it is not in effect afterwards.
    */

@@ -17,11 +17,14 @@ interface ServerRequest {
   readonly headers: Record<string, string>;
   readonly body?: string | undefined;
   readonly timeoutMs?: number | undefined;
+  /** Whether the body of a successful response is left unread, in `ServerResponse.stream`. */
+  readonly isStreamed?: boolean;
 }
 
 interface ServerResponse {
   readonly status: number;
   readonly text: string;
+  readonly stream?: AsyncIterable<string>;
 }
 
 const IDLE_TIMEOUT_MS = 60_000;
@@ -37,38 +40,58 @@ export async function callAdminEndpoint<Answer = JsonObject>(
   body?: string,
   timeoutMs?: number,
 ): Promise<Answer> {
-  return JSON.parse(await ask(config, method, path, body, timeoutMs));
+  return JSON.parse((await ask(config, path, { method, body, timeoutMs })).text);
+}
+
+/** Yields the JSON lines of a response as they arrive. Throws StartError. */
+export async function* streamAdminEndpoint<Line>(
+  config: Config,
+  path: string,
+  body: string,
+): AsyncGenerator<Line> {
+  const { stream = [] } = await ask(config, path, { method: "POST", body, isStreamed: true });
+  let rest = "";
+  try {
+    for await (const piece of stream) {
+      const lines = (rest + piece).split("\n");
+      rest = lines.pop() ?? "";
+      for (const line of lines) if (line !== "") yield JSON.parse(line);
+    }
+  } catch (cause) {
+    const reason = `the connection to the server was lost (${systemReason(cause)})`;
+    throw new StartError(`${reason}: run the command again to resume`, { cause });
+  }
 }
 
 /**
  * Calls an IAM action and returns its XML response. Throws StartError as `callAdminEndpoint` does.
  */
-export function callIamAction(
+export async function callIamAction(
   config: Config,
   action: string,
   parameters: Readonly<Record<string, string>>,
 ): Promise<string> {
   const body = new URLSearchParams({ Action: action, Version: "2010-05-08", ...parameters });
-  return ask(config, "POST", "/", body.toString());
+  return (await ask(config, "/", { method: "POST", body: body.toString() })).text;
 }
 
 async function ask(
   config: Config,
-  method: "GET" | "POST",
   path: string,
-  body?: string,
-  timeoutMs?: number,
-): Promise<string> {
+  request: Omit<ServerRequest, "url" | "headers">,
+): Promise<ServerResponse> {
+  const { method, body } = request;
   const administrator = config.keyPairs.find(({ role }) => role === "admin");
-  const { status, text } = await sendToServer(config, path, async (url) => {
+  const response = await sendToServer(config, path, async (url) => {
     const headers = {
       [COMMAND_HEADER]: "1",
       ...(administrator && await signHeaders(administrator, config.region, method, url, body)),
     };
-    return { url, method, headers, body, timeoutMs };
+    return { ...request, url, headers };
   });
   const base = baseUrl(config, config.port);
-  if (status === 200) return text;
+  const { status, text } = response;
+  if (status === 200) return response;
   const [, message = `status ${status}`] =
     /<Message>([^<]*)|"error":"((?:[^"\\]|\\.)*)"/.exec(text)?.filter((part) => part) ?? [];
   const advice = status === 403
@@ -162,8 +185,10 @@ export async function send(
     sent.setTimeout(timeoutMs, () => sent.destroy(new Error("the request timed out")));
     sent.end(body);
   });
+  const stream = response.setEncoding("utf8");
+  if (options.isStreamed && response.statusCode === 200) return { status: 200, text: "", stream };
   let text = "";
-  for await (const piece of response.setEncoding("utf8")) text += piece;
+  for await (const piece of stream) text += piece;
   return { status: response.statusCode ?? 0, text };
 }
 

@@ -19,7 +19,7 @@ import { isDirectory } from "../../store/rules/replication_targets.ts";
 import type { Transfer } from "../print.ts";
 import { callAdminEndpoint } from "./admin_client.ts";
 import { openMirrorRequest } from "./mirror_command.ts";
-import { listLines, statusLines } from "./replication_lines.ts";
+import { describeKeep, listLines, statusLines } from "./replication_lines.ts";
 import { ProgressBar } from "../../base/progress_bar.ts";
 
 type Print = (line: string) => void;
@@ -58,10 +58,7 @@ export async function runReplicationCommand(transfer: Transfer): Promise<number>
   const { operands: [action, bucket], remote, wholeServer } = config;
   const print: Print = (line) => transfer.print(config.check.isJson ? line : oneLine(line));
   if (remote !== undefined && action === "restore") {
-    const { importInto } = await import("../import/import_run.ts");
-    const { restore } = await import("../../server/restore/restore.ts");
-    const request = { ...wholeServer, target: remote.target, bucket };
-    return await importInto(transfer, (open, run) => restore(request, config, open, run));
+    return await (await import("../import/import_run.ts")).restoreInto(transfer, bucket);
   }
   if (remote !== undefined && isDirectory(remote.target)) {
     using _request = openMirrorRequest(remote.target.url);
@@ -92,7 +89,7 @@ async function addMirror(config: Config, { target, ...rule }: RemoteConfig, prin
     `${bucket} is being mirrored to ${url}: zs3 replication status shows the progress`,
     skipped.length > 0 &&
     `these buckets are not mirrored: ${skipped.join(", ")}. --include adds one`,
-    "deletions are copied too, so a mirror does not replace a backup",
+    describeKeep(added.target?.keepMs),
     diskFiles.stat(url)?.dev === diskFiles.stat(`${dataDir}/.index`)?.dev &&
     `${url} is on the same file system as ${dataDir}: check that its disk is mounted`,
     `if the data directory is lost, start zs3 with --data-dir=${url} and the same credentials ` +
@@ -140,9 +137,11 @@ async function addAll(
     `the server is being copied to ${url}: zs3 replication status shows the progress`,
     added.skipped.length > 0 &&
     `the objects of these buckets are not copied: ${added.skipped.join(", ")}. --include adds one`,
-    copiesDeletions
+    !added.target.keepMs &&
+    (copiesDeletions
       ? "deletions are copied, so an object that is deleted here cannot be restored"
-      : "deleted objects stay on the target, and a restore with --before brings them back",
+      : "deleted objects stay on the target, and a restore with --before brings them back"),
+    describeKeep(added.target.keepMs),
     !added.capabilities.hasEncryption &&
     "the target does not support SSE-S3, so only zs3 can read the copies of encrypted objects",
     ...added.fallbacks,

@@ -18,6 +18,15 @@ import {
 } from "../../server/restore/destination.ts";
 import type { Transfer } from "../print.ts";
 
+/** Restores one bucket, or the whole server, from the copy that `--from` names. */
+export async function restoreInto(transfer: Transfer, bucket: string | undefined): Promise<number> {
+  const { config, config: { remote, wholeServer } } = transfer;
+  if (remote === undefined) throw new TypeError("the command names no copy");
+  const { restore } = await import("../../server/restore/restore.ts");
+  const request = { ...wholeServer, target: remote.target, bucket };
+  return await importInto(transfer, (open, run) => restore(request, config, open, run));
+}
+
 /** Runs an import or a restore into the store that the settings name. Returns the exit code. */
 export function importInto(
   transfer: Transfer,
@@ -26,8 +35,9 @@ export function importInto(
 ): Promise<number> {
   const { config, log } = transfer;
   refuseForeignFolders(config);
-  // A copy records no permissions, so its files may have been private.
-  const isPrivate = config.command === "replication" && isEmptyFolder(config.dataDir);
+  // A copy records no owners, so its files may have been private.
+  const isPrivate = ["replication", "restore"].includes(config.command) &&
+    isEmptyFolder(config.dataDir);
   return runImport(transfer, describeImport, async (run) => {
     await using opened = new AsyncDisposableStack();
     return await work(async () => {

@@ -28,9 +28,12 @@ export interface ImportSink extends Pick<ObjectStore, "listBuckets" | "listVersi
   /**
    * Compares a source version with the destination. An object is "missing" unless its ETag, size
    * and timestamp match, and "changed" if only its tags, ACL or lock differ. A version is
-   * "outdated" if the destination keeps a newer object instead.
+   * "outdated" if the destination keeps a newer object instead, and "readOnly" if it is
+   * missing from a folder that only its owner changes.
    */
-  compare(version: ListedVersionEntry): Promise<"missing" | "changed" | "same" | "outdated">;
+  compare(
+    version: ListedVersionEntry,
+  ): Promise<"missing" | "changed" | "same" | "outdated" | "readOnly">;
   /** Opens the copy of `info`, which yields ciphertext if the source does. */
   open(info: ObjectInfo): Promise<OpenObject>;
   /** Describes the existing copy of `info`. */
@@ -57,6 +60,13 @@ export interface ImportSink extends Pick<ObjectStore, "listBuckets" | "listVersi
     info: ObjectInfo,
     parts: readonly ObjectPart[] | undefined,
     body: Body,
+    file?: FileAttributes,
+  ): Promise<void>;
+  /** Receives the versions of a key, oldest first, as described and as listed. */
+  prepareKey?(
+    versions: readonly ListedVersionEntry[],
+    listed: readonly ListedVersionEntry[],
+    source: ImportSource,
   ): Promise<void>;
   importMarker(marker: DeleteMarker): Promise<void>;
   /**
@@ -73,9 +83,34 @@ export interface Successor {
   hasContentOf(old: ObjectInfo): Promise<boolean>;
 }
 
+/** A folder that is empty, or has its own permissions. */
+export interface Folder {
+  /** The prefix of its keys, which ends in a slash. */
+  readonly prefix: string;
+  readonly mode: number | undefined;
+}
+
+export type CopiedVersion =
+  | { readonly kind: "marker"; readonly info: DeleteMarker }
+  | ({ readonly kind: "object"; readonly mtimeMs: number } & Pick<SourceObject, "info" | "parts">);
+
+/** The operations that a restore needs on the plain files of a single server. */
+export interface BucketFiles<Blob = unknown> {
+  /** Returns the folder that is served as the bucket, if it has one. */
+  findServed(bucket: string): { readonly isReadOnly: boolean; readonly path: string } | undefined;
+  /** Returns the blob in a form that gives the key's file these attributes when it is committed. */
+  withAttributes(blob: Blob, target: Target, file: FileAttributes): Promise<Blob>;
+  /** Creates the folders that are missing. */
+  makeFolders(bucket: string, folders: readonly Folder[]): Promise<void>;
+  /** Gives the surviving files of one key their records, oldest first, unless they have any. */
+  adopt(versions: readonly CopiedVersion[]): Promise<void>;
+}
+
 export interface ImportDestination {
   readonly store: Store<unknown>;
   readonly sink: ImportSink;
+  /** The access to the files of a single server. Absent in a cluster. */
+  readonly files?: BucketFiles | undefined;
 }
 
 /** Opens the destination. A job checks its source first, so that a mistake creates nothing. */

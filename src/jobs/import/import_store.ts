@@ -37,6 +37,7 @@ import { matchListings } from "./import_leftovers.ts";
 import {
   asProblem,
   ContentCheck,
+  fileOf,
   findExpected,
   ObjectDeleted,
   ObjectProblem,
@@ -68,6 +69,8 @@ export interface ImportTotals {
   deleted: number;
   /** The replaced or deleted objects whose content was saved. */
   preserved: number;
+  /** The time of the manifest with which a restore was compared, if nothing is missing. */
+  completeAsOf?: string | undefined;
 }
 
 type State = Awaited<ReturnType<ImportSink["compare"]>>;
@@ -168,7 +171,7 @@ class Import {
       // An error in one loop closes the shared iterator, which ends the other loops too.
       for await (const versions of { [Symbol.asyncIterator]: () => iterator }) {
         listed += versions.length;
-        await this.#importKey(await this.#describe(versions.toReversed()));
+        await this.#importKey(versions.toReversed());
       }
     };
     await allSettled(Array.from({ length: IMPORT_CONCURRENCY }, importNext));
@@ -221,7 +224,9 @@ class Import {
   }
 
   /** Imports the versions of one key, oldest first, so that the last one ends up current. */
-  async #importKey(versions: readonly ListedVersionEntry[]): Promise<void> {
+  async #importKey(listed: readonly ListedVersionEntry[]): Promise<void> {
+    const versions = await this.#describe(listed);
+    await this.#sink.prepareKey?.(versions, listed, this.#source);
     const states: State[] = [];
     for (const version of versions) states.push(await this.#sink.compare(version));
     const newestPresent = states.findLastIndex((state) => state !== "missing");
@@ -245,6 +250,7 @@ class Import {
     isSuperseded: boolean,
   ): Promise<string | undefined> {
     if (state === "outdated") return "kept the destination's object, because it is newer";
+    if (state === "readOnly") return "it is missing from a readonly folder, which was left alone";
     if (state === "missing" && isSuperseded) {
       throw new ObjectProblem(
         "newer versions were imported before it, and it would hide them: import into a new data directory",
@@ -272,7 +278,12 @@ class Import {
   /** Stores the object unless it contradicts its evidence. */
   async #copy(object: SourceObject): Promise<ContentCheck> {
     const check = new ContentCheck(object);
-    await this.#sink.importObject(object.info, object.parts, this.#transfer(object, check));
+    await this.#sink.importObject(
+      object.info,
+      object.parts,
+      this.#transfer(object, check),
+      fileOf(object),
+    );
     return check;
   }
 

@@ -9,6 +9,7 @@ import type { Body, Checksum, ObjectPart } from "../../store/object_store.ts";
 import { RemoteError } from "../remote/remote_error.ts";
 import {
   type ExpectedHash,
+  type FileAttributes,
   ImportStopped,
   type SourceObject,
   Unsupported,
@@ -63,6 +64,11 @@ export class ContentCheck {
 /** Returns the hash that verifies the object if it matches. */
 export function findExpected({ evidence }: SourceObject): ExpectedHash | undefined {
   return evidence.kind === "hash" ? evidence : evidence.candidate;
+}
+
+/** Returns the attributes for the object's file. Without a record, it gets the time of the write. */
+export function fileOf({ file, info }: SourceObject): FileAttributes {
+  return file ?? { mtimeMs: info.modifiedMs, mode: undefined };
 }
 
 /** Converts a failure to read from the source into an ObjectProblem. */

@@ -21,13 +21,15 @@ import { bucketUrlOf, targetIdOf } from "../replication/server/server_target.ts"
 import { ServerTargetStore } from "../replication/server/server_target_store.ts";
 import { findSystemRecord, writeSystemRecord } from "../replication/server/system_record.ts";
 import { type CredentialCipher, TargetStore } from "../replication/target_store.ts";
-import { allVersions } from "../../store/all_versions.ts";
 import type { KeyCheck } from "../../store/encryption/key_file.ts";
 import { SYSTEM_BUCKET } from "../../store/names.ts";
 import type { BucketInfo } from "../../store/object_store.ts";
 import { targetsOf } from "../../store/rules/replication_targets.ts";
-import type { Store } from "../../store/store.ts";
+import { readRetainedVersions } from "../remote/retained_versions.ts";
+import { checkCompleteness } from "../replication/server/completeness.ts";
+import { openRemotePast } from "../replication/server/remote_past.ts";
 import { restoreSink } from "./restore_sink.ts";
+import { inheritBucket, isEmpty, keepSurvivors, withFolders } from "./served_folders.ts";
 
 export interface ServerRestore {
   /** The target, with a normalized URL. */
@@ -36,6 +38,10 @@ export interface ServerRestore {
   readonly beforeMs: number | undefined;
   /** Whether the restored server gets no replication targets. */
   readonly isDetached: boolean;
+  /** Whether the served folders are those of the lost server, whose files must stay. */
+  readonly isSuccession?: boolean;
+  /** Throws if the bucket must not be restored with the present settings. */
+  readonly checkBucket?: (bucket: SavedBucket) => void;
   readonly secrets: StateSecrets;
   readonly cipher: CredentialCipher;
   readonly checkKey: KeyCheck;
@@ -49,23 +55,37 @@ interface Restore extends ImportDestination {
 }
 
 export async function restoreServer(
-  { target, beforeMs, isDetached, secrets, cipher, checkKey }: ServerRestore,
+  request: ServerRestore,
   open: OpenDestination,
   run: ImportRun,
 ): Promise<ImportTotals> {
+  const { target, beforeMs, isDetached, secrets, cipher, checkKey } = request;
   using root = new RemoteBucket(target);
   await root.features();
   const owner = await findOwner(root);
+  const retained = await readRetainedVersions(root, beforeMs ?? Infinity, run.print);
   const state = await findState(root, target.url, beforeMs ?? Infinity, secrets, run);
-  const { store, sink } = await open();
-  const context = { store, sink, state, run, isRollback: beforeMs !== undefined };
+  if (retained) retained.keepsPast = Boolean(state.options.keepMs);
+  for (const bucket of state.buckets) request.checkBucket?.(bucket);
+  const destination = await open();
+  const { store } = destination;
+  const context = { ...destination, state, run, isRollback: beforeMs !== undefined };
+  for (const { info } of state.buckets) {
+    await inheritBucket(destination, withReplication(info, undefined), request.isSuccession);
+  }
   const buckets = await chooseBuckets(context);
+  const openBucket = (name: string, cleanup: DisposableStack): RemoteBucket =>
+    cleanup.use(
+      new RemoteBucket({ ...target, url: bucketUrlOf(target, name) }, { sharesWith: root }),
+    );
+  const sink = withFolders(serverSink(context), destination, async (bucket) => {
+    using cleanup = new DisposableStack();
+    const past = await openRemotePast(root, openBucket(bucket.name, cleanup), bucket);
+    return past.listFolders("", Infinity);
+  });
   using source = new HistorySource({
     root,
-    openBucket: (name, cleanup) =>
-      cleanup.use(
-        new RemoteBucket({ ...target, url: bucketUrlOf(target, name) }, { sharesWith: root }),
-      ),
+    openBucket,
     buckets: buckets.map((bucket) => ({
       ...bucket,
       info: withReplication(bucket.info, undefined),
@@ -74,12 +94,19 @@ export async function restoreServer(
     account: run.account,
     hasKey: async (meta) => await checkKey(meta) === undefined,
   });
-  const totals = await importStore(source, serverSink(context), {
-    ...run,
-    deletes: false,
-    checkKey: (meta) => meta.encryption?.bytes ? checkKey(meta) : Promise.resolve(undefined),
-  });
+  const totals = await importStore(
+    source,
+    request.isSuccession ? keepSurvivors(sink, destination) : sink,
+    {
+      ...run,
+      deletes: false,
+      checkKey: (meta) => meta.encryption?.bytes ? checkKey(meta) : Promise.resolve(undefined),
+    },
+  );
   await restoreIdentities(context, secrets);
+  const { copiesDeletions, ...options } = state.options;
+  const expected = { root, openBucket, buckets, atMs: beforeMs, copiesDeletions };
+  totals.completeAsOf = await checkCompleteness(expected, run);
   if (isDetached) return totals;
   if (run.account.exitCode !== 0) {
     run.print(
@@ -91,7 +118,6 @@ export async function restoreServer(
   // The targets come last, because a bucket that has one would queue every restored object.
   await restoreOwnTargets(context, buckets, cipher);
   const servers = new ServerTargetStore(store, cipher);
-  const { copiesDeletions, ...options } = state.options;
   // The token comes first, because the nodes of a PostgreSQL cluster are already running.
   if (owner !== undefined) await allowOwner(store, targetIdOf(target.url), owner);
   if (!(await servers.list()).some(({ url }) => url === target.url)) {
@@ -105,12 +131,12 @@ export async function restoreServer(
 }
 
 /** Reads the newest generation from before the time. A damaged one is reported and skipped. */
-async function findState(
+export async function findState(
   root: RemoteBucket,
   url: string,
   beforeMs: number,
   secrets: StateSecrets,
-  { account, print }: ImportRun,
+  { account, print }: Pick<ImportRun, "account" | "print">,
 ): Promise<ServerState> {
   const all = await listGenerations(root);
   const [oldest] = all;
@@ -163,12 +189,14 @@ async function chooseBuckets({ store, state, run }: Restore): Promise<SavedBucke
 }
 
 /** Keeps the settings of a bucket that is in use, and the replication targets of every bucket. */
-function serverSink({ store, sink, isRollback }: Restore): ImportSink {
+function serverSink({ store, sink, files, isRollback }: Restore): ImportSink {
   return {
-    ...restoreSink({ store, sink }),
+    ...restoreSink({ store, sink, files }),
     async createBucket(info) {
       const old = await store.findBucket(info.name);
-      if (old !== undefined && !isRollback && !await isEmpty(store, info.name)) return old;
+      // Listing a served folder would record its files before their own records have arrived.
+      const isUsed = old && (files?.findServed(info.name) || !await isEmpty(store, info.name));
+      if (isUsed && !isRollback) return old;
       const { lock } = old?.settings ?? {};
       // Object Lock cannot be turned off, and it needs versioning.
       const kept = lock === undefined ? info : { ...info, versioning: old?.versioning };
@@ -224,8 +252,4 @@ function withReplication(info: BucketInfo, replication: string | undefined): Buc
   const { replication: _, ...others } = info.settings ?? {};
   const settings = { ...others, ...(replication !== undefined && { replication }) };
   return { ...info, settings: Object.keys(settings).length === 0 ? undefined : settings };
-}
-
-async function isEmpty(store: Store<unknown>, bucket: string): Promise<boolean> {
-  return (await allVersions(store, bucket).next()).done === true;
 }

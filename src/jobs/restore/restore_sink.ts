@@ -7,7 +7,7 @@ import type { ObjectMeta } from "../../store/object_store.ts";
 import type { ImportDestination, ImportSink } from "../import/import_contract.ts";
 
 /** Protects what is already in the store: settings, metadata, and objects that are newer. */
-export function restoreSink({ store, sink }: ImportDestination): ImportSink {
+export function restoreSink({ store, sink, files }: ImportDestination): ImportSink {
   return {
     ...sink,
     listBuckets: () => Promise.resolve([]),
@@ -23,6 +23,14 @@ export function restoreSink({ store, sink }: ImportDestination): ImportSink {
       );
       return info;
     },
+    importObject: (info, parts, body, file) =>
+      store.restore(
+        info,
+        parts,
+        body,
+        undefined,
+        files && file && ((blob) => files.withAttributes(blob, info, file)),
+      ),
     async inspect(info) {
       const { hash, isCurrent } = await sink.inspect(info);
       // The local bytes are read, because damage to them may be the reason for the restore. An

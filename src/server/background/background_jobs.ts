@@ -36,6 +36,8 @@ export interface BackgroundJobs extends AsyncDisposable {
   readonly events: EventDelivery;
   readonly accessLogs: AccessLogs;
   readonly replication: Replication;
+  /** The cipher of the targets' credentials, which follows `replaceKeys`. */
+  readonly cipher: SecretCipher;
   readonly quotas: Quotas;
   /** Passes reloaded credentials to the jobs whose stored secrets are encrypted with them. */
   replaceKeys(pairs: readonly KeyPair[]): void;
@@ -159,6 +161,7 @@ export function openJobs(
     events,
     accessLogs,
     replication,
+    cipher,
     quotas,
     replaceKeys(pairs) {
       cipher.replace(pairs);

@@ -168,6 +168,26 @@ export const COMMAND_TABLE = {
       { usage: "remove --all", flags: ["all", "to"] },
     ],
   },
+  restore: {
+    group: "Data",
+    summary: "Get back a file, a folder, a disk or the whole server from a copy.",
+    example: "zs3 restore photos/2023 --at=yesterday",
+    flags: ["from", ...CLIENT, "encryption-keys", ...REMOTE, "json"],
+    flagHelp: {
+      "all": "Restore the whole server. Pass the lost server's settings, such as its --config.",
+      "from": "The copy to read, as https://HOST/BUCKET[/PREFIX] or the directory of a mirror.",
+      "to": "Write plain files below this directory. With --from, no server is needed.",
+      "data-dir": "Directory that --all restores into. Its server must not be running.",
+    },
+    actions: [
+      { usage: "BUCKET[/PATH]", flags: ["at", "to", "dry-run", "yes"] },
+      {
+        usage: "--all --from=SOURCE",
+        flags: ["all", "detached", "buckets", ...DATA, ...PEERS],
+        dataDir: "creates",
+      },
+    ],
+  },
   backup: {
     group: "Data",
     summary: "Copy the data directory and verify the copy. The server may keep running.",

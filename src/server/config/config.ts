@@ -28,6 +28,7 @@ import {
   type RemoteConfig,
   type WholeServerConfig,
 } from "./remote.ts";
+import { parseRestore, type RestoreConfig } from "./restore.ts";
 import { parseSecondDirectory } from "./second_directory.ts";
 import { Settings } from "./settings.ts";
 import type { Environment } from "./flags/flag.ts";
@@ -154,6 +155,8 @@ export interface Config {
   readonly readsCopies: boolean;
   /** Whether `replication verify` deletes the copies of what the server no longer has. */
   readonly deletesExtra: boolean;
+  /** The request of `restore`, or undefined with `--all` and for any other command. */
+  readonly restore: RestoreConfig | undefined;
   readonly check: CheckConfig;
   /** The request of `cache create`, or undefined for any other command. */
   readonly cacheRequest: CacheRequest | ArtifactsRequest | undefined;
@@ -263,6 +266,7 @@ export function parseConfig(
     deletesExtra: settings.value("delete-extra") ?? false,
     replicationTarget: command === "replication" ? parseTargetName(settings) : undefined,
     wholeServer: parseWholeServer(settings),
+    restore: command === "restore" ? parseRestore(operands, settings) : undefined,
     check: parseCheck(settings),
     cacheRequest: parseCacheRequest(command, operands, settings),
     linkLifetimeMs: settings.value("expires") ?? DAY_MS,

@@ -1,4 +1,4 @@
-/** Parses the settings of the commands that name another S3 server: `replication` and `import`. */
+/** Parses the settings of the commands that name another S3 server or a mirror. */
 
 import { resolveAbsolute } from "../../base/disk/system_paths.ts";
 import { isOperatorBucketName } from "../../store/names.ts";
@@ -51,8 +51,9 @@ export function parseWholeServer(settings: Settings): WholeServerConfig | undefi
 }
 
 /** Describes a target that is a directory, which has no credentials. */
-function parseMirror(path: string, settings: Settings): RemoteConfig {
+function parseMirror(path: string, settings: Settings, mayDetach: boolean): RemoteConfig {
   for (const name of ["remote-region", "take-over", "detached", "before"] as const) {
+    if (name === "detached" && mayDetach) continue;
     if (settings.find(name) !== undefined) throw new UsageError(`a directory has no --${name}`);
   }
   if (settings.value("deletions") === false) {
@@ -69,10 +70,13 @@ function parseMirror(path: string, settings: Settings): RemoteConfig {
   };
 }
 
-/** Returns the id, URL or absolute path with which `--to` selects a target. */
-export function parseTargetName(settings: Settings): string | undefined {
-  const text = settings.find("to")?.text;
-  return isPath(text) ? resolveAbsolute(settings.value("to") ?? "") : text;
+/** Returns the id, URL or absolute path with which a flag selects a target. */
+export function parseTargetName(
+  settings: Settings,
+  flag: "to" | "from" = "to",
+): string | undefined {
+  const text = settings.find(flag)?.text;
+  return isPath(text) ? resolveAbsolute(settings.value(flag) ?? "") : text;
 }
 
 /** A relative path needs a leading `./`, so that a URL without its scheme is not taken for one. */
@@ -101,11 +105,13 @@ export function parseRemote(
   const flag = use === "replication add" ? "to" : "from";
   const url = settings.find(flag)?.text;
   const isRemoteImport = command === "import" && isUrl(url);
-  if (!isRemoteImport && use !== "replication add" && use !== "replication restore") {
-    return undefined;
-  }
-  if (isReplication && isPath(url)) {
-    return parseMirror(settings.value(flag) ?? "", settings);
+  // A restore in place reads the server's own targets, whose credentials the server has.
+  const isOfflineRestore = command === "restore" &&
+    (action === undefined || (url !== undefined && settings.find("to") !== undefined));
+  const namesCopy = isOfflineRestore || use === "replication add" || use === "replication restore";
+  if (!isRemoteImport && !namesCopy) return undefined;
+  if (namesCopy && isPath(url)) {
+    return parseMirror(settings.value(flag) ?? "", settings, isOfflineRestore);
   }
   const isServer = isRemoteImport && /^https?:\/\/[^/?#@]+\/?$/.test(url ?? "") &&
     URL.canParse(url ?? "");
@@ -113,7 +119,7 @@ export function parseRemote(
     const form = isRemoteImport ? "https://HOST[/BUCKET[/PREFIX]]" : "https://HOST/BUCKET[/PREFIX]";
     throw new UsageError(
       `${use} needs --${flag}=${form}, without credentials in the URL${
-        isReplication ? ", or the path of a directory" : ""
+        namesCopy ? ", or the path of a directory" : ""
       }`,
     );
   }

@@ -5,11 +5,13 @@ import { diskFiles } from "../../base/disk/files.ts";
 import { resolveAbsolute } from "../../base/disk/system_paths.ts";
 import type { Log } from "../../base/log.ts";
 import { StartError } from "../../base/start_error.ts";
+import { BUCKET_TEMP } from "../../standalone/files/temp_files.ts";
+import { DiskRecovery } from "../../standalone/maintenance/disk_recovery.ts";
 import type { ImportDestination } from "../../jobs/import/import_contract.ts";
 import { ReplacedObjects } from "../../jobs/import/replaced_objects.ts";
 import { storeSink } from "../../jobs/import/store_sink.ts";
 import { FileIndex } from "../../standalone/catalog/file_index.ts";
-import { BucketPlaces } from "../../standalone/files/bucket_places.ts";
+import { BucketPlaces, type ServedFolder } from "../../standalone/files/bucket_places.ts";
 import type { Store } from "../../store/store.ts";
 import type { Config } from "../config/config.ts";
 
@@ -17,24 +19,73 @@ import type { Config } from "../config/config.ts";
 export function destinationOf(store: Store<unknown>, dataDir: string): ImportDestination {
   const files = store.index instanceof FileIndex ? store.index.integrity : undefined;
   const replaced = new ReplacedObjects(store, resolveAbsolute(dataDir), files);
-  return { store, sink: { ...storeSink(store), preserve: replaced.preserve.bind(replaced) } };
+  return {
+    store,
+    files: findRecovery(store),
+    sink: { ...storeSink(store), preserve: replaced.preserve.bind(replaced) },
+  };
+}
+
+/** Returns undefined in a cluster. */
+export function findRecovery(store: Store<unknown>): DiskRecovery | undefined {
+  return "recovery" in store && store.recovery instanceof DiskRecovery ? store.recovery : undefined;
 }
 
 /**
  * Throws StartError if the settings name a writable folder with content that the data directory has
  * never served. Such settings usually come from the environment of another, running server.
  */
-export function refuseForeignFolders({ buckets, dataDir }: Config): void {
+export function refuseForeignFolders(config: Config): void {
+  const { buckets, dataDir } = config;
   const served = new BucketPlaces(diskFiles, dataDir).folders;
   for (const { name, folder } of buckets) {
     if (folder === undefined || folder.isReadOnly) continue;
     const path = diskFiles.realPath(resolveAbsolute(folder.path));
     if (path === undefined || path === served.get(name)?.path) continue;
     if (isEmptyFolder(path)) continue;
+    if (isSuccession(config) && isMarked(path, name)) {
+      requireStopped(config, path);
+      continue;
+    }
     throw new StartError(
       `--buckets or ZS3_BUCKETS places the bucket ${name} in ${folder.path}, which is not empty ` +
         `and which ${dataDir} has never served: remove dir= from that setting to write into ` +
         `${dataDir}, or start zs3 once with these settings to write into the folder`,
+    );
+  }
+}
+
+/** Returns whether the command creates the successor of a lost server, which inherits its disks. */
+export function isSuccession({ command, wholeServer }: Config): boolean {
+  return command === "restore" && wholeServer?.isDetached === false;
+}
+
+/** Throws StartError if the bucket's served folder has survived, but the settings omit it. */
+export function requireServedAgain(config: Config, bucket: string, folder?: ServedFolder): void {
+  const isPlaced = config.buckets.some((spec) => spec.name === bucket && spec.folder);
+  if (folder === undefined || isPlaced || !isSuccession(config) || config.cluster) return;
+  if (folder.isReadOnly ? isEmptyFolder(folder.path) : !isMarked(folder.path, bucket)) return;
+  const entry = `${bucket}:dir=${folder.path.replace(/[,:%]/g, encodeURIComponent)}`;
+  throw new StartError(
+    `the files of ${bucket} are still in ${folder.path}: add ${entry}${
+      folder.isReadOnly ? ":readonly" : ""
+    } ` +
+      "to --buckets here and for the server, or use --detached for a trial",
+  );
+}
+
+function isMarked(path: string, bucket: string): boolean {
+  return diskFiles.stat(`${path}/${BUCKET_TEMP}/bucket-${bucket}`) !== undefined;
+}
+
+/** A server with the same settings would hold the port, and would still be serving the folder. */
+function requireStopped({ host: hostname, port }: Config, path: string): void {
+  try {
+    Deno.listen({ hostname, port }).close();
+  } catch (error) {
+    if (!(error instanceof Deno.errors.AddrInUse)) return;
+    throw new StartError(
+      `a server is running on port ${port}, and may be serving ${path}: stop it`,
     );
   }
 }

@@ -3,6 +3,8 @@
 import { ConfiguredSecrets } from "../../api/access/identities/configured_secrets.ts";
 import { SecretCipher } from "../../api/access/identities/secret_cipher.ts";
 import { diskFiles } from "../../base/disk/files.ts";
+import type { SavedBucket } from "../../jobs/replication/server/server_state.ts";
+import { isSuccession, requireServedAgain } from "./destination.ts";
 import type { OpenDestination } from "../../jobs/import/import_contract.ts";
 import type { ImportRun, ImportTotals } from "../../jobs/import/import_store.ts";
 import type { RemoteBucket, RemoteTarget } from "../../jobs/remote/remote_bucket.ts";
@@ -40,6 +42,8 @@ export function restore(
     target: { ...target, url: normalizeUrl(target.url) },
     beforeMs,
     isDetached,
+    isSuccession: isSuccession(config),
+    checkBucket: ({ info, folder }: SavedBucket) => requireServedAgain(config, info.name, folder),
     secrets: new ConfiguredSecrets(keyPairs, cluster?.clusterSecret),
     cipher: new SecretCipher(keyPairs, cluster?.clusterSecret),
     checkKey: createKeyCheck(dataDir, encryptionKeys, diskFiles),

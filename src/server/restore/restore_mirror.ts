@@ -2,8 +2,9 @@
 
 import { diskFiles } from "../../base/disk/files.ts";
 import { StartError } from "../../base/start_error.ts";
+import { catalogPath } from "../../base/disk/data_dir.ts";
 import type { Account } from "../../jobs/account.ts";
-import type { OpenDestination } from "../../jobs/import/import_contract.ts";
+import type { ImportSource, OpenDestination } from "../../jobs/import/import_contract.ts";
 import { type ImportRun, importStore, type ImportTotals } from "../../jobs/import/import_store.ts";
 import { INCOMPLETE, listIncomplete } from "../../jobs/replication/mirror/incomplete_buckets.ts";
 import {
@@ -26,6 +27,14 @@ import { IDENTITIES_KEY, SYSTEM_BUCKET } from "../../store/names.ts";
 import type { BucketInfo } from "../../store/object_store.ts";
 import type { Store } from "../../store/store.ts";
 import type { Config } from "../config/config.ts";
+import { openMirrorPast } from "../../jobs/replication/mirror/mirror_past.ts";
+import { MIRROR_TARGETS_KEY } from "../../jobs/replication/mirror/server_files.ts";
+import type { PastSource } from "../../jobs/replication/past/past_source.ts";
+import { SERVER_TARGETS_KEY } from "../../jobs/replication/server/server_target.ts";
+import { inheritBucket, keepSurvivors, withFolders } from "../../jobs/restore/served_folders.ts";
+import { infoOf } from "../../store/all_versions.ts";
+import { continueCopies } from "./continue_copies.ts";
+import { isSuccession, requireServedAgain } from "./destination.ts";
 import { openStandaloneSource } from "./standalone_source.ts";
 
 export interface MirrorRestore {
@@ -44,9 +53,16 @@ export async function restoreMirror(
   if (overlaps(path, config.dataDir)) {
     throw new StartError("--from and --data-dir must be separate directories");
   }
+  const changedAt = findCatalogTime(path);
   await using mirror = await openSnapshot({ ...config, dataDir: path });
   if (bucket !== undefined && await mirror.store.findBucket(bucket) === undefined) {
     throw new StartError(`${from} has no bucket named ${bucket}`);
+  }
+  const pasts = new Map<string, PastSource | undefined>();
+  for (const { name, isMissing } of await mirror.store.listBuckets()) {
+    if (name === SYSTEM_BUCKET || isMissing || name !== (bucket ?? name)) continue;
+    pasts.set(name, await openMirrorPast(mirror.store, path, name, Infinity));
+    requireServedAgain(config, name, pasts.get(name)?.servedFolder);
   }
   const destination = await open();
   if (bucket === undefined) await refuseOtherUsers(mirror.store, destination.store);
@@ -57,17 +73,62 @@ export async function restoreMirror(
     run.print(`start all nodes with a copy of ${keyFilePath(path)} as ZS3_ENCRYPTION_KEYS_FILE`);
   }
   const buckets = await reportLosses(mirror.store, path, run.account, bucket);
-  const source = {
-    ...await openStandaloneSource(mirror.store, path, run.account, bucket),
-    listBuckets: () => Promise.resolve(buckets),
+  const stored = await openStandaloneSource(mirror.store, path, run.account, bucket);
+  const isDetached = config.wholeServer?.isDetached === true;
+  const source: ImportSource = {
+    ...stored,
+    async open(target) {
+      const object = await stored.open(target);
+      return { ...object, file: pasts.get(target.bucket)?.attributesOf(object.info) };
+    },
+    listBuckets: () => Promise.resolve(isDetached ? buckets.map(withoutTargets) : buckets),
+    async *listKeys(name) {
+      for await (const versions of stored.listKeys(name)) {
+        const isOmitted = name === SYSTEM_BUCKET &&
+          versions.map(infoOf).some(({ key }) =>
+            key === MIRROR_TARGETS_KEY || (isDetached && key === SERVER_TARGETS_KEY)
+          );
+        if (!isOmitted) yield versions;
+      }
+    },
   };
+  for (const info of bucket === undefined ? await source.listBuckets() : []) {
+    await inheritBucket(destination, info, isSuccession(config));
+  }
   const checkKey = createKeyCheck(path, config.encryptionKeys, diskFiles);
-  const sink = restoreSink(destination);
+  const plain = withFolders(
+    restoreSink(destination),
+    destination,
+    ({ name }) => Promise.resolve(pasts.get(name)?.listFolders("", Infinity) ?? []),
+  );
+  const sink = isSuccession(config) ? keepSurvivors(plain, destination) : plain;
   const totals = await importStore(source, sink, { ...run, rereads: true, checkKey });
-  if (run.account.exitCode === 0 && bucket === undefined && isStandalone) {
-    await inheritMirror(config.dataDir, from);
+  if (run.account.exitCode === 0) {
+    totals.completeAsOf = changedAt;
+    run.print(`complete as of ${changedAt}`);
+  } else if (isSuccession(config)) {
+    run.print(
+      "the copies are not continued, so that an incomplete server does not change them: " +
+        "restore the rest with --from set to another copy, or start the server and add new targets",
+    );
+  }
+  if (run.account.exitCode !== 0 || bucket !== undefined || isDetached) return totals;
+  if (isStandalone) await inheritMirror(config.dataDir, from);
+  if (isSuccession(config)) {
+    await continueCopies({ config, from, mirror: mirror.store, store: destination.store }, run);
   }
   return totals;
+}
+
+/** Returns the time of the last change to the catalog, which is a mirror's manifest. */
+export function findCatalogTime(path: string): string {
+  const stats = ["", "-wal"].map((suffix) => diskFiles.stat(catalogPath(path) + suffix));
+  return new Date(Math.max(...stats.map((stat) => stat?.size ? stat.mtimeMs : 0))).toISOString();
+}
+
+function withoutTargets(info: BucketInfo): BucketInfo {
+  const { replication: _, ...settings } = info.settings ?? {};
+  return { ...info, settings };
 }
 
 /**

@@ -281,7 +281,8 @@ class Attempt implements KeyState, Stamp, VersionChain<VersionRow> {
   }
 
   #put({ info, parts, blob }: NewObject<FileBlob>): void {
-    const mtime = blob.kind === "temp" ? blob.mtime : backdatedMtime(this.#context.clock);
+    // Bytes have a time of their own only if they are restored.
+    const mtime = "mtime" in blob ? blob.mtime : backdatedMtime(this.#context.clock);
     this.#change.putObject(objectRow(info, mtime), parts === undefined ? null : encodeParts(parts));
     if (blob.kind === "bytes") this.#plan({ action: "write", body: blob.bytes, mtime });
     else if (blob.kind === "temp") this.#plan({ action: "move", temp: blob.temp, mtime });

@@ -98,6 +98,20 @@ export const COMMAND_FLAGS = {
     placeholder: "TIME",
     parse: parseText,
   },
+  "at": {
+    help:
+      "Time to return to: yesterday, an age such as 3h or 2d, or 2026-05-01T12:00Z. Without it, only missing files are restored.",
+    placeholder: "TIME",
+    parse: parseText,
+  },
+  "dry-run": {
+    help: "Show what would be restored, and change nothing.",
+    parse: parseSwitch,
+  },
+  "yes": {
+    help: "Restore without asking for confirmation.",
+    parse: parseSwitch,
+  },
   "prefix": {
     help: "Copy only the keys that start with this prefix.",
     placeholder: "PREFIX",

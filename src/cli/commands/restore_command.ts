@@ -1,0 +1,139 @@
+/** `zs3 restore`: gets back a file, a folder, a disk or the whole server. */
+
+import { oneLine } from "../../base/one_line.ts";
+import { ProgressBar } from "../../base/progress_bar.ts";
+import { count } from "../../base/quantities.ts";
+import { StartError } from "../../base/start_error.ts";
+import { Account } from "../../jobs/account.ts";
+import { idOfName } from "../../jobs/replication/target_store.ts";
+import type {
+  Emit,
+  FolderRequest,
+  RestoreEvent,
+  RestoreReport,
+} from "../../jobs/restore/restore_contract.ts";
+import type { Config } from "../../server/config/config.ts";
+import type { RestoreConfig } from "../../server/config/restore.ts";
+import type { Transfer } from "../print.ts";
+import { streamAdminEndpoint } from "./admin_client.ts";
+
+/** The number of changes that are listed before the question. `--dry-run` lists all. */
+const PREVIEW_LINES_MAX = 20;
+
+/** Returns the exit code. */
+export async function runRestoreCommand(transfer: Transfer): Promise<number> {
+  const { config, config: { restore, check: { isJson } } } = transfer;
+  if (restore === undefined) {
+    return await (await import("../import/import_run.ts")).restoreInto(transfer, undefined);
+  }
+  using view = new RestoreView(transfer, restore);
+  if (restore.to === undefined && !restore.isDryRun && !restore.isConfirmed) {
+    const plan = await run(config, { ...restore, isDryRun: true }, view.follow(PREVIEW_LINES_MAX));
+    view.printReport(plan, true);
+    if (isJson || !Deno.stdin.isTerminal()) {
+      throw new StartError("nothing was changed: add --yes to restore without a question");
+    }
+    if (!confirm("Restore?")) throw new StartError("nothing was changed");
+  }
+  const report = await run(config, restore, view.follow(restore.isDryRun ? Infinity : 0));
+  return view.printReport(report, restore.isDryRun);
+}
+
+async function run(config: Config, restore: RestoreConfig, emit: Emit): Promise<RestoreReport> {
+  const { bucket, path, atMs, isDryRun, from, to } = restore;
+  const request = { bucket, path, atMs, isDryRun };
+  if (to === undefined) {
+    return await askServer(config, { ...request, targetId: from && idOfName(from) }, emit);
+  }
+  if (config.remote !== undefined) {
+    const { restoreOffline } = await import("../../server/restore/restore_offline.ts");
+    return await restoreOffline({ config, target: config.remote.target, to }, request, emit);
+  }
+  const { download } = await import("./restore_download.ts");
+  return await download(to, request, emit, (...call) => askServer(config, ...call));
+}
+
+async function askServer(
+  config: Config,
+  request: FolderRequest,
+  emit: Emit,
+): Promise<RestoreReport> {
+  const body = JSON.stringify(request);
+  for await (const event of streamAdminEndpoint<RestoreEvent>(config, "/_zs3/restore", body)) {
+    if (event.kind === "done") return event.report;
+    if (event.kind === "error") throw new StartError(oneLine(event.message));
+    await emit(event);
+  }
+  throw new StartError("the server stopped during the restore: run the command again to resume");
+}
+
+/** Prints the changes, the progress and the result. */
+class RestoreView implements Disposable {
+  readonly #transfer: Transfer;
+  readonly #restore: RestoreConfig;
+  readonly #bar = new ProgressBar(Deno.stderr);
+  /** The size of the restore, if a preview has determined it. */
+  #totalBytes: number | undefined;
+
+  constructor(transfer: Transfer, restore: RestoreConfig) {
+    this.#transfer = transfer;
+    this.#restore = restore;
+  }
+
+  [Symbol.dispose](): void {
+    this.#bar.erase();
+  }
+
+  /** Returns the receiver of one run's events, which lists up to `linesMax` changes. */
+  follow(linesMax: number): Emit {
+    let [files, done] = [0, 0];
+    return (event) => {
+      if (event.kind === "remark") this.#print(event.message);
+      if (event.kind === "progress") done = event.bytes;
+      if (event.kind === "change" && files++ < linesMax) {
+        const verb = event.action === "added" ? "add" : "replace";
+        this.#print(`${verb} ${this.#restore.bucket}/${event.key}`);
+      }
+      const note = `${count(files, "file")}, ${count(done, "byte")}`;
+      if (this.#totalBytes === undefined) this.#bar.showText(note);
+      else this.#bar.show({ done, total: this.#totalBytes }, note);
+      return Promise.resolve();
+    };
+  }
+
+  /** Returns the exit code. */
+  printReport(report: RestoreReport, isDryRun: boolean): number {
+    const { added, replaced, unchanged, newer, bytes, sources } = report;
+    const { atMs } = this.#restore;
+    const at = atMs === undefined ? undefined : new Date(atMs).toISOString();
+    const account = new Account(undefined, report.account);
+    this.#totalBytes = bytes;
+    this.#bar.erase();
+    if (this.#transfer.config.check.isJson) {
+      this.#transfer.print(JSON.stringify({ ...report, at, isDryRun }));
+      return account.exitCode;
+    }
+    const printer = new Account((line) => this.#print(line));
+    for (const item of report.account.items) printer.add(item.outcome, item.subject, item.reason);
+    for (const [url, files] of Object.entries(sources)) {
+      this.#print(`${count(files, "file")} from ${url}`);
+    }
+    if (report.completeAsOf) this.#print(`complete as of ${report.completeAsOf}`);
+    this.#print(account.summarize(
+      `${isDryRun ? "would restore" : "restored"} ${count(added + replaced, "file")} of ` +
+        `${count(bytes, "byte")}${
+          at ? ` as of ${at}` : ""
+        } (${added} added, ${replaced} replaced, ` +
+        `${unchanged} unchanged, ${newer} newer left alone)`,
+    ));
+    return account.exitCode;
+  }
+
+  /** With `--json`, lines go to standard error. */
+  #print(line: string): void {
+    const { config, log, print } = this.#transfer;
+    this.#bar.erase();
+    if (config.check.isJson) log.notice(oneLine(line));
+    else print(oneLine(line));
+  }
+}

@@ -1,0 +1,300 @@
+/**
+ * Restores the selected keys from the nearest source that has them. The sources and the check of
+ * their content are those of an import. A key that one source lacks or has damaged is left to the
+ * next, and only what no source can supply is a problem.
+ */
+
+import { allSettled } from "../../base/async/concurrency.ts";
+import { MiB } from "../../base/limits.ts";
+import { systemReason } from "../../base/start_error.ts";
+import type { PastEntry, PastSource } from "../replication/past/past_source.ts";
+import { allVersions, infoOf } from "../../store/all_versions.ts";
+import type { Body, ObjectInfo, VersionTarget } from "../../store/object_store.ts";
+import type { Store } from "../../store/store.ts";
+import { isMadeAfter, NULL_VERSION, versionIdOf } from "../../store/version_id.ts";
+import { Account } from "../account.ts";
+import { IMPORT_CONCURRENCY, ImportStopped, type SourceObject } from "../import/import_contract.ts";
+import { asProblem, ContentCheck } from "../import/source_content.ts";
+import { storeSource } from "../import/store_sink.ts";
+import { RemoteError } from "../remote/remote_error.ts";
+import { readVersions } from "../replication/local_keys.ts";
+import { KeyLedger } from "./key_ledger.ts";
+import type {
+  CheckCopy,
+  Copy,
+  Emit,
+  FolderRequest,
+  RestoreOutput,
+  RestoreReport,
+} from "./restore_contract.ts";
+
+export interface FolderRestoreOptions {
+  readonly request: FolderRequest;
+  readonly output: RestoreOutput;
+  readonly emit: Emit;
+  /** The server's store, if the bucket's own versions are a source. */
+  readonly versions?: Store<unknown> | undefined;
+  /** Lists the versions to fetch, if the server knows them. Otherwise the copies decide. */
+  readonly listWanted?: () => Iterable<VersionTarget>;
+}
+
+const LOCAL_VERSIONS = "local versions";
+const PROGRESS_BYTES = 4 * MiB;
+
+/** Returns whether the key is the selected file or is in the selected folder. */
+export function isSelected(path: string, key: string): boolean {
+  return path === "" || key === path || key.startsWith(path.endsWith("/") ? path : `${path}/`);
+}
+
+/** Returns the name under which a refill reports one version of a key. */
+export function subjectOfVersion(info: VersionTarget): string {
+  const id = versionIdOf(info);
+  return `${info.bucket}/${info.key}${id === NULL_VERSION ? "" : ` (version ${id})`}`;
+}
+
+export class FolderRestore implements Disposable {
+  readonly ledger = new KeyLedger();
+  readonly #options: FolderRestoreOptions;
+  readonly #account = new Account();
+  readonly #totals = { added: 0, replaced: 0, unchanged: 0, bytes: 0, newer: 0 };
+  readonly #sources: Record<string, number> = {};
+  #transferredBytes = 0;
+  #reportedBytes = 0;
+  #isFound = false;
+  #completeAsOf: string | undefined;
+
+  constructor(options: FolderRestoreOptions) {
+    this.#options = options;
+  }
+
+  [Symbol.dispose](): void {
+    this.ledger[Symbol.dispose]();
+  }
+
+  /**
+   * Reads the copies in their order, except that those come last whose past does not reach the
+   * selected time. Returns whether all of them could be read to the end.
+   */
+  async readCopies(copies: readonly Copy[]): Promise<boolean> {
+    const { request: { bucket, atMs = Infinity }, versions } = this.#options;
+    const reaches = new Map<Copy, number>();
+    const outages = new Map<string, string>();
+    const queue = [...copies];
+    for (const copy of queue) {
+      await copy.read(async (source, check) => {
+        const { reachMs = Infinity } = source;
+        if (reachMs <= atMs || reaches.has(copy)) await this.#readCopy(copy, source, check);
+        else queue.push(copy);
+        reaches.set(copy, reachMs);
+      }).catch((error) => outages.set(copy.url, systemReason(error)));
+      await this.#reportProgress();
+    }
+    for (const [url, reason] of outages) {
+      const outcome = outages.size === copies.length ? "failed" : "notVerified";
+      this.#account.add(outcome, url, `this copy could not be read: ${reason}`);
+    }
+    const reachMs = Math.min(...reaches.values());
+    if (reaches.size > 0 && reachMs > atMs) {
+      const reach = reachMs === Infinity ? "keep no past" : `reach back to ${timeOf(reachMs)}`;
+      const reason = `its copies ${reach}, so files may be missing or have later content`;
+      this.#account.add(versions === undefined ? "leftOut" : "notVerified", bucket, reason);
+    }
+    return outages.size === 0;
+  }
+
+  /** Visits the server's keys that no copy has listed. */
+  async readLocalKeys(store: Store<unknown>): Promise<void> {
+    const { bucket, path } = this.#options.request;
+    const keys = allVersions(store, bucket, { prefix: path, skipsHashing: true });
+    await visitAll(keys, async ([current]) => {
+      if (current === undefined) return;
+      const { key } = infoOf(current);
+      const isUnseen = (): boolean => this.ledger.stateOf(`${bucket}/${key}`) === "unseen";
+      if (!isSelected(path, key) || !isUnseen()) return;
+      await this.#restoreLocal(key, undefined);
+      if (isUnseen() && current.kind === "object") this.#totals.newer++;
+    });
+  }
+
+  /** Enters the problems that no source has resolved. Call it once. */
+  finish(): RestoreReport {
+    const { request: { bucket, path, atMs }, listWanted } = this.#options;
+    for (const { outcome, subject, reason } of this.ledger.listProblems()) {
+      this.#account.add(outcome, subject, reason);
+    }
+    if (!this.#isFound && listWanted === undefined && this.#account.exitCode === 0) {
+      const reason = atMs === undefined
+        ? "no copy has it now: check the name, or use --at for an earlier time"
+        : "no copy has it for that time: check the name and the time";
+      this.#account.add("failed", `${bucket}/${path}`, reason);
+    }
+    return {
+      ...this.#totals,
+      sources: this.#sources,
+      completeAsOf: this.#account.exitCode === 0 ? this.#completeAsOf : undefined,
+      account: this.#account.toJSON(),
+    };
+  }
+
+  async #readCopy(copy: Copy, source: PastSource, check?: CheckCopy): Promise<void> {
+    const { request, output, listWanted } = this.#options;
+    const { bucket, path, atMs = Infinity, isDryRun } = request;
+    // The enclosing folders count too, because their permissions protect the files.
+    const folders = source.listFolders("", atMs)
+      .filter(({ prefix }) => isSelected(path, prefix) || path.startsWith(prefix));
+    this.#isFound ||= folders.some(({ prefix }) => isSelected(path, prefix));
+    if (!isDryRun) await output.makeFolders(folders);
+    if (listWanted !== undefined) {
+      return await visitAll(listWanted(), async (version) => {
+        const subject = subjectOfVersion(version);
+        if (this.ledger.stateOf(subject) === "settled") return;
+        await this.#visit(
+          copy,
+          await source.findVersion(version.key, versionIdOf(version)),
+          subject,
+        );
+      });
+    }
+    await visitAll(source.list(path, atMs), async (entry) => {
+      const subject = `${bucket}/${entry.key}`;
+      // Beyond its reach a copy goes by file times, which cannot refute a state that is not kept.
+      const isRefuted = (source.reachMs ?? Infinity) > atMs &&
+        this.ledger.stateOf(subject) === "leftOut";
+      if (isSelected(path, entry.key) && !isRefuted) await this.#visit(copy, entry, subject);
+    });
+    await this.#checkCopy(source, check);
+  }
+
+  /** Defers what the copy lacks. One complete copy settles the doubts about the whole bucket. */
+  async #checkCopy({ isComplete }: PastSource, check?: CheckCopy): Promise<void> {
+    const { bucket } = this.#options.request;
+    const account = new Account();
+    const enter = account.add.bind(account);
+    // An account retains only its first items, but the ledger needs all of them.
+    account.add = (outcome, subject, reason) => {
+      if (this.ledger.stateOf(subject) !== "settled" || subject === bucket) {
+        enter(outcome, subject, reason);
+      }
+      this.ledger.defer({ outcome, subject, reason });
+    };
+    if (!isComplete) {
+      account.add(
+        "notVerified",
+        bucket,
+        "its first copy had not finished, so files may be missing",
+      );
+    }
+    this.#completeAsOf = await check?.(account) ?? this.#completeAsOf;
+    if (account.counts.notVerified === 0) this.ledger.settle(bucket);
+  }
+
+  async #visit({ url }: Copy, entry: PastEntry, subject: string): Promise<void> {
+    if (entry.kind === "present") {
+      const file = { mtimeMs: entry.mtimeMs, mode: entry.mode };
+      await this.#restoreLocal(entry.key, entry.info, file);
+      await this.#attempt(url, subject, async () => ({ ...await entry.open(), file }));
+    } else if (entry.kind === "failed") {
+      this.ledger.defer({ outcome: "failed", subject, reason: entry.reason });
+    } else if (entry.kind === "notKept") {
+      const nearest = entry.nearestMs === undefined ? "" : `: try --at=${timeOf(entry.nearestMs)}`;
+      const reason = `its state at that time is no longer kept${nearest}`;
+      this.ledger.defer({ outcome: "leftOut", subject, reason });
+    }
+  }
+
+  /**
+   * Restores the local version of the selected time, unless the copy knows a later one. An edit by
+   * hand and a permanent deletion both leave a gap in the local versions.
+   */
+  async #restoreLocal(
+    key: string,
+    copied: ObjectInfo | undefined,
+    file?: SourceObject["file"],
+  ): Promise<void> {
+    const { versions: store, request: { bucket, atMs } } = this.#options;
+    if (store === undefined || atMs === undefined) return;
+    const version = (await readVersions(store, { bucket, key }, true)).entries()
+      .find(([id, { info }]) =>
+        id === NULL_VERSION ? info.modifiedMs <= atMs : !isMadeAfter(id, atMs)
+      )?.[1];
+    if (version?.kind !== "object") return;
+    const { info } = version;
+    const isLater = versionIdOf(info) !== NULL_VERSION &&
+      info.modifiedMs > (copied?.modifiedMs ?? 0);
+    if (copied !== undefined && copied.etag !== info.etag && !isLater) return;
+    await this.#attempt(LOCAL_VERSIONS, `${bucket}/${key}`, async () => ({
+      ...await storeSource(store).open(info),
+      file: copied?.etag === info.etag ? file : undefined,
+    }));
+  }
+
+  async #attempt(url: string, subject: string, open: () => Promise<SourceObject>): Promise<void> {
+    if (this.ledger.stateOf(subject) === "settled") return;
+    try {
+      using object = await asProblem(open());
+      await this.#restore(url, subject, object);
+    } catch (error) {
+      this.ledger.defer({ outcome: "failed", subject, reason: systemReason(error) });
+      const isOutage = error instanceof RemoteError && error.isRetryable;
+      if (isOutage || error instanceof ImportStopped) throw error;
+      // This throws if the failure was the loss of the client.
+      await this.#reportProgress();
+    }
+  }
+
+  async #restore(url: string, subject: string, object: SourceObject): Promise<void> {
+    const { request: { isDryRun }, output, emit } = this.#options;
+    const { info: { key, size }, evidence } = object;
+    const step = await output.plan(object);
+    if (step === undefined) return;
+    if (step.action === "unchanged") this.#account.addVerified();
+    else if (step.action === "kept") this.#totals.newer++;
+    else {
+      if (!isDryRun) {
+        const check = new ContentCheck(object);
+        await step.write(this.#withProgress(check.pass(() => object.body())));
+        if (evidence.kind === "none" && check.hash !== evidence.candidate?.hash) {
+          this.#account.add("notVerified", subject, evidence.reason);
+        } else this.#account.addVerified();
+      }
+      this.#totals.bytes += size;
+      this.#sources[url] = (this.#sources[url] ?? 0) + 1;
+      await emit({ kind: "change", key, action: step.action });
+    }
+    if (step.action !== "kept") this.#totals[step.action]++;
+    this.#isFound = true;
+    this.ledger.settle(subject);
+  }
+
+  async *#withProgress(body: Body): Body {
+    for await (const chunk of body) {
+      this.#transferredBytes += chunk.length;
+      if (this.#transferredBytes - this.#reportedBytes >= PROGRESS_BYTES) {
+        await this.#reportProgress();
+      }
+      yield chunk;
+    }
+  }
+
+  #reportProgress(): Promise<void> {
+    this.#reportedBytes = this.#transferredBytes;
+    return this.#options.emit({ kind: "progress", bytes: this.#reportedBytes });
+  }
+}
+
+/** Visits the items concurrently. An error closes the shared iterator, which ends all loops. */
+async function visitAll<Item>(
+  items: AsyncIterable<Item> | Iterable<Item>,
+  visit: (item: Item) => Promise<void>,
+): Promise<void> {
+  const shared = (async function* () {
+    yield* items;
+  })();
+  await allSettled(Array.from({ length: IMPORT_CONCURRENCY }, async () => {
+    for await (const item of shared) await visit(item);
+  }));
+}
+
+function timeOf(ms: number): string {
+  return new Date(ms).toISOString();
+}

@@ -1,0 +1,88 @@
+/** Writes earlier states into the bucket of a running server, as ordinary new writes. */
+
+import { S3Error } from "../../base/errors.ts";
+import { findContentHash } from "../../store/etag_hash.ts";
+import { findObject } from "../../store/find_object.ts";
+import type { Body, ObjectInfo, WriteCondition } from "../../store/object_store.ts";
+import { withMeta } from "../../store/rules/changes.ts";
+import { isExcludedFromVersioning } from "../../store/rules/versioning_exclusions.ts";
+import type { Folder, ImportDestination, SourceObject } from "../import/import_contract.ts";
+import { fileOf, ObjectProblem } from "../import/source_content.ts";
+import type { RestoreOutput, Selection, Step } from "./restore_contract.ts";
+
+export class InPlace implements RestoreOutput {
+  /** The path of one of the saved files, if any content was saved. */
+  savedPath: string | undefined;
+  readonly #destination: ImportDestination;
+  readonly #selection: Selection;
+  /** The keys that a client wrote during the restore, which no later source may replace either. */
+  readonly #contested = new Set<string>();
+
+  constructor(destination: ImportDestination, selection: Selection) {
+    this.#destination = destination;
+    this.#selection = selection;
+  }
+
+  async makeFolders(folders: readonly Folder[]): Promise<void> {
+    await this.#destination.files?.makeFolders(this.#selection.bucket, folders);
+  }
+
+  async plan(object: SourceObject): Promise<Step | undefined> {
+    const { store } = this.#destination;
+    const { info, info: { bucket, key } } = object;
+    if (this.#contested.has(key)) return undefined;
+    const address = { bucket, key, isBackground: true };
+    const old = await findObject(store, address);
+    const write = (body: Body): Promise<void> => this.#write(object, old, body);
+    if (old === undefined) return { action: "added", write };
+    if (hasSameContent(old, info) && await this.#isIntact(old)) return { action: "unchanged" };
+    return this.#selection.atMs !== undefined ? { action: "replaced", write } : { action: "kept" };
+  }
+
+  /** Reads the object, because damage that no record shows may be the reason for the restore. */
+  #isIntact({ bucket, key }: ObjectInfo): Promise<boolean> {
+    return this.#destination.store.verify({ bucket, key }).then(() => true, () => false);
+  }
+
+  async #write(object: SourceObject, old: ObjectInfo | undefined, body: Body): Promise<void> {
+    const { store, files } = this.#destination;
+    const { info, parts } = object;
+    const finish = files && ((blob: unknown) => files.withAttributes(blob, info, fileOf(object)));
+    // The new version gets the bucket's default retention, and access that was revoked stays so.
+    const { lock: _, ...meta } = info.meta;
+    const acl = old?.meta.acl ?? meta.acl;
+    const condition: WriteCondition = old === undefined
+      ? { ifAbsent: true }
+      : { ifMatch: old.etag, ifMatchModifiedMs: old.modifiedMs };
+    const restored = withMeta(info, { ...meta, acl });
+    try {
+      await store.rewrite(restored, parts, this.#thenSave(body, info), condition, finish);
+    } catch (cause) {
+      const isRace = cause instanceof S3Error &&
+        ["PreconditionFailed", "NoSuchKey"].includes(cause.code);
+      if (!isRace) throw cause;
+      this.#contested.add(info.key);
+      throw new ObjectProblem("it was left alone, because it changed during the restore", {
+        cause,
+      });
+    }
+  }
+
+  /** Saves what the write will overwrite, once the body has been verified. */
+  async *#thenSave(body: Body, info: ObjectInfo): Body {
+    yield* body;
+    const { store, sink } = this.#destination;
+    const { bucket, key } = info;
+    const found = await store.findBucket(bucket);
+    if (found?.versioning === "Enabled" && !isExcludedFromVersioning(found, key)) return;
+    const successor = { info, hasContentOf: () => Promise.resolve(false) };
+    this.savedPath = await sink.preserve?.({ bucket, key }, successor) ?? this.savedPath;
+  }
+}
+
+function hasSameContent(old: ObjectInfo, info: ObjectInfo): boolean {
+  const [ours, theirs] = [old, info].map((it) =>
+    it.meta.encryption ? it.etag : findContentHash(it)
+  );
+  return old.size === info.size && (ours && theirs ? ours === theirs : old.etag === info.etag);
+}

@@ -1,0 +1,59 @@
+/** Makes a server that was restored from its mirror the owner of the mirror and the S3 targets. */
+
+import { SecretCipher } from "../../api/access/identities/secret_cipher.ts";
+import { messageOf } from "../../base/errors.ts";
+import type { ImportRun } from "../../jobs/import/import_store.ts";
+import { SiteClients } from "../../jobs/replication/bucket/site_clients.ts";
+import { statMark } from "../../jobs/replication/mirror/mirror_identity.ts";
+import { MIRROR_TARGETS_KEY } from "../../jobs/replication/mirror/server_files.ts";
+import { allowOwner, findOwner } from "../../jobs/replication/server/ownership.ts";
+import type { ServerTarget } from "../../jobs/replication/server/server_target.ts";
+import { ServerTargetStore } from "../../jobs/replication/server/server_target_store.ts";
+import { findSystemRecord } from "../../jobs/replication/server/system_record.ts";
+import { isDirectory } from "../../store/rules/replication_targets.ts";
+import type { Store } from "../../store/store.ts";
+import type { Config } from "../config/config.ts";
+
+export interface Succession {
+  readonly config: Config;
+  /** The mirror's path. */
+  readonly from: string;
+  readonly mirror: Store<unknown>;
+  readonly store: Store<unknown>;
+}
+
+export async function continueCopies(
+  { config: { keyPairs, cluster }, from, mirror, store }: Succession,
+  { account, print }: ImportRun,
+): Promise<void> {
+  // A backup may be much older than the targets, so it takes none of them over.
+  if (statMark(from) === undefined) return;
+  const cipher = new SecretCipher(keyPairs, cluster?.clusterSecret);
+  const servers = new ServerTargetStore(store, cipher);
+  for (const server of (await servers.list()).filter((it) => !isDirectory(it))) {
+    try {
+      using root = await new SiteClients(server.url, cipher).open(server);
+      const owner = await findOwner(root);
+      if (owner !== undefined) await allowOwner(store, server.id, owner);
+      print(`the restored server continues the copy at ${server.url}`);
+    } catch (error) {
+      const remedy = "start the server, and run zs3 replication add --all --take-over";
+      account.add(
+        "leftOut",
+        server.url,
+        `this copy is not continued (${messageOf(error)}): ${remedy}`,
+      );
+    }
+  }
+  if (cluster !== undefined) return;
+  const saved = (await findSystemRecord<ServerTarget[]>(mirror, MIRROR_TARGETS_KEY))?.value ?? [];
+  const own = saved.length === 1 ? saved[0] : saved.find(({ url }) => url === from);
+  if (own === undefined) {
+    return print(`to continue the mirror, start the server and add ${from} as a target again`);
+  }
+  if (!(await servers.list()).some(({ url }) => url === from)) {
+    const rules = [{ prefix: "", copiesDeletions: true }];
+    await servers.add({ ...own, url: from, accessKeyId: "", secretKey: "", rules });
+  }
+  print(`the restored server continues the mirror ${from}`);
+}

@@ -1,0 +1,116 @@
+/** Restores a file, a folder or a disk on the running server, from the server's own copies. */
+
+import { dirname } from "node:path";
+import type { SecretCipher } from "../../api/access/identities/secret_cipher.ts";
+import { diskFiles } from "../../base/disk/files.ts";
+import { StartError } from "../../base/start_error.ts";
+import { SiteClients } from "../../jobs/replication/bucket/site_clients.ts";
+import type { Replication } from "../../jobs/replication/replication.ts";
+import { withManifests } from "../../jobs/replication/server/manifest_record.ts";
+import { FolderRestore } from "../../jobs/restore/folder_restore.ts";
+import { InPlace } from "../../jobs/restore/in_place.ts";
+import { plainOutput, sendFiles } from "../../jobs/restore/plain_output.ts";
+import { readBucketCopy, readServerCopy } from "../../jobs/restore/remote_copies.ts";
+import type {
+  Copy,
+  Emit,
+  FolderRequest,
+  RestoreReport,
+} from "../../jobs/restore/restore_contract.ts";
+import { openMasterKeys } from "../../store/encryption/key_file.ts";
+import type { BucketInfo } from "../../store/object_store.ts";
+import {
+  isDirectory,
+  type ReplicationTarget,
+  targetsOf,
+} from "../../store/rules/replication_targets.ts";
+import type { Store } from "../../store/store.ts";
+import type { Config } from "../config/config.ts";
+import { destinationOf, findRecovery } from "./destination.ts";
+import { refill } from "./refill.ts";
+
+export interface RunningServer {
+  readonly config: Config;
+  readonly store: Store<unknown>;
+  readonly cipher: SecretCipher;
+  readonly replication: Replication;
+}
+
+/** Throws StartError, before any change, if the request cannot be served. */
+export async function restoreOnline(
+  server: RunningServer,
+  request: FolderRequest,
+  emit: Emit,
+): Promise<RestoreReport> {
+  const { store, config: { dataDir, encryptionKeys } } = server;
+  const { bucket: name, targetId, isDownload } = request;
+  const bucket = await store.findBucket(name);
+  if (bucket === undefined) {
+    throw new StartError(`there is no bucket ${name}: for a deleted one, use --from with --to`);
+  }
+  const recovery = findRecovery(store);
+  if (!isDownload && recovery?.findServed(name)?.isReadOnly) {
+    throw new StartError(`${name} is served readonly: use --to to restore into another directory`);
+  }
+  const copies = chooseTargets(bucket, targetId).map((it) => copyOf(server, bucket, it, request));
+  const hasVersions = bucket.versioning !== undefined && !bucket.isMissing && !targetId;
+  if (copies.length === 0 && !hasVersions) {
+    throw new StartError(`${name} has no mirror, replication target or versions to restore from`);
+  }
+  const inPlace = new InPlace(destinationOf(store, dataDir), request);
+  if (bucket.isMissing && recovery !== undefined && !isDownload) {
+    return await refill({ recovery, copies, inPlace }, request, emit);
+  }
+  const output = isDownload
+    ? plainOutput(sendFiles(request, emit), openMasterKeys(dataDir, encryptionKeys, diskFiles))
+    : inPlace;
+  const versions = hasVersions ? store : undefined;
+  using restore = new FolderRestore({ request, output, emit, versions });
+  await restore.readCopies(copies);
+  if (!bucket.isMissing) await restore.readLocalKeys(store);
+  if (inPlace.savedPath !== undefined) {
+    const message = `the replaced content is saved in ${dirname(inPlace.savedPath)} on the server`;
+    await emit({ kind: "remark", message });
+  }
+  return restore.finish();
+}
+
+/** Returns the named target, or all targets with the nearest first. */
+function chooseTargets(bucket: BucketInfo, targetId: string | undefined): ReplicationTarget[] {
+  const targets = targetsOf(bucket.settings)
+    .filter(({ id, serverTargetId }) => [id, serverTargetId].includes(targetId ?? id))
+    .toSorted((a, b) => Number(isDirectory(b)) - Number(isDirectory(a)));
+  if (targets.length > 0 || targetId === undefined) return targets;
+  throw new StartError(
+    `--from is not a target of ${bucket.name}: see zs3 replication list, or add --to to read any copy`,
+  );
+}
+
+function copyOf(
+  { cipher, store, replication }: RunningServer,
+  info: BucketInfo,
+  target: ReplicationTarget,
+  request: FolderRequest,
+): Copy {
+  const { url, serverTargetId } = target;
+  return {
+    url,
+    async read(use) {
+      if (isDirectory(target)) {
+        using mirror = await replication.sites.open({ bucket: info.name, target });
+        return await mirror.readPast?.(request.atMs ?? Infinity, (source) => use(source));
+      }
+      const server = (await replication.serverTargets.list()).find(({ id }) =>
+        id === serverTargetId
+      );
+      // These clients share nothing with replication, which must not see retained versions.
+      const clients = new SiteClients(server?.url ?? url, cipher);
+      using remote = await clients.open({ ...target, bytesPerSecond: undefined });
+      if (server === undefined) return await readBucketCopy(remote, info, use);
+      using root = await clients.open({ ...target, url: server.url, bytesPerSecond: undefined });
+      for (const bucket of await withManifests(store, server.id, [{ info, hasObjects: true }])) {
+        await readServerCopy({ root, remote, bucket, options: server }, request, use);
+      }
+    },
+  };
+}

@@ -1,0 +1,209 @@
+/**
+ * Rebuilds one half of a bucket from a copy when the other half has survived: the files on a
+ * replaced disk, or the catalog rows of a served folder.
+ */
+
+import { SYSTEM_FOLDERS } from "../../base/disk/disk_names.ts";
+import { PRIVATE_FOLDER } from "../../base/disk/file_access.ts";
+import { ifOwner } from "../../base/disk/files.ts";
+import { findUnmountedReason } from "../../base/disk/fstab.ts";
+import { parentOf } from "../../base/disk/paths.ts";
+import { StartError } from "../../base/start_error.ts";
+import type {
+  BucketFiles,
+  CopiedVersion,
+  FileAttributes,
+  Folder,
+} from "../../jobs/import/import_contract.ts";
+import { storedBytesOf } from "../../store/etag_hash.ts";
+import type { Body, ObjectInfo, Target, VersionTarget } from "../../store/object_store.ts";
+import type { ObjectRow, VersionRow } from "../../store/rows/catalog_rows.ts";
+import { encodeParts, markerRow, objectRow } from "../../store/rows/object_row.ts";
+import { NULL_VERSION, placeOfNull, versionIdOf } from "../../store/version_id.ts";
+import { RESCAN_BATCH } from "../catalog/catalog_session.ts";
+import type { FileStoreContext } from "../files/file_store_context.ts";
+import { BUCKET_TEMP } from "../files/temp_files.ts";
+import type { ServedFolder } from "../files/bucket_places.ts";
+import type { FileBlob } from "../files/file_blobs.ts";
+import { withAttributes } from "../files/restored_blob.ts";
+import { makeFolders } from "../files/restored_folders.ts";
+import { TreeWriter } from "../files/tree_writer.ts";
+
+/**
+ * Ends the name of a disk's marker during a refill. The bucket stays unavailable until the marker
+ * is renamed, so a file that has not arrived yet is never taken for a deletion.
+ */
+const REFILLING = "%refilling";
+
+export class DiskRecovery implements BucketFiles<FileBlob> {
+  readonly #context: FileStoreContext;
+
+  constructor(context: FileStoreContext) {
+    this.#context = context;
+  }
+
+  findServed(bucket: string): ServedFolder | undefined {
+    return this.#context.tree.places.folders.get(bucket);
+  }
+
+  withAttributes(blob: FileBlob, target: Target, file: FileAttributes): Promise<FileBlob> {
+    return withAttributes(this.#context, blob, target, file);
+  }
+
+  async makeFolders(bucket: string, folders: readonly Folder[]): Promise<void> {
+    const { files, journal, tree } = this.#context;
+    if (folders.length === 0 || tree.places.isReadOnly(bucket)) return;
+    await journal.flush(); // The directory of a new bucket may still be pending.
+    await makeFolders(files, tree.bucketPath(bucket), folders);
+  }
+
+  /** Throws StartError unless the place of a missing bucket is a new disk or a partly filled one. */
+  requireNewDisk(bucket: string): void {
+    const { files, tree, temps } = this.#context;
+    const path = tree.bucketPath(bucket);
+    if (files.stat(temps.marker(bucket) + REFILLING) !== undefined) return;
+    const unmounted = findUnmountedReason(path);
+    if (unmounted !== undefined) throw new StartError(unmounted);
+    const stat = files.stat(path);
+    const isAbsent = tree.places.folders.has(bucket)
+      ? stat === undefined
+      : stat?.dev === files.stat(tree.dataDir)?.dev;
+    if (isAbsent) throw new StartError(`${path} has no disk: mount the new disk there`);
+    const isEmpty = temps.listMarked(bucket).length === 0 && files.readDirectorySync(path)
+      .every(({ name }) => SYSTEM_FOLDERS.has(name) || name === BUCKET_TEMP);
+    if (isEmpty) return;
+    throw new StartError(
+      `${path} has files, but is not the disk of ${bucket}: mount the right disk or an empty one`,
+    );
+  }
+
+  async beginRefill(bucket: string): Promise<void> {
+    const { files, folders, tree, temps } = this.#context;
+    // Only a mount point is recognized by its marker. The next write finds out whether it is one.
+    temps.mounts.add(bucket);
+    await folders.recordMount(bucket);
+    const path = tree.bucketPath(bucket);
+    files.makeDirectory(path);
+    files.makeDirectory(temps.folder(bucket), PRIVATE_FOLDER);
+    files.makeDirectory(temps.marker(bucket) + REFILLING);
+    for (const folder of [temps.folder(bucket), path]) await files.sync(folder);
+    if (!tree.places.folders.has(bucket)) await files.sync(parentOf(path));
+  }
+
+  /** Returns a function that writes the version's file, if the catalog expects those bytes. */
+  findWriter(
+    info: ObjectInfo,
+    mode: number | undefined,
+  ): ((body: Body) => Promise<void>) | undefined {
+    const { read } = this.#context.catalog;
+    const { bucket, key } = info;
+    const current = read.findObject(bucket, key);
+    const id = versionIdOf(info);
+    const isCurrent = current !== undefined && (current.version ?? NULL_VERSION) === id;
+    const row = isCurrent ? current : read.findVersion(bucket, key, id);
+    const { etag, size } = storedBytesOf(info);
+    if (row?.etag !== etag || row.size !== size) return undefined;
+    return (body) => this.#writeFile(row, mode, body);
+  }
+
+  /** Yields the versions that have a row but no file. */
+  *listLacking(bucket: string): Generator<VersionTarget> {
+    for (const row of this.#listRows(bucket)) {
+      if (row.meta === null || this.#hasFile(row)) continue;
+      const id = "id" in row ? (row.is_null ? null : row.id) : row.version;
+      yield { bucket, key: row.key, versionId: id ?? NULL_VERSION };
+    }
+  }
+
+  /** Puts the bucket back into service. */
+  async endRefill(bucket: string): Promise<void> {
+    const { files, temps, watches } = this.#context;
+    files.rename(temps.marker(bucket) + REFILLING, temps.marker(bucket));
+    await files.sync(temps.folder(bucket));
+    watches.noteChange(bucket);
+  }
+
+  /** The reconciler then compares each current file with its row, as after any external change. */
+  async adopt(copied: readonly CopiedVersion[]): Promise<void> {
+    const { catalog, tree, versions } = this.#context;
+    await catalog.transact((change) => {
+      let last: string | undefined;
+      for (const version of copied) {
+        const { bucket, key, modifiedMs } = version.info;
+        const isRecorded = change.findObject(bucket, key)?.etag ??
+          change.findLastVersion(bucket, key);
+        if (last === undefined && isRecorded) return;
+        const isNull = versionIdOf(version.info) === NULL_VERSION;
+        const row = version.kind === "object"
+          ? objectRow(version.info, version.mtimeMs)
+          : undefined;
+        const id: string = last = isNull
+          ? placeOfNull(row ?? { modified: modifiedMs, etag: null }, last)
+          : versionIdOf(version.info);
+        const parts = version.kind === "object" && version.parts
+          ? encodeParts(version.parts)
+          : null;
+        if (row === undefined) {
+          change.putVersion(markerRow(version.info, id, isNull, modifiedMs), null);
+        } else if (version === copied.at(-1)) {
+          if (tree.findFile(bucket, key)?.stat.size === row.size) change.putObject(row, parts);
+        } else {
+          const stat = versions.find(bucket, key, id)?.stat;
+          if (stat?.size !== row.size) continue;
+          change.putVersion({ ...row, mtime: stat.mtimeMs, id, is_null: isNull ? 1 : 0 }, parts);
+        }
+      }
+    });
+  }
+
+  *#listRows(bucket: string): Generator<ObjectRow | VersionRow> {
+    const { read } = this.#context.catalog;
+    for (let from: string | undefined = ""; from !== undefined;) {
+      const range = { from, isFromIncluded: false, before: undefined };
+      const rows: ObjectRow[] = read.scanObjects(bucket, range, RESCAN_BATCH);
+      yield* rows;
+      from = rows.at(-1)?.key;
+    }
+    let last: VersionRow | undefined;
+    do {
+      const range = { from: last?.key ?? "", isFromIncluded: true, before: undefined };
+      const rows: VersionRow[] = read.scanVersions(bucket, range, last?.id, RESCAN_BATCH);
+      yield* rows;
+      last = rows.at(-1);
+    } while (last !== undefined);
+  }
+
+  #hasFile(row: ObjectRow | VersionRow): boolean {
+    const { tree, versions } = this.#context;
+    const { bucket, key } = row;
+    const found = "id" in row ? versions.find(bucket, key, row.id) : tree.findFile(bucket, key);
+    return found?.stat.size === row.size;
+  }
+
+  async #writeFile(row: ObjectRow | VersionRow, mode: number | undefined, body: Body) {
+    const { files, tree, temps, versions } = this.#context;
+    const { bucket, key } = row;
+    const name = temps.newName(bucket);
+    const temp = temps.path(name);
+    try {
+      using file = files.create(temp);
+      for await (const chunk of body) await file.write(chunk);
+      ifOwner(() => file.setMtime(row.mtime));
+      await file.sync();
+      file.close();
+      const place = "id" in row ? versions.makePlace(bucket, key, row.id) : undefined;
+      if (place !== undefined) files.rename(temp, place.name);
+      const moved = place ? undefined : new TreeWriter(tree, files).move(bucket, key, temp);
+      const path = place?.name ?? moved?.file;
+      if (path && mode !== undefined && files.findAccess(path) !== undefined) {
+        ifOwner(() => files.setMode(path, mode & 0o777));
+      }
+      for (const folder of new Set(place?.changed ?? moved?.touched)) {
+        await tree.folderSyncs.sync(folder);
+      }
+    } catch (error) {
+      await temps.discard([name]);
+      throw error;
+    }
+  }
+}

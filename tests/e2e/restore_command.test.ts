@@ -1,0 +1,210 @@
+/** Tests the rules of `zs3 restore`. restoring.test.ts has the losses that the manual describes. */
+
+import { existsSync } from "node:fs";
+import { assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
+import { flipByte } from "../support/flip_byte.ts";
+import { remoteCredentials, startZs3 } from "../support/remote_targets.ts";
+import { runInProcess } from "../support/run_in_process.ts";
+import { TempDir } from "../support/temp_dir.ts";
+import { until } from "../support/until.ts";
+import { ADMIN, startSource } from "../support/whole_server.ts";
+import { openTestDatabase } from "../support/postgres.ts";
+
+const VERSIONING = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>";
+const ENCRYPTED = { "x-amz-server-side-encryption": "AES256" };
+const COMMAND = { "x-zs3-command": "1" };
+const UNCACHED = "large".repeat(300_000);
+const DATABASE = await openTestDatabase();
+const read = (path: string) => Deno.readTextFileSync(path);
+
+/** Starts a server and a target. `flagsOf` receives a directory with the folders `disk` and `ro`. */
+async function openWorld(stack: AsyncDisposableStack, flagsOf: (dir: string) => string[]) {
+  const dir = stack.use(await TempDir.make()).path;
+  for (const name of ["disk", "ro"]) Deno.mkdirSync(`${dir}/${name}`);
+  Deno.writeTextFileSync(`${dir}/ro/song`, "la");
+  const target = stack.use(await startZs3({ buckets: ["copy", "single"] }));
+  const start = () => startSource({ dataDir: `${dir}/data`, flags: flagsOf(dir) });
+  const world = {
+    dir,
+    url: target.url,
+    start,
+    server: await start(),
+    async zs3(line: string, wanted = 0): Promise<string> {
+      const port = `--port=${new URL(world.server.url).port}`;
+      const { code, output } = await runInProcess([...line.split(" "), port, "--host=127.0.0.1"], {
+        ...remoteCredentials(target),
+        ZS3_ACCESS_KEY: ADMIN.accessKeyId,
+        ZS3_SECRET_KEY: ADMIN.secretAccessKey,
+      }).catch(({ message }) => ({ code: 1, output: message }));
+      assertEquals(code, wanted, `zs3 ${line}: ${output}`);
+      return output;
+    },
+    /** Waits for all copies, and returns a flag for that time. */
+    async settle(): Promise<string> {
+      let all;
+      await until(async () => {
+        const { replication = [], serverTargets = [] } = await world.server.status();
+        return (all = [...replication, ...serverTargets]).every(({ state }) => state === "current");
+      }, () => JSON.stringify(all));
+      const now = new Date();
+      await until(() => Date.now() > now.getTime(), "the clock");
+      return `--at=${now.toISOString()}`;
+    },
+    put: (path: string, text: string, headers = {}) =>
+      world.server.must("PUT", path, text, headers),
+    get: async (path: string) => (await world.server.must("GET", path)).text,
+  };
+  stack.defer(() => world.server[Symbol.asyncDispose]());
+  return world;
+}
+
+Deno.test("zs3 restore on a single server", async (t) => {
+  await using stack = new AsyncDisposableStack();
+  const flagsOf = (
+    dir: string,
+  ) => [`--buckets=bkt,disk:dir=${dir}/disk,music:dir=${dir}/ro:readonly`];
+  const world = await openWorld(stack, flagsOf);
+  const { dir, url, zs3, settle, put, get } = world;
+
+  await t.step("local versions suffice, and locked ones stay", async () => {
+    await put("/locked", "", { "x-amz-bucket-object-lock-enabled": "true" });
+    await put("/locked/a", "good");
+    const at = await settle();
+    const held = await put("/locked/a", "bad", { "x-amz-object-lock-legal-hold": "ON" });
+    await put("/locked/newer", "new");
+    assertMatch(await zs3(`restore locked ${at} --yes`), /from local versions[^]*1 newer left/);
+    const version = `/locked/a?versionId=${held.headers.get("x-amz-version-id")}`;
+    assertEquals(await Promise.all(["/locked/a", version, "/locked/newer"].map(get)), [
+      "good",
+      "bad",
+      "new",
+    ]);
+    assertMatch(await zs3(`restore locked ${at} --yes`), /0 replaced, 1 unchanged/);
+  });
+
+  await t.step("a single bucket's target returns deleted objects", async () => {
+    assertMatch(await zs3("restore bkt --yes", 1), /no mirror, replication target or versions/);
+    await put("/bkt/a", "first");
+    await zs3(`replication add bkt --to=${url}/single`);
+    await settle();
+    await world.server.must("DELETE", "/bkt/a");
+    assertMatch(await zs3("restore bkt --yes"), /completeness is not verified/);
+    assertEquals(await get("/bkt/a"), "first");
+    await zs3("replication remove bkt");
+  });
+
+  await put("/bkt/b", "secret", ENCRYPTED);
+  await put("/bkt/c", UNCACHED);
+  await put("/disk/a", "null version");
+  await put("/disk?versioning", VERSIONING);
+  await put("/disk/a", "current", { "x-amz-meta-by": "me" });
+  await put("/disk/a/b", "secret", ENCRYPTED);
+  await put("/disk/gone", "deleted");
+  await world.server.must("DELETE", "/disk/gone");
+  for (const to of [`${dir}/mirror`, `${url}/copy`]) await zs3(`replication add --all --to=${to}`);
+  await settle();
+  const versions = await get("/disk?versions");
+  const expectDisk = async () => {
+    const texts = await Promise.all(
+      ["a", "a?versionId=null", "a/b"].map((it) => get(`/disk/${it}`)),
+    );
+    assertEquals(texts, ["current", "null version", "secret"]);
+  };
+
+  await t.step("bad requests are refused", async () => {
+    assertMatch(await zs3("restore music --yes", 1), /readonly/);
+    assertMatch(await zs3("restore bkt/typo --yes", 1), /no copy has it/);
+    assertMatch(await zs3("restore bkt --at=10d --yes", 1), /reach back to/);
+    assertMatch(await zs3(`restore bkt --yes --from=${dir}/disk`, 1), /not a target/);
+    const body = JSON.stringify({ bucket: "bkt", to: `${dir}/named` });
+    assertEquals((await world.server.send("POST", "/_zs3/restore", body, COMMAND)).status, 400);
+    const unsigned = await fetch(`${world.server.url}/_zs3/restore`, {
+      method: "POST",
+      headers: COMMAND,
+    });
+    await unsigned.body.cancel();
+    assertEquals(unsigned.status, 403);
+  });
+
+  await t.step("--to decrypts, resumes and overwrites nothing", async () => {
+    const line = `restore bkt --to=${dir}/out`;
+    assertEquals(JSON.parse((await zs3(`${line} --dry-run --json`)).match(/^\{.*/m)[0]).added, 3);
+    assertEquals(existsSync(`${dir}/out`), false);
+    await zs3(line);
+    assertEquals(read(`${dir}/out/b`), "secret");
+    Deno.writeTextFileSync(`${dir}/out/c`, "other");
+    assertMatch(await zs3(line, 1), /out\/c exists and differs[^]*1 unchanged/);
+    assertEquals(read(`${dir}/out/c`), "other");
+  });
+
+  await t.step(
+    "a removed directory returns, and a damaged copy gives way to the next",
+    async () => {
+      await flipByte(`${dir}/mirror/bkt/c`, 0);
+      Deno.renameSync(`${dir}/data/bkt`, `${dir}/lost`);
+      assertStringIncludes(await zs3("restore bkt --yes"), `1 file from ${url}/copy`);
+      assertEquals([await get("/bkt/b"), await get("/bkt/c")], ["secret", UNCACHED]);
+      await put("/bkt/c", "writable");
+      await settle();
+    },
+  );
+
+  await t.step("a refill needs an empty disk and a copy, and returns all versions", async () => {
+    Deno.renameSync(`${dir}/disk`, `${dir}/dead`);
+    Deno.mkdirSync(`${dir}/disk/foreign`, { recursive: true });
+    assertMatch(await zs3("restore disk --yes", 1), /is not the disk of disk/);
+    Deno.removeSync(`${dir}/disk/foreign`);
+    Deno.renameSync(`${dir}/mirror`, `${dir}/unplugged`);
+    assertMatch(await zs3(`restore disk --yes --from=${dir}/mirror`, 1), /stays unavailable/);
+    assertEquals((await world.server.send("HEAD", "/disk/a")).status, 503);
+    Deno.renameSync(`${dir}/unplugged`, `${dir}/mirror`);
+    await zs3("restore disk --yes");
+    assertEquals(await get("/disk?versions"), versions);
+    await expectDisk();
+  });
+
+  for (const from of [`${dir}/mirror`, `${url}/copy`]) {
+    await t.step(`surviving folders keep their versions and edits, with ${from}`, async () => {
+      await settle();
+      await world.server[Symbol.asyncDispose]();
+      const keys = `--encryption-keys=${read(`${dir}/mirror/.encryption-keys`).trim()}`;
+      Deno.removeSync(`${dir}/data`, { recursive: true });
+      Deno.writeTextFileSync(`${dir}/ro/song`, from);
+      await zs3(`restore --all --from=${from} --data-dir=${dir}/data ${flagsOf(dir)} ${keys}`);
+      Deno.copyFileSync(`${dir}/mirror/.encryption-keys`, `${dir}/data/.encryption-keys`);
+      world.server = await world.start();
+      assertEquals(await get("/disk?versions"), versions);
+      assertEquals(await get("/music/song"), from);
+      await expectDisk();
+    });
+  }
+
+  await t.step("a refill from S3 encrypts plaintext copies again", async () => {
+    await settle();
+    Deno.renameSync(`${dir}/disk`, `${dir}/dead-again`);
+    Deno.mkdirSync(`${dir}/disk`);
+    await zs3("restore disk --yes");
+    await expectDisk();
+    const { headers } = await world.server.must("HEAD", "/disk/a/b");
+    assertEquals(headers.get("x-amz-server-side-encryption"), "AES256");
+  });
+});
+
+for (const kind of ["peers", "PostgreSQL"]) {
+  Deno.test(`zs3 restore reads an S3 target in a cluster with ${kind}`, {
+    ignore: kind === "PostgreSQL" && DATABASE === undefined,
+  }, async () => {
+    await using stack = new AsyncDisposableStack();
+    const flags = ["--distributed", "--discovery=off", "--replicas=1"];
+    if (kind === "PostgreSQL") flags.push(`--index=${DATABASE}`);
+    const { url, zs3, settle, put, get } = await openWorld(stack, () => flags);
+    await put("/bkt", "");
+    await put("/bkt/a", "good");
+    await zs3(`replication add --all --to=${url}/copy`);
+    const at = await settle();
+    await put("/bkt/a", "garbage");
+    await settle();
+    assertMatch(await zs3(`restore bkt ${at} --yes`), /is saved in[^]*1 replaced/);
+    assertEquals(await get("/bkt/a"), "good");
+  });
+}
