@@ -7,6 +7,7 @@ import { testAccess } from "../console/files/access.ts";
 import { testCopies } from "../console/files/copies.ts";
 import { startFileVisit } from "../console/files/file_visit.ts";
 import { testListings } from "../console/files/listings.ts";
+import { testRestores } from "../console/files/restores.ts";
 import { testUploads } from "../console/files/uploads.ts";
 import { testZips } from "../console/files/zips.ts";
 import { chromium } from "../support/browser.ts";
@@ -25,7 +26,7 @@ Deno.test("console: file operations", { ignore: chromium === undefined }, async 
     assert(bytes > 10_000 && bytes < FIRST_VIEW_BYTES_MAX, `${bytes} bytes`);
   });
 
-  for (const test of [testUploads, testCopies, testListings, testAccess, testZips]) {
+  for (const test of [testUploads, testCopies, testListings, testRestores, testAccess, testZips]) {
     await test(files);
   }
   assertEquals(files.visit.faults, []);

@@ -5,6 +5,7 @@ import { CopyDialog, RenameDialog } from "./copy_dialog.tsx";
 import { DeleteDialog } from "./delete_dialog.tsx";
 import { NewFolderDialog, PublicDialog, SizeDialog } from "./folder_dialogs.tsx";
 import { RestoreDialog, TimeDialog } from "./history_dialogs.tsx";
+import { RecoverDialog } from "./recover_dialog.tsx";
 import type { SelectionDialogProps } from "./selection.ts";
 import { ZipDialog } from "./zip_dialog.tsx";
 
@@ -14,6 +15,7 @@ const DIALOGS = {
   move: (props) => <CopyDialog {...props} action="Move" />,
   newFolder: NewFolderDialog,
   public: PublicDialog,
+  recover: RecoverDialog,
   rename: RenameDialog,
   restore: RestoreDialog,
   size: SizeDialog,

@@ -117,6 +117,6 @@ async function findKeys(
 }
 
 /** Formats a time as the value of a `datetime-local` input. */
-function localTime(date: Date): string {
+export function localTime(date: Date): string {
   return new Date(date.getTime() - date.getTimezoneOffset() * 60_000).toISOString().slice(0, 19);
 }

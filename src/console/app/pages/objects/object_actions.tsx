@@ -30,6 +30,7 @@ export function FolderActions({ bucket, prefix, at, onAction, onRefresh }: Folde
           ["Total size", "status", () => onAction("size")],
           ...(at === undefined && prefix !== "" ? [publish] : []),
           ["View at an earlier time", "history", () => onAction("time")],
+          ["Restore…", "history", () => onAction("recover")],
         ]}
       />
       <a
@@ -114,6 +115,7 @@ export function SelectionActions({ selection, onAction, onClear }: SelectionActi
             {only && <Button icon="edit" onPress={() => onAction("rename")}>Rename</Button>}
             <Button icon="move" onPress={() => onAction("move")}>Move</Button>
             <Button icon="copy" onPress={() => onAction("copy")}>Copy</Button>
+            {only && <Button icon="history" onPress={() => onAction("recover")}>Restore…</Button>}
             <Button icon="trash" kind="danger" onPress={() => onAction("delete")}>Delete</Button>
           </>
         )

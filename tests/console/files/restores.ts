@@ -1,0 +1,60 @@
+/** Tests "Restore…" on a bucket without versioning that has a mirror. */
+
+import { existsSync } from "node:fs";
+import { assertEquals } from "@std/assert";
+import { runInProcess } from "../../support/run_in_process.ts";
+import { until } from "../../support/until.ts";
+import { type FileVisit, MARKUP } from "./file_visit.ts";
+
+export async function testRestores(files: FileVisit): Promise<void> {
+  const { step, visit, page, temp } = files;
+  const mirror = `${temp.path}/mirror`;
+  const keys = ["trip/beach", `trip/${MARKUP}`];
+  const write = async (text: string) => {
+    for (const key of keys) {
+      await files.put("album", key, text);
+      const path = `${mirror}/album/${key}`;
+      await until(() => existsSync(path) && Deno.readTextFileSync(path) === text, "the mirror");
+    }
+  };
+  const read = () => Promise.all(keys.map((key) => files.read("album", key)));
+  await files.fill("album");
+  await runInProcess(
+    ["replication", "add", "album", `--to=${mirror}`, `--port=${new URL(visit.program.url).port}`],
+    { ZS3_ACCESS_KEY: "root", ZS3_SECRET_KEY: "root-secret" },
+  );
+  await write("good");
+  // The field has whole seconds.
+  const atMs = Math.ceil(Date.now() / 1000) * 1000;
+  await until(() => Date.now() > atMs, "the next second");
+  await write("garbage");
+  const preview = async (key: string) => {
+    await visit.press("Restore…");
+    await (await page.waitForSelector("dialog input")).evaluate((input, ms) => {
+      input.valueAsNumber = ms - new Date(ms).getTimezoneOffset() * 60_000;
+      input.dispatchEvent(new Event("input"));
+    }, atMs);
+    await files.confirm("Preview");
+    await page.waitForSelector("dialog ::-p-text(adds 0 files and replaces 1)");
+    const lines = await page.$$eval("dialog .key", (all) => all.map((it) => it.textContent));
+    assertEquals(lines, [`${key} will be replaced`]);
+  };
+
+  await step("a file is restored from the mirror after a preview", async () => {
+    await files.open("objects/album/trip/", "trip");
+    await visit.toggle("Select beach");
+    await preview(keys[0]);
+    assertEquals(await read(), ["garbage", "garbage"]);
+    await files.confirm("Restore");
+    await files.closed();
+    assertEquals(await read(), ["good", "garbage"]);
+  });
+
+  await step("a folder is restored from the mirror", async () => {
+    await visit.press("More actions");
+    await preview(keys[1]);
+    await files.confirm("Restore");
+    await files.closed();
+    assertEquals(await read(), ["good", "good"]);
+  });
+}
