@@ -143,7 +143,10 @@ Deno.test("a damaged copy is found and sent again", async ({ step }) => {
       assertEquals(code, 1);
       assertMatch(output, /^different: k: its copy cannot be restored/);
       await until(() => isRepaired(source), "the repair");
-      assertMatch((await run(source, "status")).output, /not yet\n! .* failed a restore drill/);
+      assertMatch(
+        (await run(source, "status")).output,
+        /not yet\n.* keeps no past\n! .* failed a restore drill/,
+      );
       assertMatch((await run(source, "verify", "photos", "--read")).output, /\(1 verified, 0 not/);
       assertMatch((await run(source, "status")).output, / ago\nnothing needs attention/);
     });

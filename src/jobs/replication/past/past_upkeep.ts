@@ -6,7 +6,7 @@ import { eachLimited } from "../../../base/async/concurrency.ts";
 import { DAY_MS } from "../../../base/quantities.ts";
 import type { FolderTree, ListedFolder } from "../../../store/folder_tree.ts";
 import { findRule, isDirectory } from "../../../store/rules/replication_targets.ts";
-import { admits, type DailyWindow } from "../../daily_window.ts";
+import { admits, type DailyWindow, windowFor } from "../../daily_window.ts";
 import { INSPECT_CONCURRENCY } from "../destination.ts";
 import {
   type KeyCopier,
@@ -53,7 +53,8 @@ function isExpiryDue(
   const { dueMs, expiredMs = 0, keepMs } = past;
   if (expiredMs < comparedMs && comparedMs <= nowMs) return true;
   if (dueMs === undefined) return false;
-  return admits(window, Math.max(dueMs, expiredMs + Math.min(keepMs, DAY_MS)), nowMs);
+  const nextMs = Math.max(dueMs, expiredMs + Math.min(keepMs, DAY_MS));
+  return admits(window && windowFor(window, keepMs), nextMs, nowMs);
 }
 
 export class PastUpkeep {
@@ -93,7 +94,10 @@ export class PastUpkeep {
       const bytes = await storage.read(BUCKET_PAST);
       return bytes && decodeDocument<BucketPast>(bytes);
     });
-    const folders = tree && await updateFolders(old?.folders, this.#covered(tree), keepMs, nowMs);
+    const update = (hasTimes: boolean) =>
+      tree && updateFolders(old?.folders, this.#covered(tree, hasTimes), keepMs, nowMs);
+    // After an import, every file's time can differ from its object's. The latter then suffices.
+    const folders = await update(true) ?? await update(false);
     const servedFolder = isDirectory(target) ? tree?.findServedFolder(bucket) : undefined;
     const kept = folders ?? old?.folders;
     const record: BucketPast = {
@@ -112,11 +116,12 @@ export class PastUpkeep {
   }
 
   /** Yields the folders and files that the target's rules cover. */
-  async *#covered(tree: FolderTree): AsyncGenerator<ListedFolder> {
+  async *#covered(tree: FolderTree, hasTimes: boolean): AsyncGenerator<ListedFolder> {
     const { bucket, target, signal } = this.#options;
     for await (const folder of tree.listFolders(bucket)) {
       signal.throwIfAborted();
-      const files = folder.files.filter(({ key }) => findRule(target, key));
+      const files = folder.files.filter(({ key }) => findRule(target, key))
+        .map((file) => hasTimes ? file : { key: file.key, mode: file.mode });
       if (files.length > 0 || findRule(target, folder.prefix)) yield { ...folder, files };
     }
   }

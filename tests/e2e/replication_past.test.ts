@@ -1,0 +1,182 @@
+/** Tests what a mirror and a copy of the whole server keep of the past. */
+
+import { assert, assertEquals, assertMatch } from "@std/assert";
+import { randomBytes } from "node:crypto";
+import { existsSync, readdirSync } from "node:fs";
+import { copyWithin } from "../../src/jobs/remote/copy_within.ts";
+import { findBytes, putBytes } from "../../src/jobs/replication/server/reserved_objects.ts";
+import { bothCopies, openPasts, readPast, settleCopies } from "../support/past_copies.ts";
+import { startProviderMock } from "../support/provider_mock.ts";
+import { errorReply } from "../support/provider_quirks.ts";
+import { createRemoteBucket, openRemote } from "../support/remote_targets.ts";
+import { TempDir } from "../support/temp_dir.ts";
+import { until } from "../support/until.ts";
+import { startSource } from "../support/whole_server.ts";
+
+async function openWorld(options = "") {
+  const stack = new AsyncDisposableStack();
+  const { path } = stack.use(await TempDir.make());
+  const target = stack.use(await startProviderMock());
+  await createRemoteBucket(target.direct, "copy");
+  const [dataDir, mirror, folder] = ["data", "mirror", "folder"].map((name) => `${path}/${name}`);
+  const flags = [`--replicate=${bothCopies(target, mirror, options)}`];
+  const start = (bucket = "photos") => startSource({ dataDir, buckets: [bucket], flags });
+  return { target, mirror, folder, start, [Symbol.asyncDispose]: () => stack.disposeAsync() };
+}
+
+Deno.test("files that a program ruins return with their times, modes and folders", async () => {
+  await using world = await openWorld();
+  const { target, mirror, folder } = world;
+  await Deno.mkdir(`${folder}/2023/empty`, { recursive: true });
+  await Deno.chmod(`${folder}/2023`, 0o755);
+  await Deno.chmod(`${folder}/2023/empty`, 0o750);
+  const others = Array.from({ length: 20 }, (_, index) => `other ${index}`);
+  for (const name of ["2023/a", "2023/b", ...others]) {
+    await Deno.writeTextFile(`${folder}/${name}`, name.padEnd(70_000), { mode: 0o600 });
+    await Deno.utime(`${folder}/${name}`, 1e9, 1e9);
+  }
+  let goodMs, badMs;
+  {
+    await using source = await world.start(`photos:dir=${folder}`);
+    goodMs = await settleCopies(source);
+    target.requests.length = 0;
+    for (const name of ["2023/a", ...others]) await Deno.writeTextFile(`${folder}/${name}`, "bad");
+    await Deno.remove(`${folder}/2023/b`);
+    await Deno.remove(`${folder}/2023/empty`);
+    await source.send("HEAD", "/photos/2023/b");
+    await until(
+      () => target.requests.some((it) => it.method === "PUT" && /folders$/.test(it.key)),
+      "the record of the folders",
+    );
+    badMs = await settleCopies(source, ({ past }) => past.objects === 21);
+    const saves = target.requests.filter((it) => it.method === "PUT" && /versions\//.test(it.key));
+    assertEquals(saves.map(({ headers }) => "x-amz-copy-source" in headers), Array(21).fill(true));
+    const { output } = await source.replication(target, "status");
+    assertMatch(
+      output,
+      /mirror keeps the past for 30 ?d.*reaches back to 2.*21 earlier objects of 1\.5/,
+    );
+  }
+  const served = [];
+  for await (const past of openPasts(target, mirror, "photos")) {
+    served.push(past.servedFolder?.path);
+    target.requests.length = 0;
+    assertEquals(await readPast(past, "2023/", goodMs), { "2023/a": "2023/a", "2023/b": "2023/b" });
+    assert(target.requests.length < others.length, `${target.requests.length} requests`);
+    assertEquals(await readPast(past, "2023/", badMs), { "2023/a": "bad" });
+    assertEquals(await readPast(past, "2023/", Infinity), { "2023/a": "bad", "2023/b": "2023/b" });
+    for (const [key, atMs] of [["2023/a", goodMs], ["2023/b", Infinity], ["other 1", goodMs]]) {
+      const { mode, mtimeMs } = await past.find(key, atMs);
+      assertEquals([mode, mtimeMs], [0o600, 1e12]);
+    }
+    const empty = [{ prefix: "2023/empty/", mode: 0o750, isEmpty: true }];
+    const folders = [goodMs, badMs, Infinity].map((atMs) => past.listFolders("2023/", atMs));
+    assertEquals(folders, [empty, [], empty]);
+  }
+  assertEquals(served, [folder, undefined]);
+
+  await Deno.writeTextFile(`${mirror}/photos/2023/a`, "changed in the mirror");
+  await Deno.remove(`${mirror}/photos/2023/b`);
+  const kinds = [];
+  for await (const past of openPasts(target, mirror, "photos")) {
+    for await (const { kind } of past.list("2023/", Infinity)) kinds.push(kind);
+    assertEquals(await readPast(past, "2023/a", goodMs), { "2023/a": "2023/a" });
+  }
+  assertEquals(kinds, ["failed", "failed", "present", "present"]);
+});
+
+Deno.test("a full target raises a problem, and keeps the old state", async () => {
+  await using world = await openWorld();
+  const { target, mirror } = world;
+  let goodMs;
+  {
+    await using source = await world.start();
+    await source.must("PUT", "/photos/a", "good");
+    goodMs = await settleCopies(source);
+    target.faults.add((request, next) =>
+      request.method === "PUT" && request.key.includes("/versions/")
+        ? Promise.resolve(errorReply(400, "XMinioAdminBucketQuotaExceeded"))
+        : next(request)
+    );
+    await source.must("PUT", "/photos/a", "bad");
+    await until(
+      async () => JSON.stringify(await source.status()).includes('"target-full"'),
+      "the problem",
+    );
+    using remote = openRemote(target, "copy");
+    assertEquals(String(await findBytes(remote, "photos/a")), "good");
+    target.faults.clear();
+    await settleCopies(source);
+  }
+  for await (const past of openPasts(target, mirror, "photos")) {
+    assertEquals(await readPast(past, "", goodMs), { a: "good" });
+    assertEquals(await readPast(past, "", Infinity), { a: "bad" });
+  }
+});
+
+Deno.test("expired states leave no file behind", async () => {
+  await using world = await openWorld(";deletions;keep=2s");
+  await using source = await world.start();
+  for (const key of ["a", "b"]) await source.must("PUT", `/photos/${key}`, "old");
+  await settleCopies(source);
+  await source.must("PUT", "/photos/a", "new");
+  await source.must("DELETE", "/photos/b");
+  await settleCopies(source, ({ past }) => past.objects === 0);
+  const list = () =>
+    [`${world.mirror}/.past`, `${world.target.direct.dataDir}/copy`]
+      .flatMap((path) => readdirSync(path, { recursive: true }))
+      .filter((name) => /\/(past|versions)\//.test(name));
+  await until(() => list().length === 0, () => `the expiry of ${list()}`);
+});
+
+Deno.test("a mirror keeps the objects of a deleted bucket", async () => {
+  await using world = await openWorld();
+  let goodMs;
+  {
+    await using source = await world.start();
+    await source.must("PUT", "/photos/a", "good");
+    goodMs = await settleCopies(source);
+    await source.must("DELETE", "/photos/a");
+    await source.must("DELETE", "/photos");
+    await until(() => !existsSync(`${world.mirror}/photos`), "the deletion");
+  }
+  for await (const past of openPasts(world.target, world.mirror, "photos")) {
+    assertEquals(await readPast(past, "", goodMs), { a: "good" });
+  }
+});
+
+Deno.test("--keep changes an existing target, and is refused where it cannot work", async () => {
+  await using world = await openWorld();
+  await using source = await startSource({ dataDir: world.folder, buckets: ["photos"] });
+  const run = (...words) =>
+    source.replication(world.target, ...words).then(({ output }) => output, String);
+  const to = `--to=${world.target.url}/copy`;
+  assertMatch(await run("add", "photos", to, "--keep=7d"), /Only a mirror or a copy of the whole/);
+  assertMatch(await run("add", "--all", to, "--keep=soon"), /--keep must be a duration.*or off/);
+  await run("add", "--all", to, "--keep=off");
+  assertMatch(await run("status"), /keeps no past/);
+  await run("add", "--all", to, "--keep=7d");
+  await run("add", "--all", to);
+  assertMatch(await run("status"), /keeps the past for 7 ?d/);
+});
+
+Deno.test("a large object is saved in parts, also if the target cannot copy", async () => {
+  await using target = await startProviderMock();
+  await createRemoteBucket(target.direct, "copy");
+  using remote = openRemote(target, "copy");
+  const [key, bytes] = ["a b+é", randomBytes(9 << 20)];
+  await putBytes(remote, key, bytes);
+  for (const [name, downloads] of [["copied", 0], ["relayed", 2]]) {
+    await copyWithin({ remote, key }, await remote.head(key), remote.locate(name), 5 << 20);
+    assert(bytes.equals(await findBytes(remote, name)));
+    assertEquals(
+      target.requests.filter((it) => it.method === "GET" && it.key === key).length,
+      downloads,
+    );
+    target.faults.add((request, next) =>
+      "x-amz-copy-source" in request.headers
+        ? Promise.resolve(errorReply(501, "NotImplemented"))
+        : next(request)
+    );
+  }
+});
