@@ -164,7 +164,7 @@ export class Lifecycle {
 
   /**
    * Performs a removal. Returns false if the object is locked, is not replicated yet, or changed
-   * after it was evaluated. Noncurrent versions are never replicated, so they do not wait.
+   * after it was evaluated. Only current versions wait for their copies.
    */
   async #remove(run: BucketRun, removal: Removal, check: CopyCheck | undefined): Promise<boolean> {
     const { store } = this.#options;
