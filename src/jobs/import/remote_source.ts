@@ -172,7 +172,7 @@ export async function describeRemote(
   const described = { object, headers, parts: await readParts(object, head) };
   const etag = originalEtag(object);
   const parts = originalParts(described);
-  const { checksum, ...meta } = object.meta;
+  const { checksum, lock: _lock, ...meta } = object.meta;
   const hasSameParts = parts !== undefined && parts.length === partCountOf(checksum?.value ?? "");
   const kept = checksum?.type === "COMPOSITE" && !hasSameParts ? undefined : checksum;
   // Clients take the ETag of an SSE-S3 object for its MD5, so an SSE-KMS object stays SSE-KMS.
