@@ -89,6 +89,7 @@ export const CATALOG_MIGRATIONS: readonly string[] = [
   `,
   `
   ALTER TABLE objects ADD COLUMN ctime INTEGER;
+  ALTER TABLE journal ADD COLUMN baseline TEXT;
   ALTER TABLE directories ADD COLUMN ino REAL;
   CREATE INDEX directories_by_ino ON directories(bucket, ino) WHERE ino IS NOT NULL;
   `,

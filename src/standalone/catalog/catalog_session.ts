@@ -416,7 +416,8 @@ export class CatalogSession {
   /** Returns the journal entries in commit order. */
   listJournal(): JournalRow[] {
     return this.#rows.all(
-      "SELECT seq, bucket, key, action, length(body) AS size, temp, mtime FROM journal ORDER BY seq",
+      `SELECT seq, bucket, key, action, length(body) AS size, temp, mtime, baseline
+       FROM journal ORDER BY seq`,
     );
   }
 
@@ -446,13 +447,15 @@ export class CatalogSession {
     entry: Omit<JournalRow, "seq" | "size"> & { readonly body: Uint8Array | null },
   ): number {
     const { lastInsertRowid } = this.#rows.write(
-      "REPLACE INTO journal(bucket, key, action, body, temp, mtime) VALUES(?, ?, ?, ?, ?, ?)",
+      `REPLACE INTO journal(bucket, key, action, body, temp, mtime, baseline)
+       VALUES(?, ?, ?, ?, ?, ?, ?)`,
       entry.bucket,
       entry.key,
       entry.action,
       entry.body,
       entry.temp,
       entry.mtime,
+      entry.baseline,
     );
     return Number(lastInsertRowid);
   }

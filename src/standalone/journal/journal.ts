@@ -21,6 +21,7 @@ import { removeNewFile } from "../files/folder_access.ts";
 import { directoryToPrefix } from "../files/key_path.ts";
 import type { TreeChange } from "../files/tree_writer.ts";
 import { MATERIALIZE_RETRY_MS, type WriteFaults } from "../files/write_faults.ts";
+import { findBaseline } from "./baseline.ts";
 import { JournalEntries } from "./journal_entries.ts";
 import {
   type JournaledFiles,
@@ -31,7 +32,7 @@ import {
 } from "./journal_entry.ts";
 import { JOURNAL, MATERIALIZE_SLICE_MS, Materializer } from "./materializer.ts";
 import { NewDirectories } from "./new_directories.ts";
-import { SETTLE_INTERVAL_MS, Settler } from "./settler.ts";
+import { SETTLE_BATCH_MAX, SETTLE_INTERVAL_MS, Settler } from "./settler.ts";
 import { RESTORED } from "../files/temp_files.ts";
 
 export interface JournalOptions extends JournaledFiles {
@@ -55,6 +56,8 @@ export class Journal {
    */
   readonly #planned = new Set<string>();
   #settleTimer: ReturnType<typeof setTimeout> | undefined;
+  /** The length of the settler's queue up to its last entry of a served folder. */
+  #urgentCount = 0;
   #isClosing = false;
 
   constructor(options: JournalOptions) {
@@ -137,7 +140,9 @@ export class Journal {
   plan(change: CatalogChange, planned: PlannedAction): JournalEntry {
     const id = objectId(planned.bucket, planned.key);
     this.#planned.add(id);
-    const entry = writeEntry(change, planned);
+    const hasFile = planned.key !== "" && planned.action !== "dropVersion";
+    const baseline = hasFile ? findBaseline(this.#options.tree, planned) : undefined;
+    const entry = writeEntry(change, planned, baseline);
     change.onCommit(() => {
       this.#planned.delete(id);
       this.#entries.add(entry);
@@ -161,6 +166,9 @@ export class Journal {
   scheduleFileChange(entry: JournalEntry): void {
     this.#options.tree.temps.discardInBackground(entry.obsoleteTemps.splice(0));
     this.#materializer.schedule(entry);
+    entry.isAcknowledged = true;
+    // The key's previous entry may have been materialized while the transaction was open.
+    if (!entry.isMaterialized) entry.baseline &&= findBaseline(this.#options.tree, entry);
   }
 
   /**
@@ -250,6 +258,7 @@ export class Journal {
       }
       this.#newDirectories.add(change.made);
       this.#settler.add(entry, change.touched);
+      if (entry.baseline !== undefined) this.#urgentCount = this.#settler.size;
       this.#options.tree.temps.discardInBackground(change.trash);
     }
     this.#settleSoon();
@@ -286,12 +295,18 @@ export class Journal {
   /**
    * Retries failed entries, then settles if the journal is idle or has a large backlog. Syncing
    * earlier would waste work on files that are about to be replaced, and would delay commits under
-   * load.
+   * load. The entries of a served folder never wait, because their replay would bring back the
+   * files that the owner has removed since.
    */
   async #settleAgain(): Promise<void> {
     const settler = this.#settler;
     this.#materializer.retryFailed();
-    while (settler.size > 0 && (this.#hasSettleBacklog() || settler.isQuiet) && !this.#isClosing) {
+    let urgentCount = this.#urgentCount;
+    this.#urgentCount = 0;
+    const isDue = (): boolean => urgentCount > 0 || this.#hasSettleBacklog() || settler.isQuiet;
+    if (urgentCount > 0) await settler.idle();
+    while (settler.size > 0 && isDue() && !this.#isClosing) {
+      urgentCount -= SETTLE_BATCH_MAX;
       const before = settler.size;
       await settler.settleBatch();
       if (settler.failure !== undefined && settler.size >= before) break;

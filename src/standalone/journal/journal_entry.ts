@@ -8,7 +8,7 @@ import { objectId } from "../../store/names.ts";
 import type { FileTree } from "../files/file_tree.ts";
 import type { TreeChange, TreeWriter } from "../files/tree_writer.ts";
 import { parseVersionPlace, type VersionFiles } from "../files/version_files.ts";
-import { readSmallFile } from "../../base/disk/small_files.ts";
+import { type Baseline, isSupersededByOwner } from "./baseline.ts";
 
 export interface JournalEntry {
   readonly seq: number;
@@ -24,10 +24,14 @@ export interface JournalEntry {
   readonly size: number;
   /** The name of the temp file that a `move` renames. */
   readonly temp: string | undefined;
-  /** The mtime of the new file, or the time of a `remove`. Before 0.5.0, the latter was 0. */
+  /** The mtime of the new file. */
   readonly mtime: number;
   /** Whether an earlier process committed the entry. */
   readonly isReplayed: boolean;
+  /** The earlier state of the key's file, in a served folder. */
+  baseline: Baseline | undefined;
+  /** Whether the request has been answered, so that another program's change is the later one. */
+  isAcknowledged: boolean;
   isMaterialized: boolean;
   /** The temp files of superseded entries, which are removed once this entry is durable. */
   readonly obsoleteTemps: string[];
@@ -53,14 +57,18 @@ export function idOf({ bucket, key }: JournalEntry): string {
 }
 
 /** Stores the action in the catalog, in place of the key's older entry. */
-export function writeEntry(change: CatalogChange, planned: PlannedAction): JournalEntry {
+export function writeEntry(
+  change: CatalogChange,
+  planned: PlannedAction,
+  baseline: Baseline | undefined,
+): JournalEntry {
   const { bucket, key, action } = planned;
   const body = "body" in planned ? planned.body : undefined;
   const temp = "temp" in planned ? planned.temp : undefined;
-  const mtime = "mtime" in planned ? planned.mtime : action === "remove" ? Date.now() : 0;
+  const mtime = "mtime" in planned ? planned.mtime : 0;
   const row = { bucket, key, action, body: body ?? null, temp: temp ?? null, mtime };
   return {
-    seq: change.putJournal(row),
+    seq: change.putJournal({ ...row, baseline: baseline ? JSON.stringify(baseline) : null }),
     bucket,
     key,
     action,
@@ -69,6 +77,8 @@ export function writeEntry(change: CatalogChange, planned: PlannedAction): Journ
     temp,
     mtime,
     isReplayed: false,
+    baseline,
+    isAcknowledged: false,
     isMaterialized: false,
     obsoleteTemps: [],
     behindSinceMs: performance.now(),
@@ -84,6 +94,8 @@ export function journalEntry(row: JournalRow): JournalEntry {
     size: row.size ?? 0,
     temp: row.temp ?? undefined,
     isReplayed: true,
+    baseline: row.baseline === null ? undefined : JSON.parse(row.baseline),
+    isAcknowledged: true,
     isMaterialized: false,
     obsoleteTemps: [],
     behindSinceMs: -Infinity,
@@ -118,7 +130,7 @@ export function materialize(
     if (catalog.read.findBucket(bucket) !== undefined) throw missingBucket();
     return { ...NO_CHANGE, trash: temp === undefined ? [] : [temp] };
   }
-  if (entry.isReplayed && isSupersededByOwner(entry, { catalog, tree, files }, findBody)) {
+  if (entry.isAcknowledged && isSupersededByOwner(entry, { tree, files }, findBody)) {
     return { ...NO_CHANGE, trash: temp === undefined ? [] : [temp] };
   }
   switch (entry.action) {
@@ -149,21 +161,4 @@ export function materialize(
       versions.removeBucket(bucket);
       return writer.removeBucket(bucket);
   }
-}
-
-/** Returns whether another program has written the key's file in a served folder since the commit. */
-function isSupersededByOwner(
-  { bucket, key, action, mtime, size }: JournalEntry,
-  { catalog, tree, files }: Pick<JournaledFiles, "catalog" | "tree" | "files">,
-  findBody: () => Uint8Array,
-): boolean {
-  const found = mtime > 0 && tree.places.folders.has(bucket) && tree.findFile(bucket, key);
-  if (!found) return false;
-  const committedMs = Math.max(mtime, catalog.read.findObject(bucket, key)?.modified ?? 0);
-  if (found.stat.mtimeMs <= committedMs || found.stat.mtimeMs > Date.now()) return false;
-  if (action !== "write" || found.stat.size > size) return true;
-  // A power cut can leave zs3's own file with a later time, and truncated or with holes.
-  const body = findBody();
-  return readSmallFile(files, found.path)?.some((byte, at) => byte !== 0 && byte !== body[at]) ??
-    false;
 }

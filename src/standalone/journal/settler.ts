@@ -8,7 +8,7 @@ import { idOf, type JournaledFiles, type JournalEntry } from "./journal_entry.ts
 import type { NewDirectories } from "./new_directories.ts";
 import { FSYNC_CONCURRENCY } from "../../base/disk/files.ts";
 
-const SETTLE_BATCH_MAX = 512; // materialized files flushed per batch
+export const SETTLE_BATCH_MAX = 512; // materialized files flushed per batch
 export const SETTLE_INTERVAL_MS = 1_000;
 
 export interface SettlerOptions extends Pick<JournaledFiles, "catalog" | "tree" | "files"> {

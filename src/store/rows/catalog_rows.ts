@@ -71,6 +71,8 @@ export interface JournalRow {
   readonly size: number | null;
   readonly temp: string | null;
   readonly mtime: number;
+  /** The JSON of a `Baseline`, or null outside served folders and before 0.5.0. */
+  readonly baseline: string | null;
 }
 
 export interface DirectoryRow {
