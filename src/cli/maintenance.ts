@@ -4,6 +4,7 @@ import { isDeepStrictEqual } from "node:util";
 import { systemClock } from "../base/async/clock.ts";
 import { lockDataDir } from "../base/disk/data_dir.ts";
 import { findSpace, findSpaceProblem } from "../base/disk/disk_usage.ts";
+import { makePrivate } from "../base/disk/file_access.ts";
 import { diskFiles } from "../base/disk/files.ts";
 import type { Log } from "../base/log.ts";
 import { describeProblem } from "../base/problem.ts";
@@ -109,6 +110,12 @@ async function backup(config: Config, log: Log, print: Print): Promise<number> {
     const space = findSpace(folder.path);
     const full = findSpaceProblem("the disk of the backup", space, config.diskAlertPercent);
     if (full !== undefined) log.notice(describeProblem(full));
+    if (!makePrivate(diskFiles, folder.path)) {
+      log.notice(
+        `other users can read the backup ${folder.path}, because zs3 cannot change its ` +
+          "permissions: mount its disk for this user with umask=077",
+      );
+    }
     return exitCode;
   } catch (error) {
     await folder.discard();

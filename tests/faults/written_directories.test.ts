@@ -182,6 +182,7 @@ Deno.test("a folder, a mirror and a backup work on exFAT that is mounted for ano
   for (const words of [["check"], ["backup", `--to=${disk}/backup`]]) {
     const { code, text } = await zs3.run(...words, data);
     assertEquals(code, 0, text);
+    assertEquals(text.includes("other users can read the backup"), words[0] === "backup", text);
   }
   for (const copy of ["mirror", "backup"]) {
     await using server = await zs3.serve(`--data-dir=${disk}/${copy}`);
