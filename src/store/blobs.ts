@@ -59,6 +59,8 @@ export interface Blobs<Blob> {
   readonly verifiesEveryRead?: boolean;
   /** Throws ObjectDamaged if the version is known to be damaged. It does not read from the disk. */
   requireSound?(info: ObjectInfo, blob: Blob): void;
+  /** Records that the ciphertext of a blob failed its authentication, which starts a repair. */
+  noteDamage?(blob: Blob): void;
   /** Forgets the damage of a version whose bytes were replaced. */
   forgetDamage?(info: ObjectInfo): void;
   /**

@@ -1,6 +1,7 @@
 /** Repairs of damaged objects from peers and from replication targets, on all three deployments. */
 
 import { assertArrayIncludes, assertEquals, assertMatch, assertRejects } from "@std/assert";
+import { existsSync } from "node:fs";
 import { LocalPostgres } from "../../scripts/local_postgres.ts";
 import { openDatabase } from "../../src/base/disk/database.ts";
 import { blake3Hex } from "../../src/base/hashes/blake3.ts";
@@ -327,4 +328,23 @@ Deno.test("the backup of a peer names damaged and missing blocks, and reuses non
     }
     assertEquals(await backUp(), [0, []]);
   });
+});
+
+Deno.test("a download that finds damaged ciphertext in a large object starts its repair", async () => {
+  await using dir = await TempDir.make();
+  const mirror = `${dir.path}/mirror`;
+  await using server = await ScrubbedServer.start(`${dir.path}/data`, `--replicate=*=${mirror}`);
+  const reads = Object.entries({ whole: {}, range: { range: "bytes=0-9" } });
+  for (const [key, headers] of reads) {
+    await server.put(`/bkt/${key}`, LARGE, { "x-amz-server-side-encryption": "AES256" });
+    await until(() => existsSync(`${mirror}/bkt/${key}`), "the copy");
+    await server.flip(`bkt/${key}`, 100);
+    const reply = await server.send("GET", `/bkt/${key}`, { headers }).catch(() => undefined);
+    assertEquals(reply?.status ?? 500, 500);
+  }
+  for (const [key] of reads) {
+    const hashIn = (root: string) => md5(Deno.readFileSync(`${root}/bkt/${key}`));
+    await until(() => hashIn(server.dataDir) === hashIn(mirror), `the repair of ${key}`);
+    assertEquals(md5((await server.send("GET", `/bkt/${key}`)).bytes), md5(LARGE));
+  }
 });

@@ -9,7 +9,7 @@ import { openBodyMd5 } from "../../base/hashes/body_md5.ts";
 import { applyAccess, findWithheld } from "../../base/disk/file_access.ts";
 import { BlobGone, type Blobs, type BlobTarget } from "../../store/blobs.ts";
 import { ObjectDamaged } from "../../store/damaged_objects.ts";
-import { findVerifier, type ObjectFile } from "../maintenance/read_verifier.ts";
+import { findVerifier, type ObjectFile, recordDamage } from "../maintenance/read_verifier.ts";
 import type { PartRow } from "../../store/rows/catalog_rows.ts";
 import type { HotObject } from "../catalog/hot_objects.ts";
 import type { FileBuckets } from "../catalog/file_buckets.ts";
@@ -209,6 +209,10 @@ export class FileBlobs implements Blobs<FileBlob> {
 
   requireSound(info: ObjectInfo): void {
     if (this.#context.damaged.has(info)) throw new ObjectDamaged();
+  }
+
+  noteDamage(blob: FileBlob): void {
+    if (blob.kind === "file") recordDamage(this.#context, blob);
   }
 
   forgetDamage(info: ObjectInfo): void {

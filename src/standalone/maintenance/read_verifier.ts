@@ -40,7 +40,9 @@ export function findVerifier(context: Context, file: ObjectFile): Verifier | und
     // A one-shot hash avoids creating a native object for each small read.
     const isOneShot = isLast && hash === undefined && sizes === undefined;
     if (!isOneShot) (hash ??= new EtagHash(sizes)).update(chunk);
-    if (isLast && (hash?.digest() ?? hashAtOnce("md5", chunk)) !== expected) fail(context, file);
+    if (isLast && (hash?.digest() ?? hashAtOnce("md5", chunk)) !== expected) {
+      throw recordDamage(context, file) ? new ObjectDamaged() : new BlobGone();
+    }
   };
 }
 
@@ -63,23 +65,24 @@ function findPartSizes(
   return filePartSizes(parts, row.meta ?? "");
 }
 
-function fail(
+/** Records that a read found wrong bytes. Returns false if the file may have been edited instead. */
+export function recordDamage(
   { catalog, files, damaged, tree }: Context,
   { path, hot, noncurrent }: ObjectFile,
-): never {
+): boolean {
   const stat = files.stat(path);
   const info = hot?.info ?? (noncurrent && noncurrentInfo(noncurrent));
-  if (stat === undefined || info === undefined) throw new BlobGone();
-  if (hot !== undefined && !describesFile(hot.row, stat)) throw new BlobGone();
+  if (stat === undefined || info === undefined) return false;
+  if (hot !== undefined && !describesFile(hot.row, stat)) return false;
   // An edit with the same size and mtime may have been recorded during the read.
   if (hot && catalog.read.findObject(info.bucket, info.key)?.etag !== hot.row.etag) {
-    throw new BlobGone();
+    return false;
   }
   const mayBeEdit = tree.places.folders.has(info.bucket) && isJustChanged(stat);
   if (hot !== undefined && mayBeEdit && !damaged.has(info)) {
     hot.isSuspect = true;
-    throw new BlobGone();
+    return false;
   }
   damaged.add(info, WRONG_HASH);
-  throw new ObjectDamaged();
+  return true;
 }

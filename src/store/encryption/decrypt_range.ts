@@ -14,6 +14,8 @@ export interface EncryptedObject {
   readonly name: string;
   readonly parts: readonly PlainPart[];
   readonly key: CryptoKey;
+  /** Called for each chunk that fails its authentication. */
+  readonly onDamage?: () => void;
 }
 
 /** The stored ciphertext is corrupt or truncated. */
@@ -101,12 +103,13 @@ async function* unseal(
 }
 
 async function openPiece(
-  { name, key }: EncryptedObject,
+  { name, key, onDamage }: EncryptedObject,
   piece: Piece,
   stored: Bytes,
 ): Promise<Bytes> {
   const bytes = await decryptChunk(key, piece, stored);
   if (bytes === undefined) {
+    onDamage?.();
     throw new DamagedBytes(name, `chunk ${piece.index} of part ${piece.part}`);
   }
   return bytes.subarray(piece.from, piece.to);

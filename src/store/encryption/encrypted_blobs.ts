@@ -267,7 +267,12 @@ export class EncryptedBlobs<Blob> {
     const stored = await this.openStored(info, blob);
     try {
       const key = await openObjectKey(encryption, customerKey, this.#masterKeys);
-      const object = { name: `${info.bucket}/${info.key}`, parts: partsOf(info, encryption), key };
+      const object = {
+        name: `${info.bucket}/${info.key}`,
+        parts: partsOf(info, encryption),
+        key,
+        onDamage: () => this.#blobs.noteDamage?.(blob),
+      };
       const whole = { start: 0, end: info.size - 1 };
       return {
         info,
