@@ -269,8 +269,20 @@ plan_mirror() {
 # Fails unless the user has the access $2, which is an operator of `test`, to the directory $1.
 check_access() {
   [ -d "$1" ] || fail "$1 is not a directory. Mount its disk, or create it." 2
+  check_mounted "$(realpath "$1")"
   runuser -u "$user" -- test "$2" "$1/." </dev/null ||
     fail "$user lacks the permission ${2#-} for $1. Change its owner, or choose another --user." 2
+}
+
+# Fails if mounting a disk of /etc/fstab would hide the directory $1.
+check_mounted() {
+  at=$1
+  while [ -n "$at" ] && ! mountpoint -q "$at"; do
+    if findmnt --fstab --mountpoint "$at" >/dev/null 2>&1; then
+      fail "the disk of $1 is not mounted. Mount $at, or remove it from /etc/fstab." 2
+    fi
+    at=${at%/*}
+  done
 }
 
 # Opens the sandbox for the directory $1. On a data disk it opens the mount point, because a bind
@@ -310,11 +322,31 @@ write_setting() {
 }
 
 install_folders() {
+  for file in "$drop_in" "$settings"; do
+    if [ -e "$file" ]; then cp -p "$file" "$work/${file##*/}.old"; fi
+  done
   if [ -n "$mirror" ] && [ ! -e "$mirror" ]; then install -d -m 700 -o "$user" "$mirror"; fi
   install -D -m 644 "$work/drop-in" "$drop_in"
   write_setting ZS3_BUCKETS "$buckets"
   write_setting ZS3_REPLICATE "$targets"
   echo "Configured the service for $user in $drop_in and $settings."
+}
+
+# Reverts install_folders, because a folder that the server refuses would keep all buckets down.
+fail_start() {
+  [ -n "$user" ] || fail "the service did not start. See: journalctl -u zs3"
+  for file in "$drop_in" "$settings"; do
+    old="$work/${file##*/}.old"
+    if [ -e "$old" ]; then
+      cp -p "$old" "$file.new" && sync "$file.new" && mv "$file.new" "$file"
+    else
+      rm -f "$file"
+    fi
+  done
+  systemctl daemon-reload
+  systemctl reset-failed zs3.service
+  if $was_active; then systemctl restart zs3.service; else systemctl stop zs3.service; fi
+  fail "the service did not start. The previous settings were restored. See: journalctl -u zs3"
 }
 
 enable_service() {
@@ -323,7 +355,8 @@ enable_service() {
   else
     systemctl daemon-reload
     systemctl --quiet enable zs3.service
-    systemctl restart zs3.service
+    if systemctl --quiet is-active zs3.service; then was_active=true; else was_active=false; fi
+    systemctl restart zs3.service || fail_start
     wait_for_service
   fi
 }
@@ -332,8 +365,7 @@ enable_service() {
 wait_for_service() {
   for _ in $(seq 60); do
     report=$(env -i "$bin/zs3" status 2>/dev/null </dev/null) || true
-    systemctl --quiet is-active zs3.service ||
-      fail "the service did not start. See: journalctl -u zs3"
+    systemctl --quiet is-active zs3.service || fail_start
     if [ -n "$report" ]; then echo "Started the service. Check it with: sudo zs3 status" && return; fi
     sleep 1
   done

@@ -64,6 +64,10 @@ Deno.test("the installed service", { ignore }, async ({ step }) => {
   await step("is unchanged by a repeated or a refused installation", async () => {
     const read = () => shell("sort /etc/zs3/zs3.env /etc/systemd/system/zs3.service.d/*");
     const before = await read();
+    await shell(`
+      systemctl start zs3 && install -d -o alice /mnt/unmounted
+      echo 'UUID=1 /mnt/unmounted ext4 nofail 0 2' >>/etc/fstab
+    `);
     const refusals = {
       "--user=nobody-here": "does not exist",
       "--folder=Photos=/home/alice": "needs a bucket name",
@@ -73,10 +77,14 @@ Deno.test("the installed service", { ignore }, async ({ step }) => {
       '--folder=photos=/a"b': "cannot contain",
       "--folder=shared=/home/alice": "already has other settings",
       "--mirror=/mnt/missing/mirror": "is not a directory",
+      "--mirror=/mnt/unmounted/mirror": "is not mounted",
+      "--folder=photos=/mnt/unmounted": "is not mounted",
+      [`--folder=nested=${FOLDER}/common`]: "The previous settings were restored",
     };
     for (const [word, message] of Object.entries(refusals)) {
       await assertRejects(() => install("--user=alice", word), Error, message);
     }
+    assertEquals(await shell("systemctl is-active zs3 && ls /mnt/unmounted"), "active");
     await install("--user=alice", `--folder=shared=${FOLDER}`);
     assertEquals(await read(), before);
   });
