@@ -155,8 +155,9 @@ Deno.test("corruption is detected without a key, and corrupt data is never retur
   await flipByte(path("customer"), 200_000);
   await flipByte(path("parts"), 6 * MiB);
   await using store = await open(temp.path);
-  for (const key of ["small", "parts"]) await assertRejects(() => readBytes(store, at(key)));
   assertBytes(await readBytes(store, at("parts"), { start: 0, end: 99 }), pattern(100, 1));
+  for (const key of ["small", "parts"]) await assertRejects(() => readBytes(store, at(key)));
+  assert(await store.isDamaged(at("parts")));
   assertEquals(
     await check(store),
     ["customer", "parts", "small"].map((key) => `damaged ${BUCKET}/${key}`),
