@@ -32,8 +32,8 @@ export class FileScan {
   #durationsMs: readonly [number, number] = [0, 0];
   #search: FileSearch | undefined;
   #gap: WatchGap | undefined;
-  /** The hash of the folders, with the watched revision and the time of the search that read them. */
-  #folders: { hash: string; revision: number | undefined; timeMs: number } | undefined;
+  /** The hash of the folders, and the time of the search that read them. */
+  #folders: { hash: string; timeMs: number } | undefined;
 
   /** Whether a search has completed, and so found the files that changed before the start. */
   get hasScanned(): boolean {
@@ -70,12 +70,10 @@ export class FileScan {
   }
 
   async #readFolders(context: ScanContext): Promise<void> {
-    const { store: { index: { tree, fileChanges } }, bucket, progress, timers } = context;
+    const { store: { index: { tree } }, bucket, progress, timers } = context;
     if (tree === undefined || progress.past === undefined) return;
-    const revision = this.#gap === undefined ? fileChanges?.revisionOf(bucket) : undefined;
-    if (revision !== undefined && revision === this.#folders?.revision) return;
     const timeMs = timers.now();
-    this.#folders = { hash: await hashFolders(tree.listFolders(bucket)), revision, timeMs };
+    this.#folders = { hash: await hashFolders(tree.listFolders(bucket)), timeMs };
     this.#reportFolders(context);
   }
 
