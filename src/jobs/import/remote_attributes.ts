@@ -6,8 +6,9 @@
  */
 
 import { count } from "../../base/quantities.ts";
-import type { ObjectLock, ObjectMeta } from "../../store/object_store.ts";
+import type { BucketInfo, ObjectLock, ObjectMeta } from "../../store/object_store.ts";
 import type { Account } from "../account.ts";
+import { hasTargetsRetention } from "../remote/own_retention.ts";
 import { parseTags } from "../remote/remote_bucket.ts";
 import { isFromMinio } from "../remote/remote_object.ts";
 import { childrenOf, textOf, type XmlElement } from "../remote/response_xml.ts";
@@ -24,13 +25,22 @@ const SUBRESOURCES = {
 
 type Subresource = keyof typeof SUBRESOURCES;
 
+export interface RemoteAttributesOptions {
+  readonly hasLock: boolean;
+  readonly hasAcls: boolean;
+  /** The bucket, if it is a replication target. Its default retention is then not restored. */
+  readonly target?: Pick<BucketInfo, "settings">;
+}
+
 export class RemoteAttributes {
+  readonly #target: Pick<BucketInfo, "settings">;
   /** The subresources that the bucket's objects may have. */
   readonly #possible: Set<Subresource>;
   /** The number of affected versions and the first key, by attribute and cause. */
   readonly #omissions = new Map<string, { what: string; first: string; versions: number }>();
 
-  constructor({ hasLock, hasAcls }: { readonly hasLock: boolean; readonly hasAcls: boolean }) {
+  constructor({ hasLock, hasAcls, target = {} }: RemoteAttributesOptions) {
+    this.#target = target;
     this.#possible = new Set([
       "tagging",
       ...(hasLock ? ["retention", "legal-hold"] as const : []),
@@ -58,11 +68,13 @@ export class RemoteAttributes {
       this.#omit(place, "ACL", "zs3 does not import grants, so only the owner has access");
     }
     const copy = [tagging, retention, hold].includes("denied") ? await findCopy() : undefined;
-    const lock: ObjectLock = {
+    const found: ObjectLock = {
       ...retentionOf(retention, copy?.lock),
       ...holdOf(hold, copy?.lock),
       ...shown,
     };
+    const { retention: _, ...held } = found;
+    const lock = hasTargetsRetention(object, this.#target) ? held : found;
     return {
       tags: object.savedTags ?? (tagging === "denied" ? copy?.tags ?? {} : parseTags(tagging)),
       ...(Object.keys(lock).length > 0 && { lock }),

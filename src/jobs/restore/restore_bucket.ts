@@ -2,8 +2,10 @@
 
 import { StartError } from "../../base/start_error.ts";
 import { isOperatorBucketName } from "../../store/names.ts";
+import { findDefaultRetention } from "../../store/rules/object_lock.ts";
 import type { OpenDestination } from "../import/import_contract.ts";
 import type { ImportRun, ImportTotals } from "../import/import_store.ts";
+import { RemoteAttributes } from "../import/remote_attributes.ts";
 import { importBuckets, type RemoteSettings, sourceBucket } from "../import/remote_source.ts";
 import { RemoteBucket, type RemoteTarget } from "../remote/remote_bucket.ts";
 import { listGenerations } from "../replication/server/server_state.ts";
@@ -37,7 +39,19 @@ export async function restoreBucket(
         `--from=${url.replace(/\/$/, "")}/${bucket} for only the current objects of ${bucket}`,
     );
   }
-  const source = sourceBucket(bucket, remote, await readSettings(remote), false);
+  const found = await readSettings(remote);
+  const retention = findDefaultRetention(found);
+  const settings = { ...found.settings, ...(retention && { lock: JSON.stringify(null) }) };
+  const source = {
+    ...sourceBucket(bucket, remote, { ...found, settings }, false),
+    attributes: new RemoteAttributes({
+      hasLock: retention !== undefined,
+      hasAcls: false,
+      target: found,
+    }),
+  };
+  if (retention) run.print("the target's default retention protects the copy, and is not restored");
+  run.print("the target of a single bucket has no manifest, so completeness is not verified");
   if ((await remote.features()).isMinio) run.print(HIDDEN_COPIES);
   const destination = await open();
   return await importBuckets([source], { ...destination, sink: restoreSink(destination) }, run);

@@ -1,0 +1,250 @@
+/** Tests that a restore knows what must exist, whatever the target has lost, hidden or locked. */
+
+import { hash } from "node:crypto";
+import { assert, assertEquals, assertMatch, assertNotMatch } from "@std/assert";
+import type { OtherServer } from "../support/other_servers.ts";
+import { startProviderMock } from "../support/provider_mock.ts";
+import { bucketLock } from "../support/provider_quirks.ts";
+import {
+  createRemoteBucket,
+  findTarget,
+  remoteCredentials,
+  startZs3,
+} from "../support/remote_targets.ts";
+import { runInProcess } from "../support/run_in_process.ts";
+import { texts } from "../support/s3_client.ts";
+import { readAnswers } from "../support/same_answers.ts";
+import { TempDir } from "../support/temp_dir.ts";
+import { until } from "../support/until.ts";
+import { ADMIN, clientOf, restoreAll, startSource } from "../support/whole_server.ts";
+
+const VERSIONING = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>";
+const DEFAULT_RETENTION =
+  "<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled>" +
+  "<Rule><DefaultRetention><Mode>COMPLIANCE</Mode><Days>30</Days></DefaultRetention></Rule>" +
+  "</ObjectLockConfiguration>";
+const COMPLETE = /^complete as of \d{4}-.*Z$[^]*: no problems/m;
+
+/** Starts a server with five photos and a key that has two versions. */
+async function openWorld(target: OtherServer, hasLock = false) {
+  const stack = new AsyncDisposableStack();
+  const temp = stack.use(await TempDir.make());
+  const { accessKey: accessKeyId, secretKey: secretAccessKey } = target;
+  const direct = clientOf(target.url, { accessKeyId, secretAccessKey });
+  await createRemoteBucket(target, "backup", hasLock);
+  if (hasLock) await direct.must("PUT", "/backup?object-lock", DEFAULT_RETENTION);
+  const url = `${target.url}/backup`;
+  const start = async (name: string, buckets: string[] = []) =>
+    stack.use(await startSource({ dataDir: `${temp.path}/${name}`, buckets }));
+  const source = await start("source", ["photos", "docs"]);
+  await source.must("PUT", "/docs?versioning", VERSIONING);
+  for (const text of ["one", "two"]) await source.must("PUT", "/docs/a", text);
+  for (const name of "abcde") await source.must("PUT", `/photos/2023/${name}`, name);
+  return {
+    ...{ source, direct, start, url, temp },
+    async copy(...words: string[]) {
+      const added = await source.replication(target, "add", "--all", `--to=${url}`, ...words);
+      assertEquals(added.code, 0, added.output);
+      await source.settle();
+    },
+    restore: (name: string, ...words: string[]) =>
+      restoreAll(target, [`--from=${url}`, `--data-dir=${temp.path}/${name}`, ...words]),
+    listKeys: async (pattern = /./) =>
+      texts((await direct.must("GET", "/backup?list-type=2")).text, "Key")
+        .filter((key) => pattern.test(key)),
+    run: (...words: string[]) =>
+      runInProcess(words, {
+        ...remoteCredentials(target),
+        ZS3_ACCESS_KEY: ADMIN.accessKeyId,
+        ZS3_SECRET_KEY: ADMIN.secretAccessKey,
+      }),
+    [Symbol.asyncDispose]: () => stack.disposeAsync(),
+  };
+}
+
+Deno.test("a restore names each item that the target has lost", async () => {
+  await using target = await startProviderMock();
+  await using world = await openWorld(target);
+  const { source, direct } = world;
+  await world.copy();
+  // Changes since the manifest are not losses.
+  await source.must("PUT", "/photos/2023/d", "changed");
+  await source.must("DELETE", "/photos/2023/e");
+  await source.must("PUT", "/docs/a", "three");
+  await source.settle();
+  assertMatch((await world.restore("whole", "--detached")).output, COMPLETE);
+
+  const histories = await world.listKeys(/buckets\/docs\/.*\/keys\//);
+  for (const key of ["photos/2023/a", "photos/2023/b", ...histories]) {
+    await direct.must("DELETE", `/backup/${key}`);
+  }
+  await direct.must("PUT", "/backup/photos/2023/c", "from another program");
+  const { code, output } = await world.restore("partial");
+  assertEquals(code, 1, output);
+  assertEquals(
+    output.match(/^[\w/]+(?=.* is missing from the copy)/gm)?.sort(),
+    ["docs/a", "docs/a", "photos/2023/a", "photos/2023/b", "photos/2023/c"],
+  );
+  assertNotMatch(output, /complete as of/);
+
+  for (const key of await world.listKeys(/manifest\/\w+$/)) {
+    await direct.must("DELETE", `/backup/${key}`);
+  }
+  const unknown = (await world.restore("unknown", "--detached")).output;
+  assertMatch(unknown, /^photos: .*completeness is not verified$/m);
+  assertNotMatch(unknown, /complete as of|no problems/);
+});
+
+for (const [name, keep] of [["MinIO", "30d"], ["zs3", "off"]] as const) {
+  const start = findTarget(name);
+  const title = `a restore reads what ${name} retains under Object Lock, with --keep=${keep}`;
+  Deno.test(title, { ignore: start === undefined }, async () => {
+    assert(start);
+    await using target = await start();
+    await using world = await openWorld(target, true);
+    const { source, direct } = world;
+    await world.copy(`--keep=${keep}`);
+    const expected = await readAnswers(source.url, ADMIN);
+    const beforeMs = Date.now() + 1;
+    await until(() => Date.now() > beforeMs, "a later time");
+    await source.must("PUT", "/photos/2023/b", "garbage");
+    await source.settle();
+    await source.close();
+    for (const key of await world.listKeys(/2023\/a|state\/|manifest\//)) {
+      const headers = { "content-md5": hash("md5", "garbage", "base64") };
+      await direct.must("PUT", `/backup/${key}`, "garbage", headers);
+    }
+    for (const key of await world.listKeys()) {
+      await direct.must("DELETE", `/backup/${encodeURI(key)}`);
+    }
+    assertEquals(await world.listKeys(), []);
+
+    const before = `--before=${new Date(beforeMs).toISOString()}`;
+    assertMatch((await world.restore("then", before, "--detached")).output, COMPLETE);
+    const restored = await world.start("then");
+    assertEquals(await readAnswers(restored.url, ADMIN), expected);
+    // The default retention belongs to the target.
+    const { headers } = await restored.must("HEAD", "/photos/2023/c");
+    assertEquals(headers.get("x-amz-object-lock-mode"), null);
+    await restored.must("DELETE", "/photos/2023/c");
+  });
+}
+
+for (const words of [[], ["--deletions"]]) {
+  Deno.test(`a bucket lock stops neither a restart nor a change ${words}`.trim(), async () => {
+    await using target = await startProviderMock();
+    await using world = await openWorld(target);
+    // The lock may be older or newer than the copy.
+    if (words.length > 0) target.faults.add(bucketLock);
+    await world.copy(...words);
+    target.faults.add(bucketLock);
+    await world.source.close();
+    const source = await world.start("source");
+    for (const text of ["second", "third"]) {
+      for (const path of ["/photos/2023/a", "/docs/a"]) await source.must("PUT", path, text);
+      await source.must("DELETE", "/photos/2023/b");
+      await source.settle();
+    }
+    const verified = await source.replication(target, "verify", "--all", "--read");
+    assertNotMatch(verified.output, /2023\/a|docs\/a/);
+    assertMatch((await world.restore("locked", "--detached")).output, COMPLETE);
+    assertEquals(
+      await readAnswers((await world.start("locked")).url, ADMIN),
+      await readAnswers(source.url, ADMIN),
+    );
+
+    // The locks expire, and a restored server takes the copy over.
+    target.faults.clear();
+    await source.must("PUT", "/docs/a", "fourth");
+    await source.settle();
+    const expected = await readAnswers(source.url, ADMIN);
+    await source.close();
+    assertMatch((await world.restore("heir")).output, COMPLETE);
+    const heir = await world.start("heir");
+    await heir.settle();
+    assertEquals(await readAnswers(heir.url, ADMIN), expected);
+    await (await world.start("source")).settle("down");
+  });
+}
+
+Deno.test("a single bucket keeps its own retention, but not the target's default", async () => {
+  await using target = await startZs3();
+  await using world = await openWorld(target, true);
+  const { source, url, temp } = world;
+  await source.must("PUT", "/docs?object-lock", DEFAULT_RETENTION);
+  await source.must("PUT", "/docs/locked", "locked");
+  await source.replication(target, "add", "docs", `--to=${url}`);
+  await until(async () => (await source.status()).replication[0].state === "current", "the copy");
+  await world.run("replication", "restore", "docs", `--from=${url}`, `--data-dir=${temp.path}/new`);
+  const restored = await world.start("new");
+  await restored.must("PUT", "/docs/later", "later");
+  const modes = [];
+  for (const key of ["a", "locked", "later"]) {
+    modes.push((await restored.must("HEAD", `/docs/${key}`)).headers.get("x-amz-object-lock-mode"));
+  }
+  assertEquals(modes, [null, "COMPLIANCE", null]);
+});
+
+Deno.test("the restore of a folder checks that folder, and its cost ignores the others", async () => {
+  await using target = await startProviderMock();
+  await using world = await openWorld(target);
+  const { source, direct, url, temp } = world;
+  const restore = async (name: string, ...words: string[]) => {
+    target.requests.length = 0;
+    const to = `--to=${temp.path}/${name}`;
+    const outcome = await world.run("restore", "photos/2023", `--from=${url}`, to, ...words);
+    return { ...outcome, requests: [...target.requests] };
+  };
+  // A tag gives each of the other keys a history.
+  const tagged = { "x-amz-tagging": "a=b" };
+  for (let at = 0; at < 60; at++) await source.must("PUT", `/photos/2024/${at}`, "x", tagged);
+  await world.copy();
+  const at = `--at=${new Date().toISOString()}`;
+  await source.must("PUT", "/photos/2023/b", "garbage");
+  await source.settle();
+  await source.close();
+  await direct.must("DELETE", "/backup/photos/2024/0");
+  const { output, requests } = await restore("whole", at);
+  assertMatch(output, COMPLETE);
+  assert(requests.length <= 30 + 5 * 5, `${requests.length} requests for 5 files`);
+  const prefixes = requests.flatMap(({ query }) => query["max-keys"] ? [] : query.prefix ?? []);
+  assertEquals(prefixes.filter((it) => /(?:^|photos\/|\/keys\/|\/past\/)$/.test(it)), []);
+
+  for (const key of await world.listKeys(/2023\/a|\/past\//)) {
+    await direct.must("DELETE", `/backup/${key}`);
+  }
+  const partial = await restore("partial", at);
+  assertEquals(partial.code, 1);
+  assertEquals(partial.output.match(/^[\w/]+(?=.* is missing from the copy)/gm)?.sort(), [
+    "photos/2023/a",
+    "photos/2023/b",
+  ]);
+});
+
+Deno.test("the command in the alert undoes a mass change that was made by hand", async () => {
+  await using target = await startZs3();
+  await using world = await openWorld(target);
+  const { source, temp } = world;
+  const paths = Array.from({ length: 34 }, (_, at) => `${temp.path}/source/photos/${at}.jpg`);
+  for (const path of paths) Deno.writeTextFileSync(path, path);
+  await world.copy();
+  await source.replication(target, "add", "--all", `--to=${temp.path}/mirror`);
+  const isCopied = async () =>
+    (await source.status()).serverTargets.filter((it: { state: string }) => it.state === "current")
+      .length === 2;
+  await until(isCopied, "both copies");
+  assertEquals((await source.status()).problems, []);
+
+  for (const path of paths.slice(0, 17)) Deno.writeTextFileSync(path, "garbage");
+  for (const path of paths.slice(17)) Deno.removeSync(path);
+  await source.must("GET", "/photos?list-type=2");
+  await until(async () => /^34 objects/.test((await source.status()).problems[0]), "the problem");
+  await until(isCopied, "both copies");
+  const { problems } = await source.status();
+  assertEquals(problems.length, 1);
+  const words = problems[0].split("run: zs3 ")[1].split(" ");
+  const { code, output } = await world.run(...words, "--yes", `--port=${new URL(source.url).port}`);
+  assertEquals(code, 0, output);
+  await source.close();
+  assertEquals(paths.map((path) => Deno.readTextFileSync(path)), paths);
+});
