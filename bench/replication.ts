@@ -1,17 +1,20 @@
 /**
  * Measures replication from one zs3 to another on 127.0.0.1: the lag under load, the cost of a rule
- * whose target is down, the first copy against `rclone sync`, and the memory for a large bucket.
- * bench/README.md lists the flags.
+ * whose target is down, the first copy against `rclone sync`, the memory for a large bucket,
+ * and restores. bench/README.md lists the flags.
  */
 
+import { readdirSync } from "node:fs";
 import { dirname } from "node:path";
 import { parseArgs } from "@std/cli/parse-args";
+import { AwsClient } from "aws4fetch";
 import { eachLimited } from "../src/base/async/concurrency.ts";
 import { printOut as print } from "../src/cli/print.ts";
 import { openFileStore } from "../src/standalone/file_store.ts";
+import { IMPORT_CONCURRENCY } from "../src/jobs/import/import_contract.ts";
 import { RemoteBucket } from "../src/jobs/remote/remote_bucket.ts";
 import type { TargetReport } from "../src/jobs/replication/target_report.ts";
-import { MAIN, Program } from "../tests/support/program.ts";
+import { MAIN, Program, programCommand } from "../tests/support/program.ts";
 import { runInProcess } from "../tests/support/run_in_process.ts";
 import { TempDir } from "../tests/support/temp_dir.ts";
 import { Connection } from "./speed/connection.ts";
@@ -26,7 +29,7 @@ import { cpuMsOf } from "./speed/subject.ts";
 const flags = parseArgs(Deno.args, {
   string: ["only", "objects", "large", "seconds", "rounds", "against"],
   default: {
-    only: "down,lag,lag-shared,copy,memory",
+    only: "down,lag,lag-shared,copy,memory,restore",
     objects: "100000",
     large: "1000000",
     seconds: "10",
@@ -38,6 +41,7 @@ const ROUNDS = Number(flags.rounds);
 const CONNECTIONS = 16;
 const LOAD_KEYS = 2000;
 const LAG_SAMPLES_MAX = 3000;
+const FOLDER_FILES = 100;
 const KEY = "minioadmin";
 const PAYLOAD = toPayload(crypto.getRandomValues(new Uint8Array(1024)));
 const wants = (name: string) => flags.only.split(",").includes(name);
@@ -248,8 +252,6 @@ async function measureMemory(dataDir: string, objects: number): Promise<void> {
 async function rcloneSync(dataDir: string, options: readonly string[]): Promise<void> {
   await using source = await start(dataDir);
   await using target = await start();
-  const remoteOf = ({ url }: Program) =>
-    `:s3,provider=Other,access_key_id=${KEY},secret_access_key=${KEY},endpoint='${url}':bench`;
   const args = ["sync", "--config=/dev/null", ...options, remoteOf(source), remoteOf(target)];
   const env = { PATH: Deno.env.get("PATH") ?? "" };
   const startMs = performance.now();
@@ -258,6 +260,98 @@ async function rcloneSync(dataDir: string, options: readonly string[]): Promise<
   if (!success) throw new Error(new TextDecoder().decode(stderr));
   print(`rclone sync ${options.join(" ")}: ${((performance.now() - startMs) / 1000).toFixed(1)} s`);
   await source.stop();
+}
+
+function remoteOf({ url }: Program): string {
+  return `:s3,provider=Other,access_key_id=${KEY},secret_access_key=${KEY},endpoint='${url}':bench`;
+}
+
+/** Restores 100 files, the whole bucket and the whole server, and compares them with rclone. */
+async function measureRestore(objects: number): Promise<void> {
+  await using temp = await TempDir.make();
+  await using target = await start();
+  const dataDir = `${temp.path}/source`;
+  await Deno.mkdir(dataDir);
+  await fill(dataDir, 0, objects - FOLDER_FILES);
+  {
+    await using source = await start(dataDir);
+    using connection = await Connection.open(endpointOf(source));
+    for (let index = 0; index < FOLDER_FILES; index++) {
+      await connection.ask({ ...putOf(index), path: `/bench/5-folder/${index}` });
+    }
+    await command(source, "add", "--all", `--to=${target.url}/bench`);
+    const status = async () => JSON.parse(await readEndpoint(source, "status"));
+    while ((await status()).serverTargets[0].state !== "current") await untilCurrent(source);
+    await source.stop();
+  }
+  const output = `${temp.path}/output`;
+  const measure = async (
+    name: string,
+    words: readonly string[],
+    files: number,
+    folder = output,
+  ) => {
+    await untilIdle(target);
+    const before = await countRequests(target);
+    const { seconds, peakMb } = await runMeasured(words);
+    const requests = await countRequests(target) - before;
+    const found = readdirSync(folder, { recursive: true, withFileTypes: true })
+      .filter((entry) => entry.isFile()).length;
+    if (found !== files) throw new Error(`${name} wrote ${found} of ${files} files`);
+    await Deno.remove(output, { recursive: true });
+    print(
+      `${name}: ${files} files in ${seconds.toFixed(1)} s, ${requests} requests, peak ${
+        peakMb.toFixed(0)
+      } MB`,
+    );
+    return seconds;
+  };
+  const restore = [...programCommand(), "restore", `--from=${target.url}/bench`];
+  await measure(
+    "restore of a folder",
+    [...restore, "bench/5-folder", `--to=${output}`],
+    FOLDER_FILES,
+  );
+  const rclone = ["rclone", "copy", "--config=/dev/null", `--transfers=${IMPORT_CONCURRENCY}`];
+  const base = await measure(
+    "rclone copy",
+    [...rclone, `${remoteOf(target)}/bench`, output],
+    objects,
+  );
+  const all = [...restore, "--all", "--detached", `--data-dir=${output}`];
+  const ratios = [
+    await measure("restore --to", [...restore, "bench", `--to=${output}`], objects),
+    await measure("restore --all", all, objects, `${output}/bench`),
+  ].map((seconds) => (seconds / base).toFixed(2));
+  print(`${ratios.join(" and ")} times as long as rclone (targets: at most 1.5, and 250 MB)`);
+}
+
+/** Runs a command, and returns its time and its peak memory without mapped files. */
+async function runMeasured([program = "", ...args]: readonly string[]) {
+  const env = { ZS3_REMOTE_ACCESS_KEY: KEY, ZS3_REMOTE_SECRET_KEY: KEY, AWS_CA_BUNDLE: "" };
+  const startMs = performance.now();
+  const child = new Deno.Command(program, { args, env, stdout: "piped" }).spawn();
+  let peakMb = 0;
+  const timer = setInterval(() => {
+    try {
+      peakMb = Math.max(peakMb, memoryMb(child.pid, "RssAnon") || 0);
+    } catch {
+      // The process has just ended.
+    }
+  }, 100);
+  const { success, stdout } = await child.output().finally(() => clearInterval(timer));
+  if (!success) throw new Error(`${program} failed: ${new TextDecoder().decode(stdout)}`);
+  return { seconds: (performance.now() - startMs) / 1000, peakMb };
+}
+
+async function readEndpoint({ url }: Program, name: string): Promise<string> {
+  const client = new AwsClient({ accessKeyId: KEY, secretAccessKey: KEY, service: "s3" });
+  return await (await client.fetch(`${url}/_zs3/${name}`)).text();
+}
+
+async function countRequests(server: Program): Promise<number> {
+  return (await readEndpoint(server, "metrics")).matchAll(/^zs3_requests_total\b.* (\d+)$/gm)
+    .reduce((sum, [, requests]) => sum + Number(requests), 0);
 }
 
 /** Runs this checkout and another one as the source in turn, with the same load and target. */
@@ -302,6 +396,7 @@ if (flags.against !== undefined) {
 if (wants("down")) await measureDown();
 if (wants("lag")) await measureLag(false);
 if (wants("lag-shared")) await measureLag(true);
+if (wants("restore")) await measureRestore(Number(flags.objects));
 if (wants("copy") || wants("memory")) {
   await using temp = await TempDir.make();
   const [objects, large] = [Number(flags.objects), Number(flags.large)];
