@@ -72,7 +72,9 @@ Deno.test("a restore names each item that the target has lost", async () => {
   await source.must("DELETE", "/photos/2023/e");
   await source.must("PUT", "/docs/a", "three");
   await source.settle();
+  target.requests.length = 0;
   assertMatch((await world.restore("whole", "--detached")).output, COMPLETE);
+  assertEquals(target.requests.filter(({ key }) => key === "photos/2023/a").length, 1);
 
   const histories = await world.listKeys(/buckets\/docs\/.*\/keys\//);
   for (const key of ["photos/2023/a", "photos/2023/b", ...histories]) {

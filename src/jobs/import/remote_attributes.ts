@@ -57,7 +57,8 @@ export class RemoteAttributes {
     const { lock: shown = {} } = object.meta;
     // MinIO counts tags for every reader, and has no ACLs.
     const isMinio = isFromMinio(headers);
-    const { hasTags } = await place.remote.features();
+    // A copy of the whole server, which is read with a cache, has all tags in its histories.
+    const hasTags = (await place.remote.features()).hasTags && !place.remote.client.dialect.cache;
     const [tagging, retention, hold, acl] = await Promise.all([
       this.#find(place, "tagging", !object.savedTags && (object.hasTags || (hasTags && !isMinio))),
       this.#find(place, "retention", shown.retention === undefined),

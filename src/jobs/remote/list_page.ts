@@ -10,7 +10,15 @@ const MARKER = "marker:";
 
 /** Throws RemoteError. */
 export async function readListPage(client: S3Client, query: PageQuery): Promise<ListPage> {
-  if (client.dialect.view !== undefined) return await client.dialect.view.list(query);
+  const { view, cache } = client.dialect;
+  const page = await (view?.list(query) ?? readCurrent(client, query));
+  for (const { name, entry } of page.entries) {
+    cache?.noteListed(name, Number(textOf(entry, "Size")));
+  }
+  return page;
+}
+
+async function readCurrent(client: S3Client, query: PageQuery): Promise<ListPage> {
   const page = await requestPage(client, query);
   const decode = listedKey(page);
   const all = childrenOf(page, "Contents")

@@ -53,6 +53,18 @@ export interface Dialect {
   isLocked?: boolean;
   /** The versions that a restore reads instead of the current objects. */
   view?: BucketView;
+  /** Present only during a restore, which may reuse what it has read. */
+  cache?: ResponseCache;
+}
+
+export interface ResponseCache {
+  /** Records the size of a listed object by its full name. */
+  noteListed(name: string, size: number): void;
+  /** Returns undefined if the client must send the request itself. */
+  answer(
+    request: RemoteRequest,
+    send: (request: RemoteRequest) => Promise<StreamedResponse>,
+  ): Promise<StreamedResponse | undefined>;
 }
 
 export type ResponseHeaders = Readonly<Record<string, string | undefined>>;
@@ -175,8 +187,13 @@ export class S3Client implements Disposable {
     return this.#hasResponded || (error.cause as NodeJS.ErrnoException)?.code === "ECONNRESET";
   }
 
+  async #open(request: RemoteRequest): Promise<StreamedResponse> {
+    const cached = await this.dialect.cache?.answer(request, (it) => this.#openUncached(it));
+    return cached ?? await this.#openUncached(request);
+  }
+
   /** Sends the request, without `x-amz-checksum-mode` if the server rejects that header. */
-  async #open(original: RemoteRequest): Promise<StreamedResponse> {
+  async #openUncached(original: RemoteRequest): Promise<StreamedResponse> {
     const { view } = this.dialect;
     const request = view === undefined ? original : await inView(view, original);
     const { "x-amz-checksum-mode": mode, ...headers } = request.headers ?? {};

@@ -33,11 +33,15 @@ import {
 const CHUNK_BYTES = 4 * MiB;
 /** Smaller versions do not wait for one of the target's few streams. */
 const SMALL_BYTES_MAX = 1 * MiB;
+/** A restore that looks up more keys lists the histories, and then skips the keys without one. */
+const LOOKUPS_BEFORE_LISTING = 16;
 
 /** Every method throws RemoteError. */
 export class HistoryFolder {
   readonly #root: RemoteBucket;
   readonly #path: string;
+  #lookups = 0;
+  #names: Promise<ReadonlySet<string> | undefined> | undefined;
 
   /** `root` is the server-wide target. */
   constructor(root: RemoteBucket, bucket: string, origin: string) {
@@ -45,8 +49,13 @@ export class HistoryFolder {
     this.#path = bucketFolderOf(bucket, origin);
   }
 
-  find(key: string): Promise<KeyHistory | "damaged" | undefined> {
-    return this.findByName(historyNameOf(key));
+  async find(key: string): Promise<KeyHistory | "damaged" | undefined> {
+    const name = historyNameOf(key);
+    if (this.#root.client.dialect.cache !== undefined && ++this.#lookups > LOOKUPS_BEFORE_LISTING) {
+      const names = await (this.#names ??= this.#findAllNames());
+      if (names?.has(name) === false) return undefined;
+    }
+    return await this.findByName(name);
   }
 
   async findByName(name: string): Promise<KeyHistory | "damaged" | undefined> {
@@ -136,6 +145,12 @@ export class HistoryFolder {
 
   async deleteContent(version: RecordedObject): Promise<void> {
     for (const { key } of this.#chunksOf(version)) await deleteBytes(this.#root, key);
+  }
+
+  /** Returns undefined unless the names fit into one page, as they do for most buckets. */
+  async #findAllNames(): Promise<ReadonlySet<string> | undefined> {
+    const { names, token } = await this.listNames();
+    return token === undefined ? new Set(names) : undefined;
   }
 
   #chunksOf(version: RecordedObject): { key: string; size: number }[] {

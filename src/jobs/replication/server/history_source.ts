@@ -19,6 +19,7 @@ import { describeRemote, NO_META } from "../../import/remote_source.ts";
 import { listCurrent } from "../../import/remote_versions.ts";
 import type { ContentVerdict } from "../../remote/compare_content.ts";
 import { originOf } from "../../remote/marker.ts";
+import { startReadAhead } from "../../remote/read_ahead.ts";
 import type { RemoteBucket } from "../../remote/remote_bucket.ts";
 import type { RemoteObject } from "../../remote/remote_object.ts";
 import { attributesAt, BUCKET_PAST, type BucketPast } from "../past/bucket_past.ts";
@@ -126,6 +127,7 @@ export class HistorySource implements ImportSource, Disposable {
   async *listKeys(name: string): AsyncGenerator<readonly api.ListedVersionEntry[]> {
     const { info: bucket, hasObjects } = required(this.#buckets.get(name));
     if (!hasObjects) return;
+    startReadAhead(this.#options.root.client);
     if (!this.#planned.has(name)) await this.#planBucket(bucket);
     yield* this.#listPlans(bucket);
     for await (const [copy] of listCurrent(this.#remoteOf(name))) {
