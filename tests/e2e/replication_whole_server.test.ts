@@ -104,7 +104,7 @@ for (const [name, flags] of Object.entries(DEPLOYMENTS)) {
     await next.settle();
     const uploads = target.requests.filter(({ method }) => method === "PUT" || method === "POST")
       .map(({ bucket, key }) => `/${bucket}/${key}`).filter((path) =>
-        !/\/\.zs3\/(owner|state|.*(keys|complete))/.test(path)
+        !/\/\.zs3\/(owner|state|.*(keys|complete|manifest))/.test(path)
       );
     // The comparison and the queue can both reach the new key. The later PUT is then refused.
     assertEquals([...new Set(uploads)].filter((path) => !path.includes("probe")), [

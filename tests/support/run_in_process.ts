@@ -14,8 +14,8 @@ export async function runInProcess(
   const lines: string[] = [];
   const print = (line: string) => void lines.push(line);
   const config = parseConfig(words, environment);
-  const run = { import: importData, restore: runRestoreCommand }[config.command] ??
-    runReplicationCommand;
+  const other = config.command === "restore" ? runRestoreCommand : runReplicationCommand;
+  const run = config.command === "import" ? importData : other;
   const code = config.command === "cache"
     ? await runCacheCommand(config, print, () => {})
     : await run({ config, log: lineLog("text", print), print });
