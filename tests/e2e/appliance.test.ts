@@ -96,9 +96,9 @@ Deno.test("the manual sets up an appliance that survives unplugged disks", { ign
 
   // The first disk dies, and the page's last commands fill its replacement from the mirror.
   await until(() => succeeds("replication verify --all"), "complete copies");
-  const [steps] = /^ {4}systemctl stop zs3\n(.+\n)+/m.exec(PAGE);
+  const [steps] = /^ {4}install -d .*\n(.+\n)+/m.exec(PAGE);
   await shell("umount --lazy /mnt/disk1 && mount -t tmpfs tmpfs /mnt/disk1");
-  await shell(steps.replace(/.*%~versions\n/, ""));
+  await shell(steps);
   assertEquals(await shell("date -r /mnt/disk1/Photos/2019/beach.jpg +%F"), "2019-07-01");
   await until(() => succeeds("status"), "a good status");
   assertEquals([...await read(), await client.get("photos", "2020/new.jpg")], [
