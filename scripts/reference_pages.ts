@@ -105,7 +105,7 @@ function describeMetrics(): string {
   return page(
     "Metrics: what /_zs3/metrics reports",
     "The endpoint uses Prometheus's text format. Each server reports only the metrics that apply " +
-      "to its deployment. [Operations](operations.md#health-checks-and-monitoring) explains who " +
+      "to its deployment. [Monitoring](monitoring.md#status-and-health-checks) explains who " +
       "can read it.",
     sections,
   );

@@ -41,23 +41,49 @@ Deno.test("every command has an example that parses, and help that fits 100 colu
   }
 });
 
-Deno.test("zs3 help lists every page by its first heading, and prints it", async () => {
+Deno.test("zs3 help lists every page in one of six parts, and prints it", async () => {
   const index = (await help("help")).replace(/ +/g, " ");
   const files = [...Deno.readDirSync(MANUAL)].filter(({ name }) => name.endsWith(".md"));
-  assert(files.length >= 2);
+  const [, topics] = index.split("Topics:");
+  assertEquals(topics.match(/^\w+(?=:$)/gm), [
+    "Start",
+    "Guides",
+    "Use",
+    "Protect",
+    "Operate",
+    "Reference",
+  ]);
+  assertEquals(
+    ["index", ...topics.match(/(?<=^ )\w+/gm)].map((topic) => `${topic}.md`).sort(),
+    files.map(({ name }) => name).sort(),
+  );
   for (const { name } of files) {
     const lines = Deno.readTextFileSync(new URL(name, MANUAL)).trimEnd().split("\n");
     const topic = name.replace(".md", "");
-    assertStringIncludes(index, `\n ${topic} ${lines[0].replace("# ", "")}`);
+
     const printed = (await help("help", topic)).split("\n");
     assertEquals([printed[0], printed.at(-1)], [lines[0], lines.at(-1)]);
   }
+});
+
+Deno.test("zs3 help prints a page for every topic of a release", async () => {
+  const released = `access appliance backup buckets caches clients clusters console deduplication
+    disks encryption files guarantees import installation integrity kubernetes
+    limits metrics minio minio_admin minio_data minio_settings mirror operations
+    postgresql providers python replication replication_reference s3_behavior
+    s3_operations settings sign_on sts testing troubleshooting upgrades`;
+  for (const topic of released.split(/\s+/)) {
+    assert((await help("help", topic)).startsWith("# "), topic);
+  }
+  const operations = await help("help", "operations");
+  for (const heading of ["## TLS", "## Alerts"]) assertStringIncludes(operations, heading);
 });
 
 Deno.test("zs3 help accepts other spellings and commands, and suggests a topic", async () => {
   assertEquals(await help("help", "S3-Operations.md"), await help("help", "s3_operations"));
   assertEquals(await help("help", "minio_data"), await help("help", "import"));
   assertEquals(await help("help", "doctor"), await help("doctor", "--help"));
+  assertEquals(await help("help", "rm-minio"), await help("rm-minio", "--help"));
   await assertRejects(() => help("help", "setings"), UsageError, "did you mean settings?");
   await assertRejects(() => help("help", "../../README"), UsageError, "unknown topic");
 });

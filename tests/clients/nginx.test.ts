@@ -11,7 +11,7 @@ import { findTool } from "../support/tools.ts";
 import { until } from "../support/until.ts";
 
 const nginx = findTool("nginx", ["-v"]);
-const MANUAL = Deno.readTextFileSync(new URL("../../src/manual/operations.md", import.meta.url));
+const MANUAL = Deno.readTextFileSync(new URL("../../src/manual/configuration.md", import.meta.url));
 const [, SETTINGS] = /For\snginx[^:]*:\n\n((?: {4}.*\n)+)/.exec(MANUAL);
 
 Deno.test("zs3 behind nginx", { ignore: !nginx }, async (t) => {

@@ -10,7 +10,7 @@ const read = (path) => Deno.readTextFileSync(new URL(path, import.meta.url));
 
 /** Returns the first example in this language that calls the API, addressed to `url`. */
 function readExample(language: string, url: string): string {
-  const blocks = read("../../src/manual/testing.md").matchAll(/^```(\w+)\n(.*?)^```$/gms);
+  const blocks = read("../../src/manual/testing_reference.md").matchAll(/^```(\w+)\n(.*?)^```$/gms);
   const found = blocks.find(([, name, code]) => name === language && code.includes("/_zs3/"));
   assert(found, `the manual has no example in ${language}`);
   return found[2].replaceAll("http://127.0.0.1:9000", url);

@@ -29,12 +29,13 @@ import { listLeftovers, makeProject, run, withVariables } from "./package/worksp
 
 const ROOT = fileURLToPath(new URL("../../", import.meta.url));
 const README = readFileSync(`${ROOT}README.md`, "utf8");
+const GUIDE = readFileSync(`${ROOT}src/manual/testing.md`, "utf8");
 const TARBALL = `zs3-${VERSION_NUMBER}.tgz`;
 const SDK = config.imports["@aws-sdk/client-s3"].replace("npm:", "");
-/** The README's commands. `PACK` takes the path of the clone as its argument. */
-const [PACK, INSTALL] = README.match(/(?<=^ {4})npm .*/gm)
+/** The guide's commands. `PACK` takes the path of the clone as its argument. */
+const [PACK, INSTALL] = GUIDE.match(/(?<=^ {4})npm .*/gm)
   .map((line) => line.replace("/path/to/zs3", '"$1"').replace("@aws-sdk/client-s3", SDK));
-const RUN_FROM_CLONE = /(?<=^ {4})npx .* main\.ts$/m.exec(README)[0];
+const RUN_FROM_CLONE = /(?<=^ {4})npm .*/m.exec(README)[0];
 const AWKWARD_NAME = "Zoë Doe";
 /** The newest major versions that run on every release of Node.js 20. */
 const TEST_PACKAGES = "vitest@3 vite@6 typescript@5 @types/node@20 jest@30 " +
@@ -59,7 +60,7 @@ Deno.test("the package", { ignore: !isInstalled({ ...OWN_NPM, GIT }) }, async (t
   const dir = `${temp.path}/${AWKWARD_NAME}`;
   const clone = await commitWorkingTree(GIT, `${dir}/zs3`);
 
-  // The README's commands build the one tarball that all package managers install.
+  // The guide's commands build the one tarball that all package managers install.
   const project = await makeProject(`${dir}/first`, isInstalled(NPM_12) ? NPM_12 : OWN_NPM);
   await run(project, PACK, clone);
   await run(project, `${INSTALL} ${TEST_PACKAGES}`);
@@ -83,7 +84,7 @@ Deno.test("the package", { ignore: !isInstalled({ ...OWN_NPM, GIT }) }, async (t
   await t.step(restoreStep(`${project.cwd}/node_modules/.bin/zs3`, project));
 
   await t.step("npm 12 runs the server from the clone", async () => {
-    await checkCommand(RUN_FROM_CLONE.split(" "), { ...project, cwd: clone });
+    await checkCommand([...RUN_FROM_CLONE.split(" "), "--"], { ...project, cwd: clone });
   });
 
   await inProject("npm 10 installs it without scripts, and globally", NPM_10, async (other) => {
@@ -102,7 +103,7 @@ Deno.test("the package", { ignore: !isInstalled({ ...OWN_NPM, GIT }) }, async (t
       await run(other, INSTALL.replace("npm install", `${manager} add`));
       assertEquals(existsSync(`${other.cwd}/node_modules`), !isPlugAndPlay);
       const node = isPlugAndPlay ? "yarn node" : "node";
-      await checkReadmeTest(manager === "bun" ? "bun test" : `${node} --test`, other);
+      await checkGuideTest(manager === "bun" ? "bun test" : `${node} --test`, other);
       await checkCommand([manager, "zs3"], other);
       if (manager === "bun") await checkReplacedGlobals("bun", other);
     });
@@ -192,7 +193,7 @@ async function testLauncher(t, project) {
   await t.step("NODE_OPTIONS does not reach Deno", async () => {
     const preloading = withVariables(project, { NODE_OPTIONS: "-r dotenv/config" });
     assertEquals(await checkCommand([zs3], preloading), 0);
-    await checkReadmeTest("node --test", preloading);
+    await checkGuideTest("node --test", preloading);
   });
 }
 
@@ -265,15 +266,15 @@ async function testLibrary(t, project) {
 }
 
 async function checkWithNpm(project) {
-  await checkReadmeTest("node --test", project);
+  await checkGuideTest("node --test", project);
   await checkCommand(["npx", "--no", "--", "zs3"], project);
 }
 
-/** Runs the README's example, which uploads an object. */
-async function checkReadmeTest(runner, project) {
+/** Runs the guide's example, which uploads an object. */
+async function checkGuideTest(runner, project) {
   await Deno.writeTextFile(
     `${project.cwd}/upload.test.mjs`,
-    /^```js\n(.*?)^```$/ms.exec(README)[1],
+    /^```js\n(.*?)^```$/ms.exec(GUIDE)[1],
   );
   assertMatch((await run(project, `${runner} 2>&1`)).stdout, /\b(?:pass 1|1 pass)\n/);
   assertEquals(listLeftovers(project), []);

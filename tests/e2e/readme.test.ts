@@ -132,8 +132,10 @@ const FOR_TESTS =
   /aws-sdk|oidc-provider|fast-check|fast-xml-parser|\/minio|preact|puppeteer|uplot|\/deno$|@deno/;
 
 Deno.test("README's command to start zs3 downloads only the packages that zs3 uses", async () => {
-  const readme = await Deno.readTextFile(README);
-  const [, words = ""] = /^ {4}npx -y deno@\S+ (.+)$/m.exec(readme) ?? [];
+  // `deno task start` would download every package in deno.json.
+  assertMatch(await Deno.readTextFile(README), /^ {4}npm start$/m);
+  const { scripts } = JSON.parse(await Deno.readTextFile(new URL("package.json", ROOT)));
+  const [, words] = /^npx -y deno@\S+ (.+)$/.exec(scripts.start);
   await using emptyCache = await TempDir.make();
   const { code, stderr } = await new Deno.Command(Deno.execPath(), {
     args: [...words.split(" "), "--version"],

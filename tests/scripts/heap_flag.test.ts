@@ -3,7 +3,7 @@ import { HEAP_FLAG } from "../../scripts/build/compile.ts";
 
 Deno.test("the launchers that cannot import the heap flag have the same one", async () => {
   const files = [
-    "README.md",
+    "package.json",
     "deno.json",
     "scripts/start_action.sh",
     "scripts/npm/launcher.js",

@@ -59,10 +59,9 @@ Deno.test("the design decisions name every package that the program imports", ()
   assertEquals(packages.filter((name) => !decisions.includes(`\`${name}\``)), []);
 });
 
-Deno.test("the README links to every page of the manual", () => {
-  const readme = read("README.md");
-  const pages = listFiles(".md").filter((path) => path.startsWith("src/manual/"));
-  assertEquals(pages.filter((path) => !readme.includes(`(${path})`)), []);
+Deno.test("the README links to every part of the manual's index", () => {
+  const [, ...parts] = anchorsOf(read("src/manual/index.md"));
+  assertEquals(read("README.md").match(/(?<=manual\/index\.md#)\w+/g), parts);
 });
 
 for (const [name, text] of Object.entries(describeReferences())) {
@@ -77,7 +76,7 @@ for (const [name, text] of Object.entries(describeReferences())) {
 }
 
 Deno.test("the page on metrics lists every metric that the source declares", () => {
-  // minio.md lists the metrics that are derived from these under MinIO's names.
+  // minio_differences.md lists the metrics derived from these under MinIO's names.
   const declarations = listFiles(".ts")
     .filter((path) => path.startsWith("src/") && path !== "src/api/minio/metrics.ts")
     .flatMap((path) => read(path).match(/\.(?:counter|gauge|histogram)\(/g) ?? []);

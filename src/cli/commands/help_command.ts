@@ -1,25 +1,32 @@
 /** `zs3 help [TOPIC]` and `zs3 [COMMAND] --help`. */
 
-import { alignColumns } from "../../base/one_line.ts";
 import { COMMANDS, type HelpRequest } from "../../server/config/arguments.ts";
 import { helpText, minioHelpText, overviewText } from "../../server/config/help.ts";
 import { findNearest } from "../../server/config/nearest.ts";
 import { UsageError } from "../../server/config/usage_error.ts";
 import { manualPages } from "../manual_pages.ts";
 
+/** The topics of earlier releases, and the pages that now have their contents. */
+const ALIASES: ReadonlyMap<string, readonly string[]> = new Map([
+  ["deduplication", ["cluster_reference"]],
+  ["minio_data", ["import"]],
+  ["operations", ["configuration", "monitoring"]],
+]);
+
 /** Returns the requested help without a final line feed. Throws UsageError for an unknown topic. */
 export async function renderHelp(request: HelpRequest | undefined): Promise<string> {
   if (request?.kind === "minio") return minioHelpText();
   if (request?.kind !== "manual") return helpText(request?.command);
-  const pages = new Map(Object.entries(await manualPages()).sort(([a], [b]) => a < b ? -1 : 1));
-  if (request.topic === undefined) return `${overviewText()}\n\n${topicList(pages)}`;
+  const pages = new Map(Object.entries(await manualPages()));
+  if (request.topic === undefined) {
+    return `${overviewText()}\n\n${renderIndex(pages.get("index") ?? "")}`;
+  }
 
   // Links between pages name the file, so `s3_operations.md` must work as well as `s3-operations`.
-  const normalize = (name: string) => name.toLowerCase().replace(/\.md$/, "").replaceAll("-", "_");
-  const topic = normalize(request.topic).replace(/^minio_data$/, "import"); // its name in 0.3.0
-  const [, page] = [...pages].find(([name]) => normalize(name) === topic) ?? [];
-  if (page !== undefined) return page.replace(/^<!--.*-->\n+/gm, "").trimEnd();
-  const command = COMMANDS.find((name) => name === topic);
+  const topic = request.topic.toLowerCase().replace(/\.md$/, "").replaceAll("-", "_");
+  const found = (ALIASES.get(topic) ?? [topic]).flatMap((name) => pages.get(name) ?? []);
+  if (found.length > 0) return found.join("\n").replace(/^<!--.*-->\n+/gm, "").trimEnd();
+  const command = COMMANDS.find((name) => name.replaceAll("-", "_") === topic);
   if (command !== undefined) return helpText(command);
 
   const nearest = findNearest(topic, [...pages.keys()]);
@@ -27,7 +34,12 @@ export async function renderHelp(request: HelpRequest | undefined): Promise<stri
   throw new UsageError(`unknown topic ${JSON.stringify(request.topic)}: ${advice}`);
 }
 
-function topicList(pages: ReadonlyMap<string, string>): string {
-  const rows = [...pages].map(([topic, page]) => [topic, /^#+ (.*)/m.exec(page)?.[1] ?? ""]);
-  return ["Topics:", ...alignColumns(rows).map((line) => `  ${line}`)].join("\n");
+/** Converts the index page to plain text, with one line for each topic. */
+function renderIndex(page: string): string {
+  return page
+    .replace(/^# .*/, "Topics:")
+    .replace(/^## (.*)\n/gm, "$1:")
+    .replace(/\n +/g, " ")
+    .replace(/^- \[(\w+)\]\S+ /gm, (_, topic: string) => `  ${topic.padEnd(22)} `)
+    .trimEnd();
 }

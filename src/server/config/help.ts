@@ -98,7 +98,7 @@ export function minioHelpText(): string {
     "Example:\n  zs3 minio server /data --console-address :9001",
     ["Flags:", ...flags].join("\n"),
     "MINIO_ROOT_USER and MINIO_ROOT_PASSWORD set the administrator's credentials.\n" +
-    "`zs3 help minio-settings` lists all of MinIO's settings, and `zs3 help minio` the differences.\n" +
+    "`zs3 help minio-settings` lists MinIO's settings, and `zs3 help minio` says how to switch.\n" +
     "The flags of `zs3 serve --help` work too.",
   ].join("\n\n");
 }
