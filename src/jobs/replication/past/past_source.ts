@@ -142,7 +142,9 @@ async function findState(
   if (problem !== undefined) throw new Error(problem);
   if (state.kind === "present") return current?.describe() ?? ABSENT;
   if (state.kind === "absent" && past !== undefined) return state;
-  // A versioned bucket can still have a state that was thinned out, or was never copied as current.
+  // Versions answer only for the time before the record. In a later gap, the version that was
+  // current may have been removed, and its predecessor would be a wrong answer.
+  if (past?.states.some(({ fromMs }) => fromMs > 0 && fromMs <= atMs)) return state;
   const version = (await listVersions()).find(({ modifiedMs }) => modifiedMs <= atMs);
   const knownMs = state.kind === "notKept" ? state.nearestMs : undefined;
   if (version === undefined || version.modifiedMs <= (knownMs ?? -Infinity)) return state;
