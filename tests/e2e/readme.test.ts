@@ -55,7 +55,8 @@ async function makeShim(dir: string): Promise<string> {
 /** Returns the README, then the client settings that all examples need, then the other pages. */
 function listPages(): URL[] {
   const names = Array.from(Deno.readDirSync(MANUAL), ({ name }) => name).sort()
-    .filter((name) => name !== "appliance.md"); // appliance.test.ts runs it under systemd.
+    // appliance.test.ts and restoring.test.ts run these pages, on the machines that they describe.
+    .filter((name) => name !== "appliance.md" && name !== "restoring.md");
   return [
     README,
     ...Array.from(new Set(["clients.md", ...names]), (name) => new URL(name, MANUAL)),
