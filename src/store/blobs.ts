@@ -55,8 +55,6 @@ export interface Blobs<Blob> {
    * whole blob fails before its last bytes if it is damaged.
    */
   open(info: ObjectInfo, blob: Blob, mustVerify?: boolean): Promise<OpenObject>;
-  /** Whether every read is verified, and falls back to another replica. */
-  readonly verifiesEveryRead?: boolean;
   /** Throws ObjectDamaged if the version is known to be damaged. It does not read from the disk. */
   requireSound?(info: ObjectInfo, blob: Blob): void;
   /** Records that the ciphertext of a blob failed its authentication, which starts a repair. */

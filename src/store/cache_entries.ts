@@ -7,17 +7,25 @@ import type { ObjectInfo, ObjectStore, Target } from "./object_store.ts";
 
 /**
  * Verifies an entry before any of it is sent, because most tools fail the build if a download
- * breaks off. Drops a damaged entry, and throws NoSuchKey for it as for a missing one.
+ * breaks off. Drops a damaged entry, and throws NoSuchKey for it as for a missing one. A file
+ * in a served folder is never dropped, and neither is an entry whose node may only be unreachable.
  */
 export async function requireSoundEntry(store: ObjectStore, target: Target): Promise<void> {
-  const info = await store.head(target);
+  // The lookup does not count as a use, which would keep a damaged entry from being evicted.
+  const info = await store.head({ ...target, isBackground: true });
   try {
-    await store.verifyBeforeRead?.(target);
+    await store.verify?.(target);
   } catch (cause) {
-    if (!(cause instanceof ObjectDamaged)) throw cause;
-    await dropEntry(store, info);
-    throw new S3Error("NoSuchKey", { message: "The entry is damaged.", cause });
+    if (!isUnsound(cause)) throw cause;
+    if (cause instanceof ObjectDamaged && !cause.mayBeEdit) await dropEntry(store, info);
+    throw new S3Error("NoSuchKey", { message: "The entry is damaged or unavailable.", cause });
   }
+}
+
+/** Returns whether a read found wrong bytes, or no reachable node with an intact block. */
+export function isUnsound(error: unknown): boolean {
+  return error instanceof ObjectDamaged ||
+    (error instanceof S3Error && error.code === "ServiceUnavailable");
 }
 
 /**

@@ -15,7 +15,8 @@ export const DAMAGED_OBJECTS_NAMED_MAX = 10; // entries among the problems that 
 
 /** The stored bytes of an object do not have the recorded hash. */
 export class ObjectDamaged extends S3Error {
-  constructor() {
+  /** `mayBeEdit` is set in a served folder, where the difference may be the work of its owner. */
+  constructor(readonly mayBeEdit = false) {
     super("InternalError", {
       message: "The stored data of the object is damaged. `zs3 status` shows the details.",
     });

@@ -200,6 +200,8 @@ export interface ByteRange {
 /** An open object version. `info` and `body` stay consistent even if the key is changed. */
 export interface OpenObject extends Disposable {
   readonly info: ObjectInfo;
+  /** Whether opening has already read and verified all of the bytes. */
+  readonly isVerified?: boolean;
   /**
    * Returns the bytes of `range`, or of the whole object. It may be called only once. A returned
    * stream takes ownership of the open resources, so disposing of the object afterwards is
@@ -520,8 +522,8 @@ export interface ObjectStore extends AsyncDisposable {
   head(target: VersionTarget): Promise<ObjectInfo>;
   /** Returns whether the version is known to be damaged, without reading it. */
   isDamaged?(target: VersionTarget): Promise<boolean>;
-  /** Throws ObjectDamaged if the version is damaged. It reads the version unless `open` verifies. */
-  verifyBeforeRead?(target: VersionTarget): Promise<void>;
+  /** Reads the whole version, and throws ObjectDamaged unless it has the recorded hash. */
+  verify?(target: VersionTarget): Promise<void>;
   /**
    * Opens an object, which the caller must dispose of. `customerKey` is required for SSE-C objects
    * and forbidden for others. Throws InvalidRequest, AccessDenied or KMS.NotFoundException.

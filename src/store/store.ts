@@ -121,11 +121,6 @@ export class Store<Blob, Index extends KeyIndex<Blob> = KeyIndex<Blob>> implemen
     await this.#core.withObject(target, (object) => this.verifyStored(object));
   }
 
-  async verifyBeforeRead(target: api.VersionTarget): Promise<void> {
-    if (!this.#core.blobs.verifiesEveryRead) await this.verify(target);
-    else if (await this.isDamaged(target)) throw new ObjectDamaged();
-  }
-
   /** Works like `verify`, but also reads an object that is known to be damaged. */
   async verifyStored(
     { info, blob }: StoredObject<Blob>,

@@ -12,7 +12,7 @@ export function workerStore(store: ObjectStore, writes: Partial<ObjectStore>): O
     knownSettings: store.knownSettings.bind(store),
     head: store.head.bind(store),
     ...(store.isDamaged && { isDamaged: store.isDamaged.bind(store) }),
-    ...(store.verifyBeforeRead && { verifyBeforeRead: store.verifyBeforeRead.bind(store) }),
+    ...(store.verify && { verify: store.verify.bind(store) }),
     open: store.open.bind(store),
     findParts: store.findParts.bind(store),
     findUpload: store.findUpload.bind(store),

@@ -53,6 +53,13 @@ Deno.test("a cache with damaged entries", async (t) => {
     }
   });
 
+  await t.step("a large entry that is damaged after several hits is a miss", async () => {
+    const path = pathOf("plain", SIZES[1]);
+    assertEquals(await send("GET", path, readToken), 200);
+    await flipByte(`${temp.path}/${path}`, 10);
+    assertEquals(await send("GET", path, readToken), 404);
+  });
+
   await t.step("Nx replaces a damaged entry that was never read, but no other", async () => {
     for (const size of SIZES) {
       const path = pathOf("unread/v1/cache", size);

@@ -208,7 +208,8 @@ export class FileBlobs implements Blobs<FileBlob> {
   }
 
   requireSound(info: ObjectInfo): void {
-    if (this.#context.damaged.has(info)) throw new ObjectDamaged();
+    const { damaged, tree } = this.#context;
+    if (damaged.has(info)) throw new ObjectDamaged(tree.places.folders.has(info.bucket));
   }
 
   noteDamage(blob: FileBlob): void {

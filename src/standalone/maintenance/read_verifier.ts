@@ -4,13 +4,21 @@ import { hash as hashAtOnce } from "node:crypto";
 import { BlobGone } from "../../store/blobs.ts";
 import { EtagHash, findContentHash } from "../../store/etag_hash.ts";
 import { ObjectDamaged, WRONG_HASH } from "../../store/damaged_objects.ts";
-import { describesFile, filePartSizes, versionOf } from "../../store/rows/object_row.ts";
+import {
+  describesFile,
+  filePartSizes,
+  settingsOf,
+  versionOf,
+} from "../../store/rows/object_row.ts";
 import type { ObjectInfo } from "../../store/object_store.ts";
 import type { VersionRow } from "../../store/rows/catalog_rows.ts";
+import { READ_WHOLE_BYTES_MAX } from "../../store/hashed_body.ts";
+import { isCache } from "../../store/quota.ts";
 import { isJustChanged } from "../catalog/file_evidence.ts";
 import type { HotObject } from "../catalog/hot_objects.ts";
 import type { Verifier } from "../files/file_object.ts";
 import type { FileStoreContext } from "../files/file_store_context.ts";
+import { type ChunkCheck, repeatedCheck } from "./repeated_check.ts";
 
 /**
  * An object's file. With `hot` it is the current version, and is valid until the object changes.
@@ -33,16 +41,26 @@ type Context = Pick<FileStoreContext, "catalog" | "files" | "damaged" | "tree">;
 export function findVerifier(context: Context, file: ObjectFile): Verifier | undefined {
   const info = file.hot?.info ?? (file.noncurrent && noncurrentInfo(file.noncurrent));
   const expected = info && findContentHash(info);
-  if (expected === undefined) return undefined;
-  const sizes = findPartSizes(context, file);
+  if (info === undefined || expected === undefined) return undefined;
+  const full = hashCheck(expected, findPartSizes(context, file));
+  const bucket = info.size > READ_WHOLE_BYTES_MAX && context.catalog.read.findBucket(info.bucket);
+  const check = bucket && isCache(settingsOf(bucket))
+    ? repeatedCheck(`${expected} ${info.modifiedMs}`, full)
+    : full;
+  return (chunk, isLast) => {
+    if (check(chunk, isLast)) return;
+    if (!recordDamage(context, file)) throw new BlobGone();
+    throw new ObjectDamaged(context.tree.places.folders.has(info.bucket));
+  };
+}
+
+function hashCheck(expected: string, sizes: number[] | undefined): ChunkCheck {
   let hash: EtagHash | undefined;
   return (chunk, isLast) => {
     // A one-shot hash avoids creating a native object for each small read.
     const isOneShot = isLast && hash === undefined && sizes === undefined;
     if (!isOneShot) (hash ??= new EtagHash(sizes)).update(chunk);
-    if (isLast && (hash?.digest() ?? hashAtOnce("md5", chunk)) !== expected) {
-      throw recordDamage(context, file) ? new ObjectDamaged() : new BlobGone();
-    }
+    return !isLast || (hash?.digest() ?? hashAtOnce("md5", chunk)) === expected;
   };
 }
 

@@ -10,8 +10,7 @@ import type { EventName } from "../../../store/events.ts";
 import { S3Error } from "../../../base/errors.ts";
 import { findQuery, type IncomingRequest } from "../../../base/http/incoming_request.ts";
 import { requireCustomerKey } from "../../../store/encryption/object_key.ts";
-import { requireSoundEntry } from "../../../store/cache_entries.ts";
-import { ObjectDamaged } from "../../../store/damaged_objects.ts";
+import { isUnsound, requireSoundEntry } from "../../../store/cache_entries.ts";
 import { isCache } from "../../../store/quota.ts";
 import { plainHashStateOf } from "../../../store/etag_hash.ts";
 import type { ByteRange, ObjectInfo } from "../../../store/object_store.ts";
@@ -48,7 +47,7 @@ export async function getObject(call: ReadCall): Promise<Reply> {
   const wanted = await prepareRead(call);
   const { operation, services: { store } } = call;
   using object = await store.open(operation, readReaderKey(call)).catch(async (error) => {
-    if (error instanceof ObjectDamaged && isCacheRead(call)) {
+    if (isUnsound(error) && isCacheRead(call)) {
       await requireSoundEntry(store, operation);
     }
     throw error;
@@ -56,7 +55,8 @@ export async function getObject(call: ReadCall): Promise<Reply> {
   const plan = planRead(call, object.info, wanted);
   const { range, length, headers } = plan;
   // Opening verified a small object. A download in ranges is verified once, with its first range.
-  if (object.info.size > READ_WHOLE_BYTES_MAX && (range?.start ?? 0) === 0 && isCacheRead(call)) {
+  const isVerified = object.info.size <= READ_WHOLE_BYTES_MAX || object.isVerified;
+  if (!isVerified && (range?.start ?? 0) === 0 && isCacheRead(call)) {
     await requireSoundEntry(store, operation);
   }
   if (call.services.readEvents.areWanted) notifyRead("ObjectAccessed:Get", call, object.info);

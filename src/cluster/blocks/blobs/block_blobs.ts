@@ -32,7 +32,6 @@ export interface BlockBlobsOptions {
 }
 
 export class BlockBlobs implements Blobs<BlockBlob> {
-  readonly verifiesEveryRead = true;
   readonly #options: BlockBlobsOptions;
 
   constructor(options: BlockBlobsOptions) {
@@ -99,6 +98,7 @@ export class BlockBlobs implements Blobs<BlockBlob> {
         : undefined);
     return {
       info,
+      isVerified: whole !== undefined,
       body: (range) =>
         whole === undefined
           ? readBlocks(blocks, mustVerify ? exchange : this.#leasing(blob, openedMs), range)
