@@ -3,7 +3,7 @@
 import { STATUS_CODE } from "@std/http/status";
 import { errorMessage } from "../protocol/error_reply.ts";
 import { invalidArgument } from "../protocol/invalid_argument.ts";
-import { Reply } from "../protocol/reply.ts";
+import { Reply, type ReplyHeaders } from "../protocol/reply.ts";
 import { authorizeRead } from "../s3/authorize.ts";
 import type { OwnOperation, Protocol } from "./protocol.ts";
 
@@ -16,6 +16,7 @@ export const TURBOREPO: Protocol = {
   ignoredParameters: ["teamId", "slug"],
   storedHeaders: [DURATION, "x-artifact-tag", "x-artifact-sha", "x-artifact-dirty-hash"],
   findOwnOperation(method, key) {
+    if (method === "OPTIONS") return PREFLIGHT;
     if (method === "GET" && key.endsWith("/status")) return STATUS;
     return method === "POST" && key.endsWith("/events") ? EVENTS : undefined;
   },
@@ -35,18 +36,24 @@ export const TURBOREPO: Protocol = {
 const STATUS = constantOperation("CacheStatus", { status: "enabled" });
 /** The client's report of its hits and misses is discarded, because the server counts them. */
 const EVENTS = constantOperation("CacheEvents", {});
+/** With `--preflight`, the client sends its token only if this reply allows the header. */
+const PREFLIGHT = constantOperation("CachePreflight", {}, {
+  "access-control-allow-headers": "Authorization",
+});
 
 /** Returns an operation that answers with `value` if the caller may read the cache's entries. */
-function constantOperation(name: string, value: object): OwnOperation {
+function constantOperation(name: string, value: object, headers?: ReplyHeaders): OwnOperation {
   return {
     name,
     async handler(call) {
       await authorizeRead(call, call.operation);
-      return json(value);
+      return json(value, headers);
     },
   };
 }
 
-function json(value: object): Reply {
-  return new Reply(JSON.stringify(value), { headers: { "content-type": "application/json" } });
+function json(value: object, headers?: ReplyHeaders): Reply {
+  return new Reply(JSON.stringify(value), {
+    headers: { ...headers, "content-type": "application/json" },
+  });
 }

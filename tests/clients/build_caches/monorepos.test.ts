@@ -94,6 +94,10 @@ testBuildTool("Turborepo", findTool("turbo"), async (world, test) => {
     assertEquals(await world.counts(), { hits: 1, misses: 1 });
   });
 
+  await test.step("a build with --preflight has a hit", async () => {
+    assertMatch(await build(withReadAdvice(settings.read), "build --preflight"), /cache hit/);
+  });
+
   await test.step("a dry run shows the hits and the time that they save", async () => {
     const output = await build(settings.read, "build other --dry=json 2>/dev/null");
     const [hit, miss] = JSON.parse(output).tasks.map(({ cache }) => cache);
