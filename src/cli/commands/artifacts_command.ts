@@ -1,6 +1,7 @@
 /** `zs3 artifacts create`: creates a bucket whose objects expire, and prints its credentials. */
 
 import type { ArtifactBucket, BucketCredentials } from "../../api/admin/caches/cache_types.ts";
+import { UNSET_ACCOUNT } from "../../api/admin/caches/tool_settings.ts";
 import { count } from "../../base/quantities.ts";
 import type { Config } from "../../server/config/config.ts";
 import { callAdminEndpoint } from "./admin_client.ts";
@@ -27,8 +28,10 @@ function describe(
   const change = outcome === "unchanged" ? "exists" : `was ${outcome}`;
   return [
     `# The bucket ${name} ${change}. Its objects expire after ${count(days, "day")}.`,
+    UNSET_ACCOUNT,
     `export AWS_ENDPOINT_URL=${endpoint} AWS_REGION=${region}`,
     exportLine(write),
+    '# An AWS CLI older than 2.13 (or 1.29) also needs: --endpoint-url "$AWS_ENDPOINT_URL"',
     "# These credentials can only read:",
     `# ${exportLine(read)}`,
   ];

@@ -92,7 +92,7 @@ export function putCacheUsers(
     const { user, key } = putUserKey(draft, name, name, secretKey);
     user.path = PATH;
     if (!user.inline.some((policy) => policy.name === POLICY_NAME)) {
-      user.inline.push({ name: POLICY_NAME, document: policyOf(cache, access) });
+      user.inline.push({ name: POLICY_NAME, document: policyOf(cache, access, kind) });
     }
     if (changes.rotates) Object.assign(key, { isActive: true, isSuspended: undefined });
     const others = changes.rotates ? listOtherKeys(draft.identities, user) : [];
@@ -157,13 +157,15 @@ function isCacheUser(user: User, name: string): boolean {
  * others stop a token's holder from changing the secret key, and from deriving credentials that
  * would survive a rotation. No policy can deny GetSessionToken, so its sessions are denied instead.
  */
-function policyOf(cache: string, access: CacheAccess): string {
+function policyOf(cache: string, access: CacheAccess, kind: BucketKind): string {
+  // Version 2 of the AWS CLI reads the tags of a large object before it copies the object.
+  const actions = [...ACTIONS[access], ...(kind === "artifacts" ? ["s3:GetObjectTagging"] : [])];
   const Resource = [`${S3_ARN}${cache}`, `${S3_ARN}${cache}/*`];
   return JSON.stringify({
     Version: "2012-10-17",
     Statement: [
-      { Effect: "Allow", Action: ACTIONS[access], Resource },
-      { Effect: "Deny", NotAction: ACTIONS[access], Resource },
+      { Effect: "Allow", Action: actions, Resource },
+      { Effect: "Deny", NotAction: actions, Resource },
       { Effect: "Deny", Action: ["admin:*", "sts:*"], Resource: "*" },
       {
         Effect: "Deny",

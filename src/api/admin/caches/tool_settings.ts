@@ -10,6 +10,10 @@ export interface CacheAddress {
   readonly token: string;
 }
 
+/** Removes the variables of another account, which clients prefer to the printed ones or add. */
+export const UNSET_ACCOUNT =
+  "unset AWS_PROFILE AWS_ENDPOINT_URL_S3 AWS_SESSION_TOKEN AWS_SECURITY_TOKEN";
+
 const SHELL = "in the environment";
 
 /** Returns the settings for builds that write. A comment in each says how a build only reads. */
@@ -64,6 +68,7 @@ export function listToolSettings({ origin, name, region, token }: CacheAddress):
     ]),
     settings("sccache", SHELL, [
       `export SCCACHE_ENDPOINT=${origin} SCCACHE_BUCKET=${name} SCCACHE_REGION=${region}`,
+      UNSET_ACCOUNT,
       credentials,
     ]),
     settings("Nx", SHELL, [
@@ -80,6 +85,7 @@ export function listToolSettings({ origin, name, region, token }: CacheAddress):
       "# With the read token, replace readwrite with read",
     ]),
     settings("BuildKit", "in a shell", [
+      UNSET_ACCOUNT,
       credentials,
       `cache=type=s3,endpoint_url=${origin},bucket=${name},region=${region},use_path_style=true`,
       'docker buildx build --cache-from "$cache" --cache-to "$cache,mode=max" .',
@@ -87,6 +93,7 @@ export function listToolSettings({ origin, name, region, token }: CacheAddress):
     ]),
     settings("S3 clients and cache actions", SHELL, [
       `export AWS_ENDPOINT_URL=${origin} AWS_REGION=${region} # The bucket is ${name}.`,
+      UNSET_ACCOUNT,
       credentials,
     ]),
   ];
