@@ -30,7 +30,7 @@ def pytest_load_initial_conftests(early_config: pytest.Config) -> Iterator[None]
             raise pytest.UsageError(f"zs3 cannot start: {error}") from error
         patch = early_config.stash[PATCH] = pytest.MonkeyPatch()
         early_config.add_cleanup(server.close)
-        early_config.add_cleanup(patch.undo)
+        # The patch is never undone, because exit handlers and threads outlive pytest's cleanup.
         apply_environment(server, patch)
     yield
 

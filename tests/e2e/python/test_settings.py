@@ -85,3 +85,17 @@ def test_later_plugins_cannot_set_another_endpoint(zs3, run, tmp_path):
     (tmp_path / "imports.py").write_text(hook.format("", "import test_app"))
     assert "1 passed" in run(PYTEST_PLUGINS="sets,imports")
     assert zs3.requests() == []
+
+
+def test_an_exit_handler_cannot_reach_the_shells_account(zs3, run, tmp_path):
+    (tmp_path / "conftest.py").write_text("""
+import atexit, boto3
+
+atexit.register(lambda: print("at exit:", boto3.client("s3").meta.endpoint_url))
+""")
+    assert re.search(r"at exit: (http://127\S+)", run())[1] != zs3.url
+
+
+def test_no_test_runs_if_the_plugin_is_not_loaded(zs3, run):
+    assert "Missing required plugins: zs3" in run("--tb=no", PYTEST_DISABLE_PLUGIN_AUTOLOAD="1")
+    assert zs3.requests() == []
