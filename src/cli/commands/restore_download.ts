@@ -89,6 +89,7 @@ function withFailures(report: RestoreReport, local: Account): RestoreReport {
   return {
     ...report,
     added: report.added - failed,
+    completeAsOf: failed === 0 ? report.completeAsOf : undefined,
     account: {
       ...account,
       verified: Math.max(0, account.verified - failed),

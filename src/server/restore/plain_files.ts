@@ -4,7 +4,7 @@ import { createHash, hash } from "node:crypto";
 import { dirname } from "node:path";
 import { PRIVATE_FOLDER } from "../../base/disk/file_access.ts";
 import { diskFiles, ifOwner } from "../../base/disk/files.ts";
-import { isWithin } from "../../base/disk/paths.ts";
+import { isWithin, parentsOf } from "../../base/disk/paths.ts";
 import { resolveAbsolute } from "../../base/disk/system_paths.ts";
 import type { Folder } from "../../jobs/import/import_contract.ts";
 import { makeFolders } from "../../standalone/files/restored_folders.ts";
@@ -19,9 +19,14 @@ export async function planPlainFile(directory: string, file: PlainFile): Promise
   const { key, size, expected } = file;
   const root = resolveAbsolute(directory);
   const isFolder = key.endsWith("/") && size === 0;
-  const path = resolveAbsolute(root, keyToPath(isFolder ? key.slice(0, -1) : key));
+  const relative = keyToPath(isFolder ? key.slice(0, -1) : key);
+  const path = resolveAbsolute(root, relative);
   // On Windows, a key can contain a drive letter or backslashes.
   if (!isWithin(root, path)) throw new ObjectProblem(`its name leads out of ${root}`);
+  // A symbolic link could lead out of the directory too.
+  for (const parent of parentsOf(relative).map((it) => resolveAbsolute(root, it))) {
+    if ((diskFiles.stat(parent)?.kind ?? "directory") !== "directory") throw inTheWay(parent);
+  }
   const stat = diskFiles.stat(path);
   if (stat === undefined) {
     return {
