@@ -28,12 +28,12 @@ export interface ImportSink extends Pick<ObjectStore, "listBuckets" | "listVersi
   /**
    * Compares a source version with the destination. An object is "missing" unless its ETag, size
    * and timestamp match, and "changed" if only its tags, ACL or lock differ. A version is
-   * "outdated" if the destination keeps a newer object instead, and "readOnly" if it is
-   * missing from a folder that only its owner changes.
+   * "outdated" if the destination keeps a newer object instead, "readOnly" if it is missing from a
+   * folder that only its owner changes, and "removed" if its file was deleted or renamed by hand.
    */
   compare(
     version: ListedVersionEntry,
-  ): Promise<"missing" | "changed" | "same" | "outdated" | "readOnly">;
+  ): Promise<"missing" | "changed" | "same" | "outdated" | "readOnly" | "removed">;
   /** Opens the copy of `info`, which yields ciphertext if the source does. */
   open(info: ObjectInfo): Promise<OpenObject>;
   /** Describes the existing copy of `info`. */

@@ -250,6 +250,9 @@ class Import {
     isSuperseded: boolean,
   ): Promise<string | undefined> {
     if (state === "outdated") return "kept the destination's object, because it is newer";
+    if (state === "removed") {
+      return "it had been removed by hand: zs3 restore with its name returns it";
+    }
     if (state === "readOnly") return "it is missing from a readonly folder, which was left alone";
     if (state === "missing" && isSuperseded) {
       throw new ObjectProblem(

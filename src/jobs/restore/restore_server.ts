@@ -28,6 +28,7 @@ import { targetsOf } from "../../store/rules/replication_targets.ts";
 import { readRetainedVersions } from "../remote/retained_versions.ts";
 import { checkCompleteness } from "../replication/server/completeness.ts";
 import { openRemotePast } from "../replication/server/remote_past.ts";
+import type { PastSource } from "../replication/past/past_source.ts";
 import { restoreSink } from "./restore_sink.ts";
 import { inheritBucket, isEmpty, keepSurvivors, withFolders } from "./served_folders.ts";
 
@@ -78,9 +79,11 @@ export async function restoreServer(
     cleanup.use(
       new RemoteBucket({ ...target, url: bucketUrlOf(target, name) }, { sharesWith: root }),
     );
+  using clients = new DisposableStack();
+  const pasts = new Map<string, PastSource>();
   const sink = withFolders(serverSink(context), destination, async (bucket) => {
-    using cleanup = new DisposableStack();
-    const past = await openRemotePast(root, openBucket(bucket.name, cleanup), bucket);
+    const past = await openRemotePast(root, openBucket(bucket.name, clients), bucket);
+    if (destination.files?.findServed(bucket.name)) pasts.set(bucket.name, past);
     return past.listFolders("", Infinity);
   });
   using source = new HistorySource({
@@ -96,7 +99,7 @@ export async function restoreServer(
   });
   const totals = await importStore(
     source,
-    request.isSuccession ? keepSurvivors(sink, destination) : sink,
+    request.isSuccession ? keepSurvivors(sink, destination, pasts) : sink,
     {
       ...run,
       deletes: false,

@@ -1,5 +1,6 @@
 /** Extends the restore of a whole server to the folders and the surviving files of its buckets. */
 
+import { SYSTEM_FOLDERS } from "../../base/disk/disk_names.ts";
 import { diskFiles } from "../../base/disk/files.ts";
 import { allVersions, infoOf } from "../../store/all_versions.ts";
 import { findObject } from "../../store/find_object.ts";
@@ -14,6 +15,7 @@ import type {
   ImportSource,
 } from "../import/import_contract.ts";
 import { fileOf } from "../import/source_content.ts";
+import type { PastSource } from "../replication/past/past_source.ts";
 
 /**
  * Gives a bucket that only the settings have created the identity of the lost one, by which the
@@ -50,12 +52,29 @@ export function withFolders(
 
 /**
  * Gives the files in served folders their records back instead of writing them again. A file that
- * was edited stays, whatever its time, because a copy can only trail the folder.
+ * was edited stays, whatever its time, because a copy can only trail the folder. A copy retains
+ * every file that was ever deleted or renamed by hand, and a surviving folder gets none of them.
  */
-export function keepSurvivors(sink: ImportSink, { store, files }: ImportDestination): ImportSink {
+export function keepSurvivors(
+  sink: ImportSink,
+  { store, files }: ImportDestination,
+  pasts: ReadonlyMap<string, PastSource | undefined>,
+): ImportSink {
   if (files === undefined) return sink;
+  const survivors = new Map<string, BucketInfo>();
+  const wasRemoved = async (bucket: string, key: string): Promise<boolean> => {
+    // Without its current version, a key would show a noncurrent one.
+    if (!survivors.has(bucket) || survivors.get(bucket)?.versioning !== undefined) return false;
+    // This time selects the last recorded state, even if the new machine's clock is wrong.
+    return (await pasts.get(bucket)?.find(key, Number.MAX_SAFE_INTEGER))?.kind === "absent";
+  };
   return {
     ...sink,
+    createBucket(info) {
+      const folder = files.findServed(info.name);
+      if (folder !== undefined && hasFiles(folder.path)) survivors.set(info.name, info);
+      return sink.createBucket(info);
+    },
     async prepareKey(versions, listed, source) {
       if (!versions.some((version) => files.findServed(infoOf(version).bucket))) return;
       // The import reports a version that cannot be opened.
@@ -69,9 +88,8 @@ export function keepSurvivors(sink: ImportSink, { store, files }: ImportDestinat
       const current = await findObject(store, { bucket, key });
       if (current === undefined) {
         // An empty folder is a new disk, and failing to fill it must be an error.
-        const hasFiles = folder.isReadOnly &&
-          diskFiles.readDirectorySync(folder.path).some(({ name }) => name !== "lost+found");
-        return hasFiles ? "readOnly" : state;
+        if (folder.isReadOnly && survivors.has(bucket)) return "readOnly";
+        return await wasRemoved(bucket, key) ? "removed" : state;
       }
       const isEqual = version.kind === "object" && version.object.etag === current.etag;
       const isVersioned = (await store.findBucket(bucket))?.versioning === "Enabled";
@@ -82,6 +100,13 @@ export function keepSurvivors(sink: ImportSink, { store, files }: ImportDestinat
 
 export async function isEmpty(store: Store<unknown>, bucket: string): Promise<boolean> {
   return (await allVersions(store, bucket).next()).done === true;
+}
+
+/** Ignores the folders of the system, and those of zs3, whose names start with `%~`. */
+function hasFiles(path: string): boolean {
+  return diskFiles.readDirectorySync(path).some(({ name }) =>
+    !SYSTEM_FOLDERS.has(name) && !name.startsWith("%~")
+  );
 }
 
 /** Describes the files of the versions. Returns nothing if the copy does not know all of them. */

@@ -101,7 +101,7 @@ export async function restoreMirror(
     destination,
     ({ name }) => Promise.resolve(pasts.get(name)?.listFolders("", Infinity) ?? []),
   );
-  const sink = isSuccession(config) ? keepSurvivors(plain, destination) : plain;
+  const sink = isSuccession(config) ? keepSurvivors(plain, destination, pasts) : plain;
   const totals = await importStore(source, sink, { ...run, rereads: true, checkKey });
   if (run.account.exitCode === 0) {
     totals.completeAsOf = changedAt;
