@@ -142,7 +142,7 @@ export class FolderRestore implements Disposable {
     // The enclosing folders count too, because their permissions protect the files.
     const folders = source.listFolders("", atMs)
       .filter(({ prefix }) => isSelected(path, prefix) || path.startsWith(prefix));
-    this.#isFound ||= folders.some(({ prefix }) => isSelected(path, prefix));
+    this.#isFound ||= folders.some(({ prefix }) => prefix !== "" && isSelected(path, prefix));
     if (!isDryRun) await output.makeFolders(folders);
     if (listWanted !== undefined) {
       return await visitAll(listWanted(), async (version) => {
@@ -155,18 +155,33 @@ export class FolderRestore implements Disposable {
         );
       });
     }
+    // Without a time, nothing is replaced, and the latest copied state is the wanted one.
+    const unsent = atMs === Infinity ? undefined : copy.unsent;
+    for (const [key, { firstMs, isDeleted }] of unsent?.keys ?? []) {
+      if (isDeleted) continue;
+      await this.#restoreLocal(key, undefined);
+      const reason = `its state at that time has not reached ${copy.url}: try --at=${
+        timeOf(firstMs - 1)
+      }`;
+      this.ledger.defer({ outcome: "leftOut", subject: `${bucket}/${key}`, reason });
+    }
     await visitAll(source.list(path, atMs), async (entry) => {
+      if (unsent?.keys.has(entry.key)) return;
       const subject = `${bucket}/${entry.key}`;
       // Beyond its reach a copy goes by file times, which cannot refute a state that is not kept.
       const isRefuted = (source.reachMs ?? Infinity) > atMs &&
         this.ledger.stateOf(subject) === "leftOut";
       if (isSelected(path, entry.key) && !isRefuted) await this.#visit(copy, entry, subject);
     });
-    await this.#checkCopy(source, check);
+    await this.#checkCopy(copy, source, check);
   }
 
   /** Defers what the copy lacks. One complete copy settles the doubts about the whole bucket. */
-  async #checkCopy({ isComplete }: PastSource, check?: CheckCopy): Promise<void> {
+  async #checkCopy(
+    { url, unsent }: Copy,
+    { isComplete }: PastSource,
+    check?: CheckCopy,
+  ): Promise<void> {
     const { bucket } = this.#options.request;
     const account = new Account();
     const enter = account.add.bind(account);
@@ -183,6 +198,8 @@ export class FolderRestore implements Disposable {
         bucket,
         "its first copy had not finished, so files may be missing",
       );
+    } else if (unsent?.hasOthers) {
+      account.add("notVerified", bucket, `${url} is behind, so files may be missing or outdated`);
     }
     this.#completeAsOf = await check?.(account) ?? this.#completeAsOf;
     if (account.counts.notVerified === 0) this.ledger.settle(bucket);

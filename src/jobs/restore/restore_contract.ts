@@ -4,6 +4,7 @@ import type { Body } from "../../store/object_store.ts";
 import type { Account, AccountReport } from "../account.ts";
 import type { ExpectedHash, Folder, SourceObject } from "../import/import_contract.ts";
 import type { PastSource } from "../replication/past/past_source.ts";
+import type { UnsentChanges } from "../replication/unsent_changes.ts";
 
 export interface Selection {
   readonly bucket: string;
@@ -67,6 +68,8 @@ export type Emit = (event: RestoreEvent) => Promise<void>;
 /** A mirror or an S3 target, as of the selected time. */
 export interface Copy {
   readonly url: string;
+  /** The selected changes that the copy lacks. Only a running server knows them. */
+  readonly unsent?: UnsentChanges;
   /** Opens the source for the duration of `use`. */
   read(use: UseCopy): Promise<void>;
 }

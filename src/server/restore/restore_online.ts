@@ -7,7 +7,8 @@ import { StartError } from "../../base/start_error.ts";
 import { SiteClients } from "../../jobs/replication/bucket/site_clients.ts";
 import type { Replication } from "../../jobs/replication/replication.ts";
 import { withManifests } from "../../jobs/replication/server/manifest_record.ts";
-import { FolderRestore } from "../../jobs/restore/folder_restore.ts";
+import { findUnsentChanges } from "../../jobs/replication/unsent_changes.ts";
+import { FolderRestore, isSelected } from "../../jobs/restore/folder_restore.ts";
 import { InPlace } from "../../jobs/restore/in_place.ts";
 import { plainOutput, sendFiles } from "../../jobs/restore/plain_output.ts";
 import { readBucketCopy, readServerCopy } from "../../jobs/restore/remote_copies.ts";
@@ -44,15 +45,21 @@ export async function restoreOnline(
 ): Promise<RestoreReport> {
   const { store, config: { dataDir, encryptionKeys } } = server;
   const { bucket: name, targetId, isDownload } = request;
+  // The buckets of a server that was just restored get their targets only from this step.
+  await server.replication.refresh();
   const bucket = await store.findBucket(name);
   if (bucket === undefined) {
     throw new StartError(`there is no bucket ${name}: for a deleted one, use --from with --to`);
   }
   const recovery = findRecovery(store);
-  if (!isDownload && recovery?.findServed(name)?.isReadOnly) {
-    throw new StartError(`${name} is served readonly: use --to to restore into another directory`);
+  const served = recovery?.findServed(name);
+  if (!isDownload && served?.isReadOnly) {
+    const remedy = bucket.isMissing
+      ? `to fill a new disk, run zs3 restore ${name} --to=${served.path} as the folder's owner`
+      : "use --to to restore into another directory";
+    throw new StartError(`${name} is served readonly: ${remedy}`);
   }
-  const copies = chooseTargets(bucket, targetId).map((it) => copyOf(server, bucket, it, request));
+  const copies = await listCopies(server, bucket, request);
   const hasVersions = bucket.versioning !== undefined && !bucket.isMissing && !targetId;
   if (copies.length === 0 && !hasVersions) {
     throw new StartError(`${name} has no mirror, replication target or versions to restore from`);
@@ -73,6 +80,25 @@ export async function restoreOnline(
     await emit({ kind: "remark", message });
   }
   return restore.finish();
+}
+
+/** Returns the copies in the order of their use, with those last that lack selected changes. */
+async function listCopies(
+  server: RunningServer,
+  info: BucketInfo,
+  request: FolderRequest,
+): Promise<Copy[]> {
+  const { bucket, path, targetId, atMs = Infinity } = request;
+  const reports = await server.replication.report(bucket);
+  const covers = (key: string): boolean => isSelected(path, key);
+  const [current, behind]: [Copy[], Copy[]] = [[], []];
+  for (const target of chooseTargets(info, targetId)) {
+    const report = reports.find(({ id }) => id === target.id);
+    const unsent = await findUnsentChanges(server.store, { bucket, target, report }, covers, atMs);
+    const isBehind = unsent.hasOthers || unsent.keys.values().some((it) => !it.isDeleted);
+    (isBehind ? behind : current).push({ ...copyOf(server, info, target, request), unsent });
+  }
+  return [...current, ...behind];
 }
 
 /** Returns the named target, or all targets with the nearest first. */
