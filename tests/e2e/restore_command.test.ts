@@ -1,7 +1,8 @@
 /** Tests the rules of `zs3 restore`. restoring.test.ts has the losses that the manual describes. */
 
 import { existsSync } from "node:fs";
-import { assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
+import { assertEquals, assertMatch, assertNotMatch, assertStringIncludes } from "@std/assert";
+import { pastNameOf } from "../../src/jobs/replication/past/key_past.ts";
 import { flipByte } from "../support/flip_byte.ts";
 import { remoteCredentials, startZs3 } from "../support/remote_targets.ts";
 import { runInProcess } from "../support/run_in_process.ts";
@@ -187,6 +188,94 @@ Deno.test("zs3 restore on a single server", async (t) => {
     await expectDisk();
     const { headers } = await world.server.must("HEAD", "/disk/a/b");
     assertEquals(headers.get("x-amz-server-side-encryption"), "AES256");
+  });
+});
+
+Deno.test("zs3 restore reports success only for the requested state", async (t) => {
+  await using stack = new AsyncDisposableStack();
+  const modified = new Date("2023-04-05");
+  const flagsOf = (
+    dir: string,
+  ) => [`--buckets=bkt,disk:dir=${dir}/disk,music:dir=${dir}/ro:readonly`];
+  const world = await openWorld(stack, flagsOf);
+  const { dir, url, zs3, settle, put, get } = world;
+  for (const name of ["touched", "opened"]) {
+    Deno.writeTextFileSync(`${dir}/disk/${name}`, name, { mode: 0o600 });
+    Deno.utimeSync(`${dir}/disk/${name}`, modified, modified);
+  }
+  Deno.chmodSync(`${dir}/disk`, 0o700);
+  const modeOf = (path: string) => Deno.statSync(`${dir}/${path}`).mode & 0o777;
+  await put("/bkt/sub/a", "old");
+  for (const to of [`${dir}/mirror`, `${url}/copy`]) await zs3(`replication add --all --to=${to}`);
+  const start = await settle();
+
+  await t.step("--to follows no link out of its directory", async () => {
+    for (const name of ["out", "elsewhere"]) Deno.mkdirSync(`${dir}/${name}`);
+    Deno.symlinkSync(`${dir}/elsewhere`, `${dir}/out/sub`);
+    const output = await zs3(`restore bkt --to=${dir}/out`, 1);
+    assertMatch(output, /out\/sub exists and differs/);
+    assertNotMatch(output, /complete as of/);
+    assertEquals([...Deno.readDirSync(`${dir}/elsewhere`)], []);
+  });
+
+  await t.step("a file with the right bytes gets its time and mode back", async () => {
+    Deno.utimeSync(`${dir}/disk/touched`, new Date(), new Date());
+    Deno.chmodSync(`${dir}/disk/opened`, 0o666);
+    assertMatch(await zs3(`restore disk ${start} --yes`), /2 replaced/);
+    await until(() => +Deno.statSync(`${dir}/disk/touched`).mtime === +modified, "the time");
+    assertEquals(modeOf("disk/opened"), 0o600);
+    assertMatch(await zs3(`restore disk ${start} --yes`), /0 replaced, 2 unchanged/);
+  });
+
+  await t.step("a private folder is private on its new disk", async () => {
+    await settle();
+    Deno.renameSync(`${dir}/disk`, `${dir}/dead`);
+    assertMatch(await zs3("restore disk --yes", 1), /create that folder/);
+    Deno.mkdirSync(`${dir}/disk`);
+    await zs3("restore disk --yes");
+    assertEquals(modeOf("disk"), 0o700);
+  });
+
+  await t.step("the refusal for a readonly folder names the command that refills it", async () => {
+    Deno.renameSync(`${dir}/ro`, `${dir}/dead-ro`);
+    await zs3(/zs3 (restore music --to=\S+)/.exec(await zs3("restore music --yes", 1))[1]);
+    assertEquals(await get("/music/song"), "la");
+  });
+
+  await t.step("a surviving folder does not get the old names of renamed files", async () => {
+    Deno.renameSync(`${dir}/disk/opened`, `${dir}/disk/renamed`);
+    await get("/disk?list-type=2");
+    for (const from of [`${dir}/mirror`, `${url}/copy`]) {
+      await settle();
+      await world.server[Symbol.asyncDispose]();
+      Deno.removeSync(`${dir}/data`, { recursive: true });
+      Deno.removeSync(`${dir}/disk/touched`);
+      await zs3(`restore --all --from=${from} --data-dir=${dir}/data ${flagsOf(dir)}`);
+      world.server = await world.start();
+      assertEquals(existsSync(`${dir}/disk/opened`), false);
+      assertEquals(await get("/disk/touched"), "touched");
+    }
+    await zs3("restore disk/opened --yes");
+    assertEquals(await get("/disk/opened"), "opened");
+    Deno.removeSync(`${dir}/mirror`, { recursive: true });
+    await zs3(`replication add --all --to=${dir}/mirror`);
+    await settle();
+  });
+
+  await t.step("a copy that has missed a change does not supply the older state", async () => {
+    // As on a full disk, the mirror can be read but cannot record the change.
+    const past = `${dir}/mirror/.past/bkt`;
+    const [{ name }] = Deno.readDirSync(past);
+    Deno.mkdirSync(`${past}/${name}/${pastNameOf("sub/a")}.new/obstacle`, { recursive: true });
+    await put("/bkt/sub/a", "wanted");
+    await until(async () => {
+      const { serverTargets } = await world.server.status();
+      return serverTargets.find((it) => it.url === `${url}/copy`).state === "current";
+    }, "the off-site copy");
+    const line = `restore bkt --at=${new Date().toISOString()} --yes`;
+    assertMatch(await zs3(`${line} --from=${dir}/mirror`, 1), /sub\/a: .* has not reached/);
+    assertMatch(await zs3(line), /0 replaced, 1 unchanged.*no problems/);
+    assertEquals(await get("/bkt/sub/a"), "wanted");
   });
 });
 

@@ -1,5 +1,6 @@
 /** Writes earlier states into the bucket of a running server, as ordinary new writes. */
 
+import { diskFiles } from "../../base/disk/files.ts";
 import { S3Error } from "../../base/errors.ts";
 import { findContentHash } from "../../store/etag_hash.ts";
 import { findObject } from "../../store/find_object.ts";
@@ -9,6 +10,9 @@ import { isExcludedFromVersioning } from "../../store/rules/versioning_exclusion
 import type { Folder, ImportDestination, SourceObject } from "../import/import_contract.ts";
 import { fileOf, ObjectProblem } from "../import/source_content.ts";
 import type { RestoreOutput, Selection, Step } from "./restore_contract.ts";
+
+/** The resolution of modification times on FAT, which is the coarsest. */
+const MTIME_STEP_MS = 2_000;
 
 export class InPlace implements RestoreOutput {
   /** The path of one of the saved files, if any content was saved. */
@@ -35,8 +39,21 @@ export class InPlace implements RestoreOutput {
     const old = await findObject(store, address);
     const write = (body: Body): Promise<void> => this.#write(object, old, body);
     if (old === undefined) return { action: "added", write };
-    if (hasSameContent(old, info) && await this.#isIntact(old)) return { action: "unchanged" };
-    return this.#selection.atMs !== undefined ? { action: "replaced", write } : { action: "kept" };
+    const isEqual = hasSameContent(old, info) && await this.#isIntact(old);
+    if (this.#selection.atMs === undefined) return { action: isEqual ? "unchanged" : "kept" };
+    return isEqual && this.#hasAttributes(old, object)
+      ? { action: "unchanged" }
+      : { action: "replaced", write };
+  }
+
+  /** Returns false if a restore would give the file another time or mode. */
+  #hasAttributes(old: ObjectInfo, { file }: SourceObject): boolean {
+    const path = this.#destination.store.index.tree?.findPath(old);
+    if (path === undefined || file?.mode === undefined) return true;
+    const [stat, access] = [diskFiles.stat(path), diskFiles.findAccess(path)];
+    if (stat && Math.abs(stat.mtimeMs - file.mtimeMs) > MTIME_STEP_MS) return false;
+    // A restore grants rights only to the owner.
+    return !access || (access.mode & 0o777) === (file.mode & (access.mode | 0o700) & 0o777 | 0o400);
   }
 
   /** Reads the object, because damage that no record shows may be the reason for the restore. */

@@ -96,7 +96,8 @@ export class BucketFolders {
       const remedy = tree.places.isReadOnly(bucket)
         ? ""
         : `${hidden}. Only if that path already holds the complete folder, create the directory ${marker}`;
-      return `is missing: its requests get 503 until its disk is back at ${path}${remedy}`;
+      return `is missing: its requests get 503 until its disk is back at ${path}${remedy}. ` +
+        `To fill a new disk from a copy, run zs3 restore ${bucket}`;
     }
     const state = this.isMountPoint(bucket) && files.stat(path) !== undefined
       ? "isn't mounted: its requests get 503 until it is. If you have moved its files into the " +

@@ -54,7 +54,14 @@ export class DiskRecovery implements BucketFiles<FileBlob> {
     const { files, journal, tree } = this.#context;
     if (folders.length === 0 || tree.places.isReadOnly(bucket)) return;
     await journal.flush(); // The directory of a new bucket may still be pending.
-    await makeFolders(files, tree.bucketPath(bucket), folders);
+    const root = tree.bucketPath(bucket);
+    // A new disk is open to all users, and the lost folder's mode may have protected every file.
+    const wanted = folders.find(({ prefix }) => prefix === "")?.mode;
+    const found = files.findAccess(root)?.mode;
+    if (wanted !== undefined && found !== undefined && this.#isBlank(root)) {
+      ifOwner(() => files.setMode(root, wanted & 0o3777 | 0o700));
+    }
+    await makeFolders(files, root, folders);
   }
 
   /** Throws StartError unless the place of a missing bucket is a new disk or a partly filled one. */
@@ -68,10 +75,14 @@ export class DiskRecovery implements BucketFiles<FileBlob> {
     const isAbsent = tree.places.folders.has(bucket)
       ? stat === undefined
       : stat?.dev === files.stat(tree.dataDir)?.dev;
-    if (isAbsent) throw new StartError(`${path} has no disk: mount the new disk there`);
-    const isEmpty = temps.listMarked(bucket).length === 0 && files.readDirectorySync(path)
-      .every(({ name }) => SYSTEM_FOLDERS.has(name) || name === BUCKET_TEMP);
-    if (isEmpty) return;
+    if (isAbsent) {
+      throw new StartError(
+        stat === undefined
+          ? `${path} does not exist: mount the new disk, and create that folder for the server's user`
+          : `${path} has no disk: mount the new disk there`,
+      );
+    }
+    if (temps.listMarked(bucket).length === 0 && this.#isBlank(path)) return;
     throw new StartError(
       `${path} has files, but is not the disk of ${bucket}: mount the right disk or an empty one`,
     );
@@ -154,6 +165,11 @@ export class DiskRecovery implements BucketFiles<FileBlob> {
         }
       }
     });
+  }
+
+  #isBlank(path: string): boolean {
+    return this.#context.files.readDirectorySync(path)
+      .every(({ name }) => SYSTEM_FOLDERS.has(name) || name === BUCKET_TEMP);
   }
 
   *#listRows(bucket: string): Generator<ObjectRow | VersionRow> {

@@ -120,7 +120,7 @@ export function foldersAt(folders: Folders, start: string, atMs: number): PastFo
     if (!prefix.startsWith(start) || state.content === "gone") return [];
     const isEmpty = state.content === "none";
     const isWanted = isEmpty ? state.fromMs <= atMs : state.mode !== USUAL_FOLDER_MODE;
-    return isWanted && prefix !== "" ? [{ prefix, mode: state.mode, isEmpty }] : [];
+    return isWanted ? [{ prefix, mode: state.mode, isEmpty }] : [];
   });
 }
 
