@@ -110,6 +110,29 @@ Deno.test("the manual sets up an appliance that survives unplugged disks", { ign
   await until(() => succeeds("replication verify --all --read"), "complete copies");
   await until(() => succeeds("status"), "a good status");
   if (IS_EXHAUSTIVE) await until(() => receiver.heartbeats > 0, "a heartbeat");
+
+  // The install script has already started an unrelated server when these commands run.
+  const [, replacement] = /## When the machine is lost.*?\n\n( {4}.*?)\n\n/s.exec(PAGE);
+  const replaceServer = async (loss: string, from: string, copies: number) => {
+    await shell(`systemctl stop zs3; rm -r /var/lib/zs3*; ${loss}`);
+    await shell("systemctl reset-failed; systemctl start zs3");
+    await until(async () => await client.get("photos", "later.jpg") === "NoSuchKey", "the start");
+    await shell(
+      `export ZS3_REMOTE_ACCESS_KEY=${offSite.accessKey} ZS3_REMOTE_SECRET_KEY=${offSite.secretKey}
+      ${replacement.replace(/https:\S+/, from)}`,
+    );
+    await until(() => succeeds("status"), "a good status");
+    assertEquals(JSON.parse(await zs3("status --json")).serverTargets.length, copies);
+    assertEquals(await read(), ["beach\n", "song\n"]);
+    assertEquals(await shell("stat -c %U /mnt/disk1/Photos/later.jpg"), "alice");
+  };
+  await replaceServer("rm /mnt/disk1/Photos/later.jpg", "/mnt/disk3/mirror", 2);
+  if (!IS_EXHAUSTIVE) return;
+  const loss = `rm -r /mnt/disk1/Photos/* /mnt/disk2/Music/*
+    sed -i '/^ZS3_REPLICATE/d; s/:readonly//' /etc/zs3/zs3.env
+    echo ReadWritePaths=/mnt/disk2 >>/etc/systemd/system/zs3.service.d/folders.conf
+    systemctl daemon-reload`;
+  await replaceServer(loss, `${offSite.url}/my-backup`, 1);
 });
 
 if (IS_EXHAUSTIVE) Deno.test("a cluster sends one alert for a lost node", alertsOnce);

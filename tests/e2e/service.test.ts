@@ -110,7 +110,8 @@ function serviceOf({ shell, dir }: Machine): Installation {
       await shell("rm -r /var/lib/zs3* /var/lib/private");
       await this.start();
       const [, steps] = /## When the machine is lost.*?\n\n( {4}.*?)\n\n/s.exec(PAGE);
-      await shell(exporting(variables) + steps.replace(/https:\S+/, url));
+      const withoutUser = steps.replace(/-[og] alice |ZS3_RUN_AS=owner /g, "");
+      await shell(exporting(variables) + withoutUser.replace(/https:\S+/, url));
     },
   };
 }
