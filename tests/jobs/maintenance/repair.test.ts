@@ -24,7 +24,7 @@ async function repairSecret({ hasPeer }: { hasPeer: boolean }): Promise<string> 
     hasPeer ? Promise.resolve() : Promise.reject(new S3Error("InternalError"));
   const lines: string[] = [];
   const repair = new Repair({
-    store: { index: local.store.index, verifyStored },
+    store: { index: local.store.index, verifyStored, knownSettings: () => ({}) },
     integrity: { damaged, repairFromPeers: () => Promise.resolve(hasPeer) },
     sites: { openCopies: () => Promise.resolve([copy]) },
     createPace: () => () => Promise.resolve(),
