@@ -260,8 +260,8 @@ export interface BodyDigest {
 
 /** The origin of a change, as reported in events. */
 export interface Cause {
-  /** The source, if it has its own event names: a browser POST form or a lifecycle rule. */
-  readonly by?: "form" | "lifecycle";
+  /** The source, if it is a browser POST form, a lifecycle rule or `zs3 restore`. */
+  readonly by?: "form" | "lifecycle" | "restore";
   readonly accessKeyId?: string | undefined;
   /** The client's IP address. */
   readonly address?: string;

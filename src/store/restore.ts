@@ -71,7 +71,10 @@ export async function rewrite<Blob>(
     await reservation?.fill(size);
     await core.commit(
       object,
-      (draft) => core.change({ bucket, key }, putObject(draft, condition), "ObjectCreated:Put"),
+      (draft) =>
+        core.change({ bucket, key }, putObject(draft, condition), "ObjectCreated:Put", {
+          by: "restore",
+        }),
     );
   });
 }

@@ -29,8 +29,8 @@ export interface QueueEntry {
   /** The size of a new object, or 0. */
   readonly size: number;
   /**
-   * The time of the object that the change overwrote or deleted. It is omitted for lifecycle rules
-   * and evictions, and for targets that hold only current objects.
+   * The time of the object that the change overwrote or deleted. It is omitted for lifecycle rules,
+   * evictions and restores, and for targets that hold only current objects.
    */
   readonly replacedMs?: number | undefined;
 }
@@ -64,6 +64,7 @@ export function withReplication<Blob, Answer>(
       return decision;
     }
     const isCounted = (kind === "write" || kind === "delete") && cause.by !== "lifecycle" &&
+      cause.by !== "restore" &&
       targetsOf(settings).some(holdsVersions);
     const replaced = isCounted ? state.newest : undefined;
     const replacedMs = replaced?.kind === "object" && !hasSameContent(replaced.info, change)

@@ -83,6 +83,17 @@ Deno.test("lifecycle rules, a busy key and temporary objects are no mass change"
   assertEquals(await world.check(), undefined);
 });
 
+Deno.test("a restore is no mass change", async () => {
+  await using world = await openBucket(30);
+  using object = await world.store.open({ bucket, key: "0" });
+  const chunks = [await new Response(object.body()).bytes()];
+  for (let key = 1; key < 30; key++) {
+    const info = { ...object.info, meta: NO_META, key: `${key}` };
+    await world.store.rewrite(info, undefined, ReadableStream.from(chunks), {});
+  }
+  assertEquals(await world.check(), undefined);
+});
+
 Deno.test("a cache has no mass changes", async () => {
   await using world = await openBucket(30, {
     quota: JSON.stringify({ bytes: 1000, whenFull: "evict" }),
