@@ -244,6 +244,7 @@ Deno.test("zs3 restore reports success only for the requested state", async (t) 
 
   await t.step("a surviving folder does not get the old names of renamed files", async () => {
     Deno.renameSync(`${dir}/disk/opened`, `${dir}/disk/renamed`);
+    Deno.mkdirSync(`${dir}/disk/later`);
     await get("/disk?list-type=2");
     for (const from of [`${dir}/mirror`, `${url}/copy`]) {
       await settle();
@@ -260,6 +261,15 @@ Deno.test("zs3 restore reports success only for the requested state", async (t) 
     Deno.removeSync(`${dir}/mirror`, { recursive: true });
     await zs3(`replication add --all --to=${dir}/mirror`);
     await settle();
+  });
+
+  await t.step("--before creates no empty folder of a later time", async () => {
+    const before = start.replace("--at", "--before");
+    await zs3(`replication restore --all ${before} --from=${url}/copy --data-dir=${dir}/then`);
+    assertEquals(["touched", "later"].map((it) => existsSync(`${dir}/then/disk/${it}`)), [
+      true,
+      false,
+    ]);
   });
 
   await t.step("a copy that has missed a change does not supply the older state", async () => {

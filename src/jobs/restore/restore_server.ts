@@ -84,7 +84,12 @@ export async function restoreServer(
   const sink = withFolders(serverSink(context), destination, async (bucket) => {
     const past = await openRemotePast(root, openBucket(bucket.name, clients), bucket);
     if (destination.files?.findServed(bucket.name)) pasts.set(bucket.name, past);
-    return past.listFolders("", Infinity);
+    const latest = past.listFolders("", Infinity);
+    if (beforeMs === undefined) return latest;
+    // Later files are restored too, and need the modes of their folders.
+    const earlier = past.listFolders("", beforeMs);
+    const known = new Set(earlier.map(({ prefix }) => prefix));
+    return [...earlier, ...latest.filter(({ prefix, isEmpty }) => !isEmpty && !known.has(prefix))];
   });
   using source = new HistorySource({
     root,
@@ -146,7 +151,8 @@ export async function findState(
   if (oldest === undefined) {
     throw new StartError(
       `${url} has no copy of a whole server: use the URL of zs3 replication add --all, ` +
-        "or restore a single bucket",
+        "or restore a single bucket. If the copy was deleted from a target with versioning, " +
+        "run zs3 replication restore --all --before=TIME",
     );
   }
   const timeOf = (ms: number): string => new Date(ms).toISOString();
