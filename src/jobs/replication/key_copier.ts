@@ -16,7 +16,7 @@ import { findRule } from "../../store/rules/replication_targets.ts";
 import { RemoteError } from "../remote/remote_error.ts";
 import type { OpenTarget } from "./destination.ts";
 import type { Progress } from "./progress.ts";
-import { type Keeping, keepPast } from "./past/past_keeper.ts";
+import { keepArrival, type Keeping, keepPast } from "./past/past_keeper.ts";
 
 export const REPLICATION_CONCURRENCY = 32; // objects copied at the same time
 const REPLICATION_REASON_CHARS_MAX = 300;
@@ -24,6 +24,8 @@ export const REPLICATION_RETRY_MS = 250; // the first delay of each exponential 
 /** The longest delay between probes of a target that is down. */
 export const REPLICATION_PROBE_MS_MAX = 10_000;
 const REPLICATION_OBJECT_RETRY_MS_MAX = 900_000;
+/** The age up to which a file that was found counts as just written, rather than as moved. */
+const NEW_FILE_AGE_MS_MAX = 60_000;
 
 /** The state that the components of one `Replicator` share. */
 export interface TargetContext extends OpenTarget {
@@ -117,15 +119,29 @@ export class KeyCopier {
     const rule = findRule(target, key);
     if (rule === undefined) return;
     const { past: usage } = progress;
+    // Several changes keep the kind of a write even if the file disappeared last.
+    const isWrite = (kind === "write" || kind === "found") && changesMs.length === 1;
     const keeping = usage?.keepMs
-      ? { keepMs: usage.keepMs, nowMs: timers.now(), changesMs, usage }
+      ? { keepMs: usage.keepMs, nowMs: timers.now(), changesMs, isWrite, usage }
       : undefined;
     if (kind === "missing") return keeping && await this.#recordMissing(key, keeping);
+    if (kind === "found" && keeping) await this.#recordArrival(key, keeping);
     const mayDelete = kind === "delete" && rule.copiesDeletions;
     const { outcome, bytes } = await destination.copy(key, mayDelete, isDamaged, keeping);
     if (outcome === "newer") throw new RemoteError("Superseded", SUPERSEDED);
     if (outcome === "copied") progress.copiedObjects++;
     progress.copiedBytes += bytes;
+  }
+
+  /** Dates a file that was moved here, or copied with its time, after the first copy. */
+  async #recordArrival(key: string, keeping: Keeping): Promise<void> {
+    const { store, bucket, destination, progress } = this.#context;
+    const foundMs = keeping.changesMs.at(-1);
+    if (foundMs === undefined || !progress.comparedMs) return;
+    const found = await store.index.find({ bucket, key });
+    if (found?.kind !== "object") return;
+    if (Math.abs(foundMs - found.info.modifiedMs) <= NEW_FILE_AGE_MS_MAX) return;
+    await destination.usePast?.((storage) => keepArrival(storage, found.info, keeping));
   }
 
   /** Records the absence in the past. The copy stays, because the file may have been lost. */

@@ -99,3 +99,16 @@ Deno.test("only a new target keeps the past by default", () => {
   assertEquals(chooseKeepMs(spec("/mirror", true), { keepMs: DAY }), DAY);
   assertEquals(chooseKeepMs(spec("/mirror", true, 0), { keepMs: DAY }), 0);
 });
+
+Deno.test("an object that was deleted before it could be copied is not kept", async () => {
+  for (const changes of [{ changesMs: [10, 20] }, { changesMs: [10], isWrite: true }]) {
+    const copy = memoryCopy(() => {});
+    const keeping = { keepMs, nowMs: 20, usage: { objects: 0, bytes: 0 }, ...changes };
+    for (const _attempt of ["first", "after a crash"]) {
+      await keepPast(copy, { key, next: undefined, isDestructive: true }, keeping);
+      const past = await findPast(copy, pastNameOf(key));
+      const kinds = [9, 15, 20].map((ms) => stateAt(past, undefined, ms, 0).kind);
+      assertEquals(kinds, ["absent", "notKept", "absent"]);
+    }
+  }
+});

@@ -109,10 +109,11 @@ export function withState(
 ): readonly KeyState[] {
   const [last, ...older] = states;
   if (last === undefined) return [{ id, fromMs: Math.max(...changesMs) }];
-  if (last.id === id) return states;
   // A crash repeats queue entries, and a clock can go back.
   const fromMs = Math.max(last.fromMs + 1, ...changesMs);
   const untilMs = Math.min(fromMs, ...changesMs.filter((ms) => ms > last.fromMs));
+  // An absent key that has changed more than once may have existed in between.
+  if (last.id === id && (id !== undefined || untilMs === fromMs)) return states;
   return [{ id, fromMs }, { ...last, untilMs }, ...older];
 }
 

@@ -35,6 +35,8 @@ export interface Keeping {
   readonly nowMs: number;
   /** The times of the queued changes. A change that a comparison found has none. */
   readonly changesMs: readonly number[];
+  /** Whether the changes are known to have left an object, which may be gone by now. */
+  readonly isWrite?: boolean;
   readonly usage: PastUsage;
 }
 
@@ -60,9 +62,11 @@ export async function keepPast(
   if (found === undefined && next === "copied") return;
   const { current, listVersions } = await storage.findKey(key);
   const id = next === "copied" ? current?.id : next && stateIdOf(next);
-  if (found === undefined && !isUnlisted && (current?.id ?? id) === id) return;
+  const timesMs = timesOf(next, keeping);
+  const wasMissed = id === undefined && new Set(timesMs).size > 1;
+  if (found === undefined && !isUnlisted && !wasMissed && (current?.id ?? id) === id) return;
   const old = found === "damaged" ? { key, states: [] } : found;
-  let states = withState(statesOf(old, current), id, timesOf(next, keeping));
+  let states = withState(statesOf(old, current), id, timesMs);
   if (old === undefined) states = withVersions(states, (await listVersions()).at(-1)?.modifiedMs);
   states = states.filter((state, index) => index === 0 || isReadable(state, current));
   states = retain(states, keeping.keepMs, keeping.nowMs);
@@ -70,6 +74,20 @@ export async function keepPast(
   if (isDestructive && current && current.id !== id) states = await secure(states, current);
   const past = { key, copy: current?.id, isUnlisted: isUnlisted || undefined, states };
   await replacePast(storage, old, past, keeping);
+}
+
+/** Records when a new key appeared. Without a record, it would be dated by its object's time. */
+export async function keepArrival(
+  storage: PastStorage,
+  info: ObjectInfo,
+  keeping: Keeping,
+): Promise<void> {
+  const { key } = info;
+  if (await findPast(storage, pastNameOf(key)) !== undefined) return;
+  const { current, listVersions } = await storage.findKey(key);
+  if (current !== undefined || (await listVersions()).length > 0) return;
+  const states = withState([{ fromMs: 0 }], stateIdOf(info), keeping.changesMs);
+  await replacePast(storage, undefined, { key, states }, keeping);
 }
 
 /** Drops the states of a key that are no longer due, and adds the others to the usage. */
@@ -113,8 +131,13 @@ async function isCopied(storage: PastStorage, key: string): Promise<boolean> {
 }
 
 /** A program can give a file any time, so an object's time counts only if it is the later one. */
-function timesOf(next: KeyChange["next"], { changesMs, nowMs }: Keeping): readonly number[] {
+function timesOf(
+  next: KeyChange["next"],
+  { changesMs, nowMs, isWrite }: Keeping,
+): readonly number[] {
   if (changesMs.length === 0) return [nowMs];
+  // The time of the deletion is in a queue entry that has not been read yet.
+  if (next === undefined && isWrite) return [...changesMs, nowMs];
   const writtenMs = typeof next === "object" ? next.modifiedMs : 0;
   const isLater = writtenMs > Math.max(...changesMs) && writtenMs <= Date.now();
   return isLater ? [...changesMs, writtenMs] : changesMs;
