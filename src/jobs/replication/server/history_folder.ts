@@ -7,7 +7,7 @@
 import { MiB } from "../../../base/limits.ts";
 import { encryptedSize } from "../../../store/encryption/chunk_format.ts";
 import { EtagHash, findContentHash, storedBytesOf } from "../../../store/etag_hash.ts";
-import type { Body } from "../../../store/object_store.ts";
+import type { Body, Target } from "../../../store/object_store.ts";
 import type { RemoteBucket } from "../../remote/remote_bucket.ts";
 import { sourceDamaged } from "../../remote/source_bytes.ts";
 import {
@@ -28,11 +28,15 @@ import {
   putBytes,
   removeBytes,
 } from "./reserved_objects.ts";
+import { refusesOverwrites } from "./revisions.ts";
+
+/** Has the target make a chunk from content that it has. Resolves to whether that succeeded. */
+export type CopyChunk = (to: Target, start: number, bytes: Uint8Array) => Promise<boolean>;
 
 /** This size is part of the stored format. */
 const CHUNK_BYTES = 4 * MiB;
 /** Smaller versions do not wait for one of the target's few streams. */
-const SMALL_BYTES_MAX = 1 * MiB;
+export const SMALL_BYTES_MAX = 1 * MiB;
 /** A restore that looks up more keys lists the histories, and then skips the keys without one. */
 const LOOKUPS_BEFORE_LISTING = 16;
 
@@ -97,7 +101,7 @@ export class HistoryFolder {
    * Saves the bytes of a version, and returns their hash. `open` is called once a stream is free.
    * Throws SourceDamaged before the last chunk is sent, unless the bytes have the recorded hash.
    */
-  async saveContent(version: RecordedObject, open: () => Body): Promise<string> {
+  async saveContent(version: RecordedObject, open: () => Body, copy?: CopyChunk): Promise<string> {
     const { streams, signal } = this.#root;
     const { size } = storedBytesOf(version.info);
     using _stream = size > SMALL_BYTES_MAX ? await streams.acquire(1, signal) : undefined;
@@ -105,12 +109,19 @@ export class HistoryFolder {
     const keys = this.#chunksOf(version).map(({ key }) => key);
     const buffer = new Uint8Array(Math.min(size, CHUNK_BYTES));
     let [filled, total, sent] = [0, 0, 0];
+    let mayCopy = copy !== undefined && !await refusesOverwrites(this.#root);
+    const send = async (chunk: Uint8Array): Promise<void> => {
+      const key = keys[sent] ?? "";
+      mayCopy &&= await copy?.(this.#root.locate(key), sent * CHUNK_BYTES, chunk) ?? false;
+      if (!mayCopy) await putBytes(this.#root, key, chunk);
+      sent++;
+    };
     for await (let bytes of open()) {
       hash.update(bytes);
       if ((total += bytes.length) > size) throw sourceDamaged();
       while (bytes.length > 0) {
         if (filled === buffer.length) {
-          await putBytes(this.#root, keys[sent++] ?? "", buffer);
+          await send(buffer);
           filled = 0;
         }
         const piece = bytes.subarray(0, buffer.length - filled);
@@ -121,7 +132,7 @@ export class HistoryFolder {
     }
     const digest = hash.digest();
     if (total < size || digest !== (findContentHash(version.info) ?? digest)) throw sourceDamaged();
-    if (size > 0) await putBytes(this.#root, keys[sent] ?? "", buffer.subarray(0, filled));
+    if (size > 0) await send(buffer.subarray(0, filled));
     return digest;
   }
 

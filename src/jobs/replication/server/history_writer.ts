@@ -10,11 +10,12 @@ import type { Store } from "../../../store/store.ts";
 import { NULL_VERSION, versionIdOf } from "../../../store/version_id.ts";
 import { ImportStopped } from "../../import/import_contract.ts";
 import { download } from "../../import/remote_read.ts";
+import { copyRange } from "../../remote/copy_within.ts";
 import type { RemoteBucket } from "../../remote/remote_bucket.ts";
 import { RemoteError, unlessStatus } from "../../remote/remote_error.ts";
 import type { RemoteObject } from "../../remote/remote_object.ts";
 import { readVersions } from "../local_keys.ts";
-import type { HistoryFolder } from "./history_folder.ts";
+import { type CopyChunk, type HistoryFolder, SMALL_BYTES_MAX } from "./history_folder.ts";
 import {
   identityOf,
   isInCopy,
@@ -164,13 +165,24 @@ export class HistoryWriter {
       version = { ...version, parts };
     }
     if (version.savedHash === undefined ? mustSave : isResend && !this.#sent.has(id)) {
-      const savedHash = await folder.saveContent(version, () => readStored(store, listed));
+      const copy = await this.#findCopier(listed);
+      const savedHash = await folder.saveContent(version, () => readStored(store, listed), copy);
       version = { ...version, savedHash };
       this.#sent.add(id);
       this.sentBytes += listed.info.size;
     }
     this.#known.set(id, version);
     return version;
+  }
+
+  /** Returns a function that spares the upload of a large version which the ordinary copy has. */
+  async #findCopier({ info }: RecordedObject): Promise<CopyChunk | undefined> {
+    const { remote, isResend } = this.#options;
+    if (isResend || info.size <= SMALL_BYTES_MAX || info.meta.encryption) return undefined;
+    const copy = await findCopy(remote, info.key);
+    if (copy === undefined || !isInCopy(info, copy)) return undefined;
+    const from = { remote, key: info.key, versionId: undefined };
+    return (to, start, bytes) => copyRange(from, copy, to, start, bytes);
   }
 
   /**
