@@ -29,6 +29,13 @@ import type {
 } from "../site.ts";
 import type { TargetSpec } from "../target_store.ts";
 import { captureState } from "./capture_state.ts";
+import {
+  expireDeleted,
+  type PastBucket,
+  pauseMsOf,
+  reschedule,
+  trackBuckets,
+} from "./deleted_pasts.ts";
 import { HistoryDestination } from "./history_destination.ts";
 import { forgetManifests } from "./manifest_record.ts";
 import {
@@ -65,6 +72,7 @@ export class HistorySite implements ServerSite {
   /** The number of consecutive failures, and the elapsed time of the next check. */
   #schedule = { failures: 0, dueMs: -Infinity };
   #isRunning = false;
+  #isExpiring = false;
   /** The number of buckets at the last update. */
   #bucketCount = 0;
 
@@ -187,7 +195,11 @@ export class HistorySite implements ServerSite {
     const state = await captureState(this.#context, server, buckets);
     const key = await secrets.requireStateKey(stateKeys);
     const isChanged = state.hash !== stateHash || key.wrapped.join() !== stateKeys?.join();
-    if (!isDue && !isChanged) return;
+    const pastBuckets = trackBuckets(progress.value.pastBuckets, server, buckets, timers.now());
+    const expired = this.#isExpiring
+      ? undefined
+      : pastBuckets?.find(({ dueMs = Infinity }) => dueMs <= timers.now());
+    if (!isDue && !isChanged && expired === undefined) return;
     const isCurrent = (await serverTargets.list())
       .some(({ id, addedMs }) => id === server.id && addedMs === server.addedMs);
     if (!isCurrent) return;
@@ -199,7 +211,8 @@ export class HistorySite implements ServerSite {
         const { savedMs } = await root.within(UPDATE_TIMEOUT_MS, saving);
         await progress.patch({ stateHash: state.hash, stateKeys: key.wrapped, savedMs });
       }
-      await progress.patch({ outage: undefined });
+      await progress.patch({ outage: undefined, pastBuckets });
+      if (expired !== undefined) this.#startExpiry(server, expired);
       Object.assign(schedule, { failures: 0, dueMs: timers.elapsed() + OWNER_CHECK_MS });
       if (outage !== undefined) log.notice(`replication to ${server.url} has resumed`);
     } catch (error) {
@@ -215,6 +228,30 @@ export class HistorySite implements ServerSite {
         log.notice(`replication to ${server.url} is interrupted: ${reason}`);
       }
     }
+  }
+
+  /** Runs in the background, because a long expiry must not delay the check of the owner. */
+  #startExpiry(server: ServerTarget, bucket: PastBucket): void {
+    const { store, background, timers } = this.#context;
+    const setDue = (dueMs: number | undefined) =>
+      this.#updates.run("", async () => {
+        const progress = await ProgressRecord.open(store, server.id);
+        await progress.patch({
+          pastBuckets: reschedule(progress.value.pastBuckets, bucket, dueMs),
+        });
+      });
+    this.#isExpiring = true;
+    background.run("replication state", async () => {
+      try {
+        // The retry is scheduled first, so that a failure is not repeated immediately.
+        await setDue(timers.now() + pauseMsOf(server));
+        await setDue(await expireDeleted(this.#context, this.#clients, server, bucket));
+      } catch (error) {
+        if (!background.isStopping) throw error;
+      } finally {
+        this.#isExpiring = false;
+      }
+    });
   }
 
   /** Throws RemoteError unless this server owns the target. */

@@ -9,6 +9,7 @@ import type { ObjectStore } from "../../../store/object_store.ts";
 import { RemoteBucket, type RemoteTarget } from "../../remote/remote_bucket.ts";
 import { RemoteError, unlessStatus } from "../../remote/remote_error.ts";
 import { normalizeUrl } from "../target_store.ts";
+import type { PastBucket } from "./deleted_pasts.ts";
 import { findBytes, putBytes, RESERVED } from "./reserved_objects.ts";
 import { targetIdOf } from "./server_target.ts";
 import {
@@ -36,6 +37,7 @@ export interface ServerProgress {
   readonly stateHash?: string | undefined;
   readonly savedMs?: number | undefined;
   readonly stateKeys?: readonly string[] | undefined;
+  readonly pastBuckets?: readonly PastBucket[] | undefined;
 }
 
 /** A late write by a node that has lost its responsibility can bring back a recent token. */
