@@ -3,12 +3,12 @@
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { randomBytes } from "node:crypto";
 import { existsSync, readdirSync } from "node:fs";
-import { copyWithin } from "../../src/jobs/remote/copy_within.ts";
+import { copyRange, copyWithin } from "../../src/jobs/remote/copy_within.ts";
 import { findBytes, putBytes } from "../../src/jobs/replication/server/reserved_objects.ts";
 import { bothCopies, openPasts, readPast, settleCopies } from "../support/past_copies.ts";
 import { startProviderMock } from "../support/provider_mock.ts";
 import { errorReply } from "../support/provider_quirks.ts";
-import { createRemoteBucket, openRemote } from "../support/remote_targets.ts";
+import { createRemoteBucket, findTarget, openRemote, startZs3 } from "../support/remote_targets.ts";
 import { TempDir } from "../support/temp_dir.ts";
 import { until } from "../support/until.ts";
 import { startSource } from "../support/whole_server.ts";
@@ -20,7 +20,8 @@ async function openWorld(options = "") {
   await createRemoteBucket(target.direct, "copy");
   const [dataDir, mirror, folder] = ["data", "mirror", "folder"].map((name) => `${path}/${name}`);
   const flags = [`--replicate=${bothCopies(target, mirror, options)}`];
-  const start = (bucket = "photos") => startSource({ dataDir, buckets: [bucket], flags });
+  const start = (bucket = "photos", ...more) =>
+    startSource({ dataDir, buckets: [bucket], flags: [...flags, ...more] });
   return { target, mirror, folder, start, [Symbol.asyncDispose]: () => stack.disposeAsync() };
 }
 
@@ -179,4 +180,116 @@ Deno.test("a large object is saved in parts, also if the target cannot copy", as
         : next(request)
     );
   }
+});
+
+Deno.test("a moved file has only its old name in the past, also after --delete-extra", async () => {
+  await using world = await openWorld(";deletions;keep=7d");
+  const { target, mirror, folder } = world;
+  await Deno.mkdir(folder);
+  await Deno.writeTextFile(`${folder}/a`, "good");
+  await Deno.utime(`${folder}/a`, 1e9, 1e9);
+  let beforeMs, afterMs;
+  {
+    await using source = await world.start(`photos:dir=${folder}`);
+    beforeMs = await settleCopies(source);
+    await Deno.rename(`${folder}/a`, `${folder}/b`);
+    for (const key of ["a", "b"]) await source.send("HEAD", `/photos/${key}`);
+    afterMs = await settleCopies(source);
+    const { output } = await source.replication(target, "verify", "--all", "--delete-extra");
+    assertEquals(output.match(/deleted: a /g)?.length, 2, output);
+  }
+  for await (const past of openPasts(target, mirror, "photos")) {
+    assertEquals(await readPast(past, "", beforeMs), { a: "good" });
+    assertEquals(await readPast(past, "", afterMs), { b: "good" });
+  }
+});
+
+Deno.test("verify --read and drills find damage in the past", async () => {
+  await using world = await openWorld();
+  const { target } = world;
+  {
+    await using source = await world.start();
+    for (const text of ["old", "new"]) {
+      await source.must("PUT", "/photos/a", text);
+      await settleCopies(source);
+    }
+    const verify = () => source.replication(target, "verify", "--all", "--read");
+    assertMatch((await verify()).output, /no problems/);
+    const isSaved = (name) => name.includes("/versions/");
+    const file = readdirSync(`${world.mirror}/.past`, { recursive: true }).find(isSaved);
+    await Deno.writeTextFile(`${world.mirror}/.past/${file}`, "bad");
+    using remote = openRemote(target, "copy");
+    const { key } = target.requests.find((it) => it.method === "PUT" && isSaved(it.key));
+    await putBytes(remote, key, randomBytes(3));
+    const { output } = await verify();
+    assertEquals(output.match(/different: a .*its content before 2/g)?.length, 2, output);
+  }
+  target.requests.length = 0;
+  await using source = await world.start("photos", "--drill-interval=1s");
+  const reads = () =>
+    target.requests.filter((it) => it.method === "GET" && /versions\//.test(it.key));
+  await until(() => reads().length >= 2, "two drills");
+  const { serverTargets } = await source.status();
+  assertEquals(serverTargets.map((it) => /its content before/.test(it.problems)), [true, true]);
+});
+
+Deno.test("the past of a deleted bucket expires on S3", async () => {
+  await using world = await openWorld(";deletions;keep=3s");
+  await using source = await world.start();
+  await source.must("PUT", "/photos/a", "old");
+  await settleCopies(source);
+  await source.must("DELETE", "/photos/a");
+  await settleCopies(source);
+  await source.must("DELETE", "/photos");
+  using remote = openRemote(world.target, "copy");
+  const hasPast = async () =>
+    (await Array.fromAsync(remote.list(".zs3/"))).some(({ key }) =>
+      /\/(past|versions)\//.test(key)
+    );
+  await until(async () => !await hasPast(), "the expiry");
+});
+
+Deno.test("the target copies a version that becomes noncurrent, unless the result differs", async () => {
+  await using world = await openWorld();
+  const { target } = world;
+  await using source = await world.start();
+  const versioning = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>";
+  await source.must("PUT", "/photos?versioning", versioning);
+  for (const [key, mebibytes, uploads] of [["whole", 2, 0], ["ranges", 5, 0], ["wrong", 5, 2]]) {
+    await source.must("PUT", `/photos/${key}`, randomBytes(mebibytes << 20));
+    await settleCopies(source);
+    target.requests.length = 0;
+    if (key === "wrong") {
+      target.faults.add((request, next) =>
+        next(
+          "x-amz-copy-source-range" in request.headers
+            ? {
+              ...request,
+              headers: { ...request.headers, "x-amz-copy-source-range": `bytes=1-${4 << 20}` },
+            }
+            : request,
+        )
+      );
+    }
+    await source.must("PUT", `/photos/${key}`, "new");
+    await settleCopies(source);
+    const saves = target.requests.filter((it) => it.method === "PUT" && /versions\//.test(it.key));
+    assertEquals(saves.filter(({ headers }) => !("x-amz-copy-source" in headers)).length, uploads);
+  }
+  assertMatch(
+    (await source.replication(target, "verify", "--all", "--read")).output,
+    /no problems/,
+  );
+});
+
+Deno.test("a real server copies a small range, and its ETag proves the content", async () => {
+  await using target = await (findTarget("MinIO") ?? startZs3)();
+  await createRemoteBucket(target, "copy");
+  using remote = openRemote(target, "copy");
+  const [key, bytes] = ["a", randomBytes(1000)];
+  await putBytes(remote, key, bytes);
+  const [object, range] = [await remote.head(key), bytes.subarray(10, 500)];
+  const copy = (start) => copyRange({ remote, key }, object, remote.locate("b"), start, range);
+  assertEquals([await copy(11), await copy(10)], [false, true]);
+  assert(range.equals(await findBytes(remote, "b")));
 });

@@ -7,6 +7,7 @@ import type { Store } from "../../store/store.ts";
 import { type BucketTarget, preventsRestore } from "./destination.ts";
 import { listLocalKeys, type LocalKey, sizeOf } from "./local_keys.ts";
 import { resendLost } from "./lost_copies.ts";
+import { verifyPast } from "./past/verify_past.ts";
 import { loadProgress } from "./progress.ts";
 import type { UnrestorableCopy } from "./proof.ts";
 import type { Sites } from "./sites.ts";
@@ -15,6 +16,8 @@ import { inspectKeys } from "./walk.ts";
 
 /** Each object costs about four requests. */
 export const DRILL_OBJECTS_MAX = 16;
+/** The keys of each bucket whose earlier states are read. */
+const DRILL_PASTS_MAX = 4;
 
 export interface DrillOptions {
   readonly store: Store<unknown>;
@@ -60,7 +63,8 @@ export async function runDrill(
   const { store, sites, bytesMax, signal } = options;
   const { sample, tooLarge, isEarly, suspects } = await drawSample(places, options);
   let bytesLeft = bytesMax;
-  const chosen = sample.filter(({ size }) => size <= bytesLeft && (bytesLeft -= size) >= 0);
+  const admit = (size: number): boolean => size <= bytesLeft && (bytesLeft -= size) >= 0;
+  const chosen = sample.filter(({ size }) => admit(size));
   const failures: UnrestorableCopy[] = [];
   const notes = tooLarge === 0 ? [] : [
     `the drill skips ${count(tooLarge, "object")} above its budget of ${formatBytes(bytesMax)}`,
@@ -81,6 +85,21 @@ export async function runDrill(
         continue;
       }
       unresolved = unresolved.filter((it) => it.bucket !== bucket || it.key !== key);
+    }
+  }
+  for (const place of places) {
+    const { bucket, target } = place;
+    const { past } = await loadProgress(store, bucket, target);
+    const earlier = options.suspects.filter((it) => it.bucket === bucket);
+    if (!past || (past.dueMs === undefined && past.objects + earlier.length === 0)) continue;
+    using destination = await sites.open(place, signal);
+    const part = { suspects: earlier.map(({ key }) => key), keysMax: DRILL_PASTS_MAX, admit };
+    for (const { key, kind, reason } of await verifyPast({ target, destination }, part)) {
+      if (kind === "different") failures.push({ bucket, key, reason });
+      else {
+        notes.push(`${bucket}/${key}: not verified: ${reason}`);
+        unresolved = [...new Set([...unresolved, ...earlier.filter((it) => it.key === key)])];
+      }
     }
   }
   return { verified, failures, unresolved, note: notes.join("; ") || undefined, isEarly };

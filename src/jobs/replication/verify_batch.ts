@@ -1,4 +1,4 @@
-/** Runs one step of `zs3 replication verify`: the local keys first, and then the target's. */
+/** Runs one step of `zs3 replication verify`: the local keys, the target's, and their past. */
 
 import { eachLimited } from "../../base/async/concurrency.ts";
 import { isKey } from "../../store/names.ts";
@@ -14,6 +14,7 @@ import {
 import { DRILL_OBJECTS_MAX } from "./drill.ts";
 import { readVersions } from "./local_keys.ts";
 import { resendLost } from "./lost_copies.ts";
+import { verifyPast } from "./past/verify_past.ts";
 import { changeProof, proofNameOf } from "./proof.ts";
 import { walk } from "./walk.ts";
 
@@ -67,9 +68,11 @@ export async function verifyBatch(
 ): Promise<VerifiedBatch> {
   const position = (depth === "bytes" ? after.slice(1) : after) || undefined;
   const step = await inspectNext(open, depth, position);
-  const { findings, deleted } = deletesExtra
+  const { findings: present, deleted } = deletesExtra
     ? await deleteExtras(open, step.findings, depth)
     : { ...step, deleted: undefined };
+  const readsPast = depth === "bytes" && step.next === undefined;
+  const findings = readsPast ? [...present, ...await verifyPast(open)] : present;
   const state = depth === "bytes"
     ? await recordProof(open, { ...step, findings }, Number(after[0]) || NOTHING_READ)
     : "";
@@ -122,7 +125,7 @@ async function inspectNext(open: OpenTarget, depth: Depth, position?: string): P
 
 /** Deletes the extra copies, and replaces their findings with the state afterwards. */
 async function deleteExtras(
-  { store, bucket, destination }: OpenTarget,
+  { store, bucket, destination, target: { keepMs } }: OpenTarget,
   before: readonly KeyFinding[],
   depth: Depth,
 ): Promise<{ findings: KeyFinding[]; deleted: string[] }> {
@@ -130,7 +133,10 @@ async function deleteExtras(
   const deleted: string[] = [];
   await eachLimited(before, INSPECT_CONCURRENCY, async ({ key, kind }) => {
     if (kind !== "extra") return;
-    if (!isKey(key) || (await destination.copy(key, true)).outcome === "kept") {
+    // The extra copy may be the only content of a state that is due. The next expiry counts it.
+    const usage = { objects: 0, bytes: 0 };
+    const keeping = keepMs ? { keepMs, nowMs: Date.now(), changesMs: [], usage } : undefined;
+    if (!isKey(key) || (await destination.copy(key, true, false, keeping)).outcome === "kept") {
       const reason =
         "only the target has this object, and another writer stored it: delete it there";
       return void findings.push({ key, kind: "newer", reason });
@@ -139,7 +145,7 @@ async function deleteExtras(
     const versions = await readVersions(store, { bucket, key }, true);
     if (versions.size === 0) return;
     // The replicator does not serialize this deletion, which may have hit a concurrent copy.
-    await destination.copy(key, false);
+    await destination.copy(key, false, false, keeping);
     findings.push({ key, ...await destination.inspect({ key, versions }, depth) });
   });
   return { findings, deleted };
