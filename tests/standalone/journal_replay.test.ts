@@ -1,8 +1,11 @@
-/** Tests that the journal leaves the later work of a served folder's owner alone. */
+/** Tests that the journal loses neither an acknowledged write nor the owner's later work. */
 
-import { assertEquals } from "@std/assert";
+import { existsSync, readdirSync } from "node:fs";
+import { assert, assertEquals } from "@std/assert";
 import { openDatabase } from "../../src/base/disk/database.ts";
 import { diskFiles } from "../../src/base/disk/files.ts";
+import { Journal } from "../../src/standalone/journal/journal.ts";
+import { Materializer } from "../../src/standalone/journal/materializer.ts";
 import { openFileStore } from "../../src/standalone/file_store.ts";
 import { at, BUCKET, put } from "../contract/object_store/support.ts";
 import { TempDir } from "../support/temp_dir.ts";
@@ -22,12 +25,12 @@ function writeDated(path: string, text: string, time: Date): void {
   Deno.utimeSync(path, time, time);
 }
 
-/** Waits until a changed file gets a change time that is later than this call. */
-async function untilNextCtime(root: string): Promise<void> {
-  const calledMs = Date.now();
+/** Waits until a changed file gets a change time that is later than this call plus `marginMs`. */
+async function untilNextCtime(root: string, marginMs = 0): Promise<void> {
+  const calledMs = Date.now() + marginMs;
   await until(() => {
     Deno.writeTextFileSync(`${root}/clock`, "tick");
-    return Deno.statSync(`${root}/clock`).ctime.getTime() > calledMs;
+    return Number(Deno.statSync(`${root}/clock`).ctime) > calledMs;
   }, "the next change time");
 }
 
@@ -47,7 +50,7 @@ Deno.test("a replay repairs a torn file, and keeps the files that the owner has 
   Deno.writeTextFileSync(`${path}/torn`, "up\0");
   for (const key of ["edited", "deleted"]) Deno.writeTextFileSync(`${path}/${key}`, "by owner");
   for (const key of ["moved in", "moved over"]) writeDated(`${path}/${key}`, "by owner", LONG_AGO);
-  writeDated(`${path}/same time`, "by owner", Deno.statSync(`${path}/same time`).mtime);
+  writeDated(`${path}/same time`, "by owner", Deno.statSync(`${path}/same time`).mtime ?? LONG_AGO);
   await (await openFileStore(options))[Symbol.asyncDispose]();
   for (const key of owned) assertEquals(Deno.readTextFileSync(`${path}/${key}`), "by owner", key);
   assertEquals(Deno.readTextFileSync(`${path}/torn`), "uploaded");
@@ -101,3 +104,127 @@ Deno.test("steady uploads do not keep an entry of a served folder in the journal
     return catalog.prepare("SELECT 1 FROM journal WHERE key = 'first'").all().length === 0;
   }, "the settled entry");
 });
+
+/** Replays the journal. Returns the saved contents, and checks that the log names each file. */
+async function replay(options: Parameters<typeof openFileStore>[0]): Promise<string[]> {
+  let log = "";
+  await (await openFileStore({ ...options, onFault: (what) => log += what }))
+    [Symbol.asyncDispose]();
+  const root = `${options.dataDir}/.replaced`;
+  const names = existsSync(root) ? readdirSync(`${root}/journal`) : [];
+  return names.filter((name) => !name.endsWith(".json")).map((name) => {
+    assert(log.includes(name), log);
+    return Deno.readTextFileSync(`${root}/journal/${name}`);
+  }).sort();
+}
+
+/** Returns a disk on which the entries for the folder at `path` can be held in the journal. */
+function makeStallingDisk(path: string) {
+  const fails = { sync: false, rename: false };
+  const sync = (at: string) =>
+    fails.sync && at === path ? Promise.reject(new Error("EIO")) : diskFiles.sync(at);
+  const rename = (from: string, to: string) => {
+    if (fails.rename && [from, to].some((at) => at.startsWith(path))) throw new Error("EIO");
+    diskFiles.rename(from, to);
+  };
+  return { fails, files: { ...diskFiles, sync, rename } };
+}
+
+Deno.test("a replay does not take the file of the previous entry for the owner's", async () => {
+  await using temp = await TempDir.make();
+  const { path, options } = makeFolder(temp.path);
+  const bodies = { small: "second", large: "x".repeat(100_000) };
+  const keys = ["small", "large", "deleted"];
+  {
+    await using store = await openFileStore(options);
+    const [{ plan }, { schedule }] = [Journal.prototype, Materializer.prototype];
+    using stack = new DisposableStack();
+    stack.defer(() => Journal.prototype.plan = plan);
+    stack.defer(() => Materializer.prototype.schedule = schedule);
+    // Every entry is deferred, and is materialized only inside the transaction of its successor.
+    Materializer.prototype.schedule = () => {};
+    await Promise.all(keys.map((key) => put(store, key, "first")));
+    Journal.prototype.plan = function (change, planned) {
+      const entry = plan.call(this, change, planned);
+      this.materializeKey(planned.bucket, planned.key);
+      return entry;
+    };
+    await Promise.all([
+      ...Object.entries(bodies).map(([key, body]) => put(store, key, body)),
+      store.delete(at("deleted")),
+    ]);
+  }
+  // This has the effect of a transaction that stayed open until the next second.
+  await untilNextCtime(temp.path);
+  for (const key of keys) Deno.chmodSync(`${path}/${key}`, 0o600);
+  await replay(options);
+  for (const [key, body] of Object.entries(bodies)) {
+    assertEquals(Deno.readTextFileSync(`${path}/${key}`), body);
+  }
+  assert(!existsSync(`${path}/deleted`));
+});
+
+for (const kind of ["a served folder", "an ordinary bucket", "a journal of 0.4.0"]) {
+  const prepare = async (root: string) => {
+    const folder = makeFolder(root);
+    const { options } = folder;
+    const isServed = kind === "a served folder";
+    if (!isServed) options.folders.clear();
+    const path = isServed ? folder.path : `${options.dataDir}/${BUCKET}`;
+    Deno.mkdirSync(path, { recursive: true });
+    const { fails, files } = makeStallingDisk(path);
+    const store = await openFileStore({ ...options, files });
+    const crash = async () => {
+      await store[Symbol.asyncDispose]();
+      if (kind !== "a journal of 0.4.0") return;
+      const catalog = openDatabase(`${options.dataDir}/.index/catalog.db`);
+      catalog.exec("UPDATE journal SET mtime = 0 WHERE action = 'remove'");
+      catalog.close();
+    };
+    const read = (key: string) =>
+      existsSync(`${path}/${key}`) ? Deno.readTextFileSync(`${path}/${key}`) : undefined;
+    return { path, options, store, fails, crash, read };
+  };
+
+  Deno.test(`a replay keeps both the upload and the owner's edit in ${kind}`, async () => {
+    await using temp = await TempDir.make();
+    const { path, options, store, fails, crash, read } = await prepare(temp.path);
+    const keys = ["edited", "truncated", "same time", "deleted", "touched"];
+    await put(store, "touched", "old");
+    fails.sync = true;
+    for (const key of keys.slice(0, -1)) await put(store, key, `upload ${key}`);
+    await store.delete(at("deleted"));
+    fails.rename = true;
+    await put(store, "touched", "upload touched");
+    await crash();
+    await untilNextCtime(temp.path, 250);
+    const now = new Date(Math.floor(Date.now() / 2) * 2 - 1); // Never a whole second.
+    for (const key of ["edited", "deleted"]) writeDated(`${path}/${key}`, `owner ${key}`, now);
+    Deno.truncateSync(`${path}/truncated`, 2);
+    writeDated(
+      `${path}/same time`,
+      "UPLOAD same time",
+      Deno.statSync(`${path}/same time`).mtime ?? LONG_AGO,
+    );
+    Deno.utimeSync(`${path}/touched`, now, now);
+    const saved = await replay(options);
+    assertEquals([...saved, ...keys.flatMap((key) => read(key) ?? [])].sort(), [
+      ...["UPLOAD same time", "old", "owner deleted", "owner edited", "up"],
+      ...["upload edited", "upload same time", "upload touched", "upload truncated"],
+    ]);
+    assertEquals(read("edited"), "owner edited");
+    if (kind === "a served folder") assertEquals(read("touched"), "upload touched");
+  });
+
+  Deno.test(`a replay saves nothing after an ordinary crash in ${kind}`, async () => {
+    await using temp = await TempDir.make();
+    const { options, store, fails, crash, read } = await prepare(temp.path);
+    const keys = ["written", "replaced", "deleted"];
+    for (const key of keys) await put(store, key, "one");
+    fails.sync = fails.rename = true;
+    await Promise.all([put(store, "replaced", "two"), store.delete(at("deleted"))]);
+    await crash();
+    assertEquals(await replay(options), []);
+    assertEquals(keys.map(read), ["one", "two", undefined]);
+  });
+}

@@ -1,58 +1,174 @@
 /**
- * Protects the files of a served folder from journal entries that are applied late: under load,
- * after a failure, or after a crash. A request may replace only the file that it found.
+ * Decides between a journal entry that is applied late and a file that another program may have
+ * written since the request. Entries are late under load, after a failure, and after a crash.
  */
 
-import type { FileStat } from "../../base/disk/files.ts";
+import { type FileStat, isUnreadable } from "../../base/disk/files.ts";
 import { readSmallFile } from "../../base/disk/small_files.ts";
 import type { Target } from "../../store/object_store.ts";
+import { exactly } from "../../store/rows/catalog_rows.ts";
 import { isSameOrShifted } from "../catalog/file_evidence.ts";
 import type { FileTree, FoundFile } from "../files/file_tree.ts";
 import { keyToPath } from "../files/key_path.ts";
+import { RESTORED } from "../files/temp_files.ts";
 import type { JournaledFiles, JournalEntry } from "./journal_entry.ts";
+
+/** A change time is rounded down to a second, and lags by up to one tick of the kernel. */
+const CTIME_LAG_MS = 1020;
+/** The time for which a transaction is assumed to stay open. A longer one can cost a saved copy. */
+const TRANSACTION_MS = 250;
+/** The age up to which a file is assumed to come from a deferred upload. */
+const DEFERRAL_MS = 60_000;
+
+type FileState = Pick<FileStat, "size" | "mtimeMs">;
 
 /** The state of a key's file before its entry. The catalog stores it as JSON. */
 export interface Baseline {
   readonly timeMs: number;
   /** The file that the entry replaces or removes, if there is one. */
-  readonly file?: Pick<FileStat, "size" | "mtimeMs"> | undefined;
+  readonly file?: (FileState & { readonly ctimeMs: number | undefined }) | undefined;
+  /** The file of the key's previous entry, which can still appear until this entry commits. */
+  readonly pending?: FileState | undefined;
 }
 
-/** Returns undefined outside served folders. Never throws, because it runs in a group commit. */
-export function findBaseline(tree: FileTree, target: Target): Baseline | undefined {
-  if (!tree.places.folders.has(target.bucket)) return undefined;
+/** A file that the request may not have seen. The content that loses must be saved. */
+export interface Conflict {
+  readonly found: FoundFile;
+  /** The file wins if it appears to be the later state, and the entry wins if that is unknown. */
+  readonly winner: "file" | "entry";
+}
+
+/** The order of a file's content relative to a request. */
+type Order = "earlier" | "later" | "unknown";
+
+/** Returns the baseline in a served folder. Never throws, because it runs in a group commit. */
+export function findBaseline(
+  { tree, files }: JournaledFiles,
+  target: Target,
+  previous?: JournalEntry,
+): Baseline | undefined {
   try {
     const stat = findOwnFile(tree, target)?.stat;
-    return { timeMs: Date.now(), file: stat && { size: stat.size, mtimeMs: stat.mtimeMs } };
+    const pending = previous?.action === "write"
+      ? { size: previous.size, mtimeMs: previous.mtime }
+      : previous?.temp === undefined
+      ? undefined
+      : files.stat(tree.temps.path(previous.temp));
+    return {
+      timeMs: Date.now(),
+      file: stat && { size: stat.size, mtimeMs: stat.mtimeMs, ctimeMs: stat.ctimeMs },
+      pending: pending && { size: pending.size, mtimeMs: pending.mtimeMs },
+    };
   } catch {
     return undefined; // Materializing the entry reports the error.
   }
 }
 
-/** Returns whether another program has written the key's file since the entry's baseline. */
-export function isSupersededByOwner(
+/** Returns undefined if the entry can be applied without destroying another program's work. */
+export function findConflict(
   entry: JournalEntry,
-  { tree, files }: Pick<JournaledFiles, "tree" | "files">,
+  parts: JournaledFiles,
   findBody: () => Uint8Array,
-): boolean {
-  const { baseline, action, temp } = entry;
-  const found = baseline && findOwnFile(tree, entry);
-  if (baseline === undefined || found === undefined) return false;
-  const { size, mtimeMs, ctimeMs = 0 } = found.stat;
-  if (size === baseline.file?.size && isSameOrShifted(mtimeMs, baseline.file.mtimeMs)) return false;
-  // A power cut can bring back the file of any earlier upload that had not settled.
-  const isLater = [mtimeMs, ctimeMs].some((ms) => ms > baseline.timeMs && ms <= Date.now());
-  if (!isLater && (entry.isReplayed || entry.written !== undefined)) return false;
-  if (temp !== undefined) {
-    // An interrupted move may already have renamed or copied its file.
-    const source = files.stat(tree.temps.path(temp));
-    return source !== undefined && source.mtimeMs !== mtimeMs;
+): Conflict | undefined {
+  const { baseline } = entry;
+  if (!entry.isAcknowledged || (baseline === undefined && !entry.isReplayed)) return undefined;
+  if (entry.key === "" || entry.action === "dropVersion") return undefined;
+  const found = findOwnFile(parts.tree, entry);
+  if (found === undefined) return undefined;
+  const order = baseline
+    ? orderByBaseline(entry, baseline, found.stat)
+    : orderByTimes(entry, parts, found.stat);
+  if (order === "earlier") return undefined;
+  const content = compareContent(entry, parts, found, findBody);
+  if (content === "own") return undefined;
+  return { found, winner: order === "later" && content === "other" ? "file" : "entry" };
+}
+
+function orderByBaseline(entry: JournalEntry, baseline: Baseline, stat: FileStat): Order {
+  const { timeMs, file, pending } = baseline;
+  const { size, mtimeMs, ctimeMs = 0 } = stat;
+  if (isSameState(stat, pending) && ctimeMs <= timeMs + TRANSACTION_MS) return "earlier";
+  // A chmod looks like an edit that keeps the size and the mtime.
+  if (isSameState(stat, file)) return stat.ctimeMs === file?.ctimeMs ? "earlier" : "unknown";
+  if (entry.isReplayed || entry.written !== undefined) {
+    // A power cut can bring back the file of any earlier upload that had not settled.
+    if (!isSince(mtimeMs, timeMs) && !isSince(ctimeMs, timeMs)) {
+      return ctimeMs + CTIME_LAG_MS <= timeMs ? "earlier" : "unknown";
+    }
+    // The previous entry's file may be torn, or the file system may have refused its mtime.
+    if (pending !== undefined && size <= pending.size) return "unknown";
   }
-  if (action !== "write" || size > entry.size) return true;
-  // A power cut can leave zs3's own file with a later time, and truncated or with holes.
-  const body = findBody();
-  return readSmallFile(files, found.path)?.some((byte, at) => byte !== 0 && byte !== body[at]) ??
-    false;
+  // A touch of the old file looks like an edit that keeps the size.
+  return size === file?.size && entry.action !== "remove" ? "unknown" : "later";
+}
+
+/**
+ * Orders a file without a baseline, which would cost each request a `stat`. The files of zs3 are
+ * recognized by their mtime, which is a whole second (see `backdatedMtime`).
+ */
+function orderByTimes(entry: JournalEntry, parts: JournaledFiles, stat: FileStat): Order {
+  const { catalog, tree, files } = parts;
+  const { bucket, key, temp } = entry;
+  const { mtimeMs, ctimeMs = 0 } = stat;
+  const isBackdated = mtimeMs % 1000 === 0;
+  const row = catalog.read.findObject(bucket, key);
+  if (entry.action === "remove") {
+    if (row?.size === stat.size && row.mtime === mtimeMs) return "later";
+    // Before 0.5.0, a removal did not record its time.
+    if (entry.mtime === 0) {
+      return isBackdated && !tree.places.folders.has(bucket) ? "earlier" : "unknown";
+    }
+  }
+  // The row has the time of the request, unless it has been updated from the file since.
+  const isReconciled = row !== undefined &&
+    (row.mtime !== entry.mtime || typeof row.ctime === "number");
+  const restored = temp?.endsWith(RESTORED) ? files.stat(tree.temps.path(temp)) : undefined;
+  const timeMs = restored?.ctimeMs ?? Math.max(entry.mtime, isReconciled ? 0 : row?.modified ?? 0);
+  if (Math.max(mtimeMs, ctimeMs + CTIME_LAG_MS) <= timeMs) return "earlier";
+  if (!isReconciled && ctimeMs <= timeMs + (restored ? CTIME_LAG_MS : TRANSACTION_MS)) {
+    if (isBackdated && mtimeMs <= ctimeMs && mtimeMs > timeMs - DEFERRAL_MS) return "earlier";
+    // The hard link that preserves a noncurrent version gives the file a new change time.
+    const versions = catalog.read.scanVersions(bucket, exactly(key), undefined, 2);
+    if (versions.some(({ size, mtime }) => size === stat.size && mtime === mtimeMs)) {
+      return "earlier";
+    }
+  }
+  const isWritten = isSince(mtimeMs, timeMs) && mtimeMs < ctimeMs + CTIME_LAG_MS;
+  return isWritten && !isBackdated && restored === undefined ? "later" : "unknown";
+}
+
+/** Returns whether the file is the result of an earlier attempt to apply the entry. */
+function compareContent(
+  entry: JournalEntry,
+  { tree, files }: JournaledFiles,
+  { path, stat }: FoundFile,
+  findBody: () => Uint8Array,
+): "own" | "other" | "unknown" {
+  if (entry.temp !== undefined) {
+    // An interrupted move may already have renamed or copied its file.
+    const source = files.stat(tree.temps.path(entry.temp));
+    if (source === undefined) return "own";
+    return isSameState(stat, source) ? "unknown" : "other";
+  }
+  if (entry.action !== "write" || stat.size > entry.size) return "other";
+  try {
+    const [bytes, body] = [readSmallFile(files, path, stat.size), findBody()];
+    if (bytes === undefined || bytes.equals(body)) return "own";
+    if (bytes.some((byte, at) => byte !== 0 && byte !== body[at])) return "other";
+    // A power cut can leave zs3's own file truncated or with holes, but so can the owner.
+    return stat.mtimeMs === entry.mtime && bytes.every((byte) => byte === 0) ? "own" : "unknown";
+  } catch (error) {
+    if (!isUnreadable(error)) throw error;
+    return "unknown";
+  }
+}
+
+function isSameState(a: FileState, b: FileState | undefined): boolean {
+  return a.size === b?.size && isSameOrShifted(a.mtimeMs, b.mtimeMs);
+}
+
+function isSince(timeMs: number, startMs: number): boolean {
+  return timeMs > startMs && timeMs <= Date.now();
 }
 
 /** Ignores a symbolic link, because its target changes with another key and is never replaced. */

@@ -40,8 +40,6 @@ export interface JournalOptions extends JournaledFiles {
   readonly movingFiles?: ChangedKeys | undefined;
   readonly faults: WriteFaults;
   readonly durability: Durability;
-  /** Reports background failures that will be retried. */
-  readonly onFault: (what: string, error: unknown) => void;
 }
 
 export class Journal {
@@ -141,7 +139,9 @@ export class Journal {
     const id = objectId(planned.bucket, planned.key);
     this.#planned.add(id);
     const hasFile = planned.key !== "" && planned.action !== "dropVersion";
-    const baseline = hasFile ? findBaseline(this.#options.tree, planned) : undefined;
+    const baseline = hasFile && this.#options.tree.places.folders.has(planned.bucket)
+      ? findBaseline(this.#options, planned, this.findPending(planned.bucket, planned.key))
+      : undefined;
     const entry = writeEntry(change, planned, baseline);
     change.onCommit(() => {
       this.#planned.delete(id);
@@ -168,7 +168,7 @@ export class Journal {
     this.#materializer.schedule(entry);
     entry.isAcknowledged = true;
     // The key's previous entry may have been materialized while the transaction was open.
-    if (!entry.isMaterialized) entry.baseline &&= findBaseline(this.#options.tree, entry);
+    if (!entry.isMaterialized) entry.baseline &&= findBaseline(this.#options, entry);
   }
 
   /**

@@ -8,7 +8,8 @@ import { objectId } from "../../store/names.ts";
 import type { FileTree } from "../files/file_tree.ts";
 import type { TreeChange, TreeWriter } from "../files/tree_writer.ts";
 import { parseVersionPlace, type VersionFiles } from "../files/version_files.ts";
-import { type Baseline, isSupersededByOwner } from "./baseline.ts";
+import { type Baseline, findConflict } from "./baseline.ts";
+import { saveReplacedContent } from "./replaced_content.ts";
 
 export interface JournalEntry {
   readonly seq: number;
@@ -24,7 +25,7 @@ export interface JournalEntry {
   readonly size: number;
   /** The name of the temp file that a `move` renames. */
   readonly temp: string | undefined;
-  /** The mtime of the new file. */
+  /** The mtime of the new file, or the time of a `remove`, which is 0 before 0.5.0. */
   readonly mtime: number;
   /** Whether an earlier process committed the entry. */
   readonly isReplayed: boolean;
@@ -65,7 +66,7 @@ export function writeEntry(
   const { bucket, key, action } = planned;
   const body = "body" in planned ? planned.body : undefined;
   const temp = "temp" in planned ? planned.temp : undefined;
-  const mtime = "mtime" in planned ? planned.mtime : 0;
+  const mtime = "mtime" in planned ? planned.mtime : action === "remove" ? Date.now() : 0;
   const row = { bucket, key, action, body: body ?? null, temp: temp ?? null, mtime };
   return {
     seq: change.putJournal({ ...row, baseline: baseline ? JSON.stringify(baseline) : null }),
@@ -110,6 +111,8 @@ export interface JournaledFiles {
   readonly writer: TreeWriter;
   readonly files: Files;
   readonly versions: VersionFiles;
+  /** Reports conflicts, and background failures that will be retried. */
+  readonly onFault: (what: string, error: unknown) => void;
 }
 
 /** The result for an entry that changes no files. */
@@ -121,18 +124,32 @@ const NO_CHANGE = { touched: [], made: [] } as const;
  */
 export function materialize(
   entry: JournalEntry,
+  parts: JournaledFiles,
+  findBody: () => Uint8Array,
+  next: JournalEntry | undefined,
+): TreeChange {
+  const { catalog, tree } = parts;
+  const { bucket, key, temp } = entry;
+  if (key !== "" && tree.findBucket(bucket) === undefined) {
+    if (catalog.read.findBucket(bucket) !== undefined) throw missingBucket();
+    return { ...NO_CHANGE, trash: temp === undefined ? [] : [temp] };
+  }
+  const conflict = findConflict(entry, parts, findBody);
+  if (conflict === undefined) return apply(entry, parts, findBody, next);
+  const saved = saveReplacedContent(entry, conflict, parts, findBody);
+  const change = conflict.winner === "entry"
+    ? apply(entry, parts, findBody, next)
+    : { ...NO_CHANGE, trash: temp === undefined ? [] : [temp] };
+  return { ...change, touched: [...change.touched, ...saved] };
+}
+
+function apply(
+  entry: JournalEntry,
   { catalog, tree, writer, files, versions }: JournaledFiles,
   findBody: () => Uint8Array,
   next: JournalEntry | undefined,
 ): TreeChange {
   const { bucket, key, temp, mtime } = entry;
-  if (key !== "" && tree.findBucket(bucket) === undefined) {
-    if (catalog.read.findBucket(bucket) !== undefined) throw missingBucket();
-    return { ...NO_CHANGE, trash: temp === undefined ? [] : [temp] };
-  }
-  if (entry.isAcknowledged && isSupersededByOwner(entry, { tree, files }, findBody)) {
-    return { ...NO_CHANGE, trash: temp === undefined ? [] : [temp] };
-  }
   switch (entry.action) {
     case "write":
       return writer.write(bucket, key, findBody(), mtime);
