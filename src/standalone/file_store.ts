@@ -160,7 +160,13 @@ async function openContext(
     const writer = new TreeWriter(tree, files);
     const { temps } = tree;
     const parts = { catalog, tree, temps, writer, files, versions, faults };
-    const journal = new Journal({ ...parts, durability, onFault, movingFiles: changes?.files });
+    const journal = new Journal({
+      ...parts,
+      isSnapshot: snapshot !== undefined,
+      durability,
+      onFault,
+      movingFiles: changes?.files,
+    });
     await journal.replay();
     const md5Thread = new Md5Thread(options.usesMd5Thread);
     const partFiles = new PartFiles(catalog, temps);

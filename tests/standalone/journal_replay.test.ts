@@ -7,6 +7,7 @@ import { diskFiles } from "../../src/base/disk/files.ts";
 import { Journal } from "../../src/standalone/journal/journal.ts";
 import { Materializer } from "../../src/standalone/journal/materializer.ts";
 import { openFileStore } from "../../src/standalone/file_store.ts";
+import { openStoreSnapshot } from "../../src/standalone/store_snapshot.ts";
 import { at, BUCKET, put } from "../contract/object_store/support.ts";
 import { TempDir } from "../support/temp_dir.ts";
 import { until } from "../support/until.ts";
@@ -207,6 +208,13 @@ for (const kind of ["a served folder", "an ordinary bucket", "a journal of 0.4.0
       Deno.statSync(`${path}/same time`).mtime ?? LONG_AGO,
     );
     Deno.utimeSync(`${path}/touched`, now, now);
+    {
+      await using snapshot = await openStoreSnapshot(options);
+      await until(async () => {
+        const found = await snapshot.store.index.find(at("edited"));
+        return found?.kind === "object" && found.info.size === "owner edited".length;
+      }, "the edit in a read-only snapshot");
+    }
     const saved = await replay(options);
     assertEquals([...saved, ...keys.flatMap((key) => read(key) ?? [])].sort(), [
       ...["UPLOAD same time", "old", "owner deleted", "owner edited", "up"],

@@ -111,6 +111,8 @@ export interface JournaledFiles {
   readonly writer: TreeWriter;
   readonly files: Files;
   readonly versions: VersionFiles;
+  /** Whether the store is a read-only view, which loses no content and can save none. */
+  readonly isSnapshot: boolean;
   /** Reports conflicts, and background failures that will be retried. */
   readonly onFault: (what: string, error: unknown) => void;
 }
@@ -136,7 +138,7 @@ export function materialize(
   }
   const conflict = findConflict(entry, parts, findBody);
   if (conflict === undefined) return apply(entry, parts, findBody, next);
-  const saved = saveReplacedContent(entry, conflict, parts, findBody);
+  const saved = parts.isSnapshot ? [] : saveReplacedContent(entry, conflict, parts, findBody);
   const change = conflict.winner === "entry"
     ? apply(entry, parts, findBody, next)
     : { ...NO_CHANGE, trash: temp === undefined ? [] : [temp] };
