@@ -11,7 +11,7 @@ import { isSameOrShifted } from "../catalog/file_evidence.ts";
 import type { FileTree, FoundFile } from "../files/file_tree.ts";
 import { keyToPath } from "../files/key_path.ts";
 import { RESTORED } from "../files/temp_files.ts";
-import type { JournaledFiles, JournalEntry } from "./journal_entry.ts";
+import type { Baseline, FileState, JournaledFiles, JournalEntry } from "./journal_entry.ts";
 
 /** A change time is rounded down to a second, and lags by up to one tick of the kernel. */
 const CTIME_LAG_MS = 1020;
@@ -19,17 +19,6 @@ const CTIME_LAG_MS = 1020;
 const TRANSACTION_MS = 250;
 /** The age up to which a file is assumed to come from a deferred upload. */
 const DEFERRAL_MS = 60_000;
-
-type FileState = Pick<FileStat, "size" | "mtimeMs">;
-
-/** The state of a key's file before its entry. The catalog stores it as JSON. */
-export interface Baseline {
-  readonly timeMs: number;
-  /** The file that the entry replaces or removes, if there is one. */
-  readonly file?: (FileState & { readonly ctimeMs: number | undefined }) | undefined;
-  /** The file of the key's previous entry, which can still appear until this entry commits. */
-  readonly pending?: FileState | undefined;
-}
 
 /** A file that the request may not have seen. The content that loses must be saved. */
 export interface Conflict {

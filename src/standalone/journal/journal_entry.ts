@@ -1,15 +1,23 @@
-/** A journal entry and its effect on the files. */
+/** A journal entry and its row in the catalog. */
 
-import type { Files } from "../../base/disk/files.ts";
+import type { Files, FileStat } from "../../base/disk/files.ts";
 import type { Catalog, CatalogChange } from "../catalog/catalog.ts";
 import type { JournalAction, JournalRow } from "../../store/rows/catalog_rows.ts";
-import { missingBucket } from "../../store/find_object.ts";
 import { objectId } from "../../store/names.ts";
 import type { FileTree } from "../files/file_tree.ts";
-import type { TreeChange, TreeWriter } from "../files/tree_writer.ts";
-import { parseVersionPlace, type VersionFiles } from "../files/version_files.ts";
-import { type Baseline, findConflict } from "./baseline.ts";
-import { saveReplacedContent } from "./replaced_content.ts";
+import type { TreeWriter } from "../files/tree_writer.ts";
+import type { VersionFiles } from "../files/version_files.ts";
+
+export type FileState = Pick<FileStat, "size" | "mtimeMs">;
+
+/** The state of a key's file before its entry. The catalog stores it as JSON. */
+export interface Baseline {
+  readonly timeMs: number;
+  /** The file that the entry replaces or removes, if there is one. */
+  readonly file?: (FileState & { readonly ctimeMs: number | undefined }) | undefined;
+  /** The file of the key's previous entry, which can still appear until this entry commits. */
+  readonly pending?: FileState | undefined;
+}
 
 export interface JournalEntry {
   readonly seq: number;
@@ -115,69 +123,4 @@ export interface JournaledFiles {
   readonly isSnapshot: boolean;
   /** Reports conflicts, and background failures that will be retried. */
   readonly onFault: (what: string, error: unknown) => void;
-}
-
-/** The result for an entry that changes no files. */
-const NO_CHANGE = { touched: [], made: [] } as const;
-
-/**
- * Applies an entry to the files. `findBody` returns the body of a `write`, and `next` is the entry
- * that will be applied afterwards.
- */
-export function materialize(
-  entry: JournalEntry,
-  parts: JournaledFiles,
-  findBody: () => Uint8Array,
-  next: JournalEntry | undefined,
-): TreeChange {
-  const { catalog, tree } = parts;
-  const { bucket, key, temp } = entry;
-  if (key !== "" && tree.findBucket(bucket) === undefined) {
-    if (catalog.read.findBucket(bucket) !== undefined) throw missingBucket();
-    return { ...NO_CHANGE, trash: temp === undefined ? [] : [temp] };
-  }
-  const conflict = findConflict(entry, parts, findBody);
-  if (conflict === undefined) return apply(entry, parts, findBody, next);
-  const saved = parts.isSnapshot ? [] : saveReplacedContent(entry, conflict, parts, findBody);
-  const change = conflict.winner === "entry"
-    ? apply(entry, parts, findBody, next)
-    : { ...NO_CHANGE, trash: temp === undefined ? [] : [temp] };
-  return { ...change, touched: [...change.touched, ...saved] };
-}
-
-function apply(
-  entry: JournalEntry,
-  { catalog, tree, writer, files, versions }: JournaledFiles,
-  findBody: () => Uint8Array,
-  next: JournalEntry | undefined,
-): TreeChange {
-  const { bucket, key, temp, mtime } = entry;
-  switch (entry.action) {
-    case "write":
-      return writer.write(bucket, key, findBody(), mtime);
-    case "move": {
-      const path = tree.temps.path(temp ?? "");
-      // During replay, a missing temp file means that it was renamed before the crash.
-      return files.stat(path) === undefined
-        ? writer.resumeMove(bucket, key)
-        : writer.move(bucket, key, path);
-    }
-    case "remove": {
-      const isSeries = next?.action === "remove" && next.bucket === bucket;
-      return writer.remove(bucket, key, (prefix) => {
-        if (isSeries && next.key.startsWith(prefix)) return next.key;
-        const range = { from: prefix, isFromIncluded: true, before: undefined };
-        return catalog.read.scanObjects(bucket, range, 1)[0]?.key;
-      });
-    }
-    case "dropVersion": {
-      const version = parseVersionPlace(key);
-      return versions.remove(bucket, version.key, version.id);
-    }
-    case "makeBucket":
-      return writer.makeBucket(bucket);
-    case "removeBucket":
-      versions.removeBucket(bucket);
-      return writer.removeBucket(bucket);
-  }
 }

@@ -11,8 +11,9 @@ import { TokenBucket } from "../../base/async/token_bucket.ts";
 import { MiB } from "../../base/limits.ts";
 import type { TreeChange } from "../files/tree_writer.ts";
 import type { WriteFaults } from "../files/write_faults.ts";
+import { materialize } from "./apply_entry.ts";
 import type { JournalEntries } from "./journal_entries.ts";
-import { idOf, type JournaledFiles, type JournalEntry, materialize } from "./journal_entry.ts";
+import { idOf, type JournaledFiles, type JournalEntry } from "./journal_entry.ts";
 
 /** The journal's capacity, and the waits for space in it before a write gets SlowDown. */
 export const JOURNAL = { entriesMax: 16_384, admitRoundsMax: 200 };

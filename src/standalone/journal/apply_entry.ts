@@ -1,0 +1,73 @@
+/** The effect of a journal entry on the files. */
+
+import { missingBucket } from "../../store/find_object.ts";
+import type { TreeChange } from "../files/tree_writer.ts";
+import { parseVersionPlace } from "../files/version_files.ts";
+import { findConflict } from "./baseline.ts";
+import type { JournaledFiles, JournalEntry } from "./journal_entry.ts";
+import { saveReplacedContent } from "./replaced_content.ts";
+
+/** The result for an entry that changes no files. */
+const NO_CHANGE = { touched: [], made: [] } as const;
+
+/**
+ * Applies an entry to the files. `findBody` returns the body of a `write`, and `next` is the entry
+ * that will be applied afterwards.
+ */
+export function materialize(
+  entry: JournalEntry,
+  parts: JournaledFiles,
+  findBody: () => Uint8Array,
+  next: JournalEntry | undefined,
+): TreeChange {
+  const { catalog, tree } = parts;
+  const { bucket, key, temp } = entry;
+  if (key !== "" && tree.findBucket(bucket) === undefined) {
+    if (catalog.read.findBucket(bucket) !== undefined) throw missingBucket();
+    return { ...NO_CHANGE, trash: temp === undefined ? [] : [temp] };
+  }
+  const conflict = findConflict(entry, parts, findBody);
+  if (conflict === undefined) return apply(entry, parts, findBody, next);
+  const saved = parts.isSnapshot ? [] : saveReplacedContent(entry, conflict, parts, findBody);
+  const change = conflict.winner === "entry"
+    ? apply(entry, parts, findBody, next)
+    : { ...NO_CHANGE, trash: temp === undefined ? [] : [temp] };
+  return { ...change, touched: [...change.touched, ...saved] };
+}
+
+function apply(
+  entry: JournalEntry,
+  { catalog, tree, writer, files, versions }: JournaledFiles,
+  findBody: () => Uint8Array,
+  next: JournalEntry | undefined,
+): TreeChange {
+  const { bucket, key, temp, mtime } = entry;
+  switch (entry.action) {
+    case "write":
+      return writer.write(bucket, key, findBody(), mtime);
+    case "move": {
+      const path = tree.temps.path(temp ?? "");
+      // During replay, a missing temp file means that it was renamed before the crash.
+      return files.stat(path) === undefined
+        ? writer.resumeMove(bucket, key)
+        : writer.move(bucket, key, path);
+    }
+    case "remove": {
+      const isSeries = next?.action === "remove" && next.bucket === bucket;
+      return writer.remove(bucket, key, (prefix) => {
+        if (isSeries && next.key.startsWith(prefix)) return next.key;
+        const range = { from: prefix, isFromIncluded: true, before: undefined };
+        return catalog.read.scanObjects(bucket, range, 1)[0]?.key;
+      });
+    }
+    case "dropVersion": {
+      const version = parseVersionPlace(key);
+      return versions.remove(bucket, version.key, version.id);
+    }
+    case "makeBucket":
+      return writer.makeBucket(bucket);
+    case "removeBucket":
+      versions.removeBucket(bucket);
+      return writer.removeBucket(bucket);
+  }
+}
