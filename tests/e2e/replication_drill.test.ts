@@ -148,7 +148,10 @@ Deno.test("a damaged copy is found and sent again", async ({ step }) => {
         /not yet\n.* keeps no past\n! .* failed a restore drill/,
       );
       assertMatch((await run(source, "verify", "photos", "--read")).output, /\(1 verified, 0 not/);
-      assertMatch((await run(source, "status")).output, / ago\nnothing needs attention/);
+      assertMatch(
+        (await run(source, "status")).output,
+        / ago\n.* keeps no past\nnothing needs attention/,
+      );
     });
   }
 
