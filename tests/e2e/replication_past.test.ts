@@ -293,3 +293,12 @@ Deno.test("a real server copies a small range, and its ETag proves the content",
   assertEquals([await copy(11), await copy(10)], [false, true]);
   assert(range.equals(await findBytes(remote, "b")));
 });
+
+Deno.test("extending a bucket's mirror to the whole server does not shorten its past", async () => {
+  await using world = await openWorld();
+  await using source = await startSource({ dataDir: world.folder, buckets: ["photos"] });
+  const run = (...words) => source.replication(world.target, ...words);
+  await run("add", "photos", `--to=${world.mirror}`, "--keep=90d");
+  await run("add", "--all", `--to=${world.mirror}`);
+  assertMatch((await run("status")).output, /keeps the past for 90 ?d/);
+});

@@ -4,6 +4,7 @@ import { isDeepStrictEqual } from "node:util";
 import { S3Error } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import type { ObjectStore } from "../../../store/object_store.ts";
+import { targetsOf } from "../../../store/rules/replication_targets.ts";
 import {
   type CredentialCipher,
   credentialsText,
@@ -48,13 +49,17 @@ export class ServerTargetStore {
     const url = normalizeUrl(spec.url);
     const id = targetIdOf(url);
     const sealed = await this.#cipher.encrypt(credentialsText(spec));
+    // This target replaces the mirrors of single buckets, and must not shorten their past.
+    const [longest] = (await this.#store.listBuckets()).flatMap((it) => targetsOf(it.settings))
+      .filter((target) => target.url === url && target.keepMs && !target.serverTargetId)
+      .sort((a, b) => (b.keepMs ?? 0) - (a.keepMs ?? 0));
     await this.#change((targets) => {
       const old = targets.find((target) => target.id === id);
       if (old?.isDeclared && !isDeclared) throw declaredError(old);
       const others = targets.filter((target) => target !== old);
       requireRoom(others, url);
       const options = optionsOf(spec, isDeclared ? undefined : old);
-      const keepMs = chooseKeepMs(spec, old);
+      const keepMs = chooseKeepMs(spec, old ?? longest);
       const addedMs = Math.max(Date.now(), (old?.addedMs ?? 0) + 1);
       return [...others, { id, url, sealed, isDeclared, addedMs, keepMs, ...options }];
     });
