@@ -58,7 +58,7 @@ export async function manageCaches(t: Deno.TestContext): Promise<void> {
     assertEquals(await send(writeToken, "PUT", "a", "x".repeat(250_000)), 200);
     for (let n = 0; n < 3; n++) assertEquals(await send(readToken, "GET", "a"), 200);
     await visit.follow("builds");
-    await visit.sees("3 hits, 1 miss 1 refused request: check the tokens");
+    await visit.sees("3 hits, 1 miss");
     await visit.sees("Counted since the server started at");
     assertEquals(await read(".figures > div"), [
       "Hit rate 75% 3 hits, 1 miss 1 refused request: check the tokens",
