@@ -95,6 +95,7 @@ const SOAK = [
   "faults/kill.test.ts",
   "faults/open_files.test.ts",
   "faults/replication.test.ts",
+  "faults/replication_past.test.ts",
   "faults/replication_restore.test.ts",
   "faults/shared_folder.test.ts",
   "sim/cluster_sim.test.ts",

@@ -84,9 +84,13 @@ clusterTest(
       assertEquals((await brokenLinks()).length, 2);
     });
     const pushed = async () => (await cluster.status(1)).counters["blocks_pushed"];
-    const before = await pushed();
-    await put(cluster.store(1), "large", new Uint8Array(1024 * 1024).fill(7));
-    await eventually("the block is forwarded", async () => assert(await pushed() >= before + 2));
+    // A write skips node 2 while an earlier push still waits on the broken link.
+    let attempt = 0;
+    await eventually("a block is forwarded", async () => {
+      const before = await pushed();
+      await put(cluster.store(1), "large", `${attempt++}`.padEnd(1024 * 1024));
+      assert(await pushed() >= before + 2);
+    });
     await cluster.whole();
     await cluster.network.healAll();
     await eventually("the link is used again", async () => assertEquals(await brokenLinks(), []));
