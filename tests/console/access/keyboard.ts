@@ -116,7 +116,7 @@ export async function testKeyboard(t: Deno.TestContext, visit: ConsoleVisit, cli
     await activate("More actions");
     await isOn("Download as ZIP");
     await press("ArrowUp");
-    await isOn("View at an earlier time");
+    await isOn("Restore…");
     await press("Escape");
     await isOn("More actions");
     await press("Enter", "End", "Tab");
