@@ -38,7 +38,9 @@ export interface FolderRestoreOptions {
   readonly listWanted?: () => Iterable<VersionTarget>;
 }
 
-const LOCAL_VERSIONS = "local versions";
+type Origin = Pick<Copy, "url" | "unsent">;
+
+const LOCAL_VERSIONS = { url: "local versions" };
 const PROGRESS_BYTES = 4 * MiB;
 
 /** Returns whether the key is the selected file or is in the selected folder. */
@@ -205,11 +207,11 @@ export class FolderRestore implements Disposable {
     if (account.counts.notVerified === 0) this.ledger.settle(bucket);
   }
 
-  async #visit({ url }: Copy, entry: PastEntry, subject: string): Promise<void> {
+  async #visit(copy: Copy, entry: PastEntry, subject: string): Promise<void> {
     if (entry.kind === "present") {
       const file = { mtimeMs: entry.mtimeMs, mode: entry.mode };
       await this.#restoreLocal(entry.key, entry.info, file);
-      await this.#attempt(url, subject, async () => ({ ...await entry.open(), file }));
+      await this.#attempt(copy, subject, async () => ({ ...await entry.open(), file }));
     } else if (entry.kind === "failed") {
       this.ledger.defer({ outcome: "failed", subject, reason: entry.reason });
     } else if (entry.kind === "notKept") {
@@ -245,11 +247,15 @@ export class FolderRestore implements Disposable {
     }));
   }
 
-  async #attempt(url: string, subject: string, open: () => Promise<SourceObject>): Promise<void> {
+  async #attempt(
+    origin: Origin,
+    subject: string,
+    open: () => Promise<SourceObject>,
+  ): Promise<void> {
     if (this.ledger.stateOf(subject) === "settled") return;
     try {
       using object = await asProblem(open());
-      await this.#restore(url, subject, object);
+      await this.#restore(origin, subject, object);
     } catch (error) {
       this.ledger.defer({ outcome: "failed", subject, reason: systemReason(error) });
       const isOutage = error instanceof RemoteError && error.isRetryable;
@@ -259,10 +265,10 @@ export class FolderRestore implements Disposable {
     }
   }
 
-  async #restore(url: string, subject: string, object: SourceObject): Promise<void> {
+  async #restore({ url, unsent }: Origin, subject: string, object: SourceObject): Promise<void> {
     const { request: { isDryRun }, output, emit } = this.#options;
     const { info: { key, size }, evidence } = object;
-    const step = await output.plan(object);
+    const step = await output.plan(object, unsent?.hasOthers);
     if (step === undefined) return;
     if (step.action === "unchanged") this.#account.addVerified();
     else if (step.action === "kept") this.#totals.newer++;

@@ -31,7 +31,7 @@ export class InPlace implements RestoreOutput {
     await this.#destination.files?.makeFolders(this.#selection.bucket, folders);
   }
 
-  async plan(object: SourceObject): Promise<Step | undefined> {
+  async plan(object: SourceObject, mayBeStale = false): Promise<Step | undefined> {
     const { store } = this.#destination;
     const { info, info: { bucket, key } } = object;
     if (this.#contested.has(key)) return undefined;
@@ -41,6 +41,13 @@ export class InPlace implements RestoreOutput {
     if (old === undefined) return { action: "added", write };
     const isEqual = hasSameContent(old, info) && await this.#isIntact(old);
     if (this.#selection.atMs === undefined) return { action: isEqual ? "unchanged" : "kept" };
+    const mayBeWanted = old.modifiedMs <= this.#selection.atMs && !hasSameContent(old, info);
+    if (mayBeStale && mayBeWanted && await this.#isIntact(old)) {
+      throw new ObjectProblem(
+        "it was left alone, because it dates from before that time and the copy is behind: " +
+          "wait until the copy is current, or use --to",
+      );
+    }
     return isEqual && this.#hasAttributes(old, object)
       ? { action: "unchanged" }
       : { action: "replaced", write };

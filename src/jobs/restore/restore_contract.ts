@@ -83,8 +83,11 @@ export type CheckCopy = (account: Account) => Promise<string | undefined>;
 export interface RestoreOutput {
   /** Creates the folders that are missing. It is called before their files are written. */
   makeFolders(folders: readonly Folder[]): Promise<void>;
-  /** Decides about an object without changing anything. Returns undefined if it is not wanted. */
-  plan(object: SourceObject): Promise<Step | undefined>;
+  /**
+   * Decides about an object without changing anything. Returns undefined if it is not wanted.
+   * `mayBeStale` means that its copy has missed changes to unknown keys.
+   */
+  plan(object: SourceObject, mayBeStale?: boolean): Promise<Step | undefined>;
 }
 
 /** "kept" means that a different object stays in place. */
