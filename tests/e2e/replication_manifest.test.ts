@@ -112,7 +112,7 @@ for (const [name, keep] of [["MinIO", "30d"], ["zs3", "off"]] as const) {
     await source.must("PUT", "/photos/2023/b", "garbage");
     await source.settle();
     await source.close();
-    for (const key of await world.listKeys(/2023\/a|state\/|manifest\//)) {
+    for (const key of await world.listKeys(/2023\/a|state\/|buckets\//)) {
       const headers = { "content-md5": hash("md5", "garbage", "base64") };
       await direct.must("PUT", `/backup/${key}`, "garbage", headers);
     }
@@ -249,4 +249,20 @@ Deno.test("the command in the alert undoes a mass change that was made by hand",
   assertEquals(code, 0, output);
   await source.close();
   assertEquals(paths.map((path) => Deno.readTextFileSync(path)), paths);
+});
+
+Deno.test("a restore without a time fails for a hidden copy that no manifest names", async () => {
+  await using target = await startZs3();
+  await using world = await openWorld(target, true);
+  const { source, direct, url, temp } = world;
+  await world.copy();
+  await source.must("PUT", "/photos/late", "late");
+  await source.settle();
+  assertMatch((await world.restore("whole", "--detached")).output, COMPLETE);
+  await direct.must("DELETE", "/backup/photos/late");
+  const words = ["restore", "photos", `--from=${url}`, `--to=${temp.path}/out`];
+  for (const { code, output } of [await world.restore("all"), await world.run(...words)]) {
+    assertEquals(code, 1, output);
+    assertMatch(output, /^photos\/late: a delete marker .* try --at=/m);
+  }
 });

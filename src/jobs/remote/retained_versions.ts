@@ -3,8 +3,11 @@
  * object, so listings and reads are redirected to the version from before that request.
  */
 
+import { Buffer } from "node:buffer";
+import { gunzipSync } from "node:zlib";
 import { LRUCache } from "lru-cache";
 import { eachLimited } from "../../base/async/concurrency.ts";
+import { MiB } from "../../base/limits.ts";
 import { compareUtf8 } from "../../store/names.ts";
 import type { RemoteRequest } from "./permissions.ts";
 import { DESCRIBE_HEADERS, type RemoteBucket } from "./remote_bucket.ts";
@@ -22,13 +25,15 @@ interface VersionPage {
 }
 
 const CHOICES_CACHED_MAX = 5000;
+const DOCUMENT_BYTES_MAX = 256 * MiB;
+const STORED_DOCUMENT_BYTES_MAX = 64 * MiB;
 const CONCURRENCY = 16;
 /** The page size for one key's versions. The listing continues with longer names. */
 const KEY_PAGE = "100";
 const UNSUPPORTED = [400, 404, 405, 501];
 /** The reserved objects of a server-wide target, and those among them that zs3 never changes. */
 const RESERVED = /^\.zs3\//;
-const IMMUTABLE = /^\.zs3\/(?:state|buckets\/[^/]+\/[^/]+\/manifest)\//;
+const IMMUTABLE = /^\.zs3\/(?:state|buckets\/[^/]+\/[^/]+\/(?:manifest|versions))\//;
 const OWNER = ".zs3/owner";
 
 /**
@@ -41,6 +46,17 @@ export async function readRetainedVersions(
   print: (line: string) => void,
 ): Promise<RetainedVersions | undefined> {
   if (atMs === Infinity) return undefined;
+  const view = await findRetainedVersions(root, atMs, print);
+  if (view !== undefined) root.client.dialect.view = view;
+  return view;
+}
+
+/** Returns the view without redirecting `root`, or undefined if no versions can be listed. */
+export async function findRetainedVersions(
+  root: RemoteBucket,
+  atMs: number,
+  print: (line: string) => void,
+): Promise<RetainedVersions | undefined> {
   const { client, bucket } = root;
   await root.ping();
   const view = new RetainedVersions(root, atMs);
@@ -56,7 +72,7 @@ export async function readRetainedVersions(
     print(`any versions that the target retains are not read: ${error.message}`);
     return undefined;
   }
-  return client.dialect.view = view;
+  return view;
 }
 
 export class RetainedVersions implements BucketView {
@@ -99,6 +115,20 @@ export class RetainedVersions implements BucketView {
     return { entries, token: last ?? next?.["key-marker"] };
   }
 
+  /** Yields the keys below the root whose current version is a delete marker. */
+  async *listHidden(start: string): AsyncGenerator<{ key: string; hiddenMs: number }> {
+    const { prefix } = this.#root;
+    for (let position: RemoteRequest["query"] = {}; position !== undefined;) {
+      const page: VersionPage = await this.#readPage({ prefix: prefix + start, ...position });
+      for (const [name, versions] of page.versions) {
+        const latest = versions.find(isLatest);
+        if (latest?.name !== "DeleteMarker") continue;
+        yield { key: name.slice(prefix.length), hiddenMs: timeOf(latest) };
+      }
+      position = page.next;
+    }
+  }
+
   async #choose(name: string, versions: readonly XmlElement[]): Promise<XmlElement | undefined> {
     const sorted = versions.toSorted((a, b) =>
       +isLatest(b) - +isLatest(a) || timeOf(b) - timeOf(a)
@@ -134,11 +164,29 @@ export class RetainedVersions implements BucketView {
   async #findOwnWrite(key: string, writes: readonly XmlElement[]): Promise<XmlElement | undefined> {
     const { prefix } = this.#root;
     if (!this.keepsPast || IMMUTABLE.test(key.slice(prefix.length))) return undefined;
-    if (RESERVED.test(key.slice(prefix.length))) return writes[0];
+    const isReserved = RESERVED.test(key.slice(prefix.length));
     for (const write of writes) {
-      if ((await this.#head(key, write)).marker !== undefined) return write;
+      const isOwn = isReserved
+        ? await this.#isDocument(key, write)
+        : (await this.#head(key, write)).marker !== undefined;
+      if (isOwn) return write;
     }
     return undefined;
+  }
+
+  /** Recognizes a record that zs3 wrote by its format, which is JSON in gzip. */
+  async #isDocument(key: string, version: XmlElement): Promise<boolean> {
+    if (Number(textOf(version, "Size")) > STORED_DOCUMENT_BYTES_MAX) return false;
+    const { client, bucket } = this.#root;
+    const query = { versionId: textOf(version, "VersionId") || "null" };
+    const request = { method: "GET", bucket, key, query } as const;
+    const bytes = Buffer.concat(await client.read(request, ({ body }) => Array.fromAsync(body)));
+    try {
+      JSON.parse(gunzipSync(bytes, { maxOutputLength: DOCUMENT_BYTES_MAX }).toString());
+      return true;
+    } catch {
+      return false;
+    }
   }
 
   #cacheKeyOf(name: string): string {

@@ -8,6 +8,7 @@ import { openRemotePast } from "../replication/server/remote_past.ts";
 import type { SavedBucket } from "../replication/server/server_state.ts";
 import type { ServerTarget } from "../replication/server/server_target.ts";
 import { isSelected } from "./folder_restore.ts";
+import { reportHiddenCopies } from "./hidden_copies.ts";
 import type { Selection, UseCopy } from "./restore_contract.ts";
 
 export interface ServerCopy {
@@ -33,7 +34,10 @@ export async function readServerCopy(
   const expected = { root, buckets: [bucket], prefix: path, covers, atMs, copiesDeletions };
   await use(
     retained && !keepMs ? { ...source, reachMs: atMs } : source,
-    (account) => checkCompleteness({ ...expected, openBucket: () => remote }, { account, print }),
+    async (account) => {
+      await reportHiddenCopies(expected, account);
+      return await checkCompleteness({ ...expected, openBucket: () => remote }, { account, print });
+    },
   );
 }
 

@@ -29,6 +29,7 @@ import { readRetainedVersions } from "../remote/retained_versions.ts";
 import { checkCompleteness } from "../replication/server/completeness.ts";
 import { openRemotePast } from "../replication/server/remote_past.ts";
 import type { PastSource } from "../replication/past/past_source.ts";
+import { reportHiddenCopies } from "./hidden_copies.ts";
 import { restoreSink } from "./restore_sink.ts";
 import { inheritBucket, isEmpty, keepSurvivors, withFolders } from "./served_folders.ts";
 
@@ -114,6 +115,7 @@ export async function restoreServer(
   await restoreIdentities(context, secrets);
   const { copiesDeletions, ...options } = state.options;
   const expected = { root, openBucket, buckets, atMs: beforeMs, copiesDeletions };
+  await reportHiddenCopies(expected, run.account);
   totals.completeAsOf = await checkCompleteness(expected, run);
   if (isDetached) return totals;
   if (run.account.exitCode !== 0) {
