@@ -307,3 +307,41 @@ for (const kind of ["peers", "PostgreSQL"]) {
     assertEquals(await get("/bkt/a"), "good");
   });
 }
+
+for (const [kind, keep] of [["mirror", "off"], ["copy", "30d"]]) {
+  Deno.test(`--all fills only new folders, from a ${kind} with --keep=${keep}`, async () => {
+    await using stack = new AsyncDisposableStack();
+    const flagsOf = (
+      dir: string,
+    ) => [`--buckets=disk:dir=${dir}/disk,music:dir=${dir}/ro:readonly`];
+    const world = await openWorld(stack, flagsOf);
+    const { dir, url, zs3, settle, put, get } = world;
+    const from = `${kind === "mirror" ? dir : url}/${kind}`;
+    await put("/disk?versioning", VERSIONING);
+    for (const key of ["stays", "once", "twice", "twice"]) await put(`/disk/${key}`, key);
+    await zs3(`replication add --all --to=${from} --keep=${keep}`);
+    await settle();
+    for (const key of ["once", "twice"]) {
+      await until(() => existsSync(`${dir}/disk/${key}`), key);
+      Deno.removeSync(`${dir}/disk/${key}`);
+    }
+    const listing = await get("/disk?list-type=2");
+    await settle();
+    await world.server[Symbol.asyncDispose]();
+    Deno.removeSync(`${dir}/data`, { recursive: true });
+    Deno.removeSync(`${dir}/ro/song`);
+    // An interrupted restore leaves a folder that has files, but is no survivor.
+    for (const name of keep === "off" ? ["%~restoring", "first"] : []) {
+      Deno.writeTextFileSync(`${dir}/ro/${name}`, "");
+    }
+    const output = await zs3(`restore --all --from=${from} --data-dir=${dir}/data ${flagsOf(dir)}`);
+    assertMatch(output, /disk\/once.* no longer in its surviving folder/);
+    assertEquals([read(`${dir}/ro/song`), existsSync(`${dir}/ro/%~restoring`)], ["la", false]);
+    world.server = await world.start();
+    assertEquals(await get("/disk?list-type=2"), listing);
+    assertEquals((await world.server.send("PUT", "/music/new", "x")).status, 403);
+    await settle();
+    await zs3("restore disk/once --yes");
+    assertEquals(await get("/disk/once"), "once");
+  });
+}

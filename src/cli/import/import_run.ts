@@ -15,6 +15,7 @@ import {
   destinationOf,
   isEmptyFolder,
   refuseForeignFolders,
+  withFillableFolders,
 } from "../../server/restore/destination.ts";
 import type { Transfer } from "../print.ts";
 
@@ -41,7 +42,8 @@ export function importInto(
   return runImport(transfer, describeImport, async (run) => {
     await using opened = new AsyncDisposableStack();
     return await work(async () => {
-      const offline = await (kind ?? await findDeploymentKind(config)).openOffline(config, log);
+      const deployment = kind ?? await findDeploymentKind(config);
+      const offline = await deployment.openOffline(withFillableFolders(config), log);
       opened.use(offline);
       if (isPrivate) closeToOthers(config.dataDir, log);
       return destinationOf(offline.store, config.dataDir);

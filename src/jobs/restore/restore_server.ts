@@ -31,7 +31,13 @@ import { openRemotePast } from "../replication/server/remote_past.ts";
 import type { PastSource } from "../replication/past/past_source.ts";
 import { reportHiddenCopies } from "./hidden_copies.ts";
 import { restoreSink } from "./restore_sink.ts";
-import { inheritBucket, isEmpty, keepSurvivors, withFolders } from "./served_folders.ts";
+import {
+  endFilling,
+  inheritBucket,
+  isEmpty,
+  keepSurvivors,
+  withFolders,
+} from "./served_folders.ts";
 
 export interface ServerRestore {
   /** The target, with a normalized URL. */
@@ -125,6 +131,7 @@ export async function restoreServer(
     );
     return totals;
   }
+  await endFilling(destination);
   // The targets come last, because a bucket that has one would queue every restored object.
   await restoreOwnTargets(context, buckets, cipher);
   const servers = new ServerTargetStore(store, cipher);

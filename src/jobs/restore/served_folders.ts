@@ -17,6 +17,9 @@ import type {
 import { fileOf } from "../import/source_content.ts";
 import type { PastSource } from "../replication/past/past_source.ts";
 
+/** The file that distinguishes a partly restored folder from a surviving one. No key maps to it. */
+const FILLING = "%~restoring";
+
 /**
  * Gives a bucket that only the settings have created the identity of the lost one, by which the
  * copies recognize it. With `isSuccession`, a served folder may already have files.
@@ -61,19 +64,21 @@ export function keepSurvivors(
   pasts: ReadonlyMap<string, PastSource | undefined>,
 ): ImportSink {
   if (files === undefined) return sink;
-  const survivors = new Map<string, BucketInfo>();
+  const survivors = new Set<string>();
   const wasRemoved = async (bucket: string, key: string): Promise<boolean> => {
-    // Without its current version, a key would show a noncurrent one.
-    if (!survivors.has(bucket) || survivors.get(bucket)?.versioning !== undefined) return false;
+    if (!survivors.has(bucket)) return false;
+    // A copy without a past records no removals, so the folder is the only evidence.
+    if (pasts.get(bucket)?.reachMs === undefined) return true;
     // This time selects the last recorded state, even if the new machine's clock is wrong.
     return (await pasts.get(bucket)?.find(key, Number.MAX_SAFE_INTEGER))?.kind === "absent";
   };
   return {
     ...sink,
-    createBucket(info) {
+    async createBucket(info) {
       const folder = files.findServed(info.name);
-      if (folder !== undefined && hasFiles(folder.path)) survivors.set(info.name, info);
-      return sink.createBucket(info);
+      if (folder !== undefined && !needsFilling(folder.path)) survivors.add(info.name);
+      else if (folder?.isReadOnly === false) await beginFilling(folder.path);
+      return await sink.createBucket(info);
     },
     async prepareKey(versions, listed, source) {
       if (!versions.some((version) => files.findServed(infoOf(version).bucket))) return;
@@ -89,7 +94,7 @@ export function keepSurvivors(
       if (current === undefined) {
         // An empty folder is a new disk, and failing to fill it must be an error.
         if (folder.isReadOnly && survivors.has(bucket)) return "readOnly";
-        return await wasRemoved(bucket, key) ? "removed" : state;
+        return version.kind === "object" && await wasRemoved(bucket, key) ? "removed" : state;
       }
       const isEqual = version.kind === "object" && version.object.etag === current.etag;
       const isVersioned = (await store.findBucket(bucket))?.versioning === "Enabled";
@@ -100,6 +105,25 @@ export function keepSurvivors(
 
 export async function isEmpty(store: Store<unknown>, bucket: string): Promise<boolean> {
   return (await allVersions(store, bucket).next()).done === true;
+}
+
+/** Returns whether the folder is empty, or a restore has begun to fill it and has not succeeded. */
+export function needsFilling(path: string): boolean {
+  return !hasFiles(path) || diskFiles.stat(`${path}/${FILLING}`) !== undefined;
+}
+
+/** Records that the served folders are complete. */
+export async function endFilling({ store, files }: ImportDestination): Promise<void> {
+  for (const { name } of await store.listBuckets()) {
+    const folder = files?.findServed(name);
+    if (folder?.isReadOnly === false) diskFiles.remove(`${folder.path}/${FILLING}`);
+  }
+}
+
+async function beginFilling(path: string): Promise<void> {
+  if (diskFiles.stat(path) === undefined || diskFiles.stat(`${path}/${FILLING}`)) return;
+  diskFiles.create(`${path}/${FILLING}`).close();
+  await diskFiles.sync(path);
 }
 
 /** Ignores the folders of the system, and those of zs3, whose names start with `%~`. */

@@ -1,5 +1,8 @@
 /** Prepares the store that an import or a restore writes to. */
 
+import { accessSync, constants } from "node:fs";
+import { findUnmountedReason } from "../../base/disk/fstab.ts";
+import { needsFilling } from "../../jobs/restore/served_folders.ts";
 import { makePrivate } from "../../base/disk/file_access.ts";
 import { diskFiles } from "../../base/disk/files.ts";
 import { resolveAbsolute } from "../../base/disk/system_paths.ts";
@@ -72,6 +75,27 @@ export function requireServedAgain(config: Config, bucket: string, folder?: Serv
     } ` +
       "to --buckets here and for the server, or use --detached for a trial",
   );
+}
+
+/** Lifts `:readonly` from the new, empty folders of a lost server, for its restore only. */
+export function withFillableFolders(config: Config): Config {
+  if (!isSuccession(config)) return config;
+  const buckets = config.buckets.map((spec) =>
+    spec.folder?.isReadOnly && mayFill(resolveAbsolute(spec.folder.path))
+      ? { ...spec, folder: { ...spec.folder, isReadOnly: false } }
+      : spec
+  );
+  return { ...config, buckets };
+}
+
+function mayFill(path: string): boolean {
+  try {
+    accessSync(path, constants.W_OK);
+  } catch {
+    // The restore reports each file that it cannot write.
+    return false;
+  }
+  return needsFilling(path) && findUnmountedReason(path) === undefined;
 }
 
 function isMarked(path: string, bucket: string): boolean {

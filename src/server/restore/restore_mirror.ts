@@ -31,7 +31,12 @@ import { openMirrorPast } from "../../jobs/replication/mirror/mirror_past.ts";
 import { MIRROR_TARGETS_KEY } from "../../jobs/replication/mirror/server_files.ts";
 import type { PastSource } from "../../jobs/replication/past/past_source.ts";
 import { SERVER_TARGETS_KEY } from "../../jobs/replication/server/server_target.ts";
-import { inheritBucket, keepSurvivors, withFolders } from "../../jobs/restore/served_folders.ts";
+import {
+  endFilling,
+  inheritBucket,
+  keepSurvivors,
+  withFolders,
+} from "../../jobs/restore/served_folders.ts";
 import { infoOf } from "../../store/all_versions.ts";
 import { continueCopies } from "./continue_copies.ts";
 import { isSuccession, requireServedAgain } from "./destination.ts";
@@ -113,6 +118,7 @@ export async function restoreMirror(
     );
   }
   if (run.account.exitCode !== 0 || bucket !== undefined || isDetached) return totals;
+  await endFilling(destination);
   if (isStandalone) await inheritMirror(config.dataDir, from);
   if (isSuccession(config)) {
     await continueCopies({ config, from, mirror: mirror.store, store: destination.store }, run);
