@@ -345,3 +345,22 @@ for (const [kind, keep] of [["mirror", "off"], ["copy", "30d"]]) {
     assertEquals(await get("/disk/once"), "once");
   });
 }
+
+Deno.test("--all --at makes the state of that time current, and keeps later versions", async () => {
+  await using stack = new AsyncDisposableStack();
+  const { dir, url, zs3, settle, put } = await openWorld(stack, () => ["--buckets=bkt,docs,empty"]);
+  const [paths, copies] = [["/bkt/a", "/docs/a"], [`${dir}/mirror`, `${url}/copy`]];
+  await put("/docs?versioning", VERSIONING);
+  for (const path of paths) await put(path, "good");
+  for (const to of copies) await zs3(`replication add --all --to=${to}`);
+  const at = await settle();
+  for (const path of paths) await put(path, "garbage");
+  await settle();
+  for (const [index, from] of copies.entries()) {
+    const dataDir = `${dir}/new${index}`;
+    await zs3(`restore --all ${at} --from=${from} --data-dir=${dataDir}`);
+    await using server = await startSource({ dataDir });
+    for (const path of paths) assertEquals((await server.must("GET", path)).text, "good");
+    assertEquals((await server.must("GET", "/docs?versions")).text.match(/<Version>/g).length, 3);
+  }
+});

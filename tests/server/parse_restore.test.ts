@@ -1,6 +1,6 @@
 import { assertEquals, assertThrows } from "@std/assert";
 import { parseConfig } from "../../src/server/config/config.ts";
-import { parsePastTime } from "../../src/server/config/restore.ts";
+import { parsePastTime } from "../../src/server/config/past_time.ts";
 import { UsageError } from "../../src/server/config/usage_error.ts";
 
 Deno.test("--at takes ages and times in the past", () => {

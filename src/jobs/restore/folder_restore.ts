@@ -32,6 +32,8 @@ export interface FolderRestoreOptions {
   readonly request: FolderRequest;
   readonly output: RestoreOutput;
   readonly emit: Emit;
+  /** The account of a larger job that this restore is part of. */
+  readonly account?: Account;
   /** The server's store, if the bucket's own versions are a source. */
   readonly versions?: Store<unknown> | undefined;
   /** Lists the versions to fetch, if the server knows them. Otherwise the copies decide. */
@@ -57,7 +59,7 @@ export function subjectOfVersion(info: VersionTarget): string {
 export class FolderRestore implements Disposable {
   readonly ledger = new KeyLedger();
   readonly #options: FolderRestoreOptions;
-  readonly #account = new Account();
+  readonly #account: Account;
   readonly #totals = { added: 0, replaced: 0, unchanged: 0, bytes: 0, newer: 0 };
   readonly #sources: Record<string, number> = {};
   #transferredBytes = 0;
@@ -67,6 +69,7 @@ export class FolderRestore implements Disposable {
 
   constructor(options: FolderRestoreOptions) {
     this.#options = options;
+    this.#account = options.account ?? new Account();
   }
 
   [Symbol.dispose](): void {
@@ -119,12 +122,12 @@ export class FolderRestore implements Disposable {
   }
 
   /** Enters the problems that no source has resolved. Call it once. */
-  finish(): RestoreReport {
+  finish({ mayBeEmpty = false } = {}): RestoreReport {
     const { request: { bucket, path, atMs }, listWanted } = this.#options;
     for (const { outcome, subject, reason } of this.ledger.listProblems()) {
       this.#account.add(outcome, subject, reason);
     }
-    if (!this.#isFound && listWanted === undefined && this.#account.exitCode === 0) {
+    if (!this.#isFound && !mayBeEmpty && listWanted === undefined && this.#account.exitCode === 0) {
       const reason = atMs === undefined
         ? "no copy has it now: check the name, or use --at for an earlier time"
         : "no copy has it for that time: check the name and the time";

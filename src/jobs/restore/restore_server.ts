@@ -30,6 +30,7 @@ import { checkCompleteness } from "../replication/server/completeness.ts";
 import { openRemotePast } from "../replication/server/remote_past.ts";
 import type { PastSource } from "../replication/past/past_source.ts";
 import { reportHiddenCopies } from "./hidden_copies.ts";
+import { rollBack } from "./roll_back.ts";
 import { restoreSink } from "./restore_sink.ts";
 import {
   endFilling,
@@ -44,6 +45,8 @@ export interface ServerRestore {
   readonly target: RemoteTarget;
   /** The time since which deletions and changes of users and settings are undone. */
   readonly beforeMs: number | undefined;
+  /** The time whose versions become current again in versioned buckets. */
+  readonly atMs?: number | undefined;
   /** Whether the restored server gets no replication targets. */
   readonly isDetached: boolean;
   /** Whether the served folders are those of the lost server, whose files must stay. */
@@ -67,7 +70,7 @@ export async function restoreServer(
   open: OpenDestination,
   run: ImportRun,
 ): Promise<ImportTotals> {
-  const { target, beforeMs, isDetached, secrets, cipher, checkKey } = request;
+  const { target, atMs, beforeMs, isDetached, secrets, cipher, checkKey } = request;
   using root = new RemoteBucket(target);
   await root.features();
   const owner = await findOwner(root);
@@ -118,6 +121,14 @@ export async function restoreServer(
       checkKey: (meta) => meta.encryption?.bytes ? checkKey(meta) : Promise.resolve(undefined),
     },
   );
+  for (const { info, hasObjects } of buckets) {
+    if (atMs === undefined || !hasObjects) continue;
+    const past = await openRemotePast(root, openBucket(info.name, clients), info);
+    const source = retained?.keepsPast === false ? { ...past, reachMs: atMs } : past;
+    // The import has already chosen the earlier states of a bucket without versioning.
+    if (info.versioning === undefined && (source.reachMs ?? Infinity) <= atMs) continue;
+    await rollBack(destination, { bucket: info.name, atMs, url: target.url, source }, run);
+  }
   await restoreIdentities(context, secrets);
   const { copiesDeletions, ...options } = state.options;
   const expected = { root, openBucket, buckets, atMs: beforeMs, copiesDeletions };
@@ -161,7 +172,7 @@ export async function findState(
     throw new StartError(
       `${url} has no copy of a whole server: use the URL of zs3 replication add --all, ` +
         "or restore a single bucket. If the copy was deleted from a target with versioning, " +
-        "run zs3 replication restore --all --before=TIME",
+        "run zs3 restore --all --at=TIME",
     );
   }
   const timeOf = (ms: number): string => new Date(ms).toISOString();

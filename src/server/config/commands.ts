@@ -183,7 +183,7 @@ export const COMMAND_TABLE = {
       { usage: "BUCKET[/PATH]", flags: ["at", "to", "dry-run", "yes"] },
       {
         usage: "--all --from=SOURCE",
-        flags: ["all", "detached", "buckets", ...DATA, ...PEERS],
+        flags: ["all", "at", "detached", "buckets", ...DATA, ...PEERS],
         dataDir: "creates",
       },
     ],

@@ -7,6 +7,7 @@ import { findTargetParts } from "../../jobs/remote/target_url.ts";
 import type { Command } from "./arguments.ts";
 import { parseKeep } from "./replication.ts";
 import type { Settings } from "./settings.ts";
+import { parsePastTime } from "./past_time.ts";
 import { UsageError, ValueError } from "./usage_error.ts";
 
 export interface RemoteConfig {
@@ -26,6 +27,8 @@ export interface WholeServerConfig {
   readonly takesOver: boolean;
   readonly isDetached: boolean;
   readonly beforeMs: number | undefined;
+  /** The time of `--at`, which extends `--before` to the current versions and to mirrors. */
+  readonly atMs?: number;
 }
 
 /** Returns undefined without `--all`. Throws UsageError. */
@@ -41,12 +44,15 @@ export function parseWholeServer(settings: Settings): WholeServerConfig | undefi
   if (before !== undefined && (!/^\d{4}-\d\d-\d\d/.test(before) || Number.isNaN(beforeMs))) {
     throw new UsageError("--before needs a time such as 2026-05-01T12:00Z");
   }
+  const at = settings.value("at");
+  const atMs = at === undefined ? undefined : parsePastTime(at, Date.now());
   return {
     excluded: namesOf("exclude"),
     included: namesOf("include"),
     takesOver: settings.value("take-over") ?? false,
     isDetached: settings.value("detached") === true || before !== undefined,
     beforeMs,
+    ...(atMs !== undefined && { atMs, beforeMs: atMs, isDetached: true }),
   };
 }
 

@@ -41,6 +41,7 @@ export function restore(
   const request = {
     target: { ...target, url: normalizeUrl(target.url) },
     beforeMs,
+    atMs: config.wholeServer?.atMs,
     isDetached,
     isSuccession: isSuccession(config),
     checkBucket: ({ info, folder }: SavedBucket) => requireServedAgain(config, info.name, folder),

@@ -13,6 +13,7 @@ import {
   statMark,
 } from "../../jobs/replication/mirror/mirror_identity.ts";
 import { restoreSink } from "../../jobs/restore/restore_sink.ts";
+import { rollBack } from "../../jobs/restore/roll_back.ts";
 import { findDataDir } from "../deployments/data_dir.ts";
 import { openSnapshot } from "../deployments/standalone.ts";
 import type { FileStore } from "../../standalone/file_store.ts";
@@ -108,6 +109,19 @@ export async function restoreMirror(
   );
   const sink = isSuccession(config) ? keepSurvivors(plain, destination, pasts) : plain;
   const totals = await importStore(source, sink, { ...run, rereads: true, checkKey });
+  const atMs = config.wholeServer?.atMs;
+  if (atMs !== undefined) {
+    run.print("a mirror has only the latest buckets, settings and users, so those are restored");
+    for (const { name, createdMs } of buckets.filter(({ name }) => pasts.has(name))) {
+      const source = createdMs <= atMs && await openMirrorPast(mirror.store, path, name, atMs);
+      if (source) await rollBack(destination, { bucket: name, atMs, url: from, source }, run);
+      else {run.account.add(
+          "notVerified",
+          name,
+          "it did not exist then, so it has its latest state",
+        );}
+    }
+  }
   if (run.account.exitCode === 0) {
     totals.completeAsOf = changedAt;
     run.print(`complete as of ${changedAt}`);
