@@ -272,6 +272,15 @@ Deno.test("zs3 restore reports success only for the requested state", async (t) 
     ]);
   });
 
+  await t.step("a file whose name a directory has taken is reported with its alias", async () => {
+    Deno.removeSync(`${dir}/disk/renamed`);
+    Deno.mkdirSync(`${dir}/disk/renamed`);
+    Deno.writeTextFileSync(`${dir}/disk/renamed/inner`, "inner");
+    assertMatch(await zs3("restore disk/renamed --yes"), /is now a directory.* %~=renamed on disk/);
+    await until(() => existsSync(`${dir}/disk/%~=renamed`), "the file");
+    await settle();
+  });
+
   await t.step("a copy that has missed a change does not supply the older state", async () => {
     // As on a full disk, the mirror can be read but cannot record the change.
     const past = `${dir}/mirror/.past/bkt`;

@@ -18,6 +18,7 @@ import type {
   FolderRequest,
   RestoreReport,
 } from "../../jobs/restore/restore_contract.ts";
+import { keyToAliasPath, keyToPath } from "../../standalone/files/key_path.ts";
 import { openMasterKeys } from "../../store/encryption/key_file.ts";
 import type { BucketInfo } from "../../store/object_store.ts";
 import {
@@ -72,7 +73,9 @@ export async function restoreOnline(
     ? plainOutput(sendFiles(request, emit), openMasterKeys(dataDir, encryptionKeys, diskFiles))
     : inPlace;
   const versions = hasVersions ? store : undefined;
-  using restore = new FolderRestore({ request, output, emit, versions });
+  const folder = served?.path ?? `${dataDir}/${name}`;
+  const report = recovery === undefined || isDownload ? emit : withAliasRemarks(emit, folder);
+  using restore = new FolderRestore({ request, output, emit: report, versions });
   await restore.readCopies(copies);
   if (!bucket.isMissing) await restore.readLocalKeys(store);
   if (inPlace.savedPath !== undefined) {
@@ -80,6 +83,21 @@ export async function restoreOnline(
     await emit({ kind: "remark", message });
   }
   return restore.finish();
+}
+
+/** Adds a remark for each file that gets another name, because a directory has taken its own. */
+function withAliasRemarks(emit: Emit, folder: string): Emit {
+  return async (event) => {
+    await emit(event);
+    if (event.kind !== "change") return;
+    const { key } = event;
+    const stat = await Deno.lstat(`${folder}/${keyToPath(key)}`).catch(() => undefined);
+    if (!stat?.isDirectory) return;
+    const message = `${key} is now a directory, so the file is named ${
+      keyToAliasPath(key)
+    } on disk`;
+    await emit({ kind: "remark", message });
+  };
 }
 
 /** Returns the copies in the order of their use, with those last that lack selected changes. */
