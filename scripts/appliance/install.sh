@@ -12,6 +12,7 @@ from=''
 deno=deno
 user=''
 mirror=''
+restore=''
 folders='' # One BUCKET=DIR per line.
 newline='
 '
@@ -36,6 +37,8 @@ With --systemd:
   --user=NAME                     Run the service as this existing user.
   --folder=BUCKET=DIR[:readonly]  Serve an existing folder of that user. Can be repeated.
   --mirror=DIR                    Keep a mirror of all buckets in DIR.
+  --restore=SOURCE                Restore a lost server from its mirror or off-site copy first.
+                                  Export its ZS3_ACCESS_KEY and ZS3_SECRET_KEY.
 END
 }
 
@@ -61,6 +64,8 @@ parse_options() {
   [ -z "$user" ] || $systemd || fail "--user needs --systemd." 2
   [ -z "$folders$mirror" ] || [ -n "$user" ] || fail "--folder and --mirror need --user." 2
   [ -z "$user" ] || [ -z "$root" ] || fail "--user cannot be combined with --root." 2
+  [ -z "$restore" ] || $systemd || fail "--restore needs --systemd." 2
+  [ -z "$restore" ] || [ -z "$root" ] || fail "--restore cannot be combined with --root." 2
   if $systemd && [ "$prefix" != /usr/local ]; then
     fail "the systemd unit runs /usr/local/bin/zs3. Omit --prefix or --systemd." 2
   fi
@@ -76,6 +81,7 @@ set_option() {
     --user) user=$2 ;;
     --folder) folders="$folders$2$newline" ;;
     --mirror) mirror=${2%/} ;;
+    --restore) restore=$2 ;;
     *) fail "unknown option $1. See --help." 2 ;;
   esac
   # An empty --root, such as an unset variable, must not select the real root.
@@ -332,6 +338,35 @@ install_folders() {
   echo "Configured the service for $user in $drop_in and $settings."
 }
 
+check_restore() {
+  if [ -e /var/lib/zs3-service/started ] || systemctl --quiet is-active zs3.service; then
+    fail "the service has already run here. Omit --restore, or stop the service and move \
+$(realpath /var/lib/zs3) and $(realpath /var/lib/zs3-service) away." 2
+  fi
+  if [ -z "${ZS3_ACCESS_KEY:-}" ] || [ -z "${ZS3_SECRET_KEY:-}" ]; then
+    [ -e "$settings" ] || fail "--restore needs the lost server's ZS3_ACCESS_KEY and ZS3_SECRET_KEY." 2
+  fi
+  case ${ZS3_ACCESS_KEY:-}${ZS3_SECRET_KEY:-}${ZS3_ENCRYPTION_KEYS:-} in *[\"\\]* | *"$newline"*)
+    fail "a key contains a line break, \" or \\. Put it into $settings instead of exporting it." 2 ;;
+  esac
+}
+
+save_lost_keys() {
+  for variable in ZS3_ACCESS_KEY ZS3_SECRET_KEY ZS3_ENCRYPTION_KEYS; do
+    value=$(printenv "$variable") || continue
+    if [ -n "$value" ]; then write_setting "$variable" "$value"; fi
+  done
+}
+
+# Runs before the service is enabled, so that a reboot cannot start a partly restored server.
+restore_server() {
+  install -d -m 700 -o "${user:-root}" -g "$(id -g "${user:-root}")" "$(realpath -m /var/lib/zs3)"
+  # A command that has credentials of its own would ignore the service's settings.
+  env -u ZS3_ACCESS_KEY -u ZS3_SECRET_KEY ${user:+ZS3_RUN_AS=owner} \
+    "$bin/zs3" restore --all --from="$restore" --data-dir=/var/lib/zs3 </dev/null ||
+    fail "the restore is incomplete. Run this again to resume, or without --restore to start anyway."
+}
+
 # Reverts install_folders, because a folder that the server refuses would keep all buckets down.
 fail_start() {
   [ -n "$user" ] || fail "the service did not start. See: journalctl -u zs3"
@@ -377,6 +412,7 @@ main() {
   settings="$root/etc/zs3/zs3.env"
   drop_in="$root/etc/systemd/system/zs3.service.d/folders.conf"
   if $systemd; then check_systemd; fi
+  if [ -n "$restore" ]; then check_restore; fi
   umask 022
   staged=''
   work=$(mktemp -d)
@@ -387,8 +423,10 @@ main() {
   fetch_files
   install_program
   if $systemd; then
+    if [ -n "$restore" ]; then save_lost_keys; fi
     install_unit
     if [ -n "$user" ]; then install_folders; fi
+    if [ -n "$restore" ]; then restore_server; fi
     enable_service
   fi
 }

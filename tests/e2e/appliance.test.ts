@@ -46,14 +46,14 @@ Deno.test("the manual sets up an appliance that survives unplugged disks", { ign
   const succeeds = (words: string) => zs3(words).then(() => true, () => false);
   await shell(prepare(dir));
   const blocks = Array.from(PAGE.matchAll(/^```sh\n(.*?)^```$/gms), ([, block]) => block);
-  await shell(
-    blocks.join("\n")
+  const fillIn = (commands: string) =>
+    commands
       .replace("dist/zs3", machine.program)
       .replace("TARGET_ACCESS_KEY", offSite.accessKey)
       .replace("TARGET_SECRET_KEY", offSite.secretKey)
       .replace("https://s3.example.com", offSite.url)
-      .replace(/https:\/\/(ntfy\.sh|hc-ping\.com)/g, receiver.url),
-  );
+      .replace(/https:\/\/(ntfy\.sh|hc-ping\.com)/g, receiver.url);
+  await shell(fillIn(blocks.join("\n")));
   assertMatch(receiver.messages.splice(0).join(), /test/);
 
   const credentials = {
@@ -111,15 +111,18 @@ Deno.test("the manual sets up an appliance that survives unplugged disks", { ign
   await until(() => succeeds("status"), "a good status");
   if (IS_EXHAUSTIVE) await until(() => receiver.heartbeats > 0, "a heartbeat");
 
-  // The install script has already started an unrelated server when these commands run.
   const [, replacement] = /## When the machine is lost.*?\n\n( {4}.*?)\n\n/s.exec(PAGE);
   const replaceServer = async (loss: string, from: string, copies: number) => {
     await shell(`systemctl stop zs3; rm -r /var/lib/zs3*; ${loss}`);
-    await shell("systemctl reset-failed; systemctl start zs3");
-    await until(async () => await client.get("photos", "later.jpg") === "NoSuchKey", "the start");
     await shell(
-      `export ZS3_REMOTE_ACCESS_KEY=${offSite.accessKey} ZS3_REMOTE_SECRET_KEY=${offSite.secretKey}
-      ${replacement.replace(/https:\S+/, from)}`,
+      "systemctl reset-failed; sed -i '/^MINIO_ROOT_/d; /^ZS3_BUCKETS/d' /etc/zs3/zs3.env",
+    );
+    await shell(
+      fillIn(replacement.replace(/https:\S+/, from))
+        .replace("OLD_ACCESS_KEY", `'${credentials.accessKeyId}'`).replace(
+          "OLD_SECRET_KEY",
+          `'${credentials.secretAccessKey}'`,
+        ),
     );
     await until(() => succeeds("status"), "a good status");
     assertEquals(JSON.parse(await zs3("status --json")).serverTargets.length, copies);
@@ -128,11 +131,8 @@ Deno.test("the manual sets up an appliance that survives unplugged disks", { ign
   };
   await replaceServer("rm /mnt/disk1/Photos/later.jpg", "/mnt/disk3/mirror", 2);
   if (!IS_EXHAUSTIVE) return;
-  const loss = `rm -r /mnt/disk1/Photos/* /mnt/disk2/Music/*
-    sed -i '/^ZS3_REPLICATE/d; s/:readonly//' /etc/zs3/zs3.env
-    echo ReadWritePaths=/mnt/disk2 >>/etc/systemd/system/zs3.service.d/folders.conf
-    systemctl daemon-reload`;
-  await replaceServer(loss, `${offSite.url}/my-backup`, 1);
+  const loss = "rm -r /mnt/disk1/Photos/* /mnt/disk2/Music/* /mnt/disk3/mirror";
+  await replaceServer(loss, `${offSite.url}/my-backup`, 2);
 });
 
 if (IS_EXHAUSTIVE) Deno.test("a cluster sends one alert for a lost node", alertsOnce);

@@ -13,7 +13,6 @@ import { bootMachine, type Machine } from "../support/systemd_machine.ts";
 import { findTool } from "../support/tools.ts";
 import { until } from "../support/until.ts";
 
-const PAGE = Deno.readTextFileSync(new URL("../../src/manual/appliance.md", import.meta.url));
 const ADMIN = { accessKey: VARIABLES.MINIO_ROOT_USER, secretKey: VARIABLES.MINIO_ROOT_PASSWORD };
 const FOLDER = "/home/alice/Alice's 100%, shared";
 const startMinio = findTarget("MinIO");
@@ -72,6 +71,7 @@ Deno.test("the installed service", { ignore }, async ({ step }) => {
       "--user=nobody-here": "does not exist",
       "--folder=Photos=/home/alice": "needs a bucket name",
       "--folder=photos=/mnt/missing": "is not a directory",
+      "--restore=/mnt": "has already run here",
       "--folder=photos=/mnt": "alice lacks the permission w",
       "--folder=photos=/tmp": "has its own /tmp",
       '--folder=photos=/a"b': "cannot contain",
@@ -92,8 +92,8 @@ Deno.test("the installed service", { ignore }, async ({ step }) => {
   await step("passes the tests of served folders", () => runInUnit(machine));
 });
 
-/** Controls the service with systemctl, and restores it with the commands of the manual. */
-function serviceOf({ shell, dir }: Machine): Installation {
+/** Controls the service with systemctl, and restores it with the install script. */
+function serviceOf({ shell, dir, program }: Machine): Installation {
   const exporting = (variables = {}) =>
     Object.entries(variables).map(([name, value]) => `export ${name}='${value}'\n`).join("");
   const read = (name: string) => Deno.readTextFileSync(`${dir}/${name}`);
@@ -108,10 +108,8 @@ function serviceOf({ shell, dir }: Machine): Installation {
     run: (words, variables) => shell(`${exporting(variables)}zs3 "$@"`, ...words),
     async replaceFrom(url, variables) {
       await shell("rm -r /var/lib/zs3* /var/lib/private");
-      await this.start();
-      const [, steps] = /## When the machine is lost.*?\n\n( {4}.*?)\n\n/s.exec(PAGE);
-      const withoutUser = steps.replace(/-[og] alice |ZS3_RUN_AS=owner /g, "");
-      await shell(exporting(variables) + withoutUser.replace(/https:\S+/, url));
+      const install = `sh scripts/appliance/install.sh --from=${program} --systemd`;
+      await shell(`${exporting(variables)}${install} --restore=${url}`);
     },
   };
 }
