@@ -373,3 +373,21 @@ Deno.test("--all --at makes the state of that time current, and keeps later vers
     assertEquals((await server.must("GET", "/docs?versions")).text.match(/<Version>/g).length, 3);
   }
 });
+
+Deno.test("--take-over restarts a configured mirror, but only on an empty disk", async () => {
+  await using stack = new AsyncDisposableStack();
+  const flagsOf = (dir: string) => ["--buckets=bkt", `--replicate=*=${dir}/mirror`];
+  const { dir, zs3, settle, put } = await openWorld(stack, flagsOf);
+  const isMirrored = () => existsSync(`${dir}/mirror/bkt/a`);
+  await put("/bkt/a", "a");
+  await until(isMirrored, "the mirror");
+  await settle();
+  Deno.renameSync(`${dir}/mirror`, `${dir}/dead`);
+  Deno.mkdirSync(`${dir}/mirror/foreign`, { recursive: true });
+  const line = `replication add --all --take-over --to=${dir}/mirror`;
+  assertMatch(await zs3(line, 1), /is not empty/);
+  Deno.removeSync(`${dir}/mirror/foreign`);
+  await zs3(line);
+  await until(isMirrored, "the new mirror");
+  await settle();
+});

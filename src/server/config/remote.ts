@@ -58,7 +58,7 @@ export function parseWholeServer(settings: Settings): WholeServerConfig | undefi
 
 /** Describes a target that is a directory, which has no credentials. */
 function parseMirror(path: string, settings: Settings, mayDetach: boolean): RemoteConfig {
-  for (const name of ["remote-region", "take-over", "detached", "before"] as const) {
+  for (const name of ["remote-region", "detached", "before"] as const) {
     if (name === "detached" && mayDetach) continue;
     if (settings.find(name) !== undefined) throw new UsageError(`a directory has no --${name}`);
   }

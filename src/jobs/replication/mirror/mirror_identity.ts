@@ -79,8 +79,9 @@ export async function requireOwnMirror(source: SourcePaths, path: string): Promi
     throw refusal(`a server has been started on ${path}, so it is no longer a mirror`);
   }
   if (id === undefined) {
-    const message = `${path} does not hold the mirror: mount its disk, or delete ` +
-      `${grantPath(dataDir, path)} to allow a new mirror there`;
+    const message = `${path} does not hold the mirror: mount its disk, or allow a new mirror ` +
+      `there with zs3 replication add --all --take-over --to=${path}, or by deleting ` +
+      grantPath(dataDir, path);
     throw new RemoteError("Unreachable", message, { isRetryable: true });
   }
   refuseNesting(source, path);

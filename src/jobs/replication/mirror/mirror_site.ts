@@ -13,6 +13,7 @@ import { recordLostBucket } from "../lost_copies.ts";
 import { covers, type ServerTarget } from "../server/server_target.ts";
 import type {
   AcceptedSpec,
+  Addition,
   ServerHealth,
   ServerSite,
   Site,
@@ -66,7 +67,7 @@ export class MirrorSite implements ServerSite {
   }
 
   /** Requires the request that `zs3 replication add` leaves in the directory. */
-  async accept(spec: TargetSpec): Promise<AcceptedSpec> {
+  async accept(spec: TargetSpec, { replacesOwner }: Addition): Promise<AcceptedSpec> {
     const { path, disk } = this.#mirror;
     if (spec.accessKeyId || spec.secretKey || spec.region) {
       const message = "The target must be an http or https URL if it has credentials.";
@@ -79,9 +80,9 @@ export class MirrorSite implements ServerSite {
     }
     // A server that has just started must learn which mirrors it has.
     await this.#context.onChange();
-    // A mirror that has targets is never replaced, because its disk may only be unmounted.
+    // A mirror that has targets is replaced only on request, because its disk may be unmounted.
     const isUsed = this.#buckets !== undefined && hasGrant(this.#context.dataDir, path);
-    if (!isUsed) await disk.ping().catch(() => disk.create());
+    if (!isUsed || replacesOwner) await disk.ping().catch(() => disk.create());
     await disk.ping();
     return {
       ...spec,

@@ -85,7 +85,8 @@ export const COMMAND_FLAGS = {
     parse: parseText,
   },
   "take-over": {
-    help: "Write to a target that holds the copy of another server.",
+    help:
+      "Write to a target that holds the copy of another server, or restart a mirror on a new disk.",
     parse: parseSwitch,
   },
   "detached": {
