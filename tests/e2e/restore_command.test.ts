@@ -350,14 +350,16 @@ for (const [kind, keep] of [["mirror", "off"], ["copy", "30d"]]) {
     assertEquals(await get("/disk?list-type=2"), listing);
     assertEquals((await world.server.send("PUT", "/music/new", "x")).status, 403);
     await settle();
-    await zs3("restore disk/once --yes");
+    await zs3("restore disk --yes");
     assertEquals(await get("/disk/once"), "once");
+    assertEquals((await get("/disk?versions&prefix=twice")).match(/<Version>/g).length, 2);
   });
 }
 
 Deno.test("--all --at makes the state of that time current, and keeps later versions", async () => {
   await using stack = new AsyncDisposableStack();
-  const { dir, url, zs3, settle, put } = await openWorld(stack, () => ["--buckets=bkt,docs,empty"]);
+  const world = await openWorld(stack, () => ["--buckets=bkt,docs,empty"]);
+  const { dir, url, zs3, settle, put } = world;
   const [paths, copies] = [["/bkt/a", "/docs/a"], [`${dir}/mirror`, `${url}/copy`]];
   await put("/docs?versioning", VERSIONING);
   for (const path of paths) await put(path, "good");
@@ -365,6 +367,7 @@ Deno.test("--all --at makes the state of that time current, and keeps later vers
   const at = await settle();
   for (const path of paths) await put(path, "garbage");
   await settle();
+  await world.server[Symbol.asyncDispose]();
   for (const [index, from] of copies.entries()) {
     const dataDir = `${dir}/new${index}`;
     await zs3(`restore --all ${at} --from=${from} --data-dir=${dataDir}`);
