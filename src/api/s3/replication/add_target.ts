@@ -56,8 +56,9 @@ export async function addServerTarget(
   const buckets = await services.store.listBuckets();
   const addition = { buckets, isKnown: old !== undefined, replacesOwner };
   const accepted = await explainRemoteError(site.accept(spec, addition));
-  // A target from the configuration can get a new owner, but no other change.
+  // A target from the configuration can get a new owner and a new comparison, but no other change.
   if (!(replacesOwner && old?.isDeclared)) await serverTargets.add({ ...spec, ...accepted });
+  else await serverTargets.restart(old.id);
   const server = await find();
   if (server !== undefined) await site.start?.(server);
   await replication.refresh();
