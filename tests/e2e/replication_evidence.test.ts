@@ -18,6 +18,7 @@ import { runInProcess } from "../support/run_in_process.ts";
 import { TempDir } from "../support/temp_dir.ts";
 
 const SSE_S3 = { kind: "AES256" } as const;
+const RESTORED_ONE = /^.* completeness is not verified\nimported 1 object .*: no problems/;
 const CONTENT = patternBytes(REMOTE_PART_BYTES + 1);
 
 /** Restores into a new data directory, which is returned with the command's result. */
@@ -56,7 +57,7 @@ Deno.test("a restore from a server whose HEAD has no partNumber", async ({ step 
       await copyObject(store, { bucket, key }, remote);
       {
         await using restored = await restore(mock, path);
-        assertMatch(restored.output, /^imported 1 object .*: no problems/);
+        assertMatch(restored.output, RESTORED_ONE);
         await using copy = await openFileStore({ dataDir: restored.path, durability: "relaxed" });
         assertEquals((await copy.head(info)).etag, info.etag);
         if (index === 1) assertEquals((await copy.findParts(info))?.[1].size, 100);
@@ -68,7 +69,10 @@ Deno.test("a restore from a server whose HEAD has no partNumber", async ({ step 
       const bytes = await readSource(store, flipped, remote.signal);
       await uploadObject(remote, { info, bytes, marker, replaces: etag });
       await using refused = await restore(mock, path);
-      assertMatch(refused.output, /^photos\/key\d: its content is corrupt\nimported 0 objects/);
+      assertMatch(
+        refused.output,
+        /^.* has no manifest.*\nphotos\/key\d: its content is corrupt\nimported 0 objects/,
+      );
     });
   }
 });
@@ -84,7 +88,7 @@ Deno.test("features of AWS that affect a restore", async ({ step }) => {
 
   await step("MFA delete does not stop it", async () => {
     await using restored = await restore(mock, "copy");
-    assertMatch(restored.output, /^imported 1 object .*: no problems/);
+    assertMatch(restored.output, RESTORED_ONE);
   });
 
   await step("an import of an account continues after a bucket that it cannot list", async () => {

@@ -70,7 +70,7 @@ Deno.test("every command works as it is shipped", { ignore: !canRunUnprivileged(
   await clientOf(server.url).must("PUT", "/photos/beach", TEXT);
 
   await t.step("help, version and config", async () => {
-    assertMatch(await zs3.run("help replication"), /zs3 replication restore --all/);
+    assertMatch(await zs3.run("help replication"), /zs3 replication add --all/);
     assertStringIncludes(await zs3.run("version"), `zs3 ${VERSION_NUMBER}`);
     assertMatch(await zs3.run("config --region=moon"), /region.*moon/);
   });
