@@ -11,7 +11,9 @@ export interface Problem {
   readonly subject: string;
   /** A sentence that names the subject and says what is wrong, without a final period. */
   readonly message: string;
-  /** The operator's next step. Absent if the message states it, or if zs3 is already working on it. */
+  /**
+   * The operator's next step. Absent if the message states it, or if zs3 is already working on it.
+   */
   readonly remedy?: string | undefined;
 }
 

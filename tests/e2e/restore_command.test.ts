@@ -18,7 +18,9 @@ const UNCACHED = "large".repeat(300_000);
 const DATABASE = await openTestDatabase();
 const read = (path: string) => Deno.readTextFileSync(path);
 
-/** Starts a server and a target. `flagsOf` receives a directory with the folders `disk` and `ro`. */
+/**
+ * Starts a server and a target. `flagsOf` receives a directory with the folders `disk` and `ro`.
+ */
 async function openWorld(stack: AsyncDisposableStack, flagsOf: (dir: string) => string[]) {
   const dir = stack.use(await TempDir.make()).path;
   for (const name of ["disk", "ro"]) Deno.mkdirSync(`${dir}/${name}`);

@@ -1,6 +1,6 @@
 /**
- * Runs the commands of the manual's page "Restoring" for each kind of loss, with the shipped program
- * and a real MinIO, and compares bytes, names, times and modes.
+ * Runs the commands of the manual's page "Restoring" for each kind of loss, with the shipped
+ * program and a real MinIO, and compares bytes, names, times and modes.
  */
 
 import { existsSync } from "node:fs";

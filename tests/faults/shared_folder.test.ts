@@ -69,7 +69,9 @@ class World {
     return patternBytes(size, ++this.#count);
   }
 
-  /** Gives a file a time that no other has had, because steps are faster than the kernel's clock. */
+  /**
+   * Gives a file a time that no other has had, because steps are faster than the kernel's clock.
+   */
   touch(path: string): number {
     const time = new Date(1.5e12 + ++this.#count * 7_001);
     Deno.utimeSync(path, time, time);

@@ -13,7 +13,9 @@ import { until } from "../support/until.ts";
 const ignore = Deno.uid() !== 0 || !canRunUnprivileged();
 const SERVER = import.meta.resolve("../support/hurried_server.ts");
 
-/** Serves and mirrors `ROOT/photos` as an ordinary user, in a namespace with its own watch limit. */
+/**
+ * Serves and mirrors `ROOT/photos` as an ordinary user, in a namespace with its own watch limit.
+ */
 async function serve(root: string, watchesMax: number) {
   const options = scriptOptions(SERVER, [
     ...["--host=127.0.0.1", "--port=0", "--threads=1", "--disk-alert=100"],

@@ -20,8 +20,8 @@ export const RELEASE_ENVIRONMENT = {
 export const USER_SECRET = "their-secret";
 
 /**
- * The place of the archive `disks`. The paths of mirrors, served folders and block disks are part of
- * the stored data, so the archive must be extracted where it was written.
+ * The place of the archive `disks`. The paths of mirrors, served folders and block disks are part
+ * of the stored data, so the archive must be extracted where it was written.
  */
 export const DISKS_ROOT = "/tmp/zs3-released-disks";
 

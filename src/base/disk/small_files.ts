@@ -44,8 +44,8 @@ export async function replaceFile(
 }
 
 /**
- * Replaces the file without waiting for the disk, for state that a power failure may damage. Several
- * threads may replace the same file.
+ * Replaces the file without waiting for the disk, for state that a power failure may damage.
+ * Several threads may replace the same file.
  */
 export function replaceFileUnsynced(files: Files, path: string, text: string): void {
   const temp = `${dirname(path)}/${crypto.randomUUID()}.new`;

@@ -34,7 +34,9 @@ export const DHT_BUCKET_CONTACTS_MAX = 20; // k in the Kademlia paper
 export const DHT_LOOKUP_CONCURRENCY = 3; // concurrent requests in one lookup, α in the paper
 export const DHT_CALL_MS = 2_000;
 const DHT_SLOW_MS = 300; // a lookup stops waiting for a call that takes longer
-/** The time after which a k-bucket without lookups is refreshed, and an unseen contact is pinged. */
+/**
+ * The time after which a k-bucket without lookups is refreshed, and an unseen contact is pinged.
+ */
 export const DHT_IDLE_MS = 3_600_000;
 export const DHT_PROVIDERS_FOUND_MAX = 64;
 

@@ -1,6 +1,7 @@
 /**
  * Tracks the running members whose data directory has failed. Such a member cannot store records,
- * have its blocks repaired or take part in a membership change, so it is evicted like a stopped one.
+ * have its blocks repaired or take part in a membership change, so it is evicted like a stopped
+ * one.
  */
 
 import type { Timers } from "../../base/async/timers.ts";

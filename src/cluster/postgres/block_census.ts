@@ -1,6 +1,6 @@
 /**
- * Finds the referenced blocks of which no node has a copy. Each node's upkeep starts from the blocks
- * that it holds, and therefore cannot notice them.
+ * Finds the referenced blocks of which no node has a copy. Each node's upkeep starts from the
+ * blocks that it holds, and therefore cannot notice them.
  *
  * One node compares all references with the nodes' copies, after every event in which a node may
  * have lost blocks in bulk. Single lost copies are looked up individually. A cluster without such

@@ -87,7 +87,9 @@ export class ReplacedObjects {
   }
 }
 
-/** Returns whether the old bytes are unreadable, and the successor is what they should have been. */
+/**
+ * Returns whether the old bytes are unreadable, and the successor is what they should have been.
+ */
 function isRepair(old: ObjectInfo, successor: ObjectInfo, error: unknown): boolean {
   const isLost = error instanceof S3Error
     ? error.code !== "StorageFull"

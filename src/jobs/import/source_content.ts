@@ -66,7 +66,9 @@ export function findExpected({ evidence }: SourceObject): ExpectedHash | undefin
   return evidence.kind === "hash" ? evidence : evidence.candidate;
 }
 
-/** Returns the attributes for the object's file. Without a record, it gets the time of the write. */
+/**
+ * Returns the attributes for the object's file. Without a record, it gets the time of the write.
+ */
 export function fileOf({ file, info }: SourceObject): FileAttributes {
   return file ?? { mtimeMs: info.modifiedMs, mode: undefined };
 }

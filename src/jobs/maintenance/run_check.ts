@@ -1,6 +1,6 @@
 /**
- * Runs an engine's check for `zs3 check`, the scrub or a backup. It enters every item in the account
- * and records the damaged objects.
+ * Runs an engine's check for `zs3 check`, the scrub or a backup. It enters every item in the
+ * account and records the damaged objects.
  */
 
 import { type DamagedObjects, WRONG_HASH } from "../../store/damaged_objects.ts";

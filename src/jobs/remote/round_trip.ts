@@ -88,8 +88,8 @@ export async function probeCapability(
 }
 
 /**
- * Writes, overwrites, lists and reads an object. Throws RemoteError unless all of that works, except
- * that a bucket lock may refuse the overwrite.
+ * Writes, overwrites, lists and reads an object. Throws RemoteError unless all of that works,
+ * except that a bucket lock may refuse the overwrite.
  */
 export async function proveRoundTrip(client: S3Client, root: Target): Promise<void> {
   await using trip = new RoundTrip(client, root);

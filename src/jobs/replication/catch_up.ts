@@ -53,7 +53,9 @@ export class CatchUp {
     if (options.progress.hasGap) options.progress.isBehind = true;
   }
 
-  /** Resumes an interrupted comparison, or runs a new one if it is due. Keeps the manifest fresh. */
+  /**
+   * Resumes an interrupted comparison, or runs a new one if it is due. Keeps the manifest fresh.
+   */
   async compare(): Promise<void> {
     const { progress, copier, timers, signal } = this.#options;
     if (progress.comparison === undefined && this.#isComparisonDue()) {

@@ -29,7 +29,9 @@ import { REPLICATION_POLL_MS, Replicator, type ReplicatorOptions } from "./repli
 import type { Sites } from "./sites.ts";
 import { isManifestDue } from "./update_manifest.ts";
 
-/** The number of derived targets that run concurrently. One more starts each second if others wait. */
+/**
+ * The number of derived targets that run concurrently. One more starts each second if others wait.
+ */
 const AWAKE_MAX = 16;
 const OVERFLOW_MS = 1_000;
 /** The hard limit on that number, which bounds the memory. */

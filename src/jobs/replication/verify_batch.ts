@@ -56,7 +56,9 @@ interface Step {
 
 /** Precedes a continuation token of the target in a position. No key starts with it. */
 const TARGET_POSITION = "../";
-/** The state of `verify --read`, which is the first character of its positions. It only increases. */
+/**
+ * The state of `verify --read`, which is the first character of its positions. It only increases.
+ */
 const [NOTHING_READ, PASSING, FAILED] = [0, 1, 2];
 const EXTRA_REMEDY = ". Files that are removed or renamed by hand keep their copies: restore " +
   "what you need, and then run zs3 replication verify with --delete-extra";

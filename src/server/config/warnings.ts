@@ -62,7 +62,9 @@ function tildeWarning(settings: Settings, name: FlagName): readonly string[] {
   ];
 }
 
-/** Finds the options that follow a comma. They are valid bucket names, so they cannot be refused. */
+/**
+ * Finds the options that follow a comma. They are valid bucket names, so they cannot be refused.
+ */
 function bucketWarnings(settings: Settings): readonly string[] {
   const buckets = settings.value("buckets") ?? [];
   return buckets.flatMap((bucket, index) => {
@@ -80,7 +82,9 @@ function findOption({ name, folder }: BucketSpec): string | undefined {
   return /^(ro|read-?only)$/.test(name) ? "readonly" : /^(public|evict)$/.exec(name)?.[0];
 }
 
-/** Says what the bucket does without the option, unless the option is unlikely to be meant for it. */
+/**
+ * Says what the bucket does without the option, unless the option is unlikely to be meant for it.
+ */
 function describeWithout(
   { folder, quota, isPublic }: BucketSpec,
   option: string,

@@ -180,7 +180,9 @@ export class DirectoryScan {
     return isSameDirectory(progress, stat) ? findGap(progress.scanned, start) : start;
   }
 
-  /** Compares a row with its directory. Only a served folder is scanned to learn a missing inode. */
+  /**
+   * Compares a row with its directory. Only a served folder is scanned to learn a missing inode.
+   */
   #isScanned(directory: DirectoryRow, stat: FileStat): boolean {
     return directory.ino === null && !this.#context.tree.places.folders.has(directory.bucket)
       ? directory.mtime === stat.mtimeMs

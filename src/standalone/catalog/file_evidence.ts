@@ -1,7 +1,7 @@
 /**
- * Decides what the times of a file prove about its bytes. A new change time (ctime) is only a reason
- * to read the file. It never proves an edit, because chmod, a hard link and a move to another disk
- * also give a decayed file a new one.
+ * Decides what the times of a file prove about its bytes. A new change time (ctime) is only a
+ * reason to read the file. It never proves an edit, because chmod, a hard link and a move to
+ * another disk also give a decayed file a new one.
  */
 
 import type { FileStat } from "../../base/disk/files.ts";

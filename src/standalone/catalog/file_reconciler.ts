@@ -220,8 +220,8 @@ export class FileReconciler implements Disposable {
 
   /**
    * Hashes a file that has the recorded size but may have changed, and records the outcome. Equal
-   * bytes keep their record. Different bytes are an edit if there is evidence of a write, and damage
-   * otherwise. Returns false if the key has no such file.
+   * bytes keep their record. Different bytes are an edit if there is evidence of a write, and
+   * damage otherwise. Returns false if the key has no such file.
    */
   async compare(bucket: string, key: string, pace?: HashOptions["pace"]): Promise<boolean> {
     const { damaged, tree } = this.#context;
@@ -268,7 +268,9 @@ export class FileReconciler implements Disposable {
     });
   }
 
-  /** Makes the bytes of a damaged object's file its content. Returns false if the object changed. */
+  /**
+   * Makes the bytes of a damaged object's file its content. Returns false if the object changed.
+   */
   async acceptFile({ bucket, key }: Target): Promise<boolean> {
     const row = this.#context.catalog.read.findObject(bucket, key);
     if (row === undefined || !this.#context.damaged.has(objectInfo(row, null))) return false;

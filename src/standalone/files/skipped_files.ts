@@ -47,7 +47,8 @@ export class SkippedFiles {
 
   /**
    * Returns one problem for each entry. Walks at most `entriesMax` files of the buckets for which
-   * `isWalked` holds. If `onForeign` is given, it receives the sentences of foreign entries instead.
+   * `isWalked` holds. If `onForeign` is given, it receives the sentences of foreign entries
+   * instead.
    */
   async list(
     entriesMax: number,

@@ -64,7 +64,9 @@ export class DiskRecovery implements BucketFiles<FileBlob> {
     await makeFolders(files, root, folders);
   }
 
-  /** Throws StartError unless the place of a missing bucket is a new disk or a partly filled one. */
+  /**
+   * Throws StartError unless the place of a missing bucket is a new disk or a partly filled one.
+   */
   requireNewDisk(bucket: string): void {
     const { files, tree, temps } = this.#context;
     const path = tree.bucketPath(bucket);

@@ -83,7 +83,9 @@ function findPartSizes(
   return filePartSizes(parts, row.meta ?? "");
 }
 
-/** Records that a read found wrong bytes. Returns false if the file may have been edited instead. */
+/**
+ * Records that a read found wrong bytes. Returns false if the file may have been edited instead.
+ */
 export function recordDamage(
   { catalog, files, damaged, tree }: Context,
   { path, hot, noncurrent }: ObjectFile,

@@ -27,8 +27,8 @@ export interface ObjectRow {
   /** The mtime of the object's file, in milliseconds. */
   readonly mtime: number;
   /**
-   * The change time that the file had when it was last read for its hash, if it has been. A negative
-   * value counts the writes by other programs that were observed since then.
+   * The change time that the file had when it was last read for its hash, if it has been. A
+   * negative value counts the writes by other programs that were observed since then.
    */
   readonly ctime?: number | null | undefined;
   readonly part_count: number | null;

@@ -1,4 +1,6 @@
-/** Tests when the census of lost blocks runs. e2e/partial_failures.test.ts runs it on real nodes. */
+/**
+ * Tests when the census of lost blocks runs. e2e/partial_failures.test.ts runs it on real nodes.
+ */
 
 import { assertEquals } from "@std/assert";
 import { memberKey } from "../../../src/cluster/members/member.ts";

@@ -1,4 +1,6 @@
-/** Runs the manual's setups for Vitest and Jest in a shell that is configured for a second server. */
+/**
+ * Runs the manual's setups for Vitest and Jest in a shell that is configured for a second server.
+ */
 
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { assertEquals, assertMatch } from "@std/assert";

@@ -57,8 +57,8 @@ export function createLostBlockTracer(
 }
 
 /**
- * Verifies the objects of a shared index, in the buckets that this node owns. This also finds a block
- * whose files have all vanished without any node noticing.
+ * Verifies the objects of a shared index, in the buckets that this node owns. This also finds a
+ * block whose files have all vanished without any node noticing.
  */
 export async function checkSharedObjects(
   { store, exchange }: {

@@ -56,7 +56,9 @@ export class RepairQueue {
     return this.#counts;
   }
 
-  /** Lists what the repair waits for, as noun phrases. The list is empty while it makes progress. */
+  /**
+   * Lists what the repair waits for, as noun phrases. The list is empty while it makes progress.
+   */
   listWaits(): string[] {
     if (this.#waits.size > 0 || this.#counts.size === 0) return [...new Set(this.#waits.values())];
     const isStalled = this.#options.ledger.nowMs - this.#progressMs > STALLED_MS;

@@ -126,7 +126,9 @@ export class BucketDestination implements Destination<RangeListing> {
     );
   }
 
-  /** Reports a failure as a difference of the key, unless it concerns the whole bucket or target. */
+  /**
+   * Reports a failure as a difference of the key, unless it concerns the whole bucket or target.
+   */
   async compare({ versions }: LocalKey, depth: Depth, listing?: RangeListing): Promise<Finding> {
     const [current] = versions.values();
     try {

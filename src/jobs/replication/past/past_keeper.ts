@@ -42,7 +42,9 @@ export interface Keeping {
 
 export interface KeyChange {
   readonly key: string;
-  /** The key's present object, "copied" if that is the current copy, or undefined if it has none. */
+  /**
+   * The key's present object, "copied" if that is the current copy, or undefined if it has none.
+   */
   readonly next: ObjectInfo | "copied" | undefined;
   /** Whether the current copy is about to be replaced or deleted. */
   readonly isDestructive: boolean;

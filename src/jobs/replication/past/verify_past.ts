@@ -115,7 +115,9 @@ async function verifyKey(
   return skipped;
 }
 
-/** Omits the chunks of a version that still exists, which are verified and repaired with its key. */
+/**
+ * Omits the chunks of a version that still exists, which are verified and repaired with its key.
+ */
 async function findContent(
   storage: PastStorage,
   { current, listVersions }: CopiedKey,

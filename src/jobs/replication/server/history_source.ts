@@ -135,7 +135,9 @@ export class HistorySource implements ImportSource, Disposable {
     }
   }
 
-  /** Returns what `listKeys` would yield for one key, without a listing. Call it on a new source. */
+  /**
+   * Returns what `listKeys` would yield for one key, without a listing. Call it on a new source.
+   */
   async listKey(
     bucket: api.BucketInfo,
     key: string,
