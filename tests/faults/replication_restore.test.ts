@@ -190,11 +190,13 @@ Deno.test("every copy restores the server after kills of the source", async ({ s
       await send("DELETE", `${source.url}/${bucket}/${path}?uploadId=${id}`);
     }
   }
-  let status = { code: 1, output: "" };
+  let status;
   await until(async () => {
-    status = await run(source, ["status"]);
-    return status.code === 0 && !/ copying /.test(status.output);
-  }, () => `the copies to settle: ${status.output}`);
+    status = JSON.parse((await run(source, ["status", "--json"])).output);
+    // The workload overwrites most of its keys, which is rightly reported as a mass change.
+    return status.problemDetails.every(({ kind }) => kind === "mass-change") &&
+      [...status.targets, ...status.serverTargets].every(({ state }) => state === "current");
+  }, () => `the copies to settle: ${JSON.stringify(status)}`);
   const expected = await readAnswers(source.url, ADMIN);
   await source.stop();
 
