@@ -192,7 +192,7 @@ Deno.test("every copy restores the server after kills of the source", async ({ s
   }
   let status;
   await until(async () => {
-    status = JSON.parse((await run(source, ["status", "--json"])).output);
+    status = JSON.parse(await send("GET", `${source.url}/_zs3/replication`));
     // The workload overwrites most of its keys, which is rightly reported as a mass change.
     return status.problemDetails.every(({ kind }) => kind === "mass-change") &&
       [...status.targets, ...status.serverTargets].every(({ state }) => state === "current");
