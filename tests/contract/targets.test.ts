@@ -5,6 +5,7 @@ import { hash } from "node:crypto";
 import { COMMAND_HEADER } from "../../src/api/admin/admin_request.ts";
 import { encodeWord } from "../../src/base/http/encoded_words.ts";
 import { toHeaderText } from "../../src/base/http/header_text.ts";
+import { runInProcess } from "../support/run_in_process.ts";
 import { flipByte } from "../support/flip_byte.ts";
 import { until } from "../support/until.ts";
 import { describePhotos, findFile, openTargetWorld, TARGET_KINDS } from "./target_world.ts";
@@ -22,7 +23,7 @@ const SSE_C = {
 const contentOf = (name: string): string => name.padEnd(200_000, ".");
 
 /** Writes one object of every kind below a prefix. */
-async function writeObjects({ must }, prefix: string): Promise<void> {
+async function writeObjects({ must }, prefix: string, settle = async () => {}): Promise<void> {
   const put = (name: string, headers = {}, content = contentOf(prefix + name)) =>
     must("PUT", `/photos/${prefix}${name}`, content, headers);
   await put("plain");
@@ -34,8 +35,10 @@ async function writeObjects({ must }, prefix: string): Promise<void> {
   await put("public", { "x-amz-acl": "public-read" }, "public");
   await put("sse-s3", { [SSE]: "AES256" });
   await put("replaced");
-  await put("replaced", {}, "newer");
   await put("deleted");
+  // An object enters the past of a copy only if it was copied before it is replaced.
+  await settle();
+  await put("replaced", {}, "newer");
   await must("DELETE", `/photos/${prefix}deleted`);
   const path = `/photos/${prefix}parts`;
   const [, id] = /<UploadId>(.*?)</.exec((await must("POST", `${path}?uploads`)).text);
@@ -91,9 +94,14 @@ for (const kind of TARGET_KINDS) {
       await assertVerified();
     });
 
+    let beforeReplacement;
     await step("receives new objects and their versions", async () => {
       await source.must("PUT", "/photos?versioning", VERSIONING);
-      await writeObjects(source, "new/");
+      await writeObjects(source, "new/", async () => {
+        await world.settle();
+        beforeReplacement = new Date().toISOString();
+        await world.settle();
+      });
       await assertVerified("--read");
     });
 
@@ -105,6 +113,22 @@ for (const kind of TARGET_KINDS) {
       await assertFound(keys, "--read");
       await assertVerified("--read");
     });
+
+    if (kind.name.endsWith("in a directory")) {
+      await step("the past has the repaired content of a version", async () => {
+        const to = `${dataDir}.past`;
+        const flags = [`--at=${beforeReplacement}`, `--from=${copyDir}`, `--to=${to}`];
+        // The server locks the mirror until a few seconds after its last use.
+        let result;
+        await until(async () => {
+          result = await runInProcess(["restore", "photos/new/replaced", ...flags], {}).catch((
+            error,
+          ) => ({ output: String(error) }));
+          return result.code === 0;
+        }, () => `the restore: ${result.output}`);
+        assertEquals(await Deno.readTextFile(`${to}/new/replaced`), contentOf("new/replaced"));
+      });
+    }
 
     await step("verify finds lost versions, which are sent again", async () => {
       for (const path of await findCopies()) await Deno.remove(path);

@@ -14,12 +14,18 @@ import { INLINE_BODY_BYTES_MAX } from "../../../store/hashed_body.ts";
 import type { Body, BucketInfo, ObjectInfo } from "../../../store/object_store.ts";
 import type { Store } from "../../../store/store.ts";
 import { versionIdOf } from "../../../store/version_id.ts";
+import type { SourceObject } from "../../import/import_contract.ts";
 import { storeSource } from "../../import/store_sink.ts";
 import { listVersionedKeys, readVersions } from "../local_keys.ts";
 import { BUCKET_PAST, type BucketPast } from "../past/bucket_past.ts";
 import { PASTS, type SavedObject, stateIdOf } from "../past/key_past.ts";
 import { openPastSource, type PastSource } from "../past/past_source.ts";
-import type { CopiedKey, CopiedObject, PastStorage } from "../past/past_storage.ts";
+import {
+  type CopiedKey,
+  type CopiedObject,
+  findVersionOf,
+  type PastStorage,
+} from "../past/past_storage.ts";
 import { recordedIdOf } from "../server/key_history.ts";
 import { damaged, decodeDocument } from "../server/reserved_objects.ts";
 import { listIncomplete } from "./incomplete_buckets.ts";
@@ -76,6 +82,7 @@ export async function expireDeletedBuckets(
 
 export class MirrorPast implements PastStorage {
   readonly path: string;
+  readonly readsVersions = true;
   readonly #store: Store<unknown>;
   readonly #files: Files;
   readonly #bucket: Bucket;
@@ -163,12 +170,26 @@ export class MirrorPast implements PastStorage {
     };
   }
 
-  readSaved(saved: SavedObject): Body {
-    return this.#readFile(nameOf(saved));
+  /**
+   * Prefers the version to the saved file. As a hard link, that file shares any damage with the
+   * version, but not its repair.
+   */
+  async *readSaved(saved: SavedObject): Body {
+    using version = await this.#openVersion(saved).catch((error) => {
+      if (!(error instanceof S3Error) && !isUnreadable(error)) throw error;
+      return undefined;
+    });
+    const body = version?.body() ?? this.#readFile(nameOf(saved));
+    yield* body instanceof Uint8Array ? [body] : body;
   }
 
   discard(saved: SavedObject): Promise<void> {
     return this.delete(nameOf(saved));
+  }
+
+  async #openVersion(saved: SavedObject): Promise<SourceObject | undefined> {
+    const version = await findVersionOf(saved, await this.findKey(saved.info.key));
+    return (await version?.describe?.())?.open();
   }
 
   async #findBucket(): Promise<BucketInfo | undefined> {

@@ -4,9 +4,12 @@ import type { Body, ObjectInfo } from "../../../store/object_store.ts";
 import type { SourceObject } from "../../import/import_contract.ts";
 import { decodeDocument } from "../server/reserved_objects.ts";
 import { type CurrentCopy, type KeyPast, pastNameOf, type SavedObject } from "./key_past.ts";
+import { versionIdOf } from "../../../store/version_id.ts";
 
 /** Names are relative to the bucket's folder. A write is atomic, and durable when it resolves. */
 export interface PastStorage {
+  /** Whether `readSaved` reads the version itself for as long as the copy holds that version. */
+  readonly readsVersions?: boolean;
   read(name: string): Promise<Uint8Array | undefined>;
   write(name: string, bytes: Uint8Array): Promise<void>;
   delete(name: string): Promise<void>;
@@ -53,6 +56,16 @@ export async function findPast(
   if (bytes === undefined) return undefined;
   const past = decodeDocument<KeyPast>(bytes);
   return typeof past?.key === "string" && pastNameOf(past.key) === name ? past : "damaged";
+}
+
+/** Returns the version that a saved state was taken from, if the copy still holds it. */
+export async function findVersionOf(
+  { info }: SavedObject,
+  copied: CopiedKey,
+): Promise<CopiedVersion | undefined> {
+  return (await copied.listVersions()).find(({ versionId, modifiedMs }) =>
+    versionId === versionIdOf(info) && modifiedMs === info.modifiedMs
+  );
 }
 
 export function describeSaved(storage: PastStorage, saved: SavedObject): CopiedObject {

@@ -4,7 +4,6 @@ import { isDeepStrictEqual } from "node:util";
 import { eachLimited } from "../../../base/async/concurrency.ts";
 import { messageOf } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
-import { versionIdOf } from "../../../store/version_id.ts";
 import { ImportStopped } from "../../import/import_contract.ts";
 import { ContentCheck } from "../../import/source_content.ts";
 import { RemoteError } from "../../remote/remote_error.ts";
@@ -15,6 +14,7 @@ import {
   type CopiedObject,
   describeSaved,
   findPast,
+  findVersionOf,
   inBatches,
   type PastStorage,
 } from "./past_storage.ts";
@@ -115,18 +115,15 @@ async function verifyKey(
   return skipped;
 }
 
-/**
- * Omits the chunks of a version that still exists, which are verified and repaired with its key.
- */
+/** Omits the content of a version that still exists, which is verified with its key. */
 async function findContent(
   storage: PastStorage,
-  { current, listVersions }: CopiedKey,
+  copied: CopiedKey,
   { id, saved }: KeyState,
 ): Promise<CopiedObject | undefined> {
+  const { current } = copied;
   if (saved === undefined) return id === current?.id ? current?.describe() : undefined;
-  const isShared = saved.savedHash !== undefined &&
-    (await listVersions()).some(({ versionId, modifiedMs }) =>
-      versionId === versionIdOf(saved.info) && modifiedMs === saved.info.modifiedMs
-    );
+  const mayShare = saved.savedHash !== undefined || storage.readsVersions;
+  const isShared = mayShare && await findVersionOf(saved, copied) !== undefined;
   return isShared ? undefined : describeSaved(storage, saved);
 }
