@@ -75,7 +75,7 @@ async function openMirrored(init: Partial<BucketInit> = {}) {
     job: () => job,
     async add(options = {}) {
       using _request = openMirrorRequest(path);
-      await job.sites.of(spec).accept(spec);
+      await job.sites.of(spec).accept(spec, {});
       await job.targets.add(bucket, { ...spec, ...options });
       await job.refresh();
     },
@@ -268,7 +268,7 @@ Deno.test("a mirror needs an empty directory that no bucket can reach", async ()
   const cases = [[`${it.root}/link/m`, "overlaps"], [it.root, "overlaps"], [it.disk, "not empty"]];
   for (const [path, message] of cases) {
     using _request = openMirrorRequest(path);
-    await assertRejects(() => it.job().sites.of({ url: path }).accept(it.spec), Error, message);
+    await assertRejects(() => it.job().sites.of({ url: path }).accept(it.spec, {}), Error, message);
   }
   assertEquals(await Array.fromAsync(Deno.readDir(`${it.dataDir}/${bucket}`)), []);
 });
@@ -352,7 +352,7 @@ Deno.test("a mirror is not current before it has the present settings", async ()
   await using it = await openMirrored();
   const stateOf = async () => (await it.job().describe()).serverTargets[0].state;
   using _request = openMirrorRequest(it.path);
-  await it.job().sites.of(it.spec).accept(it.spec);
+  await it.job().sites.of(it.spec).accept(it.spec, {});
   await it.job().serverTargets.add({ ...it.spec, excluded: [bucket] });
   assertEquals(await stateOf(), "copying");
   await it.job().refresh();
