@@ -213,7 +213,8 @@ function openSimNode(database, lag, { contact, content, transport, timers, rando
   core.every("requesting scans", HEARTBEAT_MS, () => notices.round());
   core.every("releasing", HEARTBEAT_MS, async () => {
     await query(() => {});
-    await notices.notify(database.released.splice(0));
+    // A real node reads the members before it starts this loop.
+    if (nodes.length > 0) await notices.notify(database.released.splice(0));
   });
   const change = (key, object) => {
     if (database.objects.has(key)) database.released.push(database.objects.get(key).hash);
