@@ -181,6 +181,10 @@ function command(
 /** Returns the command line that starts the program under test with the shipped permissions. */
 export function programCommand(): string[] {
   if (OTHER_PROGRAM !== "" && !OTHER_PROGRAM.endsWith(".js")) return [OTHER_PROGRAM];
+  // Without -A, Deno resolves each path, which Wine 8 cannot do beyond 260 characters.
+  if (OTHER_PROGRAM === "" && Deno.env.has("WINEPREFIX")) {
+    return [Deno.execPath(), "run", "--quiet", "-A", MAIN];
+  }
   // From the sources, a server bundles its console in a subprocess.
   const script = OTHER_PROGRAM === "" ? ["--allow-run", MAIN] : [OTHER_PROGRAM];
   return [Deno.execPath(), "run", "--quiet", ...DENO_FLAGS, ...script];
