@@ -2,7 +2,7 @@
 
 import { messageOf } from "../../base/errors.ts";
 import { ARCHIVED } from "../remote/archived.ts";
-import type { ContentVerdict } from "../remote/compare_content.ts";
+import type { Finding } from "../finding.ts";
 import type { RemoteBucket } from "../remote/remote_bucket.ts";
 import { RemoteError } from "../remote/remote_error.ts";
 import type { RemoteObject } from "../remote/remote_object.ts";
@@ -17,7 +17,7 @@ const NO_HASH = "its copy has no hash that a restore could verify";
  * Reads the current copy of a key, and returns undefined if there is none. Throws RemoteError if
  * the target fails as a whole.
  */
-export function readBack(remote: RemoteBucket, key: string): Promise<ContentVerdict | undefined> {
+export function readBack(remote: RemoteBucket, key: string): Promise<Finding | undefined> {
   return readBackObjects(() => remote.head(key), async function* (copy) {
     if (copy === undefined) return;
     const { size, etag, modifiedMs } = copy;
@@ -38,9 +38,9 @@ export function readBack(remote: RemoteBucket, key: string): Promise<ContentVerd
 export async function readBackObjects(
   findCopy: () => Promise<RemoteObject | undefined>,
   open: (copy: RemoteObject | undefined) => AsyncIterable<SourceObject | "marker">,
-): Promise<ContentVerdict | undefined> {
+): Promise<Finding | undefined> {
   const before = await findCopy();
-  let verdict: ContentVerdict | undefined;
+  let verdict: Finding | undefined;
   try {
     for await (const object of open(before)) {
       verdict ??= { kind: "verified" };

@@ -2,6 +2,7 @@
 
 import { EtagHash, explainMissingHash, hashStateOf, UNPROVEN } from "../../store/etag_hash.ts";
 import type { ObjectInfo } from "../../store/object_store.ts";
+import { type Finding, VERIFIED } from "../finding.ts";
 import { openCopy } from "./read_copy.ts";
 import type { RemoteBucket } from "./remote_bucket.ts";
 import { RemoteError } from "./remote_error.ts";
@@ -14,12 +15,6 @@ import {
   type SourceStore,
 } from "./source_bytes.ts";
 
-export type ContentVerdict =
-  | { readonly kind: "verified" }
-  | { readonly kind: "unverified" | "different" | "archived"; readonly reason: string };
-
-const VERIFIED = { kind: "verified" } as const;
-
 /**
  * Compares the copy's ETag with the recorded hash. If they differ, as they do when the copy was
  * sent in parts, it computes the expected ETag from the local bytes. Servers derive ETags in
@@ -30,7 +25,7 @@ export async function compareContent(
   info: ObjectInfo,
   copy: RemoteObject,
   remote: RemoteBucket,
-): Promise<ContentVerdict> {
+): Promise<Finding> {
   const { bucket, key, meta } = info;
   if (hashStateOf(info) === UNPROVEN) {
     return { kind: "unverified", reason: explainMissingHash(info) };

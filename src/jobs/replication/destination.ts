@@ -6,6 +6,7 @@
 import type { Body, ObjectInfo } from "../../store/object_store.ts";
 import type { ReplicationTarget } from "../../store/rules/replication_targets.ts";
 import type { Store } from "../../store/store.ts";
+import type { Finding } from "../finding.ts";
 import type { CopyResult } from "../remote/copy_object.ts";
 import type { LocalKey } from "./local_keys.ts";
 import type { Keeping } from "./past/past_keeper.ts";
@@ -71,30 +72,6 @@ export interface Destination<Listing = unknown> extends Disposable {
  */
 export type Depth = "record" | "hash" | "bytes";
 
-/** The result of inspecting one key. "verified" means that it matches at the requested depth. */
-export type Finding = { readonly kind: "verified" } | {
-  readonly kind: DifferenceKind | "unverified";
-  readonly reason: string;
-  /** Whether the bytes must be sent again, although the copy's metadata matches. */
-  readonly needsBytes?: boolean;
-};
-
-/**
- * - "newer": the target has a newer object from another writer.
- * - "extra": only the target has the key.
- * - "unlisted": the target has the object but omits it from listings, so a restore misses it.
- * - "archived": the copy is in an archive storage class, so a restore cannot read it.
- * - "uncopyable": an error prevents the copy or the comparison of this key.
- */
-export type DifferenceKind =
-  | "missing"
-  | "different"
-  | "newer"
-  | "extra"
-  | "unlisted"
-  | "archived"
-  | "uncopyable";
-
 /** The keys of one batch, which all start with `prefix` and sort after `after`, up to `last`. */
 export interface KeyRange {
   readonly keys: ReadonlySet<string>;
@@ -124,10 +101,4 @@ export interface ExtrasPage {
 /** Verifies and uses a copy. `isStored` means that an encrypted object arrives as ciphertext. */
 export type ConsumeCopy = (body: Body, isStored: boolean) => Promise<void>;
 
-export const VERIFIED = { kind: "verified" } as const;
 export const INSPECT_CONCURRENCY = 16;
-
-/** Returns whether a finding shows that a restore would fail or return another state. */
-export function preventsRestore({ kind }: Finding): boolean {
-  return ["missing", "different", "unlisted", "archived"].includes(kind);
-}

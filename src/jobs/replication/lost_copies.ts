@@ -13,7 +13,8 @@ import {
   targetsOf,
 } from "../../store/rules/replication_targets.ts";
 import type { Store } from "../../store/store.ts";
-import { type Finding, INSPECT_CONCURRENCY, type OpenTarget } from "./destination.ts";
+import type { Finding } from "../finding.ts";
+import { INSPECT_CONCURRENCY, type OpenTarget } from "./destination.ts";
 import { type LocalKey, readVersions, type Versions } from "./local_keys.ts";
 import { addFailures, type Failure, loadProgress } from "./progress.ts";
 import { REPLICATION_BATCH_MAX } from "./queue_drain.ts";

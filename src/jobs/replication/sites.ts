@@ -9,7 +9,8 @@ import {
 } from "../../store/rules/replication_targets.ts";
 import { BucketSite } from "./bucket/bucket_site.ts";
 import { HostProbes } from "./bucket/host_probes.ts";
-import type { BucketTarget, Destination, Finding } from "./destination.ts";
+import type { Finding } from "../finding.ts";
+import type { BucketTarget, Destination } from "./destination.ts";
 import { type Mirroring, MirrorSite, UNSUPPORTED_MIRROR } from "./mirror/mirror_site.ts";
 import { HistorySite } from "./server/history_site.ts";
 import { type ServerTarget, serverUrlOf } from "./server/server_target.ts";

@@ -3,14 +3,8 @@
 import { eachLimited } from "../../base/async/concurrency.ts";
 import { isKey } from "../../store/names.ts";
 import { commonPrefix, copiesDeletions, findRule } from "../../store/rules/replication_targets.ts";
-import {
-  type Depth,
-  type DifferenceKind,
-  type Finding,
-  INSPECT_CONCURRENCY,
-  type OpenTarget,
-  preventsRestore,
-} from "./destination.ts";
+import { type DifferenceKind, type Finding, preventsRestore } from "../finding.ts";
+import { type Depth, INSPECT_CONCURRENCY, type OpenTarget } from "./destination.ts";
 import { DRILL_OBJECTS_MAX } from "./drill.ts";
 import { readVersions } from "./local_keys.ts";
 import { resendLost } from "./lost_copies.ts";

@@ -4,10 +4,10 @@ import { eachLimited } from "../../base/async/concurrency.ts";
 import { GiB, LIMITS } from "../../base/limits.ts";
 import { compareUtf8 } from "../../store/names.ts";
 import { commonPrefix } from "../../store/rules/replication_targets.ts";
+import type { Finding } from "../finding.ts";
 import {
   type Depth,
   type Destination,
-  type Finding,
   INSPECT_CONCURRENCY,
   type OpenTarget,
 } from "./destination.ts";

@@ -26,6 +26,7 @@ import { findMarker, isReplica, originOf } from "../../remote/marker.ts";
 import { openCopy } from "../../remote/read_copy.ts";
 import type { RemoteBucket } from "../../remote/remote_bucket.ts";
 import { findTransportError, RemoteError } from "../../remote/remote_error.ts";
+import { type Finding, VERIFIED } from "../../finding.ts";
 import {
   type BucketTarget,
   type ConsumeCopy,
@@ -33,11 +34,9 @@ import {
   type Destination,
   type ExtrasPage,
   type ExtrasQuery,
-  type Finding,
   INSPECT_CONCURRENCY,
   type KeyRange,
   type PingOptions,
-  VERIFIED,
 } from "../destination.ts";
 import type { LocalKey } from "../local_keys.ts";
 import { RangeListing } from "./range_listing.ts";

@@ -12,15 +12,14 @@ import type { Body, ObjectInfo, OpenObject } from "../../../store/object_store.t
 import type { Store } from "../../../store/store.ts";
 import type { CopyResult } from "../../remote/copy_object.ts";
 import { RemoteError } from "../../remote/remote_error.ts";
-import {
-  type ConsumeCopy,
-  type Depth,
-  type Destination,
-  type ExtrasPage,
-  type ExtrasQuery,
-  type Finding,
-  type KeyRange,
-  VERIFIED,
+import { type Finding, VERIFIED } from "../../finding.ts";
+import type {
+  ConsumeCopy,
+  Depth,
+  Destination,
+  ExtrasPage,
+  ExtrasQuery,
+  KeyRange,
 } from "../destination.ts";
 import { listVersionedKeys, type LocalKey, readVersions, type Versions } from "../local_keys.ts";
 import { type Keeping, keepPast, type KeyChange } from "../past/past_keeper.ts";

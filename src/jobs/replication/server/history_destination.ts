@@ -11,17 +11,16 @@ import type { RemoteBucket } from "../../remote/remote_bucket.ts";
 import { BUCKET_LOCKED, RemoteError } from "../../remote/remote_error.ts";
 import { type BucketDestination, compareAndRead } from "../bucket/bucket_destination.ts";
 import type { RangeListing } from "../bucket/range_listing.ts";
+import { type Finding, VERIFIED } from "../../finding.ts";
 import {
   type ConsumeCopy,
   type Depth,
   type Destination,
   type ExtrasPage,
   type ExtrasQuery,
-  type Finding,
   INSPECT_CONCURRENCY,
   type KeyRange,
   type PingOptions,
-  VERIFIED,
 } from "../destination.ts";
 import type { LocalKey } from "../local_keys.ts";
 import { pastNameOf } from "../past/key_past.ts";

@@ -16,7 +16,8 @@ import type { RemoteBucket } from "../../remote/remote_bucket.ts";
 import { RemoteError } from "../../remote/remote_error.ts";
 import { BucketDestination } from "../bucket/bucket_destination.ts";
 import { openNewTarget, SiteClients } from "../bucket/site_clients.ts";
-import { type BucketTarget, type Destination, type Finding, VERIFIED } from "../destination.ts";
+import { type Finding, VERIFIED } from "../../finding.ts";
+import type { BucketTarget, Destination } from "../destination.ts";
 import { reasonOf } from "../key_copier.ts";
 import type {
   AcceptedSpec,

@@ -17,7 +17,7 @@ import { readBackObjects } from "../../import/read_back.ts";
 import { RemoteAttributes } from "../../import/remote_attributes.ts";
 import { describeRemote, NO_META } from "../../import/remote_source.ts";
 import { listCurrent } from "../../import/remote_versions.ts";
-import type { ContentVerdict } from "../../remote/compare_content.ts";
+import type { Finding } from "../../finding.ts";
 import { originOf } from "../../remote/marker.ts";
 import { startReadAhead } from "../../remote/read_ahead.ts";
 import type { RemoteBucket } from "../../remote/remote_bucket.ts";
@@ -71,7 +71,7 @@ export async function readBackVersions(
   remote: RemoteBucket,
   bucket: api.BucketInfo,
   key: string,
-): Promise<ContentVerdict | undefined> {
+): Promise<Finding | undefined> {
   const account = new Account();
   using source = new HistorySource({
     root,
