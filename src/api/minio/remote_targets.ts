@@ -7,7 +7,7 @@ import { STATUS_CODE } from "@std/http/status";
 import { findQuery } from "../../base/http/incoming_request.ts";
 import { isJsonObject } from "../../base/json.ts";
 import { parseTargetUrl } from "../../jobs/remote/remote_bucket.ts";
-import { isDirectory } from "../../store/rules/replication_targets.ts";
+import { hasArn } from "../../store/rules/replication_targets.ts";
 import { normalizeUrl } from "../../jobs/replication/target_store.ts";
 import {
   type AdminCall,
@@ -86,7 +86,7 @@ async function setRemoteTarget(call: AdminCall): Promise<string> {
 async function listRemoteTargets(call: AdminCall): Promise<unknown> {
   const name = findQuery(call.request, "bucket") ? requireBucketName(call) : undefined;
   const reports = await requireReplication(call.services).report(name);
-  return reports.filter((report) => !isDirectory(report)).map((report) => {
+  return reports.filter(hasArn).map((report) => {
     const { origin, bucket } = parseTargetUrl(report.url);
     return {
       sourcebucket: report.bucket,
@@ -107,7 +107,7 @@ async function listRemoteTargets(call: AdminCall): Promise<unknown> {
 async function removeRemoteTarget(call: AdminCall): Promise<void> {
   const arn = requireParameter(call, "arn");
   await requireReplication(call.services).targets.change(requireBucketName(call), (targets) => {
-    const target = resolveDestination(targets.filter((each) => !isDirectory(each)), arn);
+    const target = resolveDestination(targets.filter(hasArn), arn);
     return target.rules.length > 0 ? targets : targets.filter((each) => each !== target);
   });
 }

@@ -7,7 +7,7 @@ import { LIMITS } from "../../base/limits.ts";
 import type { BucketInfo } from "../../store/object_store.ts";
 import { updateBucket } from "../../store/rules/changes.ts";
 import {
-  isDirectory,
+  holdsVersions,
   ownTargets,
   type ReplicationRule,
   type ReplicationTarget,
@@ -88,7 +88,7 @@ export class TargetStore {
       const rules = withRules(kept, spec.rules, id, others.flatMap(({ rules }) => rules));
       const addedMs = Math.max(nowMs, (old?.changedMs ?? 0) + 1);
       const times = { addedMs, changedMs: addedMs };
-      const keepMs = isDirectory({ url }) ? chooseKeepMs(spec, old) : undefined;
+      const keepMs = holdsVersions({ url }) ? chooseKeepMs(spec, old) : undefined;
       const access = { url, region, bytesPerSecond, keepMs, sealed, capabilities };
       return [...others, { id, ...access, isDeclared, rules, ...times }];
     });

@@ -76,13 +76,16 @@ export function ownTargets(targets: readonly ReplicationTarget[]): ReplicationTa
   return targets.filter(({ serverTargetId }) => serverTargetId === undefined);
 }
 
-/** Returns whether the target is a mirror in a directory, rather than a bucket of an S3 server. */
+/**
+ * Returns whether the target is a mirror in a directory, rather than a bucket of an S3 server. This
+ * selects an implementation. Code that all kinds share asks for one of the properties below.
+ */
 export function isDirectory({ url }: Pick<ReplicationTarget, "url">): boolean {
   return /^(?:[/\\]|[a-z]:[/\\])/i.test(url);
 }
 
 /** Returns whether the target receives all versions of a key, rather than only the current one. */
-export function holdsVersions(target: ReplicationTarget): boolean {
+export function holdsVersions(target: Pick<ReplicationTarget, "url" | "serverTargetId">): boolean {
   return target.serverTargetId !== undefined || isDirectory(target);
 }
 
@@ -95,9 +98,14 @@ export function copiesDeletions({ rules }: ReplicationTarget): boolean {
   return rules.some((rule) => rule.isEnabled && rule.copiesDeletions);
 }
 
-/** Returns the own targets that S3's and MinIO's replication APIs can describe and change. */
+/** Returns whether S3's and MinIO's replication APIs, which name targets by ARN, can describe it. */
+export function hasArn(target: Pick<ReplicationTarget, "url">): boolean {
+  return !isDirectory(target);
+}
+
+/** Returns the targets that those APIs can change. */
 export function ruleTargets(targets: readonly ReplicationTarget[]): ReplicationTarget[] {
-  return ownTargets(targets).filter((target) => !isDirectory(target));
+  return ownTargets(targets).filter(hasArn);
 }
 
 /** Returns the rule that applies to the key, or undefined if the key is not replicated. */

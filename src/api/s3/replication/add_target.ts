@@ -12,7 +12,6 @@ import { normalizeUrl, type TargetSpec } from "../../../jobs/replication/target_
 import { invalidArgument } from "../../protocol/invalid_argument.ts";
 import { requireBucket } from "../buckets/bucket.ts";
 import type { Services } from "../call.ts";
-import { isDirectory } from "../../../store/rules/replication_targets.ts";
 
 export interface AddedTarget {
   readonly id: string;
@@ -28,9 +27,6 @@ export async function addTarget(
   requireValid(spec);
   const replication = requireReplication(services);
   const url = normalizeUrl(spec.url);
-  if (spec.keepMs && !isDirectory({ url })) {
-    throw invalidArgument("Only a mirror or a copy of the whole server keeps the past. Use --all.");
-  }
   const buckets = [await requireBucket(services.store, bucket)];
   const isKnown = (await replication.targets.list(bucket)).some((target) => target.url === url);
   const site = replication.sites.of({ url });

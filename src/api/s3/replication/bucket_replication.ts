@@ -8,7 +8,7 @@ import { S3Error } from "../../../base/errors.ts";
 import { findQuery } from "../../../base/http/incoming_request.ts";
 import type { TargetReport } from "../../../jobs/replication/target_report.ts";
 import { LIMITS } from "../../../base/limits.ts";
-import { isDirectory, ruleTargets, targetsOf } from "../../../store/rules/replication_targets.ts";
+import { hasArn, ruleTargets, targetsOf } from "../../../store/rules/replication_targets.ts";
 import { readSmallBody } from "../../auth/body/payload.ts";
 import { requireAction } from "../../access/authorize_admin.ts";
 import { requireBucket } from "../buckets/bucket.ts";
@@ -75,7 +75,7 @@ async function setRules(
  */
 export const getReplicationMetrics: Handler<BucketOperation> = async (call) => {
   const reports = (await requireReplication(call.services).report(call.operation.bucket))
-    .filter((report) => !isDirectory(report));
+    .filter(hasArn);
   const stats = {
     ...statsOf(reports),
     Stats: Object.fromEntries(reports.map((report) => [

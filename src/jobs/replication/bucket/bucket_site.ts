@@ -29,6 +29,10 @@ export class BucketSite implements Site {
   }
 
   async accept(spec: TargetSpec, { buckets, isKnown }: Addition): Promise<AcceptedSpec> {
+    if (spec.keepMs) {
+      const message = "Only a mirror or a copy of the whole server keeps the past. Use --all.";
+      throw new S3Error("InvalidArgument", { message });
+    }
     using remote = openNewTarget(spec);
     const { origin } = await remote.features();
     if (buckets.some((bucket) => originOf(bucket) === origin)) {
