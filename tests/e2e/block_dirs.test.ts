@@ -1,8 +1,14 @@
 /** Tests `--block-dirs` on real mounts, in both kinds of cluster, as the manual describes it. */
 
 import * as s3 from "@aws-sdk/client-s3";
-import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
-import { globSync } from "node:fs";
+import {
+  assert,
+  assertEquals,
+  assertMatch,
+  assertRejects,
+  assertStringIncludes,
+} from "@std/assert";
+import { cpSync, globSync } from "node:fs";
 import { AwsClient } from "../support/aws_client.ts";
 import { readMetric } from "../support/metric.ts";
 import { mayMount, Mount } from "../support/mount.ts";
@@ -104,6 +110,12 @@ Deno.test("check, backup and import cover all disks, and name one that is absent
       assertEquals(code, 0, stdout);
       assertStringIncludes(stdout, line);
     }
+    const plainCopy = `${temp.path}/plain`;
+    node.signal("SIGSTOP");
+    cpSync(dataDir, plainCopy, { recursive: true });
+    node.signal("SIGCONT");
+    await assertRejects(() => start(plainCopy, [c]), Error, `is a copy of ${dataDir}`);
+    assertEquals([...Deno.readDirSync(c)], []);
     await node.stop();
   }
   const imported = await runProgram(["import", `--from=${dataDir}`, `--data-dir=${temp.path}/new`]);

@@ -86,3 +86,18 @@ export function lockDataDir(dataDir: string, files: Files): Disposable {
   if (lock !== undefined) return lock;
   throw new Error(`the data directory ${dataDir} is in use by another zs3 process`);
 }
+
+/**
+ * Returns whether a server holds the lock. The probe takes a shared lock and releases it
+ * immediately.
+ */
+export function isDataDirLocked(dataDir: string): boolean {
+  try {
+    using file = Deno.openSync(`${dataDir}/.index/lock`, { read: true });
+    if (!file.tryLockSync(false)) return true;
+    file.unlockSync();
+    return false;
+  } catch {
+    return false; // The lock file does not exist yet, or is not readable.
+  }
+}

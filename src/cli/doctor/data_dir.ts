@@ -9,7 +9,12 @@ import type { Config } from "../../server/config/config.ts";
 import { findMinioFormat } from "../../server/deployments/data_dir.ts";
 import { checkDataDir } from "../../server/deployments/required_data_dir.ts";
 import { systemReason } from "../../base/start_error.ts";
-import { catalogPath, clusterPath, databaseIdPath } from "../../base/disk/data_dir.ts";
+import {
+  catalogPath,
+  clusterPath,
+  databaseIdPath,
+  isDataDirLocked,
+} from "../../base/disk/data_dir.ts";
 import { findSpace, findSpaceProblem, measureMounts } from "../../base/disk/disk_usage.ts";
 import type { DiskSpace } from "../../base/disk/files.ts";
 import { describeProblem } from "../../base/problem.ts";
@@ -42,7 +47,7 @@ export async function examineDataDir(config: Config): Promise<DataDirReport> {
   if (stat !== undefined && !stat.isDirectory) return failedReport(`${path} is not a directory`);
   const refusal = await checkDataDir(config).then(() => undefined, systemReason);
   if (refusal !== undefined) return failedReport(refusal);
-  const isInUse = stat !== undefined && isLocked(path);
+  const isInUse = stat !== undefined && isDataDirLocked(path);
   const folder = stat === undefined ? await nearestFolder(path) : await realPath(path);
   return {
     findings: [
@@ -125,21 +130,6 @@ async function describe(
   return hasOtherOwner
     ? { state: "note", text: `${text}, owned by another user (${uid})` }
     : { state: "ok", text };
-}
-
-/**
- * Returns whether a server holds the lock. The probe takes a shared lock and releases it
- * immediately.
- */
-function isLocked(dataDir: string): boolean {
-  try {
-    using file = Deno.openSync(`${dataDir}/.index/lock`, { read: true });
-    if (!file.tryLockSync(false)) return true;
-    file.unlockSync();
-    return false;
-  } catch {
-    return false; // The lock file does not exist yet, or another finding reports the error.
-  }
 }
 
 export function judgeSpace(space: DiskSpace | undefined, alertPercent: number): Finding {

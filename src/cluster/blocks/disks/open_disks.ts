@@ -20,6 +20,7 @@ import {
   writeMarker,
 } from "./disk_list.ts";
 import { DiskSet, type DiskSetOptions } from "./disk_set.ts";
+import { becomeDiskUser } from "./disk_user.ts";
 import { planDisks, type PlanOptions } from "./plan_disks.ts";
 
 export interface DisksOptions extends Partial<OutageLog>, Pick<DiskSetOptions, "loops"> {
@@ -37,6 +38,7 @@ export async function openDisks(options: DiskBlocksOptions & DisksOptions): Prom
   const paths = blockDirs ?? known?.filter(({ isDraining }) => !isDraining).map(({ path }) => path);
   if (paths === undefined) return DiskBlocks.open(options);
   const nodeId = await openNodeId({ dataDir, files });
+  await becomeDiskUser(dataDir, nodeId, files);
   const plan = { dataDir, nodeId, files, random: systemRandom };
   const entries = await changeDisks(paths, known ?? [], plan, onFault);
 
