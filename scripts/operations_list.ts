@@ -11,7 +11,6 @@ import {
   OBJECT_OPERATIONS,
   SERVICE_OPERATIONS,
 } from "../src/api/s3/operations.ts";
-import { REFUSALS } from "../src/api/s3/refusals.ts";
 
 const LIST = new URL("../src/manual/s3_operations.md", import.meta.url);
 const HEAD = `# Supported S3 operations
@@ -51,24 +50,17 @@ export function describeOperations(): string {
     );
     return `- **${name}**: ${joinNames(own)}`;
   });
-  const refused = Map.groupBy(
-    [...missing, ...OBJECTS.filter(isMissing)],
-    ({ subResource }) => sentenceOf(subResource),
-  );
   return [
     ...works,
-    "\nThe following operations fail with 501 NotImplemented. Reading an unsupported bucket setting returns the same response as S3 does when the setting is absent.\n",
-    ...Array.from(refused, ([sentence, rows]) => `- ${joinNames(rows)}: ${sentence}`),
+    "\nThe following operations fail with 501 NotImplemented, and the error gives the reason or an alternative. Reading an unsupported bucket setting returns the same response as S3 does when the setting is absent.\n",
+    `- **Buckets**: ${joinNames(missing)}`,
+    `- **Objects**: ${joinNames(OBJECTS.filter(isMissing))}`,
     "",
   ].join("\n");
 }
 
 function isMissing({ implementation }: Row): boolean {
   return implementation === undefined;
-}
-
-function sentenceOf(subResource: string): string {
-  return Object.entries(REFUSALS).find(([name]) => name === subResource)?.[1] ?? "";
 }
 
 const VERBS = ["Create", "Get", "Put", "Delete"];

@@ -1,7 +1,6 @@
 /**
  * The explanation or alternative for each unimplemented S3 operation, by sub-resource. Each
- * sentence appears in the NotImplemented error and in src/manual/s3_operations.md, which
- * scripts/operations_list.ts generates.
+ * sentence appears in the NotImplemented error.
  */
 
 const CLASSES_ARE_LABELS =
