@@ -38,8 +38,9 @@ export async function add(request: AdminRequest): Promise<unknown> {
   const { bucket } = parseQuery(request);
   const fields = await readCommandBody(request);
   if (bucket === undefined) return await addForAll(services, fields);
+  const takesOver = fields.boolean("takesOver") ?? false;
   const spec = parseSpec(fields, await replication.targets.list(bucket));
-  const { id, capabilities } = await addTarget(services, bucket, spec);
+  const { id, capabilities } = await addTarget(services, bucket, spec, takesOver);
   const target = (await replication.report(bucket)).find((report) => report.id === id);
   return { target, capabilities, fallbacks: describeFallbacks(capabilities) };
 }

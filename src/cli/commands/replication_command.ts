@@ -80,8 +80,8 @@ export async function runReplicationCommand(transfer: Transfer): Promise<number>
 
 async function addMirror(config: Config, { target, ...rule }: RemoteConfig, print: Print) {
   const { operands: [, bucket = "the server"], wholeServer, dataDir } = config;
-  const { excluded, included, takesOver } = wholeServer ?? {};
-  const body = JSON.stringify({ url: target.url, ...rule, excluded, included, takesOver });
+  const { excluded, included } = wholeServer ?? {};
+  const body = JSON.stringify({ url: target.url, ...rule, excluded, included });
   const added = await call<Partial<AddedServerTarget>>(config, "POST", "/add", {}, body);
   const { url } = target;
   const { skipped = [] } = added;

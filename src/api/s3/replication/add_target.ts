@@ -8,7 +8,11 @@ import { isRemoteRegion } from "../../../jobs/remote/target_url.ts";
 import type { Replication } from "../../../jobs/replication/replication.ts";
 import { targetIdOf } from "../../../jobs/replication/server/server_target.ts";
 import type { ServerTargetSpec } from "../../../jobs/replication/server/server_target_store.ts";
-import { normalizeUrl, type TargetSpec } from "../../../jobs/replication/target_store.ts";
+import {
+  markChanged,
+  normalizeUrl,
+  type TargetSpec,
+} from "../../../jobs/replication/target_store.ts";
 import { invalidArgument } from "../../protocol/invalid_argument.ts";
 import { requireBucket } from "../buckets/bucket.ts";
 import type { Services } from "../call.ts";
@@ -23,17 +27,25 @@ export async function addTarget(
   services: Pick<Services, "replication" | "store">,
   bucket: string,
   spec: TargetSpec,
+  replacesOwner = false,
 ): Promise<AddedTarget> {
   requireValid(spec);
   const replication = requireReplication(services);
   const url = normalizeUrl(spec.url);
   const buckets = [await requireBucket(services.store, bucket)];
-  const isKnown = (await replication.targets.list(bucket)).some((target) => target.url === url);
+  const old = (await replication.targets.list(bucket)).find((target) => target.url === url);
   const site = replication.sites.of({ url });
-  const accepted = await explainRemoteError(site.accept(spec, { buckets, isKnown }));
-  const id = await replication.targets.add(bucket, accepted);
+  const addition = { buckets, isKnown: old !== undefined, replacesOwner };
+  const accepted = await explainRemoteError(site.accept(spec, addition));
+  if (replacesOwner && old?.isDeclared) {
+    // A mirror from the configuration keeps its settings, and is only compared again.
+    await replication.targets.change(
+      bucket,
+      (all, nowMs) => all.map((it) => it.id === old.id ? markChanged(it, nowMs) : it),
+    );
+  } else await replication.targets.add(bucket, accepted);
   await replication.refresh();
-  return { id, capabilities: accepted.capabilities };
+  return { id: targetIdOf(url), capabilities: accepted.capabilities };
 }
 
 /** Works like `addTarget`, for all present and future buckets. */

@@ -38,7 +38,7 @@ interface Grant {
   readonly inherited?: string;
 }
 
-export function grantPath(dataDir: string, path: string): string {
+function grantPath(dataDir: string, path: string): string {
   return `${dataDir}/.index/mirror-${hash("sha256", path).slice(0, 12)}.json`;
 }
 
@@ -80,8 +80,8 @@ export async function requireOwnMirror(source: SourcePaths, path: string): Promi
   }
   if (id === undefined) {
     const message = `${path} does not hold the mirror: mount its disk, or allow a new mirror ` +
-      `there with zs3 replication add --all --take-over --to=${path}, or by deleting ` +
-      grantPath(dataDir, path);
+      `there with zs3 replication add --all --take-over --to=${path} ` +
+      "(for the mirror of one bucket, name the bucket instead of --all)";
     throw new RemoteError("Unreachable", message, { isRetryable: true });
   }
   refuseNesting(source, path);
