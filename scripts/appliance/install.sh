@@ -363,7 +363,7 @@ restore_server() {
   install -d -m 700 -o "${user:-root}" -g "$(id -g "${user:-root}")" "$(realpath -m /var/lib/zs3)"
   # A command that has credentials of its own would ignore the service's settings.
   env -u ZS3_ACCESS_KEY -u ZS3_SECRET_KEY ${user:+ZS3_RUN_AS=owner} \
-    "$bin/zs3" restore --all --from="$restore" --data-dir=/var/lib/zs3 </dev/null ||
+    "$bin/zs3" restore --all --yes --from="$restore" --data-dir=/var/lib/zs3 </dev/null ||
     fail "the restore is incomplete. Run this again to resume, or without --restore to start anyway."
 }
 

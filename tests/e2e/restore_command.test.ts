@@ -1,6 +1,6 @@
 /** Tests the rules of `zs3 restore`. restoring.test.ts has the losses that the manual describes. */
 
-import { existsSync } from "node:fs";
+import { existsSync, readdirSync } from "node:fs";
 import { assertEquals, assertMatch, assertNotMatch, assertStringIncludes } from "@std/assert";
 import { pastNameOf } from "../../src/jobs/replication/past/key_past.ts";
 import { flipByte } from "../support/flip_byte.ts";
@@ -173,7 +173,9 @@ Deno.test("zs3 restore on a single server", async (t) => {
       const keys = `--encryption-keys=${read(`${dir}/mirror/.encryption-keys`).trim()}`;
       Deno.removeSync(`${dir}/data`, { recursive: true });
       Deno.writeTextFileSync(`${dir}/ro/song`, from);
-      await zs3(`restore --all --from=${from} --data-dir=${dir}/data ${flagsOf(dir)} ${keys}`);
+      await zs3(
+        `restore --all --yes --from=${from} --data-dir=${dir}/data ${flagsOf(dir)} ${keys}`,
+      );
       Deno.copyFileSync(`${dir}/mirror/.encryption-keys`, `${dir}/data/.encryption-keys`);
       world.server = await world.start();
       assertEquals(await get("/disk?versions"), versions);
@@ -253,7 +255,7 @@ Deno.test("zs3 restore reports success only for the requested state", async (t) 
       await world.server[Symbol.asyncDispose]();
       Deno.removeSync(`${dir}/data`, { recursive: true });
       Deno.removeSync(`${dir}/disk/touched`);
-      await zs3(`restore --all --from=${from} --data-dir=${dir}/data ${flagsOf(dir)}`);
+      await zs3(`restore --all --yes --from=${from} --data-dir=${dir}/data ${flagsOf(dir)}`);
       world.server = await world.start();
       assertEquals(existsSync(`${dir}/disk/opened`), false);
       assertEquals(await get("/disk/touched"), "touched");
@@ -345,7 +347,9 @@ for (const [kind, keep] of [["mirror", "off"], ["copy", "30d"]]) {
     for (const name of keep === "off" ? ["%~restoring", "first"] : []) {
       Deno.writeTextFileSync(`${dir}/ro/${name}`, "");
     }
-    const output = await zs3(`restore --all --from=${from} --data-dir=${dir}/data ${flagsOf(dir)}`);
+    const output = await zs3(
+      `restore --all --yes --from=${from} --data-dir=${dir}/data ${flagsOf(dir)}`,
+    );
     assertMatch(output, /disk\/once.* no longer in its surviving folder/);
     assertEquals([read(`${dir}/ro/song`), existsSync(`${dir}/ro/%~restoring`)], ["la", false]);
     world.server = await world.start();
@@ -358,41 +362,66 @@ for (const [kind, keep] of [["mirror", "off"], ["copy", "30d"]]) {
   });
 }
 
-Deno.test("--all --at makes the state of that time current, and keeps later versions", async () => {
-  await using stack = new AsyncDisposableStack();
-  const world = await openWorld(stack, () => ["--buckets=bkt,docs,empty"]);
-  const { dir, url, zs3, settle, put } = world;
-  const [paths, copies] = [["/bkt/a", "/docs/a"], [`${dir}/mirror`, `${url}/copy`]];
-  await put("/docs?versioning", VERSIONING);
-  for (const path of paths) await put(path, "good");
-  for (const to of copies) await zs3(`replication add --all --to=${to}`);
-  const at = await settle();
-  for (const path of paths) await put(path, "garbage");
-  await settle();
-  await world.server[Symbol.asyncDispose]();
-  for (const [index, from] of copies.entries()) {
-    const dataDir = `${dir}/new${index}`;
-    await zs3(`restore --all ${at} --from=${from} --data-dir=${dataDir}`);
-    await using server = await startSource({ dataDir });
-    for (const path of paths) assertEquals((await server.must("GET", path)).text, "good");
-    assertEquals((await server.must("GET", "/docs?versions")).text.match(/<Version>/g).length, 3);
-  }
-});
+for (const kind of ["mirror", "copy"]) {
+  Deno.test(`--all --at makes that time current, and continues the ${kind}`, async () => {
+    await using stack = new AsyncDisposableStack();
+    const flagsOf = (dir: string) => [`--buckets=bkt,docs,empty,disk:dir=${dir}/disk`];
+    const world = await openWorld(stack, flagsOf);
+    const { dir, url, zs3, settle, put, get } = world;
+    const from = `${kind === "mirror" ? dir : url}/${kind}`;
+    const pathsOf = (key: string) => ["bkt", "docs", "disk"].map((name) => `/${name}/${key}`);
+    const paths = [...pathsOf("a"), ...pathsOf("deleted")];
+    await put("/docs?versioning", VERSIONING);
+    for (const path of paths) await put(path, "good");
+    await zs3(`replication add --all --to=${from}`);
+    const at = await settle();
+    for (const path of pathsOf("a")) await put(path, "garbage");
+    for (const path of pathsOf("deleted")) await world.server.must("DELETE", path);
+    await settle();
+    await world.server[Symbol.asyncDispose]();
+    Deno.removeSync(`${dir}/data`, { recursive: true });
+    const expectTrial = async (name: string, flags: string) => {
+      await zs3(`restore --all ${flags} --from=${from} --data-dir=${dir}/${name}`);
+      await using trial = await startSource({ dataDir: `${dir}/${name}` });
+      for (const path of paths) assertEquals((await trial.must("GET", path)).text, "good", path);
+      assertEquals((await trial.status()).serverTargets, undefined);
+    };
+    await expectTrial("then", `--detached ${at}`);
 
-Deno.test("--take-over restarts a configured mirror, but only on an empty disk", async () => {
-  await using stack = new AsyncDisposableStack();
-  const flagsOf = (dir: string) => ["--buckets=bkt", `--replicate=*=${dir}/mirror`];
-  const { dir, zs3, settle, put } = await openWorld(stack, flagsOf);
-  const isMirrored = () => existsSync(`${dir}/mirror/bkt/a`);
-  await put("/bkt/a", "a");
-  await until(isMirrored, "the mirror");
-  await settle();
-  Deno.renameSync(`${dir}/mirror`, `${dir}/dead`);
-  Deno.mkdirSync(`${dir}/mirror/foreign`, { recursive: true });
-  const line = `replication add --all --take-over --to=${dir}/mirror`;
-  assertMatch(await zs3(line, 1), /is not empty/);
-  Deno.removeSync(`${dir}/mirror/foreign`);
-  await zs3(line);
-  await until(isMirrored, "the new mirror");
-  await settle();
-});
+    const line = `restore --all --from=${from} --data-dir=${dir}/data ${flagsOf(dir)}`;
+    assertMatch(await zs3(`${line} --json`, 1), /add --yes .* or --detached for a trial/);
+    assertMatch(await zs3(`${line} --dry-run`), /^bkt: 1 object[^]*^would import up to 5 objects/m);
+    assertEquals(existsSync(`${dir}/data`), false);
+
+    await zs3(`${line} ${at} --yes`);
+    const saved = readdirSync(`${dir}/data/.replaced`, { recursive: true, withFileTypes: true })
+      .filter((it) => it.isFile() && read(`${it.parentPath}/${it.name}`) === "garbage");
+    assertEquals(saved.length, 2);
+    world.server = await world.start();
+    for (const path of paths) assertEquals(await get(path), "good", path);
+    assertEquals((await get("/docs?versions&prefix=a")).match(/<Version>/g).length, 3);
+    await world.server.settle();
+    await world.server[Symbol.asyncDispose]();
+    await expectTrial("now", "--detached");
+  });
+}
+
+for (const [scope, operand] of [["*", "--all"], ["bkt", "bkt"]]) {
+  Deno.test(`add ${operand} --take-over restarts a configured mirror on an empty disk`, async () => {
+    await using stack = new AsyncDisposableStack();
+    const flagsOf = (dir: string) => ["--buckets=bkt", `--replicate=${scope}=${dir}/mirror`];
+    const { dir, zs3, settle, put } = await openWorld(stack, flagsOf);
+    const isMirrored = () => existsSync(`${dir}/mirror/bkt/a`);
+    await put("/bkt/a", "a");
+    await until(isMirrored, "the mirror");
+    await settle();
+    Deno.renameSync(`${dir}/mirror`, `${dir}/dead`);
+    Deno.mkdirSync(`${dir}/mirror/foreign`, { recursive: true });
+    const line = `replication add ${operand} --take-over --to=${dir}/mirror`;
+    assertMatch(await zs3(line, 1), /is not empty/);
+    Deno.removeSync(`${dir}/mirror/foreign`);
+    await zs3(line);
+    await until(isMirrored, "the new mirror");
+    await settle();
+  });
+}

@@ -147,11 +147,11 @@ Deno.test("each kind of loss is restored as the manual says", {
 
   await t.step("the system disk", async () => {
     const before = await identify(photos, `${mirror}/photos`);
-    const [command] = commandsOf("The system disk");
+    const command = `${commandsOf("The system disk")[0]} --yes`;
     assertMatch(await zs3(`${command} --data-dir=${dir}/trial`, 1), /a server is running/);
     await server.stop("SIGKILL");
     replaceDisk(dataDir);
-    const refusal = await zs3(`restore --all --from=${mirror} --data-dir=${dataDir}`, 1);
+    const refusal = await zs3(`restore --all --yes --from=${mirror} --data-dir=${dataDir}`, 1);
     assertStringIncludes(refusal, `add photos:dir=${photos} to --buckets`);
     assertMatch(await zs3(command), /4 objects already present: no problems/);
     server = await start();
@@ -173,7 +173,10 @@ Deno.test("each kind of loss is restored as the manual says", {
   await t.step("the machine", async () => {
     const before = await identify();
     for (const disk of [photos, mirror, dataDir]) replaceDisk(disk);
-    assertMatch(await zs3(commandsOf("The machine")[0]), /complete as of [^]*no problems/);
+    assertMatch(
+      await zs3(`${commandsOf("The machine")[0]} --yes`),
+      /complete as of [^]*no problems/,
+    );
     server = await start();
     await expectProtected(1);
     assertEquals(await identify(), before);

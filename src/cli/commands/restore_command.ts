@@ -22,21 +22,34 @@ const PREVIEW_LINES_MAX = 20;
 
 /** Returns the exit code. */
 export async function runRestoreCommand(transfer: Transfer): Promise<number> {
-  const { config, config: { restore, check: { isJson } } } = transfer;
+  const { config, config: { restore, wholeServer } } = transfer;
   if (restore === undefined) {
+    const { isDetached, isDryRun, isConfirmed } = wholeServer ?? {};
+    // A copy cannot show whether its server is alive, because an idle server writes nothing.
+    if (!isDetached && !isDryRun && !isConfirmed) {
+      requireConsent(
+        config,
+        "The restored server takes the copies away from the original one. Is that server gone?",
+        "the restored server would take over the copies, so add --yes if the original server " +
+          "is gone, or --detached for a trial",
+      );
+    }
     return await (await import("../import/import_run.ts")).restoreInto(transfer, undefined);
   }
   using view = new RestoreView(transfer, restore);
   if (restore.to === undefined && !restore.isDryRun && !restore.isConfirmed) {
     const plan = await run(config, { ...restore, isDryRun: true }, view.follow(PREVIEW_LINES_MAX));
     view.printReport(plan, true);
-    if (isJson || !Deno.stdin.isTerminal()) {
-      throw new StartError("nothing was changed: add --yes to restore without a question");
-    }
-    if (!confirm("Restore?")) throw new StartError("nothing was changed");
+    requireConsent(config, "Restore?", "add --yes to restore without a question");
   }
   const report = await run(config, restore, view.follow(restore.isDryRun ? Infinity : 0));
   return view.printReport(report, restore.isDryRun);
+}
+
+/** Asks on a terminal. Throws StartError with the remedy unless the user agrees. */
+function requireConsent({ check: { isJson } }: Config, question: string, remedy: string): void {
+  if (!isJson && Deno.stdin.isTerminal() && confirm(question)) return;
+  throw new StartError(`nothing was changed: ${remedy}`);
 }
 
 async function run(config: Config, restore: RestoreConfig, emit: Emit): Promise<RestoreReport> {

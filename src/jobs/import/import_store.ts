@@ -71,7 +71,19 @@ export interface ImportTotals {
   preserved: number;
   /** The time of the manifest with which a restore was compared, if nothing is missing. */
   completeAsOf?: string | undefined;
+  /** Whether the numbers describe the source, and nothing was imported. */
+  isDryRun?: true;
 }
+
+const NO_TOTALS: Readonly<ImportTotals> = {
+  buckets: 0,
+  imported: 0,
+  importedBytes: 0,
+  present: 0,
+  updated: 0,
+  deleted: 0,
+  preserved: 0,
+};
 
 type State = Awaited<ReturnType<ImportSink["compare"]>>;
 
@@ -89,6 +101,20 @@ export async function importStore(
   }
 }
 
+/** Prints and counts what an import into an empty store would copy. It reads no content. */
+export async function previewImport(source: ImportSource, run: ImportRun): Promise<ImportTotals> {
+  const totals: ImportTotals = { ...NO_TOTALS, isDryRun: true };
+  for (const { name } of await source.listBuckets()) {
+    if (name === SYSTEM_BUCKET) continue;
+    const { objects, bytes } = await measure(source, name);
+    run.print(`${name}: ${count(objects, "object")} of ${count(bytes, "byte")}`);
+    totals.buckets++;
+    totals.imported += objects;
+    totals.importedBytes += bytes;
+  }
+  return totals;
+}
+
 /** Describes the work for `Account.summarize`. */
 export function describeImport(totals: ImportTotals): string {
   const { buckets, imported, importedBytes, present, updated, deleted } = totals;
@@ -100,7 +126,8 @@ export function describeImport(totals: ImportTotals): string {
   const others = tallies.map(([number, what]) =>
     number === 0 ? "" : `, ${count(number, "object")} ${what}`
   ).join("");
-  return `imported ${count(imported, "object")} of ${count(importedBytes, "byte")} ` +
+  const verb = totals.isDryRun ? "would import up to" : "imported";
+  return `${verb} ${count(imported, "object")} of ${count(importedBytes, "byte")} ` +
     `into ${count(buckets, "bucket")}${others}`;
 }
 
@@ -108,15 +135,7 @@ class Import {
   readonly #source: ImportSource;
   readonly #sink: ImportSink;
   readonly #run: ImportRun;
-  readonly #totals: ImportTotals = {
-    buckets: 0,
-    imported: 0,
-    importedBytes: 0,
-    present: 0,
-    updated: 0,
-    deleted: 0,
-    preserved: 0,
-  };
+  readonly #totals: ImportTotals = { ...NO_TOTALS };
   #bytesTotal = 0;
   /** The total size of the versions processed so far, including skipped ones. */
   #bytesDone = 0;
@@ -129,11 +148,7 @@ class Import {
 
   async importAll(): Promise<ImportTotals> {
     const buckets = await this.#source.listBuckets();
-    for (const { name } of buckets) {
-      for await (const versions of this.#source.listKeys(name)) {
-        for (const version of versions) this.#bytesTotal += sizeOf(version);
-      }
-    }
+    for (const { name } of buckets) this.#bytesTotal += (await measure(this.#source, name)).bytes;
     for (const bucket of buckets) {
       await this.#importSettings(bucket);
       await this.#handleLeftovers(bucket.name, await this.#importKeys(bucket.name));
@@ -398,6 +413,20 @@ export function nameOf(version: ListedVersionEntry): string {
   return versionId === NULL_VERSION
     ? name
     : `${name} (version of ${new Date(modifiedMs).toISOString()})`;
+}
+
+async function measure(
+  source: ImportSource,
+  bucket: string,
+): Promise<{ objects: number; bytes: number }> {
+  let [objects, bytes] = [0, 0];
+  for await (const versions of source.listKeys(bucket)) {
+    for (const version of versions.filter(({ kind }) => kind === "object")) {
+      objects++;
+      bytes += sizeOf(version);
+    }
+  }
+  return { objects, bytes };
 }
 
 function sizeOf(version: ListedVersionEntry): number {

@@ -4,7 +4,12 @@ import { isDeepStrictEqual } from "node:util";
 import { count } from "../../base/quantities.ts";
 import { StartError } from "../../base/start_error.ts";
 import type { ImportDestination, ImportSink, OpenDestination } from "../import/import_contract.ts";
-import { type ImportRun, importStore, type ImportTotals } from "../import/import_store.ts";
+import {
+  type ImportRun,
+  importStore,
+  type ImportTotals,
+  previewImport,
+} from "../import/import_store.ts";
 import { RemoteBucket, type RemoteTarget } from "../remote/remote_bucket.ts";
 import { RemoteError } from "../remote/remote_error.ts";
 import { HistorySource } from "../replication/server/history_source.ts";
@@ -49,6 +54,7 @@ export interface ServerRestore {
   readonly atMs?: number | undefined;
   /** Whether the restored server gets no replication targets. */
   readonly isDetached: boolean;
+  readonly isDryRun?: boolean | undefined;
   /** Whether the served folders are those of the lost server, whose files must stay. */
   readonly isSuccession?: boolean;
   /** Throws if the bucket must not be restored with the present settings. */
@@ -78,6 +84,32 @@ export async function restoreServer(
   const state = await findState(root, target.url, beforeMs ?? Infinity, secrets, run);
   if (retained) retained.keepsPast = Boolean(state.options.keepMs);
   for (const bucket of state.buckets) request.checkBucket?.(bucket);
+  const openBucket = (name: string, cleanup: DisposableStack): RemoteBucket =>
+    cleanup.use(
+      new RemoteBucket({ ...target, url: bucketUrlOf(target, name) }, { sharesWith: root }),
+    );
+  const openSource = (buckets: readonly SavedBucket[]): HistorySource =>
+    new HistorySource({
+      root,
+      openBucket,
+      buckets: buckets.map((it) => ({ ...it, info: withReplication(it.info, undefined) })),
+      sinceMs: beforeMs ?? Infinity,
+      // A server that continues the copy overwrites the latest content there, so it fetches that
+      // content first. The rollback then saves it.
+      keepsOverwrites: !isDetached,
+      account: run.account,
+      hasKey: async (meta) => await checkKey(meta) === undefined,
+    });
+  const { copiesDeletions, ...options } = state.options;
+  const check = async (buckets: readonly SavedBucket[]): Promise<string | undefined> => {
+    const expected = { root, openBucket, buckets, atMs: beforeMs, copiesDeletions };
+    await reportHiddenCopies(expected, run.account);
+    return await checkCompleteness(expected, run);
+  };
+  if (request.isDryRun) {
+    using source = openSource(state.buckets);
+    return { ...await previewImport(source, run), completeAsOf: await check(state.buckets) };
+  }
   const destination = await open();
   const { store } = destination;
   const context = { ...destination, state, run, isRollback: beforeMs !== undefined };
@@ -85,10 +117,6 @@ export async function restoreServer(
     await inheritBucket(destination, withReplication(info, undefined), request.isSuccession);
   }
   const buckets = await chooseBuckets(context);
-  const openBucket = (name: string, cleanup: DisposableStack): RemoteBucket =>
-    cleanup.use(
-      new RemoteBucket({ ...target, url: bucketUrlOf(target, name) }, { sharesWith: root }),
-    );
   using clients = new DisposableStack();
   const pasts = new Map<string, PastSource>();
   const sink = withFolders(serverSink(context), destination, async (bucket) => {
@@ -101,17 +129,7 @@ export async function restoreServer(
     const known = new Set(earlier.map(({ prefix }) => prefix));
     return [...earlier, ...latest.filter(({ prefix, isEmpty }) => !isEmpty && !known.has(prefix))];
   });
-  using source = new HistorySource({
-    root,
-    openBucket,
-    buckets: buckets.map((bucket) => ({
-      ...bucket,
-      info: withReplication(bucket.info, undefined),
-    })),
-    sinceMs: beforeMs ?? Infinity,
-    account: run.account,
-    hasKey: async (meta) => await checkKey(meta) === undefined,
-  });
+  using source = openSource(buckets);
   const totals = await importStore(
     source,
     request.isSuccession ? keepSurvivors(sink, destination, pasts) : sink,
@@ -125,15 +143,12 @@ export async function restoreServer(
     if (atMs === undefined || !hasObjects) continue;
     const past = await openRemotePast(root, openBucket(info.name, clients), info);
     const source = retained?.keepsPast === false ? { ...past, reachMs: atMs } : past;
-    // The import has already chosen the earlier states of a bucket without versioning.
-    if (info.versioning === undefined && (source.reachMs ?? Infinity) <= atMs) continue;
+    // A detached import has already chosen the earlier states of a bucket without versioning.
+    if (isDetached && !info.versioning && (source.reachMs ?? Infinity) <= atMs) continue;
     await rollBack(destination, { bucket: info.name, atMs, url: target.url, source }, run);
   }
   await restoreIdentities(context, secrets);
-  const { copiesDeletions, ...options } = state.options;
-  const expected = { root, openBucket, buckets, atMs: beforeMs, copiesDeletions };
-  await reportHiddenCopies(expected, run.account);
-  totals.completeAsOf = await checkCompleteness(expected, run);
+  totals.completeAsOf = await check(buckets);
   if (isDetached) return totals;
   if (run.account.exitCode !== 0) {
     run.print(

@@ -134,7 +134,7 @@ export const COMMAND_TABLE = {
     actions: [
       {
         usage: "add BUCKET --to=TARGET",
-        flags: ["to", "prefix", "deletions", "keep", "bandwidth", ...REMOTE],
+        flags: ["to", "prefix", "take-over", "deletions", "keep", "bandwidth", ...REMOTE],
       },
       {
         usage: "add --all --to=TARGET",
@@ -183,7 +183,7 @@ export const COMMAND_TABLE = {
       { usage: "BUCKET[/PATH]", flags: ["at", "to", "dry-run", "yes"] },
       {
         usage: "--all --from=SOURCE",
-        flags: ["all", "at", "detached", "buckets", ...DATA, ...PEERS],
+        flags: ["all", "at", "detached", "dry-run", "yes", "buckets", ...DATA, ...PEERS],
         dataDir: "creates",
       },
     ],

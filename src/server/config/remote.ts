@@ -18,6 +18,8 @@ export interface RemoteConfig {
   readonly prefix: string | undefined;
   readonly copiesDeletions: boolean;
   readonly keepMs?: number;
+  /** Whether a mirror may start again on an empty disk. */
+  readonly takesOver?: boolean | undefined;
   readonly bytesPerSecond: number | undefined;
 }
 
@@ -26,6 +28,8 @@ export interface WholeServerConfig {
   readonly included: readonly string[];
   readonly takesOver: boolean;
   readonly isDetached: boolean;
+  readonly isDryRun: boolean;
+  readonly isConfirmed: boolean;
   readonly beforeMs: number | undefined;
   /** The time of `--at`, which extends `--before` to the current versions and to mirrors. */
   readonly atMs?: number;
@@ -51,8 +55,10 @@ export function parseWholeServer(settings: Settings): WholeServerConfig | undefi
     included: namesOf("include"),
     takesOver: settings.value("take-over") ?? false,
     isDetached: settings.value("detached") === true || before !== undefined,
+    isDryRun: settings.value("dry-run") ?? false,
+    isConfirmed: settings.value("yes") ?? false,
     beforeMs,
-    ...(atMs !== undefined && { atMs, beforeMs: atMs, isDetached: true }),
+    ...(atMs !== undefined && { atMs, beforeMs: atMs }),
   };
 }
 
@@ -71,6 +77,7 @@ function parseMirror(path: string, settings: Settings, mayDetach: boolean): Remo
     target: { url: resolveAbsolute(path), accessKeyId: "", secretKey: "" },
     prefix: settings.value("prefix"),
     copiesDeletions: true,
+    ...(settings.value("take-over") && { takesOver: true }),
     ...parseKeepFlag(settings),
     bytesPerSecond: settings.value("bandwidth"),
   };
@@ -118,6 +125,9 @@ export function parseRemote(
   if (!isRemoteImport && !namesCopy) return undefined;
   if (namesCopy && isPath(url)) {
     return parseMirror(settings.value(flag) ?? "", settings, isOfflineRestore);
+  }
+  if (bucket !== undefined && settings.value("take-over")) {
+    throw new UsageError("--take-over needs --all, or a target that is a directory");
   }
   const isServer = isRemoteImport && /^https?:\/\/[^/?#@]+\/?$/.test(url ?? "") &&
     URL.canParse(url ?? "");

@@ -43,6 +43,7 @@ export function restore(
     beforeMs,
     atMs: config.wholeServer?.atMs,
     isDetached,
+    isDryRun: config.wholeServer?.isDryRun,
     isSuccession: isSuccession(config),
     checkBucket: ({ info, folder }: SavedBucket) => requireServedAgain(config, info.name, folder),
     secrets: new ConfiguredSecrets(keyPairs, cluster?.clusterSecret),

@@ -5,7 +5,12 @@ import { StartError } from "../../base/start_error.ts";
 import { catalogPath } from "../../base/disk/data_dir.ts";
 import type { Account } from "../../jobs/account.ts";
 import type { ImportSource, OpenDestination } from "../../jobs/import/import_contract.ts";
-import { type ImportRun, importStore, type ImportTotals } from "../../jobs/import/import_store.ts";
+import {
+  type ImportRun,
+  importStore,
+  type ImportTotals,
+  previewImport,
+} from "../../jobs/import/import_store.ts";
 import { INCOMPLETE, listIncomplete } from "../../jobs/replication/mirror/incomplete_buckets.ts";
 import {
   inheritMirror,
@@ -70,6 +75,11 @@ export async function restoreMirror(
     pasts.set(name, await openMirrorPast(mirror.store, path, name, Infinity));
     requireServedAgain(config, name, pasts.get(name)?.servedFolder);
   }
+  const buckets = await reportLosses(mirror.store, path, run.account, bucket);
+  const stored = await openStandaloneSource(mirror.store, path, run.account, bucket);
+  if (config.wholeServer?.isDryRun) {
+    return await previewImport({ ...stored, listBuckets: () => Promise.resolve(buckets) }, run);
+  }
   const destination = await open();
   if (bucket === undefined) await refuseOtherUsers(mirror.store, destination.store);
   const isStandalone = config.cluster === undefined;
@@ -78,8 +88,6 @@ export async function restoreMirror(
   else if (keys.length > 0) {
     run.print(`start all nodes with a copy of ${keyFilePath(path)} as ZS3_ENCRYPTION_KEYS_FILE`);
   }
-  const buckets = await reportLosses(mirror.store, path, run.account, bucket);
-  const stored = await openStandaloneSource(mirror.store, path, run.account, bucket);
   const isDetached = config.wholeServer?.isDetached === true;
   const source: ImportSource = {
     ...stored,

@@ -45,6 +45,8 @@ export interface HistorySourceOptions {
   readonly buckets: readonly SavedBucket[];
   /** The time since which deletions and overwrites are undone, or Infinity. */
   readonly sinceMs: number;
+  /** Whether only the deletions are undone. */
+  readonly keepsOverwrites?: boolean;
   readonly account: Account;
   /** Returns whether the master key of an encrypted object is available. */
   readonly hasKey: (meta: api.ObjectMeta) => Promise<boolean>;
@@ -172,7 +174,7 @@ export class HistorySource implements ImportSource, Disposable {
   }
 
   async #planBucket(bucket: api.BucketInfo): Promise<void> {
-    const { account } = this.#options;
+    const { account, sinceMs, keepsOverwrites } = this.#options;
     const { name } = bucket;
     const folder = this.#folderOf(name);
     if (!await folder.isComplete()) {
@@ -191,7 +193,7 @@ export class HistorySource implements ImportSource, Disposable {
     const record = await this.#pastOf(name).read(BUCKET_PAST);
     this.#folders.set(name, record && decodeDocument<BucketPast>(record)?.folders);
     // A versioned bucket gets its overwritten objects back as noncurrent versions.
-    if (this.#options.sinceMs < Infinity && bucket.versioning === undefined) {
+    if (sinceMs < Infinity && !keepsOverwrites && bucket.versioning === undefined) {
       for await (const names of inBatches(this.#pastOf(name).listNames(PASTS), PLAN_BATCH)) {
         await eachLimited(names, IMPORT_CONCURRENCY, (it) => this.#planPast(name, it));
       }
