@@ -98,25 +98,26 @@ function describeMetrics(): string {
     const source = Deno.readTextFileSync(new URL(file, METRICS));
     const rows = Array.from(
       source.matchAll(DECLARATION),
-      ([, type, name, help]) => [`\`${name}\``, type ?? "", help ?? ""],
+      ([, type, name = "", help = ""]) => {
+        const impliedType = name.endsWith("_total") ? "counter" : "gauge";
+        return [`\`${name}\`${type === impliedType ? "" : ` (${type})`}`, help];
+      },
     );
-    return section(heading, ["Metric", "Type", "Meaning"], rows);
+    return section(heading, ["Metric", "Meaning"], rows);
   });
   return page(
-    "Metrics: what /_zs3/metrics reports",
-    "The endpoint uses Prometheus's text format. Each server reports only the metrics that apply " +
-      "to its deployment. [Monitoring](monitoring.md#status-and-health-checks) explains who " +
-      "can read it.",
+    "Metrics",
+    "[`/_zs3/metrics`](monitoring.md#status-and-health-checks) reports the metrics that apply " +
+      "to the server's deployment. Names that end in `_total` are counters, and the others are " +
+      "gauges unless they are marked.",
     sections,
   );
 }
 
 function describeLimits(): string {
   return page(
-    "Limits: the largest objects, requests and configurations",
-    "These limits are fixed. Those that you can change, such as the number of concurrent " +
-      "requests, are in [Settings](settings.md). A cluster of peers is supported with " +
-      "[3 to 12 nodes](clusters.md#size).",
+    "Limits",
+    "These limits are fixed. [Settings](settings.md) has those that you can change.",
     Object.entries(USER_LIMITS).map(([heading, rows]) => section(heading, ["Item", "Limit"], rows)),
   );
 }
@@ -127,16 +128,19 @@ function describeMinioSettings(): string {
   const sections = Object.entries(headings).map(([treatment, heading]) => {
     const items = MINIO_SETTINGS.filter((row) => row.treatment === treatment).map((row) => {
       const names = row.names.split(" ").map((name) => `\`${spell(name)}\``).join(", ");
+      if (treatment !== "refused") return `- ${names}: ${row.note}`;
       const [value] = row.harmlessValues ?? [];
-      return `- ${names}: ${row.note}${value ? ` The value \`${value}\` is accepted.` : ""}`;
+      return `- ${names}${value ? `, unless the value is \`${value}\`` : ""}`;
     });
-    return `## ${heading}\n\n${items.join("\n")}`;
+
+    const scope = treatment === "refused" ? "A `*` excludes the variables above.\n\n" : "";
+    return `## ${heading}\n\n${scope}${items.join("\n")}`;
   });
   return page(
-    "MinIO's settings: which flags and variables are honored, ignored or refused",
+    "MinIO's settings",
     "The flags belong to [`minio server`](minio.md). The variables, which include those of " +
       "Bitnami's image, also apply to `zs3 serve`. A `*` stands for any suffix, and the first " +
-      "matching entry applies. A refused setting stops the server from starting, unless its " +
+      "matching entry applies. A refused setting stops the server with an explanation, unless its " +
       "feature is switched off with `…_ENABLE=off`. Any other `MINIO_*` variable causes a warning.",
     sections,
   );
