@@ -2,8 +2,6 @@
  * Measures what matters on an appliance: the bytes that reach the device for a small PUT and at
  * rest, and the peak memory with a served folder, a mirror, an off-site copy and alerts. It needs
  * root, because it counts the sectors of a loop device.
- *
- * Usage: deno run -A bench/appliance.ts [--only=writes|memory] [--zs3=COMMAND]
  */
 
 import {
@@ -12,29 +10,34 @@ import {
   PutObjectCommand,
   S3Client,
 } from "@aws-sdk/client-s3";
-import { parseArgs } from "@std/cli/parse-args";
-import { fileURLToPath } from "node:url";
 import { eachLimited } from "../src/base/async/concurrency.ts";
 import { KiB, MiB } from "../src/base/limits.ts";
-import { formatBytes } from "../src/base/quantities.ts";
-import { printOut as print } from "../src/cli/print.ts";
-import { DENO_FLAGS } from "../scripts/build/compile.ts";
 import { patternBytes } from "../tests/support/bytes.ts";
 import { SmallDisk } from "../tests/support/small_disk.ts";
-import { TempDir } from "../tests/support/temp_dir.ts";
-import { findServers } from "./jobs/servers.ts";
-import { delay } from "./speed/delay.ts";
-import { memoryMb } from "./speed/processes.ts";
-import { BUCKET, startZs3, type Subject } from "./speed/subject.ts";
-import { runInProcess } from "../tests/support/run_in_process.ts";
-
-const MAIN = fileURLToPath(new URL("../main.ts", import.meta.url));
-const flags = parseArgs(Deno.args, { string: ["only", "zs3"] });
-const zs3 = flags.zs3?.split(" ") ?? [Deno.execPath(), "run", ...DENO_FLAGS, MAIN];
+import { type Build, BUILD_FLAGS } from "./harness/builds.ts";
+import { delay } from "./harness/delay.ts";
+import type { Benchmark, Run } from "./harness/run.ts";
+import { findServers } from "./harness/servers.ts";
+import { BUCKET, startZs3, type Subject } from "./harness/subject.ts";
+import { memoryMb } from "./harness/usage.ts";
+import { untilCurrent } from "./replication/setup.ts";
 
 const SECTOR_BYTES = 512;
-const IDLE_SECONDS = 30;
-const COPY_MS_MAX = 300_000;
+const MEASUREMENTS = [
+  { name: "writes", measure: measureWrites },
+  {
+    name: "memory",
+    measure: (run: Run) =>
+      run.interleave(run.builds, (build, dir) => measureMemory(run, build, dir)),
+  },
+];
+
+export const benchmark: Benchmark = {
+  flags: { ...BUILD_FLAGS, only: "", servers: "zs3,minio", rounds: 1, scale: 1 },
+  async measure(run): Promise<void> {
+    for (const { measure } of run.flags.select(MEASUREMENTS)) await measure(run);
+  },
+};
 
 function openClient({ port, credentials }: Subject): S3Client {
   const { accessKey: accessKeyId, secretKey: secretAccessKey } = credentials;
@@ -46,7 +49,9 @@ function openClient({ port, credentials }: Subject): S3Client {
   });
 }
 
-function range(length: number): number[] {
+/** Returns the numbers below `count` times `--scale`. */
+function range({ flags }: Run, count: number): number[] {
+  const length = Math.ceil(count * flags.positive("scale"));
   return Array.from({ length }, (_, index) => index);
 }
 
@@ -59,8 +64,8 @@ async function countWritten(path: string): Promise<number> {
   return Number(fields[6]) * SECTOR_BYTES;
 }
 
-async function measureWrites(): Promise<void> {
-  for (const server of await findServers(["zs3", "minio"], zs3, undefined)) {
+async function measureWrites(run: Run): Promise<void> {
+  await run.interleave(await findServers(run), async (server) => {
     await using disk = await SmallDisk.mount("ext4", 2048);
     Deno.mkdirSync(`${disk.path}/server`);
     await using subject = await server.start(`${disk.path}/server`);
@@ -70,49 +75,45 @@ async function measureWrites(): Promise<void> {
     const put = async (Key: string): Promise<void> => {
       await client.send(new PutObjectCommand({ Bucket: BUCKET, Key, Body }));
     };
-    const measure = async (count: number, work: () => Promise<void>): Promise<string> => {
+    const measure = async (
+      name: string,
+      count: number,
+      clients: number,
+      step: (n: number) => Promise<void>,
+    ): Promise<void> => {
+      const steps = range(run, count);
       await subject.rest();
       const before = await countWritten(disk.path);
-      await work();
+      await eachLimited(steps, clients, step);
       await subject.rest();
-      return formatBytes(Math.round((await countWritten(disk.path) - before) / count));
+      run.report(server.name, name, {
+        writtenBytes: (await countWritten(disk.path) - before) / steps.length,
+      });
     };
-    const spaced = await measure(5, async () => {
-      for (const index of range(5)) await put(`spaced/${index}`).then(() => delay(3000));
-    });
-    const serial = await measure(500, () => eachLimited(range(500), 1, (n) => put(`serial/${n}`)));
-    const burst = await measure(2000, () => eachLimited(range(2000), 16, (n) => put(`burst/${n}`)));
+    await measure("PUT, 3 s apart", 5, 1, (n) => put(`spaced/${n}`).then(() => delay(3000)));
+    await measure("PUT, one client", 500, 1, (n) => put(`serial/${n}`));
+    await measure("PUT, 16 clients", 2000, 16, (n) => put(`burst/${n}`));
     const checkHealth = async (): Promise<void> => {
       await (await fetch(`http://127.0.0.1:${subject.port}/minio/health/ready`)).text();
     };
     await checkHealth(); // The first check of a zs3 process tries a write.
-    const idle = await measure(1, async () => {
-      for (const _ of range(IDLE_SECONDS)) {
-        await checkHealth();
-        await delay(1000);
-      }
-    });
+    // This figure includes the benchmark's own sync of the file system.
+    await measure("idle second", 30, 1, () => checkHealth().then(() => delay(1000)));
     client.destroy();
-    print(
-      `${server.name}: per PUT of 1 KiB, ${spaced} if 3 s apart, ${serial} in a row and ${burst} ` +
-        `from 16 clients; ${idle} in ${IDLE_SECONDS} idle seconds`,
-    );
-  }
+  });
 }
 
-async function measureMemory(): Promise<void> {
-  await using temp = await TempDir.make();
+async function measureMemory(run: Run, { name, command: zs3 }: Build, dir: string): Promise<void> {
   const photo = patternBytes(2 * MiB);
-  for (const index of range(5000)) {
-    const album = `${temp.path}/Photos/${Math.floor(index / 100)}`;
+  for (const index of range(run, 5000)) {
+    const album = `${dir}/Photos/${Math.floor(index / 100)}`;
     Deno.mkdirSync(album, { recursive: true });
     Deno.writeFileSync(`${album}/${index}`, index % 100 ? photo.subarray(0, 8 * KiB) : photo);
   }
-  for (const name of ["target", "appliance"]) Deno.mkdirSync(`${temp.path}/${name}`);
   await using target = await startZs3(
     "target",
     [...zs3, `--buckets=${BUCKET}`],
-    `${temp.path}/target`,
+    `${dir}/target`,
   );
   const { accessKey: accessKeyId, secretKey } = target.credentials;
   const monitor = `http://127.0.0.1:${target.port}/_zs3/health`;
@@ -121,35 +122,23 @@ async function measureMemory(): Promise<void> {
     "--threads=1",
     "--max-body-memory=32M",
     "--disk-alert=100",
-    `--buckets=photos:dir=${temp.path}/Photos`,
-    `--replicate=*=${temp.path}/mirror,` +
+    `--buckets=photos:dir=${dir}/Photos`,
+    `--replicate=*=${dir}/mirror,` +
     `*=http://${accessKeyId}:${secretKey}@127.0.0.1:${target.port}/${BUCKET}`,
     `--heartbeat-url=${monitor}`,
-  ], `${temp.path}/appliance`);
+  ], `${dir}/appliance`);
   const report = async (phase: string): Promise<void> => {
     await subject.rest();
-    const endMs = performance.now() + COPY_MS_MAX;
-    for (;; await delay(1000)) {
-      const { code, output } = await runInProcess([
-        "replication",
-        "status",
-        `--port=${subject.port}`,
-      ]);
-      if (code === 0 && !output.includes("copying")) break;
-      if (performance.now() > endMs) throw new Error(output);
-    }
-    print(`peak memory after ${phase}: ${memoryMb(subject.pid, "VmHWM").toFixed(0)} MB`);
+    await untilCurrent(subject);
+    run.report(name, phase, { peakMb: memoryMb(subject.pid, "VmHWM") });
   };
-  await report("the first copies of 5,000 files");
+  await report("first copies");
   const client = openClient(subject);
-  await eachLimited(range(100), 4, async (index) => {
+  await eachLimited(range(run, 100), 4, async (index) => {
     const object = { Bucket: "photos", Key: `new/${index}` };
     await client.send(new PutObjectCommand({ ...object, Body: photo }));
     await (await client.send(new GetObjectCommand(object))).Body?.transformToByteArray();
   });
   client.destroy();
-  await report("100 uploads and downloads of 2 MiB");
+  await report("uploads and downloads of 2 MiB");
 }
-
-if (flags.only !== "memory") await measureWrites();
-if (flags.only !== "writes") await measureMemory();

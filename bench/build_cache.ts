@@ -1,88 +1,65 @@
-/**
- * Compares the writes and hits of a build cache with those of nginx's WebDAV module. README.md in
- * this directory describes the flags and the method.
- */
+/** Compares the writes and hits of a build cache with those of nginx's WebDAV module. */
 
-import { concat } from "@std/bytes/concat";
-import { parseArgs } from "@std/cli/parse-args";
 import { randomBytes } from "node:crypto";
 import { isSameBytes } from "../src/base/hashes/constant_time.ts";
 import { KiB } from "../src/base/limits.ts";
-import { printOut } from "../src/cli/print.ts";
-import { TempDir } from "../tests/support/temp_dir.ts";
-import { type CacheServer, startNginx, startZs3Cache } from "./build_cache/servers.ts";
-import { checkWrk, type Load, runLoad } from "./speed/load.ts";
-import { median } from "./speed/median.ts";
-import { parseCount, SOURCE_COMMAND, toWords } from "./speed/options.ts";
-import { BUCKET } from "./speed/subject.ts";
+import {
+  type CacheServer,
+  startNginx,
+  startZs3Cache,
+  tokenRequest,
+} from "./build_cache/servers.ts";
+import { BUILD_FLAGS } from "./harness/builds.ts";
+import { syncDisks } from "./harness/disk.ts";
+import { type Load, runLoad } from "./harness/load.ts";
+import { requireProgram } from "./harness/peers.ts";
+import type { Sample } from "./harness/results.ts";
+import type { Benchmark } from "./harness/run.ts";
+import { findServers } from "./harness/servers.ts";
+import { BUCKET } from "./harness/subject.ts";
 
 interface Entry {
   readonly key: string;
   readonly body: Uint8Array;
 }
 
-interface Sample {
-  readonly perSecond: number;
-  readonly megabytesPerSecond: number;
-  readonly cpuMsEach: number;
-}
-
 const CONNECTIONS = 16;
 
-const given = parseArgs(Deno.args, { string: ["rounds", "seconds", "servers", "zs3"] });
-const zs3 = toWords(given.zs3 ?? SOURCE_COMMAND);
-const rounds = parseCount("rounds", given.rounds ?? "3");
-const seconds = parseCount("seconds", given.seconds ?? "2");
-
-const SERVERS: Readonly<Record<string, (dir: string) => Promise<CacheServer>>> = {
-  zs3: (dir) => startZs3Cache(zs3, dir),
-  relaxed: (dir) => startZs3Cache([...zs3, "--durability=relaxed"], dir),
-  nginx: startNginx,
+export const benchmark: Benchmark = {
+  flags: { ...BUILD_FLAGS, servers: "zs3,relaxed,nginx", rounds: 3, seconds: 2, scale: 1 },
+  async measure(run): Promise<void> {
+    const [seconds, scale] = [run.flags.count("seconds"), run.flags.positive("scale")];
+    await requireProgram("wrk");
+    const names = run.flags.string("servers").split(",");
+    const servers = (await findServers(run, names.filter((name) => name !== "nginx"))).map(
+      (server) => (dir: string) => startZs3Cache(run, server, dir),
+    );
+    if (names.includes("nginx")) servers.push(startNginx);
+    const sets = {
+      "1 KiB": makeEntries(4000 * scale, () => KiB),
+      // Eight sizes from 1 KiB to 16 MiB. Each is four times the previous, and half as frequent.
+      "mix": makeEntries(2048 * scale, (n) => KiB * 4 ** Math.min(7, 31 - Math.clz32(n & -n))),
+    };
+    await run.interleave(servers, async (start, dir) => {
+      await using server = await start(dir);
+      const { name } = server.subject;
+      for (const [set, entries] of Object.entries(sets)) {
+        run.report(name, `writes, ${set}`, await measure(server, "PUT", entries, { kind: "once" }));
+        await verify(server, entries);
+        run.report(
+          name,
+          `hits, ${set}`,
+          await measure(server, "GET", entries, { kind: "timed", seconds }),
+        );
+      }
+    });
+  },
 };
-const ENTRY_SETS: Readonly<Record<string, readonly Entry[]>> = {
-  "1 KiB": makeEntries(4000, () => KiB),
-  // Eight sizes from 1 KiB to 16 MiB. Each is four times the previous one, and half as frequent.
-  "mix": makeEntries(2048, (number) => KiB * 4 ** Math.min(7, 31 - Math.clz32(number & -number))),
-};
-
-await checkWrk();
-const names = given.servers?.split(",") ?? Object.keys(SERVERS);
-const samples = new Map<string, Sample[]>();
-for (let round = 0; round < rounds; round++) {
-  for (const name of round % 2 === 0 ? names : names.toReversed()) await runRound(name);
-}
-for (const [load, measured] of [...samples].sort(([a], [b]) => a.localeCompare(b))) {
-  const figure = (field: keyof Sample) =>
-    Number(median(measured.map((sample) => sample[field])).toPrecision(3));
-  printOut(
-    `${load}: ${figure("perSecond")}/s, ${figure("megabytesPerSecond")} MB/s, ` +
-      `${figure("cpuMsEach")} ms of CPU each`,
-  );
-}
 
 function makeEntries(count: number, sizeOf: (number: number) => number): Entry[] {
-  return Array.from({ length: count }, (_, index) => (
+  return Array.from({ length: Math.ceil(count) }, (_, index) => (
     { key: randomBytes(16).toString("hex"), body: randomBytes(sizeOf(index + 1)) }
   ));
-}
-
-/** Starts a server with an empty directory. Writes each set of entries once, and then reads it. */
-async function runRound(name: string): Promise<void> {
-  const start = SERVERS[name];
-  if (start === undefined) {
-    throw new Error(`unknown server ${name}: choose from ${Object.keys(SERVERS).join(", ")}`);
-  }
-  await using temp = await TempDir.make();
-  await using server = await start(temp.path);
-  for (const [set, entries] of Object.entries(ENTRY_SETS)) {
-    const record = (kind: string, sample: Sample) => {
-      const load = `${kind}, ${set}, ${name}`;
-      samples.set(load, [...samples.get(load) ?? [], sample]);
-    };
-    record("writes", await measure(server, "PUT", entries, { kind: "once" }));
-    await verify(server, entries);
-    record("hits", await measure(server, "GET", entries, { kind: "timed", seconds }));
-  }
 }
 
 async function measure(
@@ -92,14 +69,14 @@ async function measure(
   pace: Load["pace"],
 ): Promise<Sample> {
   const { subject, token } = server;
-  const requests = entries.map(({ key, body }) => {
-    const sent = method === "PUT" ? body : new Uint8Array();
-    const head = `${method} /${BUCKET}/${key} HTTP/1.1\r\nHost: 127.0.0.1:${subject.port}\r\n` +
-      `Authorization: Bearer ${token}\r\nContent-Length: ${sent.length}\r\n\r\n`;
-    return concat([new TextEncoder().encode(head), sent]);
-  });
-  // Keeps the kernel from writing the data of an earlier load during this one.
-  await new Deno.Command("sync").output();
+  const requests = entries.map(({ key, body }) =>
+    tokenRequest(
+      { port: subject.port, token },
+      `/${BUCKET}/${key}`,
+      method === "PUT" ? body : undefined,
+    )
+  );
+  await syncDisks();
   const cpuBeforeMs = server.cpuMs();
   const result = await runLoad({ port: subject.port, connections: CONNECTIONS, requests, pace });
   // The CPU time of writes includes the work that zs3 defers.

@@ -1,59 +1,60 @@
 /**
  * Compares the latency of PUTs into a full cache of a million entries with that of an empty cache,
- * and reports the server's peak memory. The first run builds the data set in `--dir`, and later
- * runs reuse it.
- *
- *     deno run -A bench/full_cache.ts --dir=DIR [--entries=1000000] [--seconds=15] [--clients=8]
+ * and reports the server's peak memory. The data set takes 5 GB and has this checkout's format.
+ * With `--dir`, later runs reuse it.
  */
 
-import { parseArgs } from "@std/cli/parse-args";
 import { randomBytes } from "node:crypto";
 import { existsSync } from "node:fs";
 import type { Status } from "../src/api/admin/status.ts";
 import { catalogPath } from "../src/base/disk/data_dir.ts";
 import { openDatabase } from "../src/base/disk/database.ts";
 import { readMetric } from "../tests/support/metric.ts";
-import { Program } from "../tests/support/program.ts";
-import { Connection } from "./speed/connection.ts";
-import { delay } from "./speed/delay.ts";
-import { memoryMb } from "./speed/processes.ts";
-import { toPayload } from "./speed/requests.ts";
-import { cpuMsOf } from "./speed/subject.ts";
+import { untilStatus } from "./harness/client.ts";
+import { Connection } from "./harness/connection.ts";
+import { toPayload } from "./harness/requests.ts";
+import type { Sample } from "./harness/results.ts";
+import type { Benchmark, Run } from "./harness/run.ts";
+import { startZs3, type Subject } from "./harness/subject.ts";
+import { memoryMb } from "./harness/usage.ts";
 
 const ENTRY_BYTES = 1024;
 const PAYLOAD = toPayload(new Uint8Array(randomBytes(ENTRY_BYTES)));
-const CREDENTIALS = { accessKey: "minioadmin", secretKey: "minioadmin", region: "us-east-1" };
 /** The fill at which a cache evicts one entry for each that is written. */
 const FULL_SHARE = 0.98;
 const WARM_UP_SECONDS = 3;
 
-const options = parseArgs(Deno.args, {
-  default: { entries: 1_000_000, seconds: 15, clients: 8 },
-  string: ["dir"],
-});
-const { dir, entries, seconds, clients } = options;
-if (dir === undefined) throw new Error("--dir must name a directory with 6 GB of free space");
-const sizeMiB = Math.floor(Math.floor(entries * ENTRY_BYTES / 2 ** 20) / FULL_SHARE);
-if (!existsSync(`${dir}/full`)) await build(`${dir}/full`);
-const empty = await measure(`${dir}/empty`, "100G");
-await Deno.remove(`${dir}/empty`, { recursive: true });
-const full = await measure(`${dir}/full`, `${sizeMiB}M`);
-if (full.evicted === 0) throw new Error("the cache has evicted nothing, so it was not full");
-// deno-lint-ignore no-console -- a benchmark prints its result
-console.table({ empty, full, "full / empty": { p99Ms: round(full.p99Ms / empty.p99Ms) } });
+export const benchmark: Benchmark = {
+  flags: { zs3: "", rounds: 3, dir: "", entries: 1_000_000, seconds: 15, clients: 8 },
+  async measure(run): Promise<void> {
+    const entries = run.flags.count("entries");
+    const size = `${Math.floor(Math.floor(entries * ENTRY_BYTES / 2 ** 20) / FULL_SHARE)}M`;
+    const fullDir = `${run.flags.string("dir") || run.dir}/cache-of-${entries}`;
+    if (!existsSync(fullDir)) await build(run, fullDir, size, entries);
+    await run.interleave(["empty", "full"], async (name, dir) => {
+      const sample =
+        await (name === "full" ? measure(run, fullDir, size) : measure(run, dir, "100G"));
+      if (name === "full" && sample["evicted"] === 0) {
+        throw new Error("the cache has evicted nothing, so it was not full");
+      }
+      run.report(name, "PUT", sample);
+    });
+  },
+};
 
-function start(dataDir: string, size: string): Promise<Program> {
-  return Program.start({ dataDir, flags: [`--buckets=ci:size=${size}:evict`, "--metrics=public"] });
+function start({ builds: [{ name, command }] }: Run, dir: string, size: string): Promise<Subject> {
+  return startZs3(name, [...command, `--buckets=ci:size=${size}:evict`, "--metrics=public"], dir);
 }
 
 /**
  * Uploads one entry, and copies its row and its bytes. As in Bazel's cache, all entries are in one
  * directory, and their age is unrelated to their names.
  */
-async function build(dataDir: string): Promise<void> {
+async function build(run: Run, dir: string, size: string, entries: number): Promise<void> {
+  const dataDir = `${dir}/data`;
   {
-    await using program = await start(dataDir, `${sizeMiB}M`);
-    using connection = await connect(program);
+    await using program = await start(run, dir, size);
+    using connection = await Connection.open(program);
     await connection.ask({ method: "PUT", path: "/ci/entries/template", payload: PAYLOAD });
     await program.stop();
   }
@@ -82,22 +83,23 @@ async function build(dataDir: string): Promise<void> {
 }
 
 /** Starts a server, waits until it has listed the cache, and then loads it. */
-async function measure(dataDir: string, size: string) {
-  await using program = await start(dataDir, size);
+async function measure(run: Run, dir: string, size: string): Promise<Sample> {
+  const [seconds, clients] = [run.flags.count("seconds"), run.flags.count("clients")];
+  await using program = await start(run, dir, size);
   const startMs = performance.now();
-  while (!await isListed(program)) await delay(1000);
+  await untilStatus(program, isListed);
   const listingSeconds = round((performance.now() - startMs) / 1000);
-  await putFor(program, WARM_UP_SECONDS);
+  await putFor(program, clients, WARM_UP_SECONDS);
   const countEvicted = async () => await readMetric(program, 'zs3_evicted_total{bucket="ci"}') || 0;
   const evictedBefore = await countEvicted();
-  const cpuBefore = cpuMsOf(program);
-  const latencies = await putFor(program, seconds);
+  const cpuBefore = program.cpuMs();
+  const latencies = await putFor(program, clients, seconds);
   const percentile = (share: number) => round(latencies.at(share * (latencies.length - 1)) ?? NaN);
   const figures = {
     listingSeconds,
     puts: latencies.length,
     evicted: await countEvicted() - evictedBefore,
-    cpuMsPerPut: round((cpuMsOf(program) - cpuBefore) / latencies.length),
+    cpuMsPerPut: round((program.cpuMs() - cpuBefore) / latencies.length),
     p50Ms: percentile(0.5),
     p99Ms: percentile(0.99),
     maxMs: percentile(1),
@@ -107,17 +109,16 @@ async function measure(dataDir: string, size: string) {
   return figures;
 }
 
-async function isListed({ url }: Program): Promise<boolean> {
-  const { jobs = [], indexing }: Status = await (await fetch(`${url}/_zs3/status`)).json();
+function isListed({ jobs = [], indexing }: Status): boolean {
   return indexing === undefined && jobs.some(({ name, lastRun }) => name === "quotas" && lastRun);
 }
 
 /** Writes new entries from all clients. Returns the latencies in ascending order. */
-async function putFor(program: Program, seconds: number): Promise<number[]> {
+async function putFor(program: Subject, clients: number, seconds: number): Promise<number[]> {
   const latencies: number[] = [];
   const endMs = performance.now() + seconds * 1000;
   await Promise.all(Array.from({ length: clients }, async () => {
-    using connection = await connect(program);
+    using connection = await Connection.open(program);
     while (performance.now() < endMs) {
       const path = `/ci/entries/${randomBytes(32).toString("hex")}`;
       const startMs = performance.now();
@@ -126,10 +127,6 @@ async function putFor(program: Program, seconds: number): Promise<number[]> {
     }
   }));
   return latencies.sort((a, b) => a - b);
-}
-
-function connect({ url }: Program): Promise<Connection> {
-  return Connection.open({ port: Number(new URL(url).port), credentials: CREDENTIALS });
 }
 
 function round(value: number): number {

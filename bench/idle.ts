@@ -1,75 +1,35 @@
-/**
- * Measures the startup time and the idle memory of zs3, of a bare `Deno.serve` program, and of the
- * other servers that are installed.
- *
- * Usage: deno run -A bench/idle.ts [--rounds=5] [--idle=2] [--zs3=COMMAND]
- */
+/** Measures the startup time and the idle memory of zs3, bare `Deno.serve` and other servers. */
 
-import { parseArgs } from "@std/cli/parse-args";
-import { fileURLToPath } from "node:url";
-import { DENO_FLAGS } from "../scripts/build/compile.ts";
-import { printOut as print } from "../src/cli/print.ts";
-import { TempDir } from "../tests/support/temp_dir.ts";
-import { findServers } from "./jobs/servers.ts";
-import { delay } from "./speed/delay.ts";
-import { median } from "./speed/median.ts";
-import { findPeers, type Peer } from "./speed/peers.ts";
-import { memoryMb } from "./speed/processes.ts";
-import { startZs3 } from "./speed/subject.ts";
+import { BUILD_FLAGS } from "./harness/builds.ts";
+import { delay } from "./harness/delay.ts";
+import { PEER_NAMES } from "./harness/peers.ts";
+import type { Benchmark } from "./harness/run.ts";
+import { findServers, startAll } from "./harness/servers.ts";
+import { memoryMb } from "./harness/usage.ts";
 
-interface Sample {
-  /** The time from spawning the process until it has created a bucket. */
-  readonly startMs: number;
-  readonly residentMb: number;
-  /** The resident memory that no file backs, and that the kernel therefore cannot drop. */
-  readonly anonymousMb: number;
-}
-
-function denoCommand(path: string, ...flags: string[]): string[] {
-  return [
-    Deno.execPath(),
-    "run",
-    ...DENO_FLAGS,
-    ...flags,
-    fileURLToPath(new URL(path, import.meta.url)),
-  ];
-}
-
-async function measure(server: Peer, idleMs: number): Promise<Sample> {
-  await using temp = await TempDir.make();
-  const beforeMs = performance.now();
-  await using subject = await server.start(temp.path);
-  await subject.makeBucket();
-  const startMs = performance.now() - beforeMs;
-  await delay(idleMs);
-  const { pid } = subject;
-  return { startMs, residentMb: memoryMb(pid, "VmRSS"), anonymousMb: memoryMb(pid, "RssAnon") };
-}
-
-const flags = parseArgs(Deno.args, { string: ["rounds", "idle", "zs3"] });
-const [rounds, idleSeconds] = [Number(flags.rounds ?? 5), Number(flags.idle ?? 2)];
-if (!(Number.isInteger(rounds) && rounds > 0 && idleSeconds >= 0)) {
-  throw new RangeError("--rounds must be a positive integer, and --idle a number of seconds");
-}
-const servers: Peer[] = [
-  {
-    name: "bare",
-    start: (dir) => startZs3("bare", denoCommand("speed/bare.js", "--no-config"), dir),
+export const benchmark: Benchmark = {
+  flags: { ...BUILD_FLAGS, servers: ["bare", "zs3", ...PEER_NAMES].join(), rounds: 5, idle: 2 },
+  async measure(run): Promise<void> {
+    const idleMs = run.flags.nonNegative("idle") * 1000;
+    const servers = await findServers(run);
+    {
+      // The first start fills the page cache and Deno's code cache.
+      await using stack = new AsyncDisposableStack();
+      await startAll(run, servers, stack);
+    }
+    await run.interleave(servers, async (server, dir) => {
+      const beforeMs = performance.now();
+      // Garage's time includes the commands that give it a layout and credentials.
+      await using subject = await server.start(dir);
+      await subject.makeBucket();
+      const startMs = performance.now() - beforeMs;
+      await delay(idleMs);
+      run.report(server.name, "empty server", {
+        startMs,
+        residentMb: memoryMb(subject.pid, "VmRSS"),
+        // No file backs this part, so the kernel can neither drop nor share it.
+        anonymousMb: memoryMb(subject.pid, "RssAnon"),
+      });
+    });
   },
-  ...await findServers(["zs3"], flags.zs3?.split(" ") ?? denoCommand("../main.ts"), undefined),
-  ...await findPeers("auto"),
-];
-
-// The first start fills the page cache and Deno's code cache.
-for (const server of servers) await measure(server, 0);
-const samples = new Map(servers.map((server) => [server, [] as Sample[]]));
-for (let round = 0; round < rounds; round++) {
-  for (const [server, taken] of samples) taken.push(await measure(server, idleSeconds * 1000));
-}
-for (const [{ name }, taken] of samples) {
-  const show = (field: keyof Sample) => median(taken.map((sample) => sample[field])).toFixed(0);
-  print(
-    `${name}: ready in ${show("startMs")} ms; ${show("residentMb")} MB resident, of which ` +
-      `${show("anonymousMb")} MB are anonymous`,
-  );
-}
+};

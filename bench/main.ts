@@ -1,71 +1,36 @@
 /**
- * Implements `deno task bench`, which compares zs3 with this machine's limits and with other
- * servers. See README.md in this directory. Exits with status 1 if a measurement fails. A missed
- * target does not affect the status.
+ * Implements `deno task bench NAME`. See README.md in this directory. Exits with status 1 if a
+ * measurement fails. A slow result does not affect the status.
  */
 
-import { printLine } from "../src/cli/print.ts";
+import { printLine, printOut } from "../src/cli/print.ts";
 import { UsageError } from "../src/server/config/usage_error.ts";
-import { Bench } from "./speed/bench.ts";
-import { checkWrk, loads } from "./speed/load.ts";
-import { type Options, parseOptions } from "./speed/options.ts";
-import { describeMachine } from "./speed/machine.ts";
-import { findPeers, type Peer } from "./speed/peers.ts";
-import { tableLines, toJson } from "./speed/report.ts";
-import { type Result, runScenario } from "./speed/run.ts";
-import { SCENARIOS } from "./speed/scenarios.ts";
+import { BENCHMARKS } from "./benchmarks.ts";
+import { interruption } from "./harness/interruption.ts";
+import { runBenchmark } from "./harness/run.ts";
 
-async function run(options: Options, peers: readonly Peer[]): Promise<number> {
-  await using stack = new AsyncDisposableStack();
-  const bench = stack.use(await Bench.open(options, peers));
-  using _signals = exitOnSignals(stack);
-  const machine = await describeMachine(bench.dir);
-  const results: Result[] = [];
-  for (const scenario of SCENARIOS) {
-    const isAsked = options.only.test(scenario.name) && (options.isLarge || !scenario.isLarge);
-    if (isAsked) results.push(await runScenario(scenario, bench));
-  }
-  // `exitOnSignals` exits once the servers have stopped.
-  if (loads.signal.aborted) return await new Promise(() => {});
-  if (results.length === 0) {
-    throw new UsageError(`--only matches none of: ${SCENARIOS.map(({ name }) => name).join(", ")}`);
-  }
-  for (const line of tableLines(bench, machine, results)) printLine(Deno.stdout, line);
-  if (options.out !== undefined) {
-    await Deno.writeTextFile(options.out, toJson(bench, machine, results));
-  }
-  const hasFailed = results.some(({ scenario, basisName, failures }) =>
-    failures.has(scenario.judged) || failures.has(basisName ?? "")
+const NAMES = Object.keys(BENCHMARKS).join(", ");
+
+async function main(args: readonly string[]): Promise<string> {
+  if (args[0] === "--help") return `Usage: deno task bench NAME [--help]\nNames: ${NAMES}`;
+  const isNamed = args[0]?.startsWith("-") === false;
+  const [name = "", ...words] = isNamed ? args : ["loads", ...args];
+  const load = Object.hasOwn(BENCHMARKS, name) ? BENCHMARKS[name] : undefined;
+  if (load === undefined) throw new UsageError(`unknown benchmark ${name}: choose from ${NAMES}`);
+  const { benchmark } = await load();
+  if (!words.includes("--help")) return await runBenchmark(name, benchmark, words);
+  const flags = Object.entries(benchmark.flags).map(([flag, value]) =>
+    typeof value === "boolean" ? `[--${flag}]` : `[--${flag}=${value === "" ? "..." : value}]`
   );
-  return hasFailed ? 1 : 0;
+  return `Usage: deno task bench ${name} ${flags.join(" ")} [--out=FILE] [--record]`;
 }
 
-/** Kills the servers on SIGINT or SIGTERM, because a paused server would never exit by itself. */
-function exitOnSignals(bench: AsyncDisposable): Disposable {
-  const signals = ["SIGINT", "SIGTERM"] as const;
-  const listener = async () => {
-    loads.abort();
-    await bench[Symbol.asyncDispose]();
-    Deno.exit(130);
-  };
-  for (const signal of signals) Deno.addSignalListener(signal, listener);
-  return {
-    [Symbol.dispose]: () => {
-      for (const signal of signals) Deno.removeSignalListener(signal, listener);
-    },
-  };
+try {
+  printOut(await main(Deno.args));
+} catch (error) {
+  if (interruption.aborted) Deno.exit(130);
+  if (!(error instanceof UsageError)) throw error;
+  printLine(Deno.stderr, error.message);
+  Deno.exitCode = 1;
 }
-
-async function main(words: readonly string[]): Promise<number> {
-  try {
-    const options = parseOptions(words);
-    await checkWrk();
-    return await run(options, await findPeers(options.peers));
-  } catch (error) {
-    if (!(error instanceof UsageError)) throw error;
-    printLine(Deno.stderr, error.message);
-    return 1;
-  }
-}
-
-if (import.meta.main) Deno.exit(await main(Deno.args));
+Deno.exit();

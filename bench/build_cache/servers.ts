@@ -1,11 +1,13 @@
 /** Starts the servers that the benchmark of build caches compares. */
 
+import { concat } from "@std/bytes/concat";
 import { findFreePort } from "../../scripts/free_port.ts";
-import { UsageError } from "../../src/server/config/usage_error.ts";
 import { CREDENTIALS } from "../../tests/support/raw_request.ts";
-import { runInProcess } from "../../tests/support/run_in_process.ts";
-import { findProgram, listen } from "../speed/peers.ts";
-import { BUCKET, cpuMsOf, startZs3, Subject } from "../speed/subject.ts";
+import { runCommand } from "../harness/client.ts";
+import { listen, type Peer, requireProgram } from "../harness/peers.ts";
+import type { Run } from "../harness/run.ts";
+import { BUCKET, Subject } from "../harness/subject.ts";
+import { cpuMsOf } from "../harness/usage.ts";
 
 export interface CacheServer extends AsyncDisposable {
   readonly subject: Subject;
@@ -15,11 +17,10 @@ export interface CacheServer extends AsyncDisposable {
 }
 
 /** Starts zs3 with a cache that the benchmark does not fill. */
-export async function startZs3Cache(words: readonly string[], dir: string): Promise<CacheServer> {
+export async function startZs3Cache(run: Run, server: Peer, dir: string): Promise<CacheServer> {
   await using started = new AsyncDisposableStack();
-  const subject = started.use(await startZs3("zs3", words, dir));
-  const create = ["cache", "create", BUCKET, "--size=10G", "--json", `--port=${subject.port}`];
-  const { writeToken: token } = JSON.parse((await runInProcess(create)).output);
+  const subject = started.use(await server.start(dir));
+  const token = await createCache(run, subject, BUCKET);
   started.move();
   return {
     subject,
@@ -29,10 +30,39 @@ export async function startZs3Cache(words: readonly string[], dir: string): Prom
   };
 }
 
+/** Creates a cache with the server's own build, and returns a token that may read and write. */
+export async function createCache(
+  { builds: [zs3, before = zs3] }: Run,
+  subject: Subject,
+  name: string,
+): Promise<string> {
+  const { command } = subject.name.endsWith("before") ? before : zs3;
+  return JSON.parse(
+    await runCommand(command, subject, "cache", "create", name, "--size=10G", "--json"),
+  ).writeToken;
+}
+
+/** Serializes a PUT of `body`, or a GET if there is none. */
+export function tokenRequest(
+  { port, token }: { readonly port: number; readonly token: string },
+  path: string,
+  body?: Uint8Array,
+): Uint8Array {
+  const lines = [
+    `${body === undefined ? "GET" : "PUT"} ${path} HTTP/1.1`,
+    `Host: 127.0.0.1:${port}`,
+    `Authorization: Bearer ${token}`,
+    ...body === undefined ? [] : [`Content-Length: ${body.length}`],
+  ];
+  return concat([
+    new TextEncoder().encode(`${lines.join("\r\n")}\r\n\r\n`),
+    body ?? new Uint8Array(),
+  ]);
+}
+
 /** Starts nginx with its WebDAV module, one worker per core, an access log and a fixed token. */
 export async function startNginx(dir: string): Promise<CacheServer> {
-  const program = await findProgram("nginx");
-  if (program === undefined) throw new UsageError("nginx is not installed: apt-get install nginx");
+  const { path: program } = await requireProgram("nginx");
   const port = findFreePort();
   const token = crypto.randomUUID();
   await Deno.mkdir(`${dir}/data`);

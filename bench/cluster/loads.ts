@@ -3,16 +3,15 @@
 import { randomFillSync } from "node:crypto";
 import { eachLimited } from "../../src/base/async/concurrency.ts";
 import { GiB, KiB, MiB } from "../../src/base/limits.ts";
-import { Connection } from "../speed/connection.ts";
-import { type Draft, type Payload, toPayload } from "../speed/requests.ts";
-import { BUCKET, type Subject } from "../speed/subject.ts";
+import { Connection } from "../harness/connection.ts";
+import { type Draft, type Payload, toPayload } from "../harness/requests.ts";
+import { BUCKET, type Subject } from "../harness/subject.ts";
 
 export interface Load {
   readonly name: string;
   /** The amount of work that the CPU time is divided by. */
   readonly unit: string;
-  /** Stores the objects that the load reads, and warms up the server. */
-  prepare(subject: Subject, scale: number): Promise<unknown>;
+  warmUp(subject: Subject, scale: number): Promise<unknown>;
   /** Returns the number of units done. Throws if a request fails. */
   run(subject: Subject, scale: number): Promise<number>;
 }
@@ -21,23 +20,13 @@ const UPLOADS = 3;
 const PARTS_IN_FLIGHT = 4; // per upload
 const PART_BYTES = 16 * MiB;
 const CONNECTIONS = 16;
-const KEYS_READ = 500;
 
 export const LOADS: readonly Load[] = [
   {
     name: "upload",
     unit: "GiB",
-    prepare: (subject, scale) => uploadInParts(subject, scale / 8),
+    warmUp: (subject, scale) => uploadInParts(subject, scale / 8),
     run: uploadInParts,
-  },
-  {
-    name: "get-1k",
-    unit: "request",
-    async prepare(subject, scale): Promise<void> {
-      await repeat(subject, KEYS_READ, (n) => put(`read-${n}`, KiB));
-      await repeat(subject, 4000 * scale, get);
-    },
-    run: (subject, scale) => repeat(subject, 8000 * scale, get),
   },
   putLoad("put-1k", KiB, 2000),
   putLoad("put-8k", 8 * KiB, 1000),
@@ -48,13 +37,9 @@ function putLoad(name: string, bytes: number, count: number): Load {
   return {
     name,
     unit: "request",
-    prepare: (subject, scale) => repeat(subject, count * scale, draft),
+    warmUp: (subject, scale) => repeat(subject, count * scale, draft),
     run: (subject, scale) => repeat(subject, count * scale, draft),
   };
-}
-
-function get(n: number): Draft {
-  return { method: "GET", path: `/${BUCKET}/read-${n % KEYS_READ}` };
 }
 
 function put(key: string, bytes: number): Draft {

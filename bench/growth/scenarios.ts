@@ -1,11 +1,11 @@
 /** The scenarios of the growth benchmark. Each reports the same figures at each of its sizes. */
 
-import { AwsClient } from "aws4fetch";
 import type { Status } from "../../src/api/admin/status.ts";
 import { eachLimited } from "../../src/base/async/concurrency.ts";
-import { delay } from "../speed/delay.ts";
-import { memoryMb } from "../speed/processes.ts";
-import { startCluster, startScale, startZs3, type Subject } from "../speed/subject.ts";
+import { addUser, clientOf, untilStatus } from "../harness/client.ts";
+import { delay } from "../harness/delay.ts";
+import { startCluster, startScale, startZs3, type Subject } from "../harness/subject.ts";
+import { memoryMb } from "../harness/usage.ts";
 
 export interface Run {
   readonly size: number;
@@ -63,17 +63,7 @@ async function createBuckets(run: Run, start: Start): Promise<void> {
 
 async function addUsers(run: Run): Promise<void> {
   await using server = await startAlone(run);
-  const send = clientOf(server, "iam");
-  const call = (Action: string, fields: Record<string, string>) =>
-    send("POST", "/", new URLSearchParams({ Action, Version: "2010-05-08", ...fields }));
-  const add = async (number: number) => {
-    const UserName = `user${number}`;
-    const Statement = [{ Effect: "Allow", Action: "s3:*", Resource: `arn:aws:s3:::${UserName}/*` }];
-    const PolicyDocument = JSON.stringify({ Version: "2012-10-17", Statement });
-    await call("CreateUser", { UserName });
-    await call("PutUserPolicy", { UserName, PolicyName: "own", PolicyDocument });
-    await call("CreateAccessKey", { UserName });
-  };
+  const add = (number: number) => addUser(server, `user${number}`, `user${number}`);
   const sample = Math.min(50, run.size);
   await repeat(run.size - sample, (number) => add(sample + number));
   await server.rest();
@@ -184,38 +174,14 @@ function folderInTree(number: number): string {
   return `${number % 100}/${Math.floor(number / 10_000)}`;
 }
 
-function untilIndexed(server: Subject): Promise<void> {
+function untilIndexed(server: Subject): Promise<Status> {
   return untilStatus(server, ({ indexing }) => indexing === undefined);
-}
-
-/** Polls less often as time passes, because a status request costs the server CPU time too. */
-async function untilStatus(server: Subject, isDone: (status: Status) => boolean): Promise<void> {
-  const send = clientOf(server);
-  const startMs = performance.now();
-  while (!isDone(JSON.parse(await send("GET", "/_zs3/status")))) {
-    await delay(100 + (performance.now() - startMs) / 10);
-  }
 }
 
 async function runCommand({ command: [program = "", ...args], dir }: Run, ...words: string[]) {
   args.push(...words, `--data-dir=${dir}/data`);
   const { success, stderr } = await new Deno.Command(program, { args }).output();
   if (!success) throw new Error(new TextDecoder().decode(stderr));
-}
-
-function clientOf({ port, credentials }: Subject, service = "s3") {
-  const { accessKey: accessKeyId, secretKey: secretAccessKey, region } = credentials;
-  const client = new AwsClient({ accessKeyId, secretAccessKey, region, service });
-  return async (method: string, path: string, body?: string | URLSearchParams): Promise<string> => {
-    const headers = body instanceof URLSearchParams
-      ? { "content-type": "application/x-www-form-urlencoded" }
-      : {};
-    const init = { method, headers, body: body?.toString() ?? null };
-    const response = await client.fetch(`http://127.0.0.1:${port}${path}`, init);
-    const text = await response.text();
-    if (!response.ok) throw new Error(`${method} ${path}: ${text}`);
-    return text;
-  };
 }
 
 async function time(run: Run, figure: string, work: () => Promise<unknown>): Promise<void> {

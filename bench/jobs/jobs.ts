@@ -1,7 +1,7 @@
 /** The jobs that s5cmd performs, and the files that they transfer. */
 
 import { randomFillSync } from "node:crypto";
-import { BUCKET } from "../speed/subject.ts";
+import { BUCKET } from "../harness/subject.ts";
 
 const KIB = 1024;
 const MIB = 1024 * KIB;
@@ -49,9 +49,8 @@ export const JOBS: readonly Job[] = [
   { name: "delete", title: "Delete everything", action: "delete", files: SMALL },
 ];
 
-/** Returns the jobs whose names match, and the uploads that they need. */
-export function selectJobs(only: RegExp): Job[] {
-  const asked = JOBS.filter(({ name }) => only.test(name));
+/** Returns the jobs together with the uploads that they need. */
+export function withUploads(asked: readonly Job[]): Job[] {
   return JOBS.filter((job) =>
     asked.includes(job) ||
     (job.action === "upload" && asked.some(({ files }) => files === job.files))

@@ -1,11 +1,13 @@
 /** Runs one round of the jobs against new servers, and verifies their results. */
 
 import { runTool, type Tool } from "../../tests/support/tools.ts";
-import { Connection } from "../speed/connection.ts";
-import { cacheFiles, syncDisks } from "../speed/disk.ts";
-import type { Peer } from "../speed/peers.ts";
-import { mainThreadSeconds, memoryMb } from "../speed/processes.ts";
-import { BUCKET, type Subject } from "../speed/subject.ts";
+import { Connection } from "../harness/connection.ts";
+import { cacheFiles, syncDisks } from "../harness/disk.ts";
+import type { Peer } from "../harness/peers.ts";
+import type { Run } from "../harness/run.ts";
+import { startAll } from "../harness/servers.ts";
+import { BUCKET, type Subject } from "../harness/subject.ts";
+import { takeTurns } from "../harness/turns.ts";
 import { commandOf, type Job } from "./jobs.ts";
 import { touchMemory } from "./touch_memory.ts";
 
@@ -13,25 +15,6 @@ export interface Workload {
   readonly jobs: readonly Job[];
   readonly scale: number;
   readonly s5cmd: Tool;
-  /** The directory with the input files, in which the servers also keep their data. */
-  readonly dir: string;
-}
-
-export interface Sample {
-  /** The running time of s5cmd. */
-  readonly seconds: number;
-  /** The server's CPU time from the start of the job until the server is idle again. */
-  readonly cpuSeconds: number;
-  /** The part of `cpuSeconds` that the server's main thread used. */
-  readonly mainSeconds: number;
-  /** The server's peak resident memory in the same period. */
-  readonly peakMb: number;
-}
-
-/** A running server and its directory. */
-interface Started {
-  readonly subject: Subject;
-  readonly dir: string;
 }
 
 const WORKERS = 32;
@@ -39,64 +22,53 @@ const WORKERS = 32;
 const TOUCHED_PER_JOB_BYTE = 4;
 /** An allowance for the memory that the client and the server allocate during a job. */
 const PROCESS_BYTES = 256 * 1024 * 1024;
-/** The quiet time that ends a job that writes nothing. */
-const READ_REST_MS = 250;
 
-/**
- * Starts all servers, and runs each job against them in turn while the others are paused. The
- * machine's speed drifts within a minute, so the samples of one job must be close in time.
- *
- * Returns the samples by server and job. Throws if a job fails or has a wrong result.
- */
+/** Starts all servers, and runs each job against them in turn. Throws if a result is wrong. */
 export async function runRound(
+  run: Run,
   servers: readonly Peer[],
-  workload: Workload,
-): Promise<Record<string, Record<string, Sample>>> {
+  { jobs, scale, s5cmd }: Workload,
+): Promise<void> {
   await using stack = new AsyncDisposableStack();
-  const started: Started[] = [];
-  for (const server of servers) started.push(await startPaused(server, workload.dir, stack));
-  const samples: Record<string, Record<string, Sample>> = {};
+  const dirs = await startAll(run, servers, stack);
   let storedCount = 0;
-  for (const job of workload.jobs) {
-    const count = job.files.list(workload.scale).length;
-    if (job.action === "upload") storedCount += count;
-    const expected = job.action === "delete" ? storedCount : count;
-    for (const { subject, dir } of started) {
-      await cacheFiles(job.action === "upload" ? `${workload.dir}/in/${job.files.name}` : dir);
-      subject.resume();
-      const { sample, lineCount } = await measure(job, subject, workload);
+  for (const job of jobs) {
+    const files = job.files.list(scale);
+    const jobBytes = files.reduce((sum, [, sizeBytes]) => sum + sizeBytes, 0);
+    if (job.action === "upload") storedCount += files.length;
+    const expected = job.action === "delete" ? storedCount : files.length;
+    const turns = await takeTurns([...dirs.keys()], {
+      isWrite: job.action === "upload" || job.action === "delete",
+      async prepare(subject): Promise<void> {
+        const input = job.action === "upload"
+          ? `${run.dir}/in/${job.files.name}`
+          : dirs.get(subject);
+        const isTransfer = job.action === "upload" || job.action === "download";
+        await Promise.all([syncDisks(), isTransfer && input && cacheFiles(input)]);
+        touchMemory(TOUCHED_PER_JOB_BYTE * jobBytes + PROCESS_BYTES);
+      },
+      work: (subject) => runJob(job, subject, s5cmd, run.dir),
+      async verify({ name }, { lineCount }): Promise<void> {
+        if (lineCount !== expected) {
+          throw new Error(`${name} handled ${lineCount} of ${expected} files in ${job.name}`);
+        }
+        if (job.action === "download") await verifyDownload(job, run.dir);
+      },
+    });
+    for (const { subject, result: { seconds }, usage } of turns) {
       if (job.action === "delete") await verifyEmpty(subject);
-      subject.pause();
-      if (lineCount !== expected) {
-        throw new Error(`${subject.name} handled ${lineCount} of ${expected} files in ${job.name}`);
-      }
-      if (job.action === "download") await verifyDownload(job, workload);
-      (samples[subject.name] ??= {})[job.name] = sample;
+      run.report(subject.name, job.name, { seconds, ...usage });
     }
   }
-  return samples;
 }
 
-/** Starts a server with an empty bucket. `stack` stops the server and removes its data. */
-async function startPaused(
-  server: Peer,
-  parentDir: string,
-  stack: AsyncDisposableStack,
-): Promise<Started> {
-  const dir = await Deno.makeTempDir({ dir: parentDir });
-  stack.defer(() => Deno.remove(dir, { recursive: true }));
-  const subject = stack.use(await server.start(dir));
-  await subject.makeBucket();
-  await subject.rest();
-  subject.pause();
-  return { subject, dir };
-}
-
-async function measure(
+/** Returns the running time of s5cmd, and the number of files that it reported. */
+async function runJob(
   job: Job,
   subject: Subject,
-  { s5cmd, dir, scale }: Workload,
-): Promise<{ sample: Sample; lineCount: number }> {
+  s5cmd: Tool,
+  dir: string,
+): Promise<{ seconds: number; lineCount: number }> {
   const { accessKey, secretKey, region } = subject.credentials;
   const environment = {
     AWS_ACCESS_KEY_ID: accessKey,
@@ -105,36 +77,25 @@ async function measure(
     AWS_EC2_METADATA_DISABLED: "true",
   };
   const flags = [
-    `--endpoint-url=http://127.0.0.1:${subject.port}`,
+    `--endpoint-url=${subject.url}`,
     `--numworkers=${WORKERS}`,
     "--retry-count=0", // s5cmd retries silently, which would hide a server's errors.
   ];
-  // Keeps the work of the timers that expired during the pause out of the measurement.
-  await subject.rest(READ_REST_MS);
-  await syncDisks();
-  const jobBytes = job.files.list(scale).reduce((sum, [, sizeBytes]) => sum + sizeBytes, 0);
-  touchMemory(TOUCHED_PER_JOB_BYTE * jobBytes + PROCESS_BYTES);
-  // This value resets the peak to the current size. See proc_pid_clear_refs(5).
-  Deno.writeTextFileSync(`/proc/${subject.pid}/clear_refs`, "5");
-  const [cpuBeforeMs, mainBefore] = [subject.cpuMs(), mainThreadSeconds(subject.pid)];
   const startMs = performance.now();
   const { stdout } = await runTool(s5cmd, [...flags, ...commandOf(job)], { environment, cwd: dir });
   const seconds = (performance.now() - startMs) / 1000;
-  await subject.rest(job.action === "download" || job.action === "list" ? READ_REST_MS : undefined);
-  const cpuSeconds = (subject.cpuMs() - cpuBeforeMs) / 1000;
-  const mainSeconds = mainThreadSeconds(subject.pid) - mainBefore;
-  const sample = { seconds, cpuSeconds, mainSeconds, peakMb: memoryMb(subject.pid, "VmHWM") };
-  return { sample, lineCount: stdout.split("\n").length - 1 };
+  return { seconds, lineCount: stdout.split("\n").length - 1 };
 }
 
 async function verifyEmpty(subject: Subject): Promise<void> {
+  subject.resume();
   using connection = await Connection.open(subject);
   const query = [["list-type", "2"]] as const;
   const listing = await connection.ask({ method: "GET", path: `/${BUCKET}`, query });
   if (listing.includes("<Key>")) throw new Error(`${subject.name} did not delete every object`);
 }
 
-async function verifyDownload({ files: { name } }: Job, { dir }: Workload): Promise<void> {
+async function verifyDownload({ files: { name } }: Job, dir: string): Promise<void> {
   await runTool({ path: "diff", version: "" }, ["-rq", `in/${name}`, `out/${name}`], { cwd: dir });
   await Deno.remove(`${dir}/out`, { recursive: true });
 }

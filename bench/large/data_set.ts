@@ -51,7 +51,7 @@ export async function buildCluster(
   await Deno.writeTextFile(`${cluster.dir}/ports`, `${findFreePort()} ${findFreePort()}`);
   await uploadTemplate(cluster);
   const refs = listBlocks(0, blocks);
-  for (const dataDir of [`${cluster.dir}/1`, `${cluster.dir}/2`]) {
+  for (const dataDir of [`${cluster.dir}/1/data`, `${cluster.dir}/2/data`]) {
     await linkBlocks(source, dataDir, refs);
     if (cluster.index === undefined) await addRecords(dataDir, refs);
   }
@@ -61,7 +61,7 @@ export async function buildCluster(
 async function uploadTemplate(cluster: LargeCluster): Promise<void> {
   await using opened = new AsyncDisposableStack();
   const nodes = await startNodes(cluster, opened);
-  using client = new AwsClient(nodes[0]);
+  using client = new AwsClient({ url: nodes[0].url, authorityFile: undefined });
   await client.send(new CreateBucketCommand({ Bucket: BUCKET }));
   const Body = "x".repeat(5000);
   await client.send(new PutObjectCommand({ Bucket: BUCKET, Key: TEMPLATE, Body }));

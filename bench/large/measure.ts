@@ -3,9 +3,9 @@
 import type { Status } from "../../src/api/admin/status.ts";
 import { readMetric } from "../../tests/support/metric.ts";
 import { sql } from "../../tests/support/postgres.ts";
-import type { Program } from "../../tests/support/program.ts";
-import { delay } from "../speed/delay.ts";
-import { memoryMb } from "../speed/processes.ts";
+import { delay } from "../harness/delay.ts";
+import type { Subject } from "../harness/subject.ts";
+import { memoryMb } from "../harness/usage.ts";
 import { type LargeCluster, startNodes } from "./cluster.ts";
 import { blockPath, listBlocks, writeBlocks } from "./data_set.ts";
 
@@ -16,10 +16,8 @@ export interface Figure {
   readonly cpuSeconds: number;
   /** The highest resident memory of either node since its start. */
   readonly peakMb: number;
-  /** The rows and buffers that PostgreSQL read from the tables of objects and their indexes. */
-  readonly objectReads?: string;
-  /** The same figures for all tables. */
-  readonly allReads?: string;
+  /** The rows and buffers that PostgreSQL read from the tables of objects, and from all tables. */
+  readonly reads?: Readonly<Record<string, number>>;
 }
 
 export interface MeasureOptions {
@@ -34,7 +32,6 @@ const GRACE_SECONDS = 4;
 const POLL_MS = 500;
 const WAIT_MS_MAX = 900_000;
 const STATISTICS_LAG_MS = 12_000; // PostgreSQL publishes its counters within ten seconds.
-const CLOCK_TICKS_PER_SECOND = 100;
 
 /**
  * Adds unreferenced blocks to the first node and removes referenced ones, starts the nodes, and
@@ -45,7 +42,7 @@ export async function* measureCluster(
   { blocks, changed, restSeconds }: MeasureOptions,
 ): AsyncGenerator<Figure> {
   await using opened = new AsyncDisposableStack();
-  const dataDir = `${cluster.dir}/1`;
+  const dataDir = `${cluster.dir}/1/data`;
   writeBlocks(dataDir, blocks, blocks + changed);
   for (const { hash } of listBlocks(0, changed)) {
     await Deno.remove(blockPath(dataDir, hash)).catch(() => {}); // An aborted run removed it.
@@ -55,7 +52,7 @@ export async function* measureCluster(
   const sinceStart = (what: string) => describe(what, nodes, startMs, 0);
   yield sinceStart("start until ready");
 
-  const count = (node: Program, event: string) =>
+  const count = (node: Subject, event: string) =>
     readMetric(node, `zs3_cluster_events_total{event="${event}"}`).then((value) => value || 0);
   const goals = {
     [`start until ${changed} blocks are repaired`]: async () =>
@@ -85,7 +82,7 @@ export async function* measureCluster(
 /** Requests the status, metrics and health of both nodes once per second. */
 async function measureMonitoring(
   { index }: LargeCluster,
-  nodes: readonly Program[],
+  nodes: readonly Subject[],
   rounds: number,
 ): Promise<Figure> {
   const urls = nodes.flatMap(({ url }) =>
@@ -104,8 +101,8 @@ async function measureMonitoring(
   });
   if (index === undefined) return figure;
   const reads = (await countReads(index)).map((value, at) => value - (before[at] ?? 0));
-  const format = (at: number) => `${reads[at]} rows, ${reads[at + 1]} buffers`;
-  return { ...figure, objectReads: format(0), allReads: format(2) };
+  const [objectRows = NaN, objectBuffers = NaN, allRows = NaN, allBuffers = NaN] = reads;
+  return { ...figure, reads: { objectRows, objectBuffers, allRows, allBuffers } };
 }
 
 /** Returns the rows and buffers read so far, first for the tables of objects and then for all. */
@@ -128,7 +125,7 @@ async function countReads(index: string | undefined): Promise<number[]> {
 }
 
 /** Returns whether the status says that no node lacks a copy. */
-async function isWhole({ url }: Program): Promise<boolean> {
+async function isWhole({ url }: Subject): Promise<boolean> {
   const { nodes = [] }: Status = await (await fetch(`${url}/_zs3/status`)).json();
   return nodes.length > 0 && nodes.every(({ missingCopies }) => missingCopies === 0);
 }
@@ -143,7 +140,7 @@ async function waitFor(isDone: () => Promise<boolean>): Promise<void> {
 
 async function measure(
   what: string,
-  nodes: readonly Program[],
+  nodes: readonly Subject[],
   work: () => Promise<unknown>,
 ): Promise<Figure> {
   const [startMs, startCpu] = [performance.now(), cpuSeconds(nodes)];
@@ -151,7 +148,7 @@ async function measure(
   return describe(what, nodes, startMs, startCpu);
 }
 
-function describe(what: string, nodes: readonly Program[], startMs: number, cpu: number): Figure {
+function describe(what: string, nodes: readonly Subject[], startMs: number, cpu: number): Figure {
   const round = (value: number) => Math.round(value * 100) / 100;
   return {
     what,
@@ -161,10 +158,6 @@ function describe(what: string, nodes: readonly Program[], startMs: number, cpu:
   };
 }
 
-function cpuSeconds(nodes: readonly Program[]): number {
-  return nodes.reduce((sum, { pid }) => {
-    // The fields after the program's name start with the third, and utime is the fourteenth.
-    const fields = Deno.readTextFileSync(`/proc/${pid}/stat`).replace(/^.*\) /s, "").split(" ");
-    return sum + (Number(fields[11]) + Number(fields[12])) / CLOCK_TICKS_PER_SECOND;
-  }, 0);
+function cpuSeconds(nodes: readonly Subject[]): number {
+  return nodes.reduce((sum, node) => sum + node.cpuMs() / 1000, 0);
 }

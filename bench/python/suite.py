@@ -1,4 +1,4 @@
-"""A suite of 200 small tests. compare.py runs it once for each value of SUBJECT.
+"""A suite of 200 small tests. bench/python.ts runs it once for each value of SUBJECT.
 
 Every subject starts each test empty, and reuses one boto3 client for the whole session.
 """

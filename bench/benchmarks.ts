@@ -1,0 +1,23 @@
+/** The benchmarks by name. Each is loaded on demand, because some import large parts of zs3. */
+
+import type { Benchmark } from "./harness/run.ts";
+
+export const BENCHMARKS: Readonly<Record<string, () => Promise<{ benchmark: Benchmark }>>> = {
+  jobs: () => import("./jobs.ts"),
+  configurations: () => import("./configurations.ts"),
+  requests: () => import("./requests.ts"),
+  restore: () => import("./restore.ts"),
+  replication: () => import("./replication.ts"),
+  mirror: () => import("./mirror.ts"),
+  "build-cache": () => import("./build_cache.ts"),
+  "full-cache": () => import("./full_cache.ts"),
+  cluster: () => import("./cluster.ts"),
+  large: () => import("./large.ts"),
+  growth: () => import("./growth.ts"),
+  idle: () => import("./idle.ts"),
+  appliance: () => import("./appliance.ts"),
+  ready: () => import("./ready.ts"),
+  python: () => import("./python.ts"),
+  dht: () => import("./dht.ts"),
+  loads: () => import("./loads.ts"),
+};

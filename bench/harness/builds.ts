@@ -1,0 +1,36 @@
+/** The builds of zs3 that a run compares. */
+
+import { resolve } from "node:path";
+import { fileURLToPath } from "node:url";
+import { DENO_FLAGS, HEAP_FLAG } from "../../scripts/build/compile.ts";
+import { UsageError } from "../../src/server/config/usage_error.ts";
+
+export interface Build {
+  readonly name: "zs3" | "before";
+  /** The command that starts the program. A benchmark appends its own arguments. */
+  readonly command: readonly string[];
+}
+
+export const ROOT = fileURLToPath(new URL("../../", import.meta.url));
+/** The command that runs this checkout's sources, with the V8 options that the README gives. */
+export const SOURCE_COMMAND = [Deno.execPath(), "run", "-A", HEAP_FLAG, `${ROOT}main.ts`];
+/** The flags of every benchmark that starts zs3. */
+export const BUILD_FLAGS = { zs3: "", before: "", "before-label": "" };
+
+/** Accepts the path of a bundle, which then runs with the shipped flags, or a whole command. */
+export function parseCommand(text: string): readonly string[] {
+  if (text === "") return SOURCE_COMMAND;
+  return /^\S+\.js$/.test(text) ? bundleCommand(text) : text.split(" ").filter(Boolean);
+}
+
+export function bundleCommand(path: string): string[] {
+  return [Deno.execPath(), "run", "--no-config", ...DENO_FLAGS, resolve(path)];
+}
+
+/** Throws UsageError if the build does not run. */
+export async function readVersion({ name, command }: Build): Promise<string> {
+  const { stdout } = await new Deno.Command("env", { args: [...command, "--version"] }).output();
+  const version = /\d+\.\d+\.\d+/.exec(new TextDecoder().decode(stdout))?.[0];
+  if (version !== undefined) return version;
+  throw new UsageError(`--${name} must start zs3, but "${command.join(" ")} --version" failed`);
+}

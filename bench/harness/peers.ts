@@ -1,0 +1,134 @@
+/** Describes how to find, start and install the other S3 servers that zs3 is compared with. */
+
+import { findFreePort } from "../../scripts/free_port.ts";
+import { UsageError } from "../../src/server/config/usage_error.ts";
+import { configureGarage, initializeGarage } from "../../tests/support/other_servers.ts";
+import { CREDENTIALS } from "../../tests/support/raw_request.ts";
+import type { Tool } from "../../tests/support/tools.ts";
+import { Child, type ChildOptions } from "./child.ts";
+import { Subject } from "./subject.ts";
+
+export interface Peer {
+  readonly name: string;
+  /** Starts the server with its default settings, and its data in `dir`. */
+  start(dir: string): Promise<Subject>;
+}
+
+interface PeerKind {
+  readonly name: string;
+  readonly install: string;
+  start(program: string, dir: string): Promise<Subject>;
+}
+
+const KINDS: readonly PeerKind[] = [
+  { name: "minio", install: "install conda-forge's minio-server", start: startMinio },
+  {
+    name: "versitygw",
+    install: "go install github.com/versity/versitygw/cmd/versitygw@latest",
+    start: startVersitygw,
+  },
+  { name: "garage", install: "install conda-forge's garage", start: startGarage },
+];
+
+export const PEER_NAMES: readonly string[] = KINDS.map(({ name }) => name);
+
+/**
+ * Returns the requested servers, or all installed ones for "auto". Throws UsageError if a requested
+ * server is unknown or not installed.
+ */
+export async function findPeers(wanted: "auto" | readonly string[]): Promise<Peer[]> {
+  const unknown = wanted === "auto" ? undefined : wanted.find((name) => !PEER_NAMES.includes(name));
+  if (unknown !== undefined) {
+    throw new UsageError(`unknown peer ${unknown}: choose from ${PEER_NAMES.join(", ")}`);
+  }
+  const peers: Peer[] = [];
+  for (const { name, install, start } of KINDS) {
+    if (wanted !== "auto" && !wanted.includes(name)) continue;
+    const program = await findProgram(name);
+    if (program !== undefined) peers.push({ name, start: (dir) => start(program, dir) });
+    else if (wanted !== "auto") throw new UsageError(`${name} is not installed: ${install}`);
+  }
+  return peers;
+}
+
+async function startMinio(program: string, dir: string): Promise<Subject> {
+  const port = findFreePort();
+  const words = [program, "server", `${dir}/data`, `--address=127.0.0.1:${port}`];
+  const environment = {
+    HOME: dir,
+    MINIO_ROOT_USER: CREDENTIALS.accessKey,
+    MINIO_ROOT_PASSWORD: CREDENTIALS.secretKey,
+    MINIO_UPDATE: "off",
+    MINIO_BROWSER: "off",
+  };
+  return new Subject("minio", port, CREDENTIALS, [await listen(port, { words, environment, dir })]);
+}
+
+async function startVersitygw(program: string, dir: string): Promise<Subject> {
+  await Deno.mkdir(`${dir}/data`);
+  const port = findFreePort();
+  const words = [
+    ...[program, "--port", `127.0.0.1:${port}`, "--keep-alive"],
+    ...["--access", CREDENTIALS.accessKey, "--secret", CREDENTIALS.secretKey],
+    ...["posix", `${dir}/data`],
+  ];
+  return new Subject("versitygw", port, CREDENTIALS, [await listen(port, { words, dir })]);
+}
+
+async function startGarage(program: string, dir: string): Promise<Subject> {
+  const { region } = CREDENTIALS;
+  const { port, environment } = await configureGarage(dir, region);
+  await using started = new AsyncDisposableStack();
+  const child = started.use(await listen(port, { words: [program, "server"], environment, dir }));
+  const keys = await initializeGarage({ path: program, version: "" }, environment);
+  started.move();
+  return new Subject("garage", port, { ...keys, region }, [child]);
+}
+
+/** Starts a child and waits until it accepts connections on `port`. */
+export async function listen(port: number, options: ChildOptions): Promise<Child> {
+  await using started = new AsyncDisposableStack();
+  const child = started.use(new Child(options));
+  await child.waitFor(() => isListening(port));
+  started.move();
+  return child;
+}
+
+async function isListening(port: number): Promise<true | undefined> {
+  try {
+    using _conn = await Deno.connect({ hostname: "127.0.0.1", port });
+    return true;
+  } catch (error) {
+    if (error instanceof Deno.errors.ConnectionRefused) return undefined;
+    throw error;
+  }
+}
+
+/** Throws UsageError if the program is not installed. */
+export async function requireProgram(name: string): Promise<Tool> {
+  const path = await findProgram(name);
+  if (path === undefined) throw new UsageError(`${name} is not installed: see bench/README.md`);
+  return { path, version: "" };
+}
+
+/** Searches PATH and the directory that `go install` writes to. */
+async function findProgram(name: string): Promise<string | undefined> {
+  const found = await outputOf("sh", ["-c", 'command -v "$0"', name]);
+  if (found !== undefined) return found;
+  const goPath = await outputOf("go", ["env", "GOPATH"]);
+  return goPath === undefined
+    ? undefined
+    : await outputOf("sh", ["-c", 'command -v "$0"', `${goPath}/bin/${name}`]);
+}
+
+async function outputOf(program: string, args: string[]): Promise<string | undefined> {
+  try {
+    const command = new Deno.Command(program, { args, stderr: "null" });
+    const { code, stdout } = await command.output();
+    const text = new TextDecoder().decode(stdout).trim();
+    return code === 0 && text !== "" ? text : undefined;
+  } catch (error) {
+    if (error instanceof Deno.errors.NotFound) return undefined;
+    throw error;
+  }
+}

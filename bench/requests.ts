@@ -1,0 +1,176 @@
+/** Measures the server's CPU time per request of 1 KiB, including the work that it defers. */
+
+import { KiB } from "../src/base/limits.ts";
+import { createCache, tokenRequest } from "./build_cache/servers.ts";
+import { BUILD_FLAGS } from "./harness/builds.ts";
+import { addUser } from "./harness/client.ts";
+import { runLoad } from "./harness/load.ts";
+import { draftsOf, makeBody } from "./harness/objects.ts";
+import { requireProgram } from "./harness/peers.ts";
+import { signWhole } from "./harness/requests.ts";
+import { divideRounds, medianOf, type Results, valuesOf } from "./harness/results.ts";
+import type { Benchmark, Run } from "./harness/run.ts";
+import { BASELINES, findServers, startAll } from "./harness/servers.ts";
+import { BUCKET, type Subject } from "./harness/subject.ts";
+import { caption, formatNumber, formatRatios, markdownTable, titleOf } from "./harness/tables.ts";
+import { takeTurns } from "./harness/turns.ts";
+
+interface Kind {
+  readonly name: string;
+  readonly title: string;
+  readonly method: "GET" | "PUT";
+  readonly caller: "administrator" | "user" | "token";
+}
+
+/** Returns one request for each key in a folder. */
+type Caller = (method: Kind["method"], folder: string) => Uint8Array[];
+
+const KINDS: readonly Kind[] = [
+  { name: "get", title: "GET", method: "GET", caller: "administrator" },
+  { name: "get-user", title: "GET, IAM user", method: "GET", caller: "user" },
+  { name: "hit", title: "Cache hit", method: "GET", caller: "token" },
+  { name: "put", title: "PUT", method: "PUT", caller: "administrator" },
+  { name: "put-user", title: "PUT, IAM user", method: "PUT", caller: "user" },
+];
+const SERVER_TITLES: Readonly<Record<string, string>> = {
+  bare: "Bare `Deno.serve`",
+  quiet: "zs3, `--log=off`",
+  zs3: "zs3",
+  peers: "zs3, three peers",
+  "garage-cluster": "Garage, three nodes",
+};
+/** Matches the single zs3 servers. The others receive only the administrator's GETs. */
+const SINGLE_ZS3 = /^(zs3|before|quiet|relaxed|two|four|node|small|source)/;
+const CONNECTIONS = 16;
+const CACHE = "cache";
+/** The reads of each key in a turn. zs3 caches a body at its second read, so one turn warms it up. */
+const READS_PER_KEY = 2;
+/** The bare server needs more requests, because CPU time is counted in steps of 10 ms. */
+const BARE_READS_PER_KEY = 10;
+/** The share of `--keys` that a cluster stores, because writing them would take most of the run. */
+const CLUSTER_KEY_SHARE = 1 / 8;
+
+export const benchmark: Benchmark = {
+  flags: {
+    ...BUILD_FLAGS,
+    only: "",
+    servers: Object.keys(SERVER_TITLES).join(),
+    rounds: 3,
+    keys: 4000,
+  },
+  pages: { "bench/README.md": [caption, requestsTable] },
+  async measure(run): Promise<string> {
+    const kinds = run.flags.select(KINDS);
+    const keys = run.flags.count("keys");
+    await requireProgram("wrk");
+    await using stack = new AsyncDisposableStack();
+    const subjects = [...(await startAll(run, await findServers(run), stack)).keys()];
+    const callers = new Map(
+      await Promise.all(
+        subjects.map(async (subject) =>
+          [subject, await prepare(run, subject, kinds, keys)] as const
+        ),
+      ),
+    );
+    await run.rounds(subjects, async (ordered) => {
+      for (const kind of kinds) {
+        const turns = await takeTurns(
+          ordered.filter((subject) => callers.get(subject)?.has(kind)),
+          {
+            isWrite: kind.method === "PUT",
+            work: (subject) => send(subject, callers.get(subject)?.get(kind)?.() ?? []),
+          },
+        );
+        for (const { subject, result: count, usage } of turns) {
+          const [cpuUs, mainUs] = [1e6 * usage.cpuSeconds / count, 1e6 * usage.mainSeconds / count];
+          run.report(subject.name, kind.name, { cpuUs, mainUs });
+        }
+      }
+    });
+    return requestsTable(run.results);
+  },
+};
+
+/**
+ * Stores the objects and warms up the server. Returns a function for each kind that applies to the
+ * server, which creates the requests of one turn.
+ */
+async function prepare(
+  run: Run,
+  subject: Subject,
+  kinds: readonly Kind[],
+  keys: number,
+): Promise<Map<Kind, () => Uint8Array[]>> {
+  const count = subject.pids.length > 1 ? Math.ceil(keys * CLUSTER_KEY_SHARE) : keys;
+  const passes = (subject.name === "bare" ? BARE_READS_PER_KEY : READS_PER_KEY) * keys / count;
+  const administrator = signedCaller(subject, subject.credentials, count);
+  await send(subject, administrator("PUT", "read"));
+  const turns = new Map<Kind, () => Uint8Array[]>();
+  for (const kind of kinds.filter(({ name }) => name === "get" || SINGLE_ZS3.test(subject.name))) {
+    let caller = administrator;
+    if (kind.caller === "user") {
+      caller = signedCaller(subject, await addUser(subject, kind.name, BUCKET), count);
+    } else if (kind.caller === "token") {
+      caller = tokenCaller(subject, await createCache(run, subject, CACHE), count);
+      await send(subject, caller("PUT", "read"));
+    }
+    // Every PUT has a new key, because zs3 never materializes an object that is soon overwritten.
+    const requests = (): Uint8Array[] =>
+      kind.method === "PUT"
+        ? caller("PUT", crypto.randomUUID())
+        : Array(Math.ceil(passes)).fill(caller("GET", "read")).flat();
+    if (kind.method === "GET") await send(subject, requests());
+    turns.set(kind, requests);
+  }
+  await subject.rest();
+  return turns;
+}
+
+function signedCaller(
+  { port }: Subject,
+  credentials: Subject["credentials"],
+  count: number,
+): Caller {
+  return (method, folder) =>
+    draftsOf(method, { folder, count, sizeBytes: KiB }).map((draft) =>
+      signWhole(draft, { port, credentials })
+    );
+}
+
+function tokenCaller({ port }: Subject, token: string, count: number): Caller {
+  return (method, folder) =>
+    Array.from(
+      { length: count },
+      (_, n) =>
+        tokenRequest(
+          { port, token },
+          `/${CACHE}/${folder}/${n}`,
+          method === "PUT" ? makeBody(KiB) : undefined,
+        ),
+    );
+}
+
+/** Sends each request once, and returns their number. Throws if one of them fails. */
+async function send({ port }: Subject, requests: readonly Uint8Array[]): Promise<number> {
+  return (await runLoad({ port, connections: CONNECTIONS, requests, pace: { kind: "once" } }))
+    .requests;
+}
+
+function requestsTable(results: Results): string {
+  const baselines = Object.values(BASELINES);
+  const rows = Object.keys(results.rounds).filter((server) => !baselines.includes(server)).flatMap((
+    server,
+  ) =>
+    KINDS.flatMap(({ name, title }) => {
+      const baseline = BASELINES[server] ?? "";
+      const own = valuesOf(results, server, name, "cpuUs");
+      const medians = [server, baseline].map((side) =>
+        formatNumber(medianOf(results, side, name, "cpuUs"))
+      );
+      const ratio = formatRatios(divideRounds(own, valuesOf(results, baseline, name, "cpuUs")));
+      return own.length === 0 ? [] : [[SERVER_TITLES[server] ?? server, title, ...medians, ratio]];
+    })
+  );
+  const table = [["Server", "Request", "CPU µs", titleOf(results, "before"), "Ratio"], ...rows];
+  return markdownTable("before" in results.versions ? table : table.map((row) => row.slice(0, -2)));
+}
