@@ -122,11 +122,13 @@ export class BlockCensus {
   }
 
   /**
-   * Whether an unreachable node may still return with its copies. The age of its heartbeat cannot
-   * decide that, because all heartbeats are old when a whole cluster starts again.
+   * Whether an unreachable node may still return with its copies. A recent heartbeat proves that
+   * only the network path has failed. An old one proves nothing, because all heartbeats are old
+   * when a whole cluster starts again.
    */
   get #isWaiting(): boolean {
     const { registry, timers, goneAfterMs } = this.#options;
+    if (registry.liveOthers().some((member) => this.#unansweredSince.has(member))) return true;
     return registry.registeredOthers().some((member) =>
       timers.elapsed() - (this.#unansweredSince.get(member) ?? -Infinity) < goneAfterMs
     );

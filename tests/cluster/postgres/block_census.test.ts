@@ -16,8 +16,9 @@ function open(blocks, otherVersion = "0.4.0") {
   const world = { hashes, held: new Set(hashes), isUp: true, nowMs: 0, reads: 0 };
   const others = () => [OTHER];
   const nodes = [otherVersion, "0.5.0"].map((version, n) => ({ id: IDS[n], version, silentMs: 0 }));
+  const liveOthers = () => nodes[0].silentMs === 0 ? [OTHER] : [];
   const census = new BlockCensus({
-    registry: { self: SELF, nodes, liveOthers: others, registeredOthers: others, homes: others },
+    registry: { self: SELF, nodes, liveOthers, registeredOthers: others, homes: others },
     references: {
       find: (asked) => new Set(asked),
       read: (
@@ -49,12 +50,25 @@ Deno.test("census: neither rest nor a single loss reads the references again", a
 });
 
 Deno.test("census: the blocks of an unreachable node are lost only after --gone-after", async () => {
-  const { census, world } = open(3);
+  const { census, world, nodes } = open(3);
   for (const [isUp, nowMs, lost] of [[false, 0, 0], [false, GONE_AFTER_MS, 3], [true, 2000, 0]]) {
     Object.assign(world, { isUp, nowMs });
+    nodes[0].silentMs = isUp ? 0 : Infinity;
     await census.round();
     assertEquals(census.lost.size, lost);
   }
+});
+
+Deno.test("census: the blocks of an unreachable node with a heartbeat are not lost", async () => {
+  const { census, world, nodes } = open(3);
+  world.isUp = false;
+  for (world.nowMs of [0, GONE_AFTER_MS, 10 * GONE_AFTER_MS]) {
+    await census.round();
+    assertEquals(census.lost.size, 0);
+  }
+  nodes[0].silentMs = Infinity;
+  await census.round();
+  assertEquals(census.lost.size, 3);
 });
 
 Deno.test("census: the next node takes over when the first one stops", async () => {
