@@ -6,6 +6,9 @@ import process from "node:process";
 const { gc } = globalThis as { gc?: (options?: { type: "minor" }) => void };
 let emulatedGc: (() => void) | undefined;
 
+/** Whether a collection is quick and keeps optimized code, as it is with every launcher. */
+export const HAS_FAST_COLLECTION: boolean = gc !== undefined;
+
 /** Collects the whole heap, which pauses the thread for tens of milliseconds. */
 export function collectGarbage(): void {
   if (gc !== undefined) {

@@ -4,7 +4,7 @@ import { scrypt } from "node:crypto";
 import { scrypt as wasmScrypt } from "hash-wasm";
 import { nextTurn } from "../async/concurrency.ts";
 import { KeyedQueue } from "../async/keyed_queue.ts";
-import { collectGarbage } from "../collect_garbage.ts";
+import { collectGarbage, HAS_FAST_COLLECTION } from "../collect_garbage.ts";
 import { isMemoryTight } from "../memory.ts";
 
 /** The cost parameters. Stored data and the peer protocol depend on them. */
@@ -12,9 +12,14 @@ export const SCRYPT_COST = { N: 2 ** 14, r: 8, p: 1 } as const;
 
 const derivations = new KeyedQueue();
 
-/** Derives a key of `length` bytes, off the main thread unless memory is tight. */
+/**
+ * Derives a key of `length` bytes, which may pause the calling thread for about 80 ms. The native
+ * version serves a process in which a forced collection is not worth its cost, such as a test run.
+ */
 export function deriveScryptKey(secret: string, salt: string, length: number): Promise<Uint8Array> {
-  if (isMemoryTight()) return derivations.run("", () => deriveInWasm(secret, salt, length));
+  if (HAS_FAST_COLLECTION || isMemoryTight()) {
+    return derivations.run("", () => deriveInWasm(secret, salt, length));
+  }
   return new Promise((resolve, reject) =>
     scrypt(
       secret,
@@ -29,7 +34,7 @@ export function deriveScryptKey(secret: string, salt: string, length: number): P
 /**
  * Derives the key in WebAssembly memory, which does not come from `malloc`. Once glibc has freed a
  * block of 16 MiB, it retains up to twice as much free memory in every arena (see M_MMAP_THRESHOLD
- * in mallopt(3)). The native scrypt therefore adds about 40 MB to the process for good.
+ * in mallopt(3)). The native scrypt therefore leaves 17 MB in each thread that has run it.
  */
 async function deriveInWasm(
   password: string,

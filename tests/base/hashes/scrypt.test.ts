@@ -1,5 +1,6 @@
 import { assert, assertEquals } from "@std/assert";
 import { getHeapStatistics } from "node:v8";
+import { HEAP_FLAG } from "../../../scripts/build/compile.ts";
 import { deriveScryptKey } from "../../../src/base/hashes/scrypt.ts";
 import { MiB } from "../../../src/base/limits.ts";
 import { TIGHT_BUDGET_BYTES } from "../../../src/base/memory.ts";
@@ -27,4 +28,18 @@ Deno.test("scrypt encodes a salt in the same way if memory is tight", async () =
   const native = await deriveScryptKey("secret", "sält", 32);
   using _budget = useMemoryBudget(TIGHT_BUDGET_BYTES);
   assertEquals((await deriveScryptKey("secret", "sält", 32)).toHex(), native.toHex());
+});
+
+Deno.test("scrypt leaves no memory behind with the V8 options of the shipped program", async () => {
+  const program = `
+    import { deriveScryptKey } from "${import.meta.resolve("../../../src/base/hashes/scrypt.ts")}";
+    const derive = (salt) => deriveScryptKey("secret", salt, 32);
+    await derive("first");
+    const before = Deno.memoryUsage().rss;
+    await Promise.all(["a", "b", "c", "d"].map(derive));
+    console.log(String(Deno.memoryUsage().rss - before));`;
+  const args = ["eval", HEAP_FLAG, program];
+  const { stdout } = await new Deno.Command(Deno.execPath(), { args, stderr: "inherit" }).output();
+  const growth = parseInt(new TextDecoder().decode(stdout));
+  assert(growth < 40 * MiB, `the process grew by ${growth} bytes`);
 });
