@@ -17,17 +17,17 @@ import { versionIdOf } from "../../../store/version_id.ts";
 import type { SourceObject } from "../../import/import_contract.ts";
 import { storeSource } from "../../import/store_sink.ts";
 import { listVersionedKeys, readVersions } from "../local_keys.ts";
-import { BUCKET_PAST, type BucketPast } from "../past/bucket_past.ts";
 import { PASTS, type SavedObject, stateIdOf } from "../past/key_past.ts";
 import { openPastSource, type PastSource } from "../past/past_source.ts";
 import {
   type CopiedKey,
   type CopiedObject,
+  findBucketPast,
   findVersionOf,
   type PastStorage,
 } from "../past/past_storage.ts";
 import { recordedIdOf } from "../server/key_history.ts";
-import { damaged, decodeDocument } from "../server/reserved_objects.ts";
+import { damaged } from "../server/reserved_objects.ts";
 import { listIncomplete } from "./incomplete_buckets.ts";
 import type { OpenMirror } from "./mirror_store.ts";
 
@@ -83,6 +83,7 @@ export async function expireDeletedBuckets(
 export class MirrorPast implements PastStorage {
   readonly path: string;
   readonly readsVersions = true;
+  readonly holdsPaths = true;
   readonly #store: Store<unknown>;
   readonly #files: Files;
   readonly #bucket: Bucket;
@@ -103,8 +104,8 @@ export class MirrorPast implements PastStorage {
   }
 
   async findKeepMs(): Promise<number | undefined> {
-    const bytes = await this.read(BUCKET_PAST);
-    return bytes && decodeDocument<BucketPast>(bytes)?.keepMs;
+    const record = await findBucketPast(this);
+    return record === "damaged" ? undefined : record?.keepMs;
   }
 
   async remove(): Promise<void> {

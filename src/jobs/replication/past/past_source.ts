@@ -6,7 +6,6 @@ import type { ObjectInfo } from "../../../store/object_store.ts";
 import { versionIdOf } from "../../../store/version_id.ts";
 import { IMPORT_CONCURRENCY } from "../../import/import_contract.ts";
 import { RemoteError } from "../../remote/remote_error.ts";
-import { decodeDocument } from "../server/reserved_objects.ts";
 import {
   attributesAt,
   BUCKET_PAST,
@@ -19,6 +18,7 @@ import { type KeyPast, pastNameOf, pastPrefixOf, type StateAt, stateAt } from ".
 import {
   type CopiedObject,
   describeSaved,
+  findBucketPast,
   findPast,
   inBatches,
   type PastStorage,
@@ -59,8 +59,8 @@ export async function openPastSource(
   isComplete: boolean,
   nowMs = Date.now(),
 ): Promise<PastSource> {
-  const bytes = await storage.read(BUCKET_PAST);
-  const bucket = bytes && decodeDocument<BucketPast>(bytes);
+  const record = await findBucketPast(storage);
+  const bucket = record === "damaged" ? undefined : record;
   const reachMs = bucket?.keepMs ? reachOf(bucket, nowMs) : undefined;
   const entryOf = async (
     key: string,
@@ -87,7 +87,7 @@ export async function openPastSource(
     find: async (key, atMs) => resolve(key, await findPast(storage, pastNameOf(key)), atMs),
     findVersion: (key, id) => entryOf(key, Infinity, findVersion(storage, key, id)),
     async *list(prefix, atMs) {
-      const damaged = new Set(bytes && !bucket ? [BUCKET_PAST] : []);
+      const damaged = new Set(record === "damaged" ? [BUCKET_PAST] : []);
       for await (const keys of inBatches(listKeys(storage, prefix, damaged), IMPORT_CONCURRENCY)) {
         yield* await Promise.all(keys.map(([key, past]) => resolve(key, past, atMs)));
       }

@@ -1,15 +1,21 @@
 /** Defines what a kind of copy provides so that the past of one bucket can be kept and read. */
 
+import { eachLimited } from "../../../base/async/concurrency.ts";
+import { LIMITS } from "../../../base/limits.ts";
 import type { Body, ObjectInfo } from "../../../store/object_store.ts";
 import type { SourceObject } from "../../import/import_contract.ts";
 import { decodeDocument } from "../server/reserved_objects.ts";
-import { type CurrentCopy, type KeyPast, pastNameOf, type SavedObject } from "./key_past.ts";
+import { type CurrentCopy, type KeyPast, pastNameOf, PASTS, type SavedObject } from "./key_past.ts";
 import { versionIdOf } from "../../../store/version_id.ts";
+import { BUCKET_PAST, type BucketPast } from "./bucket_past.ts";
+import { INSPECT_CONCURRENCY } from "../destination.ts";
 
 /** Names are relative to the bucket's folder. A write is atomic, and durable when it resolves. */
 export interface PastStorage {
   /** Whether `readSaved` reads the version itself for as long as the copy holds that version. */
   readonly readsVersions?: boolean;
+  /** Whether the copy may hold the server's paths, which an S3 target gets only encrypted. */
+  readonly holdsPaths?: boolean;
   read(name: string): Promise<Uint8Array | undefined>;
   write(name: string, bytes: Uint8Array): Promise<void>;
   delete(name: string): Promise<void>;
@@ -56,6 +62,28 @@ export async function findPast(
   if (bytes === undefined) return undefined;
   const past = decodeDocument<KeyPast>(bytes);
   return typeof past?.key === "string" && pastNameOf(past.key) === name ? past : "damaged";
+}
+
+export async function findBucketPast(
+  storage: PastStorage,
+): Promise<BucketPast | "damaged" | undefined> {
+  const bytes = await storage.read(BUCKET_PAST);
+  return bytes && (decodeDocument<BucketPast>(bytes) ?? "damaged");
+}
+
+/** Visits the intact records of all keys concurrently. */
+export async function eachPast(
+  storage: PastStorage,
+  signal: AbortSignal,
+  visit: (past: KeyPast) => Promise<void>,
+): Promise<void> {
+  for await (const names of inBatches(storage.listNames(PASTS), LIMITS.listKeysMax)) {
+    await eachLimited(names, INSPECT_CONCURRENCY, async (name) => {
+      signal.throwIfAborted();
+      const past = await findPast(storage, name);
+      if (typeof past === "object") await visit(past);
+    });
+  }
 }
 
 /** Returns the version that a saved state was taken from, if the copy still holds it. */

@@ -2,12 +2,10 @@
 
 import { isDeepStrictEqual } from "node:util";
 import { backoffMs } from "../../../base/async/backoff.ts";
-import { eachLimited } from "../../../base/async/concurrency.ts";
 import { DAY_MS } from "../../../base/quantities.ts";
 import type { FolderTree, ListedFolder } from "../../../store/folder_tree.ts";
-import { findRule, isDirectory } from "../../../store/rules/replication_targets.ts";
+import { findRule } from "../../../store/rules/replication_targets.ts";
 import { admits, type DailyWindow, windowFor } from "../../daily_window.ts";
-import { INSPECT_CONCURRENCY } from "../destination.ts";
 import {
   type KeyCopier,
   reasonOf,
@@ -15,11 +13,11 @@ import {
   type TargetContext,
 } from "../key_copier.ts";
 import type { PastProgress, Progress } from "../progress.ts";
-import { decodeDocument, encodeDocument } from "../server/reserved_objects.ts";
+import { encodeDocument } from "../server/reserved_objects.ts";
 import { BUCKET_PAST, type BucketPast, reachOf, updateFolders } from "./bucket_past.ts";
-import { PASTS, retain } from "./key_past.ts";
+import { retain } from "./key_past.ts";
 import { addUsage, expirePast, type Keeping, scheduleExpiry } from "./past_keeper.ts";
-import { findPast, inBatches, type PastStorage } from "./past_storage.ts";
+import { eachPast, findBucketPast, type PastStorage } from "./past_storage.ts";
 
 const RETRY_MS = 1_000;
 const RETRY_MS_MAX = 900_000;
@@ -74,7 +72,9 @@ export class PastUpkeep {
     try {
       // The expiry comes first and ignores outages, because only it makes room on a full target.
       if (isExpiryDue(progress, window, timers.now())) await this.#expire();
-      if (isRecordDue(progress) && progress.outage === undefined) await this.#writeRecord();
+      if (isRecordDue(progress) && progress.outage === undefined) {
+        await this.#use((storage) => this.#writeRecord(storage));
+      }
       past.error = undefined;
       this.#retry.failures = 0;
     } catch (error) {
@@ -86,19 +86,17 @@ export class PastUpkeep {
     }
   }
 
-  async #writeRecord(): Promise<void> {
-    const { store: { index: { tree } }, bucket, target, past, timers } = this.#options;
+  async #writeRecord(storage: PastStorage): Promise<void> {
+    const { store: { index: { tree } }, bucket, past, timers } = this.#options;
     const { keepMs, foldersChangedMs } = past;
     const nowMs = foldersChangedMs ?? timers.now();
-    const old = this.#record ?? await this.#use(async (storage) => {
-      const bytes = await storage.read(BUCKET_PAST);
-      return bytes && decodeDocument<BucketPast>(bytes);
-    });
+    const found = this.#record ?? await findBucketPast(storage);
+    const old = found === "damaged" ? undefined : found;
     const update = (hasTimes: boolean) =>
       tree && updateFolders(old?.folders, this.#covered(tree, hasTimes), keepMs, nowMs);
     // After an import, every file's time can differ from its object's. The latter then suffices.
     const folders = await update(true) ?? await update(false);
-    const servedFolder = isDirectory(target) ? tree?.findServedFolder(bucket) : undefined;
+    const servedFolder = storage.holdsPaths ? tree?.findServedFolder(bucket) : undefined;
     const kept = folders ?? old?.folders;
     const record: BucketPast = {
       sinceMs: old?.keepMs === keepMs ? old.sinceMs : old ? reachOf(old, nowMs) : nowMs,
@@ -106,9 +104,7 @@ export class PastUpkeep {
       ...(servedFolder && { servedFolder }),
       ...(kept && { folders: kept }),
     };
-    if (!isDeepStrictEqual(old, record)) {
-      await this.#use((storage) => storage.write(BUCKET_PAST, encodeDocument(record)));
-    }
+    if (!isDeepStrictEqual(old, record)) await storage.write(BUCKET_PAST, encodeDocument(record));
     this.#record = record;
     past.sinceMs = record.sinceMs;
     past.hasTooManyFolders = (tree && !folders) || undefined;
@@ -134,24 +130,17 @@ export class PastUpkeep {
     const keeping: Keeping = { keepMs, nowMs, changesMs: [], usage: { objects: 0, bytes: 0 } };
     // Concurrent changes set `dueMs` again. Without `expiredMs`, an interrupted run is repeated.
     past.dueMs = past.expiredMs = undefined;
-    await this.#use(async (storage) => {
-      for await (const names of inBatches(storage.listNames(PASTS), 1000)) {
-        await eachLimited(names, INSPECT_CONCURRENCY, async (name) => {
-          signal.throwIfAborted();
-          const found = await findPast(storage, name);
-          if (typeof found !== "object") return;
-          if (keepMs === 0 || retain(found.states, keepMs, nowMs).length < found.states.length) {
-            return await copier.exclusively(
-              found.key,
-              () => expirePast(storage, found.key, keeping),
-            );
-          }
-          // The states that were replaced during this run have already adjusted the usage.
-          addUsage(keeping, found.states.filter(({ untilMs = 0 }) => untilMs <= nowMs), 1);
-          scheduleExpiry(keeping, found);
-        });
-      }
-    });
+    await this.#use((storage) =>
+      eachPast(storage, signal, async (found) => {
+        const { key, states } = found;
+        if (keepMs === 0 || retain(states, keepMs, nowMs).length < states.length) {
+          return await copier.exclusively(key, () => expirePast(storage, key, keeping));
+        }
+        // The states that were replaced during this run have already adjusted the usage.
+        addUsage(keeping, states.filter(({ untilMs = 0 }) => untilMs <= nowMs), 1);
+        scheduleExpiry(keeping, found);
+      })
+    );
     const { objects, bytes, dueMs } = keeping.usage;
     past.objects = Math.max(0, past.objects - before.objects + objects);
     past.bytes = Math.max(0, past.bytes - before.bytes + bytes);

@@ -1,14 +1,10 @@
 /** Expires the past of deleted buckets on an S3 target, because they have no replicator left. */
 
-import { eachLimited } from "../../../base/async/concurrency.ts";
-import { LIMITS } from "../../../base/limits.ts";
 import { DAY_MS } from "../../../base/quantities.ts";
 import type { BucketInfo } from "../../../store/object_store.ts";
 import type { SiteClients } from "../bucket/site_clients.ts";
-import { INSPECT_CONCURRENCY } from "../destination.ts";
-import { PASTS } from "../past/key_past.ts";
 import { expirePast, type Keeping } from "../past/past_keeper.ts";
-import { findPast, inBatches } from "../past/past_storage.ts";
+import { eachPast } from "../past/past_storage.ts";
 import type { SiteContext } from "../site.ts";
 import { RemotePast } from "./remote_past.ts";
 import { bucketUrlOf, covers, type ServerTarget } from "./server_target.ts";
@@ -66,12 +62,7 @@ export async function expireDeleted(
   const storage = new RemotePast(root, remote, bucket);
   const [keepMs, nowMs] = [server.keepMs ?? 0, timers.now()];
   const keeping: Keeping = { keepMs, nowMs, changesMs: [], usage: { objects: 0, bytes: 0 } };
-  for await (const names of inBatches(storage.listNames(PASTS), LIMITS.listKeysMax)) {
-    await eachLimited(names, INSPECT_CONCURRENCY, async (name) => {
-      const past = await findPast(storage, name);
-      if (typeof past === "object") await expirePast(storage, past.key, keeping);
-    });
-  }
+  await eachPast(storage, signal, ({ key }) => expirePast(storage, key, keeping));
   const { dueMs } = keeping.usage;
   return dueMs === undefined ? undefined : Math.max(dueMs, nowMs + pauseMsOf(server));
 }

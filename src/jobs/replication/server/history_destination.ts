@@ -165,8 +165,7 @@ export class HistoryDestination implements Destination<Listing> {
 
   async list(range: KeyRange): Promise<Listing> {
     // Most buckets have few histories, so one listing spares a request for each plain key.
-    const { names, token } = await (await this.#openFolder()).listNames();
-    const histories = token === undefined ? new Set(names) : undefined;
+    const histories = await (await this.#openFolder()).findAllNames();
     return { copies: await this.#ordinary.list(range), histories };
   }
 
@@ -190,8 +189,7 @@ export class HistoryDestination implements Destination<Listing> {
     const folder = await this.#openFolder();
     // A target that copies deletions has received them from every release.
     await this.#syncStrays(folder, sync, hasGap && !this.#options.copiesDeletions);
-    if (hasGap) await this.#syncOrphans(folder, sync);
-    if (this.#ordinary.target.keepMs && await folder.isComplete()) await this.#syncUnlisted(sync);
+    await this.usePast((storage) => this.#syncHistories(storage, sync, hasGap));
     await folder.markComplete();
   }
 
@@ -286,29 +284,24 @@ export class HistoryDestination implements Destination<Listing> {
     } while (token !== undefined);
   }
 
-  /** Gives a past to the keys without an ordinary copy that were sent before any past was kept. */
-  #syncUnlisted(sync: (key: string) => Promise<void>): Promise<void> {
-    return this.usePast(async (storage) => {
-      for await (const history of storage.listHistories()) {
-        if (history.copy !== undefined || existingVersions(history).length === 0) continue;
-        if (await storage.read(pastNameOf(history.key)) === undefined) await sync(history.key);
-      }
-    });
-  }
-
-  /** Syncs the keys that no longer exist, although their histories say that they do. */
-  async #syncOrphans(folder: HistoryFolder, sync: (key: string) => Promise<void>): Promise<void> {
+  /**
+   * Syncs the keys that no longer exist although their histories say that they do, and the keys
+   * without an ordinary copy that were sent before any past was kept.
+   */
+  async #syncHistories(
+    storage: RemotePast,
+    sync: (key: string) => Promise<void>,
+    hasGap: boolean,
+  ): Promise<void> {
     const { store, bucket } = this.#options;
-    let token: string | undefined;
-    do {
-      const page = await folder.listNames(token);
-      await eachLimited(page.names, INSPECT_CONCURRENCY, async (name) => {
-        const history = await folder.findByName(name);
-        if (typeof history !== "object" || existingVersions(history).length === 0) return;
-        const { key } = history;
-        if (await store.index.find({ bucket, key }) === undefined) await sync(key);
-      });
-      token = page.token;
-    } while (token !== undefined);
+    const needsPasts = this.#ordinary.target.keepMs && await storage.folder.isComplete();
+    if (!hasGap && !needsPasts) return;
+    for await (const history of storage.listHistories()) {
+      if (existingVersions(history).length === 0) continue;
+      const { key, copy } = history;
+      const isDue = (hasGap && await store.index.find({ bucket, key }) === undefined) ||
+        (needsPasts && copy === undefined && await storage.read(pastNameOf(key)) === undefined);
+      if (isDue) await sync(key);
+    }
   }
 }

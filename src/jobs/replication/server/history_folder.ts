@@ -56,7 +56,7 @@ export class HistoryFolder {
   async find(key: string): Promise<KeyHistory | "damaged" | undefined> {
     const name = historyNameOf(key);
     if (this.#root.client.dialect.cache !== undefined && ++this.#lookups > LOOKUPS_BEFORE_LISTING) {
-      const names = await (this.#names ??= this.#findAllNames());
+      const names = await (this.#names ??= this.findAllNames());
       if (names?.has(name) === false) return undefined;
     }
     return await this.findByName(name);
@@ -159,7 +159,7 @@ export class HistoryFolder {
   }
 
   /** Returns undefined unless the names fit into one page, as they do for most buckets. */
-  async #findAllNames(): Promise<ReadonlySet<string> | undefined> {
+  async findAllNames(): Promise<ReadonlySet<string> | undefined> {
     const { names, token } = await this.listNames();
     return token === undefined ? new Set(names) : undefined;
   }
