@@ -6,7 +6,7 @@
 import { eachLimited } from "../../base/async/concurrency.ts";
 import type { QueuedEvent } from "../../store/model.ts";
 import { compareUtf8 } from "../../store/names.ts";
-import { queueOf } from "../../store/rules/replication_queue.ts";
+import { parseEntry, type QueueEntry, queueOf } from "../../store/rules/replication_queue.ts";
 import {
   holdsVersions,
   type ReplicationTarget,
@@ -54,19 +54,23 @@ export function failureOf(key: string, reason: string, isDamaged: boolean | unde
   return { key, kind: "write", reason, isDamaged, attempts: 0, retryAtMs: 0 };
 }
 
-/** Starts a new comparison of a target that has lost all copies, unless none counts as sent. */
+/**
+ * Starts a new comparison of a target that has lost all copies, unless none counts as sent. The
+ * stored progress trails the replicator, so `wasWritten` overrides it.
+ */
 export async function recordLostBucket(
   store: Store<unknown>,
   targets: TargetStore,
   bucket: string,
   url: string,
+  wasWritten = false,
 ): Promise<void> {
   const target = targetsOf((await store.findBucket(bucket))?.settings).find((each) =>
     each.url === url
   );
   if (target === undefined) return;
   const { isBehind, comparison } = await loadProgress(store, bucket, target);
-  if (isBehind && comparison?.after === undefined) return;
+  if (!wasWritten && isBehind && comparison?.after === undefined) return;
   await targets.change(
     bucket,
     (all, nowMs) => all.map((each) => each.id === target.id ? markChanged(each, nowMs) : each),
@@ -74,15 +78,24 @@ export async function recordLostBucket(
 }
 
 export async function listQueuedKeys(
+  store: Store<unknown>,
+  bucket: string,
+  target: ReplicationTarget,
+): Promise<Set<string>> {
+  return new Set((await readQueue(store, bucket, target)).keys());
+}
+
+/** Returns the queued entries by key. */
+export async function readQueue(
   { index }: Store<unknown>,
   bucket: string,
   { id }: ReplicationTarget,
-): Promise<Set<string>> {
-  const keys = new Set<string>();
+): Promise<Map<string, QueueEntry[]>> {
+  const keys = new Map<string, QueueEntry[]>();
   let last: QueuedEvent | undefined;
   do {
     const events = await index.listEvents(queueOf(bucket, id), REPLICATION_BATCH_MAX, last);
-    for (const { key } of events) keys.add(key);
+    for (const event of events) keys.getOrInsert(event.key, []).push(parseEntry(event));
     last = events.at(-1);
   } while (last !== undefined);
   return keys;

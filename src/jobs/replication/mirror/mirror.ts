@@ -38,7 +38,7 @@ const MIRROR_STREAMS = 8;
 export interface MirrorOptions extends MirrorStoreOptions {
   readonly store: Store<unknown>;
   /** Called before a bucket is created in the mirror, which then has none of its objects. */
-  readonly onEmpty: (bucket: string) => Promise<void>;
+  readonly onEmpty: (bucket: string, wasWritten: boolean) => Promise<void>;
 }
 
 /** The contents of the mirror, as of one `MirrorStore.generation`. */
@@ -60,6 +60,8 @@ export class Mirror {
   readonly #changes = new KeyedQueue();
   readonly #masterKey: ServerFile;
   readonly #records: readonly ServerFile[];
+  /** The creation times of the buckets that this process has written to any disk at this path. */
+  readonly #createdMs = new Map<string, number>();
   #written: Written | undefined;
   /** The time at which the past of a deleted bucket may next expire. */
   #expiryMs = -Infinity;
@@ -133,6 +135,7 @@ export class Mirror {
     await this.#sync(name, bucket, async ({ buckets }) => {
       await this.disk.use((mirror) => this.#writeBucket(mirror, bucket));
       buckets.set(name, bucket);
+      this.#createdMs.set(name, bucket.createdMs);
     });
     return bucket;
   }
@@ -164,6 +167,7 @@ export class Mirror {
           await setIncomplete(files, this.path, name, false);
         });
         buckets.delete(name);
+        this.#createdMs.delete(name);
         states.delete(name);
       });
     }
@@ -219,7 +223,8 @@ export class Mirror {
       old = undefined;
     }
     if (old === undefined || old.isMissing) {
-      await this.#options.onEmpty(name);
+      await this.#options.onEmpty(name, this.#createdMs.get(name) === createdMs);
+      this.#createdMs.delete(name);
       if (name !== SYSTEM_BUCKET) await setIncomplete(files, this.path, name, true);
     }
     const wanted = forMirror(bucket);

@@ -62,7 +62,8 @@ export class MirrorSite implements ServerSite {
 
   constructor(path: string, context: MirrorContext) {
     const { store, targets } = context;
-    const onEmpty = (bucket: string) => recordLostBucket(store, targets, bucket, path);
+    const onEmpty = (bucket: string, wasWritten: boolean) =>
+      recordLostBucket(store, targets, bucket, path, wasWritten);
     this.#context = context;
     this.#mirror = new Mirror({ ...context, path, onEmpty });
   }
