@@ -61,7 +61,7 @@ export async function expireDeleted(
   using remote = await clients.open({ ...server, url: bucketUrlOf(server, bucket.name) }, signal);
   const storage = new RemotePast(root, remote, bucket);
   const [keepMs, nowMs] = [server.keepMs ?? 0, timers.now()];
-  const keeping: Keeping = { keepMs, nowMs, changesMs: [], usage: { objects: 0, bytes: 0 } };
+  const keeping: Keeping = { keepMs, nowMs, usage: { objects: 0, bytes: 0 } };
   await eachPast(storage, signal, ({ key }) => expirePast(storage, key, keeping));
   const { dueMs } = keeping.usage;
   return dueMs === undefined ? undefined : Math.max(dueMs, nowMs + pauseMsOf(server));

@@ -36,7 +36,7 @@ export type CopyChunk = (to: Target, start: number, bytes: Uint8Array) => Promis
 /** This size is part of the stored format. */
 const CHUNK_BYTES = 4 * MiB;
 /** Smaller versions do not wait for one of the target's few streams. */
-export const SMALL_BYTES_MAX = 1 * MiB;
+const SMALL_BYTES_MAX = 1 * MiB;
 /** A restore that looks up more keys lists the histories, and then skips the keys without one. */
 const LOOKUPS_BEFORE_LISTING = 16;
 

@@ -15,7 +15,7 @@ import type { RemoteBucket } from "../../remote/remote_bucket.ts";
 import { RemoteError, unlessStatus } from "../../remote/remote_error.ts";
 import type { RemoteObject } from "../../remote/remote_object.ts";
 import { readVersions } from "../local_keys.ts";
-import { type CopyChunk, type HistoryFolder, SMALL_BYTES_MAX } from "./history_folder.ts";
+import { type CopyChunk, type HistoryFolder } from "./history_folder.ts";
 import {
   identityOf,
   isInCopy,
@@ -175,10 +175,11 @@ export class HistoryWriter {
     return version;
   }
 
-  /** Returns a function that spares the upload of a large version which the ordinary copy has. */
+  /** Returns a function that spares the upload of a version which the ordinary copy has. */
   async #findCopier({ info }: RecordedObject): Promise<CopyChunk | undefined> {
     const { remote, isResend } = this.#options;
-    if (isResend || info.size <= SMALL_BYTES_MAX || info.meta.encryption) return undefined;
+    // An encrypted version is saved as ciphertext, which the ordinary copy does not have.
+    if (isResend || info.meta.encryption) return undefined;
     const copy = await findCopy(remote, info.key);
     if (copy === undefined || !isInCopy(info, copy)) return undefined;
     const from = { remote, key: info.key, versionId: undefined };
@@ -200,7 +201,7 @@ export class HistoryWriter {
     if (copy === undefined || !isInCopy(version.info, copy) || copy.isArchived) return;
     const open = () => download({ remote, key, versionId: undefined }, copy);
     try {
-      const savedHash = await folder.saveContent(version, open);
+      const savedHash = await folder.saveContent(version, open, await this.#findCopier(version));
       this.#known.set(recordedIdOf(version), { ...version, savedHash });
     } catch (error) {
       if (error instanceof ImportStopped) throw error.cause;
