@@ -187,7 +187,6 @@ Deno.test("a moved file has only its old name in the past, also after --delete-e
   const { target, mirror, folder } = world;
   await Deno.mkdir(folder);
   await Deno.writeTextFile(`${folder}/a`, "good");
-  await Deno.utime(`${folder}/a`, 1e9, 1e9);
   let beforeMs, afterMs;
   {
     await using source = await world.start(`photos:dir=${folder}`);
@@ -255,8 +254,10 @@ Deno.test("the target copies a version that becomes noncurrent, unless the resul
   await using source = await world.start();
   const versioning = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>";
   await source.must("PUT", "/photos?versioning", versioning);
-  for (const [key, mebibytes, uploads] of [["whole", 2, 0], ["ranges", 5, 0], ["wrong", 5, 2]]) {
-    await source.must("PUT", `/photos/${key}`, randomBytes(mebibytes << 20));
+  for (
+    const [key, kibibytes, uploads] of [["small", 1, 0], ["ranges", 5000, 0], ["wrong", 5000, 2]]
+  ) {
+    await source.must("PUT", `/photos/${key}`, randomBytes(kibibytes << 10));
     await settleCopies(source);
     target.requests.length = 0;
     if (key === "wrong") {

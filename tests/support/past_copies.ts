@@ -40,12 +40,12 @@ export async function* openPasts(target: OtherServer, mirror: string, bucket: st
   yield await openRemotePast(root, remote, info);
 }
 
-/** Returns the trimmed content of each key, "notKept", or the ETag of an encrypted object. */
+/** Returns the trimmed content of each key, its ETag if encrypted, "notKept" or "uncertain". */
 export async function readPast(source: PastSource, prefix: string, atMs: number) {
   const found: Record<string, string> = {};
   for await (const entry of source.list(prefix, atMs)) {
     if (entry.kind === "failed") throw new Error(`${entry.key}: ${entry.reason}`);
-    if (entry.kind === "notKept") found[entry.key] = entry.kind;
+    if (entry.kind === "notKept") found[entry.key] = entry.isUncertain ? "uncertain" : entry.kind;
     if (entry.kind !== "present") continue;
     using object = await entry.open();
     const body = object.body();

@@ -8,6 +8,7 @@ import { eachLimited } from "../../base/async/concurrency.ts";
 import { sleep } from "../../base/async/timers.ts";
 import { admits, type DailyWindow } from "../daily_window.ts";
 import {
+  type DirtyKey,
   type KeyCopier,
   reasonOf,
   REPLICATION_CONCURRENCY,
@@ -15,6 +16,9 @@ import {
   REPLICATION_RETRY_MS,
   type TargetContext,
 } from "./key_copier.ts";
+import { readQueue } from "./lost_copies.ts";
+import { closeGap } from "./past/queue_gaps.ts";
+import { mergeEntries } from "./queue_drain.ts";
 import type { Comparison, Progress } from "./progress.ts";
 import { isManifestDue, updateManifest } from "./update_manifest.ts";
 import { walk } from "./walk.ts";
@@ -110,18 +114,35 @@ export class CatchUp {
 
   async #copyDifferences(comparison: Comparison): Promise<void> {
     const { destination, copier, progress, signal } = this.#options;
-    const sync = async (key: string): Promise<void> => {
-      while (!signal.aborted && !await copier.sync({ key, kind: "write" }));
+    const sync = async (dirty: DirtyKey): Promise<void> => {
+      while (!signal.aborted && !await copier.sync(dirty));
     };
+    await copier.loadCoverage();
     for await (const batch of walk(this.#options, "record", comparison.after)) {
-      const outdated = batch.filter(({ kind }) => kind !== "verified");
-      await eachLimited(outdated, REPLICATION_CONCURRENCY, ({ key }) => sync(key));
+      const outdated = batch.filter(({ kind }) => kind !== "verified").map(({ key }) => key);
+      await eachLimited(await this.#addTimes(outdated), REPLICATION_CONCURRENCY, sync);
       signal.throwIfAborted();
       comparison.after = batch.at(-1)?.key;
       comparison.error = undefined;
     }
-    await destination.complete?.(sync, progress.hasGap === true);
+    await destination.complete?.((key) => sync({ key, kind: "write" }), progress.hasGap === true);
+    await closeGap(this.#options, comparison.startedMs, sync);
     await updateManifest(this.#options);
     signal.throwIfAborted();
+  }
+
+  /** Adds the times that the past needs, because a comparison can overtake the queue. */
+  async #addTimes(keys: readonly string[]): Promise<DirtyKey[]> {
+    const { store, bucket, target, progress: { past, syncedMs } } = this.#options;
+    if (past?.coverage?.completeMs === undefined || keys.length === 0) {
+      // The queue can hold every key during the first copy, which is too much to read repeatedly.
+      return keys.map((key) => ({ key, kind: "write", unqueuedMs: past && syncedMs }));
+    }
+    const queued = await readQueue(store, bucket, target);
+    return keys.map((key) => {
+      const entries = queued.get(key);
+      const dirty = entries && mergeEntries(target, key, entries);
+      return { ...dirty, key, kind: dirty?.kind === "found" ? "found" : "write" };
+    });
   }
 }

@@ -16,6 +16,8 @@ import { findRule } from "../../store/rules/replication_targets.ts";
 import { RemoteError } from "../remote/remote_error.ts";
 import type { OpenTarget } from "./destination.ts";
 import type { Progress } from "./progress.ts";
+import type { Timing } from "./past/key_past.ts";
+import { loadCoverage, openGap } from "./past/queue_gaps.ts";
 import { keepArrival, type Keeping, keepPast } from "./past/past_keeper.ts";
 
 export const REPLICATION_CONCURRENCY = 32; // objects copied at the same time
@@ -24,8 +26,6 @@ export const REPLICATION_RETRY_MS = 250; // the first delay of each exponential 
 /** The longest delay between probes of a target that is down. */
 export const REPLICATION_PROBE_MS_MAX = 10_000;
 const REPLICATION_OBJECT_RETRY_MS_MAX = 900_000;
-/** The age up to which a file that was found counts as just written, rather than as moved. */
-const NEW_FILE_AGE_MS_MAX = 60_000;
 
 /** The state that the components of one `Replicator` share. */
 export interface TargetContext extends OpenTarget {
@@ -35,12 +35,10 @@ export interface TargetContext extends OpenTarget {
   readonly signal: AbortSignal;
 }
 
-export interface DirtyKey {
+export interface DirtyKey extends Timing {
   readonly key: string;
   readonly kind: ChangeKind;
   readonly isDamaged?: boolean | undefined;
-  /** The times of the changes, if they were queued. */
-  readonly changesMs?: readonly number[] | undefined;
 }
 
 const SUPERSEDED = "the target has another object that is not older, and it was left in place: " +
@@ -52,6 +50,7 @@ export class KeyCopier {
   readonly #keys = new KeyedQueue();
   /** Excludes the expiry from a transfer. Unlike `#keys`, it is not held during an outage. */
   readonly #transfers = new KeyedQueue();
+  #loading: Promise<void> | undefined;
   #probing: Promise<string | undefined> | undefined;
   #pausing: Promise<void> | undefined;
   /** The number of pauses since the last success, which determines the backoff. */
@@ -66,6 +65,14 @@ export class KeyCopier {
     await this.#pausing;
   }
 
+  /** Reads the coverage of the past once, because it determines how changes are dated. */
+  loadCoverage(): Promise<void> {
+    return this.#loading ??= loadCoverage(this.#context).catch((error) => {
+      this.#loading = undefined;
+      throw error;
+    });
+  }
+
   /**
    * Makes the target match the key's current state, or records a failure in the progress. Returns
    * false if it did neither, and the caller must try again. Never rejects.
@@ -73,16 +80,28 @@ export class KeyCopier {
   sync(dirty: DirtyKey): Promise<boolean> {
     const { progress, target, signal } = this.#context;
     return this.#keys.run(dirty.key, async () => {
+      // The key may change again during an outage, so the caller must read its entries again.
+      const isOutdated = this.#pausing !== undefined && progress.past !== undefined;
       await this.#pausing;
-      if (signal.aborted) return false;
+      if (signal.aborted || isOutdated) return false;
       const failed = progress.failures.find(({ key }) => key === dirty.key);
       // An update must not cancel a deletion that is still waiting for its retry.
       const kind = failed && (failed.kind === "delete" || dirty.kind === "missing")
         ? mergeKinds(target, failed.kind, dirty.kind)
         : dirty.kind;
       const changesMs = [...failed?.changesMs ?? [], ...dirty.changesMs ?? []];
-      const work = { key: dirty.key, kind, isDamaged: failed?.isDamaged, changesMs };
+      const wasDisplaced = failed?.wasDisplaced || dirty.wasDisplaced;
+      let work: DirtyKey = {
+        key: dirty.key,
+        kind,
+        isDamaged: failed?.isDamaged,
+        changesMs,
+        wasDisplaced,
+      };
       try {
+        await this.loadCoverage();
+        const gapsMs = [failed, dirty, progress.past].flatMap((it) => it?.unqueuedMs ?? []);
+        if (gapsMs.length > 0) work = { ...work, unqueuedMs: Math.min(...gapsMs) };
         await this.exclusively(work.key, () => this.#transfer(work));
         if (failed !== undefined) this.#forgetFailure(dirty.key);
         this.#pauses = 0;
@@ -114,18 +133,18 @@ export class KeyCopier {
     return outage !== undefined;
   }
 
-  async #transfer({ key, kind, isDamaged, changesMs = [] }: DirtyKey): Promise<void> {
+  async #transfer({ key, kind, isDamaged, ...timing }: DirtyKey): Promise<void> {
     const { target, destination, progress, timers } = this.#context;
     const rule = findRule(target, key);
     if (rule === undefined) return;
     const { past: usage } = progress;
     // Several changes keep the kind of a write even if the file disappeared last.
-    const isWrite = (kind === "write" || kind === "found") && changesMs.length === 1;
+    const isWrite = (kind === "write" || kind === "found") && timing.changesMs?.length === 1;
     const keeping = usage?.keepMs
-      ? { keepMs: usage.keepMs, nowMs: timers.now(), changesMs, isWrite, usage }
+      ? { keepMs: usage.keepMs, nowMs: timers.now(), ...timing, isWrite, usage }
       : undefined;
     if (kind === "missing") return keeping && await this.#recordMissing(key, keeping);
-    if (kind === "found" && keeping) await this.#recordArrival(key, keeping);
+    if (keeping) await this.#recordArrival(key, kind, keeping);
     const mayDelete = kind === "delete" && rule.copiesDeletions;
     const { outcome, bytes } = await destination.copy(key, mayDelete, isDamaged, keeping);
     if (outcome === "newer") throw new RemoteError("Superseded", SUPERSEDED);
@@ -133,21 +152,26 @@ export class KeyCopier {
     progress.copiedBytes += bytes;
   }
 
-  /** Dates a file that was moved here, or copied with its time, after the first copy. */
-  async #recordArrival(key: string, keeping: Keeping): Promise<void> {
+  /** Dates a new key after the first copy, unless the time of its object is known to do that. */
+  async #recordArrival(key: string, kind: ChangeKind, keeping: Keeping): Promise<void> {
     const { store, bucket, destination, progress } = this.#context;
-    const foundMs = keeping.changesMs.at(-1);
-    if (foundMs === undefined || !progress.comparedMs) return;
+    const { changesMs = [], unqueuedMs } = keeping;
+    const firstMs = Math.min(unqueuedMs ?? Infinity, ...changesMs);
+    const completeMs = progress.past?.coverage?.completeMs ?? Infinity;
+    // A sync without any time replaces a lost copy.
+    if (firstMs === Infinity || firstMs < completeMs || (kind === "update" && !unqueuedMs)) return;
     const found = await store.index.find({ bucket, key });
     if (found?.kind !== "object") return;
-    if (Math.abs(foundMs - found.info.modifiedMs) <= NEW_FILE_AGE_MS_MAX) return;
+    if (kind !== "found" && unqueuedMs === undefined && found.info.modifiedMs <= firstMs) return;
     await destination.usePast?.((storage) => keepArrival(storage, found.info, keeping));
   }
 
   /** Records the absence in the past. The copy stays, because the file may have been lost. */
   async #recordMissing(key: string, keeping: Keeping): Promise<void> {
     const { store, bucket, destination } = this.#context;
-    if ((await store.index.find({ bucket, key }))?.kind === "object") return;
+    const isBack = (await store.index.find({ bucket, key }))?.kind === "object";
+    // The entry of the return follows that of the removal, and ends the absence.
+    if (isBack && !keeping.changesMs?.length) return;
     const change = { key, next: undefined, isDestructive: false };
     await destination.usePast?.((storage) => keepPast(storage, change, keeping));
   }
@@ -176,6 +200,7 @@ export class KeyCopier {
     if (kind !== "delete") progress.unlistedFailures++;
     else if (isPermanent) progress.lostDeletions++;
     else return false;
+    if (dirty.changesMs?.[0] !== undefined) openGap(progress.past, dirty.changesMs[0]);
     return true;
   }
 

@@ -18,6 +18,8 @@ import {
   writeSystemRecord,
 } from "./server/system_record.ts";
 import type { ChangeCounts } from "./mass_change.ts";
+import type { Coverage } from "./past/bucket_past.ts";
+import type { Timing } from "./past/key_past.ts";
 import type { PastUsage } from "./past/past_keeper.ts";
 
 /** The components of one `Replicator` share and update a single instance. */
@@ -65,6 +67,11 @@ export interface PastProgress extends PastUsage {
   readonly keepMs: number;
   /** The `sinceMs` of the bucket's record on the target, once that has been written. */
   sinceMs?: number | undefined;
+  coverage?: Coverage | undefined;
+  /** Whether the bucket's record on the target lacks the present `coverage`. */
+  hasNewCoverage?: true | undefined;
+  /** The time from which changes have missed the queue, until a comparison has found them. */
+  unqueuedMs?: number | undefined;
   /** The start of the last complete expiry. */
   expiredMs?: number | undefined;
   /** The result of `hashFolders` in the last search. */
@@ -89,7 +96,7 @@ export interface Comparison {
   error?: string | undefined;
 }
 
-export interface Failure {
+export interface Failure extends Timing {
   readonly key: string;
   readonly kind: ChangeKind;
   readonly reason: string;
@@ -97,7 +104,6 @@ export interface Failure {
   readonly isDamaged?: boolean | undefined;
   /** Whether the target had no room for it. */
   readonly isFull?: boolean | undefined;
-  readonly changesMs?: readonly number[] | undefined;
   readonly attempts: number;
   readonly retryAtMs: number;
 }
@@ -130,7 +136,10 @@ function resume(
   if (stored !== undefined && !isStamped && serverTargetId !== undefined) {
     stored = { ...stored, hasGap: true, comparison: undefined };
   }
-  const past = keepMs === undefined ? undefined : { keepMs, objects: 0, bytes: 0 };
+  const { coverage, unqueuedMs } = (keepMs && stored?.past) || {};
+  const past = keepMs === undefined
+    ? undefined
+    : { keepMs, objects: 0, bytes: 0, coverage, unqueuedMs };
   if (stored?.addedMs === addedMs) {
     if (stored.past?.keepMs !== keepMs) stored = { ...stored, past };
     if (stored.changedMs === changedMs) return stored;
@@ -145,8 +154,10 @@ function resume(
     hasFoundFiles: false,
     comparedMs: 0,
     syncedMs: 0,
-    // The comparison finds all other failures again.
-    failures: stored?.failures.filter(({ kind }) => kind === "delete") ?? [],
+    // The comparison finds all other failures again, but not the times that a past needs.
+    failures:
+      stored?.failures.filter((it) => it.kind === "delete" || (keepMs && it.changesMs?.length)) ??
+        [],
     unlistedFailures: 0,
     lostDeletions: 0,
     copiedObjects: 0,

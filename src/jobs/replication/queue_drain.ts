@@ -8,9 +8,20 @@ import { Semaphore } from "../../base/async/semaphore.ts";
 import { sleep } from "../../base/async/timers.ts";
 import { MiB } from "../../base/limits.ts";
 import type { EventQueue, QueuedEvent } from "../../store/model.ts";
-import { type KeyCopier, REPLICATION_CONCURRENCY, type TargetContext } from "./key_copier.ts";
+import {
+  type DirtyKey,
+  type KeyCopier,
+  REPLICATION_CONCURRENCY,
+  type TargetContext,
+} from "./key_copier.ts";
 import { countChanges } from "./mass_change.ts";
-import { mergeKinds, parseEntry, queueOf } from "../../store/rules/replication_queue.ts";
+import {
+  mergeKinds,
+  parseEntry,
+  type QueueEntry,
+  queueOf,
+} from "../../store/rules/replication_queue.ts";
+import type { ReplicationTarget } from "../../store/rules/replication_targets.ts";
 import { REMOTE_OPTIMISTIC_BYTES_MAX } from "../remote/copy_object.ts";
 
 /** Collects changes into bursts, which share commits on both sides. */
@@ -28,6 +39,18 @@ export interface QueueDrainOptions extends TargetContext {
   readonly background: Background;
   /** Makes the progress durable. */
   readonly save: () => Promise<void>;
+}
+
+/** Combines the entries of one key, which are oldest first. */
+export function mergeEntries(
+  target: ReplicationTarget,
+  key: string,
+  entries: readonly QueueEntry[],
+): DirtyKey {
+  const kind = entries.map(({ kind }) => kind).reduce((a, b) => mergeKinds(target, a, b));
+  const changes = entries.filter((entry) => entry.kind !== "update" || kind === "update");
+  const wasDisplaced = entries.some((it) => it.kind === "missing" || it.replacedMs !== undefined);
+  return { key, kind, changesMs: changes.map(({ timeMs }) => timeMs), wasDisplaced };
 }
 
 export class QueueDrain {
@@ -91,12 +114,10 @@ export class QueueDrain {
     const { copier, background, progress, target, signal } = this.#options;
     const entries = events.map(parseEntry);
     if (!this.#retried.delete(key)) countChanges(progress, entries);
-    const kind = entries.map(({ kind }) => kind).reduce((a, b) => mergeKinds(target, a, b));
+    const dirty = mergeEntries(target, key, entries);
     if (entries.some(({ kind }) => kind === "found")) progress.hasFoundFiles = true;
-    const changes = entries.filter((entry) => entry.kind !== "update" || kind === "update");
-    const changesMs = changes.map(({ timeMs }) => timeMs);
     const isLarge = entries.some(({ size }) => size > REPLICATION_LARGE_BYTES_MIN);
-    const isSmall = kind === "write" &&
+    const isSmall = dirty.kind === "write" &&
       entries.every(({ size }) => size <= REMOTE_OPTIMISTIC_BYTES_MAX);
     const slot = isLarge
       ? await this.#largeSlots.acquire(1, signal)
@@ -104,7 +125,7 @@ export class QueueDrain {
     this.#busy.add(key);
     background.run("replication copies", async () => {
       using _slot = slot;
-      if (!await copier.sync({ key, kind, changesMs })) {
+      if (!await copier.sync(dirty)) {
         this.#retried.add(key);
         return void this.#busy.delete(key);
       }

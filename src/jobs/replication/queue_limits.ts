@@ -15,7 +15,7 @@ export const REPLICATION_QUEUE_STRETCH = 5;
 
 export interface QueueLimitOptions extends Pick<ReplicatorOptions, "store"> {
   readonly targets: Pick<TargetStore, "change">;
-  readonly replicators: Pick<Replicators, "dropEntries">;
+  readonly replicators: Pick<Replicators, "noteOverflow">;
   readonly isOwn: (bucket: string) => boolean;
   readonly isStopping: () => boolean;
   readonly queueMax?: number;
@@ -38,6 +38,7 @@ export async function limitQueues(
     const { bucket, target: { id, isOverflowed = false } } = each;
     const waiting = unused.get(queueNameOf(each))?.waiting ?? 0;
     unused.delete(queueNameOf(each));
+    if (isOverflowed || waiting > queueMax) await options.replicators.noteOverflow(each, 0);
     if (isOverflowed ? waiting <= queueMax / 10 : waiting > queueMax) {
       await options.targets.change(bucket, (targets, nowMs) =>
         targets.map((target) => {
@@ -47,7 +48,7 @@ export async function limitQueues(
     }
     // The comparison that follows an overflow covers the writes among the dropped entries.
     const excess = waiting - queueMax * REPLICATION_QUEUE_STRETCH;
-    if (excess > 0) await options.replicators.dropEntries(each, excess);
+    if (excess > 0) await options.replicators.noteOverflow(each, excess);
   }
   for (const queue of unused.values()) await discardIfUnused(options, queue);
   return queues.reduce((sum, { waiting }) => sum + waiting, 0);

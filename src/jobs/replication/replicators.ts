@@ -17,6 +17,7 @@ import type { BucketTarget } from "./destination.ts";
 import { FileScan } from "./file_scan.ts";
 import { reasonOf } from "./key_copier.ts";
 import { isUpkeepDue } from "./past/past_upkeep.ts";
+import { openGap } from "./past/queue_gaps.ts";
 import {
   deleteProgress,
   listProgress,
@@ -120,19 +121,26 @@ export class Replicators implements AsyncDisposable {
     });
   }
 
-  /** Drops the oldest entries of a queue, and counts the deletions among them. */
-  dropEntries({ bucket, target }: BucketTarget, count: number): Promise<void> {
+  /**
+   * Records that a full queue misses changes from now on. Drops its `count` oldest entries, and
+   * counts the deletions among them.
+   */
+  noteOverflow({ bucket, target }: BucketTarget, count: number): Promise<void> {
     return this.#updates.run("", async () => {
-      const { store } = this.#options;
+      const { store, timers } = this.#options;
       const { replicator, progress: known } = this.#replicas.get(nameOf({ bucket, target })) ?? {};
       const progress = (replicator && known) ?? await loadProgress(store, bucket, target);
       const writer = new ProgressWriter(store, bucket, target.id);
+      const save = () => replicator?.save() ?? writer.save(progress);
+      openGap(progress.past, timers.now());
+      if (progress.past?.hasNewCoverage) await save();
       for (let left = count; left > 0 && !this.#background.isStopping;) {
         const limit = Math.min(left, REPLICATION_BATCH_MAX);
         const events = await store.index.listEvents(queueOf(bucket, target.id), limit);
         if (events.length === 0) return;
         progress.lostDeletions += events.filter((it) => parseEntry(it).kind === "delete").length;
-        await (replicator?.save() ?? writer.save(progress));
+        for (const event of events) openGap(progress.past, parseEntry(event).timeMs);
+        await save();
         await store.index.removeEvents(events);
         left -= events.length;
       }

@@ -131,7 +131,7 @@ async function deleteExtras(
     if (kind !== "extra") return;
     // The extra copy may be the only content of a state that is due. The next expiry counts it.
     const usage = { objects: 0, bytes: 0 };
-    const keeping = keepMs ? { keepMs, nowMs: Date.now(), changesMs: [], usage } : undefined;
+    const keeping = keepMs ? { keepMs, nowMs: Date.now(), usage } : undefined;
     if (!isKey(key) || (await destination.copy(key, true, false, keeping)).outcome === "kept") {
       const reason =
         "only the target has this object, and another writer stored it: delete it there";

@@ -24,10 +24,19 @@ export interface BucketPast {
   /** The time since which replaced states have been kept. */
   readonly sinceMs: number;
   readonly keepMs: number;
+  readonly coverage?: Coverage | undefined;
   /** The bucket's `dir=`. Only a mirror has it here, because S3 targets encrypt their settings. */
   readonly servedFolder?: ReturnType<FolderTree["findServedFolder"]>;
   /** The states of folders by prefix, newest first. It is absent if objects are not files. */
   readonly folders?: Folders | undefined;
+}
+
+/** The times at which the copy was not notified of every change. */
+export interface Coverage {
+  /** The end of the first copy. Until then, a file that is moved looks like an old one. */
+  readonly completeMs?: number | undefined;
+  /** The periods in which changes missed the queue. */
+  readonly gaps: readonly Period[];
 }
 
 export type Folders = Readonly<Record<string, readonly FolderState[]>>;
@@ -58,6 +67,13 @@ const USUAL: FolderState = {
 /** Returns the earliest time for which the copy knows all keys. */
 export function reachOf(past: Pick<BucketPast, "sinceMs" | "keepMs">, nowMs: number): number {
   return Math.max(past.sinceMs, nowMs - past.keepMs);
+}
+
+/** Returns whether keys may have appeared or vanished at that time without leaving a record. */
+export function isInGap({ sinceMs, coverage }: BucketPast, atMs: number): boolean {
+  const firstCopy = { fromMs: sinceMs, untilMs: coverage?.completeMs ?? sinceMs };
+  return [firstCopy, ...coverage?.gaps ?? []]
+    .some(({ fromMs, untilMs = Infinity }) => fromMs <= atMs && atMs < untilMs);
 }
 
 /** Returns a hash that changes whenever `updateFolders` has something to record. */

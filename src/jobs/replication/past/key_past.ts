@@ -26,8 +26,20 @@ export interface KeyPast {
 export interface KeyState extends Period {
   /** The `stateIdOf` the object, or undefined if the key was absent. */
   readonly id?: string | undefined;
+  /** The time from which a change that missed the queue may have ended the state. */
+  readonly uncertainMs?: number | undefined;
   /** The saved object. Without it, only the copy's current object can have the content. */
   readonly saved?: SavedObject | undefined;
+}
+
+/** The known facts about the changes that have led to a key's present state. */
+export interface Timing {
+  /** The times of the queued changes. A change that a comparison found has none. */
+  readonly changesMs?: readonly number[] | undefined;
+  /** The time from which other changes may have missed the queue. */
+  readonly unqueuedMs?: number | undefined;
+  /** Whether a change replaced or removed an object, even if the same object is back now. */
+  readonly wasDisplaced?: boolean | undefined;
 }
 
 /** An object in `versions/`. It is a history's chunks if it has `savedHash`, and else one file. */
@@ -47,8 +59,15 @@ export type StateAt =
   /** Without `saved`, the state is the copy's current object. */
   | { readonly kind: "present"; readonly saved: SavedObject | undefined }
   | { readonly kind: "absent" }
-  /** `nearestMs` is the last earlier time at which the key's state is known. */
-  | { readonly kind: "notKept"; readonly nearestMs: number | undefined };
+  /**
+   * `nearestMs` is the last earlier time at which the key's state is known. `isUncertain` means
+   * that the key changed at an unknown time after that.
+   */
+  | {
+    readonly kind: "notKept";
+    readonly nearestMs: number | undefined;
+    readonly isUncertain?: true;
+  };
 
 /** The folder of these documents inside a bucket's folder. */
 export const PASTS = "past/";
@@ -79,7 +98,10 @@ export function stateAt(
 ): StateAt {
   const state = statesOf(past, current).find((it) => it.fromMs <= atMs && isReadable(it, current));
   if (state === undefined) return { kind: "notKept", nearestMs: undefined };
-  const { id, saved, fromMs, untilMs = Infinity } = state;
+  const { id, saved, fromMs, untilMs = Infinity, uncertainMs } = state;
+  if (uncertainMs !== undefined && atMs >= uncertainMs) {
+    return { kind: "notKept", nearestMs: uncertainMs - 1 || undefined, isUncertain: true };
+  }
   if (atMs >= untilMs) return { kind: "notKept", nearestMs: untilMs - 1 };
   if (id !== undefined) return { kind: "present", saved };
   const isAssumed = fromMs === 0 && atMs < reachMs;
@@ -106,6 +128,7 @@ export function withState(
   states: readonly KeyState[],
   id: string | undefined,
   changesMs: readonly number[],
+  { unqueuedMs, wasDisplaced }: Timing = {},
 ): readonly KeyState[] {
   const [last, ...older] = states;
   if (last === undefined) return [{ id, fromMs: Math.max(...changesMs) }];
@@ -113,8 +136,13 @@ export function withState(
   const fromMs = Math.max(last.fromMs + 1, ...changesMs);
   const untilMs = Math.min(fromMs, ...changesMs.filter((ms) => ms > last.fromMs));
   // An absent key that has changed more than once may have existed in between.
-  if (last.id === id && (id !== undefined || untilMs === fromMs)) return states;
-  return [{ id, fromMs }, { ...last, untilMs }, ...older];
+  const mayHaveDiffered = (id === undefined || wasDisplaced) && untilMs < fromMs;
+  if (last.id === id && !mayHaveDiffered) return states;
+  // The retention counts from `untilMs`, so the uncertainty must not move that time back.
+  const uncertainMs = unqueuedMs === undefined
+    ? undefined
+    : Math.min(untilMs, Math.max(last.fromMs + 1, unqueuedMs));
+  return [{ id, fromMs }, { ...last, untilMs, uncertainMs }, ...older];
 }
 
 export function isReadable({ id, saved }: KeyState, current: CurrentCopy | undefined): boolean {

@@ -17,6 +17,7 @@ import {
   type SavedObject,
   stateIdOf,
   statesOf,
+  type Timing,
   withState,
 } from "./key_past.ts";
 import { type CurrentObject, findPast, type PastStorage } from "./past_storage.ts";
@@ -30,11 +31,9 @@ export interface PastUsage {
 }
 
 /** The settings and the circumstances of one key's update. */
-export interface Keeping {
+export interface Keeping extends Timing {
   readonly keepMs: number;
   readonly nowMs: number;
-  /** The times of the queued changes. A change that a comparison found has none. */
-  readonly changesMs: readonly number[];
   /** Whether the changes are known to have left an object, which may be gone by now. */
   readonly isWrite?: boolean;
   readonly usage: PastUsage;
@@ -60,15 +59,16 @@ export async function keepPast(
   keeping: Keeping,
 ): Promise<void> {
   const found = await findPast(storage, pastNameOf(key));
+  const timesMs = timesOf(next, keeping);
+  const wasMissed = (next === undefined || keeping.wasDisplaced) && new Set(timesMs).size > 1;
   // A key that was written only once needs no record.
-  if (found === undefined && next === "copied") return;
+  if (found === undefined && next === "copied" && !wasMissed) return;
   const { current, listVersions } = await storage.findKey(key);
   const id = next === "copied" ? current?.id : next && stateIdOf(next);
-  const timesMs = timesOf(next, keeping);
-  const wasMissed = id === undefined && new Set(timesMs).size > 1;
   if (found === undefined && !isUnlisted && !wasMissed && (current?.id ?? id) === id) return;
   const old = found === "damaged" ? { key, states: [] } : found;
-  let states = withState(statesOf(old, current), id, timesMs);
+  const unqueuedMs = keeping.unqueuedMs ?? (keeping.changesMs?.length ? undefined : 0);
+  let states = withState(statesOf(old, current), id, timesMs, { ...keeping, unqueuedMs });
   if (old === undefined) states = withVersions(states, (await listVersions()).at(-1)?.modifiedMs);
   states = states.filter((state, index) => index === 0 || isReadable(state, current));
   states = retain(states, keeping.keepMs, keeping.nowMs);
@@ -88,7 +88,7 @@ export async function keepArrival(
   if (await findPast(storage, pastNameOf(key)) !== undefined) return;
   const { current, listVersions } = await storage.findKey(key);
   if (current !== undefined || (await listVersions()).length > 0) return;
-  const states = withState([{ fromMs: 0 }], stateIdOf(info), keeping.changesMs);
+  const states = withState([{ fromMs: 0 }], stateIdOf(info), timesOf(info, keeping), keeping);
   await replacePast(storage, undefined, { key, states }, keeping);
 }
 
@@ -127,7 +127,8 @@ export function savedOf(states: readonly KeyState[]): Map<string, SavedObject> {
   return new Map(states.flatMap(({ saved }) => saved ? [[recordedIdOf(saved), saved]] : []));
 }
 
-async function isCopied(storage: PastStorage, key: string): Promise<boolean> {
+/** Returns whether the copy has an object that it does not know to be deleted. */
+export async function isCopied(storage: PastStorage, key: string): Promise<boolean> {
   const { current } = await storage.findKey(key);
   return current !== undefined && current.deletedMs === undefined;
 }
@@ -135,12 +136,14 @@ async function isCopied(storage: PastStorage, key: string): Promise<boolean> {
 /** A program can give a file any time, so an object's time counts only if it is the later one. */
 function timesOf(
   next: KeyChange["next"],
-  { changesMs, nowMs, isWrite }: Keeping,
+  { changesMs: queuedMs = [], nowMs, isWrite, unqueuedMs }: Keeping,
 ): readonly number[] {
-  if (changesMs.length === 0) return [nowMs];
-  // The time of the deletion is in a queue entry that has not been read yet.
-  if (next === undefined && isWrite) return [...changesMs, nowMs];
   const writtenMs = typeof next === "object" ? next.modifiedMs : 0;
+  if (writtenMs === queuedMs.at(-1) && writtenMs < (unqueuedMs ?? Infinity)) return queuedMs;
+  // After a write, the time of a deletion is in a queue entry that has not been read yet.
+  const hasLastChange = queuedMs.length > 0 && unqueuedMs === undefined &&
+    !(next === undefined && isWrite);
+  const changesMs = hasLastChange ? queuedMs : [...queuedMs, nowMs];
   const isLater = writtenMs > Math.max(...changesMs) && writtenMs <= Date.now();
   return isLater ? [...changesMs, writtenMs] : changesMs;
 }

@@ -11,6 +11,7 @@ import {
   BUCKET_PAST,
   type BucketPast,
   foldersAt,
+  isInGap,
   type PastFolder,
   reachOf,
 } from "./bucket_past.ts";
@@ -31,6 +32,8 @@ export interface PastSource {
   /** Whether the first copy of the bucket had finished. */
   readonly isComplete: boolean;
   readonly servedFolder: BucketPast["servedFolder"];
+  /** Returns whether the list for that time may lack keys, or have keys that did not exist. */
+  isUncertain(atMs: number): boolean;
   /** Yields each key once, in any order. Throws RemoteError if the copy fails as a whole. */
   list(prefix: string, atMs: number): AsyncIterable<PastEntry>;
   find(key: string, atMs: number): Promise<PastEntry>;
@@ -81,6 +84,7 @@ export async function openPastSource(
   return {
     reachMs,
     isComplete,
+    isUncertain: (atMs) => bucket !== undefined && isInGap(bucket, atMs),
     servedFolder: bucket?.servedFolder,
     attributesOf: (info) => attributesAt(bucket?.folders, info, Infinity),
     listFolders: (prefix, atMs) => foldersAt(bucket?.folders ?? {}, prefix, atMs),
@@ -142,6 +146,7 @@ async function findState(
   if (problem !== undefined) throw new Error(problem);
   if (state.kind === "present") return current?.describe() ?? ABSENT;
   if (state.kind === "absent" && past !== undefined) return state;
+  if (state.kind === "notKept" && state.isUncertain) return state;
   // Versions answer only for the time before the record. In a later gap, the version that was
   // current may have been removed, and its predecessor would be a wrong answer.
   if (past?.states.some(({ fromMs }) => fromMs > 0 && fromMs <= atMs)) return state;

@@ -38,7 +38,8 @@ export function isUpkeepDue(
 }
 
 export function isRecordDue({ past }: Readonly<Progress>): boolean {
-  return past !== undefined && (past.sinceMs === undefined || past.foldersChangedMs !== undefined);
+  return past !== undefined &&
+    (past.sinceMs === undefined || past.hasNewCoverage || past.foldersChangedMs !== undefined);
 }
 
 /** A crash can lose `dueMs`, so each comparison is followed by an expiry too. */
@@ -87,8 +88,9 @@ export class PastUpkeep {
   }
 
   async #writeRecord(storage: PastStorage): Promise<void> {
-    const { store: { index: { tree } }, bucket, past, timers } = this.#options;
-    const { keepMs, foldersChangedMs } = past;
+    const { store: { index: { tree } }, bucket, past, timers, copier } = this.#options;
+    await copier.loadCoverage();
+    const { keepMs, foldersChangedMs, coverage } = past;
     const nowMs = foldersChangedMs ?? timers.now();
     const found = this.#record ?? await findBucketPast(storage);
     const old = found === "damaged" ? undefined : found;
@@ -101,12 +103,14 @@ export class PastUpkeep {
     const record: BucketPast = {
       sinceMs: old?.keepMs === keepMs ? old.sinceMs : old ? reachOf(old, nowMs) : nowMs,
       keepMs,
+      ...(coverage && { coverage }),
       ...(servedFolder && { servedFolder }),
       ...(kept && { folders: kept }),
     };
     if (!isDeepStrictEqual(old, record)) await storage.write(BUCKET_PAST, encodeDocument(record));
     this.#record = record;
     past.sinceMs = record.sinceMs;
+    if (past.coverage === coverage) past.hasNewCoverage = undefined;
     past.hasTooManyFolders = (tree && !folders) || undefined;
     if (past.foldersChangedMs === foldersChangedMs) past.foldersChangedMs = undefined;
   }
@@ -127,7 +131,7 @@ export class PastUpkeep {
     const { past, timers, copier, signal } = this.#options;
     const [{ keepMs }, nowMs] = [past, timers.now()];
     const before = { ...past };
-    const keeping: Keeping = { keepMs, nowMs, changesMs: [], usage: { objects: 0, bytes: 0 } };
+    const keeping: Keeping = { keepMs, nowMs, usage: { objects: 0, bytes: 0 } };
     // Concurrent changes set `dueMs` again. Without `expiredMs`, an interrupted run is repeated.
     past.dueMs = past.expiredMs = undefined;
     await this.#use((storage) =>

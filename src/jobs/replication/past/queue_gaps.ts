@@ -1,0 +1,92 @@
+/**
+ * Tracks the periods in which changes missed the queue, as in an overflow. A comparison finds their
+ * results but not their times, so a restore must not trust the past within such a gap.
+ */
+
+import { eachLimited } from "../../../base/async/concurrency.ts";
+import { commonPrefix, findRule, targetsOf } from "../../../store/rules/replication_targets.ts";
+import { isKey } from "../../../store/names.ts";
+import { INSPECT_CONCURRENCY } from "../destination.ts";
+import type { DirtyKey, TargetContext } from "../key_copier.ts";
+import type { PastProgress } from "../progress.ts";
+import type { Coverage } from "./bucket_past.ts";
+import { isCopied } from "./past_keeper.ts";
+import { eachPast, findBucketPast } from "./past_storage.ts";
+
+/** Records that changes from this time on may be missing from the queue. */
+export function openGap(past: PastProgress | undefined, fromMs: number): void {
+  if (!past?.keepMs) return;
+  past.unqueuedMs = Math.min(fromMs, past.unqueuedMs ?? Infinity);
+  const gaps = past.coverage?.gaps ?? [];
+  if (gaps.some((gap) => gap.untilMs === undefined && gap.fromMs <= fromMs)) return;
+  const closed = gaps.filter(({ untilMs }) => untilMs !== undefined);
+  setCoverage(past, { ...past.coverage, gaps: [{ fromMs }, ...closed] });
+}
+
+/** Reads the coverage from a target that may be new, emptied, or added again after a removal. */
+export async function loadCoverage(
+  { destination, target, progress }: TargetContext,
+): Promise<void> {
+  const { past, isBehind } = progress;
+  if (!past?.keepMs || !isBehind) return;
+  const record = await destination.usePast?.(findBucketPast);
+  const { gaps = [], completeMs: knownMs } = past.coverage ?? {};
+  if (typeof record !== "object" || !record.keepMs) return setCoverage(past, { gaps });
+  if (knownMs !== undefined || record.coverage?.completeMs === undefined) return;
+  const { completeMs, gaps: recorded } = record.coverage;
+  past.coverage = { completeMs, gaps: [...gaps, ...recorded] };
+  // The copy does not know when it stopped receiving changes.
+  if (completeMs < target.addedMs) past.unqueuedMs = completeMs;
+}
+
+/** Ends the first copy and the open gap, after a comparison that started at `startedMs`. */
+export async function closeGap(
+  context: TargetContext,
+  startedMs: number,
+  sync: (dirty: DirtyKey) => Promise<void>,
+): Promise<void> {
+  const { store, bucket, target, progress, timers, signal } = context;
+  const { past } = progress;
+  const isFirst = past?.coverage?.completeMs === undefined;
+  if (!past?.keepMs || (!isFirst && past.unqueuedMs === undefined)) return;
+  if (past.unqueuedMs !== undefined) await syncPresence(context, sync);
+  const isQueuing = targetsOf((await store.findBucket(bucket))?.settings)
+    .some((it) => it.id === target.id && it.changedMs === target.changedMs && !it.isOverflowed);
+  signal.throwIfAborted();
+  // Another comparison follows in each of these cases.
+  if (!isQueuing || progress.unlistedFailures > 0 || (past.unqueuedMs ?? 0) > startedMs) return;
+  const nowMs = timers.now();
+  const { completeMs = nowMs, gaps = [] } = past.coverage ?? {};
+  const closed = gaps.map(({ fromMs, untilMs = nowMs }) => ({ fromMs, untilMs }));
+  setCoverage(past, { completeMs, gaps: closed.filter((it) => nowMs - it.untilMs < past.keepMs) });
+  past.unqueuedMs = undefined;
+}
+
+function setCoverage(past: PastProgress, coverage: Coverage): void {
+  past.coverage = coverage;
+  past.hasNewCoverage = true;
+}
+
+/** Records the keys that vanished or returned. A comparison skips them, as their copies remain. */
+async function syncPresence(
+  { store, bucket, target, destination, signal }: TargetContext,
+  sync: (dirty: DirtyKey) => Promise<void>,
+): Promise<void> {
+  const covers = (key: string): boolean => isKey(key) && findRule(target, key) !== undefined;
+  await destination.usePast?.(async (storage) => {
+    await eachPast(storage, signal, async ({ key, states: [last] }) => {
+      const exists = (await store.index.find({ bucket, key }))?.kind === "object";
+      if (exists === (last?.id === undefined)) {
+        await sync({ key, kind: exists ? "write" : "missing" });
+      }
+    });
+    let token: string | undefined;
+    do {
+      const page = await destination.findExtras({ prefix: commonPrefix(target), covers, token });
+      await eachLimited(page.keys, INSPECT_CONCURRENCY, async (key) => {
+        if (await isCopied(storage, key)) await sync({ key, kind: "missing" });
+      });
+      token = page.token;
+    } while (token !== undefined);
+  });
+}
