@@ -12,6 +12,7 @@ import type { PastProgress } from "../progress.ts";
 import type { Coverage } from "./bucket_past.ts";
 import { isCopied } from "./past_keeper.ts";
 import { eachPast, findBucketPast } from "./past_storage.ts";
+import { findRemoval, forgetRemoval } from "./removed_targets.ts";
 
 /** Records that changes from this time on may be missing from the queue. */
 export function openGap(past: PastProgress | undefined, fromMs: number): void {
@@ -25,7 +26,7 @@ export function openGap(past: PastProgress | undefined, fromMs: number): void {
 
 /** Reads the coverage from a target that may be new, emptied, or added again after a removal. */
 export async function loadCoverage(
-  { destination, target, progress }: TargetContext,
+  { store, bucket, destination, target, progress }: TargetContext,
 ): Promise<void> {
   const { past, isBehind } = progress;
   if (!past?.keepMs || !isBehind) return;
@@ -35,8 +36,10 @@ export async function loadCoverage(
   if (knownMs !== undefined || record.coverage?.completeMs === undefined) return;
   const { completeMs, gaps: recorded } = record.coverage;
   past.coverage = { completeMs, gaps: [...gaps, ...recorded] };
-  // The copy does not know when it stopped receiving changes.
-  if (completeMs < target.addedMs) past.unqueuedMs = completeMs;
+  const removal = await findRemoval(store, bucket, target.id);
+  if (removal !== undefined) openGap(past, removal.unsentMs);
+  // A server that has replaced a lost one does not know when the copy stopped receiving changes.
+  else if (completeMs < target.addedMs) past.unqueuedMs = completeMs;
 }
 
 /** Ends the first copy and the open gap, after a comparison that started at `startedMs`. */
@@ -60,6 +63,7 @@ export async function closeGap(
   const closed = gaps.map(({ fromMs, untilMs = nowMs }) => ({ fromMs, untilMs }));
   setCoverage(past, { completeMs, gaps: closed.filter((it) => nowMs - it.untilMs < past.keepMs) });
   past.unqueuedMs = undefined;
+  await forgetRemoval(store, bucket, target.id);
 }
 
 function setCoverage(past: PastProgress, coverage: Coverage): void {

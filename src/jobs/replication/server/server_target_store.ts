@@ -15,12 +15,14 @@ import {
 } from "../target_store.ts";
 import {
   type BucketChoice,
+  bucketUrlOf,
   listServerTargets,
   SERVER_TARGETS_KEY,
   type ServerTarget,
   targetIdOf,
 } from "./server_target.ts";
 import { changeSystemRecord } from "./system_record.ts";
+import { findRemoval } from "../past/removed_targets.ts";
 import { chooseKeepMs } from "../past/retention.ts";
 
 /** A server-wide target as an administrator describes it. Its one rule has no prefix. */
@@ -49,10 +51,7 @@ export class ServerTargetStore {
     const url = normalizeUrl(spec.url);
     const id = targetIdOf(url);
     const sealed = await this.#cipher.encrypt(credentialsText(spec));
-    // This target replaces the mirrors of single buckets, and must not shorten their past.
-    const [longest] = (await this.#store.listBuckets()).flatMap((it) => targetsOf(it.settings))
-      .filter((target) => target.url === url && target.keepMs && !target.serverTargetId)
-      .sort((a, b) => (b.keepMs ?? 0) - (a.keepMs ?? 0));
+    const longest = await this.#findLongestKeep(url);
     await this.#change((targets) => {
       const old = targets.find((target) => target.id === id);
       if (old?.isDeclared && !isDeclared) throw declaredError(old);
@@ -119,6 +118,18 @@ export class ServerTargetStore {
     await this.#change((all) =>
       all.map((each) => each.sealed === old ? { ...each, sealed } : each)
     );
+  }
+
+  /** Finds the longest past that an earlier target has left at the URL, which must not expire early. */
+  async #findLongestKeep(url: string): Promise<{ keepMs: number } | undefined> {
+    let keepMs = 0;
+    for (const { name, settings } of await this.#store.listBuckets()) {
+      const id = targetIdOf(bucketUrlOf({ url }, name));
+      const earlier = targetsOf(settings).find((target) => target.id === id) ??
+        await findRemoval(this.#store, name, id);
+      keepMs = Math.max(keepMs, earlier?.keepMs ?? 0);
+    }
+    return keepMs > 0 ? { keepMs } : undefined;
   }
 
   #change(edit: (targets: Targets) => Targets): Promise<void> {

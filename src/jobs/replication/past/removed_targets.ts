@@ -1,0 +1,56 @@
+/** Remembers the targets that were removed while they kept a past, in case they are added again. */
+
+import { parseEntry, queueOf } from "../../../store/rules/replication_queue.ts";
+import type { ObjectStore } from "../../../store/object_store.ts";
+import type { ReplicationTarget } from "../../../store/rules/replication_targets.ts";
+import type { Store } from "../../../store/store.ts";
+import { loadProgress } from "../progress.ts";
+import {
+  changeSystemRecord,
+  deleteSystemRecord,
+  findRebuildable,
+} from "../server/system_record.ts";
+
+export interface RemovedTarget {
+  readonly keepMs: number;
+  /** The time from which the copy may lack changes. */
+  readonly unsentMs: number;
+}
+
+/** Records a removal. The target's progress and queue must still exist. */
+export async function recordRemoval(
+  store: Store<unknown>,
+  bucket: string,
+  target: ReplicationTarget,
+): Promise<void> {
+  const { id, keepMs } = target;
+  if (!keepMs) return;
+  const { past, failures } = await loadProgress(store, bucket, target);
+  const oldest = await store.index.listEvents(queueOf(bucket, id), 1);
+  const unsentMs = Math.min(
+    past?.unqueuedMs ?? Date.now(),
+    ...oldest.map((event) => parseEntry(event).timeMs),
+    ...failures.flatMap(({ changesMs }) => changesMs ?? []),
+  );
+  const edit = (old?: RemovedTarget): RemovedTarget => ({
+    keepMs,
+    unsentMs: Math.min(unsentMs, old?.unsentMs ?? Infinity),
+  });
+  await changeSystemRecord(store, keyOf(bucket, id), edit, findRebuildable);
+}
+
+export async function findRemoval(
+  store: ObjectStore,
+  bucket: string,
+  id: string,
+): Promise<RemovedTarget | undefined> {
+  return (await findRebuildable<RemovedTarget>(store, keyOf(bucket, id)))?.value;
+}
+
+export async function forgetRemoval(store: ObjectStore, bucket: string, id: string): Promise<void> {
+  if (await findRemoval(store, bucket, id)) await deleteSystemRecord(store, keyOf(bucket, id));
+}
+
+function keyOf(bucket: string, targetId: string): string {
+  return `replication/${bucket}.${targetId}.removed`;
+}
