@@ -4,6 +4,7 @@ import { assert, assertEquals, assertMatch } from "@std/assert";
 import { randomBytes } from "node:crypto";
 import { existsSync, readdirSync } from "node:fs";
 import { copyRange, copyWithin } from "../../src/jobs/remote/copy_within.ts";
+import { HistoryFolder } from "../../src/jobs/replication/server/history_folder.ts";
 import { findBytes, putBytes } from "../../src/jobs/replication/server/reserved_objects.ts";
 import { bothCopies, openPasts, readPast, settleCopies } from "../support/past_copies.ts";
 import { startProviderMock } from "../support/provider_mock.ts";
@@ -158,6 +159,8 @@ Deno.test("--keep changes an existing target, and is refused where it cannot wor
   assertMatch(await run("status"), /keeps no past/);
   await run("add", "--all", to, "--keep=7d");
   await run("add", "--all", to);
+  await run("remove", "--all");
+  await run("add", "--all", to);
   assertMatch(await run("status"), /keeps the past for 7 ?d/);
 });
 
@@ -213,7 +216,7 @@ Deno.test("verify --read and drills find damage in the past", async () => {
       await settleCopies(source);
     }
     const verify = () => source.replication(target, "verify", "--all", "--read");
-    assertMatch((await verify()).output, /no problems/);
+    assertMatch((await verify()).output, /read 2 earlier states back intact\n.*no problems/);
     const isSaved = (name) => name.includes("/versions/");
     const file = readdirSync(`${world.mirror}/.past`, { recursive: true }).find(isSaved);
     await Deno.writeTextFile(`${world.mirror}/.past/${file}`, "bad");
@@ -230,6 +233,36 @@ Deno.test("verify --read and drills find damage in the past", async () => {
   await until(() => reads().length >= 2, "two drills");
   const { serverTargets } = await source.status();
   assertEquals(serverTargets.map((it) => /its content before/.test(it.problems)), [true, true]);
+});
+
+Deno.test("verify --read covers deleted buckets, and rejects the records of other buckets", async () => {
+  await using world = await openWorld();
+  await using source = await world.start();
+  await source.must("PUT", "/other");
+  for (const method of ["PUT", "DELETE"]) {
+    for (const bucket of ["photos", "other"]) await source.must(method, `/${bucket}/a`);
+    await settleCopies(source);
+  }
+  await source.must("DELETE", "/photos");
+  await settleCopies(source);
+  const verify = async () =>
+    (await source.replication(world.target, "verify", "--all", "--read")).output;
+  assertMatch(await verify(), /read 4 earlier states back intact\n.*no problems/);
+
+  const files = readdirSync(`${world.mirror}/.past`, { recursive: true }).filter((name) =>
+    name.includes("/past/")
+  );
+  await Deno.copyFile(...files.sort().map((name) => `${world.mirror}/.past/${name}`));
+  using remote = openRemote(world.target, "copy");
+  const keys = await Array.fromAsync(remote.list(".zs3/buckets/"), ({ key }) => key);
+  for (const folder of ["/past/", "/keys/"]) {
+    const [from, to] = keys.filter((key) => key.includes(folder));
+    await putBytes(remote, to, await findBytes(remote, from));
+  }
+  const output = await verify();
+  assertEquals(output.match(/of the deleted bucket photos .* is damaged/g)?.length, 2, output);
+  const [, , bucket, origin] = keys.at(-1).split("/");
+  assertEquals(await new HistoryFolder(remote, bucket, origin).find("a"), "damaged");
 });
 
 Deno.test("the past of a deleted bucket expires on S3", async () => {
@@ -300,6 +333,8 @@ Deno.test("extending a bucket's mirror to the whole server does not shorten its 
   await using source = await startSource({ dataDir: world.folder, buckets: ["photos"] });
   const run = (...words) => source.replication(world.target, ...words);
   await run("add", "photos", `--to=${world.mirror}`, "--keep=90d");
+  await run("remove", "photos");
+  await run("add", "photos", `--to=${world.mirror}`);
   await run("add", "--all", `--to=${world.mirror}`);
   assertMatch((await run("status")).output, /keeps the past for 90 ?d/);
 });

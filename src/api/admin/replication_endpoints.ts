@@ -3,6 +3,7 @@
 import { describeFallbacks } from "../../jobs/remote/capabilities.ts";
 import { S3Error } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
+import { listDeleted, verifyDeleted } from "../../jobs/replication/past/verify_deleted.ts";
 import { isOperatorBucketName } from "../../store/names.ts";
 import type { VerifiedBatch } from "../../jobs/replication/verify_batch.ts";
 import {
@@ -23,7 +24,7 @@ import {
 } from "../s3/replication/add_target.ts";
 
 /** The query of a request. `bucket` is undefined for the whole server. */
-type Query = Readonly<Record<"bucket" | "id" | "after" | "read", string | undefined>>;
+type Query = Readonly<Record<"bucket" | "id" | "after" | "read" | "origin", string | undefined>>;
 
 export async function report(request: AdminRequest): Promise<unknown> {
   const replication = requireReplication(request.services);
@@ -56,9 +57,14 @@ export async function remove(request: AdminRequest): Promise<unknown> {
 }
 
 export async function verify(request: AdminRequest): Promise<unknown> {
-  const { bucket, id } = parseQuery(request);
+  const replication = requireReplication(request.services);
+  const { bucket, id, after, read, origin } = parseQuery(request);
+  if (origin !== undefined) {
+    return await explainRemoteError(verifyDeleted(replication, id, origin, after));
+  }
   if (bucket !== undefined) return await verifyTarget(request, { deletesExtra: false });
-  return { states: await requireReplication(request.services).sites.verifyStates(id) };
+  const states = await replication.sites.verifyStates(id);
+  return { states, ...(read && { deletedBuckets: await listDeleted(replication, id) }) };
 }
 
 /** Works like `verify` for a bucket, and deletes the copies that only the target has. */
@@ -68,7 +74,7 @@ export function prune(request: AdminRequest): Promise<unknown> {
 
 /** Parses the query. With `needsScope`, it must have either a bucket or `all=true`. */
 function parseQuery({ raw }: AdminRequest, { needsScope = true } = {}): Query {
-  const { bucket, all, id, after, read, ...others } = Object.fromEntries(
+  const { bucket, all, id, after, read, origin, ...others } = Object.fromEntries(
     new URL(raw.url).searchParams,
   );
   // A misspelled `id` would otherwise remove all targets.
@@ -83,7 +89,7 @@ function parseQuery({ raw }: AdminRequest, { needsScope = true } = {}): Query {
     ? all !== undefined || !needsScope
     : isOperatorBucketName(bucket);
   if (!isValid) throw new S3Error("InvalidBucketName");
-  return { bucket, id, after, read };
+  return { bucket, id, after, read, origin };
 }
 
 async function addForAll(services: Services, fields: Fields): Promise<unknown> {

@@ -8,7 +8,7 @@ import { preventsRestore } from "../finding.ts";
 import type { BucketTarget } from "./destination.ts";
 import { listLocalKeys, type LocalKey, sizeOf } from "./local_keys.ts";
 import { resendLost } from "./lost_copies.ts";
-import { verifyPast } from "./past/verify_past.ts";
+import { verifyPastSample } from "./past/verify_past.ts";
 import { loadProgress } from "./progress.ts";
 import type { UnrestorableCopy } from "./proof.ts";
 import type { Sites } from "./sites.ts";
@@ -92,10 +92,13 @@ export async function runDrill(
     const { bucket, target } = place;
     const { past } = await loadProgress(store, bucket, target);
     const earlier = options.suspects.filter((it) => it.bucket === bucket);
-    if (!past || (past.dueMs === undefined && past.objects + earlier.length === 0)) continue;
+    if (!past?.keepMs || (past.dueMs === undefined && past.objects + earlier.length === 0)) {
+      continue;
+    }
     using destination = await sites.open(place, signal);
     const part = { suspects: earlier.map(({ key }) => key), keysMax: DRILL_PASTS_MAX, admit };
-    for (const { key, kind, reason } of await verifyPast({ target, destination }, part)) {
+    const findings = await destination.usePast?.((it) => verifyPastSample(it, past.keepMs, part));
+    for (const { key, kind, reason } of findings?.filter((it) => it.kind !== "verified") ?? []) {
       if (kind === "different") failures.push({ bucket, key, reason });
       else {
         notes.push(`${bucket}/${key}: not verified: ${reason}`);

@@ -3,14 +3,14 @@
 import { eachLimited } from "../../base/async/concurrency.ts";
 import { isKey } from "../../store/names.ts";
 import { commonPrefix, copiesDeletions, findRule } from "../../store/rules/replication_targets.ts";
-import { type DifferenceKind, type Finding, preventsRestore } from "../finding.ts";
+import { type DifferenceKind, preventsRestore } from "../finding.ts";
 import { type Depth, INSPECT_CONCURRENCY, type OpenTarget } from "./destination.ts";
 import { DRILL_OBJECTS_MAX } from "./drill.ts";
 import { readVersions } from "./local_keys.ts";
 import { resendLost } from "./lost_copies.ts";
-import { verifyPast } from "./past/verify_past.ts";
+import { type PastPage, verifyPastPage } from "./past/verify_past.ts";
 import { changeProof, proofNameOf } from "./proof.ts";
-import { walk } from "./walk.ts";
+import { type KeyFinding, walk } from "./walk.ts";
 
 export interface VerifyQuery {
   readonly depth: Exclude<Depth, "record">;
@@ -27,6 +27,8 @@ export interface VerifiedBatch {
   readonly unverified: readonly Omit<Difference, "kind">[];
   readonly verified: number;
   readonly compared: number;
+  /** The number of earlier states that were read back intact. They do not count as keys. */
+  readonly pastStates?: number;
   /** The keys whose extra copies were deleted. */
   readonly deleted?: readonly string[];
   /** The position to pass as `after`, or undefined at the end. */
@@ -41,8 +43,6 @@ interface Difference {
   readonly reason: string;
 }
 
-type KeyFinding = Finding & { readonly key: string };
-
 interface Step {
   readonly findings: readonly KeyFinding[];
   readonly next: string | undefined;
@@ -50,6 +50,8 @@ interface Step {
 
 /** Precedes a continuation token of the target in a position. No key starts with it. */
 const TARGET_POSITION = "../";
+/** Precedes the name of a record of the past in a position. */
+const PAST_POSITION = "../../";
 /**
  * The state of `verify --read`, which is the first character of its positions. It only increases.
  */
@@ -63,22 +65,36 @@ export async function verifyBatch(
   { depth, after = "", deletesExtra = false }: VerifyQuery,
 ): Promise<VerifiedBatch> {
   const position = (depth === "bytes" ? after.slice(1) : after) || undefined;
-  const step = await inspectNext(open, depth, position);
+  const pastAfter = position?.startsWith(PAST_POSITION) ? position.slice(PAST_POSITION.length) : "";
+  const step = pastAfter
+    ? { findings: [], next: undefined }
+    : await inspectNext(open, depth, position);
   const { findings: present, deleted } = deletesExtra
     ? await deleteExtras(open, step.findings, depth)
     : { ...step, deleted: undefined };
-  const readsPast = depth === "bytes" && step.next === undefined;
-  const findings = readsPast ? [...present, ...await verifyPast(open)] : present;
+  const past = depth === "bytes" && step.next === undefined && open.target.keepMs
+    ? await open.destination.usePast?.((storage) => verifyPastPage(storage, pastAfter))
+    : undefined;
+  const findings = [...present, ...past?.findings ?? []];
+  const next = past?.next ? PAST_POSITION + past.next : step.next;
   const state = depth === "bytes"
-    ? await recordProof(open, { ...step, findings }, Number(after[0]) || NOTHING_READ)
+    ? await recordProof(open, { findings, next }, Number(after[0]) || NOTHING_READ)
     : "";
-  const next = step.next && state + step.next;
   return {
-    ...tally(findings),
+    ...(past ? tallyPast(past, present) : tally(present)),
     ...(deleted && { deleted }),
-    next,
+    next: next && state + next,
     deletes: copiesDeletions(open.target),
   };
+}
+
+/** Counts a page of the past, together with the findings for present keys. */
+export function tallyPast(
+  { findings }: PastPage,
+  present: readonly KeyFinding[] = [],
+): Omit<VerifiedBatch, "deletes"> {
+  const others = findings.filter(({ kind }) => kind !== "verified");
+  return { ...tally([...present, ...others]), pastStates: findings.length - others.length };
 }
 
 export function tally(findings: readonly KeyFinding[]): Omit<VerifiedBatch, "deletes"> {

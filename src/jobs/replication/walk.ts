@@ -14,9 +14,10 @@ import {
 import { listLocalKeys, type LocalKey, sizeOf } from "./local_keys.ts";
 
 /** Ends a batch early, because verifying it may read its objects. */
-const VERIFY_BATCH_BYTES_MAX = 4 * GiB;
+export const VERIFY_BATCH_BYTES_MAX = 4 * GiB;
 const READ_CONCURRENCY = 4;
 
+export type KeyFinding = Finding & { readonly key: string };
 export type InspectedKey = LocalKey & Finding;
 
 /**
@@ -39,20 +40,32 @@ export async function* walk(
   }
 }
 
-/** Inspects the keys concurrently. After a failure, it waits for the running ones and throws. */
-export async function inspectKeys(
+/** Inspects the keys concurrently, and returns the findings in key order. */
+export function inspectKeys(
   destination: Destination,
   keys: readonly LocalKey[],
   depth: Depth,
   listing?: unknown,
 ): Promise<InspectedKey[]> {
-  const inspected: InspectedKey[] = [];
+  return inspectEach(
+    keys,
+    depth,
+    async (local) => [{ ...local, ...await destination.inspect(local, depth, listing) }],
+  );
+}
+
+/** Collects the findings of all items. After a failure, it waits for the running ones and throws. */
+export async function inspectEach<Item, Found extends KeyFinding>(
+  items: readonly Item[],
+  depth: Depth,
+  inspect: (item: Item) => Promise<readonly Found[]>,
+): Promise<Found[]> {
+  const inspected: Found[] = [];
   const errors: unknown[] = [];
   const concurrency = depth === "bytes" ? READ_CONCURRENCY : INSPECT_CONCURRENCY;
-  await eachLimited(keys, concurrency, async (local) => {
+  await eachLimited(items, concurrency, async (item) => {
     if (errors.length > 0) return;
-    await destination.inspect(local, depth, listing)
-      .then((finding) => inspected.push({ ...local, ...finding }), (error) => errors.push(error));
+    await inspect(item).then((found) => inspected.push(...found), (error) => errors.push(error));
   });
   if (errors.length > 0) throw errors[0];
   return inspected.sort((a, b) => compareUtf8(a.key, b.key));

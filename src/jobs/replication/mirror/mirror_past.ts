@@ -16,14 +16,17 @@ import type { Store } from "../../../store/store.ts";
 import { versionIdOf } from "../../../store/version_id.ts";
 import type { SourceObject } from "../../import/import_contract.ts";
 import { storeSource } from "../../import/store_sink.ts";
+import { originOf } from "../../remote/marker.ts";
 import { listVersionedKeys, readVersions } from "../local_keys.ts";
 import { PASTS, type SavedObject, stateIdOf } from "../past/key_past.ts";
 import { openPastSource, type PastSource } from "../past/past_source.ts";
 import {
+  type BucketId,
   type CopiedKey,
   type CopiedObject,
   findBucketPast,
   findVersionOf,
+  inBatches,
   type PastStorage,
 } from "../past/past_storage.ts";
 import { recordedIdOf } from "../server/key_history.ts";
@@ -31,7 +34,8 @@ import { damaged } from "../server/reserved_objects.ts";
 import { listIncomplete } from "./incomplete_buckets.ts";
 import type { OpenMirror } from "./mirror_store.ts";
 
-type Bucket = Pick<BucketInfo, "name" | "createdMs">;
+/** The names that are sorted in memory. The directory is read again for each such page. */
+const SORTED_NAMES_MAX = 20_000;
 
 /** Opens the bucket that had this name at `atMs`. Returns undefined if the mirror knows none. */
 export async function openMirrorPast(
@@ -67,32 +71,48 @@ export async function expireDeletedBuckets(
 ): Promise<number> {
   const { store, files } = mirror;
   let nextMs = Infinity;
-  for (const { name } of files.readDirectorySync(`${path}/.past`)) {
-    for (const createdMs of listCreations(files, path, name)) {
-      if ((await store.findBucket(name))?.createdMs === createdMs) continue;
-      const past = new MirrorPast(mirror, path, { name, createdMs });
-      const changedMs = files.stat(past.path + PASTS)?.mtimeMs;
-      const dueMs = changedMs === undefined ? 0 : changedMs + (await past.findKeepMs() ?? Infinity);
-      if (dueMs <= nowMs) await past.remove();
-      else nextMs = Math.min(nextMs, dueMs);
-    }
+  for (const bucket of await listDeletedBuckets(store, files, path)) {
+    const past = new MirrorPast(mirror, path, bucket);
+    const changedMs = files.stat(past.path + PASTS)?.mtimeMs;
+    const dueMs = changedMs === undefined ? 0 : changedMs + (await past.findKeepMs() ?? Infinity);
+    if (dueMs <= nowMs) await past.remove();
+    else nextMs = Math.min(nextMs, dueMs);
   }
   return nextMs;
 }
 
+/** Returns the buckets that have a past in the mirror, but no longer exist in `store`. */
+export async function listDeletedBuckets(
+  store: Store<unknown>,
+  files: Files,
+  path: string,
+): Promise<BucketId[]> {
+  const deleted: BucketId[] = [];
+  for (const { name } of files.readDirectorySync(`${path}/.past`)) {
+    for (const createdMs of listCreations(files, path, name)) {
+      if ((await store.findBucket(name))?.createdMs !== createdMs) {
+        deleted.push({ name, createdMs });
+      }
+    }
+  }
+  return deleted;
+}
+
 export class MirrorPast implements PastStorage {
+  readonly origin: string;
   readonly path: string;
   readonly readsVersions = true;
   readonly holdsPaths = true;
   readonly #store: Store<unknown>;
   readonly #files: Files;
-  readonly #bucket: Bucket;
+  readonly #bucket: BucketId;
   readonly #lost = new Set<string>();
 
-  constructor({ store, files }: OpenMirror, mirrorPath: string, bucket: Bucket) {
+  constructor({ store, files }: OpenMirror, mirrorPath: string, bucket: BucketId) {
     this.path = `${mirrorPath}/.past/${bucket.name}/${bucket.createdMs}/`;
     this.#store = store;
     this.#files = files;
+    this.origin = originOf(bucket);
     this.#bucket = bucket;
   }
 
@@ -134,6 +154,16 @@ export class MirrorPast implements PastStorage {
     for await (const { name } of this.#files.readDirectory(this.path + PASTS)) {
       if ((PASTS + name).startsWith(start) && /^\w+\.\w{32}$/.test(name)) yield PASTS + name;
     }
+  }
+
+  async *listNamesAfter(after: string): AsyncGenerator<string> {
+    let first: string[] = [];
+    for await (const names of inBatches(this.listNames(PASTS), SORTED_NAMES_MAX)) {
+      first = first.concat(names.filter((name) => name > after)).sort().slice(0, SORTED_NAMES_MAX);
+    }
+    yield* first;
+    const last = first[SORTED_NAMES_MAX - 1];
+    if (last !== undefined) yield* this.listNamesAfter(last);
   }
 
   async *listKeys(prefix: string): AsyncGenerator<string> {

@@ -11,6 +11,7 @@ import { type Finding, VERIFIED } from "../../finding.ts";
 import type { BucketTarget, Destination } from "../destination.ts";
 import { reasonOf } from "../key_copier.ts";
 import { recordLostBucket } from "../lost_copies.ts";
+import type { BucketId, PastStorage } from "../past/past_storage.ts";
 import { covers, type ServerTarget } from "../server/server_target.ts";
 import type {
   AcceptedSpec,
@@ -25,6 +26,7 @@ import type { TargetSpec } from "../target_store.ts";
 import { Mirror, type MirrorOptions } from "./mirror.ts";
 import { MirrorDestination } from "./mirror_destination.ts";
 import { hasGrant, MIRROR_REQUEST } from "./mirror_identity.ts";
+import { listDeletedBuckets, MirrorPast } from "./mirror_past.ts";
 
 export const NO_MIRRORS = "a cluster cannot be mirrored to a directory: use an S3 server as its " +
   "target, or zs3 backup";
@@ -146,6 +148,18 @@ export class MirrorSite implements ServerSite {
     const reason = await this.#mirror.disk.ping()
       .then(() => this.#mirror.verifyServer(this.#buckets ?? [])).catch(reasonOf);
     return reason === undefined ? VERIFIED : { kind: "different", reason };
+  }
+
+  listDeleted(): Promise<BucketId[]> {
+    return listDeletedBuckets(this.#context.store, diskFiles, this.#mirror.path);
+  }
+
+  usePast<T>(
+    _server: ServerTarget,
+    bucket: BucketId,
+    work: (storage: PastStorage) => Promise<T>,
+  ): Promise<T> {
+    return this.#mirror.disk.use((open) => work(new MirrorPast(open, this.#mirror.path, bucket)));
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

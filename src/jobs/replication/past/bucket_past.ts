@@ -21,6 +21,8 @@ export const ATTRIBUTES_MAX = 100_000;
 const COMMON_FILES_MIN = 16;
 
 export interface BucketPast {
+  /** The `originOf` the bucket. */
+  readonly origin: string;
   /** The time since which replaced states have been kept. */
   readonly sinceMs: number;
   readonly keepMs: number;

@@ -14,6 +14,8 @@ import type { RecordedObject } from "../server/key_history.ts";
 import { HOURLY_MS, type Period, thin } from "./retention.ts";
 
 export interface KeyPast {
+  /** The `originOf` the bucket. */
+  readonly origin: string;
   readonly key: string;
   /** The id of the copy's current object at the time of writing. Any other is a later write. */
   readonly copy?: string | undefined;

@@ -66,7 +66,8 @@ export async function keepPast(
   const { current, listVersions } = await storage.findKey(key);
   const id = next === "copied" ? current?.id : next && stateIdOf(next);
   if (found === undefined && !isUnlisted && !wasMissed && (current?.id ?? id) === id) return;
-  const old = found === "damaged" ? { key, states: [] } : found;
+  const { origin } = storage;
+  const old = found === "damaged" ? { origin, key, states: [] } : found;
   const unqueuedMs = keeping.unqueuedMs ?? (keeping.changesMs?.length ? undefined : 0);
   let states = withState(statesOf(old, current), id, timesMs, { ...keeping, unqueuedMs });
   if (old === undefined) states = withVersions(states, (await listVersions()).at(-1)?.modifiedMs);
@@ -74,7 +75,7 @@ export async function keepPast(
   states = retain(states, keeping.keepMs, keeping.nowMs);
   if (saved !== undefined) states = withSaved(states, id, saved);
   if (isDestructive && current && current.id !== id) states = await secure(states, current);
-  const past = { key, copy: current?.id, isUnlisted: isUnlisted || undefined, states };
+  const past = { origin, key, copy: current?.id, isUnlisted: isUnlisted || undefined, states };
   await replacePast(storage, old, past, keeping);
 }
 
@@ -89,7 +90,7 @@ export async function keepArrival(
   const { current, listVersions } = await storage.findKey(key);
   if (current !== undefined || (await listVersions()).length > 0) return;
   const states = withState([{ fromMs: 0 }], stateIdOf(info), timesOf(info, keeping), keeping);
-  await replacePast(storage, undefined, { key, states }, keeping);
+  await replacePast(storage, undefined, { origin: storage.origin, key, states }, keeping);
 }
 
 /** Drops the states of a key that are no longer due, and adds the others to the usage. */

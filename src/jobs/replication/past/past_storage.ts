@@ -2,7 +2,7 @@
 
 import { eachLimited } from "../../../base/async/concurrency.ts";
 import { LIMITS } from "../../../base/limits.ts";
-import type { Body, ObjectInfo } from "../../../store/object_store.ts";
+import type { Body, BucketInfo, ObjectInfo } from "../../../store/object_store.ts";
 import type { SourceObject } from "../../import/import_contract.ts";
 import { decodeDocument } from "../server/reserved_objects.ts";
 import { type CurrentCopy, type KeyPast, pastNameOf, PASTS, type SavedObject } from "./key_past.ts";
@@ -10,8 +10,13 @@ import { versionIdOf } from "../../../store/version_id.ts";
 import { BUCKET_PAST, type BucketPast } from "./bucket_past.ts";
 import { INSPECT_CONCURRENCY } from "../destination.ts";
 
+/** Identifies a bucket among those that have had its name. */
+export type BucketId = Pick<BucketInfo, "name" | "createdMs">;
+
 /** Names are relative to the bucket's folder. A write is atomic, and durable when it resolves. */
 export interface PastStorage {
+  /** The `originOf` the bucket. A record with another origin counts as damaged. */
+  readonly origin: string;
   /** Whether `readSaved` reads the version itself for as long as the copy holds that version. */
   readonly readsVersions?: boolean;
   /** Whether the copy may hold the server's paths, which an S3 target gets only encrypted. */
@@ -21,6 +26,8 @@ export interface PastStorage {
   delete(name: string): Promise<void>;
   /** Yields the names in `past/` that start with `start`. */
   listNames(start: string): AsyncIterable<string>;
+  /** Yields the names in `past/` that sort after `after`, in order. */
+  listNamesAfter(after: string): AsyncIterable<string>;
   /** Yields the keys that have a current object or versions, at least once each. */
   listKeys(prefix: string): AsyncIterable<string>;
   findKey(key: string): Promise<CopiedKey>;
@@ -61,14 +68,17 @@ export async function findPast(
   const bytes = await storage.read(name);
   if (bytes === undefined) return undefined;
   const past = decodeDocument<KeyPast>(bytes);
-  return typeof past?.key === "string" && pastNameOf(past.key) === name ? past : "damaged";
+  const isOwn = typeof past?.key === "string" && pastNameOf(past.key) === name &&
+    past.origin === storage.origin;
+  return isOwn ? past : "damaged";
 }
 
 export async function findBucketPast(
   storage: PastStorage,
 ): Promise<BucketPast | "damaged" | undefined> {
   const bytes = await storage.read(BUCKET_PAST);
-  return bytes && (decodeDocument<BucketPast>(bytes) ?? "damaged");
+  const record = bytes && decodeDocument<BucketPast>(bytes);
+  return bytes && (record?.origin === storage.origin ? record : "damaged");
 }
 
 /** Visits the intact records of all keys concurrently. */

@@ -101,6 +101,7 @@ export class PastUpkeep {
     const servedFolder = storage.holdsPaths ? tree?.findServedFolder(bucket) : undefined;
     const kept = folders ?? old?.folders;
     const record: BucketPast = {
+      origin: storage.origin,
       sinceMs: old?.keepMs === keepMs ? old.sinceMs : old ? reachOf(old, nowMs) : nowMs,
       keepMs,
       ...(coverage && { coverage }),

@@ -1,31 +1,41 @@
 /** Reads the earlier states of keys back, with the checks of a restore. */
 
 import { isDeepStrictEqual } from "node:util";
-import { eachLimited } from "../../../base/async/concurrency.ts";
 import { messageOf } from "../../../base/errors.ts";
-import { LIMITS } from "../../../base/limits.ts";
 import { ImportStopped } from "../../import/import_contract.ts";
 import { ContentCheck } from "../../import/source_content.ts";
 import { RemoteError } from "../../remote/remote_error.ts";
-import type { OpenTarget } from "../destination.ts";
+import { INSPECT_CONCURRENCY } from "../destination.ts";
+import { inspectEach, type KeyFinding, VERIFY_BATCH_BYTES_MAX } from "../walk.ts";
+import { BUCKET_PAST } from "./bucket_past.ts";
 import { type KeyState, pastNameOf, PASTS, retain } from "./key_past.ts";
 import {
   type CopiedKey,
   type CopiedObject,
   describeSaved,
+  findBucketPast,
   findPast,
   findVersionOf,
   inBatches,
   type PastStorage,
 } from "./past_storage.ts";
 
-const READ_CONCURRENCY = 4;
+/** The records in one page. A mirror reads its whole directory for each page. */
+const PAGE_RECORDS_MAX = 10_000;
 
-export interface PastFinding {
-  /** The key, or the name of a record that is too damaged to name it. */
-  readonly key: string;
-  readonly kind: "different" | "unverified";
-  readonly reason: string;
+/** One finding for each earlier state. A damaged record has its name in place of a key. */
+export interface PastPage {
+  readonly findings: readonly KeyFinding[];
+  /** The name after which the next page starts, or undefined at the end. */
+  readonly next: string | undefined;
+}
+
+interface PastReading {
+  readonly storage: PastStorage;
+  readonly keepMs: number;
+  /** Whether the bucket is gone, so that nothing else verifies the versions of its keys. */
+  readonly isDeleted?: boolean;
+  readonly admit: PastSample["admit"];
 }
 
 /** The part of the past that a drill reads. */
@@ -38,23 +48,43 @@ export interface PastSample {
   readonly admit: (bytes: number) => boolean;
 }
 
-/** Returns the keys with a state that is damaged or was not read. Throws if the target is down. */
-export async function verifyPast(
-  { destination, target: { keepMs } }: Pick<OpenTarget, "destination" | "target">,
-  sample?: PastSample,
-): Promise<PastFinding[]> {
-  const findings: PastFinding[] = [];
-  if (!keepMs) return findings;
-  await destination.usePast?.(async (storage) => {
-    const names = sample ? drawNames(storage, sample) : storage.listNames(PASTS);
-    for await (const batch of inBatches(names, LIMITS.listKeysMax)) {
-      await eachLimited(batch, sample ? 1 : READ_CONCURRENCY, async (name) => {
-        destination.signal.throwIfAborted();
-        const found = await verifyKey(storage, name, keepMs, sample?.admit);
-        if (found !== undefined) findings.push(found);
-      });
-    }
-  });
+/** Reads a bounded number of records and bytes. Throws if the target is down. */
+export async function verifyPastPage(
+  storage: PastStorage,
+  after: string,
+  { isDeleted = false, bytesMax = VERIFY_BATCH_BYTES_MAX } = {},
+): Promise<PastPage> {
+  const record = await findBucketPast(storage);
+  const findings: KeyFinding[] = [];
+  if (record === "damaged" && after === "") {
+    const reason = "the record of the bucket's past is damaged: add the target again to replace it";
+    findings.push({ key: BUCKET_PAST, kind: "different", reason });
+  }
+  let [records, bytes] = [0, 0];
+  const admit = (size: number): boolean => {
+    bytes += size;
+    return true;
+  };
+  const keepMs = typeof record === "object" ? record.keepMs : Infinity;
+  const verify = (name: string) => verifyKey({ storage, keepMs, isDeleted, admit }, name);
+  for await (const names of inBatches(storage.listNamesAfter(after), INSPECT_CONCURRENCY)) {
+    findings.push(...await inspectEach(names, "bytes", verify));
+    records += names.length;
+    if (records >= PAGE_RECORDS_MAX || bytes >= bytesMax) return { findings, next: names.at(-1) };
+  }
+  return { findings, next: undefined };
+}
+
+/** Reads one key at a time, so that the suspects get the budget first. */
+export async function verifyPastSample(
+  storage: PastStorage,
+  keepMs: number,
+  sample: PastSample,
+): Promise<KeyFinding[]> {
+  const findings: KeyFinding[] = [];
+  for await (const name of drawNames(storage, sample)) {
+    findings.push(...await verifyKey({ storage, keepMs, admit: sample.admit }, name));
+  }
   return findings;
 }
 
@@ -74,56 +104,57 @@ async function* drawNames(
   yield* drawn;
 }
 
-async function verifyKey(
-  storage: PastStorage,
-  name: string,
-  keepMs: number,
-  admit: PastSample["admit"] = () => true,
-): Promise<PastFinding | undefined> {
+async function verifyKey(reading: PastReading, name: string): Promise<KeyFinding[]> {
+  const { storage, keepMs, admit } = reading;
   const past = await findPast(storage, name);
-  if (past === undefined) return undefined;
+  if (past === undefined) return [];
   if (past === "damaged") {
-    return { key: name, kind: "different", reason: "this record of a key's past is damaged" };
+    return [{ key: name, kind: "different", reason: "this record of a key's past is damaged" }];
   }
   const { key, states } = past;
   const copied = await storage.findKey(key);
-  let skipped: PastFinding | undefined;
+  const findings: KeyFinding[] = [];
   for (const state of states) {
     if (state.id === undefined || state.untilMs === undefined) continue;
     const subject = `its content before ${new Date(state.untilMs).toISOString()}`;
     try {
-      const content = await findContent(storage, copied, state);
+      const content = await findContent(reading, copied, state);
       if (content === undefined) continue;
       if (!admit(content.info.size)) {
-        skipped = { key, kind: "unverified", reason: `${subject} exceeds the budget` };
+        findings.push({ key, kind: "unverified", reason: `${subject} exceeds the budget` });
         continue;
       }
       using object = await content.open();
       await new ContentCheck(object).drain(() => object.body());
+      findings.push({ key, kind: "verified" });
     } catch (error) {
       if (error instanceof ImportStopped) throw error.cause;
       if (error instanceof RemoteError && error.isRetryable) throw error;
       // The expiry and the copying of changes run concurrently.
       if (!retain(states, keepMs, Date.now()).includes(state)) continue;
       if (!isDeepStrictEqual(past, await findPast(storage, name))) {
-        return { key, kind: "unverified", reason: "its past changed while it was read" };
+        return [...findings, {
+          key,
+          kind: "unverified",
+          reason: "its past changed while it was read",
+        }];
       }
       const reason = `${subject} cannot be restored or sent again: ${messageOf(error)}`;
-      return { key, kind: "different", reason };
+      findings.push({ key, kind: "different", reason });
     }
   }
-  return skipped;
+  return findings;
 }
 
 /** Omits the content of a version that still exists, which is verified with its key. */
 async function findContent(
-  storage: PastStorage,
+  { storage, isDeleted }: PastReading,
   copied: CopiedKey,
   { id, saved }: KeyState,
 ): Promise<CopiedObject | undefined> {
   const { current } = copied;
   if (saved === undefined) return id === current?.id ? current?.describe() : undefined;
   const mayShare = saved.savedHash !== undefined || storage.readsVersions;
-  const isShared = mayShare && await findVersionOf(saved, copied) !== undefined;
+  const isShared = mayShare && !isDeleted && await findVersionOf(saved, copied) !== undefined;
   return isShared ? undefined : describeSaved(storage, saved);
 }

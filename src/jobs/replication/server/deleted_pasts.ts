@@ -2,15 +2,13 @@
 
 import { DAY_MS } from "../../../base/quantities.ts";
 import type { BucketInfo } from "../../../store/object_store.ts";
-import type { SiteClients } from "../bucket/site_clients.ts";
 import { expirePast, type Keeping } from "../past/past_keeper.ts";
-import { eachPast } from "../past/past_storage.ts";
+import { type BucketId, eachPast, type PastStorage } from "../past/past_storage.ts";
 import type { SiteContext } from "../site.ts";
-import { RemotePast } from "./remote_past.ts";
-import { bucketUrlOf, covers, type ServerTarget } from "./server_target.ts";
+import { covers, type ServerTarget } from "./server_target.ts";
 
 /** A bucket that may have a past on the target. */
-export interface PastBucket extends Pick<BucketInfo, "name" | "createdMs"> {
+export interface PastBucket extends BucketId {
   /** The time of the next expiry. Only a deleted bucket has one. */
   readonly dueMs?: number | undefined;
 }
@@ -53,13 +51,9 @@ export function pauseMsOf({ keepMs }: ServerTarget): number {
 /** Drops the states that are no longer due. Returns the time of the next expiry, if any. */
 export async function expireDeleted(
   { timers, background: { signal } }: SiteContext,
-  clients: SiteClients,
   server: ServerTarget,
-  bucket: PastBucket,
+  storage: PastStorage,
 ): Promise<number | undefined> {
-  using root = await clients.open(server, signal);
-  using remote = await clients.open({ ...server, url: bucketUrlOf(server, bucket.name) }, signal);
-  const storage = new RemotePast(root, remote, bucket);
   const [keepMs, nowMs] = [server.keepMs ?? 0, timers.now()];
   const keeping: Keeping = { keepMs, nowMs, usage: { objects: 0, bytes: 0 } };
   await eachPast(storage, signal, ({ key }) => expirePast(storage, key, keeping));

@@ -44,12 +44,16 @@ const LOOKUPS_BEFORE_LISTING = 16;
 export class HistoryFolder {
   readonly #root: RemoteBucket;
   readonly #path: string;
+  readonly #bucket: string;
+  readonly #origin: string;
   #lookups = 0;
   #names: Promise<ReadonlySet<string> | undefined> | undefined;
 
   /** `root` is the server-wide target. */
   constructor(root: RemoteBucket, bucket: string, origin: string) {
     this.#root = root;
+    this.#bucket = bucket;
+    this.#origin = origin;
     this.#path = bucketFolderOf(bucket, origin);
   }
 
@@ -66,10 +70,15 @@ export class HistoryFolder {
     await this.#root.features();
     const bytes = await findBytes(this.#root, this.#path + name);
     if (bytes === undefined) return undefined;
-    const history = decodeDocument<KeyHistory>(bytes);
-    return typeof history?.key === "string" && historyNameOf(history.key) === name
-      ? history
-      : "damaged";
+    const stored = decodeDocument<KeyHistory & { readonly origin?: string }>(bytes);
+    if (typeof stored?.key !== "string" || !Array.isArray(stored.versions)) return "damaged";
+    // Release 0.4.0 recorded no origin, so only the versions reveal a history of another bucket.
+    const { origin = this.#origin, ...history } = stored;
+    const isOwn = origin === this.#origin && historyNameOf(history.key) === name &&
+      history.versions.every(({ info }) =>
+        info.bucket === this.#bucket && info.key === history.key
+      );
+    return isOwn ? history : "damaged";
   }
 
   /** Returns one page of the names of the histories. */
@@ -82,7 +91,8 @@ export class HistoryFolder {
   }
 
   put(history: KeyHistory): Promise<void> {
-    return putBytes(this.#root, this.#path + historyNameOf(history.key), encodeDocument(history));
+    const bytes = encodeDocument({ ...history, origin: this.#origin });
+    return putBytes(this.#root, this.#path + historyNameOf(history.key), bytes);
   }
 
   delete(key: string): Promise<void> {

@@ -19,6 +19,7 @@ import { openNewTarget, SiteClients } from "../bucket/site_clients.ts";
 import { type Finding, VERIFIED } from "../../finding.ts";
 import type { BucketTarget, Destination } from "../destination.ts";
 import { reasonOf } from "../key_copier.ts";
+import type { BucketId, PastStorage } from "../past/past_storage.ts";
 import type {
   AcceptedSpec,
   Addition,
@@ -50,8 +51,9 @@ import {
   TAKEN,
   withTokens,
 } from "./ownership.ts";
+import { RemotePast } from "./remote_past.ts";
 import { listGenerations, readState, saveState } from "./server_state.ts";
-import { type ServerTarget, targetIdOf } from "./server_target.ts";
+import { bucketUrlOf, type ServerTarget, targetIdOf } from "./server_target.ts";
 import { findSystemRecord } from "./system_record.ts";
 
 /** The interval of the check, which makes 60 requests an hour. */
@@ -176,6 +178,25 @@ export class HistorySite implements ServerSite {
     return { mayWrite, outage: isTaken ? TAKEN : outage, savedMs, isSaved };
   }
 
+  async listDeleted(server: ServerTarget): Promise<BucketId[]> {
+    const { store, timers } = this.#context;
+    const { pastBuckets } = (await ProgressRecord.open(store, server.id)).value;
+    const tracked = trackBuckets(pastBuckets, server, await store.listBuckets(), timers.now());
+    return tracked?.filter(({ dueMs }) => dueMs !== undefined) ?? [];
+  }
+
+  async usePast<T>(
+    server: ServerTarget,
+    bucket: BucketId,
+    work: (storage: PastStorage) => Promise<T>,
+  ): Promise<T> {
+    const { signal } = this.#context.background;
+    const url = bucketUrlOf(server, bucket.name);
+    using root = await this.#clients.open(server, signal);
+    using remote = await this.#clients.open({ ...server, url }, signal);
+    return await work(new RemotePast(root, remote, bucket));
+  }
+
   async #maintain(server: ServerTarget, buckets: readonly BucketInfo[]): Promise<void> {
     const before = await this.findHealth(server);
     await this.#updates.run("", () => this.#updateIfDue(server, buckets));
@@ -246,7 +267,9 @@ export class HistorySite implements ServerSite {
       try {
         // The retry is scheduled first, so that a failure is not repeated immediately.
         await setDue(timers.now() + pauseMsOf(server));
-        await setDue(await expireDeleted(this.#context, this.#clients, server, bucket));
+        await setDue(
+          await this.usePast(server, bucket, (past) => expireDeleted(this.#context, server, past)),
+        );
       } catch (error) {
         if (!background.isStopping) throw error;
       } finally {

@@ -1,7 +1,7 @@
 /** Stores the past of one bucket on a server-wide S3 target, next to the histories of its keys. */
 
 import { findContentHash } from "../../../store/etag_hash.ts";
-import type { Body, BucketInfo, ObjectInfo } from "../../../store/object_store.ts";
+import type { Body, ObjectInfo } from "../../../store/object_store.ts";
 import { NULL_VERSION, versionIdOf } from "../../../store/version_id.ts";
 import {
   type Evidence,
@@ -16,10 +16,11 @@ import { copyWithin } from "../../remote/copy_within.ts";
 import { originOf } from "../../remote/marker.ts";
 import type { RemoteBucket } from "../../remote/remote_bucket.ts";
 import type { RemoteObject } from "../../remote/remote_object.ts";
-import { pastNameOf, type SavedObject, stateIdOf } from "../past/key_past.ts";
+import { pastNameOf, PASTS, type SavedObject, stateIdOf } from "../past/key_past.ts";
 import { type Keeping, keepPast } from "../past/past_keeper.ts";
 import { openPastSource, type PastSource } from "../past/past_source.ts";
 import {
+  type BucketId,
   type CopiedKey,
   type CopiedVersion,
   type CurrentObject,
@@ -43,13 +44,11 @@ import {
 } from "./key_history.ts";
 import { damaged, deleteBytes, findBytes, putBytes } from "./reserved_objects.ts";
 
-type Bucket = Pick<BucketInfo, "name" | "createdMs">;
-
 /** `root` is the server-wide target, and `remote` the place of the bucket's ordinary copies. */
 export async function openRemotePast(
   root: RemoteBucket,
   remote: RemoteBucket,
-  bucket: Bucket,
+  bucket: BucketId,
 ): Promise<PastSource> {
   await root.features();
   const storage = new RemotePast(root, remote, bucket);
@@ -88,6 +87,7 @@ function savedVersionOf({ info, parts, savedHash = "" }: RecordedObject): SavedO
 }
 
 export class RemotePast implements PastStorage {
+  readonly origin: string;
   readonly folder: HistoryFolder;
   /** Whether `past/` names the keys without an ordinary copy. If not, only their histories do. */
   isIndexed = true;
@@ -97,12 +97,13 @@ export class RemotePast implements PastStorage {
   readonly #path: string;
   readonly #attributes = new RemoteAttributes({ hasLock: false, hasAcls: false });
 
-  constructor(root: RemoteBucket, remote: RemoteBucket, bucket: Bucket) {
+  constructor(root: RemoteBucket, remote: RemoteBucket, bucket: BucketId) {
     this.#root = root;
     this.#remote = remote;
+    this.origin = originOf(bucket);
     this.#bucket = bucket.name;
-    this.#path = bucketFolderOf(bucket.name, originOf(bucket));
-    this.folder = new HistoryFolder(root, bucket.name, originOf(bucket));
+    this.#path = bucketFolderOf(bucket.name, this.origin);
+    this.folder = new HistoryFolder(root, bucket.name, this.origin);
   }
 
   async read(name: string): Promise<Uint8Array | undefined> {
@@ -118,10 +119,14 @@ export class RemotePast implements PastStorage {
     return deleteBytes(this.#root, this.#path + name);
   }
 
-  async *listNames(start: string): AsyncGenerator<string> {
-    for await (const { key } of this.#root.list(this.#path + start)) {
+  async *listNames(start: string, after?: string): AsyncGenerator<string> {
+    for await (const { key } of this.#root.list(this.#path + start, after && this.#path + after)) {
       yield key.slice(this.#path.length);
     }
+  }
+
+  listNamesAfter(after: string): AsyncIterable<string> {
+    return this.listNames(PASTS, after || undefined);
   }
 
   async *listKeys(prefix: string): AsyncGenerator<string> {

@@ -1,0 +1,228 @@
+/** Tests the past of both kinds of copy when changes reach them late, together, or without times. */
+
+import { assert, assertEquals } from "@std/assert";
+import { existsSync } from "node:fs";
+import { SecretCipher } from "../../src/api/access/identities/secret_cipher.ts";
+import { systemTimers, type Timers } from "../../src/base/async/timers.ts";
+import { silentLog } from "../../src/base/log.ts";
+import { verifyPastPage } from "../../src/jobs/replication/past/verify_past.ts";
+import { limitQueues } from "../../src/jobs/replication/queue_limits.ts";
+import { Replicators } from "../../src/jobs/replication/replicators.ts";
+import { ConfiguredSecrets } from "../../src/api/access/identities/configured_secrets.ts";
+import { NO_META } from "../../src/jobs/import/remote_source.ts";
+import { Replication } from "../../src/jobs/replication/replication.ts";
+import { openFileStore } from "../../src/standalone/file_store.ts";
+import { readPast } from "../support/past_copies.ts";
+import { createRemoteBucket, startZs3 } from "../support/remote_targets.ts";
+import { runJob } from "../support/run_job.ts";
+import { withSeed } from "../support/seed.ts";
+import { TempDir } from "../support/temp_dir.ts";
+import { until } from "../support/until.ts";
+
+const bucket = "photos";
+const ADMIN = [{ accessKeyId: "admin", secretKey: "a secret", role: "admin" }];
+
+/** Returns a time after all earlier changes and before all later ones. */
+async function takeMoment(): Promise<number> {
+  const atMs = Date.now() + 2;
+  await until(() => Date.now() > atMs, "a later time");
+  return atMs;
+}
+
+async function openWorld() {
+  const stack = new AsyncDisposableStack();
+  const { path } = stack.use(await TempDir.make());
+  const remote = stack.use(await startZs3());
+  await createRemoteBucket(remote, "copy");
+  const [dataDir, mirror] = [`${path}/data`, `${path}/mirror`];
+  for (const folder of [dataDir, mirror]) await Deno.mkdir(folder);
+  const openStore = (dataDir, files?) =>
+    openFileStore({ dataDir, ...(files && { files }), durability: "relaxed", onFault() {} });
+  const store = stack.use(await openStore(dataDir));
+  await store.createBucket(bucket, { owner: undefined, acl: "private" });
+  const all = { bucket: "*", keepMs: 86_400_000, rules: [{ prefix: "", copiesDeletions: true }] };
+  const declared = [
+    { ...all, url: mirror, accessKeyId: "", secretKey: "" },
+    {
+      ...all,
+      url: `${remote.url}/copy`,
+      accessKeyId: remote.accessKey,
+      secretKey: remote.secretKey,
+    },
+  ];
+  const [cipher, secrets] = [
+    new SecretCipher(ADMIN, undefined),
+    new ConfiguredSecrets(ADMIN, undefined),
+  ];
+  const timers: Timers = { ...systemTimers, after: (ms, run) => systemTimers.after(ms / 5, run) };
+  const openJob = (options = {}) =>
+    new Replication({
+      ...{
+        store,
+        timers,
+        cipher,
+        secrets,
+        declared,
+        log: silentLog,
+        isOwn: () => true,
+        isAlone: true,
+      },
+      mirroring: { dataDir, folders: [], openStore },
+      ...options,
+    });
+  async function settle(job: Replication): Promise<void> {
+    let reports;
+    await until(async () => {
+      await runJob(job, store);
+      reports = await job.report(bucket);
+      return reports.filter(({ state }) => state === "current").length === 2;
+    }, () => `two current copies: ${JSON.stringify(reports)}`);
+  }
+  return {
+    store,
+    dataDir,
+    mirror,
+    openJob,
+    settle,
+    [Symbol.asyncDispose]: () => stack.disposeAsync(),
+  };
+}
+
+Deno.test("moves, overflows and a removed target never make the past wrong", () =>
+  withSeed(import.meta.url, async (random) => {
+    await using world = await openWorld();
+    const { store } = world;
+    const fileOf = (key: string) => `${world.dataDir}/${bucket}/${key}`;
+    const model: Record<string, string> = {};
+    const moments = [];
+    const note = async (phase: string, ...keys: string[]) => {
+      // A lookup makes the store notice a change by hand.
+      for (const key of keys) await store.index.find({ bucket, key });
+      moments.push({ phase, atMs: await takeMoment(), objects: { ...model } });
+    };
+    const edit = (key: string) => {
+      Deno.writeTextFileSync(fileOf(key), model[key] = `${key} ${moments.length}`);
+      if (random.below(2)) Deno.utimeSync(fileOf(key), 1e9, 1e9 + moments.length);
+    };
+    const put = (key: string) => {
+      const body = ReadableStream.from([
+        new TextEncoder().encode(model[key] = `${moments.length}`),
+      ]);
+      return store.put({ bucket, key, body, seal: () => NO_META });
+    };
+    const remove = (key: string) => delete model[key] && store.delete({ bucket, key });
+    const move = (key: string) => {
+      const [from, to] = key in model ? [key, `${key}.moved`] : [`${key}.moved`, key];
+      Deno.renameSync(fileOf(from), fileOf(to));
+      model[to] = model[from];
+      delete model[from];
+    };
+    const STORIES = {
+      edit: [edit, edit],
+      gone: [put, remove],
+      move: [move],
+      back: [move, move],
+      new: [put, put],
+    };
+    const PHASES = ["queued", "overflow", "dropped", "removed"];
+    async function change(phase: string): Promise<void> {
+      const pending = Object.entries(STORIES).map(([name, steps]) => ({ name, steps: [...steps] }));
+      // This file is away after one phase, and returns in the next.
+      move("wanderer");
+      await note(phase, "wanderer", "wanderer.moved");
+      while (pending.length > 0) {
+        const [story] = pending.splice(random.below(pending.length), 1);
+        const key = `${phase}-${story.name}`;
+        await story.steps.shift()(key);
+        await note(phase, key, `${key}.moved`);
+        if (story.steps.length > 0) pending.push(story);
+      }
+    }
+    async function catchUp(): Promise<void> {
+      await using job = world.openJob();
+      await world.settle(job);
+      await note("settled");
+    }
+    /** Applies a limit to the queues, but does not drain them. */
+    async function limit(queueMax: number): Promise<void> {
+      await using job = world.openJob();
+      await using replicators = new Replicators({ store, timers: systemTimers, log: silentLog });
+      const { targets } = job;
+      await limitQueues(
+        { store, targets, replicators, queueMax, isOwn: () => true, isStopping: () => false },
+        (await targets.list(bucket)).map((target) => ({ bucket, target })),
+      );
+    }
+
+    for (const phase of PHASES) {
+      for (const name of ["edit", "gone", "move", "back"]) edit(`${phase}-${name}`);
+    }
+    for (const key of ["wanderer", "untouched"]) edit(key);
+    await catchUp();
+    for (const phase of PHASES) {
+      if (phase === "overflow") {
+        for (const key of ["first", "second"]) await put(key);
+        await limit(1);
+      } else if (phase === "removed") {
+        await using job = world.openJob({ declared: [] });
+        await runJob(job, store);
+      }
+      await change(phase);
+      if (phase === "dropped") await limit(1);
+      await catchUp();
+    }
+
+    await using job = world.openJob();
+    for (const target of await job.targets.list(bucket)) {
+      using destination = await job.sites.open({ bucket, target });
+      await destination.readPast(Infinity, async (source) => {
+        const uncertain = new Set();
+        for (const [index, { phase, atMs, objects }] of moments.entries()) {
+          const prefix = phase === "settled" ? "" : phase;
+          const found = await readPast(source, prefix, atMs);
+          const isInGap = source.isUncertain(atMs);
+          if (phase !== "settled") assertEquals(isInGap, phase !== "queued", phase);
+          for (const key of Object.keys({ ...objects, ...found })) {
+            if (!key.startsWith(prefix)) continue;
+            if (found[key] === "uncertain") uncertain.add(key);
+            const isExact = phase === "settled" && !isInGap
+              ? !key.startsWith("wanderer")
+              : key === "untouched";
+            if (!isExact && ["uncertain", "notKept"].includes(found[key])) continue;
+            // A move that was undone within a gap leaves no trace, so only the gap is reported.
+            if (isInGap && key.startsWith(`${phase}-back`)) continue;
+            assertEquals(found[key], objects[key], `${key} in ${target.url} at ${index}, ${phase}`);
+          }
+        }
+        for (const name of ["edit", "gone", "move", "move.moved", "new"]) {
+          assert(uncertain.has(`overflow-${name}`), name);
+        }
+        assertEquals(await readPast(source, "", Date.now()), model);
+      });
+      await destination.usePast(async (storage) => {
+        const { findings } = await verifyPastPage(storage, "");
+        const first = await verifyPastPage(storage, "", { bytesMax: 1 });
+        const rest = await verifyPastPage(storage, first.next);
+        assert(rest.findings.length > 0 && findings.every(({ kind }) => kind === "verified"));
+        assertEquals([...first.findings, ...rest.findings], findings);
+      });
+    }
+  }));
+
+Deno.test("a mirror that is emptied before its progress was stored is filled again", async () => {
+  await using world = await openWorld();
+  await Deno.writeTextFile(`${world.dataDir}/${bucket}/a`, "a".repeat(100_000));
+  // The stored progress stays at the start of the first copy, as it does for up to a second.
+  const put = world.store.put.bind(world.store);
+  world.store.put = (request) =>
+    request.key.startsWith(`replication/${bucket}.`) ? Promise.resolve({ etag: "" }) : put(request);
+  await using job = world.openJob();
+  const isFilled = async () => {
+    await runJob(job, world.store);
+    return existsSync(`${world.mirror}/${bucket}/a`) &&
+      (await job.report(bucket)).every((it) => !it.isBehind);
+  };
+  await until(isFilled, "the first copy");
+  await Deno.remove(`${world.mirror}/${bucket}`, { recursive: true });
+  await until(isFilled, "the second copy");
+});
