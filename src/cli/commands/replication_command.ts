@@ -21,6 +21,7 @@ import { callAdminEndpoint } from "./admin_client.ts";
 import { openMirrorRequest } from "./mirror_command.ts";
 import { describeKeep, listLines, statusLines } from "./replication_lines.ts";
 import { ProgressBar } from "../../base/progress_bar.ts";
+import type { DeletedBucket } from "../../jobs/replication/past/verify_deleted.ts";
 
 type Print = (line: string) => void;
 /** The fields that the response of release 0.3.0 lacks. */
@@ -166,7 +167,7 @@ async function remove(config: Config, print: Print): Promise<number> {
 /** Returns the targets that `verify` compares. */
 async function listVerified(
   config: Config,
-): Promise<{ bucket: string | undefined; url: string | undefined }[]> {
+): Promise<{ bucket: string | undefined; url: string | undefined; origin?: string }[]> {
   const { replicationTarget: named, operands: [, bucket], wholeServer } = config;
   if (wholeServer === undefined && named !== undefined) return [{ bucket, url: named }];
   const { targets, serverTargets } = await readOverview(config);
@@ -179,15 +180,29 @@ async function listVerified(
   return targets.filter(({ serverTargetId = "" }) => ids.includes(serverTargetId));
 }
 
-/** Enters the result of reading the users and settings back from one target, or from all. */
-async function verifyState(config: Config, account: Account, id?: string): Promise<void> {
+/**
+ * Enters the result of reading the users and settings back from one target, or from all. With
+ * --read, returns the deleted buckets that still have a past there.
+ */
+async function verifyState(
+  config: Config,
+  account: Account,
+  id?: string,
+): Promise<DeletedBucket[]> {
   type Result = { url: string; problem?: string };
-  const query = { all: "true", bucket: undefined, id };
-  const { states } = await call<{ states: Result[] }>(config, "GET", "/verify", query);
+  const query = {
+    all: "true",
+    bucket: undefined,
+    id,
+    read: config.readsCopies ? "true" : undefined,
+  };
+  type Response = { states: Result[]; deletedBuckets?: DeletedBucket[] };
+  const { states, deletedBuckets = [] } = await call<Response>(config, "GET", "/verify", query);
   for (const { url, problem } of states) {
     if (problem === undefined) account.addVerified();
     else account.add("failed", `the users and settings at ${url}`, problem);
   }
+  return deletedBuckets;
 }
 
 /** Compares every target of the bucket or the server, or the one that --to names. */
@@ -198,24 +213,28 @@ async function verify(config: Config, print: Print): Promise<number> {
   let label = "";
   const account = new Account((line) => isJson || print(label + line));
   const read = config.readsCopies ? "true" : undefined;
-  let total = 0;
-  if (wholeServer !== undefined) await verifyState(config, account, config.replicationTarget);
-  else {
+  let [total, totalStates] = [0, 0];
+  if (wholeServer !== undefined) {
+    places.push(...await verifyState(config, account, config.replicationTarget));
+  } else {
     const mirrors = places.flatMap(({ url = "" }) => isDirectory({ url }) ? url : []);
     for (const path of new Set(mirrors)) await verifyState(config, account, path);
   }
   if (isJson && places.length === 0) print(JSON.stringify({ account }));
   for (const place of places) {
-    const { bucket, url } = place;
+    const { bucket, url, origin } = place;
     using bar = new ProgressBar(isJson ? Deno.stderr : Deno.stdout);
-    const subjectOf = (key: string): string => places.length === 1 ? key : `${key} at ${url}`;
+    const suffix = (origin ? ` of the deleted bucket ${bucket}` : "") +
+      (places.length === 1 ? "" : ` at ${url}`);
+    const subjectOf = (key: string): string => key + suffix;
     let compared = 0;
     let differences = 0;
+    let pastStates = 0;
     let batch: Omit<VerifiedBatch, NewFields> & Partial<Pick<VerifiedBatch, NewFields>>;
     let after: string | undefined;
     do {
-      const query = { all: undefined, bucket, id: url, after, read };
-      batch = config.deletesExtra
+      const query = { all: undefined, bucket, id: url, after, read, origin };
+      batch = config.deletesExtra && origin === undefined
         ? await call(config, "POST", "/prune", query)
         : await call(config, "GET", "/verify", query);
       bar.erase();
@@ -234,18 +253,22 @@ async function verify(config: Config, print: Print): Promise<number> {
       account.addVerified(batch.verified ?? 0);
       compared += batch.compared;
       differences += batch.differences.length;
+      pastStates += batch.pastStates ?? 0;
       after = batch.next;
       bar.showText(`compared ${count(compared, "key")}`);
     } while (after !== undefined);
     bar.erase();
     if (batch.verified === undefined) account.add("leftOut", subjectOf(bucket ?? ""), OLD_SERVER);
     total += compared;
+    totalStates += pastStates;
+    const counts = { compared, differences, ...(pastStates > 0 && { pastStates }) };
     const isLast = place === places.at(-1);
-    if (isJson) print(JSON.stringify({ url, compared, differences, ...(isLast && { account }) }));
+    if (isJson) print(JSON.stringify({ url, ...counts, ...(isLast && { account }) }));
   }
   const where = places.length === 1 ? places[0]?.url : count(places.length, "target");
   const what = read ? "content" : "recorded hashes";
   const work = `compared the ${what} and metadata of ${count(total, "key")} with ${where}`;
+  if (!isJson && totalStates > 0) print(`read ${count(totalStates, "earlier state")} back intact`);
   if (!isJson) print(account.summarize(work));
   return account.exitCode;
 }

@@ -11,6 +11,7 @@ import type { Store } from "../../store/store.ts";
 import type { Capabilities } from "../remote/capabilities.ts";
 import type { Finding } from "../finding.ts";
 import type { BucketTarget, Destination } from "./destination.ts";
+import type { BucketId, PastStorage } from "./past/past_storage.ts";
 import type { CaptureOptions } from "./server/capture_state.ts";
 import type { ServerTarget } from "./server/server_target.ts";
 import type { ServerTargetStore } from "./server/server_target_store.ts";
@@ -33,6 +34,14 @@ export interface ServerSite extends Site, Partial<AsyncDisposable> {
   verifyState(): Promise<Finding>;
   /** `buckets` is needed only for `isSaved`. */
   findHealth(server: ServerTarget, buckets?: readonly BucketInfo[]): Promise<ServerHealth>;
+  /** Returns the deleted buckets whose past has not expired yet. */
+  listDeleted?(server: ServerTarget): Promise<BucketId[]>;
+  /** Gives `work` the past of a bucket, which need not exist any more. */
+  usePast?<T>(
+    server: ServerTarget,
+    bucket: BucketId,
+    work: (storage: PastStorage) => Promise<T>,
+  ): Promise<T>;
   /** Makes the first check of a target that was just added. Any node may call this. */
   start?(server: ServerTarget): Promise<void>;
 }

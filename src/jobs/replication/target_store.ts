@@ -24,6 +24,7 @@ import {
   targetIdOf,
   withServerTargets,
 } from "./server/server_target.ts";
+import { findRemoval, recordRemoval } from "./past/removed_targets.ts";
 import { chooseKeepMs } from "./past/retention.ts";
 
 /** Encrypts the credentials of targets with a secret from the server's configuration. */
@@ -79,6 +80,7 @@ export class TargetStore {
     const url = normalizeUrl(spec.url);
     const id = targetIdOf(url);
     const sealed = await this.#cipher.encrypt(credentialsText(spec));
+    const removal = await findRemoval(this.#store, bucket, id);
     await this.change(bucket, (targets, nowMs) => {
       const old = targets.find((target) => target.id === id);
       if (old?.isDeclared && !isDeclared) throw declaredError(old);
@@ -88,7 +90,7 @@ export class TargetStore {
       const rules = withRules(kept, spec.rules, id, others.flatMap(({ rules }) => rules));
       const addedMs = Math.max(nowMs, (old?.changedMs ?? 0) + 1);
       const times = { addedMs, changedMs: addedMs };
-      const keepMs = holdsVersions({ url }) ? chooseKeepMs(spec, old) : undefined;
+      const keepMs = holdsVersions({ url }) ? chooseKeepMs(spec, old ?? removal) : undefined;
       const access = { url, region, bytesPerSecond, keepMs, sealed, capabilities };
       return [...others, { id, ...access, isDeclared, rules, ...times }];
     });
@@ -183,7 +185,10 @@ export class TargetStore {
       const replication = targets.length === 0 ? null : JSON.stringify(targets);
       return updateBucket({ settings: { replication } })(found);
     });
-    for (const { id } of removed) await deleteProgress(this.#store, bucket, id);
+    for (const target of removed) {
+      await recordRemoval(this.#store, bucket, target);
+      await deleteProgress(this.#store, bucket, target.id);
+    }
   }
 
   /** Encrypts the credentials again if the server's secret has changed. */
