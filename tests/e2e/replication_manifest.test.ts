@@ -4,7 +4,7 @@ import { hash } from "node:crypto";
 import { assert, assertEquals, assertMatch, assertNotMatch } from "@std/assert";
 import type { OtherServer } from "../support/other_servers.ts";
 import { startProviderMock } from "../support/provider_mock.ts";
-import { bucketLock } from "../support/provider_quirks.ts";
+import { bucketLock, errorReply } from "../support/provider_quirks.ts";
 import {
   createRemoteBucket,
   findTarget,
@@ -209,6 +209,7 @@ Deno.test("the restore of a folder checks that folder, and its cost ignores the 
   const { output, requests } = await restore("whole", at);
   assertMatch(output, COMPLETE);
   assert(requests.length <= 30 + 5 * 5, `${requests.length} requests for 5 files`);
+  assertEquals(requests.filter(({ key }) => key === "photos/2023/a").length, 1);
   const prefixes = requests.flatMap(({ query }) => query["max-keys"] ? [] : query.prefix ?? []);
   assertEquals(prefixes.filter((it) => /(?:^|photos\/|\/keys\/|\/past\/)$/.test(it)), []);
 
@@ -251,18 +252,81 @@ Deno.test("the command in the alert undoes a mass change that was made by hand",
   assertEquals(paths.map((path) => Deno.readTextFileSync(path)), paths);
 });
 
-Deno.test("a restore without a time fails for a hidden copy that no manifest names", async () => {
+const SUCCESS = /complete as of|no problems/;
+
+for (
+  const [flags, lostCode, recordCode] of [
+    ["--keep=30d", 1, 1],
+    ["--deletions --keep=30d", 1, 0],
+    ["--deletions", 0, 0],
+  ] as const
+) {
+  Deno.test(`a restore names what delete markers hide, with ${flags}`, async () => {
+    await using target = await startProviderMock();
+    await using world = await openWorld(target);
+    const { source, direct, url, temp } = world;
+    await direct.must("PUT", "/backup?versioning", VERSIONING);
+    await world.copy(...flags.split(" "));
+    await source.must("PUT", "/photos/late", "late", { "x-amz-tagging": "a=b" });
+    await source.must("PUT", "/photos/later", "later");
+    await source.settle();
+    const restoreBoth = async () => [
+      await world.restore("all", "--detached"),
+      await world.run("restore", "photos", `--from=${url}`, `--to=${temp.path}/out`),
+    ];
+    const expectNamed = async (wanted: number, pattern: RegExp) => {
+      for (const { code, output } of await restoreBoth()) {
+        assertEquals(code, wanted, output);
+        assertMatch(output, pattern);
+        assertNotMatch(output, SUCCESS);
+      }
+    };
+    const whileHidden = async (key: string, wanted: number, pattern: RegExp) => {
+      const { headers } = await direct.must("DELETE", `/backup/${key}`);
+      await expectNamed(wanted, pattern);
+      await direct.must("DELETE", `/backup/${key}?versionId=${headers.get("x-amz-version-id")}`);
+    };
+    await whileHidden("photos/later", lostCode, /^photos\/later: .*a delete marker .* --at=/m);
+    const [history] = await world.listKeys(/buckets\/photos\/.*\/keys\//);
+    await whileHidden(history, recordCode, /^photos\/late .*hides its history/m);
+    if (!flags.includes("--deletions")) {
+      await whileHidden((await world.listKeys(/state\//)).at(-1), 1, /hides newer buckets/);
+      target.faults.add(async (request, next) =>
+        "versions" in request.query ? errorReply(403, "AccessDenied") : await next(request)
+      );
+      await expectNamed(0, /^photos: .*versions cannot be listed.*ListBucketVersions/m);
+      target.faults.clear();
+    }
+
+    // The server's own deletions since the manifest are no failures.
+    await source.must("DELETE", "/photos/late");
+    await source.must("DELETE", "/docs/a");
+    Deno.removeSync(`${temp.path}/source/photos/2023/a`);
+    await source.must("GET", "/photos?list-type=2");
+    await source.settle();
+    await source.replication(target, "verify", "--all", "--delete-extra");
+    assertEquals((await world.listKeys(/2023\/a/)).length, flags.includes("--deletions") ? 0 : 1);
+    if (!flags.includes("--keep")) await expectNamed(0, /2023\/a: not verified: .*deleted since/);
+    else for (const { output } of await restoreBoth()) assertMatch(output, COMPLETE);
+  });
+}
+
+Deno.test("a hidden copy of a single bucket is named, and returns with --at", async () => {
   await using target = await startZs3();
   await using world = await openWorld(target, true);
   const { source, direct, url, temp } = world;
-  await world.copy();
-  await source.must("PUT", "/photos/late", "late");
-  await source.settle();
-  assertMatch((await world.restore("whole", "--detached")).output, COMPLETE);
-  await direct.must("DELETE", "/backup/photos/late");
-  const words = ["restore", "photos", `--from=${url}`, `--to=${temp.path}/out`];
-  for (const { code, output } of [await world.restore("all"), await world.run(...words)]) {
-    assertEquals(code, 1, output);
-    assertMatch(output, /^photos\/late: a delete marker .* try --at=/m);
+  await source.replication(target, "add", "photos", `--to=${url}`);
+  await until(async () => (await source.status()).replication[0].state === "current", "the copy");
+  const at = `--at=${new Date().toISOString()}`;
+  await source.must("DELETE", "/photos/2023/a");
+  await direct.must("DELETE", "/backup/2023/a");
+  const inPlace = ["restore", "photos", "--yes", `--port=${new URL(source.url).port}`];
+  const released = ["replication", "restore", "photos", `--from=${url}`];
+  for (const words of [inPlace, [...released, `--data-dir=${temp.path}/new`]]) {
+    const { output } = await world.run(...words);
+    assertMatch(output, /^photos\/2023\/a: not verified: a delete marker/m);
+    assertNotMatch(output, SUCCESS);
   }
+  assertEquals((await world.run(...inPlace, at)).code, 0);
+  assertEquals((await source.must("GET", "/photos/2023/a")).text, "a");
 });

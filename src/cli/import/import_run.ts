@@ -25,7 +25,11 @@ export async function restoreInto(transfer: Transfer, bucket: string | undefined
   if (remote === undefined) throw new TypeError("the command names no copy");
   const { restore } = await import("../../server/restore/restore.ts");
   const request = { ...wholeServer, target: remote.target, bucket };
-  return await importInto(transfer, (open, run) => restore(request, config, open, run));
+  return await importInto(transfer, async (open, run) => {
+    const totals = await restore(request, config, open, run);
+    if (totals.completeAsOf) run.print(`complete as of ${totals.completeAsOf}`);
+    return totals;
+  });
 }
 
 /** Runs an import or a restore into the store that the settings name. Returns the exit code. */

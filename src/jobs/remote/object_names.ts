@@ -124,7 +124,7 @@ export function escapeKey(key: string): string {
   return ESCAPED_FOLDER + text.match(/.{1,60}/gsu)?.join(CONTINUED);
 }
 
-function findEscapedKey(name: string): string | undefined {
+export function findEscapedKey(name: string): string | undefined {
   if (!name.startsWith(ESCAPED_FOLDER)) return undefined;
   try {
     const key = decodeURIComponent(name.slice(ESCAPED_FOLDER.length).replaceAll(CONTINUED, ""));

@@ -43,10 +43,9 @@ const OWNER = ".zs3/owner";
 export async function readRetainedVersions(
   root: RemoteBucket,
   atMs: number,
-  print: (line: string) => void,
 ): Promise<RetainedVersions | undefined> {
   if (atMs === Infinity) return undefined;
-  const view = await findRetainedVersions(root, atMs, print);
+  const view = await findRetainedVersions(root, atMs);
   if (view !== undefined) root.client.dialect.view = view;
   return view;
 }
@@ -55,7 +54,7 @@ export async function readRetainedVersions(
 export async function findRetainedVersions(
   root: RemoteBucket,
   atMs: number,
-  print: (line: string) => void,
+  onRefusal?: (reason: string) => void,
 ): Promise<RetainedVersions | undefined> {
   const { client, bucket } = root;
   await root.ping();
@@ -69,7 +68,7 @@ export async function findRetainedVersions(
     if (!(error instanceof RemoteError) || (error.isRetryable && error.code !== "NotS3")) {
       throw error;
     }
-    print(`any versions that the target retains are not read: ${error.message}`);
+    onRefusal?.(error.message);
     return undefined;
   }
   return view;
@@ -115,18 +114,31 @@ export class RetainedVersions implements BucketView {
     return { entries, token: last ?? next?.["key-marker"] };
   }
 
-  /** Yields the keys below the root whose current version is a delete marker. */
-  async *listHidden(start: string): AsyncGenerator<{ key: string; hiddenMs: number }> {
-    const { prefix } = this.#root;
+  /** Yields the objects that a delete marker from between `sinceMs` and the view's time hides. */
+  async *listHidden(
+    prefix: string,
+    sinceMs: number,
+  ): AsyncGenerator<{ name: string; hiddenMs: number }> {
     for (let position: RemoteRequest["query"] = {}; position !== undefined;) {
-      const page: VersionPage = await this.#readPage({ prefix: prefix + start, ...position });
+      const page: VersionPage = await this.#readPage({ prefix, ...position });
       for (const [name, versions] of page.versions) {
         const latest = versions.find(isLatest);
         if (latest?.name !== "DeleteMarker") continue;
-        yield { key: name.slice(prefix.length), hiddenMs: timeOf(latest) };
+        const hiddenMs = timeOf(latest);
+        if (endOf(hiddenMs) >= sinceMs && endOf(hiddenMs) < this.#atMs) yield { name, hiddenMs };
       }
       position = page.next;
     }
+  }
+
+  /** Returns the last content of a hidden record, unless it has expired or may not be read. */
+  async readHidden(name: string): Promise<Uint8Array | undefined> {
+    const last = (await this.#listVersions(name)).find((it) => it.name === "Version");
+    return last && await unlessStatus([403, 404], this.#readRecord(name, last));
+  }
+
+  async fitsOnePage(prefix: string): Promise<boolean> {
+    return (await this.#readPage({ prefix })).next === undefined;
   }
 
   async #choose(name: string, versions: readonly XmlElement[]): Promise<XmlElement | undefined> {
@@ -176,17 +188,23 @@ export class RetainedVersions implements BucketView {
 
   /** Recognizes a record that zs3 wrote by its format, which is JSON in gzip. */
   async #isDocument(key: string, version: XmlElement): Promise<boolean> {
-    if (Number(textOf(version, "Size")) > STORED_DOCUMENT_BYTES_MAX) return false;
-    const { client, bucket } = this.#root;
-    const query = { versionId: textOf(version, "VersionId") || "null" };
-    const request = { method: "GET", bucket, key, query } as const;
-    const bytes = Buffer.concat(await client.read(request, ({ body }) => Array.fromAsync(body)));
+    const bytes = await this.#readRecord(key, version);
+    if (bytes === undefined) return false;
     try {
       JSON.parse(gunzipSync(bytes, { maxOutputLength: DOCUMENT_BYTES_MAX }).toString());
       return true;
     } catch {
       return false;
     }
+  }
+
+  /** Returns undefined if the version is too large for a record. */
+  async #readRecord(key: string, version: XmlElement): Promise<Uint8Array | undefined> {
+    if (Number(textOf(version, "Size")) > STORED_DOCUMENT_BYTES_MAX) return undefined;
+    const { client, bucket } = this.#root;
+    const query = { versionId: textOf(version, "VersionId") || "null" };
+    const request = { method: "GET", bucket, key, query } as const;
+    return Buffer.concat(await client.read(request, ({ body }) => Array.fromAsync(body)));
   }
 
   #cacheKeyOf(name: string): string {

@@ -1,45 +1,194 @@
 /**
- * Reports the copies that delete markers hide on a versioned target. A manifest cannot reveal those
- * that were written after it, and may be hidden itself.
+ * Reports what delete markers hide on a versioned target, because a manifest knows nothing that was
+ * written after it. One rule covers copies and records: a restore names each marker that the copy's
+ * own records do not explain. The item has failed if zs3 cannot have deleted it, and otherwise is
+ * not verified. If the markers cannot be listed, the whole bucket is not verified.
  */
 
+import type { BucketInfo } from "../../store/object_store.ts";
+import { NULL_VERSION, versionIdOf } from "../../store/version_id.ts";
 import type { Account } from "../account.ts";
 import { originOf } from "../remote/marker.ts";
-import { findRetainedVersions } from "../remote/retained_versions.ts";
-import type { CompletenessOptions } from "../replication/server/completeness.ts";
-import { HistoryFolder } from "../replication/server/history_folder.ts";
-import { existingVersions, isSaved } from "../replication/server/key_history.ts";
+import { ESCAPED_FOLDER, findEscapedKey } from "../remote/object_names.ts";
+import type { RemoteBucket } from "../remote/remote_bucket.ts";
+import { findRetainedVersions, type RetainedVersions } from "../remote/retained_versions.ts";
+import { BUCKET_PAST } from "../replication/past/bucket_past.ts";
+import { type KeyPast, pastNameOf, pastPrefixOf } from "../replication/past/key_past.ts";
+import { findPast } from "../replication/past/past_storage.ts";
+import { findCopy } from "../replication/server/history_writer.ts";
+import {
+  bucketFolderOf,
+  existingVersions,
+  HISTORIES,
+  historyNameOf,
+  identityOf,
+  isSaved,
+  type KeyHistory,
+} from "../replication/server/key_history.ts";
+import { openRemotePast, RemotePast } from "../replication/server/remote_past.ts";
+import { decodeDocument, RESERVED } from "../replication/server/reserved_objects.ts";
+import { findGeneration } from "../replication/server/server_state.ts";
+import { isSelected } from "./folder_restore.ts";
+import type { Selection } from "./restore_contract.ts";
 
-/** The resolution of the times in most listings. */
-const LISTING_STEP_MS = 1000;
+/** The part of one bucket's copy that a restore has read. */
+export interface CheckedCopy {
+  /** The place of the bucket's ordinary copies. */
+  readonly remote: RemoteBucket;
+  readonly bucket: Pick<BucketInfo, "name" | "createdMs">;
+  /** The selected key or folder, or "" for the whole bucket. */
+  readonly path: string;
+  /** The time of the manifest, which accounts for all earlier markers. */
+  readonly sinceMs: number;
+  readonly copiesDeletions: boolean;
+  /** The time until which zs3 may have deleted copies without recording it. */
+  readonly tracelessMs: number;
+}
 
-export async function reportHiddenCopies(
-  options: Omit<CompletenessOptions, "openBucket">,
-  account: Account,
-): Promise<void> {
-  const { root, buckets, prefix = "", covers = () => true, atMs = Infinity } = options;
-  // A restore with a time reads behind the markers, and replicated deletions create them too.
-  if (atMs !== Infinity || options.copiesDeletions) return;
-  const retained = await findRetainedVersions(root, atMs, () => {});
-  if (retained === undefined) return;
-  for (const { info, manifest } of buckets.filter(({ hasObjects }) => hasObjects)) {
-    const histories = new HistoryFolder(root, info.name, originOf(info));
-    for await (const { key: name, hiddenMs } of retained.listHidden(`${info.name}/${prefix}`)) {
-      const key = name.slice(info.name.length + 1);
-      if (!covers(key) || hiddenMs + LISTING_STEP_MS <= (manifest?.timeMs ?? info.createdMs)) {
-        continue;
-      }
-      if (!await needsCopy(histories, key)) continue;
-      const at = new Date(hiddenMs - 1).toISOString();
-      account.add("failed", name, `a delete marker on the target hides its copy: try --at=${at}`);
+export class HiddenCopies {
+  readonly #root: RemoteBucket;
+  readonly #versions: RetainedVersions;
+  readonly #atMs: number;
+  readonly #account: Account;
+
+  /** Returns undefined if the target has no versions, or does not show them. */
+  static async open(
+    root: RemoteBucket,
+    buckets: readonly string[],
+    atMs: number,
+    account: Account,
+  ): Promise<HiddenCopies | undefined> {
+    const versions = await findRetainedVersions(root, atMs, (cause) => {
+      const reason = `delete markers may hide files, but the target's versions cannot be listed`;
+      for (const name of buckets) account.add("notVerified", name, `${reason}: ${cause}`);
+    });
+    return versions && new HiddenCopies(root, versions, atMs, account);
+  }
+
+  private constructor(
+    root: RemoteBucket,
+    versions: RetainedVersions,
+    atMs: number,
+    account: Account,
+  ) {
+    this.#root = root;
+    this.#versions = versions;
+    this.#atMs = atMs;
+    this.#account = account;
+  }
+
+  /** Reports the hidden states that are newer than the restored one. zs3 deletes only older ones. */
+  async checkStates(restoredMs: number): Promise<void> {
+    const folder = `${this.#root.prefix}${RESERVED}state/`;
+    for await (const { name, hiddenMs } of this.#versions.listHidden(folder, 0)) {
+      if ((findGeneration(name)?.savedMs ?? 0) <= restoredMs) continue;
+      this.#report(name, "newer buckets, settings and users", hiddenMs, true);
     }
+  }
+
+  async checkCopies({ remote, bucket, path, sinceMs, tracelessMs }: CheckedCopy): Promise<void> {
+    const storage = new RemotePast(this.#root, remote, bucket);
+    await remote.features();
+    for (const start of path === "" ? [""] : [path, ESCAPED_FOLDER]) {
+      for await (
+        const { name, hiddenMs } of this.#versions.listHidden(remote.prefix + start, sinceMs)
+      ) {
+        const key = findEscapedKey(name.slice(remote.prefix.length)) ?? remote.findKey(name);
+        if (key === undefined || !isSelected(path, key)) continue;
+        const subject = `${bucket.name}/${key}`;
+        if (remote === this.#root) {
+          // The target of a single bucket has no records to consult.
+          this.#report(subject, "its copy", hiddenMs, false);
+          continue;
+        }
+        // A key may have a copy under its other name, which is either plain or escaped.
+        if (await findCopy(remote, key) || await isInPast(storage, key, this.#atMs)) continue;
+        const history = await storage.folder.find(key);
+        const isSpare = typeof history === "object" && !needsCopy(history);
+        // If the history knows of a copy, zs3 has not deleted it, and it may be a later write.
+        if (isSpare && history.copy === undefined) continue;
+        const isLost = !isSpare && hiddenMs > tracelessMs;
+        this.#report(subject, "its copy", hiddenMs, isLost);
+      }
+    }
+  }
+
+  /** Checks the records whose absence looks normal. Reading any other hidden one is an error. */
+  async checkRecords(copy: CheckedCopy): Promise<void> {
+    const { remote, bucket, path, sinceMs, copiesDeletions } = copy;
+    const storage = new RemotePast(this.#root, remote, bucket);
+    const folder = this.#root.prefix + bucketFolderOf(bucket.name, originOf(bucket));
+    for await (const { hiddenMs } of this.#versions.listHidden(folder + BUCKET_PAST, sinceMs)) {
+      this.#report(`${bucket.name} (folders)`, "the modes and times of files", hiddenMs, true);
+    }
+    for await (const start of this.#listRecordPrefixes(copy, folder)) {
+      for await (const { name, hiddenMs } of this.#versions.listHidden(folder + start, sinceMs)) {
+        const bytes = await this.#versions.readHidden(name);
+        const record = bytes && decodeDocument<KeyHistory | KeyPast>(bytes);
+        const isLost = start.startsWith(HISTORIES) && !copiesDeletions;
+        if (typeof record?.key !== "string") this.#report(name, "this record", hiddenMs, isLost);
+        else if (isSelected(path, record.key) && await this.#isNeeded(record, storage, remote)) {
+          this.#report(`${bucket.name}/${record.key} (record)`, "its history", hiddenMs, isLost);
+        }
+      }
+    }
+  }
+
+  /** Histories are named by hashes, so those of one folder among many are listed individually. */
+  async *#listRecordPrefixes(
+    { remote, bucket, path }: CheckedCopy,
+    folder: string,
+  ): AsyncGenerator<string> {
+    yield pastPrefixOf(path);
+    if (path === "" || await this.#versions.fitsOnePage(folder + HISTORIES)) return yield HISTORIES;
+    const source = await openRemotePast(this.#root, remote, bucket);
+    for await (const { key } of source.list(path, Infinity)) yield historyNameOf(key);
+  }
+
+  /** Returns whether the restore may have had another result with this hidden record. */
+  async #isNeeded(
+    record: KeyHistory | KeyPast,
+    storage: RemotePast,
+    remote: RemoteBucket,
+  ): Promise<boolean> {
+    // A past expires, unless it is the only means of finding its key.
+    if ("states" in record) return record.isUnlisted === true;
+    const copy = await findCopy(remote, record.key);
+    if (copy === undefined) return !await isInPast(storage, record.key, this.#atMs);
+    // A later write outdates a history, but not the noncurrent versions in it.
+    return identityOf(copy) === record.copy ||
+      existingVersions(record).some(({ info }) => versionIdOf(info) !== NULL_VERSION);
+  }
+
+  #report(subject: string, what: string, hiddenMs: number, isLost: boolean): void {
+    const doubt = isLost ? "" : ", which may have been deleted on purpose";
+    const at = new Date(hiddenMs - 1).toISOString();
+    const reason =
+      `a delete marker on the target hides ${what}${doubt}: try zs3 restore --at=${at}`;
+    this.#account.add(isLost ? "failed" : "notVerified", subject, reason);
   }
 }
 
-/** Returns false if the key's history records its deletion, or has its content. */
-async function needsCopy(histories: HistoryFolder, key: string): Promise<boolean> {
-  const history = await histories.find(key);
-  if (typeof history !== "object") return true;
+/** Checks the target of a single bucket, which does not record whether it receives deletions. */
+export async function reportHiddenInBucket(
+  remote: RemoteBucket,
+  { bucket: name, path, atMs = Infinity }: Selection,
+  account: Account,
+): Promise<void> {
+  const hidden = await HiddenCopies.open(remote, [name], atMs, account);
+  const unknown = { sinceMs: 0, copiesDeletions: true, tracelessMs: Infinity };
+  await hidden?.checkCopies({ remote, bucket: { name, createdMs: 0 }, path, ...unknown });
+}
+
+/** Returns whether the key's past decides its state, and the restore needs no ordinary copy. */
+export async function isInPast(storage: RemotePast, key: string, atMs: number): Promise<boolean> {
+  const past = await findPast(storage, pastNameOf(key));
+  const [newest] = typeof past === "object" ? past.states : [];
+  return newest !== undefined && (newest.id === undefined || newest.fromMs > atMs);
+}
+
+/** Returns false if the history records the key's deletion, or has its content. */
+function needsCopy(history: KeyHistory): boolean {
   const [newest] = existingVersions(history);
   return newest === undefined
     ? history.deletedMs === undefined

@@ -1,14 +1,14 @@
 /** Presents the two kinds of S3 target as sources of `zs3 restore`. */
 
-import type { BucketInfo } from "../../store/object_store.ts";
+import { startReadAhead } from "../remote/read_ahead.ts";
+import type { PastSource } from "../replication/past/past_source.ts";
 import type { RemoteBucket } from "../remote/remote_bucket.ts";
 import { readRetainedVersions } from "../remote/retained_versions.ts";
-import { checkCompleteness } from "../replication/server/completeness.ts";
 import { openRemotePast } from "../replication/server/remote_past.ts";
 import type { SavedBucket } from "../replication/server/server_state.ts";
 import type { ServerTarget } from "../replication/server/server_target.ts";
-import { isSelected } from "./folder_restore.ts";
-import { reportHiddenCopies } from "./hidden_copies.ts";
+import { checkCompleteness } from "./completeness.ts";
+import { reportHiddenInBucket } from "./hidden_copies.ts";
 import type { Selection, UseCopy } from "./restore_contract.ts";
 
 export interface ServerCopy {
@@ -18,37 +18,48 @@ export interface ServerCopy {
   readonly remote: RemoteBucket;
   readonly bucket: SavedBucket;
   readonly options: Pick<ServerTarget, "keepMs" | "copiesDeletions">;
+  /** The time of the saved state that describes the bucket, unless a running server does. */
+  readonly savedMs?: number;
 }
 
 export async function readServerCopy(
-  { root, remote, bucket, options: { keepMs, copiesDeletions } }: ServerCopy,
+  { root, remote, bucket, savedMs, options: { keepMs, copiesDeletions } }: ServerCopy,
   { path, atMs = Infinity }: Selection,
   use: UseCopy,
 ): Promise<void> {
-  // The report already names a copy that does not reach the time, and the time of the manifest.
-  const print = (): void => {};
-  const retained = await readRetainedVersions(root, atMs, print);
-  if (retained) retained.keepsPast = Boolean(keepMs);
-  const source = await openRemotePast(root, remote, bucket.info);
-  const covers = (key: string): boolean => isSelected(path, key);
-  const expected = { root, buckets: [bucket], prefix: path, covers, atMs, copiesDeletions };
+  const source = await openSource(root, remote, bucket.info, atMs, Boolean(keepMs));
+  const expected = { root, buckets: [bucket], path, atMs, savedMs, copiesDeletions };
   await use(
-    retained && !keepMs ? { ...source, reachMs: atMs } : source,
-    async (account) => {
-      await reportHiddenCopies(expected, account);
-      return await checkCompleteness({ ...expected, openBucket: () => remote }, { account, print });
-    },
+    source,
+    (account) => checkCompleteness({ ...expected, openBucket: () => remote }, account),
   );
 }
 
-/** Reads the target of a single bucket, which has neither a past nor a manifest. */
+/** Reads the target of a single bucket, which has no manifest. Its only past is its versions. */
 export async function readBucketCopy(
   remote: RemoteBucket,
-  bucket: Pick<BucketInfo, "name" | "createdMs">,
+  selection: Selection,
   use: UseCopy,
 ): Promise<void> {
-  await use({ ...await openRemotePast(remote, remote, bucket), isComplete: true }, (account) => {
-    const reason = "the copy has no manifest, so completeness is not verified";
-    return Promise.resolve(void account.add("notVerified", bucket.name, reason));
+  const { bucket: name, atMs = Infinity } = selection;
+  const source = await openSource(remote, remote, { name, createdMs: 0 }, atMs, false);
+  await use({ ...source, isComplete: true }, async (account) => {
+    await reportHiddenInBucket(remote, selection, account);
+    account.add("notVerified", name, "the copy has no manifest, so completeness is not verified");
+    return undefined;
   });
+}
+
+async function openSource(
+  root: RemoteBucket,
+  remote: RemoteBucket,
+  bucket: Pick<SavedBucket["info"], "name" | "createdMs">,
+  atMs: number,
+  keepsPast: boolean,
+): Promise<PastSource> {
+  const retained = await readRetainedVersions(root, atMs);
+  if (retained) retained.keepsPast = keepsPast;
+  startReadAhead(root.client);
+  const source = await openRemotePast(root, remote, bucket);
+  return retained && !keepsPast ? { ...source, reachMs: atMs } : source;
 }

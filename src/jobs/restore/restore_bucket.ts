@@ -9,6 +9,7 @@ import { RemoteAttributes } from "../import/remote_attributes.ts";
 import { importBuckets, type RemoteSettings, sourceBucket } from "../import/remote_source.ts";
 import { RemoteBucket, type RemoteTarget } from "../remote/remote_bucket.ts";
 import { listGenerations } from "../replication/server/server_state.ts";
+import { reportHiddenInBucket } from "./hidden_copies.ts";
 import { restoreSink } from "./restore_sink.ts";
 
 export interface BucketRestore {
@@ -31,7 +32,10 @@ export async function restoreBucket(
   if (!isOperatorBucketName(bucket)) throw new StartError(`${bucket} is not a valid bucket name`);
   using remote = new RemoteBucket(target);
   if ((await remote.list("").next()).done) {
-    throw new StartError(`${url} has no objects to restore: check the bucket and the prefix`);
+    throw new StartError(
+      `${url} has no objects to restore: check the bucket and the prefix. If they were deleted ` +
+        "from a target with versioning, run zs3 restore with --at",
+    );
   }
   if ((await listGenerations(remote)).length > 0) {
     throw new StartError(
@@ -53,6 +57,7 @@ export async function restoreBucket(
   if (retention) run.print("the target's default retention protects the copy, and is not restored");
   run.print("the target of a single bucket has no manifest, so completeness is not verified");
   if ((await remote.features()).isMinio) run.print(HIDDEN_COPIES);
+  await reportHiddenInBucket(remote, { bucket, path: "" }, run.account);
   const destination = await open();
   return await importBuckets([source], { ...destination, sink: restoreSink(destination) }, run);
 }

@@ -31,10 +31,9 @@ import { SYSTEM_BUCKET } from "../../store/names.ts";
 import type { BucketInfo } from "../../store/object_store.ts";
 import { targetsOf } from "../../store/rules/replication_targets.ts";
 import { readRetainedVersions } from "../remote/retained_versions.ts";
-import { checkCompleteness } from "../replication/server/completeness.ts";
 import { openRemotePast } from "../replication/server/remote_past.ts";
 import type { PastSource } from "../replication/past/past_source.ts";
-import { reportHiddenCopies } from "./hidden_copies.ts";
+import { checkCompleteness } from "./completeness.ts";
 import { rollBack } from "./roll_back.ts";
 import { restoreSink } from "./restore_sink.ts";
 import {
@@ -80,7 +79,7 @@ export async function restoreServer(
   using root = new RemoteBucket(target);
   await root.features();
   const owner = await findOwner(root);
-  const retained = await readRetainedVersions(root, beforeMs ?? Infinity, run.print);
+  const retained = await readRetainedVersions(root, beforeMs ?? Infinity);
   const state = await findState(root, target.url, beforeMs ?? Infinity, secrets, run);
   if (retained) retained.keepsPast = Boolean(state.options.keepMs);
   for (const bucket of state.buckets) request.checkBucket?.(bucket);
@@ -101,11 +100,9 @@ export async function restoreServer(
       hasKey: async (meta) => await checkKey(meta) === undefined,
     });
   const { copiesDeletions, ...options } = state.options;
-  const check = async (buckets: readonly SavedBucket[]): Promise<string | undefined> => {
-    const expected = { root, openBucket, buckets, atMs: beforeMs, copiesDeletions };
-    await reportHiddenCopies(expected, run.account);
-    return await checkCompleteness(expected, run);
-  };
+  const expected = { root, openBucket, atMs: beforeMs, savedMs: state.savedMs, copiesDeletions };
+  const check = (buckets: readonly SavedBucket[]): Promise<string | undefined> =>
+    checkCompleteness({ ...expected, buckets }, run.account);
   if (request.isDryRun) {
     using source = openSource(state.buckets);
     return { ...await previewImport(source, run), completeAsOf: await check(state.buckets) };
@@ -180,7 +177,7 @@ export async function findState(
   beforeMs: number,
   secrets: StateSecrets,
   { account, print }: Pick<ImportRun, "account" | "print">,
-): Promise<ServerState> {
+): Promise<ServerState & { readonly savedMs: number }> {
   const all = await listGenerations(root);
   const [oldest] = all;
   if (oldest === undefined) {
@@ -196,7 +193,7 @@ export async function findState(
       const state = await readState(root, generation, secrets);
       const what = `${count(state.buckets.length, "bucket")}, the settings and the users`;
       print(`restoring ${what} as of ${timeOf(generation.savedMs)}`);
-      return state;
+      return { ...state, savedMs: generation.savedMs };
     } catch (error) {
       if (!(error instanceof RemoteError) || error.isRetryable) throw error;
       if (error.code !== "Damaged") throw new StartError(error.message);

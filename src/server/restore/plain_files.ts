@@ -6,6 +6,7 @@ import { PRIVATE_FOLDER } from "../../base/disk/file_access.ts";
 import { diskFiles, ifOwner } from "../../base/disk/files.ts";
 import { isWithin, parentsOf } from "../../base/disk/paths.ts";
 import { resolveAbsolute } from "../../base/disk/system_paths.ts";
+import { FolderSyncs } from "../../base/disk/folder_syncs.ts";
 import type { Folder } from "../../jobs/import/import_contract.ts";
 import { makeFolders } from "../../standalone/files/restored_folders.ts";
 import { ObjectProblem } from "../../jobs/import/source_content.ts";
@@ -13,6 +14,8 @@ import type { PlainFile, Step } from "../../jobs/restore/restore_contract.ts";
 import { hashFile } from "../../standalone/files/file_hash.ts";
 import { keyToPath } from "../../standalone/files/key_path.ts";
 import type { Body } from "../../store/object_store.ts";
+
+const folderSyncs = new FolderSyncs(diskFiles);
 
 /** Plans one file. Throws ObjectProblem if a different file is in the way. */
 export async function planPlainFile(directory: string, file: PlainFile): Promise<Step> {
@@ -32,8 +35,11 @@ export async function planPlainFile(directory: string, file: PlainFile): Promise
     return {
       action: "added",
       async write(body) {
-        await Deno.mkdir(root, { recursive: true, mode: PRIVATE_FOLDER });
-        await Deno.mkdir(isFolder ? path : dirname(path), { recursive: true });
+        const folder = isFolder ? path : dirname(path);
+        if (diskFiles.stat(folder) === undefined) {
+          await Deno.mkdir(root, { recursive: true, mode: PRIVATE_FOLDER });
+          await Deno.mkdir(folder, { recursive: true });
+        }
         await (isFolder ? Array.fromAsync(body) : writeFile(path, file, body));
       },
     };
@@ -63,7 +69,7 @@ export async function makePlainFolders(
 async function writeFile(path: string, { mtimeMs, mode }: PlainFile, body: Body): Promise<void> {
   // The name is repeatable, so that a resumed restore removes what a killed one has left.
   const temp = `${dirname(path)}/%~restore-${hash("md5", path)}`;
-  diskFiles.remove(temp);
+  if (diskFiles.stat(temp) !== undefined) diskFiles.remove(temp);
   try {
     using file = diskFiles.create(temp, mode === undefined ? undefined : 0o600);
     for await (const chunk of body) await file.write(chunk);
@@ -79,7 +85,7 @@ async function writeFile(path: string, { mtimeMs, mode }: PlainFile, body: Body)
     diskFiles.remove(temp);
     throw error;
   }
-  await diskFiles.sync(dirname(path));
+  await folderSyncs.sync(dirname(path));
 }
 
 async function compare(path: string, size: number, body: Body): Promise<void> {

@@ -132,7 +132,6 @@ export async function restoreMirror(
   }
   if (run.account.exitCode === 0) {
     totals.completeAsOf = changedAt;
-    run.print(`complete as of ${changedAt}`);
   } else if (isSuccession(config)) {
     run.print(
       "the copies are not continued, so that an incomplete server does not change them: " +

@@ -82,18 +82,20 @@ async function readRemote(
   const quiet = { account: new Account(), print() {} };
   using root = new RemoteBucket({ ...target, url });
   await root.features();
-  await readRetainedVersions(root, atMs, quiet.print);
+  await readRetainedVersions(root, atMs);
   const [oldest] = await listGenerations(root);
-  if (oldest === undefined) return await readBucketCopy(root, { name, createdMs: 0 }, use);
+  if (oldest === undefined) return await readBucketCopy(root, selection, use);
   using remote = new RemoteBucket({ ...target, url: bucketUrlOf({ url }, name) }, {
     sharesWith: root,
   });
   const secrets = new ConfiguredSecrets(keyPairs, undefined);
   // The latest state has the latest manifest, but only an earlier one knows a deleted bucket.
   for (const ms of new Set([Infinity, Math.max(atMs, oldest.savedMs + 1)])) {
-    const { buckets, options } = await findState(root, url, ms, secrets, quiet);
+    const { buckets, options, savedMs } = await findState(root, url, ms, secrets, quiet);
     const bucket = buckets.find(({ info }) => info.name === name && info.createdMs <= atMs);
-    if (bucket) return await readServerCopy({ root, remote, bucket, options }, selection, use);
+    if (bucket) {
+      return await readServerCopy({ root, remote, bucket, options, savedMs }, selection, use);
+    }
   }
   throw new StartError(`it has no bucket named ${name} for that time`);
 }

@@ -150,7 +150,7 @@ function copyOf(
       // These clients share nothing with replication, which must not see retained versions.
       const clients = new SiteClients(server?.url ?? url, cipher);
       using remote = await clients.open({ ...target, bytesPerSecond: undefined });
-      if (server === undefined) return await readBucketCopy(remote, info, use);
+      if (server === undefined) return await readBucketCopy(remote, request, use);
       using root = await clients.open({ ...target, url: server.url, bytesPerSecond: undefined });
       for (const bucket of await withManifests(store, server.id, [{ info, hasObjects: true }])) {
         await readServerCopy({ root, remote, bucket, options: server }, request, use);

@@ -113,7 +113,7 @@ Deno.test("retained versions are listed across pages, without earlier deletions"
   await until(() => Date.now() > atMs, "a later time");
   for (const name of ["a", "a", "z"]) await root.call(name, { method: "PUT", body: "garbage" });
   for (const name of names) await root.call(name, { method: "DELETE" });
-  assert(await readRetainedVersions(root, atMs, () => {}));
+  assert(await readRetainedVersions(root, atMs));
   const contents = [];
   let token: string | undefined;
   do {

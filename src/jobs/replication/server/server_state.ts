@@ -120,13 +120,14 @@ export async function saveState(
 
 /** Lists the generations, oldest first. */
 export async function listGenerations(root: RemoteBucket): Promise<Generation[]> {
-  const generations: Generation[] = [];
-  for await (const { key: name } of root.list(FOLDER)) {
-    const [, number, year, month, day, hour, minute, second] = NAME.exec(name) ?? [];
-    const savedMs = Date.parse(`${year}-${month}-${day}T${hour}:${minute}:${second}Z`);
-    if (!Number.isNaN(savedMs)) generations.push({ name, number: Number(number), savedMs });
-  }
-  return generations.sort((a, b) => a.number - b.number);
+  const listed = await Array.fromAsync(root.list(FOLDER));
+  return listed.flatMap(({ key }) => findGeneration(key) ?? []).sort((a, b) => a.number - b.number);
+}
+
+export function findGeneration(name: string): Generation | undefined {
+  const [, number, year, month, day, hour, minute, second] = NAME.exec(name) ?? [];
+  const savedMs = Date.parse(`${year}-${month}-${day}T${hour}:${minute}:${second}Z`);
+  return Number.isNaN(savedMs) ? undefined : { name, number: Number(number), savedMs };
 }
 
 /** Returns the generations that are neither recent nor the last of their day. */

@@ -3,87 +3,96 @@
  * that the target lists, and this check reports what the target no longer lists.
  */
 
-import { eachLimited } from "../../../base/async/concurrency.ts";
-import { compareUtf8 } from "../../../store/names.ts";
-import { NULL_VERSION, versionIdOf } from "../../../store/version_id.ts";
-import type { Account } from "../../account.ts";
-import type { RemoteBucket } from "../../remote/remote_bucket.ts";
-import { RemoteError } from "../../remote/remote_error.ts";
-import type { RemoteObject } from "../../remote/remote_object.ts";
-import { INSPECT_CONCURRENCY } from "../destination.ts";
-import { pastNameOf } from "../past/key_past.ts";
-import { findPast } from "../past/past_storage.ts";
-import { findCopy } from "./history_writer.ts";
-import type { KeyHistory } from "./key_history.ts";
+import { eachLimited } from "../../base/async/concurrency.ts";
+import { compareUtf8 } from "../../store/names.ts";
+import { NULL_VERSION, versionIdOf } from "../../store/version_id.ts";
+import type { Account } from "../account.ts";
+import type { RemoteBucket } from "../remote/remote_bucket.ts";
+import { RemoteError } from "../remote/remote_error.ts";
+import type { RemoteObject } from "../remote/remote_object.ts";
+import { INSPECT_CONCURRENCY } from "../replication/destination.ts";
+import { findCopy } from "../replication/server/history_writer.ts";
+import type { KeyHistory } from "../replication/server/key_history.ts";
 import {
   type ManifestEntry,
   type ManifestName,
   Manifests,
   type ManifestVersion,
-} from "./manifest.ts";
-import { RemotePast } from "./remote_past.ts";
-import type { SavedBucket } from "./server_state.ts";
+} from "../replication/server/manifest.ts";
+import { openRemotePast, RemotePast } from "../replication/server/remote_past.ts";
+import type { SavedBucket } from "../replication/server/server_state.ts";
+import { isSelected } from "./folder_restore.ts";
+import { type CheckedCopy, HiddenCopies, isInPast } from "./hidden_copies.ts";
 
 export interface CompletenessOptions {
   readonly root: RemoteBucket;
   /** Opens the place of one bucket's ordinary copies. `cleanup` runs after its last use. */
   readonly openBucket: (bucket: string, cleanup: DisposableStack) => RemoteBucket;
   readonly buckets: readonly SavedBucket[];
-  readonly prefix?: string | undefined;
-  /** Selects among the keys that start with `prefix`. */
-  readonly covers?: ((key: string) => boolean) | undefined;
+  /** The selected key or folder. The default is the whole bucket. */
+  readonly path?: string;
+  /** The time of the saved state that named the buckets. A running server needs none. */
+  readonly savedMs?: number | undefined;
   /** The time that is restored. The default is the present. */
   readonly atMs?: number | undefined;
-  /** Whether the target receives deletions, which leave no trace there. */
+  /** Whether the target receives deletions, which leave no trace unless it keeps a past. */
   readonly copiesDeletions: boolean;
 }
 
 const UNVERIFIED = "completeness is not verified";
 
 /**
- * Enters each missing item in the account. Call it after the import. If nothing is missing or has
- * failed, prints and returns the time of the oldest manifest. Throws RemoteError.
+ * Enters each missing or hidden item in the account. Call it after the import. If there is none
+ * and nothing has failed, returns the time of the oldest manifest. Throws RemoteError.
  */
 export async function checkCompleteness(
   options: CompletenessOptions,
-  { account, print }: { readonly account: Account; readonly print: (line: string) => void },
+  account: Account,
 ): Promise<string | undefined> {
+  const { root, path = "", atMs = Infinity, savedMs, copiesDeletions } = options;
   const { notVerified } = account.counts;
+  const buckets = options.buckets.filter(({ hasObjects }) => hasObjects);
+  const hidden = await HiddenCopies.open(root, buckets.map(({ info }) => info.name), atMs, account);
+  if (savedMs !== undefined) await hidden?.checkStates(savedMs);
   let oldestMs = Infinity;
-  for (const bucket of options.buckets.filter(({ hasObjects }) => hasObjects)) {
-    const { info: { name }, manifest } = bucket;
-    if (manifest === undefined) {
-      account.add("notVerified", name, `the copy has no manifest, so ${UNVERIFIED}`);
-      continue;
-    }
+  for (const { info: bucket, manifest } of buckets) {
+    using cleanup = new DisposableStack();
+    const remote = options.openBucket(bucket.name, cleanup);
+    const tracelessMs = copiesDeletions
+      ? (await openRemotePast(root, remote, bucket)).reachMs ?? Infinity
+      : -Infinity;
+    const copy = { remote, bucket, path, copiesDeletions, tracelessMs, sinceMs: bucket.createdMs };
     try {
-      const { root, atMs = Infinity } = options;
-      const chosen = await new Manifests(root, bucket.info).choose(manifest, atMs);
-      await checkBucket(options, bucket, chosen, account);
-      oldestMs = Math.min(oldestMs, chosen.timeMs);
+      const chosen = manifest && await new Manifests(root, bucket).choose(manifest, atMs);
+      if (chosen === undefined) {
+        account.add("notVerified", bucket.name, `the copy has no manifest, so ${UNVERIFIED}`);
+      } else {
+        await checkManifest(options, copy, chosen, account);
+        copy.sinceMs = chosen.timeMs;
+        oldestMs = Math.min(oldestMs, chosen.timeMs);
+      }
     } catch (error) {
       if (!(error instanceof RemoteError && error.code === "Damaged")) throw error;
-      account.add("notVerified", name, `its manifest is damaged or gone, so ${UNVERIFIED}`);
+      account.add("notVerified", bucket.name, `its manifest is damaged or gone, so ${UNVERIFIED}`);
     }
+    await hidden?.checkCopies(copy);
+    await hidden?.checkRecords(copy);
   }
   const isComplete = account.exitCode === 0 && account.counts.notVerified === notVerified;
-  if (!isComplete || oldestMs === Infinity) return undefined;
-  print(`complete as of ${timeOf(oldestMs)}`);
-  return timeOf(oldestMs);
+  return isComplete && oldestMs < Infinity ? timeOf(oldestMs) : undefined;
 }
 
-async function checkBucket(
-  options: CompletenessOptions,
-  { info }: SavedBucket,
+async function checkManifest(
+  { root, atMs = Infinity, copiesDeletions }: CompletenessOptions,
+  { remote, bucket: info, path, tracelessMs }: CheckedCopy & {
+    readonly bucket: SavedBucket["info"];
+  },
   manifest: ManifestName,
   account: Account,
 ): Promise<void> {
-  const { root, prefix = "", covers = () => true, atMs = Infinity, copiesDeletions } = options;
-  using cleanup = new DisposableStack();
-  const remote = options.openBucket(info.name, cleanup);
-  const report = (item: string, what: string): void => {
+  const report = (item: string, what: string, isLost = !copiesDeletions): void => {
     const reason = `${what} existed at ${timeOf(manifest.timeMs)}, but is missing from the copy`;
-    if (!copiesDeletions) return account.add("failed", `${info.name}/${item}`, reason);
+    if (isLost) return account.add("failed", `${info.name}/${item}`, reason);
     account.add("notVerified", `${info.name}/${item}`, `${reason}: it was deleted since, or lost`);
   };
   const storage = new RemotePast(root, remote, info);
@@ -101,23 +110,21 @@ async function checkBucket(
       else if (copy === undefined || !hasContent(copy, version)) {
         const isReplaced = copy !== undefined && isLaterWrite(copy, version, manifest.timeMs);
         if (isReplaced && (copy.marker ?? copy).modifiedMs <= atMs) continue;
-        if (!await isInPast(storage, key, atMs)) report(key, copy ? "other content" : "it");
+        if (await isInPast(storage, key, atMs)) continue;
+        report(key, copy ? "other content" : "it", manifest.timeMs >= tracelessMs);
       } else if (entry.needsHistory && !found && !isLaterWrite(copy, version, manifest.timeMs)) {
         report(key, "its history");
       }
     }
   };
-  const pages = new Manifests(root, info).read(manifest, prefix);
-  for await (const entries of withoutListed(pages, remote, prefix)) {
-    await eachLimited(entries.filter(({ key }) => covers(key)), INSPECT_CONCURRENCY, check);
+  const pages = new Manifests(root, info).read(manifest, path);
+  for await (const entries of withoutListed(pages, remote, path)) {
+    await eachLimited(
+      entries.filter(({ key }) => isSelected(path, key)),
+      INSPECT_CONCURRENCY,
+      check,
+    );
   }
-}
-
-/** Returns whether the key's past decides its state, and the restore needs no ordinary copy. */
-async function isInPast(storage: RemotePast, key: string, atMs: number): Promise<boolean> {
-  const past = await findPast(storage, pastNameOf(key));
-  const [newest] = typeof past === "object" ? past.states : [];
-  return newest !== undefined && (newest.id === undefined || newest.fromMs > atMs);
 }
 
 /**
