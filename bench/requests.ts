@@ -45,6 +45,8 @@ const CONNECTIONS = 16;
 const CACHE = "cache";
 /** The reads of each key in a turn. zs3 caches a body at its second read, so one turn warms it up. */
 const READS_PER_KEY = 2;
+/** A write costs about four times as much as a read, so this makes all turns similarly long. */
+const WRITES_PER_KEY = 0.5;
 /** The bare server needs more requests, because CPU time is counted in steps of 10 ms. */
 const BARE_READS_PER_KEY = 10;
 /** The share of `--keys` that a cluster stores, because writing them would take most of the run. */
@@ -117,7 +119,7 @@ async function prepare(
     // Every PUT has a new key, because zs3 never materializes an object that is soon overwritten.
     const requests = (): Uint8Array[] =>
       kind.method === "PUT"
-        ? caller("PUT", crypto.randomUUID())
+        ? caller("PUT", crypto.randomUUID()).slice(0, Math.ceil(count * WRITES_PER_KEY))
         : Array(Math.ceil(passes)).fill(caller("GET", "read")).flat();
     if (kind.method === "GET") await send(subject, requests());
     turns.set(kind, requests);

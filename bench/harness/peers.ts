@@ -100,6 +100,8 @@ async function isListening(port: number): Promise<true | undefined> {
     return true;
   } catch (error) {
     if (error instanceof Deno.errors.ConnectionRefused) return undefined;
+    // MinIO opens and closes its port once before it listens.
+    if (error instanceof Deno.errors.ConnectionReset) return undefined;
     throw error;
   }
 }
