@@ -8,9 +8,9 @@ import { eachLimited } from "../src/base/async/concurrency.ts";
 import { KiB, MiB } from "../src/base/limits.ts";
 import { patternBytes } from "../tests/support/bytes.ts";
 import { openLocalBucket } from "../tests/support/local_bucket.ts";
+import { runInProcess } from "../tests/support/run_in_process.ts";
 import { runTool } from "../tests/support/tools.ts";
 import type { Build } from "./harness/builds.ts";
-import { runCommand } from "./harness/client.ts";
 import { requireProgram } from "./harness/peers.ts";
 import type { Sample } from "./harness/results.ts";
 import type { Benchmark } from "./harness/run.ts";
@@ -67,7 +67,15 @@ async function timeMirror({ name, command }: Build, dir: string, mirror: string)
   await using server = await startZs3(name, [...command, "--log=off"], dir);
   let [peakMb, cpuMs] = [0, -server.cpuMs()];
   const seconds = await timeSeconds(async () => {
-    await runCommand(command, server, "replication", "add", "photos", `--to=${mirror}`);
+    // Starting a process for the command would be a noticeable part of the time.
+    const { code, output } = await runInProcess([
+      "replication",
+      "add",
+      "photos",
+      `--to=${mirror}`,
+      `--port=${server.port}`,
+    ]);
+    if (code !== 0) throw new Error(output);
     await untilCurrent(server);
     peakMb = memoryMb(server.pid, "VmHWM");
     cpuMs += server.cpuMs();

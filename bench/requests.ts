@@ -13,7 +13,7 @@ import type { Benchmark, Run } from "./harness/run.ts";
 import { BASELINES, findServers, startAll } from "./harness/servers.ts";
 import { BUCKET, type Subject } from "./harness/subject.ts";
 import { caption, formatNumber, formatRatios, markdownTable, titleOf } from "./harness/tables.ts";
-import { takeTurns } from "./harness/turns.ts";
+import { SHARED_REST_MS_MAX, takeTurns } from "./harness/turns.ts";
 
 interface Kind {
   readonly name: string;
@@ -124,7 +124,7 @@ async function prepare(
     if (kind.method === "GET") await send(subject, requests());
     turns.set(kind, requests);
   }
-  await subject.rest();
+  await subject.rest(undefined, SHARED_REST_MS_MAX);
   return turns;
 }
 

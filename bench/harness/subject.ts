@@ -20,7 +20,7 @@ const CLUSTER_NODES = 3;
 const BUCKET_MS_MAX = 20_000;
 /** The length of a rest. It exceeds the two seconds for which zs3 may defer syncing new files. */
 const REST_MS = 2250;
-/** The share of a core that an idle server may use. The timers of four threads take about 2%. */
+/** The share of a core that an idle process may use. The timers of four threads take 2%. */
 const IDLE_CPU_SHARE = 0.03;
 /** The lowest allowance for a rest, because CPU time is counted in steps of 10 ms. */
 const IDLE_CPU_MS_MIN = 20;
@@ -76,7 +76,7 @@ export class Subject implements Endpoint, AsyncDisposable {
    */
   async rest(restMs = REST_MS, limitMs = REST_MS_MAX): Promise<void> {
     const end = performance.now() + limitMs;
-    const idleCpuMs = Math.max(IDLE_CPU_MS_MIN, restMs * IDLE_CPU_SHARE);
+    const idleCpuMs = Math.max(IDLE_CPU_MS_MIN, restMs * IDLE_CPU_SHARE * this.#children.length);
     let quiet = { sinceMs: performance.now(), cpuMs: this.cpuMs() };
     while (performance.now() < quiet.sinceMs + restMs) {
       if (performance.now() > end) {

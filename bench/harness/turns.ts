@@ -25,7 +25,7 @@ export interface Usage {
 /** The quiet time before and after a turn. */
 const TURN_REST_MS = 100;
 /** The limit of the shared rest, because MinIO's scanner can keep it slightly busy for minutes. */
-const SHARED_REST_MS_MAX = 8000;
+export const SHARED_REST_MS_MAX = 8000;
 
 /**
  * Gives each server a turn while the others are paused, and leaves all of them paused. The
