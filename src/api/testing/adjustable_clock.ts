@@ -3,13 +3,23 @@
 import { type Clock, systemClock } from "../../base/async/clock.ts";
 import { LIMITS } from "../../base/limits.ts";
 
+/** A clock this far ahead may have been frozen at the present, and then moved to expire a URL. */
+const MOVED_MS_MAX = 366 * 24 * 60 * 60_000;
+
+/** The clients' clock, as the latest signature in a header shows it. */
+interface Signer {
+  readonly timeMs: number;
+  readonly isMocked: boolean;
+  /** The time that this clock would show if it followed the advances, less the offset. */
+  readonly baseMs: number;
+}
+
 export class AdjustableClock implements Clock {
   readonly #real: Clock;
   /** The real time of each advance, and the offset before it, oldest first. */
   #advances: { readonly atMs: number; readonly offsetBeforeMs: number }[] = [];
   #offsetMs = 0;
-  /** The latest signing time while clients use a mocked clock, and the offset when they began. */
-  #mocked: { readonly timeMs: number; readonly offsetBeforeMs: number } | undefined;
+  #signer: Signer | undefined;
 
   constructor(real: Clock = systemClock) {
     this.#real = real;
@@ -24,8 +34,14 @@ export class AdjustableClock implements Clock {
   }
 
   noteSigner(timeMs: number): void {
-    const offsetBeforeMs = this.#mocked?.offsetBeforeMs ?? this.#offsetMs;
-    this.#mocked = this.#isMocked(timeMs) ? { timeMs, offsetBeforeMs } : undefined;
+    const last = this.#signer;
+    const isSameClock = last?.isMocked && timeMs >= last.timeMs - LIMITS.clockSkewMsMax;
+    // A test that moves both clocks means one interval, so a move first uses up the advances.
+    const baseMs = isSameClock
+      ? Math.max(timeMs - this.#offsetMs, Math.min(last.baseMs, timeMs))
+      : timeMs - this.#offsetMs;
+    const followsServer = this.#offsetMs > 0 && isClose(timeMs, this.now());
+    this.#signer = followsServer ? undefined : { timeMs, isMocked: this.#isMocked(timeMs), baseMs };
   }
 
   /**
@@ -39,13 +55,13 @@ export class AdjustableClock implements Clock {
     if (form === "header" && signedMs !== undefined) {
       return isClose(signedMs, realMs) ? realMs : signedMs;
     }
-    if (this.#mocked !== undefined && (signedMs === undefined || this.#isMocked(signedMs))) {
-      const { timeMs, offsetBeforeMs } = this.#mocked;
-      return Math.max(timeMs, signedMs ?? timeMs) + this.#offsetMs - offsetBeforeMs;
+    const signer = this.#signer;
+    if (signer?.isMocked && (signedMs === undefined || this.#isMocked(signedMs))) {
+      return Math.max(signer.baseMs + this.#offsetMs, signedMs ?? -Infinity);
     }
-    if (signedMs === undefined || signedMs - realMs > LIMITS.clockSkewMsMax) return this.now();
-    const next = this.#advances.find(({ atMs }) => atMs >= signedMs);
-    return realMs + this.#offsetMs - (next?.offsetBeforeMs ?? this.#offsetMs);
+    const nowMs = this.now() - this.#offsetAt(signedMs);
+    const isNear = signer !== undefined && signer.timeMs - realMs <= MOVED_MS_MAX;
+    return isNear ? Math.max(nowMs, signer.timeMs) : nowMs;
   }
 
   /**
@@ -62,7 +78,13 @@ export class AdjustableClock implements Clock {
   reset(): void {
     this.#advances = [];
     this.#offsetMs = 0;
-    this.#mocked = undefined;
+    this.#signer = undefined;
+  }
+
+  /** Returns the offset at which a real clock made a signature, or 0 for any other signature. */
+  #offsetAt(signedMs: number | undefined): number {
+    if (signedMs === undefined || signedMs - this.#real.now() > LIMITS.clockSkewMsMax) return 0;
+    return this.#advances.find(({ atMs }) => atMs >= signedMs)?.offsetBeforeMs ?? this.#offsetMs;
   }
 
   #isMocked(timeMs: number): boolean {

@@ -91,7 +91,7 @@ def test_env_directs_the_clients_of_the_code_under_test(zs3, monkeypatch):
 
 
 @pytest.mark.parametrize("version", ["s3", "s3v4"])
-@pytest.mark.parametrize("day", ["2001-01-01", "2099-01-01"])
+@pytest.mark.parametrize("day", ["2001-01-01", None, "2099-01-01"])
 def test_an_ordinary_client_uploads_and_presigns_with_a_frozen_clock(zs3, day, version):
     session = boto3.Session("minioadmin", "minioadmin", region_name="us-east-1")
     client = session.client("s3", endpoint_url=zs3.url, config=Config(signature_version=version))
