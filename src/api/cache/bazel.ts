@@ -19,20 +19,20 @@ import {
 import { requireDigest } from "./blob_digest.ts";
 import type { Protocol } from "./protocol.ts";
 
-const DIGEST = /^[0-9a-f]{64}$/;
+const DIGEST = /^(?:[0-9a-f]{64}|[0-9a-f]{40})$/;
 const CONCURRENT_LOOKUPS = 16;
 /** The memory for a message and its parsed references, as a multiple of the message's size. */
 const MEMORY_FACTOR = 3;
 
-/** The content-addressable store, whose entries are named after their SHA-256 or BLAKE3. */
+/** The content-addressable store, whose entries are named after their hash. */
 export const BAZEL_BLOBS: Protocol = {
   keys: /(?:^|\/)cas\/[^/]+$/,
   checkWrite({ operation: { key }, payload }) {
     const name = key.slice(key.lastIndexOf("/") + 1);
     if (DIGEST.test(name)) return requireDigest(payload, name);
     throw new S3Error("InvalidDigest", {
-      message: "The name of an entry in cas/ must be its SHA-256 or BLAKE3 hash, as 64 lowercase " +
-        "hex digits. Set Bazel's --digest_function to one of these.",
+      message: "The name of an entry in cas/ must be its SHA-256, BLAKE3 or SHA-1 hash, in " +
+        "lowercase hex digits. Set Bazel's --digest_function to one of these.",
     });
   },
 };
@@ -43,7 +43,7 @@ export const BAZEL_BLOBS: Protocol = {
  * blobs exist. Looking them up counts as a use, which makes them the last to be evicted.
  */
 export const BAZEL_ACTIONS: Protocol = {
-  keys: /(?:^|\/)ac\/[0-9a-f]{64}$/,
+  keys: /(?:^|\/)ac\/(?:[0-9a-f]{64}|[0-9a-f]{40})$/,
   checkRead: (call, memory) => new BlobCheck(call, memory).run(),
 };
 

@@ -6,9 +6,11 @@ import { INLINE_BODY_BYTES_MAX } from "../../store/hashed_body.ts";
 import type { Body } from "../../store/object_store.ts";
 import type { Payload } from "../auth/body/payload.ts";
 
-/** Returns a payload that throws BadDigest at its end, unless `name` is its SHA-256 or BLAKE3. */
+const SHA1_CHARS = 40;
+
+/** Returns a payload that throws BadDigest at its end, unless `name` is its hash. */
 export function requireDigest(payload: Payload, name: string): Payload {
-  payload.wantChecksum("SHA256");
+  payload.wantChecksum(name.length === SHA1_CHARS ? "SHA1" : "SHA256");
   return { ...payload, wantChecksum: () => {}, body: verify(payload, name) };
 }
 
@@ -19,7 +21,7 @@ async function* verify(payload: Payload, name: string): Body {
   const retained: Uint8Array[] = [];
   for await (const chunk of payload.body) {
     if (isSmall) retained.push(chunk);
-    else (blake3 ??= openBlake3()).update(chunk);
+    else if (name.length !== SHA1_CHARS) (blake3 ??= openBlake3()).update(chunk);
     yield chunk;
   }
   if (payload.checksum()?.value === Uint8Array.fromHex(name).toBase64()) return;
@@ -27,6 +29,6 @@ async function* verify(payload: Payload, name: string): Body {
   for (const chunk of retained) blake3.update(chunk);
   if (blake3.finalize().toHex() === name) return;
   throw new S3Error("BadDigest", {
-    message: "The name of the entry in cas/ is neither its SHA-256 nor its BLAKE3 hash.",
+    message: "The name of the entry in cas/ is not its SHA-256, BLAKE3 or SHA-1 hash.",
   });
 }

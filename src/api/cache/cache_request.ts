@@ -34,6 +34,8 @@ const PROTOCOLS: readonly Protocol[] = [BAZEL_ACTIONS, BAZEL_BLOBS, NX, TURBOREP
 /** The protocol of Gradle, ccache and vcpkg, which applies to all other keys. */
 const PLAIN: Protocol = { keys: /./ };
 const METHODS: readonly string[] = ["GET", "HEAD", "PUT", "DELETE"];
+/** The methods with which WebDAV clients, such as a mode of sccache, prepare an upload. */
+const WEBDAV_METHODS: readonly string[] = ["PROPFIND", "MKCOL"];
 
 const ENTRY_TYPE = "application/octet-stream";
 /** Keeps a browser from rendering a reply, even for an entry that an S3 client wrote. */
@@ -58,8 +60,16 @@ export async function findCacheRequest(
 ): Promise<CacheRequest | undefined> {
   const { store, keyring } = state.services;
   const named = parseAddress(sent, findHostBucket(sent, state.domains));
-  if (named.kind !== "object") return undefined;
+  if (!("bucket" in named)) return undefined;
   if (!isCache((await store.findBucket(named.bucket))?.settings)) return undefined;
+  if (WEBDAV_METHODS.includes(sent.method)) {
+    progress.address = named;
+    throw new S3Error("MethodNotAllowed", {
+      message: "zs3 does not support WebDAV. Use the settings that `zs3 cache create` prints.",
+      headers: { allow: METHODS.join(", ") },
+    });
+  }
+  if (named.kind !== "object") return undefined;
   const address = progress.address = withStoredKey(store, named);
   const protocol = PROTOCOLS.find(({ keys }) => keys.test(address.key)) ?? PLAIN;
   progress.replyToError = (error) => replyToError(protocol, error, sent.method);

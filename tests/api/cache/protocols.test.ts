@@ -1,4 +1,5 @@
-import { assertEquals } from "@std/assert";
+import { createHash } from "node:crypto";
+import { assertEquals, assertMatch } from "@std/assert";
 import { blake3Hex } from "../../../src/base/hashes/blake3.ts";
 import { openCacheWorld, sha256 } from "./cache_world.ts";
 
@@ -18,15 +19,28 @@ Deno.test("Bazel: a blob is stored only under its hash", async () => {
   }
 });
 
-Deno.test("Bazel: a blob may be named after its BLAKE3 hash", async () => {
+Deno.test("Bazel: a blob may be named after its BLAKE3 or SHA-1 hash", async () => {
   const { write } = await openCacheWorld();
   for (const size of [0, 1, 1024, 65_536, 65_537, 131_072, 300_000]) {
     const blob = "b".repeat(size);
-    const path = `/cache/cas/${blake3Hex(blob)}`;
-    const refused = await write("PUT", path, `x${blob.slice(1)}`);
-    assertEquals([refused.status, /SHA-256 nor its BLAKE3/.test(refused.text)], [400, true]);
-    assertEquals((await write("PUT", path, blob)).status, 200);
-    assertEquals((await write("GET", path)).text, blob);
+    for (const name of [blake3Hex(blob), createHash("sha1").update(blob).digest("hex")]) {
+      const path = `/cache/cas/${name}`;
+      const refused = await write("PUT", path, `x${blob.slice(1)}`);
+      assertEquals([refused.status, /not its SHA-256, BLAKE3/.test(refused.text)], [400, true]);
+      assertEquals((await write("PUT", path, blob)).status, 200);
+      assertEquals((await write("GET", path)).text, blob);
+    }
+  }
+});
+
+Deno.test("WebDAV requests are refused with the remedy", async () => {
+  const { write } = await openCacheWorld();
+  for (const method of ["PROPFIND", "MKCOL"]) {
+    for (const path of ["/cache", "/cache/", "/cache/a/b/"]) {
+      const { status, text } = await write(method, path);
+      assertEquals(status, 405);
+      assertMatch(text, /does not support WebDAV.*zs3 cache create/);
+    }
   }
 });
 
