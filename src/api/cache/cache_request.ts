@@ -6,6 +6,7 @@
 import { S3Error } from "../../base/errors.ts";
 import type { IncomingRequest } from "../../base/http/incoming_request.ts";
 import { withStoredKey } from "../../store/minio_origin.ts";
+import type { BucketInfo } from "../../store/object_store.ts";
 import { isCache } from "../../store/quota.ts";
 import type { Authentication } from "../auth/authenticate.ts";
 import { authenticateToken } from "../auth/token.ts";
@@ -24,6 +25,7 @@ import { TURBOREPO } from "./turborepo.ts";
 export interface CacheRequest {
   /** The equivalent S3 request. */
   readonly request: IncomingRequest;
+  readonly bucket: BucketInfo;
   readonly recognized: Recognized;
   readonly identify: () => Authentication;
 }
@@ -61,7 +63,8 @@ export async function findCacheRequest(
   const { store, keyring } = state.services;
   const named = parseAddress(sent, findHostBucket(sent, state.domains));
   if (!("bucket" in named)) return undefined;
-  if (!isCache((await store.findBucket(named.bucket))?.settings)) return undefined;
+  const bucket = await store.findBucket(named.bucket);
+  if (bucket === undefined || !isCache(bucket.settings)) return undefined;
   if (WEBDAV_METHODS.includes(sent.method)) {
     progress.address = named;
     throw new S3Error("MethodNotAllowed", {
@@ -76,6 +79,7 @@ export async function findCacheRequest(
   const request = translateRequest(protocol, sent, address.key);
   return {
     request,
+    bucket,
     recognized: recognizeIn(protocol, request, address, state),
     identify: () => authenticateToken(sent.headers.get("authorization") ?? "", keyring),
   };
@@ -83,6 +87,9 @@ export async function findCacheRequest(
 
 function translateRequest(protocol: Protocol, sent: IncomingRequest, key: string): IncomingRequest {
   refuseS3Features(protocol, sent);
+  const isUnchanged = sent.method !== "PUT" && sent.rawQuery === "" &&
+    !DROPPED_HEADERS.some((name) => sent.headers.has(name));
+  if (isUnchanged) return sent;
   const headers = new Map(sent.headers);
   for (const name of DROPPED_HEADERS) headers.delete(name);
   if (sent.method === "PUT") {
