@@ -34,6 +34,7 @@ import {
 import { refuseUnsupported } from "./object_meta.ts";
 import { readSliceRequest, sliceObject, type SliceRequest } from "./object_slice.ts";
 import type { ObjectOperation } from "../../protocol/operation.ts";
+import { MANIFESTS, requireLayers } from "./buildkit_manifest.ts";
 import { contentRange, rangeLength } from "./ranges.ts";
 import { formatTaggingHeader } from "../../protocol/headers/tags.ts";
 import { Reply, type ReplyHeaders } from "../../protocol/reply.ts";
@@ -58,6 +59,9 @@ export async function getObject(call: ReadCall): Promise<Reply> {
   const isVerified = object.info.size <= READ_WHOLE_BYTES_MAX || object.isVerified;
   if (!isVerified && (range?.start ?? 0) === 0 && isCacheRead(call)) {
     await requireSoundEntry(store, operation);
+  }
+  if (MANIFESTS.test(operation.key) && isCacheRead(call)) {
+    await requireLayers(store, operation, readReaderKey(call));
   }
   if (call.services.readEvents.areWanted) notifyRead("ObjectAccessed:Get", call, object.info);
   addExpiration(headers, call, object.info);

@@ -1,0 +1,48 @@
+import { assertEquals, assertStringIncludes } from "@std/assert";
+import { readDigests } from "../../../src/api/s3/objects/buildkit_manifest.ts";
+import { openCacheWorld, sha256 } from "./cache_world.ts";
+
+const DIGESTS = ["a", "b"].map((text) => `sha256:${sha256(text)}`);
+const MANIFEST = JSON.stringify({
+  layers: DIGESTS.map((blob, index) => ({ blob, parent: index - 1 })),
+  records: [{ digest: `sha256:${sha256("step")}` }],
+});
+
+Deno.test("BuildKit: a manifest is a miss unless all its layers exist", async () => {
+  const { write } = await openCacheWorld();
+  for (const [folder, padding] of [["/cache", 0], ["/cache/app", 400_000]]) {
+    const [path, text] = [`${folder}/manifests/feature/x`, MANIFEST + " ".repeat(padding)];
+    await write("PUT", path, text);
+    for (const digest of DIGESTS) {
+      const miss = await write("GET", path);
+      assertEquals(miss.status, 404);
+      assertStringIncludes(miss.text, digest);
+      await write("PUT", `${folder}/blobs/${digest}`, "layer");
+    }
+    assertEquals((await write("GET", path)).text, text);
+  }
+});
+
+Deno.test("BuildKit: other files, folders and buckets are not checked", async () => {
+  const send = (await openCacheWorld()).server.as("admin");
+  const files = {
+    "/plain/manifests/a": MANIFEST,
+    "/cache/my-manifests/a": MANIFEST,
+    "/cache/manifests/list": `[${MANIFEST}]`,
+    "/cache/manifests/a": MANIFEST,
+  };
+  const statuses = [];
+  for (const [path, body] of Object.entries(files)) {
+    await send("PUT", path, { body });
+    statuses.push((await send("GET", path)).status);
+  }
+  assertEquals(statuses, [200, 200, 200, 404]);
+});
+
+Deno.test("BuildKit: each layer is found once, wherever the chunks end", async () => {
+  for (let size = 1; size <= MANIFEST.length; size++) {
+    const pieces = MANIFEST.match(new RegExp(`.{1,${size}}`, "g"));
+    const chunks = pieces.map((piece) => new TextEncoder().encode(piece));
+    assertEquals(await Array.fromAsync(readDigests(chunks)), DIGESTS);
+  }
+});
