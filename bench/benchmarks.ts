@@ -14,6 +14,7 @@ export const BENCHMARKS: Readonly<Record<string, () => Promise<{ benchmark: Benc
   cluster: () => import("./cluster.ts"),
   large: () => import("./large.ts"),
   growth: () => import("./growth.ts"),
+  memory: () => import("./memory.ts"),
   idle: () => import("./idle.ts"),
   appliance: () => import("./appliance.ts"),
   ready: () => import("./ready.ts"),

@@ -35,6 +35,11 @@ export async function measureMemory(run: Run): Promise<void> {
   const options = { hostname: "127.0.0.1", port: 0, onListen() {} };
   await using sink = Deno.serve(options, async (request) => {
     await request.arrayBuffer();
+    const isRead = request.method === "GET" || request.method === "HEAD";
+    // The source would refuse a target that appears to hold another server's state.
+    if (isRead && new URL(request.url).pathname.length > `/${BUCKET}/`.length) {
+      return new Response("<Error><Code>NoSuchKey</Code></Error>", { status: 404 });
+    }
     if (request.method === "GET") return new Response("<ListBucketResult/>");
     return new Response(request.method === "POST" ? "<R><UploadId>1</UploadId></R>" : null);
   });
