@@ -100,7 +100,7 @@ export async function openServer(
   await markDataDir(config);
   const load = createSharedLoad();
   const jobs = opened.use(openJobs(config, deployment, log, load, clock));
-  opened.use(keepBlockingThread());
+  opened.use(keepBlockingThread(log.loops));
 
   const { store, cooperation: { listening }, cluster, sharing, openWriter } = deployment;
   const readChain = (): Validity[] => readValidities(main.tls?.cert ?? "");

@@ -24,7 +24,7 @@ import { diskFiles, type Files } from "../base/disk/files.ts";
 import { openMasterKeys } from "../store/encryption/key_file.ts";
 import type { MasterKey } from "../store/encryption/master_keys.ts";
 import { DamagedObjects } from "../store/damaged_objects.ts";
-import { Journal } from "./journal/journal.ts";
+import { Journal, type JournalOptions } from "./journal/journal.ts";
 import { Md5Thread } from "../base/hashes/md5_thread.ts";
 import { noteDataDir, type OutageLog, Outages } from "../base/disk/outages.ts";
 import { PartFiles } from "./files/part_files.ts";
@@ -46,7 +46,7 @@ import { FolderWatches } from "./catalog/folder_watches.ts";
 import { CacheRoom } from "./files/cache_room.ts";
 import { DiskWaker } from "./files/disk_waker.ts";
 
-export interface FileStoreOptions extends Partial<OutageLog> {
+export interface FileStoreOptions extends Partial<OutageLog>, Pick<JournalOptions, "loops"> {
   /** The absolute path of an existing directory. */
   readonly dataDir: string;
   readonly durability: Durability;
@@ -165,6 +165,7 @@ async function openContext(
       isSnapshot: snapshot !== undefined,
       durability,
       onFault,
+      loops: options.loops,
       movingFiles: changes?.files,
     });
     await journal.replay();

@@ -136,6 +136,17 @@ Deno.test("the status reports users whose secret keys cannot be decrypted", asyn
   assertEquals(await run("second-secret", []), []);
 });
 
+Deno.test("the status of a single server includes the journal's loop", async () => {
+  await using dir = await TempDir.make();
+  await using server = await startServer(configure(dir.path, "--buckets=photos"));
+  await until(async () => {
+    const { loops } = JSON.parse(String((await send(server, "GET", "/_zs3/status"))[1]));
+    return ["settling the journal", "keeping a thread for file operations"].every((wanted) =>
+      loops.some(({ name, lastSuccess }) => name === wanted && lastSuccess !== null)
+    );
+  }, () => "the loops of a single server");
+});
+
 Deno.test("the status of a cluster node includes its block jobs and its loops", async () => {
   await using dir = await TempDir.make();
   await using node = await startServer(configure(dir.path, "--distributed", "--gc-grace=4s"));

@@ -5,7 +5,7 @@
 import { S3Error } from "../errors.ts";
 import type { Log } from "../log.ts";
 import { sleep, type Timers } from "./timers.ts";
-import type { LoopRecords } from "./run_record.ts";
+import type { LoopTracker } from "./run_record.ts";
 
 /**
  * Runs a task once in the background. Unexpected errors are reported, but an unreachable peer does
@@ -16,7 +16,7 @@ export type RunInBackground = (what: string, work: () => Promise<void>) => void;
 export class Background implements AsyncDisposable {
   readonly #timers: Timers;
   readonly #onFault: (what: string, error: unknown) => void;
-  readonly #loops: LoopRecords | undefined;
+  readonly #loops: LoopTracker | undefined;
   readonly #stopping = new AbortController();
   readonly #running = new Set<Promise<void>>();
 
@@ -24,7 +24,7 @@ export class Background implements AsyncDisposable {
   constructor(
     timers: Timers,
     onFault: (what: string, error: unknown) => void,
-    loops?: LoopRecords,
+    loops?: LoopTracker,
   ) {
     this.#loops = loops;
     this.#timers = timers;

@@ -59,6 +59,9 @@ export class RunRecord {
   }
 }
 
+/** The receiver of a loop's outcomes. A worker forwards them to the main thread's records. */
+export type LoopTracker = Pick<LoopRecords, "track">;
+
 /** The records of a server's loops. Names come from a fixed set, because none is ever removed. */
 export class LoopRecords {
   readonly #clock: Clock;
@@ -75,6 +78,14 @@ export class LoopRecords {
   /** Records a failure that a loop handles itself, so that its run does not count as a success. */
   noteError(name: string, error: unknown): void {
     this.#recordOf(name).noteError(error);
+  }
+
+  /** Records a run that has already ended. `failure` is undefined if the run succeeded. */
+  noteRun(name: string, failure: string | undefined): void {
+    void this.track(name, () => {
+      if (failure !== undefined) this.noteError(name, failure);
+      return Promise.resolve();
+    });
   }
 
   status(): RunStatus[] {

@@ -3,6 +3,7 @@
 import type { ClusterView } from "../../api/admin/node_endpoints.ts";
 import type { Status } from "../../api/admin/status.ts";
 import type { Clock } from "../../base/async/clock.ts";
+import type { LoopTracker } from "../../base/async/run_record.ts";
 import type { Log } from "../../base/log.ts";
 import type { Exposition } from "../../base/metrics/exposition.ts";
 import type { Problem, ProblemReport } from "../../base/problem.ts";
@@ -30,7 +31,12 @@ export interface DeploymentKind {
   /** `objectClock` is the clock of `--testing`, which only a standalone server supports. */
   open(config: Config, log: Log, objectClock?: Clock): Promise<Deployment>;
   /** Opens a worker's view of the store. Absent if workers forward every request. */
-  openForWorker?(config: Config, sharing: Sharing, main: StoreWriter): Promise<ObjectStore>;
+  openForWorker?(
+    config: Config,
+    sharing: Sharing,
+    loops: LoopTracker,
+    main: StoreWriter,
+  ): Promise<ObjectStore>;
   /** Opens the store for a command, without serving it or joining a cluster. */
   openOffline(config: Config, log: Log): Promise<OfflineStore>;
   /** Opens the listing of `zs3 index`. Absent if the offline store provides it. */

@@ -66,7 +66,8 @@ const SURVEY_PACE: PaceOptions = {
 export const POSTGRES: DeploymentKind = {
   isOfflineLocal: false,
   open,
-  openForWorker: (config) => openPostgresWorkerStore(config, requireIndex(config)),
+  openForWorker: (config, _sharing, loops) =>
+    openPostgresWorkerStore(config, requireIndex(config), loops),
   openOffline,
   openCheck: async (config) => await (await import("./node_maintenance.ts")).openCheck(config),
 };

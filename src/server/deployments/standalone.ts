@@ -40,7 +40,7 @@ import { isDirectory, targetsOf } from "../../store/rules/replication_targets.ts
 export const STANDALONE: DeploymentKind = {
   isOfflineLocal: true,
   open,
-  openForWorker(_config, { files }, main) {
+  openForWorker(_config, { files }, _loops, main) {
     if (files === undefined) throw new TypeError("the main thread did not share its files");
     return Promise.resolve(openWorkerStore(files, main));
   },

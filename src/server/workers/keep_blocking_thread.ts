@@ -9,13 +9,14 @@
 
 import { Background } from "../../base/async/background.ts";
 import { systemTimers } from "../../base/async/timers.ts";
+import type { LoopTracker } from "../../base/async/run_record.ts";
 
 const INTERVAL_MS = 3_000;
 
 /** Keeps one thread in the calling thread's blocking pool alive until the result is disposed. */
-export function keepBlockingThread(): AsyncDisposable {
-  // Errors are ignored, because a failed stat also keeps the pool thread alive.
-  const background = new Background(systemTimers, () => {});
+export function keepBlockingThread(loops: LoopTracker): AsyncDisposable {
+  // Errors are not logged, because a failed stat also keeps the pool thread alive.
+  const background = new Background(systemTimers, () => {}, loops);
   background.every("keeping a thread for file operations", INTERVAL_MS, async () => {
     await Deno.stat("/");
   });

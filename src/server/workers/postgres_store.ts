@@ -6,6 +6,8 @@
 import { systemRandom } from "../../base/async/clock.ts";
 import { Semaphore } from "../../base/async/semaphore.ts";
 import { systemTimers } from "../../base/async/timers.ts";
+import type { LoopTracker } from "../../base/async/run_record.ts";
+import { Background } from "../../base/async/background.ts";
 import type { Config } from "../config/config.ts";
 import { type BlockBlob, BlockBlobs } from "../../cluster/blocks/blobs/block_blobs.ts";
 import { MasterKeys } from "../../store/encryption/master_keys.ts";
@@ -23,11 +25,13 @@ import { RECORD_INLINE_BYTES_MAX } from "../../cluster/blocks/block.ts";
 
 /** An upper bound on the bytes that encryption adds to a small object. */
 const TRAILER_BYTES_MAX = 1024;
+const POLL_NAME = "polling the buckets on workers";
 
 /** Opens a connection pool. The pools of all workers add up to about that of the main thread. */
 export async function openPostgresWorkerStore(
   { threads = 1, encryptionKeys }: Config,
   address: PostgresAddress,
+  loops: LoopTracker,
 ): Promise<api.ObjectStore> {
   const poolSize = Math.max(2, Math.ceil(address.poolSize / threads));
   const common = { timers: systemTimers, random: systemRandom };
@@ -35,9 +39,9 @@ export async function openPostgresWorkerStore(
   await findIdentity(database); // Later connections must lead to the same database.
   const buckets = new PostgresBuckets({ ...common, database });
   // Requests report a database outage themselves.
-  const refresh = () => buckets.refresh().catch(() => {});
-  await refresh();
-  setInterval(refresh, BUCKETS_POLL_MS);
+  const background = new Background(systemTimers, () => {}, loops);
+  await background.attempt(POLL_NAME, () => buckets.refresh());
+  background.every(POLL_NAME, BUCKETS_POLL_MS, () => buckets.refresh());
   const intake = {
     exchange: { store: needMainThread, renew: needMainThread },
     memory: new Semaphore(0), // A worker stores no blocks.

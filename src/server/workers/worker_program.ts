@@ -25,6 +25,8 @@ import { Channel, type Port } from "./channel.ts";
 import { type AnsweringThread, Forwarder } from "./forwarded_request.ts";
 import { SharedStreams, type StreamMethods } from "./shared_streams.ts";
 import { RESTART_BACKOFF_MS_MAX } from "../../base/async/backoff.ts";
+import type { LoopTracker } from "../../base/async/run_record.ts";
+import { messageOf } from "../../base/errors.ts";
 import type { Sharing } from "../deployments/deployment.ts";
 
 /** The entry module of workers: this file, or the bundle that contains it. */
@@ -44,6 +46,8 @@ export interface MainThread extends AnsweringThread, StoreWriter {
   writeLog(lines: string): void;
   /** Reports a shortage of file descriptors, which all threads share. */
   noteShortage(): void;
+  /** Records a run of a background loop. All threads share one record for each name. */
+  noteRun(name: string, failure: string | undefined): void;
   /** Terminates this worker, which cannot serve, and starts another one after a delay. */
   restart(reason: string): void;
 }
@@ -69,7 +73,6 @@ export interface WorkerMethods extends StreamMethods {
 
 /** Serves requests until the main thread terminates the worker. */
 function runWorker(port: Port): void {
-  keepBlockingThread();
   const streams = new SharedStreams();
   const thread: WorkerMethods = {
     ...streams.methods,
@@ -80,6 +83,7 @@ function runWorker(port: Port): void {
     stop: async () => await running?.stop(),
   };
   const channel = new Channel<MainThread>(port, thread);
+  keepBlockingThread(forwardLoops(channel));
   let running: WorkerServer | undefined;
   const server = channel.call("prepare").then(async (start) => {
     limitMemory(start.config);
@@ -109,13 +113,22 @@ async function openStore(
   { config, sharing }: WorkerStart,
 ): Promise<ObjectStore | undefined> {
   if (sharing === undefined) return undefined;
-  return await (await findDeploymentKind(config)).openForWorker?.(config, sharing, {
+  const kind = await findDeploymentKind(config);
+  return await kind.openForWorker?.(config, sharing, forwardLoops(channel), {
     openPlace: (target) => channel.call("openPlace", target),
     makeRoom: (bucket, bytes) => channel.call("makeRoom", bucket, bytes),
     closePlace: (target, at) => channel.call("closePlace", target, at),
     put: (request) => channel.call("put", request),
     putPart: (request) => channel.call("putPart", request),
   });
+}
+
+function forwardLoops(channel: Channel<MainThread>): LoopTracker {
+  return {
+    async track(name, work) {
+      channel.notify("noteRun", name, await work().then(() => undefined, messageOf));
+    },
+  };
 }
 
 class WorkerServer {

@@ -122,6 +122,7 @@ export class Workers implements Disposable {
       ...answeringThread(handle, () => channel),
       ...writer,
       writeLog: log.write,
+      noteRun: (name, failure) => log.loops.noteRun(name, failure),
       noteShortage: () => log.shortage.note(),
       restart,
       prepare: () => start,

@@ -12,6 +12,7 @@
  * The remaining entries are replayed at startup. A newer entry for a key supersedes the older one.
  */
 
+import type { LoopRecords } from "../../base/async/run_record.ts";
 import { S3Error } from "../../base/errors.ts";
 import { objectId } from "../../store/names.ts";
 import type { JournalAction, JournalRow } from "../../store/rows/catalog_rows.ts";
@@ -40,6 +41,7 @@ export interface JournalOptions extends JournaledFiles {
   readonly movingFiles?: ChangedKeys | undefined;
   readonly faults: WriteFaults;
   readonly durability: Durability;
+  readonly loops?: LoopRecords | undefined;
 }
 
 export class Journal {
@@ -311,6 +313,8 @@ export class Journal {
       await settler.settleBatch();
       if (settler.failure !== undefined && settler.size >= before) break;
     }
+    const unwritten = this.#materializer.hasFailed ? "some files cannot be written" : undefined;
+    this.#options.loops?.noteRun("settling the journal", settler.failure ?? unwritten);
     if (settler.size > 0 || this.#materializer.hasFailed) this.#settleSoon();
   }
 

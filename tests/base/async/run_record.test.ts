@@ -23,3 +23,14 @@ Deno.test("a run that continues after an error is no success", async () => {
   await record.track(() => Promise.resolve(record.noteError("one block failed")));
   assertEquals(record.status().lastSuccess, null);
 });
+
+Deno.test("a failed run that is reported afterwards is no success", async () => {
+  const loops = new LoopRecords(new StepTimers());
+  loops.noteRun("polling", "the database is down");
+  await Promise.resolve();
+  const [{ lastRun, lastSuccess, lastError }] = loops.status();
+  assertEquals([lastSuccess, lastError], [null, {
+    time: lastRun,
+    message: "the database is down",
+  }]);
+});
