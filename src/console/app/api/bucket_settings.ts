@@ -2,7 +2,7 @@
 
 import { type Client, pathOf } from "./client.ts";
 import { ServerError } from "./server_error.ts";
-import { parseXml, textOf } from "./xml.ts";
+import { textAt } from "./xml.ts";
 
 /** The name of a setting's subresource in the query string. */
 export type SettingName =
@@ -64,15 +64,12 @@ export interface QuotaSetting {
 }
 
 export function quotaOf(document: string | undefined): QuotaSetting {
-  if (document === undefined) return { bytes: 0, whenFull: "refuse", unusedSeconds: "" };
-  const root = parseXml(document);
-  const bytes = Number(textOf(root, "StorageQuota"));
-  const whenFull = textOf(root, "WhenFull") || "refuse";
-  return { bytes, whenFull, unusedSeconds: textOf(root, "UnusedSeconds") };
+  const bytes = Number(textAt(document, "StorageQuota"));
+  const whenFull = textAt(document, "WhenFull") || "refuse";
+  return { bytes, whenFull, unusedSeconds: textAt(document, "UnusedSeconds") };
 }
 
 /** Returns "Enabled", "Suspended", or "" for a bucket that has never been versioned. */
 export async function readVersioning(client: Client, bucket: string): Promise<string> {
-  const document = await readSetting(client, bucket, "versioning");
-  return document === undefined ? "" : textOf(parseXml(document), "Status");
+  return textAt(await readSetting(client, bucket, "versioning"), "Status");
 }

@@ -22,7 +22,7 @@ export interface BucketTotal {
 }
 
 export async function listBuckets(client: Client, signal?: AbortSignal): Promise<Bucket[]> {
-  const root = await client.read({ ...(signal && { signal }) });
+  const root = await client.read({ signal });
   return childrenOf(childOf(root, "Buckets"), "Bucket").map((bucket) => ({
     name: textOf(bucket, "Name"),
     created: new Date(textOf(bucket, "CreationDate")),
@@ -36,7 +36,7 @@ export async function readTotals(
   client: Client,
   signal?: AbortSignal,
 ): Promise<ReadonlyMap<string, BucketTotal>> {
-  const reply = await client.send({ path: "/_zs3/metrics", ...(signal && { signal }) });
+  const reply = await client.send({ path: "/_zs3/metrics", signal });
   const totals = new Map<string, BucketTotal>();
   const samples = parseMetrics(await reply.text());
   const [age] = samples("zs3_counted_age_seconds");
@@ -65,11 +65,7 @@ export async function countObjects(
   bucket: string,
   signal?: AbortSignal,
 ): Promise<BucketTotal> {
-  const { entries, next } = await listObjects(client, {
-    bucket,
-    delimiter: "",
-    ...(signal && { signal }),
-  });
+  const { entries, next } = await listObjects(client, { bucket, delimiter: "", signal });
   const bytes = entries.reduce((sum, entry) => sum + entry.sizeBytes, 0);
   return { objects: entries.length, bytes, isLowerBound: next !== undefined, ageSeconds: 0 };
 }

@@ -1,6 +1,5 @@
-/** Creates, clears and removes build caches, and reads their statistics. */
+/** Creates, clears and removes build caches. */
 
-import type { CacheStatsReport } from "../../../api/admin/cache_stats.ts";
 import type {
   CacheRequest,
   ClearedBatch,
@@ -17,19 +16,11 @@ export interface Cleared extends Omit<ClearedBatch, "next"> {
 
 const LOOPBACK = /^(?:localhost|127\.[\d.]+|\[::1\])$/;
 
-/** Reads all caches, or one cache with its history. */
-export async function readCacheStats(
-  client: Client,
-  bucket: string | undefined,
-  signal: AbortSignal,
-): Promise<CacheStatsReport> {
-  return await (await client.send({ path: "/_zs3/cache-stats", query: { bucket }, signal })).json();
-}
-
-export function createCache(client: Client, request: CacheRequest): Promise<CreatedCache> {
+export async function createCache(client: Client, request: CacheRequest): Promise<CreatedCache> {
   // Other machines cannot use a loopback address, so the server chooses one in that case.
   const { origin, hostname } = new URL(SERVER.url);
-  return command(client, "create", { ...request, ...(!LOOPBACK.test(hostname) && { origin }) });
+  const fields = { ...request, ...(!LOOPBACK.test(hostname) && { origin }) };
+  return await (await client.command("caches/create", fields)).json();
 }
 
 /**
@@ -47,10 +38,8 @@ export async function clearCache(
   let after: string | undefined;
   do {
     signal.throwIfAborted();
-    const batch: ClearedBatch & Partial<RemovedBatch> = await command(client, action, {
-      name,
-      after,
-    });
+    const response = await client.command(`caches/${action}`, { name, after });
+    const batch: ClearedBatch & Partial<RemovedBatch> = await response.json();
     total = {
       objects: total.objects + batch.objects,
       bytes: total.bytes + batch.bytes,
@@ -62,10 +51,4 @@ export async function clearCache(
     after = batch.next;
   } while (after !== undefined);
   return total;
-}
-
-async function command<Result>(client: Client, name: string, fields: object): Promise<Result> {
-  const headers = { "x-zs3-command": "1" };
-  const request = { method: "POST", path: `/_zs3/caches/${name}`, headers };
-  return await (await client.send({ ...request, body: JSON.stringify(fields) })).json();
 }

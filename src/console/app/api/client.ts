@@ -10,16 +10,18 @@ import { errorOf, hasCode, toServerError } from "./server_error.ts";
 import { endSession, type Session } from "./session.ts";
 import { parseXml } from "./xml.ts";
 
+type Query = Readonly<Record<string, string | number | undefined>>;
+
 export interface RequestOptions {
   /** The HTTP method. Defaults to GET. */
   readonly method?: string;
   /** The percent-encoded path, as returned by `pathOf`. Defaults to "/". */
   readonly path?: string;
-  readonly query?: Readonly<Record<string, string | number | undefined>>;
+  readonly query?: Query;
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: string;
   readonly service?: "s3" | "iam";
-  readonly signal?: AbortSignal;
+  readonly signal?: AbortSignal | undefined;
   /** The time at which a presigned URL is signed. Defaults to now. */
   readonly signedAt?: Date;
 }
@@ -78,6 +80,17 @@ export class Client {
     return root;
   }
 
+  /** Reads an endpoint below `/_zs3/`, and returns its JSON response. */
+  async readAdmin<Result>(name: string, signal: AbortSignal, query: Query = {}): Promise<Result> {
+    return await (await this.send({ path: `/_zs3/${name}`, query, signal })).json();
+  }
+
+  /** Posts `fields` as JSON to an endpoint below `/_zs3/`. */
+  command(name: string, fields?: object, options?: RequestOptions): Promise<Response> {
+    const [headers, body] = [{ "x-zs3-command": "1" }, JSON.stringify(fields) ?? ""];
+    return this.send({ ...options, method: "POST", path: `/_zs3/${name}`, headers, body });
+  }
+
   /** Returns a presigned URL that is valid for `seconds`. */
   async link(
     { method = "GET", path, query, signedAt = new Date() }: RequestOptions,
@@ -103,15 +116,7 @@ export class Client {
     return { method, url: signed.url.href, headers: new Headers(signed.headers) };
   }
 
-  async #signer(
-    options: {
-      url: string;
-      method: string;
-      service?: string;
-      signQuery?: boolean;
-      datetime?: string;
-    },
-  ) {
+  async #signer(options: Omit<ConstructorParameters<typeof AwsV4Signer>[0], keyof Session>) {
     if (crypto.subtle === undefined) (await import("./web_crypto.ts")).provideSubtle();
     const { region } = SERVER;
     const signer = new AwsV4Signer({
@@ -150,7 +155,7 @@ function encode(text: string): string {
   );
 }
 
-function urlOf(path = "/", query: RequestOptions["query"] = {}): string {
+function urlOf(path = "/", query: Query = {}): string {
   const pairs = Object.entries(query).flatMap(([name, value]) =>
     value === undefined ? [] : [`${encode(name)}=${encode(String(value))}`]
   );

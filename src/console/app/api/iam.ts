@@ -93,7 +93,7 @@ export async function listKeys(client: Client, user: string): Promise<readonly A
 
 export async function createKey(client: Client, user: string): Promise<NewAccessKey> {
   const result = await call(client, "CreateAccessKey", { UserName: user });
-  const key = childOf(result, "AccessKey") ?? result;
+  const key = childOf(result, "AccessKey");
   return { id: textOf(key, "AccessKeyId"), secret: textOf(key, "SecretAccessKey") };
 }
 

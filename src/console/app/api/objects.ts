@@ -26,7 +26,7 @@ export interface ListOptions {
   /** The delimiter. Defaults to "/"; an empty string lists recursively. */
   readonly delimiter?: string;
   readonly token?: string | undefined;
-  readonly signal?: AbortSignal;
+  readonly signal?: AbortSignal | undefined;
 }
 
 export interface VersionId {
@@ -48,7 +48,7 @@ export async function listObjects(client: Client, order: ListOptions): Promise<E
       delimiter: delimiter || undefined,
       "continuation-token": token,
     },
-    ...(signal && { signal }),
+    signal,
   });
   return {
     entries: [...foldersOf(root), ...childrenOf(root, "Contents").map(entryOf)],
@@ -72,7 +72,7 @@ export async function listWithDeleted(client: Client, order: ListOptions): Promi
       "key-marker": keyMarker,
       "version-id-marker": idMarker,
     },
-    ...(signal && { signal }),
+    signal,
   });
   const newest = Array.from(root.children).filter((child) => textOf(child, "IsLatest") === "true");
   const next = decodeURIComponent(textOf(root, "NextKeyMarker"));

@@ -54,9 +54,9 @@ export async function createPolicy(
 /** Returns the document of the version that is in effect. */
 export async function readPolicy(client: Client, arn: string): Promise<string> {
   const result = await call(client, "GetPolicy", { PolicyArn: arn });
-  const VersionId = textOf(childOf(result, "Policy") ?? result, "DefaultVersionId");
+  const VersionId = textOf(childOf(result, "Policy"), "DefaultVersionId");
   const version = await call(client, "GetPolicyVersion", { PolicyArn: arn, VersionId });
-  return decodeURIComponent(textOf(childOf(version, "PolicyVersion") ?? version, "Document"));
+  return decodeURIComponent(textOf(childOf(version, "PolicyVersion"), "Document"));
 }
 
 /** Puts a new version into effect. Deletes the oldest unused version if there is no room. */

@@ -14,13 +14,7 @@ export async function restoreFolder(
   signal: AbortSignal,
   onChange: (key: string, action: string) => void,
 ): Promise<RestoreReport> {
-  const response = await client.send({
-    method: "POST",
-    path: "/_zs3/restore",
-    headers: { "x-zs3-command": "1" },
-    body: JSON.stringify(request),
-    signal,
-  });
+  const response = await client.command("restore", request, { signal });
   const reader = response.body?.pipeThrough(new TextDecoderStream()).getReader();
   for (let rest = "";;) {
     const piece = (await reader?.read())?.value;

@@ -27,8 +27,14 @@ export function parseXml(text: string): Element {
 }
 
 /** Returns the text of the first child with this name, or "" if there is none. */
-export function textOf(element: Element, name: string): string {
+export function textOf(element: Element | undefined, name: string): string {
   return childOf(element, name)?.textContent ?? "";
+}
+
+/** Returns the text at a path below the root, or "" if the document or an element is missing. */
+export function textAt(document: string | undefined, ...path: readonly string[]): string {
+  if (document === undefined) return "";
+  return path.reduce<Element | undefined>(childOf, parseXml(document))?.textContent ?? "";
 }
 
 export function childOf(element: Element | undefined, name: string): Element | undefined {

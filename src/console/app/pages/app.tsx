@@ -91,7 +91,7 @@ function Frame(
         <NavLink page="keys" icon="key" text="My keys" route={route} />
         <span class="user">
           <span title={`Signed in as ${user}`}>{user}</span>
-          <Button kind="quiet" icon="signOut" label="Sign out" onPress={onSignOut} />
+          <Button icon="signOut" label="Sign out" onPress={onSignOut} />
         </span>
       </nav>
       <main>

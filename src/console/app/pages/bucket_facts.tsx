@@ -4,7 +4,7 @@ import type { TargetReport } from "../../../jobs/replication/target_report.ts";
 import { quotaOf, readSetting, type SettingName } from "../api/bucket_settings.ts";
 import type { BucketTotal } from "../api/buckets.ts";
 import type { Client } from "../api/client.ts";
-import { parseXml, textOf } from "../api/xml.ts";
+import { textAt } from "../api/xml.ts";
 import { formatBytes } from "../parts/format.ts";
 
 /** A fact is "unknown" if its request failed or was refused. */
@@ -18,12 +18,10 @@ export interface BucketFacts {
 export async function readFacts(client: Client, bucket: string): Promise<BucketFacts> {
   const read = <Fact,>(name: SettingName, parse: (document: string | undefined) => Fact) =>
     readSetting(client, bucket, name).then(parse).catch(() => "unknown" as const);
-  const fieldOf = (document: string | undefined, name: string) =>
-    document && textOf(parseXml(document), name);
   const [byAcl, byPolicy, isVersioned, quotaBytes] = await Promise.all([
     read("acl", (acl) => acl?.includes("/groups/global/AllUsers") === true),
-    read("policyStatus", (status) => fieldOf(status, "IsPublic") === "true"),
-    read("versioning", (versioning) => fieldOf(versioning, "Status") === "Enabled"),
+    read("policyStatus", (status) => textAt(status, "IsPublic") === "true"),
+    read("versioning", (versioning) => textAt(versioning, "Status") === "Enabled"),
     read("quota", (quota) => quotaOf(quota).bytes),
   ]);
   // Either document can make a bucket public, but only both show that it is private.

@@ -19,7 +19,7 @@ import { Field, Switch } from "../parts/field.tsx";
 import { formatCount, formatDate, formatDateTime } from "../parts/format.ts";
 import { Icon } from "../parts/icon.tsx";
 import { goTo, linkTo } from "../parts/route.ts";
-import { Empty, Failure, Loading } from "../parts/states.tsx";
+import { Empty, Loading, Pending } from "../parts/states.tsx";
 import { useLoad } from "../parts/use_load.ts";
 import { findFolders, FolderList } from "./folder_list.tsx";
 import { formatAge } from "./status/time.tsx";
@@ -46,7 +46,7 @@ export function BucketsPage() {
   const facts = useFacts(shown.slice(0, COUNTED_MAX));
   const replication = useLoad((signal) => listTargets(client, signal), []);
   const targets = replication.value?.targets ?? [];
-  if (error !== undefined) return <Failure error={error} onRetry={reload} />;
+  if (error !== undefined) return <Pending error={error} onRetry={reload} />;
   if (buckets === undefined || (buckets.length === 0 && named === undefined)) return <Loading />;
   const folders = (named ?? []).filter(({ bucket, prefix }) =>
     prefix !== "" || !buckets.some(({ name }) => name === bucket)

@@ -5,8 +5,9 @@ import { hasCode } from "../api/server_error.ts";
 import { useClient } from "../parts/client_context.ts";
 import { Icon } from "../parts/icon.tsx";
 import { linkTo } from "../parts/route.ts";
-import { Failure, Loading } from "../parts/states.tsx";
+import { Loading, Pending } from "../parts/states.tsx";
 import { useLoad } from "../parts/use_load.ts";
+import { Table } from "../parts/table.tsx";
 
 interface Folder {
   readonly bucket: string;
@@ -15,34 +16,24 @@ interface Folder {
 
 /** Returns the folders that the user's policies name, or none if the server cannot report them. */
 export async function findFolders(client: Client, signal: AbortSignal): Promise<readonly Folder[]> {
-  try {
-    return (await (await client.send({ path: "/_zs3/folders", signal })).json()).folders;
-  } catch {
-    return [];
-  }
+  const request = client.readAdmin<{ folders: Folder[] }>("folders", signal);
+  return await request.then(({ folders }) => folders, () => []);
 }
 
 export function FolderList({ folders }: { readonly folders: readonly Folder[] }) {
   return (
-    <table class="list">
-      <thead>
-        <tr>
-          <th>Folders that you can open</th>
+    <Table columns={{ "Folders that you can open": "" }}>
+      {folders.map(({ bucket, prefix }) => (
+        <tr key={`${bucket}/${prefix}`}>
+          <td class="name">
+            <a href={linkTo({ page: "objects", bucket, prefix })}>
+              <Icon name="folder" />
+              <span>{`${bucket}/${prefix}`}</span>
+            </a>
+          </td>
         </tr>
-      </thead>
-      <tbody>
-        {folders.map(({ bucket, prefix }) => (
-          <tr key={`${bucket}/${prefix}`}>
-            <td class="name">
-              <a href={linkTo({ page: "objects", bucket, prefix })}>
-                <Icon name="folder" />
-                <span>{`${bucket}/${prefix}`}</span>
-              </a>
-            </td>
-          </tr>
-        ))}
-      </tbody>
-    </table>
+      ))}
+    </Table>
   );
 }
 
@@ -63,7 +54,7 @@ export function ListingFailure({ bucket, prefix, error, onRetry }: ListingFailur
   const folders = value.filter((folder) => folder.bucket === bucket);
   // If this folder is permitted, something else was denied, such as listing its versions.
   if (folders.length === 0 || folders.some((folder) => prefix === folder.prefix)) {
-    return <Failure error={error} onRetry={onRetry} />;
+    return <Pending error={error} onRetry={onRetry} />;
   }
   return (
     <>

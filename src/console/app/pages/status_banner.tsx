@@ -1,19 +1,16 @@
 /** The banner above every screen while the server needs attention. */
 
 import type { Status } from "../../../api/admin/status.ts";
-import { readStatus } from "../api/operator.ts";
-import { useClient } from "../parts/client_context.ts";
 import { formatCount } from "../parts/format.ts";
 import { linkTo } from "../parts/route.ts";
-import { isRefusal, usePolling } from "../parts/use_polling.ts";
+import { isRefusal, useReport } from "../parts/use_polling.ts";
 import { withLocalTimes } from "./status/time.tsx";
 
 const EVERY_MS = 30_000;
 
 /** Shows nothing to a user who may not read the status. Polling ends at the first refusal. */
 export function StatusBanner() {
-  const client = useClient();
-  const { value, error } = usePolling<Status>((signal) => readStatus(client, signal), EVERY_MS);
+  const { value, error } = useReport<Status>("status", EVERY_MS);
   if (value === undefined || isRefusal(error)) return null;
   const [first, ...others] = error === undefined
     ? value.problems

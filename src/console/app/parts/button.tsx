@@ -9,7 +9,7 @@ export interface ButtonProps {
   /** The click handler. If it returns a promise that rejects, the error is shown to the user. */
   readonly onPress: () => unknown;
   readonly icon?: IconName;
-  /** The visual style. Defaults to "plain". */
+  /** The visual style. Defaults to "quiet" for an icon-only button, and otherwise to "plain". */
   readonly kind?: "main" | "plain" | "quiet" | "danger";
   /** The accessible name and tooltip of an icon-only button. */
   readonly label?: string;
@@ -18,7 +18,8 @@ export interface ButtonProps {
 }
 
 export function Button(props: ButtonProps) {
-  const { onPress, icon, kind = "plain", label, isDisabled = false, children } = props;
+  const { onPress, icon, label, isDisabled = false, children } = props;
+  const kind = props.kind ?? (children === undefined ? "quiet" : "plain");
   const [isBusy, setBusy] = useState(false);
   const press = async () => {
     const work = onPress();

@@ -22,7 +22,9 @@ export function ConfirmButton(props: ConfirmButtonProps) {
   const [isOpen, setOpen] = useState(false);
   return (
     <>
-      <Button kind="danger" {...button} onPress={() => setOpen(true)}>{text}</Button>
+      <Button kind={text ? "danger" : "quiet"} {...button} onPress={() => setOpen(true)}>
+        {text}
+      </Button>
       {isOpen && (
         <Dialog
           title={question}

@@ -1,7 +1,8 @@
 /** Shows the progress of a long operation in a dialog. */
 
+import { useLeaveWarning } from "./use_window_event.ts";
 import type { ComponentChildren } from "preact";
-import { useEffect, useState } from "preact/hooks";
+import { useState } from "preact/hooks";
 
 export interface Progress {
   readonly text: string;
@@ -15,12 +16,7 @@ export type Report = (progress: Progress | undefined) => void;
 /** Returns the progress bar and its setter. The browser warns before the tab closes meanwhile. */
 export function useProgress(): readonly [bar: ComponentChildren, report: Report] {
   const [progress, report] = useState<Progress>();
-  useEffect(() => {
-    if (progress === undefined) return;
-    const confirmLeave = (event: BeforeUnloadEvent) => event.preventDefault();
-    addEventListener("beforeunload", confirmLeave);
-    return () => removeEventListener("beforeunload", confirmLeave);
-  }, [progress === undefined]);
+  useLeaveWarning(progress !== undefined);
   const bar = progress && (
     <div class="progress">
       <p class="hint">{progress.text}</p>

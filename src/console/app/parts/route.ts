@@ -2,7 +2,8 @@
  * Hash-based routing. The URL fragment identifies the screen, so links and the Back button work.
  */
 
-import { useLayoutEffect, useState } from "preact/hooks";
+import { useWindowEvent } from "./use_window_event.ts";
+import { useState } from "preact/hooks";
 
 /** The screens whose route has no parameters. */
 const PAGES = [
@@ -76,12 +77,7 @@ export function parseRoute(hash: string): Route {
 
 export function useRoute(): Route {
   const [hash, setHash] = useState(location.hash);
-  // useEffect would subscribe only after the next frame, and miss a link followed before then.
-  useLayoutEffect(() => {
-    const follow = () => setHash(location.hash);
-    addEventListener("hashchange", follow);
-    return () => removeEventListener("hashchange", follow);
-  }, []);
+  useWindowEvent("hashchange", () => setHash(location.hash));
   return parseRoute(hash);
 }
 

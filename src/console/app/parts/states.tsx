@@ -22,9 +22,11 @@ export function Empty({ icon, title, children }: EmptyProps) {
   );
 }
 
-export function Failure(
+/** Stands in for content that is still loading, or whose request has failed with `error`. */
+export function Pending(
   { error, onRetry }: { readonly error: unknown; readonly onRetry: () => void },
 ) {
+  if (error === undefined) return <Loading />;
   return (
     <div class="empty" role="alert">
       <h2>The request failed</h2>
@@ -49,17 +51,17 @@ export function lazy<Props extends object>(
     if (error === undefined) return <Loading />;
     // Only a reload helps: browsers cache a failed import, and an upgrade renames the files.
     const message = "This screen could not be loaded. The server may be down or upgraded.";
-    return <Failure error={message} onRetry={() => location.reload()} />;
+    return <Pending error={message} onRetry={() => location.reload()} />;
   };
 }
 
-/** Replaces a screen that needs the permission to read the server's reports. */
-export function ServerInfoRefused() {
+/** Replaces a screen that the user may not see. The default advice is for the server's reports. */
+export function Refused({ children }: { readonly children?: ComponentChildren }) {
+  const permission = <code>admin:ServerInfo</code>;
+  const advice = <>Sign in as an administrator, or ask for a policy that allows {permission}.</>;
   return (
     <Empty icon="lock" title="For administrators">
-      <p>
-        Sign in as an administrator, or ask for a policy that allows <code>admin:ServerInfo</code>.
-      </p>
+      <p>{children ?? advice}</p>
     </Empty>
   );
 }

@@ -3,6 +3,7 @@
 import { useEffect, useState } from "preact/hooks";
 import { hasCode } from "../api/server_error.ts";
 import type { Loaded } from "./use_load.ts";
+import { useClient } from "./client_context.ts";
 
 /**
  * Calls `poll` with the previous value every `everyMs` while the tab is visible. After an error,
@@ -36,6 +37,12 @@ export function usePolling<Value>(
     };
   }, [round]);
   return { value: state.value, error: state.error, reload: () => setRound((round) => round + 1) };
+}
+
+/** Polls an endpoint below `/_zs3/`. `bucket` limits a report to one bucket. */
+export function useReport<Report>(name: string, everyMs: number, bucket?: string): Loaded<Report> {
+  const client = useClient();
+  return usePolling<Report>((signal) => client.readAdmin(name, signal, { bucket }), everyMs);
 }
 
 export function isRefusal(error: unknown): boolean {

@@ -4,6 +4,7 @@ import { useEffect, useRef } from "preact/hooks";
 import { Button } from "../parts/button.tsx";
 import { counted, formatBytes, formatCount } from "../parts/format.ts";
 import { useStore } from "../parts/store.ts";
+import { useLeaveWarning } from "../parts/use_window_event.ts";
 import {
   cancel,
   cancelAll,
@@ -31,12 +32,7 @@ export function UploadPanel() {
   const all = useStore(uploads);
   const byState = Object.groupBy(all, ({ state }) => state);
   const open = ORDER.flatMap((state) => byState[state] ?? []);
-  useEffect(() => {
-    if (open.length === 0) return;
-    const confirmLeave = (event: BeforeUnloadEvent) => event.preventDefault();
-    addEventListener("beforeunload", confirmLeave);
-    return () => removeEventListener("beforeunload", confirmLeave);
-  }, [open.length === 0]);
+  useLeaveWarning(open.length > 0);
   // A skipped or canceled file keeps the panel open, so that the user does not miss it.
   const isComplete = all.length > 0 && byState.done?.length === all.length;
   const panel = useRef<HTMLElement>(null);
@@ -87,7 +83,7 @@ export function UploadPanel() {
 
 function PanelButtons({ open }: { readonly open: readonly Upload[] }) {
   if (open.length === 0) {
-    return <Button kind="quiet" icon="close" label="Close uploads" onPress={forgetFinished} />;
+    return <Button icon="close" label="Close uploads" onPress={forgetFinished} />;
   }
   const active = open.filter(isActive);
   return (
@@ -95,13 +91,12 @@ function PanelButtons({ open }: { readonly open: readonly Upload[] }) {
       {active.length > 0
         ? (
           <Button
-            kind="quiet"
             icon="pause"
             label="Pause all"
             onPress={() => pause(uploads.value.filter(isActive))}
           />
         )
-        : <Button kind="quiet" icon="play" label="Resume all" onPress={() => resume(open)} />}
+        : <Button icon="play" label="Resume all" onPress={() => resume(open)} />}
       <Button kind="quiet" onPress={cancelAll}>Cancel all</Button>
     </span>
   );
@@ -122,23 +117,9 @@ function UploadRow({ upload }: { readonly upload: Upload }) {
       {state === "running" && <progress aria-label={key} value={sentBytes} max={file.size || 1} />}
       <span class="buttons">
         {isActive(upload)
-          ? (
-            <Button
-              kind="quiet"
-              icon="pause"
-              label={`Pause ${key}`}
-              onPress={() => pause([upload])}
-            />
-          )
-          : (
-            <Button
-              kind="quiet"
-              icon="play"
-              label={`Resume ${key}`}
-              onPress={() => resume([upload])}
-            />
-          )}
-        <Button kind="quiet" icon="close" label={`Cancel ${key}`} onPress={() => cancel(upload)} />
+          ? <Button icon="pause" label={`Pause ${key}`} onPress={() => pause([upload])} />
+          : <Button icon="play" label={`Resume ${key}`} onPress={() => resume([upload])} />}
+        <Button icon="close" label={`Cancel ${key}`} onPress={() => cancel(upload)} />
       </span>
     </li>
   );

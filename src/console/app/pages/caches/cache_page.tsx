@@ -6,6 +6,7 @@ import { Button } from "../../parts/button.tsx";
 import { counted, formatBytes, formatCount, formatSeconds } from "../../parts/format.ts";
 import { Icon } from "../../parts/icon.tsx";
 import { linkTo } from "../../parts/route.ts";
+import { Figure } from "../../parts/figure.tsx";
 import { Chart } from "../status/chart.tsx";
 import { AccessKeys, CacheReport, formatShare } from "./cache_report.tsx";
 import { ClearDialog } from "./clear_dialog.tsx";
@@ -56,47 +57,36 @@ function Figures({ cache }: { readonly cache: CacheStats }) {
   const age = cache.evictedAgeSeconds;
   return (
     <dl class="figures">
-      <div>
-        <dt>Hit rate</dt>
-        <dd>{hitRate === null ? "No lookups" : formatShare(hitRate)}</dd>
+      <Figure name="Hit rate" value={hitRate === null ? "No lookups" : formatShare(hitRate)}>
         <dd class="hint">
           {counted(hits, "hit")}, {formatCount(misses)} {misses === 1 ? "miss" : "misses"}
         </dd>
         {!!cache.refused && (
           <dd class="hint">{counted(cache.refused, "refused request")}: check the tokens</dd>
         )}
-      </div>
-      <div>
-        <dt>Served</dt>
-        <dd>{formatBytes(cache.servedBytes)}</dd>
-      </div>
-      <div>
-        <dt>Fill</dt>
-        <dd>{fill === null ? "Unknown" : formatShare(fill)}</dd>
+      </Figure>
+      <Figure name="Served" value={formatBytes(cache.servedBytes)} />
+      <Figure name="Fill" value={fill === null ? "Unknown" : formatShare(fill)}>
         <dd class="hint">
           {usedBytes === null ? "still counting, limit" : `${formatBytes(usedBytes)} of`}{" "}
           {formatBytes(sizeBytes)}
         </dd>
-      </div>
-      <div>
-        <dt>Evictions</dt>
-        <dd>{formatCount(cache.evictions)}</dd>
+      </Figure>
+      <Figure name="Evictions" value={formatCount(cache.evictions)}>
         <dd class="hint">{formatBytes(cache.evictedBytes)}</dd>
         {unusedSeconds !== null && (
           <dd class="hint">
             {formatCount(cache.expirations)} expired after {formatSeconds(unusedSeconds)} unused
           </dd>
         )}
-      </div>
-      <div>
-        <dt>Age at eviction</dt>
-        <dd>{age === null ? "No evictions" : formatSeconds(age)}</dd>
+      </Figure>
+      <Figure name="Age at eviction" value={age === null ? "No evictions" : formatSeconds(age)}>
         {age !== null && (
           <dd class="hint">
             The mean time since the last use. If builds are further apart, the cache is too small.
           </dd>
         )}
-      </div>
+      </Figure>
     </dl>
   );
 }

@@ -2,14 +2,15 @@
 
 import type { ComponentChildren } from "preact";
 import type { AccessKeyStats, CacheStatsReport } from "../../../../api/admin/cache_stats.ts";
-import { readCacheStats } from "../../api/caches.ts";
 import { hasCode, messageOf } from "../../api/server_error.ts";
-import { useClient } from "../../parts/client_context.ts";
 import { formatBytes, formatCount } from "../../parts/format.ts";
 import { linkTo } from "../../parts/route.ts";
-import { Empty, Failure, Loading, ServerInfoRefused } from "../../parts/states.tsx";
-import { isRefusal, usePolling } from "../../parts/use_polling.ts";
+import { Empty, Pending, Refused } from "../../parts/states.tsx";
+import { isRefusal, useReport } from "../../parts/use_polling.ts";
+import { Table } from "../../parts/table.tsx";
 import { withLocalTimes } from "../status/time.tsx";
+
+const COLUMNS = { "Access key": "", Requests: "number", Uploaded: "number", Downloaded: "number" };
 
 const EVERY_MS = 5_000;
 
@@ -22,12 +23,9 @@ interface CacheReportProps {
 
 /** Polls the statistics, and shows them below a line that says what they cover. */
 export function CacheReport({ bucket, header, children }: CacheReportProps) {
-  const client = useClient();
-  const { value: report, error, reload } = usePolling<CacheStatsReport>(
-    (signal) => readCacheStats(client, bucket, signal),
-    EVERY_MS,
-  );
-  if (isRefusal(error)) return <ServerInfoRefused />;
+  const loaded = useReport<CacheStatsReport>("cache-stats", EVERY_MS, bucket);
+  const { value: report, error, reload } = loaded;
+  if (isRefusal(error)) return <Refused />;
   if (hasCode(error, "NoSuchBucket")) {
     return (
       <Empty icon="cache" title="This cache does not exist">
@@ -35,9 +33,7 @@ export function CacheReport({ bucket, header, children }: CacheReportProps) {
       </Empty>
     );
   }
-  if (report === undefined) {
-    return error === undefined ? <Loading /> : <Failure error={error} onRetry={reload} />;
-  }
+  if (report === undefined) return <Pending error={error} onRetry={reload} />;
   const isPartial = report.nodes !== undefined && report.nodes.counted < report.nodes.total;
   return (
     <>
@@ -65,31 +61,21 @@ export function AccessKeys({ title, rows }: AccessKeysProps) {
       {rows.length === 0
         ? <p class="hint">There have been no requests yet.</p>
         : (
-          <table class="list">
-            <thead>
-              <tr>
-                <th>Access key</th>
-                <th class="number">Requests</th>
-                <th class="number">Uploaded</th>
-                <th class="number">Downloaded</th>
-              </tr>
-            </thead>
-            <tbody>
-              {rows.map(({ accessKey, user, ...row }) => {
-                const least = row.unmeasuredRequests > 0 ? "≥ " : "";
-                return (
-                  <tr key={`${accessKey} ${user}`}>
-                    <td>
-                      {accessKey} {user !== null && user !== accessKey && <small>{user}</small>}
-                    </td>
-                    <td class="number">{formatCount(row.requests)}</td>
-                    <td class="number">{least + formatBytes(row.receivedBytes)}</td>
-                    <td class="number">{least + formatBytes(row.sentBytes)}</td>
-                  </tr>
-                );
-              })}
-            </tbody>
-          </table>
+          <Table columns={COLUMNS}>
+            {rows.map(({ accessKey, user, ...row }) => {
+              const least = row.unmeasuredRequests > 0 ? "≥ " : "";
+              return (
+                <tr key={`${accessKey} ${user}`}>
+                  <td>
+                    {accessKey} {user !== null && user !== accessKey && <small>{user}</small>}
+                  </td>
+                  <td class="number">{formatCount(row.requests)}</td>
+                  <td class="number">{least + formatBytes(row.receivedBytes)}</td>
+                  <td class="number">{least + formatBytes(row.sentBytes)}</td>
+                </tr>
+              );
+            })}
+          </Table>
         )}
     </section>
   );

@@ -7,8 +7,18 @@ import { Button } from "../../parts/button.tsx";
 import { formatBytes, formatCount } from "../../parts/format.ts";
 import { linkTo } from "../../parts/route.ts";
 import { Empty } from "../../parts/states.tsx";
+import { Table } from "../../parts/table.tsx";
 import { AccessKeys, CacheReport, formatShare } from "./cache_report.tsx";
 import { CreateCacheDialog, CreatedDialog } from "./create_dialogs.tsx";
+
+const COLUMNS = {
+  Name: "",
+  "Hit rate": "number",
+  Served: "number wide-only",
+  Evictions: "number wide-only",
+  Fill: "number",
+  Size: "number",
+};
 
 export function CachesPage() {
   const [isCreating, setCreating] = useState(false);
@@ -61,31 +71,19 @@ export function CachesPage() {
 
 function CacheTable({ caches }: { readonly caches: readonly CacheStats[] }) {
   return (
-    <table class="list cache-list">
-      <thead>
-        <tr>
-          <th>Name</th>
-          <th class="number">Hit rate</th>
-          <th class="number wide-only">Served</th>
-          <th class="number wide-only">Evictions</th>
-          <th class="number">Fill</th>
-          <th class="number">Size</th>
+    <Table class="cache-list" columns={COLUMNS}>
+      {caches.map(({ bucket, hitRate, servedBytes, evictions, fill, sizeBytes }) => (
+        <tr key={bucket}>
+          <td>
+            <a href={linkTo({ page: "cache", bucket })}>{bucket}</a>
+          </td>
+          <td class="number">{hitRate === null ? "No lookups" : formatShare(hitRate)}</td>
+          <td class="number wide-only">{formatBytes(servedBytes)}</td>
+          <td class="number wide-only">{formatCount(evictions)}</td>
+          <td class="number">{fill === null ? "Unknown" : formatShare(fill)}</td>
+          <td class="number">{formatBytes(sizeBytes)}</td>
         </tr>
-      </thead>
-      <tbody>
-        {caches.map(({ bucket, hitRate, servedBytes, evictions, fill, sizeBytes }) => (
-          <tr key={bucket}>
-            <td>
-              <a href={linkTo({ page: "cache", bucket })}>{bucket}</a>
-            </td>
-            <td class="number">{hitRate === null ? "No lookups" : formatShare(hitRate)}</td>
-            <td class="number wide-only">{formatBytes(servedBytes)}</td>
-            <td class="number wide-only">{formatCount(evictions)}</td>
-            <td class="number">{fill === null ? "Unknown" : formatShare(fill)}</td>
-            <td class="number">{formatBytes(sizeBytes)}</td>
-          </tr>
-        ))}
-      </tbody>
-    </table>
+      ))}
+    </Table>
   );
 }

@@ -8,10 +8,11 @@ import { SERVER } from "../../api/server.ts";
 import { deleteObjects } from "../../api/objects.ts";
 import { useClient } from "../../parts/client_context.ts";
 import { Dialog } from "../../parts/dialog.tsx";
-import { Field, Switch } from "../../parts/field.tsx";
+import { Switch } from "../../parts/field.tsx";
 import { counted, formatDateTime } from "../../parts/format.ts";
 import { notify } from "../../parts/notices.tsx";
 import { goTo } from "../../parts/route.ts";
+import { localTime, TimeField } from "../../parts/time_field.tsx";
 import {
   forEachObject,
   type Selection,
@@ -36,13 +37,10 @@ export function TimeDialog({ selection: { bucket, prefix, at }, onClose }: Selec
   };
   return (
     <Dialog title="View at an earlier time" action="View" onClose={onClose} onSubmit={submit}>
-      <Field
-        label="Date and time"
-        type="datetime-local"
-        step={1}
+      <TimeField
         value={text}
         onChange={setText}
-        hint="The time is in this device's time zone. Permanently deleted versions are not shown."
+        hint="Permanently deleted versions are not shown."
       />
     </Dialog>
   );
@@ -114,9 +112,4 @@ async function findKeys(
     }
   }
   return [...found.values()];
-}
-
-/** Formats a time as the value of a `datetime-local` input. */
-export function localTime(date: Date): string {
-  return new Date(date.getTime() - date.getTimezoneOffset() * 60_000).toISOString().slice(0, 19);
 }

@@ -1,8 +1,9 @@
 /** Steps from the open object to the previous and the next one, in the order of the list. */
 
-import { useEffect, useLayoutEffect, useMemo } from "preact/hooks";
+import { useEffect, useMemo } from "preact/hooks";
 import type { Entry } from "../../api/objects.ts";
 import { Button } from "../../parts/button.tsx";
+import { useWindowEvent } from "../../parts/use_window_event.ts";
 import type { Entries } from "./use_entries.ts";
 
 interface NeighborsProps {
@@ -25,36 +26,26 @@ export function Neighbors({ openKey, entries, loadMore, onOpen }: NeighborsProps
   ]);
   const index = keys.indexOf(openKey);
   const [previous, next] = index < 0 ? [] : [keys[index - 1], keys[index + 1]];
-  const open = (key: string | undefined) => key !== undefined && onOpen(key);
+  const buttonTo = (key: string | undefined, icon: "previous" | "next", label: string) => (
+    <Button
+      {...{ icon, label }}
+      isDisabled={!key}
+      onPress={() => key && onOpen(key)}
+    />
+  );
   useEffect(() => {
     if (next === undefined && (index >= 0 || entries.length < SEARCHED_ENTRIES_MAX)) loadMore?.();
   }, [next, entries]);
-  useLayoutEffect(() => {
-    const step = (event: KeyboardEvent) => {
-      const key = { ArrowLeft: previous, ArrowRight: next }[event.key];
-      if (key === undefined || isTaken(event)) return;
-      event.preventDefault();
-      onOpen(key);
-    };
-    addEventListener("keydown", step);
-    return () => removeEventListener("keydown", step);
-  }, [previous, next]);
+  useWindowEvent("keydown", (event) => {
+    const key = { ArrowLeft: previous, ArrowRight: next }[event.key];
+    if (key === undefined || isTaken(event)) return;
+    event.preventDefault();
+    onOpen(key);
+  });
   return (
     <>
-      <Button
-        kind="quiet"
-        icon="previous"
-        label="Previous object"
-        isDisabled={previous === undefined}
-        onPress={() => open(previous)}
-      />
-      <Button
-        kind="quiet"
-        icon="next"
-        label="Next object"
-        isDisabled={next === undefined}
-        onPress={() => open(next)}
-      />
+      {buttonTo(previous, "previous", "Previous object")}
+      {buttonTo(next, "next", "Next object")}
     </>
   );
 }

@@ -22,7 +22,7 @@ export function FolderActions({ bucket, prefix, at, onAction, onRefresh }: Folde
   const publish = ["Public access", "link", () => onAction("public")] as const;
   return (
     <div class="buttons">
-      <Button kind="quiet" icon="refresh" label="Refresh" onPress={onRefresh} />
+      <Button icon="refresh" label="Refresh" onPress={onRefresh} />
       <Menu
         label="More actions"
         items={[

@@ -113,11 +113,7 @@ function Gap({ rows }: { readonly rows: number }) {
   return <tr aria-hidden="true" style={{ height: `${rows * ROW_PIXELS}px` }} />;
 }
 
-interface RowProps {
-  readonly bucket: string;
-  readonly prefix: string;
-  readonly openKey: string | undefined;
-  readonly at: Date | undefined;
+interface RowProps extends ObjectListProps {
   readonly entry: Entry;
   readonly index: number;
   readonly focus: RowFocus;

@@ -3,7 +3,7 @@
  */
 
 import type { ComponentChildren } from "preact";
-import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
+import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { startDownload } from "../../api/downloads.ts";
 import { isWrittenBy } from "../../api/history.ts";
 import { listVersions, type ObjectDetails, readDetails } from "../../api/object_details.ts";
@@ -13,26 +13,23 @@ import { Button } from "../../parts/button.tsx";
 import { useClient } from "../../parts/client_context.ts";
 import { formatBytes, formatDateTime } from "../../parts/format.ts";
 import { Menu } from "../../parts/menu.tsx";
-import { Failure, Loading } from "../../parts/states.tsx";
 import { useLoad } from "../../parts/use_load.ts";
+import { Figure } from "../../parts/figure.tsx";
+import { Pending } from "../../parts/states.tsx";
+import { useWindowEvent } from "../../parts/use_window_event.ts";
 import type { Action } from "./action_dialog.tsx";
 import { MetadataEditor, TagEditor } from "./pairs_editor.tsx";
 import { Preview } from "./preview.tsx";
 import { ShareDialog } from "./share_dialog.tsx";
 import { VersionList } from "./version_list.tsx";
+import type { ObjectProps } from "./selection.ts";
 
-export interface ObjectPanelProps {
-  readonly bucket: string;
-  readonly objectKey: string;
+export interface ObjectPanelProps extends ObjectProps {
   /** The earlier time at which the object is shown. */
   readonly at: Date | undefined;
-  /** A counter that changes when the object may have changed. */
-  readonly revision: number;
   /** The buttons that lead to other objects. */
   readonly children: ComponentChildren;
   readonly onClose: () => void;
-  /** Called after the object is modified. */
-  readonly onChange: () => void;
   readonly onAction: (action: Action, entry: Entry) => void;
 }
 
@@ -50,20 +47,16 @@ export function ObjectPanel(props: ObjectPanelProps) {
     revision,
   );
   useLayoutEffect(() => title.current?.focus(), []);
-  useEffect(() => {
-    const close = (event: KeyboardEvent) => {
-      const isCovered = document.querySelector("dialog[open], :popover-open") !== null;
-      if (event.key === "Escape" && !isCovered) onClose();
-    };
-    addEventListener("keydown", close);
-    return () => removeEventListener("keydown", close);
-  }, []);
+  useWindowEvent("keydown", (event) => {
+    const isCovered = document.querySelector("dialog[open], :popover-open") !== null;
+    if (event.key === "Escape" && !isCovered) onClose();
+  });
   return (
     <aside class="panel" aria-label="Details">
       <header>
         <h2 ref={title} tabIndex={-1}>{key.replace(/^.*\/(?=.)/, "")}</h2>
         {props.children}
-        <Button kind="quiet" icon="close" label="Close details" onPress={onClose} />
+        <Button icon="close" label="Close details" onPress={onClose} />
       </header>
       <div class="panel-body">
         {details
@@ -73,9 +66,7 @@ export function ObjectPanel(props: ObjectPanelProps) {
           // In a versioned bucket, a deleted object still has versions, which are listed below.
           : hasCode(error, "404")
           ? <p>This object is deleted.</p>
-          : error !== undefined
-          ? <Failure error={error} onRetry={reload} />
-          : <Loading />}
+          : <Pending error={error} onRetry={reload} />}
         {at === undefined && <VersionList {...{ bucket, revision, onChange }} objectKey={key} />}
       </div>
     </aside>
@@ -83,7 +74,7 @@ export function ObjectPanel(props: ObjectPanelProps) {
 }
 
 function Details(props: ObjectPanelProps & { readonly details: ObjectDetails }) {
-  const { bucket, objectKey, at, details, onChange, onAction } = props;
+  const { bucket, objectKey, at, details, onAction } = props;
   const client = useClient();
   const [isSharing, setSharing] = useState(false);
   const { sizeBytes, modified, type } = details;
@@ -117,8 +108,8 @@ function Details(props: ObjectPanelProps & { readonly details: ObjectDetails }) 
       <Facts details={details} />
       {at === undefined && (
         <>
-          <MetadataEditor {...{ bucket, objectKey, details, onChange }} />
-          <TagEditor {...{ bucket, objectKey }} revision={props.revision} />
+          <MetadataEditor {...props} />
+          <TagEditor {...props} />
         </>
       )}
       {isSharing && <ShareDialog {...{ bucket, objectKey }} onClose={() => setSharing(false)} />}
@@ -140,12 +131,7 @@ function Facts({ details }: { readonly details: ObjectDetails }) {
   return (
     <dl class="facts">
       {Object.entries(facts).map(([name, value]) =>
-        value && (
-          <div key={name}>
-            <dt>{name}</dt>
-            <dd>{value}</dd>
-          </div>
-        )
+        value && <Figure key={name} name={name} value={value} />
       )}
     </dl>
   );

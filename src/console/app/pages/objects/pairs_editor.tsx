@@ -1,8 +1,8 @@
 /** The editors for an object's metadata and tags, which are both lists of names and values. */
 
+import type { ObjectProps } from "./selection.ts";
 import { useState } from "preact/hooks";
 import { Dialog } from "../../parts/dialog.tsx";
-import { Icon } from "../../parts/icon.tsx";
 import {
   type ObjectDetails,
   readTags,
@@ -11,6 +11,8 @@ import {
 } from "../../api/object_details.ts";
 import { useClient } from "../../parts/client_context.ts";
 import { useLoad } from "../../parts/use_load.ts";
+import { Button } from "../../parts/button.tsx";
+import { Figure } from "../../parts/figure.tsx";
 
 type Pairs = readonly (readonly [name: string, value: string])[];
 
@@ -41,12 +43,7 @@ function PairsEditor({ title, pairs, hint, onSave }: PairsProps) {
       </header>
       {pairs.length === 0 ? <p class="hint">{hint}</p> : (
         <dl class="facts">
-          {pairs.map(([name, value]) => (
-            <div key={name}>
-              <dt>{name}</dt>
-              <dd>{value}</dd>
-            </div>
-          ))}
+          {pairs.map(([name, value]) => <Figure key={name} name={name} value={value} />)}
         </dl>
       )}
       {draft && (
@@ -70,6 +67,7 @@ interface PairRowsProps {
 
 function PairRows({ pairs, onChange }: PairRowsProps) {
   const change = (at: number, next: Pairs[number]) => onChange(pairs.with(at, next));
+  const remove = (at: number) => onChange(pairs.toSpliced(at, 1));
   return (
     <div class="pairs">
       {pairs.map(([name, value], at) => (
@@ -86,14 +84,7 @@ function PairRows({ pairs, onChange }: PairRowsProps) {
             value={value}
             onInput={(event) => change(at, [name, event.currentTarget.value])}
           />
-          <button
-            type="button"
-            class="button quiet bare"
-            aria-label={`Remove ${name || at + 1}`}
-            onClick={() => onChange(pairs.toSpliced(at, 1))}
-          >
-            <Icon name="close" />
-          </button>
+          <Button icon="close" label={`Remove ${name || at + 1}`} onPress={() => remove(at)} />
         </div>
       ))}
       <button type="button" class="as-link" onClick={() => onChange([...pairs, ["", ""]])}>
@@ -103,11 +94,8 @@ function PairRows({ pairs, onChange }: PairRowsProps) {
   );
 }
 
-export interface MetadataEditorProps {
-  readonly bucket: string;
-  readonly objectKey: string;
+interface MetadataEditorProps extends ObjectProps {
   readonly details: ObjectDetails;
-  readonly onChange: () => void;
 }
 
 const TYPE = "content-type";
@@ -130,14 +118,7 @@ export function MetadataEditor({ bucket, objectKey, details, onChange }: Metadat
   );
 }
 
-export interface TagEditorProps {
-  readonly bucket: string;
-  readonly objectKey: string;
-  /** A counter that changes when the object may have changed. */
-  readonly revision: number;
-}
-
-export function TagEditor({ bucket, objectKey, revision }: TagEditorProps) {
+export function TagEditor({ bucket, objectKey, revision }: ObjectProps) {
   const client = useClient();
   const { value: tags, reload } = useLoad(
     () => readTags(client, bucket, objectKey),

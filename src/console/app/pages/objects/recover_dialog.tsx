@@ -4,10 +4,9 @@ import { useState } from "preact/hooks";
 import type { RestoreReport } from "../../../../jobs/restore/restore_contract.ts";
 import { restoreFolder } from "../../api/restore.ts";
 import { useClient } from "../../parts/client_context.ts";
-import { Field } from "../../parts/field.tsx";
 import { counted, formatDateTime } from "../../parts/format.ts";
 import { notify } from "../../parts/notices.tsx";
-import { localTime } from "./history_dialogs.tsx";
+import { localTime, TimeField } from "../../parts/time_field.tsx";
 import type { SelectionDialogProps, Task } from "./selection.ts";
 import { TaskDialog } from "./task_dialog.tsx";
 
@@ -51,14 +50,7 @@ export function RecoverDialog({ selection, onChange, onClose }: SelectionDialogP
     return (
       <TaskDialog key="time" title="Restore" action="Preview" onClose={next} onSubmit={submit}>
         <p class="key">{path || bucket}</p>
-        <Field
-          label="Date and time"
-          type="datetime-local"
-          step={1}
-          value={text}
-          onChange={setText}
-          hint="The time is in this device's time zone."
-        />
+        <TimeField value={text} onChange={setText} />
       </TaskDialog>
     );
   }

@@ -1,8 +1,9 @@
 /** The search field and its options, and the status line of a listing. */
 
-import { useLayoutEffect, useRef } from "preact/hooks";
+import { useRef } from "preact/hooks";
 import { Button } from "../../parts/button.tsx";
 import { formatCount } from "../../parts/format.ts";
+import { useWindowEvent } from "../../parts/use_window_event.ts";
 import type { Entries } from "./use_entries.ts";
 
 export interface SearchFieldProps {
@@ -13,18 +14,14 @@ export interface SearchFieldProps {
 /** Renders the search field, which the "/" key focuses. */
 export function SearchField({ text, onChange }: SearchFieldProps) {
   const field = useRef<HTMLInputElement>(null);
-  useLayoutEffect(() => {
-    const focus = (event: KeyboardEvent) => {
-      const isTyping = (event.target as HTMLElement).matches(
-        "input:not([type=checkbox]), dialog *",
-      );
-      if (event.key !== "/" || isTyping) return;
-      event.preventDefault();
-      field.current?.focus();
-    };
-    addEventListener("keydown", focus);
-    return () => removeEventListener("keydown", focus);
-  }, []);
+  useWindowEvent("keydown", (event) => {
+    const isTyping = (event.target as HTMLElement).matches(
+      "input:not([type=checkbox]), dialog *",
+    );
+    if (event.key !== "/" || isTyping) return;
+    event.preventDefault();
+    field.current?.focus();
+  });
   return (
     <input
       ref={field}

@@ -27,6 +27,16 @@ export interface SelectionDialogProps {
   readonly onClose: () => void;
 }
 
+/** The properties that the parts of an object's details panel share. */
+export interface ObjectProps {
+  readonly bucket: string;
+  readonly objectKey: string;
+  /** A counter that changes when the object may have changed. */
+  readonly revision: number;
+  /** Called after the object is modified. */
+  readonly onChange: () => void;
+}
+
 export interface Task {
   readonly signal: AbortSignal;
   readonly report: Report;

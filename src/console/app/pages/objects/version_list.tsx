@@ -2,29 +2,20 @@
  * Lists an object's versions and delete markers. Renders nothing for an object with one version.
  */
 
-import { useState } from "preact/hooks";
+import type { ObjectProps } from "./selection.ts";
 import { restoreVersion } from "../../api/copy.ts";
 import { startDownload } from "../../api/downloads.ts";
 import { listVersions, type Version } from "../../api/object_details.ts";
 import { deleteObjects } from "../../api/objects.ts";
 import { Button } from "../../parts/button.tsx";
 import { useClient } from "../../parts/client_context.ts";
-import { Dialog } from "../../parts/dialog.tsx";
 import { formatBytes, formatDateTime } from "../../parts/format.ts";
 import { notify } from "../../parts/notices.tsx";
 import { useLoad } from "../../parts/use_load.ts";
+import { ConfirmButton } from "../../parts/confirm_button.tsx";
 
-export interface VersionListProps {
-  readonly bucket: string;
-  readonly objectKey: string;
-  /** A counter that changes when the object may have changed. */
-  readonly revision: number;
-  readonly onChange: () => void;
-}
-
-export function VersionList({ bucket, objectKey, revision, onChange }: VersionListProps) {
+export function VersionList({ bucket, objectKey, revision, onChange }: ObjectProps) {
   const client = useClient();
-  const [toDelete, setToDelete] = useState<Version>();
   const { value: versions = [] } = useLoad(
     () => listVersions(client, bucket, objectKey),
     [objectKey],
@@ -59,7 +50,6 @@ export function VersionList({ bucket, objectKey, revision, onChange }: VersionLi
             <span class="buttons">
               {version.isDeleteMarker === version.isLatest && (
                 <Button
-                  kind="quiet"
                   icon="history"
                   label="Restore"
                   onPress={() => restore(version)}
@@ -67,36 +57,24 @@ export function VersionList({ bucket, objectKey, revision, onChange }: VersionLi
               )}
               {!version.isDeleteMarker && (
                 <Button
-                  kind="quiet"
                   icon="download"
                   label="Download this version"
                   onPress={() => startDownload(client, bucket, version)}
                 />
               )}
-              <Button
-                kind="quiet"
+              <ConfirmButton
                 icon="trash"
                 label="Permanently delete this version"
-                onPress={() => setToDelete(version)}
-              />
+                question="Permanently delete this version?"
+                action="Delete"
+                onConfirm={() => remove(version).then(onChange)}
+              >
+                {formatDateTime(version.modified)}. This cannot be undone.
+              </ConfirmButton>
             </span>
           </li>
         ))}
       </ul>
-      {toDelete && (
-        <Dialog
-          title="Permanently delete this version?"
-          action="Delete"
-          isDanger
-          onClose={() => setToDelete(undefined)}
-          onSubmit={async () => {
-            await remove(toDelete);
-            onChange();
-          }}
-        >
-          <p>{formatDateTime(toDelete.modified)}. This cannot be undone.</p>
-        </Dialog>
-      )}
     </section>
   );
 }

@@ -5,7 +5,7 @@ import { listTargets, type TargetList } from "../../api/replication.ts";
 import { hasCode } from "../../api/server_error.ts";
 import { Button } from "../../parts/button.tsx";
 import { useClient } from "../../parts/client_context.ts";
-import { Empty, Failure, Loading } from "../../parts/states.tsx";
+import { Empty, Pending, Refused } from "../../parts/states.tsx";
 import { type Loaded, useLoad } from "../../parts/use_load.ts";
 import { AddRuleDialog } from "./add_rule_dialog.tsx";
 import { ServerTargetCard } from "./server_target_card.tsx";
@@ -55,14 +55,9 @@ interface TargetsProps extends Loaded<TargetList> {
 
 function Targets({ value, isDenied, error, reload }: TargetsProps) {
   if (isDenied) {
-    return (
-      <Empty icon="lock" title="For administrators">
-        <p>You do not have permission to see the state of replication.</p>
-      </Empty>
-    );
+    return <Refused>You do not have permission to see the state of replication.</Refused>;
   }
-  if (error !== undefined) return <Failure error={error} onRetry={reload} />;
-  if (value === undefined) return <Loading />;
+  if (value === undefined) return <Pending error={error} onRetry={reload} />;
   const { targets, serverTargets = [], bucketsWithoutTarget = [], canChange } = value;
   const adminHint = !canChange && (
     <p class="hint">Only an administrator from the server's configuration can change targets.</p>

@@ -1,8 +1,10 @@
 /** Shows one replication target with its state, rules and failures. */
 
+import type { ComponentChildren } from "preact";
+import type { ServerTargetReport } from "../../../../jobs/replication/server/server_report.ts";
 import type { TargetReport } from "../../../../jobs/replication/target_report.ts";
 import type { ReplicationRule } from "../../../../store/rules/replication_targets.ts";
-import { removeRule, removeTarget } from "../../api/replication.ts";
+import { removeRule } from "../../api/replication.ts";
 import { useClient } from "../../parts/client_context.ts";
 import { ConfirmButton } from "../../parts/confirm_button.tsx";
 import {
@@ -30,12 +32,7 @@ export interface TargetCardProps {
 }
 
 export function TargetCard({ target, canChange, onChange }: TargetCardProps) {
-  const { bucket, url, state, problems, failures, failedObjects, bytesPerSecond } = target;
-  const client = useClient();
-  const remove = async () => {
-    await removeTarget(client, target);
-    onChange();
-  };
+  const { bucket, state, problems, failures, failedObjects } = target;
   const hasFailed = state === "current" && failedObjects > 0;
   const facts = {
     State: hasFailed ? "Incomplete" : STATES[state],
@@ -43,28 +40,9 @@ export function TargetCard({ target, canChange, onChange }: TargetCardProps) {
     Backlog: counted(target.backlog, "change"),
     Failed: counted(failedObjects, "object"),
     Copied: `${counted(target.copiedObjects, "object")}, ${formatBytes(target.copiedBytes)}`,
-    "Proved restorable": target.provedAt ? formatDateTime(new Date(target.provedAt)) : "Not yet",
-    ...(bytesPerSecond && { Limit: `${formatBytes(bytesPerSecond)}/s` }),
   };
   return (
-    <article class="target">
-      <header class="section-head">
-        <h3>{url}</h3>
-        {canChange && !target.isDeclared && !target.serverTargetId && (
-          <ConfirmButton
-            kind="quiet"
-            icon="trash"
-            label={`Remove the target ${url} of ${bucket}`}
-            question="Remove the target?"
-            action="Remove"
-            onConfirm={remove}
-          >
-            Changes to {bucket} will no longer be copied to {url}. The objects there are kept.
-          </ConfirmButton>
-        )}
-      </header>
-      {target.isDeclared && <p class="hint">This target is set in the server's configuration.</p>}
-      <Facts facts={facts} />
+    <Card {...{ target, facts, bucket, onChange }} canChange={canChange && !target.serverTargetId}>
       {target.drillNote && <p class="hint">Last restore drill: {target.drillNote}</p>}
       {target.searchNote && <p class="hint">Files: {target.searchNote}</p>}
       {problems.map((text, at) => <p key={at} class="problem">{text}</p>)}
@@ -82,20 +60,58 @@ export function TargetCard({ target, canChange, onChange }: TargetCardProps) {
         </details>
       )}
       <RuleList target={target} onChange={onChange} />
-    </article>
+    </Card>
   );
 }
 
-export function Facts({ facts }: { readonly facts: Readonly<Record<string, string>> }) {
+interface CardProps extends Omit<TargetCardProps, "target"> {
+  readonly target: TargetReport | ServerTargetReport;
+  /** The source bucket. A target for the whole server has none. */
+  readonly bucket?: string;
+  readonly facts: Readonly<Record<string, string>>;
+  readonly children: ComponentChildren;
+}
+
+/** Renders the heading, the button and the facts that every kind of target has. */
+export function Card({ target, bucket, facts, canChange, onChange, children }: CardProps) {
+  const { id, url, isDeclared, provedAt, bytesPerSecond } = target;
+  const client = useClient();
+  const query = bucket === undefined ? { all: "true", id } : { bucket, id };
+  const remove = () => client.command("replication/remove", undefined, { query }).then(onChange);
+  const allFacts = {
+    ...facts,
+    "Proved restorable": provedAt ? formatDateTime(new Date(provedAt)) : "Not yet",
+    ...(bytesPerSecond && { Limit: `${formatBytes(bytesPerSecond)}/s` }),
+  };
   return (
-    <dl>
-      {Object.entries(facts).map(([name, text]) => (
-        <div key={name}>
-          <dt class="hint">{name}</dt>
-          <dd>{text}</dd>
-        </div>
-      ))}
-    </dl>
+    <article class="target">
+      <header class="section-head">
+        <h3>{url}</h3>
+        {canChange && !isDeclared && (
+          <ConfirmButton
+            icon="trash"
+            label={`Remove the target ${url} of ${bucket ?? "the server"}`}
+            question="Remove the target?"
+            action="Remove"
+            onConfirm={remove}
+          >
+            {bucket === undefined
+              ? `The server will no longer be copied to ${url}. The copy there is kept.`
+              : `Changes to ${bucket} will no longer be copied to ${url}. The objects there are kept.`}
+          </ConfirmButton>
+        )}
+      </header>
+      {isDeclared && <p class="hint">This target is set in the server's configuration.</p>}
+      <dl>
+        {Object.entries(allFacts).map(([name, text]) => (
+          <div key={name}>
+            <dt class="hint">{name}</dt>
+            <dd>{text}</dd>
+          </div>
+        ))}
+      </dl>
+      {children}
+    </article>
   );
 }
 
@@ -115,7 +131,6 @@ function RuleList(
           <span>{describe(rule)}</span>
           {rules.length > 1 && !isDeclared && (
             <ConfirmButton
-              kind="quiet"
               icon="trash"
               label={`Remove the rule: ${describe(rule)}`}
               question="Remove the rule?"

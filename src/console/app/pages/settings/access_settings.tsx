@@ -6,7 +6,7 @@ import { Choice, Field } from "../../parts/field.tsx";
 import { findPlaceholderFault, PLACEHOLDERS } from "./placeholders.ts";
 import { findPolicyFaults } from "./policy_faults.ts";
 import { listPublicFolders, publicReadStatement } from "./public_folders.ts";
-import { Setting, useSetting } from "./setting.tsx";
+import { type EditorProps, Setting, useSetting } from "./setting.tsx";
 
 type Access = "private" | "read" | "list" | "policy";
 
@@ -18,7 +18,7 @@ const TEXTS = {
 
 export function AccessSettings({ bucket }: { readonly bucket: string }) {
   const setting = useSetting(bucket, "policy");
-  const { document, write } = setting;
+  const { document } = setting;
   const access = accessOf(document, bucket);
   const folders = listPublicFolders(document, bucket).filter((prefix) => prefix !== "");
   return (
@@ -32,14 +32,7 @@ export function AccessSettings({ bucket }: { readonly bucket: string }) {
           : access === "private"
           ? "Private"
           : <span class="badge">Public</span>}
-        editor={(onClose) => (
-          <AccessDialog
-            access={access}
-            onClose={onClose}
-            onSave={(chosen) =>
-              write(chosen === "private" ? undefined : publicPolicy(bucket, chosen === "list"))}
-          />
-        )}
+        editor={(props) => <AccessDialog {...props} />}
       />
       <Setting
         title="Policy"
@@ -47,26 +40,22 @@ export function AccessSettings({ bucket }: { readonly bucket: string }) {
         setting={setting}
         state={document === undefined ? "None" : "Set"}
         action="Edit"
-        editor={(onClose) => <PolicyDialog {...{ bucket, document, write, onClose }} />}
+        editor={(props) => <PolicyDialog {...props} />}
       />
     </>
   );
 }
 
-interface AccessDialogProps {
-  readonly access: Access;
-  readonly onClose: () => void;
-  readonly onSave: (access: Access) => Promise<void>;
-}
-
-function AccessDialog({ access, onClose, onSave }: AccessDialogProps) {
+function AccessDialog({ setting: { bucket, document, write }, onClose }: EditorProps) {
+  const access = accessOf(document, bucket);
   const [chosen, setChosen] = useState<string>(access === "policy" ? "private" : access);
+  const policy = chosen === "private" ? undefined : publicPolicy(bucket, chosen === "list");
   return (
     <Dialog
       title="Public access"
       action="Save"
       onClose={onClose}
-      onSubmit={() => onSave(chosen as Access)}
+      onSubmit={() => write(policy)}
     >
       <Choice label="Who can read" value={chosen} options={TEXTS} onChange={setChosen} />
       {access === "policy" && <p class="fault">This replaces the current bucket policy.</p>}
@@ -74,14 +63,7 @@ function AccessDialog({ access, onClose, onSave }: AccessDialogProps) {
   );
 }
 
-interface PolicyDialogProps {
-  readonly bucket: string;
-  readonly document: string | undefined;
-  readonly write: (document: string | undefined) => Promise<void>;
-  readonly onClose: () => void;
-}
-
-function PolicyDialog({ bucket, document, write, onClose }: PolicyDialogProps) {
+function PolicyDialog({ setting: { bucket, document, write }, onClose }: EditorProps) {
   const [text, setText] = useState(document === undefined ? example(bucket) : pretty(document));
   const faults = text.trim() === "" ? [] : findPolicyFaults(text, bucket);
   const placeholder = findPlaceholderFault(text);
@@ -137,17 +119,13 @@ function pretty(document: string): string {
 
 /** Returns a starting template that lets one user read and write objects. */
 function example(bucket: string): string {
-  return JSON.stringify(
-    {
-      Version: "2012-10-17",
-      Statement: [{
-        Effect: "Allow",
-        Principal: { AWS: `arn:aws:iam:::user/${PLACEHOLDERS.user}` },
-        Action: ["s3:GetObject", "s3:PutObject"],
-        Resource: `arn:aws:s3:::${bucket}/*`,
-      }],
-    },
-    null,
-    2,
-  );
+  return pretty(JSON.stringify({
+    Version: "2012-10-17",
+    Statement: [{
+      Effect: "Allow",
+      Principal: { AWS: `arn:aws:iam:::user/${PLACEHOLDERS.user}` },
+      Action: ["s3:GetObject", "s3:PutObject"],
+      Resource: `arn:aws:s3:::${bucket}/*`,
+    }],
+  }));
 }

@@ -1,22 +1,17 @@
 /** The settings for a bucket's quota, default encryption and website hosting. */
 
 import { useState } from "preact/hooks";
-import { childOf, element, leaf, parseXml, textOf } from "../../api/xml.ts";
+import { element, leaf, textAt } from "../../api/xml.ts";
 import { Dialog } from "../../parts/dialog.tsx";
 import { Choice, Field } from "../../parts/field.tsx";
 import { formatBytes } from "../../parts/format.ts";
-import { type BucketSetting, Setting, useSetting } from "./setting.tsx";
+import { type EditorProps, Setting, useSetting } from "./setting.tsx";
 import { quotaOf } from "../../api/bucket_settings.ts";
 
 const ALGORITHMS = {
   "": "Only on client request",
   AES256: "All new objects, with the server's master key",
 };
-
-interface DialogProps {
-  readonly setting: BucketSetting;
-  readonly onClose: () => void;
-}
 
 const WHEN_FULL = {
   refuse: "Reject writes",
@@ -34,12 +29,12 @@ export function QuotaSetting({ bucket }: { readonly bucket: string }) {
       hint="The maximum size of the bucket, including noncurrent versions."
       setting={setting}
       state={bytes === 0 ? "Off" : formatBytes(bytes) + end}
-      editor={(onClose) => <QuotaDialog {...{ setting, onClose }} />}
+      editor={(props) => <QuotaDialog {...props} />}
     />
   );
 }
 
-function QuotaDialog({ setting, onClose }: DialogProps) {
+function QuotaDialog({ setting, onClose }: EditorProps) {
   const before = quotaOf(setting.document);
   const [size, setSize] = useState(before.bytes === 0 ? "" : String(before.bytes / GB));
   const [whenFull, setWhenFull] = useState(before.whenFull);
@@ -79,12 +74,12 @@ export function EncryptionSetting({ bucket }: { readonly bucket: string }) {
       hint="Objects are unreadable on the disk without the server's master key."
       setting={setting}
       state={algorithm === "" ? "Only on client request" : `All new objects (${algorithm})`}
-      editor={(onClose) => <EncryptionDialog {...{ setting, onClose }} />}
+      editor={(props) => <EncryptionDialog {...props} />}
     />
   );
 }
 
-function EncryptionDialog({ setting, onClose }: DialogProps) {
+function EncryptionDialog({ setting, onClose }: EditorProps) {
   const [algorithm, setAlgorithm] = useState(algorithmOf(setting.document) && "AES256");
   const byDefault = element("ApplyServerSideEncryptionByDefault", leaf("SSEAlgorithm", algorithm));
   const document = element("ServerSideEncryptionConfiguration", element("Rule", byDefault));
@@ -102,29 +97,27 @@ function EncryptionDialog({ setting, onClose }: DialogProps) {
 }
 
 function algorithmOf(document: string | undefined): string {
-  const rule = childOf(document === undefined ? undefined : parseXml(document), "Rule");
-  const byDefault = childOf(rule, "ApplyServerSideEncryptionByDefault");
-  return byDefault === undefined ? "" : textOf(byDefault, "SSEAlgorithm");
+  return textAt(document, "Rule", "ApplyServerSideEncryptionByDefault", "SSEAlgorithm");
 }
 
 export function WebsiteSetting({ bucket }: { readonly bucket: string }) {
   const setting = useSetting(bucket, "website");
-  const { index } = pagesOf(setting.document);
+  const index = textAt(setting.document, "IndexDocument", "Suffix");
   return (
     <Setting
       title="Website"
       hint="Serves the bucket as a website. Requires public access and --website-domain."
       setting={setting}
       state={setting.document === undefined ? "Off" : index || "On, with custom rules"}
-      editor={(onClose) => <WebsiteDialog {...{ setting, onClose }} />}
+      editor={(props) => <WebsiteDialog {...props} />}
     />
   );
 }
 
-function WebsiteDialog({ setting, onClose }: DialogProps) {
-  const before = pagesOf(setting.document);
-  const [index, setIndex] = useState(before.index || "index.html");
-  const [error, setError] = useState(before.error);
+function WebsiteDialog({ setting, onClose }: EditorProps) {
+  const oldIndex = textAt(setting.document, "IndexDocument", "Suffix");
+  const [index, setIndex] = useState(oldIndex || "index.html");
+  const [error, setError] = useState(textAt(setting.document, "ErrorDocument", "Key"));
   const document = element(
     "WebsiteConfiguration",
     element("IndexDocument", leaf("Suffix", index)),
@@ -152,13 +145,4 @@ function WebsiteDialog({ setting, onClose }: DialogProps) {
       />
     </Dialog>
   );
-}
-
-function pagesOf(document: string | undefined): { index: string; error: string } {
-  const root = document === undefined ? undefined : parseXml(document);
-  const [index, error] = [childOf(root, "IndexDocument"), childOf(root, "ErrorDocument")];
-  return {
-    index: index === undefined ? "" : textOf(index, "Suffix"),
-    error: error === undefined ? "" : textOf(error, "Key"),
-  };
 }

@@ -9,7 +9,7 @@ import type { SettingName } from "../../api/bucket_settings.ts";
 import { element, parseXml } from "../../api/xml.ts";
 import { Button } from "../../parts/button.tsx";
 import { Dialog } from "../../parts/dialog.tsx";
-import { type BucketSetting, Setting, useSetting } from "./setting.tsx";
+import { type EditorProps, Setting, useSetting } from "./setting.tsx";
 
 export interface RuleFormProps {
   readonly bucket: string;
@@ -44,7 +44,7 @@ export function RuleSetting(
     <Setting
       {...{ title, hint, setting }}
       state={rules.length === 0 ? none : <Rules texts={rules.map(describe)} />}
-      editor={(onClose) => <RulesDialog {...{ bucket, kind, setting, rules, onClose }} />}
+      editor={(props) => <RulesDialog {...props} kind={kind} />}
     />
   );
 }
@@ -53,15 +53,8 @@ function Rules({ texts }: { readonly texts: readonly string[] }) {
   return <ul>{texts.map((text) => <li key={text}>{text}</li>)}</ul>;
 }
 
-interface RulesDialogProps {
-  readonly bucket: string;
-  readonly kind: RuleKind;
-  readonly setting: BucketSetting;
-  readonly rules: readonly Element[];
-  readonly onClose: () => void;
-}
-
-function RulesDialog({ bucket, kind, setting, rules, onClose }: RulesDialogProps) {
+function RulesDialog({ kind, setting, onClose }: EditorProps & { readonly kind: RuleKind }) {
+  const rules = rulesOf(setting.document);
   const [isAdding, setAdding] = useState(rules.length === 0);
   const { title, root, isDeletable, describe, Form } = kind;
   const write = (texts: readonly string[]) =>
@@ -78,7 +71,6 @@ function RulesDialog({ bucket, kind, setting, rules, onClose }: RulesDialogProps
           <li key={texts[at]}>
             <span>{describe(rule)}</span>
             <Button
-              kind="quiet"
               icon="trash"
               label={`Remove: ${describe(rule)}`}
               onPress={() => write(texts.toSpliced(at, 1))}
@@ -87,7 +79,7 @@ function RulesDialog({ bucket, kind, setting, rules, onClose }: RulesDialogProps
         ))}
       </ul>
       {isAdding
-        ? <Form bucket={bucket} onAdd={add} />
+        ? <Form bucket={setting.bucket} onAdd={add} />
         : <Button icon="plus" onPress={() => setAdding(true)}>Add a rule</Button>}
     </Dialog>
   );

@@ -10,6 +10,7 @@ import { notify } from "../../parts/notices.tsx";
 import { useLoad } from "../../parts/use_load.ts";
 
 export interface BucketSetting {
+  readonly bucket: string;
   /** The setting's document, or undefined if it is still loading or is not configured. */
   readonly document: string | undefined;
   readonly isLoaded: boolean;
@@ -25,6 +26,7 @@ export function useSetting(bucket: string, name: SettingName): BucketSetting {
     [bucket, name],
   );
   return {
+    bucket,
     document: value?.document,
     isLoaded: value !== undefined,
     error,
@@ -34,6 +36,11 @@ export function useSetting(bucket: string, name: SettingName): BucketSetting {
       reload();
     },
   };
+}
+
+export interface EditorProps {
+  readonly setting: BucketSetting;
+  readonly onClose: () => void;
 }
 
 export interface SettingProps {
@@ -46,7 +53,7 @@ export interface SettingProps {
   /** The button label. Defaults to "Change". */
   readonly action?: string;
   /** Renders the edit dialog, which calls `onClose` when it is finished. */
-  readonly editor: (onClose: () => void) => ComponentChildren;
+  readonly editor: (props: EditorProps) => ComponentChildren;
 }
 
 /** Renders a setting's row, or nothing if the server does not support the setting. */
@@ -69,7 +76,7 @@ export function Setting(props: SettingProps) {
         {action}
         <span class="unseen">{title}</span>
       </Button>
-      {isOpen && editor(() => setOpen(false))}
+      {isOpen && editor({ setting, onClose: () => setOpen(false) })}
     </section>
   );
 }

@@ -1,15 +1,15 @@
 /** The settings for versioning and Object Lock. */
 
 import { useState } from "preact/hooks";
-import { childOf, element, leaf, parseXml, textOf } from "../../api/xml.ts";
+import { element, leaf, textAt } from "../../api/xml.ts";
 import { Dialog } from "../../parts/dialog.tsx";
 import { Choice, Field } from "../../parts/field.tsx";
-import { type BucketSetting, Setting, useSetting } from "./setting.tsx";
+import { type EditorProps, Setting, useSetting } from "./setting.tsx";
 
 export function VersionSettings({ bucket }: { readonly bucket: string }) {
   const versioning = useSetting(bucket, "versioning");
   const lock = useSetting(bucket, "object-lock");
-  const status = versioning.document && textOf(parseXml(versioning.document), "Status");
+  const status = textAt(versioning.document, "Status");
   return (
     <>
       <Setting
@@ -17,27 +17,21 @@ export function VersionSettings({ bucket }: { readonly bucket: string }) {
         hint="Keeps overwritten and deleted objects, so that they can be restored."
         setting={versioning}
         state={status === "Enabled" ? "Enabled" : status === "Suspended" ? "Suspended" : "Off"}
-        editor={(onClose) => (
-          <VersioningDialog setting={versioning} isOn={status === "Enabled"} onClose={onClose} />
-        )}
+        editor={(props) => <VersioningDialog {...props} />}
       />
       <Setting
         title="Object lock"
         hint="Protects new versions from deletion for a retention period."
         setting={lock}
         state={describeLock(lock.document)}
-        editor={(onClose) => <LockDialog setting={lock} onClose={onClose} />}
+        editor={(props) => <LockDialog {...props} />}
       />
     </>
   );
 }
 
-interface DialogProps {
-  readonly setting: BucketSetting;
-  readonly onClose: () => void;
-}
-
-function VersioningDialog({ setting, isOn, onClose }: DialogProps & { readonly isOn: boolean }) {
+function VersioningDialog({ setting, onClose }: EditorProps) {
+  const isOn = textAt(setting.document, "Status") === "Enabled";
   const status = isOn ? "Suspended" : "Enabled";
   return (
     <Dialog
@@ -61,7 +55,7 @@ const MODES = {
   COMPLIANCE: "Compliance: no user can delete",
 };
 
-function LockDialog({ setting, onClose }: DialogProps) {
+function LockDialog({ setting, onClose }: EditorProps) {
   const { mode: before, days: daysBefore } = defaultLock(setting.document);
   const [mode, setMode] = useState(before);
   const [days, setDays] = useState(daysBefore || "30");
@@ -86,12 +80,10 @@ function LockDialog({ setting, onClose }: DialogProps) {
 }
 
 function defaultLock(document: string | undefined): { mode: string; days: string } {
-  const root = document === undefined ? undefined : parseXml(document);
-  const retention = childOf(childOf(root, "Rule"), "DefaultRetention");
-  if (retention === undefined) return { mode: "", days: "" };
-  const years = textOf(retention, "Years");
-  const days = years === "" ? textOf(retention, "Days") : String(365 * Number(years));
-  return { mode: textOf(retention, "Mode"), days };
+  const read = (name: string) => textAt(document, "Rule", "DefaultRetention", name);
+  const years = read("Years");
+  const days = years === "" ? read("Days") : String(365 * Number(years));
+  return { mode: read("Mode"), days };
 }
 
 function describeLock(document: string | undefined): string {

@@ -3,6 +3,7 @@
 import type { NodeStatus } from "../../../../api/admin/status.ts";
 import type { DiskStatus } from "../../../../base/disk/disk_status.ts";
 import { formatBytes } from "../../parts/format.ts";
+import { Table } from "../../parts/table.tsx";
 
 const STATES = {
   online: "Online",
@@ -17,17 +18,9 @@ export function Disks({ nodes }: { readonly nodes: readonly NodeStatus[] }) {
   );
   if (rows.length === 0) return null;
   return (
-    <table class="list disks">
-      <thead>
-        <tr>
-          <th>Disk</th>
-          <th>State</th>
-          <th class="number">Stored</th>
-          <th class="number">Free</th>
-        </tr>
-      </thead>
-      <tbody>{rows}</tbody>
-    </table>
+    <Table class="disks" columns={{ Disk: "", State: "", Stored: "number", Free: "number" }}>
+      {rows}
+    </Table>
   );
 }
 

@@ -2,13 +2,14 @@
 
 import type { PassStatus, ScrubStatus } from "../../../../jobs/maintenance/integrity.ts";
 import type { JobStatus } from "../../../../jobs/scheduler.ts";
-import { startScrub } from "../../api/operator.ts";
 import { Button } from "../../parts/button.tsx";
 import { useClient } from "../../parts/client_context.ts";
 import { counted, formatBytes, formatCount } from "../../parts/format.ts";
 import { notify } from "../../parts/notices.tsx";
 import { RelativeTime } from "./time.tsx";
 import { isRefusal } from "../../parts/use_polling.ts";
+import { Table } from "../../parts/table.tsx";
+import { Figure } from "../../parts/figure.tsx";
 
 const PURPOSES: Readonly<Record<string, string>> = {
   "lifecycle": "Applies lifecycle rules",
@@ -36,7 +37,8 @@ export function Scrub(
   const { running, lastPass, nextPass, damaged, damagedCount, repairedCount } = scrub;
   const start = async () => {
     try {
-      notify(await startScrub(client) ? "The scrub has started." : "A scrub is already running.");
+      const { isNew } = await (await client.command("scrub")).json();
+      notify(isNew ? "The scrub has started." : "A scrub is already running.");
       onStart();
     } catch (error) {
       if (!isRefusal(error)) throw error;
@@ -51,30 +53,30 @@ export function Scrub(
       </header>
       <p class="hint">A scrub reads the stored data and verifies its checksums.</p>
       <dl class="figures">
-        <div>
-          <dt>Last scrub</dt>
-          <dd>{lastPass === null ? "None yet" : <RelativeTime time={lastPass.ended} />}</dd>
+        <Figure
+          name="Last scrub"
+          value={lastPass === null ? "None yet" : <RelativeTime time={lastPass.ended} />}
+        >
           {lastPass !== null && <dd class="hint">{resultOf(lastPass)}</dd>}
-        </div>
+        </Figure>
         {running === null
           ? (
-            <div>
-              <dt>Next scrub</dt>
-              <dd>{nextPass === null ? "Not scheduled" : <RelativeTime time={nextPass} />}</dd>
-            </div>
+            <Figure
+              name="Next scrub"
+              value={nextPass === null ? "Not scheduled" : <RelativeTime time={nextPass} />}
+            />
           )
           : (
-            <div>
-              <dt>Current scrub</dt>
-              <dd>{running.percent}%</dd>
+            <Figure name="Current scrub" value={`${running.percent}%`}>
               <dd class="hint">{resultOf(running)}</dd>
-            </div>
+            </Figure>
           )}
-        <div>
-          <dt>Damaged objects</dt>
-          <dd>{damagedCount === 0 && lastPass === null ? "Unknown" : formatCount(damagedCount)}</dd>
+        <Figure
+          name="Damaged objects"
+          value={damagedCount === 0 && lastPass === null ? "Unknown" : formatCount(damagedCount)}
+        >
           <dd class="hint">{formatCount(repairedCount)} repaired since the server started</dd>
-        </div>
+        </Figure>
       </dl>
       {damaged.length > 0 && (
         <ul aria-label="Damaged objects">
@@ -109,35 +111,26 @@ export function Jobs({ jobs }: { readonly jobs: readonly JobStatus[] }) {
   return (
     <section class="jobs">
       <h2>Background jobs</h2>
-      <table class="list">
-        <thead>
-          <tr>
-            <th>Job</th>
-            <th class="number">Last run</th>
-            <th class="number">Backlog</th>
+      <Table columns={{ Job: "", "Last run": "number", Backlog: "number" }}>
+        {jobs.map(({ name, lastRun, backlog, lastError }) => (
+          <tr key={name}>
+            <td>
+              <span class="job">{name}</span> <small>{PURPOSES[name]}</small>
+              {lastError !== null && (
+                <p class="fault">
+                  Last error <RelativeTime time={lastError.time} />: {lastError.message}
+                </p>
+              )}
+            </td>
+            <td class="number">
+              {lastRun === null ? "not yet" : <RelativeTime time={lastRun} />}
+            </td>
+            <td class="number">
+              {lastRun === null && backlog === 0 ? "unknown" : formatCount(backlog)}
+            </td>
           </tr>
-        </thead>
-        <tbody>
-          {jobs.map(({ name, lastRun, backlog, lastError }) => (
-            <tr key={name}>
-              <td>
-                <span class="job">{name}</span> <small>{PURPOSES[name]}</small>
-                {lastError !== null && (
-                  <p class="fault">
-                    Last error <RelativeTime time={lastError.time} />: {lastError.message}
-                  </p>
-                )}
-              </td>
-              <td class="number">
-                {lastRun === null ? "not yet" : <RelativeTime time={lastRun} />}
-              </td>
-              <td class="number">
-                {lastRun === null && backlog === 0 ? "unknown" : formatCount(backlog)}
-              </td>
-            </tr>
-          ))}
-        </tbody>
-      </table>
+        ))}
+      </Table>
     </section>
   );
 }

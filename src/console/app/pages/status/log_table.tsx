@@ -3,11 +3,19 @@
 import { useState } from "preact/hooks";
 import type { Client } from "../../api/client.ts";
 import type { LogLine, LogPage } from "../../../../api/admin/recent_log.ts";
-import { readLog } from "../../api/operator.ts";
 import { useClient } from "../../parts/client_context.ts";
 import { Switch } from "../../parts/field.tsx";
 import { formatDate, formatDateTime } from "../../parts/format.ts";
 import { isRefusal, usePolling } from "../../parts/use_polling.ts";
+import { Table } from "../../parts/table.tsx";
+
+const COLUMNS = {
+  Time: "time",
+  Request: "",
+  Status: "status",
+  Duration: "number",
+  User: "wide-only",
+};
 
 const EVERY_MS = 3_000;
 /** The limit on retained lines. The console's own requests and all others count separately. */
@@ -45,20 +53,7 @@ export function LogTable() {
       </header>
       {shown.length === 0
         ? <p class="hint">{isFaultsOnly ? "No errors." : "None yet."}</p>
-        : (
-          <table class="list">
-            <thead>
-              <tr>
-                <th class="time">Time</th>
-                <th>Request</th>
-                <th class="status">Status</th>
-                <th class="number">Duration</th>
-                <th class="wide-only">User</th>
-              </tr>
-            </thead>
-            <tbody>{shown.map((line, at) => <Line key={at} line={line} />)}</tbody>
-          </table>
-        )}
+        : <Table columns={COLUMNS}>{shown.map((line, at) => <Line key={at} line={line} />)}</Table>}
     </section>
   );
 }
@@ -69,9 +64,10 @@ async function readMore(
   previous: LogPage | undefined,
   signal: AbortSignal,
 ): Promise<LogPage> {
-  const { count, lines } = await readLog(client, previous?.count ?? 0, signal);
+  const readAfter = (after: number) => client.readAdmin<LogPage>("log", signal, { after });
+  const { count, lines } = await readAfter(previous?.count ?? 0);
   // The count decreases if the server has restarted.
-  if (count < (previous?.count ?? 0)) return await readLog(client, 0, signal);
+  if (count < (previous?.count ?? 0)) return await readAfter(0);
   // A slow request is reported after faster ones that arrived later.
   const all = [...previous?.lines ?? [], ...lines]
     .sort((a, b) => Date.parse(a.time) - Date.parse(b.time));

@@ -2,6 +2,7 @@
 
 import type { NodeStatus } from "../../../../api/admin/status.ts";
 import { formatBytes, formatCount } from "../../parts/format.ts";
+import { Table } from "../../parts/table.tsx";
 import { Disks } from "./disks.tsx";
 import { formatAge } from "./time.tsx";
 
@@ -34,19 +35,9 @@ export function Nodes({ nodes, ownId }: NodesProps) {
         <h2>Nodes</h2>
         <span class="hint">{online} of {nodes.length} online</span>
       </header>
-      <table class="list">
-        <thead>
-          <tr>
-            <th>Address</th>
-            <th>State</th>
-            <th class="number">Missing copies</th>
-            <th class="number">Free</th>
-          </tr>
-        </thead>
-        <tbody>
-          {sorted.map((node) => <Row key={node.id} node={node} isOwn={node.id === ownId} />)}
-        </tbody>
-      </table>
+      <Table columns={{ Address: "", State: "", "Missing copies": "number", Free: "number" }}>
+        {sorted.map((node) => <Row key={node.id} node={node} isOwn={node.id === ownId} />)}
+      </Table>
       <ul class="hint">
         {[...new Set(states)].map((state) => (
           <li key={state}>

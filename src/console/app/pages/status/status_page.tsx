@@ -1,31 +1,24 @@
 /** The status screen: nodes, problems, storage usage, activity and background jobs. */
 
 import type { BucketDisk, HistoryPoint, Status } from "../../../../api/admin/status.ts";
-import { readHistory, readStatus } from "../../api/operator.ts";
 import { messageOf } from "../../api/server_error.ts";
-import { useClient } from "../../parts/client_context.ts";
 import { counted, formatBytes, formatCount } from "../../parts/format.ts";
 import { Icon } from "../../parts/icon.tsx";
-import { Failure, Loading, ServerInfoRefused } from "../../parts/states.tsx";
 import { Chart } from "./chart.tsx";
 import { Jobs, Scrub } from "./jobs.tsx";
 import { LogTable } from "./log_table.tsx";
 import { Nodes } from "./nodes.tsx";
 import { formatAge, RelativeTime, withLocalTimes } from "./time.tsx";
-import { isRefusal, usePolling } from "../../parts/use_polling.ts";
+import { isRefusal, useReport } from "../../parts/use_polling.ts";
+import { Figure } from "../../parts/figure.tsx";
+import { Pending, Refused } from "../../parts/states.tsx";
 
 const EVERY_MS = 5_000;
 
 export function StatusPage() {
-  const client = useClient();
-  const { value: status, error, reload } = usePolling<Status>(
-    (signal) => readStatus(client, signal),
-    EVERY_MS,
-  );
-  if (isRefusal(error)) return <ServerInfoRefused />;
-  if (status === undefined) {
-    return error === undefined ? <Loading /> : <Failure error={error} onRetry={reload} />;
-  }
+  const { value: status, error, reload } = useReport<Status>("status", EVERY_MS);
+  if (isRefusal(error)) return <Refused />;
+  if (status === undefined) return <Pending error={error} onRetry={reload} />;
   const { problems, nodes, nodeId, version, indexing, scrub, jobs } = status;
   return (
     <>
@@ -84,12 +77,7 @@ function Figures({ status }: { readonly status: Status }) {
         <Disk key={disk.bucket} title={`Disk of ${disk.bucket}`} {...disk} />
       ))}
       {certificateExpires !== undefined && (
-        <div>
-          <dt>Certificate expiry</dt>
-          <dd>
-            <RelativeTime time={certificateExpires} />
-          </dd>
-        </div>
+        <Figure name="Certificate expiry" value={<RelativeTime time={certificateExpires} />} />
       )}
     </dl>
   );
@@ -100,30 +88,24 @@ function Totals({ status }: { readonly status: Status }) {
   const { countedAgeSeconds: age, indexing, recordsBehind = 0 } = status;
   if (objects === undefined) {
     return (
-      <div>
-        <dt>Objects</dt>
-        <dd>Unknown</dd>
+      <Figure name="Objects" value="Unknown">
         <dd class="hint">{age === null ? "not counted yet" : "not counted with PostgreSQL"}</dd>
-      </div>
+      </Figure>
     );
   }
   const soFar = indexing !== undefined || recordsBehind > 0 ? " so far" : "";
   return (
     <>
-      <div>
-        <dt>Objects</dt>
-        <dd>{formatCount(objects)}{soFar}</dd>
+      <Figure name="Objects" value={`${formatCount(objects)}${soFar}`}>
         <dd class="hint">in {counted(buckets, "bucket")}, counted {formatAge(age ?? 0)}</dd>
-      </div>
-      <div>
-        <dt>Stored</dt>
-        <dd>{formatBytes(bytes)}{soFar}</dd>
+      </Figure>
+      <Figure name="Stored" value={`${formatBytes(bytes)}${soFar}`}>
         <dd class="hint">
           {olderVersions === 0
             ? "no noncurrent versions"
             : `and ${formatBytes(olderBytes)} of noncurrent versions`}
         </dd>
-      </div>
+      </Figure>
     </>
   );
 }
@@ -132,9 +114,7 @@ function Disk(
   { title, freeBytes, totalBytes }: Omit<BucketDisk, "bucket"> & { readonly title: string },
 ) {
   return (
-    <div>
-      <dt>{title}</dt>
-      <dd>{formatBytes(freeBytes)} free</dd>
+    <Figure name={title} value={`${formatBytes(freeBytes)} free`}>
       <dd>
         <meter
           aria-label={`${title}: usage`}
@@ -143,16 +123,12 @@ function Disk(
           high={0.9 * totalBytes}
         />
       </dd>
-    </div>
+    </Figure>
   );
 }
 
 function Charts() {
-  const client = useClient();
-  const { value: rates = [] } = usePolling<HistoryPoint[]>(
-    (signal) => readHistory(client, signal),
-    EVERY_MS,
-  );
+  const rates = useReport<{ points: HistoryPoint[] }>("history", EVERY_MS).value?.points ?? [];
   const times = rates.map(({ timeMs }) => timeMs / 1000);
   const perSecond = (value: number) => `${short(value)}/s`;
   const milliseconds = (value: number) => `${short(value)} ms`;

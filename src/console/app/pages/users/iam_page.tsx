@@ -13,15 +13,11 @@ import { Field } from "../../parts/field.tsx";
 import { formatCount, formatDate } from "../../parts/format.ts";
 import { Icon, type IconName } from "../../parts/icon.tsx";
 import { linkTo } from "../../parts/route.ts";
-import { Empty, Failure, Loading } from "../../parts/states.tsx";
+import { Empty, Pending, Refused } from "../../parts/states.tsx";
 import { type Loaded, useLoad } from "../../parts/use_load.ts";
+import { Table } from "../../parts/table.tsx";
 import { GroupDialog, UserDialog } from "./entity_dialogs.tsx";
-import { CreatePolicy, PolicyDialog } from "./policy_dialogs.tsx";
-
-interface CreateProps {
-  readonly onClose: () => void;
-  readonly onCreated: (name: string) => void;
-}
+import { CreatePolicy, type CreateProps, PolicyDialog } from "./policy_dialogs.tsx";
 
 /** The parts in which the three lists differ. */
 interface ListKind<Item> {
@@ -126,9 +122,10 @@ function List<Item extends { readonly name: string }>({ kind }: { readonly kind:
   );
 }
 
-interface ListBodyProps<Item>
-  extends Omit<TableProps<Item>, "items">, Omit<Loaded<unknown>, "value"> {
+interface ListBodyProps<Item> extends Omit<Loaded<unknown>, "value"> {
+  readonly kind: ListKind<Item>;
   readonly items: readonly Item[] | undefined;
+  readonly onOpen: (item: Item) => void;
 }
 
 function ListBody<Item extends { readonly name: string }>(
@@ -136,53 +133,31 @@ function ListBody<Item extends { readonly name: string }>(
 ) {
   const plural = kind.title.toLowerCase();
   if (hasCode(error, "AccessDenied")) {
+    return <Refused>You do not have permission to list {plural}.</Refused>;
+  }
+  if (items === undefined) return <Pending error={error} onRetry={reload} />;
+  if (items.length === 0) {
     return (
-      <Empty icon="lock" title="For administrators">
-        <p>You do not have permission to list {plural}.</p>
+      <Empty icon={kind.icon} title={`No ${plural} yet`}>
+        <p>{kind.purpose}</p>
       </Empty>
     );
   }
-  if (error !== undefined) return <Failure error={error} onRetry={reload} />;
-  if (items === undefined) return <Loading />;
-  if (items.length > 0) return <Table kind={kind} items={items} onOpen={onOpen} />;
+  const columns = Object.fromEntries(kind.columns.map(([title]) => [title, "number"]));
   return (
-    <Empty icon={kind.icon} title={`No ${plural} yet`}>
-      <p>{kind.purpose}</p>
-    </Empty>
-  );
-}
-
-interface TableProps<Item> {
-  readonly kind: ListKind<Item>;
-  readonly items: readonly Item[];
-  readonly onOpen: (item: Item) => void;
-}
-
-function Table<Item extends { readonly name: string }>(
-  { kind: { icon, columns }, items, onOpen }: TableProps<Item>,
-) {
-  return (
-    <table class="list">
-      <thead>
-        <tr>
-          <th>Name</th>
-          {columns.map(([title]) => <th key={title} class="number">{title}</th>)}
+    <Table columns={{ Name: "", ...columns }}>
+      {items.map((item) => (
+        <tr key={item.name}>
+          <td class="name">
+            <button type="button" onClick={() => onOpen(item)}>
+              <Icon name={kind.icon} />
+              <span>{item.name}</span>
+            </button>
+          </td>
+          {kind.columns.map(([title, cell]) => <td key={title} class="number">{cell(item)}</td>)}
         </tr>
-      </thead>
-      <tbody>
-        {items.map((item) => (
-          <tr key={item.name}>
-            <td class="name">
-              <button type="button" onClick={() => onOpen(item)}>
-                <Icon name={icon} />
-                <span>{item.name}</span>
-              </button>
-            </td>
-            {columns.map(([title, cell]) => <td key={title} class="number">{cell(item)}</td>)}
-          </tr>
-        ))}
-      </tbody>
-    </table>
+      ))}
+    </Table>
   );
 }
 

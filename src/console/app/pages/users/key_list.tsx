@@ -98,7 +98,6 @@ function KeyRow({ user, accessKey, onChange, onDelete }: KeyRowProps) {
           </Button>
         )}
         <ConfirmButton
-          kind="quiet"
           icon="trash"
           label={`Delete ${id}`}
           question="Delete the access key?"

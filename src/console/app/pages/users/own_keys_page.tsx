@@ -4,7 +4,7 @@ import type { Client } from "../../api/client.ts";
 import { findOwnUser, listKeys } from "../../api/iam.ts";
 import { hasCode } from "../../api/server_error.ts";
 import { useClient } from "../../parts/client_context.ts";
-import { Empty, Failure, Loading } from "../../parts/states.tsx";
+import { Empty, Pending } from "../../parts/states.tsx";
 import { useLoad } from "../../parts/use_load.ts";
 import { KeyList } from "./key_list.tsx";
 
@@ -37,10 +37,8 @@ export function OwnKeysPage() {
       <header class="page-head">
         <h1>My access keys</h1>
       </header>
-      {error !== undefined
-        ? <Failure error={error} onRetry={reload} />
-        : owner === undefined
-        ? <Loading />
+      {owner === undefined
+        ? <Pending error={error} onRetry={reload} />
         : "user" in owner
         ? (
           <div class="page-body">

@@ -28,12 +28,12 @@ import {
   TEMPLATES,
 } from "./policy_editor.tsx";
 
-export interface CreatePolicyProps {
+export interface CreateProps {
   readonly onClose: () => void;
   readonly onCreated: (name: string) => void;
 }
 
-export function CreatePolicy({ onClose, onCreated }: CreatePolicyProps) {
+export function CreatePolicy({ onClose, onCreated }: CreateProps) {
   const client = useClient();
   const titles = Object.keys(TEMPLATES);
   const [name, setName] = useState("");

@@ -1,0 +1,20 @@
+/** One entry of a description list. */
+
+import type { ComponentChildren } from "preact";
+
+interface FigureProps {
+  readonly name: string;
+  readonly value: ComponentChildren;
+  /** Further `dd` elements. */
+  readonly children?: ComponentChildren;
+}
+
+export function Figure({ name, value, children }: FigureProps) {
+  return (
+    <div>
+      <dt>{name}</dt>
+      <dd>{value}</dd>
+      {children}
+    </div>
+  );
+}
