@@ -8,21 +8,15 @@ import type {
 import type { Command } from "./arguments.ts";
 import { parseBytes, parseDurationMs } from "./flags/values.ts";
 import type { Settings } from "./settings.ts";
-import { UsageError, ValueError } from "./usage_error.ts";
+import { parsePart, UsageError, ValueError } from "./usage_error.ts";
 
 /** Throws a ValueError that names the field. */
 export function parseCacheLimits(
   { size, unused }: Pick<CacheRequest, "size" | "unused">,
   prefix = "",
 ): CacheLimits {
-  const parse = (name: string, text: string | undefined, parser: (text: string) => number) => {
-    try {
-      return text === undefined ? undefined : parser(text);
-    } catch (error) {
-      if (!(error instanceof ValueError)) throw error;
-      throw new ValueError(`${prefix}${name} ${error.message}, not ${JSON.stringify(text)}`);
-    }
-  };
+  const parse = (name: string, text: string | undefined, parser: (text: string) => number) =>
+    text === undefined ? undefined : parsePart(prefix + name, () => parser(text), text);
   return {
     bytes: parse("size", size, parseBytes),
     unusedMs: unused === "off" ? 0 : parse("unused", unused, parseDurationMs),

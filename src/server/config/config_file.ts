@@ -5,10 +5,10 @@
 import {
   FLAG_NAMES,
   type FlagName,
-  flagOf,
   isFileFlag,
   isFlagName,
   isSwitch,
+  parserOf,
 } from "./flags/flags.ts";
 import { parseEntries } from "./jsonc.ts";
 import { findNearest } from "./nearest.ts";
@@ -51,7 +51,7 @@ export function parseConfigFile(path: string, text: string): ConfigFile {
     if (!isFlagName(name) || !isFileFlag(name)) throw new UsageError(`${place} ${unknown(name)}`);
     if (seen.has(name)) throw new UsageError(`${place} ${name} is given twice`);
     seen.add(name);
-    const isList = flagOf(name).parse.json?.kind === "list";
+    const isList = parserOf(name).json?.kind === "list";
     if (isList && Array.isArray(value) && value.length === 0) continue;
     const written = findText(name, value);
     if (written === undefined) throw new UsageError(`${place} ${name} must be ${kindOf(name)}`);
@@ -84,7 +84,7 @@ function unknown(name: string): string {
  * type, or if a list item contains a separator.
  */
 function findText(name: FlagName, value: unknown): string | undefined {
-  const { json } = flagOf(name).parse;
+  const { json } = parserOf(name);
   if (isSwitch(name)) return typeof value === "boolean" ? String(value) : undefined;
   if (typeof value === "string") return value;
   if (typeof value === "number") {
@@ -98,7 +98,7 @@ function findText(name: FlagName, value: unknown): string | undefined {
 
 function kindOf(name: FlagName): string {
   if (isSwitch(name)) return "true or false";
-  switch (flagOf(name).parse.json?.kind) {
+  switch (parserOf(name).json?.kind) {
     case "integer":
       return "a whole number";
     case "list":

@@ -5,13 +5,14 @@ import { isOperatorBucketName } from "../../store/names.ts";
 import { ALL_BUCKETS } from "../../jobs/replication/server/server_target.ts";
 import { type DeclaredTarget, normalizeUrl } from "../../jobs/replication/target_store.ts";
 import {
+  list,
   parseBandwidth,
   parseDurationMs,
   type Parser,
   parseRemoteRegion,
   splitList,
 } from "./flags/values.ts";
-import { ValueError } from "./usage_error.ts";
+import { parsePart, ValueError } from "./usage_error.ts";
 
 /** A secret key may contain `/` and `@` without escaping, so the last `@` ends it. */
 const ENTRY = /^([^=]+)=(https?:\/\/)([^:;]+):([^;]+)@([^;@]+)((?:;[^;]*)*)$/;
@@ -21,18 +22,13 @@ const FORM = "must be BUCKET=https://ACCESS_KEY:SECRET_KEY@HOST/BUCKET or BUCKET
   "optionally followed by ;prefix=PREFIX, ;deletions, ;keep=30d, ;bandwidth=10M, ;region=NAME and " +
   ";token=SESSION_TOKEN";
 
-export const parseReplicate: Parser<readonly DeclaredTarget[]> = Object.assign((text: string) => {
+export const parseReplicate: Parser<readonly DeclaredTarget[]> = list((text: string) => {
   const targets: DeclaredTarget[] = [];
   for (const [index, entry] of splitList(text).entries()) {
-    try {
-      addEntry(targets, parseEntry(entry.trim()));
-    } catch (error) {
-      if (!(error instanceof ValueError)) throw error;
-      throw new ValueError(`entry ${index + 1} ${error.message}`);
-    }
+    parsePart(`entry ${index + 1}`, () => addEntry(targets, parseEntry(entry.trim())));
   }
   return targets;
-}, { json: { kind: "list" } } as const);
+});
 
 /** Parses the time for which a copy keeps the past. Throws ValueError. */
 export function parseKeep(text: string): number {

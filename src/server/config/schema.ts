@@ -3,7 +3,14 @@
  * and the server does its own validation.
  */
 
-import { FLAG_NAMES, type FlagName, flagOf, isFileFlag, isSwitch } from "./flags/flags.ts";
+import {
+  FLAG_NAMES,
+  type FlagName,
+  flagOf,
+  isFileFlag,
+  isSwitch,
+  parserOf,
+} from "./flags/flags.ts";
 
 type Schema = Readonly<Record<string, unknown>>;
 
@@ -36,7 +43,7 @@ function propertyOf(name: FlagName): Schema {
 
 function typeOf(name: FlagName): Schema {
   if (isSwitch(name)) return { type: "boolean" };
-  const { json } = flagOf(name).parse;
+  const { json } = parserOf(name);
   switch (json?.kind) {
     case "integer": {
       const number = { type: "integer", minimum: json.min, maximum: json.max };
@@ -59,5 +66,5 @@ function typeOf(name: FlagName): Schema {
 }
 
 function valueOf(name: FlagName, text: string): unknown {
-  return flagOf(name).parse.json?.kind === "integer" ? Number(text) : text;
+  return parserOf(name).json?.kind === "integer" ? Number(text) : text;
 }

@@ -10,12 +10,12 @@ import {
   FLAG_NAMES,
   type FlagName,
   flagOf,
-  FLAGS,
   type FlagValue,
+  parserOf,
   SECRET_FILE_VARIABLES,
   variablesOf,
 } from "./flags/flags.ts";
-import { UsageError, ValueError } from "./usage_error.ts";
+import { parseSetting, UsageError, ValueError } from "./usage_error.ts";
 import { type Parser, splitList } from "./flags/values.ts";
 import { findTranslated, isDisabledOpenId, listHarmlessVariables } from "./minio/variables.ts";
 import { resolvePath } from "./paths.ts";
@@ -97,20 +97,17 @@ export class Settings {
 
   #parse(name: FlagName): unknown {
     const flag = flagOf(name);
+    const parse = parserOf(name);
     const given = this.find(name);
     if (given === undefined) {
-      return flag.fallback === undefined ? undefined : FLAGS[name].parse(flag.fallback);
+      return flag.fallback === undefined ? undefined : parse(flag.fallback);
     }
-    try {
-      if (flag.path === undefined) return parseLeniently(flag.parse, given.text);
-      flag.parse(given.text);
+    return parseSetting(given.origin, () => {
+      if (flag.path === undefined) return parseLeniently(parse, given.text);
+      parse(given.text);
       const paths = flag.path === "list" ? splitList(given.text) : [given.text];
       return paths.map((path) => resolvePath(path, this.#environment)).join(",");
-    } catch (error) {
-      if (!(error instanceof ValueError)) throw error;
-      const value = flag.isSecret ? "" : `, not ${JSON.stringify(given.text)}`;
-      throw new UsageError(`${given.origin} ${error.message}${value}`);
-    }
+    }, flag.isSecret ? undefined : given.text);
   }
 }
 

@@ -4,7 +4,7 @@ import { dropLineEnd } from "../../base/text.ts";
 import type { Webhook } from "../../jobs/events/webhook.ts";
 import type { Settings } from "./settings.ts";
 import type { Environment } from "./flags/flag.ts";
-import { UsageError, ValueError } from "./usage_error.ts";
+import { parseSetting, UsageError } from "./usage_error.ts";
 import { parseSecretKey, parseSwitch, parseWebhookName, parseWebhookUrl } from "./flags/values.ts";
 
 const MINIO = "MINIO_NOTIFY_WEBHOOK_";
@@ -32,15 +32,8 @@ function minioWebhooks(environment: Environment): Webhook[] {
     if (!/^MINIO_NOTIFY_WEBHOOK_ENABLE(_|$)/.test(variable) || dropLineEnd(value) === "") return [];
     const suffix = variable.slice(`${MINIO}ENABLE`.length);
     const read = <T>(field: string, parse: (text: string) => T): T => {
-      const text = dropLineEnd(environment[`${MINIO}${field}${suffix}`] ?? "");
-      try {
-        return parse(text);
-      } catch (error) {
-        if (error instanceof ValueError) {
-          throw new UsageError(`${MINIO}${field}${suffix} ${error.message}`);
-        }
-        throw error;
-      }
+      const source = MINIO + field + suffix;
+      return parseSetting(source, () => parse(dropLineEnd(environment[source] ?? "")));
     };
     if (!read("ENABLE", parseSwitch)) return [];
     const name = read("ENABLE", () => suffix === "" ? UNNAMED : parseWebhookName(suffix.slice(1)));

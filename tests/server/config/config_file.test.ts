@@ -3,7 +3,12 @@ import { configLines } from "../../../src/cli/commands/config_command.ts";
 import { parseConfig } from "../../../src/server/config/config.ts";
 import { parseArguments } from "../../../src/server/config/arguments.ts";
 import { parseConfigFile } from "../../../src/server/config/config_file.ts";
-import { FLAG_NAMES, flagOf, isFileFlag } from "../../../src/server/config/flags/flags.ts";
+import {
+  FLAG_NAMES,
+  flagOf,
+  isFileFlag,
+  parserOf,
+} from "../../../src/server/config/flags/flags.ts";
 import { configSchema } from "../../../src/server/config/schema.ts";
 import { Settings } from "../../../src/server/config/settings.ts";
 import type { Environment } from "../../../src/server/config/flags/flag.ts";
@@ -177,7 +182,8 @@ Deno.test("the committed schema matches the flag table", async () => {
 
 Deno.test("every integer or list flag declares its type for the schema", () => {
   for (const name of FLAG_NAMES.filter(isFileFlag)) {
-    const { parse, placeholder } = flagOf(name);
+    const { placeholder } = flagOf(name);
+    const parse = parserOf(name);
     if (placeholder === undefined) continue;
     for (
       const [sample, kind] of [["100", "integer"], ["a.b", "list"], ["a.b:1", "list"]] as const

@@ -2,7 +2,7 @@
 
 import { assert, assertEquals, assertNotEquals } from "@std/assert";
 import { parseConfig } from "../../../src/server/config/config.ts";
-import { flagOf } from "../../../src/server/config/flags/flags.ts";
+import { flagOf, parserOf } from "../../../src/server/config/flags/flags.ts";
 import { loadConfig } from "../../../src/server/config/load.ts";
 import { samplePath } from "../../support/encodings.ts";
 import { RELEASES } from "../../support/released.ts";
@@ -219,7 +219,8 @@ for (const [release, { spellings, defaults, commands }] of RELEASES) {
     // With the default credentials, later releases listen only on loopback.
     assertEquals(parseConfig(["--acl=admin:root:longsecret"], {}).host, host);
     for (const [name, text] of Object.entries(others)) {
-      const { parse, fallback = "" } = flagOf(name);
+      const { fallback = "" } = flagOf(name);
+      const parse = parserOf(name);
       assertEquals(parse(fallback), parse(text), name);
     }
   });

@@ -4,7 +4,7 @@ import type { ServedFolder } from "../../../standalone/files/bucket_places.ts";
 import { isOperatorBucketName } from "../../../store/names.ts";
 import type { Quota } from "../../../store/quota.ts";
 import type { AnonymousAccess } from "../../../store/rules/public_policy.ts";
-import { UsageError, ValueError } from "../usage_error.ts";
+import { parseSetting, ValueError } from "../usage_error.ts";
 import type { Environment } from "./flag.ts";
 import { list, parseBytes, parseDurationMs, splitList } from "./values.ts";
 import { isNewPathWith, resolvePath } from "../paths.ts";
@@ -91,14 +91,9 @@ export function resolveBucketPaths(
   return buckets.map((bucket) => {
     const { name, folder } = bucket;
     if (folder === undefined) return bucket;
-    try {
-      return { ...bucket, folder: { ...folder, path: resolvePath(folder.path, environment) } };
-    } catch (error) {
-      if (!(error instanceof ValueError)) throw error;
-      throw new UsageError(
-        `the dir of the bucket ${name} ${error.message}, not ${JSON.stringify(folder.path)}`,
-      );
-    }
+    const resolve = () => resolvePath(folder.path, environment);
+    const path = parseSetting(`the dir of the bucket ${name}`, resolve, folder.path);
+    return { ...bucket, folder: { ...folder, path } };
   });
 }
 

@@ -1,24 +1,11 @@
 /** The cluster section of the flag table in flags.ts. */
 
-import type { Flag } from "./flag.ts";
-import {
-  integer,
-  list,
-  oneOf,
-  parseDurationMs,
-  parseIndex,
-  parsePeer,
-  parsePeers,
-  parseSecretKey,
-  parseSwitch,
-  parseText,
-  splitList,
-} from "./values.ts";
+import { DURATION, FILE, type Flag, SECRET } from "./flag.ts";
+import { integer, list, oneOf, parseIndex, parsePeer, parsePeers, splitList } from "./values.ts";
 
 export const CLUSTER_FLAGS = {
   "distributed": {
     help: "Run as a cluster node. A node stores blocks instead of plain files.",
-    parse: parseSwitch,
     short: "d",
   },
   "index": {
@@ -31,7 +18,6 @@ export const CLUSTER_FLAGS = {
   "zone": {
     help: "Failure domain of this node, such as a rack. Replicas are placed in different zones.",
     placeholder: "NAME",
-    parse: parseText,
   },
   "block-dirs": {
     help:
@@ -54,16 +40,12 @@ export const CLUSTER_FLAGS = {
   "cluster-secret": {
     help:
       "Secret that all nodes share. Prefer the environment variable. By default it is derived from the administrator's credentials.",
-    placeholder: "SECRET",
-    parse: parseSecretKey,
-    isSecret: true,
+    ...SECRET,
   },
   "tls-ca": {
     help:
       "PEM file of the CA that signed the other nodes' certificates. Without it, nodes must be restarted to trust a renewed certificate.",
-    placeholder: "FILE",
-    parse: parseText,
-    path: "one",
+    ...FILE,
   },
   "advertise": {
     help: "Address at which other nodes reach this one. By default it is detected.",
@@ -97,14 +79,12 @@ export const CLUSTER_FLAGS = {
   },
   "gc-grace": {
     help: "Time for which unreferenced blocks are retained before they are deleted.",
-    placeholder: "DURATION",
-    parse: parseDurationMs,
+    ...DURATION,
     fallback: "10m",
   },
   "gone-after": {
     help: "Time after which an unreachable node is evicted and its data is replicated elsewhere.",
-    placeholder: "DURATION",
-    parse: parseDurationMs,
+    ...DURATION,
     fallback: "15m",
   },
 } satisfies Record<string, Flag>;

@@ -1,14 +1,7 @@
 /** The section of the flag table in flags.ts for the commands other than `serve`. */
 
-import type { Flag } from "./flag.ts";
-import {
-  integer,
-  parseBandwidth,
-  parseLinkDurationMs,
-  parseRemoteRegion,
-  parseSwitch,
-  parseText,
-} from "./values.ts";
+import { FILE, type Flag } from "./flag.ts";
+import { integer, parseBandwidth, parseLinkDurationMs, parseRemoteRegion } from "./values.ts";
 import { ARTIFACT_DAYS_MAX } from "../../../api/admin/caches/cache_types.ts";
 
 export const COMMAND_FLAGS = {
@@ -19,116 +12,91 @@ export const COMMAND_FLAGS = {
   },
   "restart": {
     help: "Start from the beginning instead of resuming an interrupted check.",
-    parse: parseSwitch,
   },
   "check-state": {
     help: "File that records the progress. The default is .index/check.json in the data directory.",
-    placeholder: "FILE",
-    parse: parseText,
-    path: "one",
+    ...FILE,
   },
   "report": {
     help: "Also write the report to this file as JSON.",
-    placeholder: "FILE",
-    parse: parseText,
-    path: "one",
+    ...FILE,
   },
   "json": {
     help: "Print only JSON.",
-    parse: parseSwitch,
   },
   "repair": {
     help:
       "Update the catalog to match the files, or quarantine the damaged blocks of a node. Stop the server first.",
-    parse: parseSwitch,
   },
   "accept-damaged": {
     help: "With --repair, accept the current content of damaged objects as correct.",
-    parse: parseSwitch,
   },
   "keep": {
     help:
       "How long a copy of the whole server or a mirror keeps replaced and deleted content, or off. A new target without --deletions keeps it for 30d.",
     placeholder: "VALUE",
-    parse: parseText,
   },
   "to": {
     help: "Directory for the backup, in which an earlier backup is replaced.",
     placeholder: "TARGET",
-    parse: parseText,
     path: "one",
   },
   "from": {
     help:
       "Data directory to copy into --data-dir: that of MinIO or of a standalone server, or those of a cluster's remaining nodes, separated by commas. Or the URL of a running S3 server, as https://HOST[/BUCKET].",
     placeholder: "SOURCE",
-    parse: parseText,
     path: "list",
   },
   "delete": {
     help: "Also delete the objects that are not in the source.",
-    parse: parseSwitch,
   },
   "all": {
     help:
       "Replicate, verify or restore the whole server: every present and future bucket, with versions, settings and users.",
-    parse: parseSwitch,
   },
   "exclude": {
     help: "Buckets whose objects are not copied.",
     placeholder: "BUCKET,…",
-    parse: parseText,
   },
   "include": {
     help: "Caches and formerly excluded buckets that are copied too.",
     placeholder: "BUCKET,…",
-    parse: parseText,
   },
   "take-over": {
     help:
       "Write to a target that holds the copy of another server, or restart a mirror on a new disk.",
-    parse: parseSwitch,
   },
   "detached": {
     help: "Leave out all replication targets, as a trial restore should.",
-    parse: parseSwitch,
   },
   "before": {
     help:
       "Undo the deletions and the changes of users and settings since this time, such as 2026-05-01T12:00Z. It implies --detached.",
     placeholder: "TIME",
-    parse: parseText,
   },
   "at": {
     help:
       "Time to return to: yesterday, an age such as 3h or 2d, or 2026-05-01T12:00Z. Without it, only missing files are restored.",
     placeholder: "TIME",
-    parse: parseText,
   },
   "dry-run": {
     help: "Show what would be restored, and change nothing.",
-    parse: parseSwitch,
   },
   "yes": {
     help: "Restore without asking for confirmation.",
-    parse: parseSwitch,
   },
   "prefix": {
     help: "Copy only the keys that start with this prefix.",
     placeholder: "PREFIX",
-    parse: parseText,
   },
   "deletions": {
     help: "Also delete the copy of an object that is deleted.",
-    parse: parseSwitch,
   },
   "read": {
     help: "Download every copy as a restore would, and send damaged ones again.",
-    parse: parseSwitch,
   },
   "delete-extra": {
     help: "Delete the copies of keys and versions that the server no longer has.",
-    parse: parseSwitch,
   },
   "bandwidth": {
     help: "Maximum number of bytes to send per second, such as 10M.",
@@ -144,13 +112,11 @@ export const COMMAND_FLAGS = {
     group: "Replication",
     help: "Access key for the other server in zs3 replication and zs3 import.",
     placeholder: "KEY",
-    parse: parseText,
   },
   "remote-session-token": {
     group: "Replication",
     help: "Session token for the other server, if its credentials are temporary.",
     placeholder: "TOKEN",
-    parse: parseText,
     isSecret: true,
   },
   "remote-secret-key": {
@@ -158,18 +124,15 @@ export const COMMAND_FLAGS = {
     help:
       "Secret key for the other server. Prefer the environment variable, because other users can see a command line.",
     placeholder: "SECRET",
-    parse: parseText,
     isSecret: true,
   },
   "size": {
     help: "Size of the cache, such as 50G. An existing cache is resized.",
     placeholder: "SIZE",
-    parse: parseText,
   },
   "unused": {
     help: "Time after its last use at which an entry expires, such as 14d, or off.",
     placeholder: "DURATION",
-    parse: parseText,
   },
   "days": {
     help: "Number of days after its upload at which an artifact expires.",
@@ -178,7 +141,6 @@ export const COMMAND_FLAGS = {
   },
   "rotate": {
     help: "Replace both tokens. The old tokens stop working immediately.",
-    parse: parseSwitch,
   },
   "expires": {
     help: "Time for which the link is valid, up to 7d. The default is 1d.",

@@ -1,6 +1,6 @@
 /** The definition of one flag in the flag table. */
 
-import type { Parser } from "./values.ts";
+import { parseDurationMs, type Parser, parseSecretKey } from "./values.ts";
 
 export interface Flag {
   /**
@@ -11,7 +11,8 @@ export interface Flag {
   readonly help: string;
   /** The name of the value in `--help`. A flag without a placeholder is a switch. */
   readonly placeholder?: string;
-  readonly parse: Parser<unknown>;
+  /** The parser. By default a switch is a boolean, and any other value is one line of text. */
+  readonly parse?: Parser<unknown>;
   /** The default, in command-line form. Without a default, an unset flag is undefined. */
   readonly fallback?: string;
   readonly short?: string;
@@ -27,6 +28,11 @@ export interface Flag {
    */
   readonly isRemoved?: true;
 }
+
+// The kinds of value that several flags take.
+export const DURATION = { placeholder: "DURATION", parse: parseDurationMs };
+export const FILE = { placeholder: "FILE", path: "one" } as const;
+export const SECRET = { placeholder: "SECRET", parse: parseSecretKey, isSecret: true } as const;
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 

@@ -3,7 +3,7 @@
 import { LIMITS } from "../../../base/limits.ts";
 import { CLUSTER_FLAGS } from "./cluster_flags.ts";
 import { COMMAND_FLAGS } from "./command_flags.ts";
-import type { Flag } from "./flag.ts";
+import { DURATION, FILE, type Flag, SECRET } from "./flag.ts";
 import { OPENID_FLAGS } from "./openid_flags.ts";
 import {
   integer,
@@ -24,6 +24,7 @@ import {
   parseObject,
   parseOrigin,
   parsePort,
+  type Parser,
   parseRegion,
   parseRootAccessKey,
   parseRunAs,
@@ -42,7 +43,6 @@ const WITHOUT_EFFECT = {
   group: "Server",
   help: "Has no effect.",
   placeholder: "VALUE",
-  parse: parseText,
   isRemoved: true,
 } as const;
 
@@ -98,15 +98,11 @@ const SERVER_FLAGS = {
   },
   "tls-cert": {
     help: "PEM file with the certificate chain. Together with --tls-key it enables HTTPS.",
-    placeholder: "FILE",
-    parse: parseText,
-    path: "one",
+    ...FILE,
   },
   "tls-key": {
     help: "PEM file with the unencrypted private key of --tls-cert.",
-    placeholder: "FILE",
-    parse: parseText,
-    path: "one",
+    ...FILE,
   },
   "threads": {
     help:
@@ -132,20 +128,17 @@ const SERVER_FLAGS = {
   "header-timeout": {
     help:
       "Time for a new connection to send the headers of its first request. Selects --http=node.",
-    placeholder: "DURATION",
-    parse: parseDurationMs,
+    ...DURATION,
     fallback: `${LIMITS.headMsMax / 1000}s`,
   },
   "idle-timeout": {
     help: "Time without a request after which a connection is closed. Selects --http=node.",
-    placeholder: "DURATION",
-    parse: parseDurationMs,
+    ...DURATION,
     fallback: `${LIMITS.idleMsMax / 60_000}m`,
   },
   "reply-timeout": {
     help: "Time for a client to read a response, plus one second per 16 KiB. Selects --http=node.",
-    placeholder: "DURATION",
-    parse: parseDurationMs,
+    ...DURATION,
     fallback: `${LIMITS.replyMsMax / 60_000}m`,
   },
   "max-requests": {
@@ -165,8 +158,7 @@ const SERVER_FLAGS = {
     help: "Time without data after which an upload is aborted. " +
       `A body of up to ${LIMITS.shortBodyBytesMax / 1024} KiB may also be aborted ` +
       "after twice this time in total.",
-    placeholder: "DURATION",
-    parse: parseDurationMs,
+    ...DURATION,
     fallback: `${LIMITS.bodyIdleMsMax / 1000}s`,
   },
   "log": {
@@ -199,9 +191,7 @@ const ACCESS_FLAGS = {
   },
   "metrics-token": {
     help: "Bearer token that also grants access to /_zs3/metrics, for a remote Prometheus.",
-    placeholder: "SECRET",
-    parse: parseSecretKey,
-    isSecret: true,
+    ...SECRET,
   },
   "trusted-proxy": {
     help: "IP addresses of reverse proxies that are trusted to report the client's address.",
@@ -264,14 +254,11 @@ const STORAGE_FLAGS = {
   "require-data-dir": {
     help:
       "Refuse to create a new data directory, so that zs3 does not start empty while its disk is not mounted.",
-    parse: parseSwitch,
   },
   "data-dir-marker": {
     help:
       "File on another disk that the server creates at its first start. While the file exists, --require-data-dir applies.",
-    placeholder: "FILE",
-    parse: parseText,
-    path: "one",
+    ...FILE,
   },
   "buckets": {
     help:
@@ -328,8 +315,7 @@ const STORAGE_FLAGS = {
   },
   "upload-max-age": {
     help: "Age at which incomplete multipart uploads are aborted.",
-    placeholder: "DURATION",
-    parse: parseDurationMs,
+    ...DURATION,
     fallback: "7d",
   },
   "encryption-keys": {
@@ -343,16 +329,13 @@ const STORAGE_FLAGS = {
   "auto-encryption": {
     help:
       "Encrypt every upload with SSE-KMS, unless the request or the bucket selects another encryption. Needs --encryption-keys.",
-    parse: parseSwitch,
   },
   "customer-keys-over-http": {
     help: "Accept customer-provided encryption keys (SSE-C) from other machines without TLS.",
-    parse: parseSwitch,
   },
   "lifecycle-day": {
     help: "Length of a day in lifecycle rules. Shorten it to test the rules.",
-    placeholder: "DURATION",
-    parse: parseDurationMs,
+    ...DURATION,
     fallback: "1d",
   },
   "maintenance-window": {
@@ -398,16 +381,13 @@ const STORAGE_FLAGS = {
   "verify-reads": {
     help:
       "Verify every download of a whole object against its hash. Objects up to 64 KiB, and all objects in a cluster, are always verified.",
-    parse: parseSwitch,
   },
   "accept-incomplete-import": {
     help: "Serve a MinIO volume even if some of its objects, users or settings cannot be imported.",
-    parse: parseSwitch,
   },
   "testing": {
     help:
       "Let the administrator reset the server, inject faults and advance the clock. Needs a data directory that is empty or was created with this flag, and uses one thread.",
-    parse: parseSwitch,
   },
 } satisfies Record<string, Flag>;
 
@@ -421,22 +401,17 @@ export const FLAGS = {
     group: "Other",
     help:
       "JSON file with settings, named like the flags. Flags and environment variables override it.",
-    placeholder: "FILE",
-    parse: parseText,
-    path: "one",
+    ...FILE,
   },
   "force": {
     help: "Remove the node even if it is reachable.",
-    parse: parseSwitch,
   },
   "help": {
     help: "Print the usage and flags of a command.",
-    parse: parseSwitch,
     short: "h",
   },
   "version": {
     help: "Print the version.",
-    parse: parseSwitch,
     short: "v",
   },
   "console-address": WITHOUT_EFFECT, // Only `zs3 server` uses this flag (see minio/command.ts).
@@ -447,8 +422,12 @@ export type FlagName = keyof typeof FLAGS;
 
 /** The type of a flag's parsed value. It includes undefined only if the flag has no default. */
 export type FlagValue<Name extends FlagName> = typeof FLAGS[Name] extends { fallback: string }
-  ? ReturnType<typeof FLAGS[Name]["parse"]>
-  : ReturnType<typeof FLAGS[Name]["parse"]> | undefined;
+  ? Parsed<typeof FLAGS[Name]>
+  : Parsed<typeof FLAGS[Name]> | undefined;
+
+type Parsed<Spec> = Spec extends { parse: (text: string) => infer Value } ? Value
+  : Spec extends { placeholder: string } ? string
+  : boolean;
 
 const ALL_NAMES = Object.keys(FLAGS) as readonly FlagName[];
 export const FLAG_NAMES = ALL_NAMES.filter((name) => !flagOf(name).isRemoved);
@@ -459,6 +438,10 @@ export const SECRET_FILE_VARIABLES = FLAG_NAMES.filter(hasFileVariable).flatMap(
 /** Returns a flag's definition as a `Flag`, so that the optional fields are accessible. */
 export function flagOf(name: FlagName): Flag {
   return FLAGS[name];
+}
+
+export function parserOf(name: FlagName): Parser<unknown> {
+  return flagOf(name).parse ?? (isSwitch(name) ? parseSwitch : parseText);
 }
 
 export function isFlagName(text: string): text is FlagName {

@@ -3,7 +3,7 @@
 import { CALLBACK_PATH } from "../../../api/iam/openid_config.ts";
 import { ValueError } from "../usage_error.ts";
 import type { Flag } from "./flag.ts";
-import { list, parseDurationMs, parseSwitch, parseText, splitList } from "./values.ts";
+import { list, parseDurationMs, splitList } from "./values.ts";
 
 const parseNames = list((text) => splitList(text).map((name) => name.trim()));
 
@@ -18,20 +18,17 @@ export const OPENID_FLAGS = {
   "openid-client-id": {
     help: "Client ID under which zs3 is registered with the provider.",
     placeholder: "ID",
-    parse: parseText,
     aliases: ["MINIO_IDENTITY_OPENID_CLIENT_ID"],
   },
   "openid-client-secret": {
     help: "Client secret. A public client has none.",
     placeholder: "SECRET",
-    parse: parseText,
     aliases: ["MINIO_IDENTITY_OPENID_CLIENT_SECRET"],
     isSecret: true,
   },
   "openid-name": {
     help: "Name of the provider on the console's sign-in button.",
     placeholder: "NAME",
-    parse: parseText,
     aliases: ["MINIO_IDENTITY_OPENID_DISPLAY_NAME"],
   },
   "openid-scopes": {
@@ -44,7 +41,6 @@ export const OPENID_FLAGS = {
   "openid-claim": {
     help: "Claim that names a user's policies. The default is policy.",
     placeholder: "NAME",
-    parse: parseText,
     aliases: ["MINIO_IDENTITY_OPENID_CLAIM_NAME"],
   },
   "openid-policies": {
@@ -60,7 +56,6 @@ export const OPENID_FLAGS = {
   },
   "openid-userinfo": {
     help: "Also read claims from the provider's UserInfo endpoint.",
-    parse: parseSwitch,
     aliases: ["MINIO_IDENTITY_OPENID_CLAIM_USERINFO"],
   },
   "openid-redirect-uri": {

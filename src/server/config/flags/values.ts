@@ -2,12 +2,13 @@
 
 import { LIMITS } from "../../../base/limits.ts";
 import { DAY_MS } from "../../../base/quantities.ts";
+import { messageOf } from "../../../base/errors.ts";
 import { parsePostgresUrl, type PostgresAddress } from "../../../cluster/postgres/index/address.ts";
 import { isIP, isIPv6 } from "node:net";
 import type { KeyPair, Role } from "../../../api/auth/keyring.ts";
 import { type MasterKey, parseMasterKeys } from "../../../store/encryption/master_keys.ts";
 import { isRemoteRegion } from "../../../jobs/remote/target_url.ts";
-import { ValueError } from "../usage_error.ts";
+import { parsePart, ValueError } from "../usage_error.ts";
 import type { DailyWindow } from "../../../jobs/daily_window.ts";
 
 /** A user of the operating system. */
@@ -143,9 +144,13 @@ export function parseRunAs(text: string): SystemUser | "owner" {
   throw new ValueError("must be owner, or a numeric user and group such as 1000:1000");
 }
 
-/** Returns a parser for integers from `min` to `max`, inclusive. */
+/** Returns a parser for integers from `min` to `max`, inclusive, without a sign or an exponent. */
 export function integer(min: number, max: number): Parser<number> {
-  const parse = (text: string) => parseInteger(text, min, max);
+  const parse = (text: string): number => {
+    const value = /^[0-9]{1,15}$/.test(text) ? Number(text) : NaN;
+    if (value >= min && value <= max) return value;
+    throw new ValueError(`must be a whole number from ${min} to ${max}`);
+  };
   return Object.assign(parse, { json: { kind: "integer", min, max } } as const);
 }
 
@@ -191,13 +196,6 @@ export function parseBandwidth(text: string): number {
   const bytes = Math.round(Number(number) * 1024 ** power);
   if (Number.isSafeInteger(bytes) && bytes >= LIMITS.replicationBytesPerSecondMin) return bytes;
   throw new ValueError("must have a bandwidth of at least 1K bytes per second, such as 10M");
-}
-
-/** Parses decimal digits. Signs, exponents and whitespace are rejected. */
-function parseInteger(text: string, min: number, max: number): number {
-  const value = /^[0-9]{1,15}$/.test(text) ? Number(text) : NaN;
-  if (value >= min && value <= max) return value;
-  throw new ValueError(`must be a whole number from ${min} to ${max}`);
 }
 
 /** Parses an address or host name to listen on, and removes the brackets from an IPv6 address. */
@@ -259,7 +257,7 @@ export const parseEncryptionKeys = list((text): readonly MasterKey[] => {
   try {
     return parseMasterKeys(text);
   } catch (error) {
-    throw new ValueError(error instanceof Error ? error.message : String(error));
+    throw new ValueError(messageOf(error));
   }
 });
 
@@ -288,21 +286,11 @@ function parseAclEntry(entry: string, number: number): KeyPair {
       `entry ${number} must be ROLE:ACCESS_KEY:SECRET_KEY, with the role ${listOf(ROLES)}`,
     );
   }
-  const field = <Value>(name: string, parse: (text: string) => Value, text: string): Value => {
-    try {
-      return parse(text);
-    } catch (error) {
-      if (!(error instanceof ValueError)) throw error;
-      throw new ValueError(
-        `entry ${number}: ${name} ${error.message}`,
-      );
-    }
-  };
-  const accessKeyId = field("the access key", parseAccessKey, keyText);
+  const secretText = secretTexts.join(":");
   return {
     role,
-    accessKeyId,
-    secretKey: field("the secret key", parseSecretKey, secretTexts.join(":")),
+    accessKeyId: parsePart(`entry ${number}: the access key`, () => parseAccessKey(keyText)),
+    secretKey: parsePart(`entry ${number}: the secret key`, () => parseSecretKey(secretText)),
   };
 }
 
@@ -347,12 +335,8 @@ function pairs<Value>(
   return list((text) =>
     splitList(text).map((entry, index) => {
       const [name = "", ...rest] = entry.trim().split(separator);
-      try {
-        return [parseWebhookName(name), parse(rest.join(separator))] as const;
-      } catch (error) {
-        if (!(error instanceof ValueError)) throw error;
-        throw new ValueError(`entry ${index + 1} (NAME${separator}VALUE) ${error.message}`);
-      }
+      const parsePair = () => [parseWebhookName(name), parse(rest.join(separator))] as const;
+      return parsePart(`entry ${index + 1} (NAME${separator}VALUE)`, parsePair);
     })
   );
 }

@@ -6,7 +6,7 @@ import { parseSwitch } from "../flags/values.ts";
 import { pathExists } from "../paths.ts";
 import { Settings } from "../settings.ts";
 import type { Environment } from "../flags/flag.ts";
-import { UsageError } from "../usage_error.ts";
+import { parseSetting, UsageError } from "../usage_error.ts";
 import { describeRefusal, findMinioFlag } from "./table.ts";
 import { findMinioValue, splitAddress } from "./variables.ts";
 
@@ -147,9 +147,5 @@ function isReachable(path: string): boolean {
 }
 
 function parseMinioSwitch(name: string, text = "false"): boolean {
-  try {
-    return parseSwitch(text);
-  } catch {
-    throw new UsageError(`--${name} must be true or false, not ${JSON.stringify(text)}`);
-  }
+  return parseSetting(`--${name}`, () => parseSwitch(text), text);
 }
