@@ -8,6 +8,7 @@ import { describeAttached } from "./entity_policies.ts";
 import { describePolicy, describeVersion } from "./policies.ts";
 import { describeRole } from "./roles.ts";
 import { describeUser } from "./users.ts";
+import type { Noun } from "./entities.ts";
 
 export const ACCOUNT_ACTIONS: Actions = {
   GetAccountAuthorizationDetails: read(() => "*", getAccountAuthorizationDetails),
@@ -42,11 +43,7 @@ function getAccountAuthorizationDetails({ input, identities }: ActionCall): Resu
   };
 }
 
-function describePolicies(
-  identities: Identities,
-  noun: "User" | "Group" | "Role",
-  holder: Holder,
-): Result {
+function describePolicies(identities: Identities, noun: Noun, holder: Holder): Result {
   const own = holder.inline.map(({ name, document }) => ({
     PolicyName: name,
     PolicyDocument: document,

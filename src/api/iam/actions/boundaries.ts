@@ -2,21 +2,17 @@
 
 import type { Holder } from "../../access/identities/identities.ts";
 import { type ActionCall, type Actions, change, type ResourceOf, type Result } from "./action.ts";
-import { absent } from "./entities.ts";
+import { absent, requireEntity } from "./entities.ts";
 import { requireString } from "./input.ts";
 import { requirePolicy } from "./policies.ts";
 
-export function boundaryActions(
-  noun: "User" | "Role",
-  resourceOf: ResourceOf,
-  find: (call: ActionCall) => Holder,
-): Actions {
+export function boundaryActions(noun: "User" | "Role", resourceOf: ResourceOf): Actions {
   return {
     [`Put${noun}PermissionsBoundary`]: change(resourceOf, (call) => {
-      find(call).boundary = requireBoundary(call);
+      requireEntity(noun, call).boundary = requireBoundary(call);
     }),
     [`Delete${noun}PermissionsBoundary`]: change(resourceOf, (call) => {
-      const holder = find(call);
+      const holder = requireEntity(noun, call);
       if (holder.boundary === undefined) absent(`The permissions boundary of ${holder.name}`);
       holder.boundary = undefined;
     }),

@@ -1,10 +1,19 @@
 /** Helpers that the IAM operations share to find, list and describe entities. */
 
 import { S3Error } from "../../../base/errors.ts";
-import { arnOf, type Entity, type EntityKind } from "../../access/identities/identities.ts";
-import type { Result, Value } from "./action.ts";
-import { type Input, requireName } from "./input.ts";
+import {
+  arnOf,
+  type Entity,
+  type Holder,
+  type Identities,
+} from "../../access/identities/identities.ts";
+import type { ActionCall, ResourceOf, Result, Value } from "./action.ts";
+import { type Input, pathOf, requireName } from "./input.ts";
 
+/** A kind of entity that can have policies, as the names of operations and parameters spell it. */
+export type Noun = keyof typeof KINDS;
+
+const KINDS = { User: "user", Group: "group", Role: "role" } as const;
 const PAGE_MAX = 1000;
 
 /** Returns the list page that `Marker` and `MaxItems` select, as the member `name`. */
@@ -14,6 +23,22 @@ export function page(input: Input, name: string, items: readonly Value[]): Resul
   const to = from + Math.min(Math.max(wanted, 1), PAGE_MAX);
   const IsTruncated = to < items.length;
   return { [name]: items.slice(from, to), IsTruncated, ...(IsTruncated && { Marker: `${to}` }) };
+}
+
+/** Returns the entities whose path starts with the request's `PathPrefix`. */
+export function underPath<T extends Entity>(input: Input, items: readonly T[]): T[] {
+  const prefix = pathOf(input, "PathPrefix");
+  return items.filter(({ path }) => path.startsWith(prefix));
+}
+
+export function describeEntity(noun: Noun, entity: Entity): Result {
+  return {
+    Path: entity.path,
+    [`${noun}Name`]: entity.name,
+    [`${noun}Id`]: entity.id,
+    Arn: arnOf(KINDS[noun], entity),
+    CreateDate: new Date(entity.createdMs),
+  };
 }
 
 export function describeTags(tags: Readonly<Record<string, string>>): Result[] {
@@ -38,31 +63,35 @@ export function requireNamed<T extends { readonly name: string }>(
 }
 
 /**
- * Returns the ARN of the named entity. If the entity does not exist yet, the ARN uses the request's
+ * Selects the ARN of the named entity. If the entity does not exist yet, the ARN uses the request's
  * `Path`.
  */
-export function arnOfNamed(
-  kind: EntityKind,
-  items: readonly Pick<Entity, "name" | "path">[],
-  name: string,
-  input: Input,
-): string {
-  const found = items.find((item) => item.name === name);
-  return arnOf(kind, found ?? { name, path: input.get("Path") ?? "/" });
+export function namedResource(noun: Noun, defaultName = ""): ResourceOf {
+  return ({ input, identities }) => {
+    const name = input.get(`${noun}Name`) ?? defaultName;
+    const found = holdersOf(identities, noun).find((item) => item.name === name);
+    return arnOf(KINDS[noun], found ?? { name, path: input.get("Path") ?? "/" });
+  };
 }
 
-/** Returns the ARN that the entity named by `parameter` will have after the update. */
-export function arnOfUpdated(
-  kind: EntityKind,
-  items: readonly Pick<Entity, "name" | "path">[],
-  parameter: string,
-  input: Input,
-): string {
-  const old = items.find(({ name }) => name === input.get(parameter));
-  return arnOf(kind, {
-    name: input.get(`New${parameter}`) ?? old?.name ?? "",
-    path: input.get("NewPath") ?? old?.path ?? "/",
-  });
+/** Selects the ARN that the named entity will have after the update. */
+export function updatedResource(noun: Noun): ResourceOf {
+  return ({ input, identities }) => {
+    const old = holdersOf(identities, noun).find(({ name }) => name === input.get(`${noun}Name`));
+    return arnOf(KINDS[noun], {
+      name: input.get(`New${noun}Name`) ?? old?.name ?? "",
+      path: input.get("NewPath") ?? old?.path ?? "/",
+    });
+  };
+}
+
+/** Returns the user, group or role that the request names. Throws NoSuchEntity. */
+export function requireEntity(noun: Noun, { input, identities }: ActionCall): Holder {
+  return requireNamed(holdersOf(identities, noun), input, `${noun}Name`);
+}
+
+function holdersOf(identities: Identities, noun: Noun): readonly Holder[] {
+  return identities[`${KINDS[noun]}s`];
 }
 
 export function absent(what: string): never {

@@ -6,38 +6,33 @@
 import {
   attachedTo,
   type Holder,
-  type Identities,
   type ManagedPolicy,
   policyArn,
 } from "../../access/identities/identities.ts";
+import { type ActionCall, type Actions, change, read, type Result } from "./action.ts";
 import {
-  type ActionCall,
-  type Actions,
-  change,
-  read,
-  type ResourceOf,
-  type Result,
-} from "./action.ts";
-import { absent, arnOfNamed, page, requireNamed } from "./entities.ts";
-import { pathOf, requireDocument, requireName, requireString } from "./input.ts";
+  absent,
+  namedResource,
+  type Noun,
+  page,
+  requireEntity,
+  requireNamed,
+  underPath,
+} from "./entities.ts";
+import { requireDocument, requireName, requireString } from "./input.ts";
 import { requirePolicy } from "./policies.ts";
 
 export const ENTITY_POLICY_ACTIONS: Actions = {
-  ...actionsFor("User", "user", ({ users }) => users),
-  ...actionsFor("Group", "group", ({ groups }) => groups),
-  ...actionsFor("Role", "role", ({ roles }) => roles),
+  ...actionsFor("User"),
+  ...actionsFor("Group"),
+  ...actionsFor("Role"),
 };
 
-function actionsFor(
-  noun: "User" | "Group" | "Role",
-  kind: "user" | "group" | "role",
-  holdersOf: (identities: Identities) => readonly Holder[],
-): Actions {
+function actionsFor(noun: Noun): Actions {
   const parameter = `${noun}Name`;
-  const resourceOf: ResourceOf = ({ input, identities }) =>
-    arnOfNamed(kind, holdersOf(identities), input.get(parameter) ?? "", input);
+  const resourceOf = namedResource(noun);
   const on = (run: (call: ActionCall, holder: Holder) => Result | void) => (call: ActionCall) =>
-    run(call, requireNamed(holdersOf(call.identities), call.input, parameter));
+    run(call, requireEntity(noun, call));
   return {
     [`Put${noun}Policy`]: change(resourceOf, on(putPolicy)),
     [`Get${noun}Policy`]: read(
@@ -87,8 +82,7 @@ function detachPolicy({ input }: ActionCall, holder: Holder): void {
 }
 
 function listAttachedPolicies({ input, identities }: ActionCall, holder: Holder): Result {
-  const prefix = pathOf(input, "PathPrefix");
-  const found = attachedTo(identities, holder).filter(({ path }) => path.startsWith(prefix));
+  const found = underPath(input, attachedTo(identities, holder));
   return page(input, "AttachedPolicies", found.map(describeAttached));
 }
 

@@ -1,44 +1,36 @@
 /** Operations on groups. Members inherit the policies of their groups. */
 
-import { arnOf, type Group } from "../../access/identities/identities.ts";
+import type { Group } from "../../access/identities/identities.ts";
 import { newId } from "../../access/identities/access_keys.ts";
+import { type ActionCall, type Actions, change, read, type Result } from "./action.ts";
 import {
-  type ActionCall,
-  type Actions,
-  change,
-  read,
-  type ResourceOf,
-  type Result,
-} from "./action.ts";
-import { arnOfNamed, arnOfUpdated, conflict, page, requireNamed, requireNew } from "./entities.ts";
+  conflict,
+  describeEntity,
+  namedResource,
+  page,
+  requireNamed,
+  requireNew,
+  underPath,
+  updatedResource,
+} from "./entities.ts";
 import { pathOf, requireName } from "./input.ts";
 import { describeUser, requireWithoutPolicies, userResource } from "./users.ts";
 
-const groupResource: ResourceOf = ({ input, identities }) =>
-  arnOfNamed("group", identities.groups, input.get("GroupName") ?? "", input);
-
-const updatedResource: ResourceOf = ({ input, identities }) =>
-  arnOfUpdated("group", identities.groups, "GroupName", input);
+const groupResource = namedResource("Group");
 
 export const GROUP_ACTIONS: Actions = {
   CreateGroup: change(groupResource, createGroup),
   GetGroup: read(groupResource, getGroup),
   ListGroups: read(groupResource, listGroups),
   ListGroupsForUser: read(userResource, listGroupsForUser),
-  UpdateGroup: { ...change(groupResource, updateGroup), nextResourceOf: updatedResource },
+  UpdateGroup: { ...change(groupResource, updateGroup), nextResourceOf: updatedResource("Group") },
   DeleteGroup: change(groupResource, deleteGroup),
   AddUserToGroup: change(groupResource, addUserToGroup),
   RemoveUserFromGroup: change(groupResource, removeUserFromGroup),
 };
 
 export function describeGroup(group: Group): Result {
-  return {
-    Path: group.path,
-    GroupName: group.name,
-    GroupId: group.id,
-    Arn: arnOf("group", group),
-    CreateDate: new Date(group.createdMs),
-  };
+  return describeEntity("Group", group);
 }
 
 function createGroup({ input, identities, nowMs, random }: ActionCall): Result {
@@ -65,9 +57,7 @@ function getGroup({ input, identities }: ActionCall): Result {
 }
 
 function listGroups({ input, identities }: ActionCall): Result {
-  const prefix = pathOf(input, "PathPrefix");
-  const found = identities.groups.filter(({ path }) => path.startsWith(prefix));
-  return page(input, "Groups", found.map(describeGroup));
+  return page(input, "Groups", underPath(input, identities.groups).map(describeGroup));
 }
 
 function listGroupsForUser({ input, identities }: ActionCall): Result {

@@ -24,7 +24,7 @@ import {
   type ResourceOf,
   type Result,
 } from "./action.ts";
-import { absent, conflict, describeTags, page, requireNew } from "./entities.ts";
+import { absent, conflict, describeTags, page, requireNew, underPath } from "./entities.ts";
 import {
   type Input,
   pathOf,
@@ -214,12 +214,10 @@ function deletePolicyVersion({ input, identities }: ActionCall): void {
 function listEntitiesForPolicy({ input, identities }: ActionCall): Result {
   const policy = requirePolicy(identities, input);
   const { users, groups, roles } = holdersOf(identities, policy, input.get("PolicyUsageFilter"));
-  const prefix = pathOf(input, "PathPrefix");
   const wanted = input.get("EntityFilter");
   const list = (noun: string, holders: readonly Holder[]) =>
-    holders.filter(({ path }) => path.startsWith(prefix) && (wanted ?? noun) === noun).map((
-      { name, id },
-    ) => ({ [`${noun}Name`]: name, [`${noun}Id`]: id }));
+    underPath(input, (wanted ?? noun) === noun ? holders : [])
+      .map(({ name, id }) => ({ [`${noun}Name`]: name, [`${noun}Id`]: id }));
   return {
     PolicyGroups: list("Group", groups),
     PolicyUsers: list("User", users),

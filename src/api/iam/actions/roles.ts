@@ -7,25 +7,25 @@ import {
   principalNames,
   refuseAmbiguousPrincipals,
 } from "../../access/policy/policy.ts";
-import { arnOf, idsOf, type Role } from "../../access/identities/identities.ts";
+import { idsOf, type Role } from "../../access/identities/identities.ts";
 import { newId } from "../../access/identities/access_keys.ts";
-import {
-  type ActionCall,
-  type Actions,
-  change,
-  read,
-  type ResourceOf,
-  type Result,
-} from "./action.ts";
+import { type ActionCall, type Actions, change, read, type Result } from "./action.ts";
 import { boundaryActions, describeBoundary, findBoundary } from "./boundaries.ts";
-import { arnOfNamed, describeTags, page, requireNamed, requireNew } from "./entities.ts";
+import {
+  describeEntity,
+  describeTags,
+  namedResource,
+  page,
+  requireNamed,
+  requireNew,
+  underPath,
+} from "./entities.ts";
 import { pathOf, requireDocument, requireRoleName, secondsOf, tagsOf } from "./input.ts";
 import { emptyList, requireWithoutPolicies } from "./users.ts";
 
 const ROLE_SECONDS: readonly [number, number] = [3600, 43_200];
 
-const roleResource: ResourceOf = ({ input, identities }) =>
-  arnOfNamed("role", identities.roles, input.get("RoleName") ?? "", input);
+const roleResource = namedResource("Role");
 
 export const ROLE_ACTIONS: Actions = {
   CreateRole: change(roleResource, createRole),
@@ -35,20 +35,12 @@ export const ROLE_ACTIONS: Actions = {
   UpdateAssumeRolePolicy: change(roleResource, updateAssumeRolePolicy),
   DeleteRole: change(roleResource, deleteRole),
   ListInstanceProfilesForRole: read(roleResource, emptyList("InstanceProfiles")),
-  ...boundaryActions(
-    "Role",
-    roleResource,
-    ({ input, identities }) => requireNamed(identities.roles, input, "RoleName"),
-  ),
+  ...boundaryActions("Role", roleResource),
 };
 
 export function describeRole(role: Role): Result {
   return {
-    Path: role.path,
-    RoleName: role.name,
-    RoleId: role.id,
-    Arn: arnOf("role", role),
-    CreateDate: new Date(role.createdMs),
+    ...describeEntity("Role", role),
     AssumeRolePolicyDocument: role.trust,
     Description: role.description || undefined,
     MaxSessionDuration: role.sessionSecondsMax,
@@ -83,9 +75,7 @@ function getRole({ input, identities }: ActionCall): Result {
 }
 
 function listRoles({ input, identities }: ActionCall): Result {
-  const prefix = pathOf(input, "PathPrefix");
-  const found = identities.roles.filter(({ path }) => path.startsWith(prefix));
-  return page(input, "Roles", found.map(describeRole));
+  return page(input, "Roles", underPath(input, identities.roles).map(describeRole));
 }
 
 function updateRole({ input, identities }: ActionCall): void {

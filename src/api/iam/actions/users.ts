@@ -26,24 +26,21 @@ import {
 import { boundaryActions, describeBoundary, findBoundary } from "./boundaries.ts";
 import {
   absent,
-  arnOfNamed,
-  arnOfUpdated,
   conflict,
+  describeEntity,
   describeTags,
+  namedResource,
   page,
   requireNamed,
   requireNew,
+  underPath,
+  updatedResource,
 } from "./entities.ts";
 import { type Input, invalid, pathOf, requireName, requireString, tagsOf } from "./input.ts";
 
 /** Returns the ARN of the user in `UserName`, which defaults to the caller. */
-export const userResource: ResourceOf = ({ input, identities, caller }) => {
-  const name = input.get("UserName") ?? caller.identity?.name ?? caller.accessKeyId;
-  return arnOfNamed("user", identities.users, name, input);
-};
-
-const updatedResource: ResourceOf = ({ input, identities }) =>
-  arnOfUpdated("user", identities.users, "UserName", input);
+export const userResource: ResourceOf = (call) =>
+  namedResource("User", call.caller.identity?.name ?? call.caller.accessKeyId)(call);
 
 const allUsersResource: ResourceOf = () => arnOf("user", { path: "/", name: "" });
 
@@ -51,13 +48,9 @@ export const USER_ACTIONS: Actions = {
   CreateUser: change(userResource, createUser),
   GetUser: read(userResource, getUser),
   ListUsers: read(allUsersResource, listUsers),
-  UpdateUser: { ...change(userResource, updateUser), nextResourceOf: updatedResource },
+  UpdateUser: { ...change(userResource, updateUser), nextResourceOf: updatedResource("User") },
   DeleteUser: change(userResource, deleteUser),
-  ...boundaryActions(
-    "User",
-    userResource,
-    ({ input, identities }) => requireNamed(identities.users, input, "UserName"),
-  ),
+  ...boundaryActions("User", userResource),
   CreateAccessKey: change(userResource, createAccessKey),
   ListAccessKeys: read(userResource, listAccessKeys),
   UpdateAccessKey: change(userResource, updateAccessKey),
@@ -65,15 +58,10 @@ export const USER_ACTIONS: Actions = {
 };
 
 export function describeUser(user: User): Result {
-  const { name, id, path, createdMs, tags } = user;
   return {
-    Path: path,
-    UserName: name,
-    UserId: id,
-    Arn: arnOf("user", user),
-    CreateDate: new Date(createdMs),
+    ...describeEntity("User", user),
     PermissionsBoundary: describeBoundary(user),
-    Tags: describeTags(tags),
+    Tags: describeTags(user.tags),
   };
 }
 
@@ -118,9 +106,7 @@ function getUser(call: ActionCall): Result {
 }
 
 function listUsers({ input, identities }: ActionCall): Result {
-  const prefix = pathOf(input, "PathPrefix");
-  const found = identities.users.filter(({ path }) => path.startsWith(prefix));
-  return page(input, "Users", found.map(describeUser));
+  return page(input, "Users", underPath(input, identities.users).map(describeUser));
 }
 
 function updateUser({ input, identities, isConfigured }: ActionCall): void {
