@@ -1,10 +1,7 @@
 /** A startup failure. Its message is a single line for the operator. */
 
 export class StartError extends Error {
-  constructor(message: string, options?: ErrorOptions) {
-    super(message, options);
-    this.name = "StartError";
-  }
+  override readonly name = "StartError";
 }
 
 /**

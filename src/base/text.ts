@@ -9,10 +9,7 @@ import { systemReason } from "./start_error.ts";
 
 /** The message completes a sentence about the input ("is not UTF-8…") and never quotes it. */
 export class TextError extends Error {
-  constructor(message: string, options?: ErrorOptions) {
-    super(message, options);
-    this.name = "TextError";
-  }
+  override readonly name = "TextError";
 }
 
 const LINE_FEED = 0x0a;

@@ -5,10 +5,10 @@
  */
 
 import { hash } from "node:crypto";
-import { diskFiles, type Files, isMissing, isUnreadable } from "../base/disk/files.ts";
+import { diskFiles, type Files, unlessUnreadable } from "../base/disk/files.ts";
 import { S3Error } from "../base/errors.ts";
 import { LIMITS } from "../base/limits.ts";
-import { replaceFileUnsynced } from "../base/disk/small_files.ts";
+import { readJsonFile, replaceFileUnsynced } from "../base/disk/small_files.ts";
 import type { ObjectInfo } from "./object_store.ts";
 
 export const DAMAGED_OBJECTS_NAMED_MAX = 10; // entries among the problems that `zs3 status` prints
@@ -152,13 +152,8 @@ export class DamagedObjects {
 
   /** Returns undefined for a marker that was just removed or is itself damaged. */
   #read(id: string): DamagedObject | undefined {
-    try {
-      const entry: DamagedObject = JSON.parse(Deno.readTextFileSync(this.#pathOf(id)));
-      return identify(entry) === id ? entry : undefined;
-    } catch (error) {
-      if (isMissing(error) || isUnreadable(error) || error instanceof SyntaxError) return undefined;
-      throw error;
-    }
+    const entry = unlessUnreadable(() => readJsonFile<DamagedObject>(this.#pathOf(id)));
+    return entry && identify(entry) === id ? entry : undefined;
   }
 
   #save(id: string, entry: DamagedObject): void {

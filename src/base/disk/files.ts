@@ -427,6 +427,16 @@ export function isUnreadable(error: unknown): boolean {
   return error instanceof Deno.errors.PermissionDenied || UNREADABLE_CODES.has(errorCodeOf(error));
 }
 
+/** Returns the result of `read`, or undefined if its file or directory cannot be read. */
+export function unlessUnreadable<T>(read: () => T): T | undefined {
+  try {
+    return read();
+  } catch (error) {
+    if (isUnreadable(error)) return undefined;
+    throw error;
+  }
+}
+
 /** Returns whether a rename failed because the target is on another file system or mount. */
 export function isOtherFileSystem(error: unknown): boolean {
   return errorCodeOf(error) === "EXDEV";

@@ -2,7 +2,7 @@
 
 import { Buffer } from "node:buffer";
 import { dirname } from "node:path";
-import type { Files } from "./files.ts";
+import { type Files, isMissing } from "./files.ts";
 
 const FILE_BYTES_MAX = 64 * 1024;
 /** Only the server's user may read the files. */
@@ -18,6 +18,16 @@ export function readSmallFile(
   if (file === undefined) return undefined;
   const buffer = Buffer.alloc(bytesMax);
   return buffer.subarray(0, file.readSync(buffer));
+}
+
+/** Parses a state file. Returns undefined if it is missing or is not JSON. */
+export function readJsonFile<State>(path: string): State | undefined {
+  try {
+    return JSON.parse(Deno.readTextFileSync(path));
+  } catch (error) {
+    if (isMissing(error) || error instanceof SyntaxError) return undefined;
+    throw error;
+  }
 }
 
 /** Resolves when the new content is durable. */

@@ -29,13 +29,7 @@ export class Statements {
 
   /** Returns the rows as arrays of columns. */
   tuples<T extends readonly SqlValue[]>(sql: string, ...values: SqlValue[]): T[] {
-    let statement = this.#preparedTuples.get(sql);
-    if (statement === undefined) {
-      statement = this.#prepare(sql);
-      statement.setReturnArrays(true);
-      this.#preparedTuples.set(sql, statement);
-    }
-    return statement.all(...values) as T[];
+    return this.#statement(sql, true).all(...values) as T[];
   }
 
   run(sql: string, ...values: SqlValue[]): ReturnType<Statement["run"]> {
@@ -51,20 +45,18 @@ export class Statements {
     return row;
   }
 
-  #statement(sql: string): Statement {
-    let statement = this.#prepared.get(sql);
-    if (statement === undefined) {
-      statement = this.#prepare(sql);
-      this.#prepared.set(sql, statement);
-    }
-    return statement;
-  }
-
   /**
    * Hides a LIMIT parameter from the query planner with a unary plus. SQLite 3.53 otherwise
    * compiles the statement again after every binding, which makes a short query 14 times slower.
    */
-  #prepare(sql: string): Statement {
-    return this.#database.prepare(sql.replaceAll("LIMIT ?", "LIMIT +?"));
+  #statement(sql: string, returnsArrays = false): Statement {
+    const cache = returnsArrays ? this.#preparedTuples : this.#prepared;
+    let statement = cache.get(sql);
+    if (statement === undefined) {
+      statement = this.#database.prepare(sql.replaceAll("LIMIT ?", "LIMIT +?"));
+      if (returnsArrays) statement.setReturnArrays(true);
+      cache.set(sql, statement);
+    }
+    return statement;
   }
 }

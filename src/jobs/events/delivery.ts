@@ -102,10 +102,7 @@ export class EventDelivery implements ReadEvents, AsyncDisposable {
   /** Opened for the first https webhook, because it reads the whole CA store. */
   #tlsClient: Deno.HttpClient | undefined;
   #sending = 0;
-  #waiting: readonly EventQueue[] = [];
-  #delivered = 0;
-  #failed = 0;
-  #dropped = 0;
+  readonly #counts = { waiting: [] as EventQueue[], delivered: 0, failed: 0, dropped: 0 };
 
   constructor(options: EventDeliveryOptions) {
     this.#options = options;
@@ -113,12 +110,7 @@ export class EventDelivery implements ReadEvents, AsyncDisposable {
   }
 
   get counts(): EventCounts {
-    return {
-      waiting: this.#waiting,
-      delivered: this.#delivered,
-      failed: this.#failed,
-      dropped: this.#dropped,
-    };
+    return { ...this.#counts };
   }
 
   /** Returns a sentence for each queue whose events cannot be delivered. */
@@ -145,7 +137,7 @@ export class EventDelivery implements ReadEvents, AsyncDisposable {
     for (const notification of this.#readRules.get(bucket) ?? []) {
       if (!matchesEvent(notification, event)) continue;
       if (this.#sending >= READ_EVENTS_IN_FLIGHT_MAX) {
-        this.#dropped++;
+        this.#counts.dropped++;
         continue;
       }
       const { target } = notification;
@@ -154,9 +146,9 @@ export class EventDelivery implements ReadEvents, AsyncDisposable {
         this.#sending++;
         const failure = await this.#post({ bucket, key, target, text, sequencer })
           .finally(() => this.#sending--);
-        if (failure === undefined) this.#delivered++;
+        if (failure === undefined) this.#counts.delivered++;
         else {
-          this.#dropped++;
+          this.#counts.dropped++;
           this.#options.log.loops?.noteError("delivering a read event", failure.reason);
         }
       });
@@ -175,8 +167,10 @@ export class EventDelivery implements ReadEvents, AsyncDisposable {
     const mayHaveEvents = webhooks.length > 0 ||
       (await listBuckets()).some(({ settings }) => settings?.notification !== undefined);
     const queues = mayHaveEvents ? await index.listEventQueues() : [];
-    this.#waiting = queues.filter((queue) => isOwn(queue.bucket) && !isReplicationQueue(queue));
-    for (const queue of this.#waiting) this.#work(queue, report);
+    this.#counts.waiting = queues.filter((queue) =>
+      isOwn(queue.bucket) && !isReplicationQueue(queue)
+    );
+    for (const queue of this.#counts.waiting) this.#work(queue, report);
   }
 
   /** Picks up the notification rules for reads, which other nodes may have changed. */
@@ -267,10 +261,10 @@ export class EventDelivery implements ReadEvents, AsyncDisposable {
         if (reason !== undefined) {
           if (reason.isRefusal) refused.add(event.key);
           if (failure?.isRefusal !== false) failure = reason;
-          this.#failed++;
+          this.#counts.failed++;
           return;
         }
-        this.#delivered++;
+        this.#counts.delivered++;
         delivered.add(event);
       }
     });
@@ -328,7 +322,7 @@ export class EventDelivery implements ReadEvents, AsyncDisposable {
       excess -= events.length;
       dropped += events.length;
     }
-    this.#dropped += dropped;
+    this.#counts.dropped += dropped;
     if (dropped > 0) {
       log.notice(`${name}: the oldest ${dropped} were dropped, because the queue is full`);
     }

@@ -6,7 +6,7 @@
 import { count } from "../../base/quantities.ts";
 import type { Problem } from "../../base/problem.ts";
 import { diskFiles } from "../../base/disk/files.ts";
-import { replaceFileUnsynced } from "../../base/disk/small_files.ts";
+import { readJsonFile, replaceFileUnsynced } from "../../base/disk/small_files.ts";
 import type { AccountReport } from "../account.ts";
 import type { CheckPoint, CheckProblem } from "./check.ts";
 
@@ -72,13 +72,8 @@ export class CheckStateFile<State extends Pick<CheckState, "format"> = CheckStat
 
   /** Returns the saved state, or undefined if it is missing, malformed or in another format. */
   find(): State | undefined {
-    try {
-      const state = JSON.parse(Deno.readTextFileSync(this.#path));
-      return state?.format === CHECK_FORMAT ? state : undefined;
-    } catch (error) {
-      if (error instanceof Deno.errors.NotFound || error instanceof SyntaxError) return undefined;
-      throw error;
-    }
+    const state = readJsonFile<State>(this.#path);
+    return state?.format === CHECK_FORMAT ? state : undefined;
   }
 
   /** Replaces the saved state atomically. */

@@ -90,6 +90,7 @@ export interface OfflineStore extends AsyncDisposable {
 
 export interface Listing extends AsyncDisposable {
   readonly store: Pick<ObjectStore, "listBuckets" | "list" | "listVersions">;
+  /** The content hashes of a content-addressed store, as strings without spaces. */
   readonly hashes?: { findHash(object: ObjectInfo): string | undefined };
 }
 

@@ -1,7 +1,7 @@
 /** Validates the folders that `--buckets` names, before the store is opened. */
 
 import { dirname } from "node:path";
-import { diskFiles, identityOf, isUnreadable } from "../../base/disk/files.ts";
+import { diskFiles, identityOf, unlessUnreadable } from "../../base/disk/files.ts";
 import { findUnmountedReason, FSTAB_PATH } from "../../base/disk/fstab.ts";
 import { resolveAbsolute } from "../../base/disk/system_paths.ts";
 import { StartError } from "../../base/start_error.ts";
@@ -75,11 +75,8 @@ function findIdentity(path: string): string | undefined {
 }
 
 function findDirectory(path: string): string | undefined {
-  try {
+  return unlessUnreadable(() => {
     const real = diskFiles.realPath(resolveAbsolute(path));
     return real !== undefined && diskFiles.stat(real)?.kind === "directory" ? real : undefined;
-  } catch (error) {
-    if (!isUnreadable(error)) throw error;
-    return undefined;
-  }
+  });
 }

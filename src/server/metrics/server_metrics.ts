@@ -115,44 +115,33 @@ export interface RequestCounts {
  * unbounded number of series.
  */
 class RequestMetrics {
-  readonly #counts = new Map<string, Map<number, number>>();
-  readonly #latencies = new Map<string, Histogram>();
+  readonly #operations = new Map<string, ReturnType<typeof emptyCounts>>();
   #receivedBytes = 0;
   #sentBytes = 0;
 
   count(record: RequestRecord): void {
     const operation = record.operation ?? UNKNOWN;
-    let statuses = this.#counts.get(operation);
-    let latency = this.#latencies.get(operation);
-    if (statuses === undefined || latency === undefined) {
-      this.#counts.set(operation, statuses = new Map());
-      this.#latencies.set(operation, latency = new Histogram(LATENCY_BOUNDS));
-    }
+    const { statuses, seconds } = this.#operations.getOrInsertComputed(operation, emptyCounts);
     statuses.set(record.status, (statuses.get(record.status) ?? 0) + 1);
-    latency.observe(record.durationMs / 1000);
+    seconds.observe(record.durationMs / 1000);
     this.#receivedBytes += record.receivedBytes ?? 0;
     if (record.method !== "HEAD") this.#sentBytes += record.sentBytes ?? 0;
   }
 
   get counts(): RequestCounts {
     const operations = new Map<string, OperationCounts>();
-    for (const [name, { counts, sum }] of this.#latencies) {
-      operations.set(name, {
-        statuses: this.#counts.get(name) ?? new Map(),
-        seconds: { counts, sum },
-      });
+    for (const [name, { statuses, seconds: { counts, sum } }] of this.#operations) {
+      operations.set(name, { statuses, seconds: { counts, sum } });
     }
     return { operations, receivedBytes: this.#receivedBytes, sentBytes: this.#sentBytes };
   }
 
   add({ operations, receivedBytes, sentBytes }: RequestCounts): void {
     for (const [name, { statuses, seconds }] of operations) {
-      const latency = this.#latencies.get(name) ?? new Histogram(LATENCY_BOUNDS);
-      latency.add(seconds);
-      this.#latencies.set(name, latency);
-      const known = this.#counts.get(name) ?? new Map<number, number>();
+      const total = this.#operations.getOrInsertComputed(name, emptyCounts);
+      total.seconds.add(seconds);
+      const known = total.statuses;
       for (const [status, count] of statuses) known.set(status, (known.get(status) ?? 0) + count);
-      this.#counts.set(name, known);
     }
     this.#receivedBytes += receivedBytes;
     this.#sentBytes += sentBytes;
@@ -167,7 +156,7 @@ class RequestMetrics {
     metrics.histogram(
       "zs3_request_seconds",
       "Request latency in seconds until the response headers were ready, by operation.",
-      Array.from(this.#latencies, ([operation, latency]) => [{ operation }, latency] as const),
+      Array.from(this.#operations, ([operation, { seconds }]) => [{ operation }, seconds] as const),
     );
     metrics.counter(
       "zs3_received_bytes_total",
@@ -182,10 +171,14 @@ class RequestMetrics {
   }
 
   *#requests(): Iterable<Sample> {
-    for (const [operation, statuses] of this.#counts) {
+    for (const [operation, { statuses }] of this.#operations) {
       for (const [status, count] of statuses) {
         yield [{ operation, status: String(status) }, count];
       }
     }
   }
+}
+
+function emptyCounts(): { statuses: Map<number, number>; seconds: Histogram } {
+  return { statuses: new Map(), seconds: new Histogram(LATENCY_BOUNDS) };
 }

@@ -11,18 +11,13 @@ export interface UsageBatch {
   readonly buckets: readonly BucketBatch[];
 }
 
-export interface BucketBatch {
+export interface BucketBatch extends Readonly<Omit<BucketCounts, "accessKeys">> {
   readonly bucket: string;
-  /** The time at which the latest request ended. */
-  readonly lastMs: number;
-  readonly hits: number;
-  readonly misses: number;
-  readonly refused: number;
-  readonly servedBytes: number;
   readonly accessKeys: readonly AccessKeyStats[];
 }
 
 interface BucketCounts {
+  /** The time at which the latest request ended. */
   lastMs: number;
   hits: number;
   misses: number;

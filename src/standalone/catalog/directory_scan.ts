@@ -11,7 +11,7 @@ import { Semaphore } from "../../base/async/semaphore.ts";
 import type { CatalogChange } from "./catalog.ts";
 import type { DirectoryRow, ObjectRow, TextRange } from "../../store/rows/catalog_rows.ts";
 import type { FileStoreContext } from "../files/file_store_context.ts";
-import { type FileStat, isUnreadable } from "../../base/disk/files.ts";
+import { type FileStat, isUnreadable, unlessUnreadable } from "../../base/disk/files.ts";
 import { join, parentsOf } from "../../base/disk/paths.ts";
 import { removeNewFile } from "../files/folder_access.ts";
 import { directoryToPrefix, keyToPath } from "../files/key_path.ts";
@@ -161,13 +161,9 @@ export class DirectoryScan {
   }
 
   #findInode(bucket: string, path: string): number | null {
-    try {
-      const stat = this.#context.files.stat(this.#absolute({ bucket, path }));
-      return stat?.kind === "directory" ? stat.ino : null;
-    } catch (error) {
-      if (!isUnreadable(error)) throw error;
-      return null;
-    }
+    const absolute = this.#absolute({ bucket, path });
+    const stat = unlessUnreadable(() => this.#context.files.stat(absolute));
+    return stat?.kind === "directory" ? stat.ino : null;
   }
 
   /** Returns the least key from `from` onwards whose row may differ from the directory, if any. */

@@ -11,7 +11,7 @@ import { type DirectoryScan, textRange } from "./directory_scan.ts";
 import type { KeyRange } from "./key_ranges.ts";
 import { PageDirectories } from "./page_directories.ts";
 import type { FileStoreContext } from "../files/file_store_context.ts";
-import { isUnreadable } from "../../base/disk/files.ts";
+import { isUnreadable, unlessUnreadable } from "../../base/disk/files.ts";
 import { placeholderEtag } from "../../store/etag_hash.ts";
 import { keyToPath } from "../files/key_path.ts";
 import { findFold, type Fold } from "./skip_scan.ts";
@@ -333,12 +333,7 @@ function withEtag(bucket: string, row: ListedRow, unreadable: Unreadable): Liste
  * key, which reports the file.
  */
 function isProven(test: () => boolean): boolean {
-  try {
-    return test();
-  } catch (error) {
-    if (!isUnreadable(error)) throw error;
-    return false;
-  }
+  return unlessUnreadable(test) ?? false;
 }
 
 function listedSource(

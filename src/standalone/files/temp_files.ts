@@ -7,7 +7,12 @@
 import { eachLimited } from "../../base/async/concurrency.ts";
 import type { Clock, Random } from "../../base/async/clock.ts";
 import { PRIVATE_FOLDER } from "../../base/disk/file_access.ts";
-import { DISCARD_CONCURRENCY, type Files, isUnreadable } from "../../base/disk/files.ts";
+import {
+  DISCARD_CONCURRENCY,
+  type Files,
+  isUnreadable,
+  unlessUnreadable,
+} from "../../base/disk/files.ts";
 import { FolderSyncs } from "../../base/disk/folder_syncs.ts";
 import { parentOf } from "../../base/disk/paths.ts";
 import type { BucketPlaces } from "./bucket_places.ts";
@@ -69,13 +74,8 @@ export class TempFiles {
 
   /** Returns whether the bucket's temp directory is marked for other buckets only. */
   isOthers(bucket: string): boolean {
-    try {
-      const marked = this.listMarked(bucket);
-      return marked.length > 0 && !marked.includes(bucket);
-    } catch (error) {
-      if (!isUnreadable(error)) throw error;
-      return false;
-    }
+    const marked = unlessUnreadable(() => this.listMarked(bucket)) ?? [];
+    return marked.length > 0 && !marked.includes(bucket);
   }
 
   /**
