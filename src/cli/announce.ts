@@ -1,3 +1,4 @@
+import type { Print } from "./print.ts";
 import { bannerLines, readyLine, warningLines } from "../server/log/banner.ts";
 import type { Config } from "../server/config/config.ts";
 import type { ListeningServer } from "../server/start_server.ts";
@@ -12,8 +13,8 @@ export async function announce(
   server: ListeningServer,
   config: Config,
   stop: Promise<void>,
-  print: (line: string) => void,
-  printError: (line: string) => void = () => {},
+  print: Print,
+  printError: Print = () => {},
   isNewDataDir = false,
 ): Promise<void> {
   let reported: string | undefined;

@@ -25,11 +25,11 @@ import { checkStore } from "./commands/check_command.ts";
 import { printIndex } from "./commands/index_command.ts";
 import { ProgressBar } from "../base/progress_bar.ts";
 import { ReadRateLimiter } from "../base/async/read_rate_limiter.ts";
+import { messageOf } from "../base/errors.ts";
 import { exportStore } from "./import/transfer.ts";
 import { openStopSignal } from "./stop_signal.ts";
+import type { Print } from "./print.ts";
 import { BucketPlaces, protectFolders } from "../standalone/files/bucket_places.ts";
-
-type Print = (line: string) => void;
 
 /** Each command returns its exit code, and throws StartError if it cannot begin. */
 export const MAINTENANCE = { check, backup, index };
@@ -37,7 +37,7 @@ export const MAINTENANCE = { check, backup, index };
 async function check(config: Config, log: Log, print: Print): Promise<number> {
   const dataDir = await findDataDir(config.dataDir);
   const { isRepair, isRestart, isJson, reportFile, stateFile, bytesPerSecondMax } = config.check;
-  using stop = openStopController();
+  using stop = openStopSignal(() => Deno.exit(1));
   using bar = new ProgressBar(Deno.stdout);
   if (isRepair) requireStopped(dataDir);
   await using store = await (await findKindOfDataDir(dataDir))
@@ -71,7 +71,7 @@ async function backup(config: Config, log: Log, print: Print): Promise<number> {
       `${source} has only blocks: back up the database that --index names, or pass --distributed and --index to copy all objects`,
     );
   }
-  using stop = openStopController();
+  using stop = openStopSignal(() => Deno.exit(1));
   using bar = new ProgressBar(Deno.stdout);
   const folder = await BackupDirectory.open(config.backupTo ?? "", source);
   const paths = {
@@ -160,19 +160,7 @@ function requireStopped(dataDir: string): void {
   try {
     lockDataDir(dataDir, diskFiles)[Symbol.dispose]();
   } catch (cause) {
-    const reason = cause instanceof Error ? cause.message : cause;
-    throw new StartError(`${reason}: stop it first, because --repair modifies the data directory`, {
-      cause,
-    });
+    const advice = "stop it first, because --repair modifies the data directory";
+    throw new StartError(`${messageOf(cause)}: ${advice}`, { cause });
   }
-}
-
-/**
- * Returns a signal that is aborted by the first SIGINT or SIGTERM. A second one exits the process.
- */
-function openStopController(): { readonly signal: AbortSignal } & Disposable {
-  const controller = new AbortController();
-  const stop = openStopSignal(() => Deno.exit(1));
-  void stop.received.then(() => controller.abort());
-  return { signal: controller.signal, [Symbol.dispose]: () => stop[Symbol.dispose]() };
 }

@@ -5,6 +5,9 @@
 import type { Config } from "../server/config/config.ts";
 import type { Log } from "../base/log.ts";
 
+/** Prints one line of the output of a command. */
+export type Print = (line: string) => void;
+
 interface SyncSink {
   writeSync(bytes: Uint8Array): number;
 }
@@ -23,7 +26,7 @@ export function printOut(line: string): void {
 export interface Transfer {
   readonly config: Config;
   readonly log: Log;
-  readonly print: (line: string) => void;
+  readonly print: Print;
 }
 
 /** Prints to stderr, so that scripts can capture the result of a command on its own. */

@@ -4,7 +4,7 @@ import { versionText } from "../base/version.ts";
 import type { Command } from "../server/config/arguments.ts";
 import type { Loaded } from "../server/config/load.ts";
 import { lineLog } from "../server/log/log.ts";
-import { callAdminEndpoint } from "./commands/admin_client.ts";
+import { callAdminEndpoint, postCommand } from "./commands/admin_client.ts";
 import { showStatus } from "./commands/status_command.ts";
 import { printLine, printOut as print, printWarning } from "./print.ts";
 
@@ -52,12 +52,9 @@ export async function runCommand(
         print,
       );
     case "scrub": {
-      const { isNew } = await callAdminEndpoint(config, "POST", "/_zs3/scrub");
-      print(
-        `${
-          isNew ? "the scrub has started" : "a scrub is already running"
-        }: zs3 status shows its progress`,
-      );
+      const { isNew } = await postCommand(config, "scrub");
+      const state = isNew ? "the scrub has started" : "a scrub is already running";
+      print(`${state}: zs3 status shows its progress`);
       return 0;
     }
     case "repair":

@@ -4,7 +4,7 @@ import { toDiskSpace } from "../../src/base/disk/files.ts";
 import { examineBuckets } from "../../src/cli/doctor/buckets.ts";
 import { examineDataDir, judgeClock, judgeSpace } from "../../src/cli/doctor/data_dir.ts";
 import { type FileSystem, findMountOf, judgeFileSystem } from "../../src/cli/doctor/file_system.ts";
-import { findingLine, joinFindings } from "../../src/cli/doctor/finding.ts";
+import { findingLine } from "../../src/cli/doctor/finding.ts";
 import { judgeGlibc, judgeKernel } from "../../src/cli/doctor/linux.ts";
 import { judgeChain, judgeOpenFiles } from "../../src/cli/doctor/machine.ts";
 import { judgeSyncs, timeSyncs } from "../../src/cli/doctor/sync_speed.ts";
@@ -140,12 +140,8 @@ Deno.test("doctor assesses the clock, free space, open files and certificate exp
   }
 });
 
-Deno.test("a combined finding has the worst state of its parts", () => {
-  const parts = [{ state: "ok", text: "a" }, { state: "bad", text: "b" }, {
-    state: "note",
-    text: "c",
-  }] as const;
-  assertEquals(findingLine(joinFindings("x", parts)), "  bad   x              a; b; c");
+Deno.test("the state and the subject of a finding are aligned", () => {
+  assertEquals(findingLine({ subject: "x", state: "bad", text: "a" }), "  bad   x              a");
 });
 
 Deno.test("doctor does not call the buckets writable if it cannot read the catalog", async () => {

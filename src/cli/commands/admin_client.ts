@@ -43,6 +43,15 @@ export async function callAdminEndpoint<Answer = JsonObject>(
   return JSON.parse((await ask(config, path, { method, body, timeoutMs })).text);
 }
 
+/** Posts `fields` as JSON to an endpoint below `/_zs3/`, as `callAdminEndpoint` does. */
+export function postCommand<T = JsonObject>(
+  config: Config,
+  name: string,
+  fields?: object,
+): Promise<T> {
+  return callAdminEndpoint<T>(config, "POST", `/_zs3/${name}`, JSON.stringify(fields));
+}
+
 /** Yields the JSON lines of a response as they arrive. Throws StartError. */
 export async function* streamAdminEndpoint<Line>(
   config: Config,
@@ -113,14 +122,12 @@ export async function sendToServer(
   const base = baseUrl(config, port);
   // Falls back to HTTPS, so that client commands do not need the server's TLS flags.
   const bases = config.tls === undefined ? [base, base.replace("http:", "https:")] : [base];
-  let answer: ServerResponse | undefined;
   let failure: unknown;
   for (const url of bases.map((origin) => new URL(path, origin))) {
     const request = await sign(url);
     try {
       const isLocal = isThisMachine(host) || host === "0.0.0.0";
-      answer = await send({ ...request, isLocal });
-      break;
+      return await send({ ...request, isLocal });
     } catch (cause) {
       if (isCertificateError(cause)) {
         throw new StartError(
@@ -132,15 +139,9 @@ export async function sendToServer(
       failure ??= cause;
     }
   }
-  if (answer === undefined) {
-    throw new StartError(
-      `no server answers at ${base} (${
-        systemReason(failure)
-      }): pass the --host and --port that it was started with`,
-      { cause: failure },
-    );
-  }
-  return answer;
+  const advice = "pass the --host and --port that it was started with";
+  const message = `no server answers at ${base} (${systemReason(failure)}): ${advice}`;
+  throw new StartError(message, { cause: failure });
 }
 
 /** Signs an IAM action, which is sent to the root path, or an admin request. */

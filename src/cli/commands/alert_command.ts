@@ -4,12 +4,10 @@ import { StartError } from "../../base/start_error.ts";
 import { sendAlert } from "../../jobs/alerts/monitor_client.ts";
 import type { Config } from "../../server/config/config.ts";
 import { UsageError } from "../../server/config/usage_error.ts";
+import type { Print } from "../print.ts";
 
 /** Throws StartError unless the service accepts the message. */
-export async function sendTestAlert(
-  { alertUrl }: Config,
-  print: (line: string) => void,
-): Promise<void> {
+export async function sendTestAlert({ alertUrl }: Config, print: Print): Promise<void> {
   if (alertUrl === undefined) {
     throw new UsageError("no alert URL is set: give the server's --config, or set ZS3_ALERT_URL");
   }

@@ -1,22 +1,16 @@
 /** `zs3 artifacts create`: creates a bucket whose objects expire, and prints its credentials. */
 
+import { postCommand } from "./admin_client.ts";
 import type { ArtifactBucket, BucketCredentials } from "../../api/admin/caches/cache_types.ts";
 import { UNSET_ACCOUNT } from "../../api/admin/caches/tool_settings.ts";
 import { count } from "../../base/quantities.ts";
 import type { Config } from "../../server/config/config.ts";
-import { callAdminEndpoint } from "./admin_client.ts";
-
-type Print = (line: string) => void;
+import type { Print } from "../print.ts";
 
 /** Throws StartError if the server refuses the request. */
 export async function createArtifacts(config: Config, print: Print, warn: Print): Promise<void> {
-  const body = JSON.stringify({ ...config.cacheRequest, origin: config.serverUrl });
-  const bucket = await callAdminEndpoint<ArtifactBucket>(
-    config,
-    "POST",
-    "/_zs3/artifacts/create",
-    body,
-  );
+  const request = { ...config.cacheRequest, origin: config.serverUrl };
+  const bucket = await postCommand<ArtifactBucket>(config, "artifacts/create", request);
   print(config.check.isJson ? JSON.stringify(bucket) : describe(bucket).join("\n"));
   bucket.warnings.forEach(warn);
 }

@@ -16,6 +16,7 @@ import {
 } from "../../jobs/maintenance/check.ts";
 import { type DamagedObjects, describeObject } from "../../store/damaged_objects.ts";
 import type { KeyCheck } from "../../store/encryption/key_file.ts";
+import type { Print } from "../print.ts";
 
 export interface BackupSteps {
   /** Makes the copy, and propagates any error that `watch` throws. */
@@ -27,7 +28,7 @@ export interface BackupSteps {
 
 export interface BackupCommandOptions {
   readonly bar: ProgressBar;
-  readonly print: (line: string) => void;
+  readonly print: Print;
   /** The signal that cancels the backup. */
   readonly stop: AbortSignal;
   /** The path of the finished backup. */

@@ -6,12 +6,13 @@
 
 import { basename, dirname } from "node:path";
 import { PRIVATE_FOLDER } from "../../base/disk/file_access.ts";
-import { diskFiles, isMissing } from "../../base/disk/files.ts";
+import { diskFiles } from "../../base/disk/files.ts";
 import { realPath, resolveAbsolute } from "../../base/disk/system_paths.ts";
 import { exists, refuseOverlap } from "../../server/deployments/data_dir.ts";
 import { StartError, systemReason } from "../../base/start_error.ts";
 import { BucketPlaces } from "../../standalone/files/bucket_places.ts";
 import { findUnmountedReason } from "../../base/disk/fstab.ts";
+import { readJsonFile } from "../../base/disk/small_files.ts";
 
 /**
  * The marker file of a backup. It records the source, and the size and mtime of the database, which
@@ -101,7 +102,7 @@ async function absolute(to: string): Promise<string> {
 /** Recovers from a run that was interrupted while it replaced the previous backup. */
 async function finishReplacing(path: string): Promise<void> {
   const old = oldOf(path);
-  if (await readMark(old) === undefined) return;
+  if (readMark(old) === undefined) return;
   if (await exists(path)) await Deno.remove(old, { recursive: true });
   else await Deno.rename(old, path);
 }
@@ -112,7 +113,7 @@ async function finishReplacing(path: string): Promise<void> {
  */
 async function findReplaceable(path: string): Promise<boolean> {
   if (!await exists(path) || await isEmpty(path)) return false;
-  const mark = await readMark(path);
+  const mark = readMark(path);
   if (mark === undefined) {
     throw new StartError(
       `${path} is not a backup: set --to to a new directory or to an earlier backup`,
@@ -132,20 +133,15 @@ async function findReplaceable(path: string): Promise<boolean> {
 
 async function removeUnfinished(partial: string): Promise<void> {
   if (!await exists(partial)) return;
-  if (!await exists(`${partial}/${UNFINISHED}`) && await readMark(partial) === undefined) {
+  if (!await exists(`${partial}/${UNFINISHED}`) && readMark(partial) === undefined) {
     throw new StartError(`${partial} exists and is not an unfinished backup: move it away`);
   }
   await Deno.remove(partial, { recursive: true });
 }
 
-async function readMark(path: string): Promise<Mark | undefined> {
-  try {
-    const mark = JSON.parse(await Deno.readTextFile(`${path}/${MARK}`));
-    return mark?.format === 1 ? mark : undefined;
-  } catch (error) {
-    if (isMissing(error) || error instanceof SyntaxError) return undefined;
-    throw error;
-  }
+function readMark(path: string): Mark | undefined {
+  const mark = readJsonFile<Mark>(`${path}/${MARK}`);
+  return mark?.format === 1 ? mark : undefined;
 }
 
 async function stateOf(path: string, name: string): Promise<Mark["database"]> {

@@ -8,10 +8,9 @@ import type {
 } from "../../api/admin/caches/cache_types.ts";
 import { count, formatBytes } from "../../base/quantities.ts";
 import type { Config } from "../../server/config/config.ts";
-import { callAdminEndpoint } from "./admin_client.ts";
+import type { Print } from "../print.ts";
+import { callAdminEndpoint, postCommand } from "./admin_client.ts";
 import { createdLines, listLines, statsLines } from "./cache_lines.ts";
-
-type Print = (line: string) => void;
 
 /** Returns the exit code. Throws StartError if the server refuses the action. */
 export async function runCacheCommand(config: Config, print: Print, warn: Print): Promise<number> {
@@ -20,7 +19,7 @@ export async function runCacheCommand(config: Config, print: Print, warn: Print)
     print(config.check.isJson ? JSON.stringify(json) : lines.join("\n"));
   if (action === "create") {
     const request = { ...config.cacheRequest, origin: config.serverUrl };
-    const cache = await post<CreatedCache>(config, "create", request);
+    const cache = await postCommand<CreatedCache>(config, "caches/create", request);
     const isRotated = config.cacheRequest?.rotates === true && cache.outcome !== "created";
     show(cache, createdLines(cache, isRotated));
     cache.warnings.forEach(warn);
@@ -60,10 +59,6 @@ export async function runCacheCommand(config: Config, print: Print, warn: Print)
   return 0;
 }
 
-function post<Answer>(config: Config, action: string, body: object): Promise<Answer> {
-  return callAdminEndpoint<Answer>(config, "POST", `/_zs3/caches/${action}`, JSON.stringify(body));
-}
-
 async function postBatches<Batch extends ClearedBatch>(
   config: Config,
   action: "clear" | "remove",
@@ -71,7 +66,8 @@ async function postBatches<Batch extends ClearedBatch>(
   const [, name] = config.operands;
   const batches: Batch[] = [];
   do {
-    batches.push(await post<Batch>(config, action, { name, after: batches.at(-1)?.next }));
+    const request = { name, after: batches.at(-1)?.next };
+    batches.push(await postCommand<Batch>(config, `caches/${action}`, request));
   } while (batches.at(-1)?.next !== undefined);
   return batches;
 }

@@ -24,10 +24,11 @@ import { count } from "../../base/quantities.ts";
 import { oneLine } from "../../base/one_line.ts";
 import type { ProgressBar } from "../../base/progress_bar.ts";
 import type { ReadRateLimiter } from "../../base/async/read_rate_limiter.ts";
+import type { Print } from "../print.ts";
 
 export interface CheckOptions extends Pick<CheckRun, "damaged" | "checkKey"> {
   readonly bar: ProgressBar;
-  readonly print: (line: string) => void;
+  readonly print: Print;
   readonly pace: ReadRateLimiter;
   readonly clock: Clock;
   readonly state: CheckStateFile;

@@ -17,12 +17,11 @@ import {
   examineTls,
 } from "../doctor/machine.ts";
 import { oneLine } from "../../base/one_line.ts";
+import { count } from "../../base/quantities.ts";
+import type { Print } from "../print.ts";
 
 /** Prints the report. Returns the exit code: 1 if any finding is "bad", and otherwise 0. */
-export async function examine(
-  { config, settings }: Loaded,
-  print: (line: string) => void,
-): Promise<number> {
+export async function examine({ config, settings }: Loaded, print: Print): Promise<number> {
   print("zs3 doctor");
   const { findings, isInUse } = await examineDataDir(config);
   const all: Finding[] = [
@@ -39,8 +38,6 @@ export async function examine(
   ];
   for (const finding of all) print(oneLine(findingLine(finding)));
   const bad = all.filter(({ state }) => state === "bad").length;
-  print(
-    bad === 0 ? "no problems found" : bad === 1 ? "1 problem found" : `${bad} problems found`,
-  );
+  print(`${bad === 0 ? "no problems" : count(bad, "problem")} found`);
   return bad === 0 ? 0 : 1;
 }

@@ -3,10 +3,11 @@
 import { isThisMachine } from "../../base/http/this_machine.ts";
 import { StartError, systemReason } from "../../base/start_error.ts";
 import { UsageError } from "../../server/config/usage_error.ts";
+import type { Print } from "../print.ts";
 import { send } from "./admin_client.ts";
 
 /** Prints the response's body. Throws StartError unless its status is 2xx. */
-export async function checkHealth(text: string, print: (line: string) => void): Promise<void> {
+export async function checkHealth(text: string, print: Print): Promise<void> {
   if (!/^https?:\/\//.test(text) || !URL.canParse(text)) {
     throw new UsageError("usage: zs3 health URL, with a URL that starts with http:// or https://");
   }

@@ -1,17 +1,10 @@
 /** `zs3 index`: prints one line per object in key order, holding one list page at a time. */
 
+import type { Listing } from "../../server/deployments/deployment.ts";
 import { allObjects, allVersions, infoOf } from "../../store/all_versions.ts";
-import type { ListedVersionEntry, ObjectInfo, ObjectStore } from "../../store/object_store.ts";
+import type { ListedVersionEntry } from "../../store/object_store.ts";
 import { oneLine } from "../../base/one_line.ts";
-
-/** Provides the content hashes of a content-addressed store. */
-export interface HashSource {
-  /**
-   * Returns the hash as a string without spaces, or undefined if it is unknown. The ETag is printed
-   * in that case.
-   */
-  findHash(object: ObjectInfo): string | undefined;
-}
+import type { Print } from "../print.ts";
 
 /**
  * Prints `bucket/key → etag, size` for every object, ordered by bucket name and then by the key's
@@ -19,9 +12,9 @@ export interface HashSource {
  * markers follow the current version, with their version ids.
  */
 export async function printIndex(
-  store: Pick<ObjectStore, "listBuckets" | "list" | "listVersions">,
-  print: (line: string) => void,
-  hashes?: HashSource,
+  store: Listing["store"],
+  print: Print,
+  hashes?: Listing["hashes"],
 ): Promise<void> {
   for (const { name, versioning } of await store.listBuckets()) {
     if (versioning !== undefined) {
@@ -39,7 +32,7 @@ export async function printIndex(
 
 function describe(
   entry: ListedVersionEntry,
-  hashes: HashSource | undefined,
+  hashes: Listing["hashes"],
 ): string {
   const { bucket, key, versionId } = infoOf(entry);
   const name = entry.isLatest && entry.kind === "object"

@@ -3,35 +3,25 @@
 import { oneLine } from "../../base/one_line.ts";
 import { StartError } from "../../base/start_error.ts";
 import type { Config } from "../../server/config/config.ts";
-import { callAdminEndpoint } from "./admin_client.ts";
+import type { Print } from "../print.ts";
+import { callAdminEndpoint, postCommand } from "./admin_client.ts";
 
 const STOP_CHECK_TIMEOUT_MS = 3_600_000; // The check asks for the copies of every block.
 const NO_EVIDENCE =
   "the node that answered runs a release before 0.5.0, which checks no disk or file";
 
 /** Returns the exit code, which is 1 if the node must not be stopped. */
-export async function runNodesCommand(
-  config: Config,
-  print: (line: string) => void,
-): Promise<number> {
+export async function runNodesCommand(config: Config, print: Print): Promise<number> {
   const { operands: [action, node = ""], isForced } = config;
   if (action === "safe-to-stop") return await checkStop(config, node, print);
   const query = new URLSearchParams({ node, ...(isForced && { force: "1" }) });
-  const { removed, warning } = await callAdminEndpoint(
-    config,
-    "POST",
-    `/_zs3/nodes/remove?${query}`,
-  );
+  const { removed, warning } = await postCommand(config, `nodes/remove?${query}`);
   print(`${removed} is being removed: zs3 status shows when its data has been re-replicated`);
   if (typeof warning === "string") print(`! ${warning}`);
   return 0;
 }
 
-async function checkStop(
-  config: Config,
-  node: string,
-  print: (line: string) => void,
-): Promise<number> {
+async function checkStop(config: Config, node: string, print: Print): Promise<number> {
   const path = `/_zs3/nodes/safe-to-stop?${new URLSearchParams({ node })}`;
   const { isSafe, obstacles, checked } = await callAdminEndpoint(
     config,

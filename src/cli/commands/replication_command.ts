@@ -16,14 +16,13 @@ import type { ServerTargetReport } from "../../jobs/replication/server/server_re
 import type { TargetReport } from "../../jobs/replication/target_report.ts";
 import { diskFiles } from "../../base/disk/files.ts";
 import { isDirectory } from "../../store/rules/replication_targets.ts";
-import type { Transfer } from "../print.ts";
+import type { Print, Transfer } from "../print.ts";
 import { callAdminEndpoint } from "./admin_client.ts";
 import { openMirrorRequest } from "./mirror_command.ts";
 import { describeKeep, listLines, statusLines } from "./replication_lines.ts";
 import { ProgressBar } from "../../base/progress_bar.ts";
 import type { DeletedBucket } from "../../jobs/replication/past/verify_deleted.ts";
 
-type Print = (line: string) => void;
 /** The fields that the response of release 0.3.0 lacks. */
 type NewFields = "verified" | "unverified";
 

@@ -6,17 +6,14 @@ import { StartError } from "../../base/start_error.ts";
 import { type Config, DEFAULT_REGION } from "../../server/config/config.ts";
 import { UsageError } from "../../server/config/usage_error.ts";
 import { parseObjectName } from "../../server/config/arguments.ts";
+import type { Print } from "../print.ts";
 import { callAdminEndpoint, sendToServer } from "./admin_client.ts";
 
 /** The shortest lifetime of the probe, which must not expire on its way to the server. */
 const PROBE_SECONDS_MIN = 60;
 
 /** Throws StartError unless a link with these credentials can read the object now. */
-export async function share(
-  config: Config,
-  print: (line: string) => void,
-  warn: (line: string) => void,
-): Promise<void> {
+export async function share(config: Config, print: Print, warn: Print): Promise<void> {
   const [operand = ""] = config.operands;
   const path = pathOf(operand);
   const pair = config.keyPairs.find(({ role }) => role === "admin");

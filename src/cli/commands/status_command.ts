@@ -8,6 +8,7 @@ import type { JobStatus } from "../../jobs/scheduler.ts";
 import { describeCounts } from "../../jobs/account.ts";
 import type { PassStatus, ScrubStatus } from "../../jobs/maintenance/integrity.ts";
 import { describeProof, type TargetReport } from "../../jobs/replication/target_report.ts";
+import type { Print } from "../print.ts";
 import {
   describeServerTarget,
   isNotable,
@@ -20,11 +21,7 @@ import {
 const NO_REPORT = "this node is too old to report its problems: upgrade it, or ask a newer node";
 
 /** Returns 1 if something needs attention. Any field may be missing on an older server. */
-export function showStatus(
-  status: Partial<Status>,
-  isJson: boolean,
-  print: (line: string) => void,
-): number {
+export function showStatus(status: Partial<Status>, isJson: boolean, print: Print): number {
   const { problems = [NO_REPORT] } = status;
   if (isJson) print(JSON.stringify(status));
   else for (const line of statusLines(status, problems)) print(oneLine(line));

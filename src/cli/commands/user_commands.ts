@@ -10,6 +10,7 @@ import { CANNED_POLICIES, fromMinio } from "../../api/access/named_policies.ts";
 import { callIamAction } from "./admin_client.ts";
 import { dropLineEnd, readTextFile } from "../../base/text.ts";
 import { JsonError, parseJsonText } from "../../base/json_syntax.ts";
+import type { Print } from "../print.ts";
 
 /** One row of a command's result, printed in a table or as JSON. All rows have the same fields. */
 type Row = Readonly<Record<string, string>>;
@@ -49,7 +50,7 @@ const COMMANDS = {
 export async function runUserCommand(
   noun: keyof typeof COMMANDS,
   config: Config,
-  print: (line: string) => void,
+  print: Print,
 ): Promise<void> {
   const [action = "", first = "", second = "", third = ""] = config.operands;
   const commands: Readonly<Record<string, Command>> = COMMANDS[noun];

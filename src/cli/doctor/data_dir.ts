@@ -18,9 +18,10 @@ import {
 import { findSpace, findSpaceProblem, measureMounts } from "../../base/disk/disk_usage.ts";
 import type { DiskSpace } from "../../base/disk/files.ts";
 import { describeProblem } from "../../base/problem.ts";
+import { GiB } from "../../base/limits.ts";
 import { examineBuckets, examineFiles, examineKnownDamage, examinePublicAcls } from "./buckets.ts";
 import { findFileSystem, IN_MEMORY, judgeFileSystem } from "./file_system.ts";
-import { type Finding, joinFindings } from "./finding.ts";
+import type { Finding } from "./finding.ts";
 import { judgeSyncs, timeSyncs } from "./sync_speed.ts";
 
 export interface DataDirReport {
@@ -29,7 +30,6 @@ export interface DataDirReport {
   readonly isInUse: boolean;
 }
 
-const GiB = 1024 ** 3;
 const CLOCK_SLACK_MS = 2_000;
 
 const CLUSTER_NOT_EXAMINED: Finding = {
@@ -49,13 +49,12 @@ export async function examineDataDir(config: Config): Promise<DataDirReport> {
   if (refusal !== undefined) return failedReport(refusal);
   const isInUse = stat !== undefined && isDataDirLocked(path);
   const folder = stat === undefined ? await nearestFolder(path) : await realPath(path);
+  const description: Omit<Finding, "subject"> = stat === undefined
+    ? { state: "ok", text: `${path} will be created at startup` }
+    : await describe(path, stat, isInUse, config);
   return {
     findings: [
-      joinFindings("data directory", [
-        stat === undefined
-          ? { state: "ok", text: `${path} will be created at startup` }
-          : await describe(path, stat, isInUse, config),
-      ]),
+      { subject: "data directory", ...description },
       judgeSpace(findSpace(folder), config.diskAlertPercent),
       ...Array.from(measureMounts(path), ([name, space]) => {
         const finding = judgeSpace(space, config.diskAlertPercent);

@@ -16,13 +16,3 @@ export interface Finding {
 export function findingLine({ subject, state, text }: Finding): string {
   return `  ${state.padEnd(5)} ${subject.padEnd(14)} ${text}`;
 }
-
-/** Combines findings into one that has the worst state and all of the descriptions. */
-export function joinFindings(subject: string, parts: readonly Omit<Finding, "subject">[]): Finding {
-  const states = ["bad", "note"] as const;
-  return {
-    subject,
-    state: states.find((state) => parts.some((part) => part.state === state)) ?? "ok",
-    text: parts.map(({ text }) => text).join("; "),
-  };
-}

@@ -3,7 +3,6 @@
  * nodes may be running. Records are merged in a temporary directory, and blocks are read in place.
  */
 
-import type { Store } from "../../store/store.ts";
 import { systemRandom } from "../../base/async/clock.ts";
 import type { Config } from "../../server/config/config.ts";
 import type { Log } from "../../base/log.ts";
@@ -11,21 +10,18 @@ import { diskFiles } from "../../base/disk/files.ts";
 import { ContentView } from "../../cluster/peers/records/content_view.ts";
 import { NO_BLOCKS } from "../../cluster/blocks/block.ts";
 import { openAlone, openContent, openOfflineNode } from "../../server/deployments/peer_data_dir.ts";
+import type { OfflineStore } from "../../server/deployments/deployment.ts";
 import { createKeyCheck } from "../../store/encryption/key_file.ts";
 import type { Transfer } from "../print.ts";
 import { runImport } from "./import_run.ts";
 import { describeRescue, mergeRecords, readFrom, rescueNodes } from "./rescue.ts";
-
-export interface NodesSource extends AsyncDisposable {
-  readonly store: Store<unknown>;
-}
 
 /** Throws StartError if a directory does not belong to a cluster node. */
 export async function openNodesSource(
   dataDirs: readonly string[],
   config: Config,
   log: Log,
-): Promise<NodesSource> {
+): Promise<OfflineStore> {
   await using opened = new AsyncDisposableStack();
   const views = dataDirs.map((dataDir) => opened.use(ContentView.open(dataDir, diskFiles)));
   const temporary = await Deno.makeTempDir({ prefix: "zs3-import-" });
