@@ -6,6 +6,7 @@ import { HTTP_STORE_LACKS, HttpStore } from "../contract/http_store.ts";
 import { objectStoreSuite } from "../contract/object_store_suite.ts";
 import { openTestDatabase } from "../support/postgres.ts";
 import { Program } from "../support/program.ts";
+import { until } from "../support/until.ts";
 
 const CREDENTIALS = { accessKey: "minioadmin", secretKey: "minioadmin", region: "eu-central-1" };
 
@@ -28,6 +29,16 @@ if (url !== undefined) {
     const faults = program?.stderr.match(/.* fault: .*/g);
     assert(!faults, faults?.join("\n"));
   });
+
+  Deno.test(
+    "the status has the workers' bucket poll",
+    { ignore: Deno.build.os !== "linux" },
+    () =>
+      until(async () => {
+        const { loops } = await (await fetch(`${program?.url}/_zs3/status`)).json();
+        return loops.some((it) => it.name === "polling the buckets on workers" && it.lastSuccess);
+      }, "a successful poll"),
+  );
 
   // Each test opens new connections, which the kernel assigns to either thread.
   objectStoreSuite("HTTP to the program on PostgreSQL", () => {
