@@ -138,7 +138,7 @@ Deno.test("the status reports users whose secret keys cannot be decrypted", asyn
 
 Deno.test("the status of a single server includes the journal's loop", async () => {
   await using dir = await TempDir.make();
-  await using server = await startServer(configure(dir.path, "--buckets=photos"));
+  await using server = await startServer(configure(dir.path));
   await until(async () => {
     const { loops } = JSON.parse(String((await send(server, "GET", "/_zs3/status"))[1]));
     return ["settling the journal", "keeping a thread for file operations"].every((wanted) =>
