@@ -21,6 +21,7 @@ export class LineWriter implements AsyncDisposable {
   #waiting: string[] = [];
   #waitingChars = 0;
   #dropped = 0;
+  #isClosing = false;
   #writing: Promise<void> | undefined;
   #endPause: (() => void) | undefined;
 
@@ -41,17 +42,20 @@ export class LineWriter implements AsyncDisposable {
 
   /** Resolves when all queued lines have been written or the sink has failed. */
   async [Symbol.asyncDispose](): Promise<void> {
+    this.#isClosing = true;
     this.#endPause?.();
     await this.#writing;
   }
 
   /** Writes the queued lines. Never rejects, because a broken log must not stop the server. */
   async #writeAll(): Promise<void> {
-    // Waits to collect a batch. One write per line would add several percent to the time of a small
-    // request.
-    await this.#pause();
     try {
-      while (this.#waiting.length > 0) await this.#write(this.#takeWaiting());
+      while (this.#waiting.length > 0) {
+        // Waits to collect a batch. Under load, lines arrive during every write, and writing them
+        // immediately would add several percent to the time of a small request.
+        if (!this.#isClosing) await this.#pause();
+        await this.#write(this.#takeWaiting());
+      }
     } catch {
       this.#waiting = [];
       this.#waitingChars = 0;
