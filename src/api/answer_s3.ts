@@ -4,7 +4,6 @@ import { BODY_BYTES_IN_MEMORY } from "./admission/body_memory.ts";
 import type { Caller } from "./auth/keyring.ts";
 import { openPayload } from "./auth/body/payload.ts";
 import { authenticate, type Authentication, withKeyringRefresh } from "./auth/authenticate.ts";
-import { nextSharedTurn } from "../base/async/concurrency.ts";
 import {
   findQuery,
   type IncomingRequest,
@@ -40,6 +39,7 @@ export async function answerS3(
   state.admin?.cluster?.requireReady();
   const received = openIncomingRequest(raw, requestId, progress.sender);
   progress.headers = received.headers;
+  await state.batches.join();
   const cache = hasToken(received) ? await findCacheRequest(state, received, progress) : undefined;
   const sent = cache?.request ?? received;
   // The signature is verified against `sent`. All other steps use the normalized `request`.
@@ -67,8 +67,7 @@ export async function answerS3(
   const { caller } = authentication;
   progress.caller = caller;
   if (caller.kind === "signed") refuseServiceWorker(request);
-  const checkAccess = () => authorize(operation, need, { caller, request, services });
-  await checkAccess();
+  await authorize(operation, need, { caller, request, services, foundBucket: cache?.bucket });
   // A form carries its signature in the body, so its handler identifies the caller and then calls
   // `admit`.
   const isForm = operation.name === "PostObject" || operation.name === "Action";
@@ -77,7 +76,7 @@ export async function answerS3(
     idleMsMax,
     signal: form?.signal,
     // The bucket's owner can change while the body is being received.
-    confirm: checkAccess,
+    confirm: () => authorize(operation, need, { caller, request, services }),
   });
   const streamedBytesMax = (): number =>
     BODY_BYTES_IN_MEMORY +
@@ -97,9 +96,6 @@ export async function answerS3(
     caller,
     STREAMED.includes(operation.name) ? streamedBytesMax() : LIMITS.xmlBytesMax,
   );
-  // Handling concurrent uploads together saves about 6% of their CPU time. Only authorized requests
-  // wait here, so that a burst of refused requests cannot occupy the request slots.
-  if (operation.name === "PutObject") await nextSharedTurn();
   const call = { request, caller, payload, services, admit };
   const reply = await (testing?.handle({ exchange, recognized, call }) ?? handle(call));
   const isSandboxed = services.usesDefaultKeys || services.sharesConsoleOrigin;

@@ -19,6 +19,7 @@ import { S3Error } from "../base/errors.ts";
 import { LIMITS } from "../base/limits.ts";
 import { MainThreadNeeded, needMainThread } from "../base/main_thread_needed.ts";
 import { isCache } from "../store/quota.ts";
+import { RequestBatches } from "./admission/request_batches.ts";
 import { UnsignedForms } from "./admission/unsigned_forms.ts";
 import { UserRequests } from "./admission/user_shares.ts";
 import { ADMIN_PREFIX, METRICS_PATH } from "./minio/admin_path.ts";
@@ -55,7 +56,8 @@ export function createServer(
   const users = new UserRequests(requestsMax, load?.userRequests);
   const forms = new UnsignedForms(requestsMax);
   const health = new HealthCheck(options.services.store, undefined, options.admin?.isStarted);
-  const state = { ...options, memory, users, forms, health };
+  const batches = new RequestBatches(requestsMax);
+  const state = { ...options, batches, memory, users, forms, health };
   if (!options.hasLocalHosts) return (request, info) => respond(state, request, info, nextId());
   const virtualHosted = { ...state, domains: [...state.domains, "localhost"] };
   return async (request, info) => {

@@ -1,5 +1,6 @@
 /** Defines bucket quotas, and the interface through which a store enforces them. */
 
+import { memoizeLast } from "../base/memoize_last.ts";
 import type { BucketSettings, ObjectInfo, UploadTarget } from "./object_store.ts";
 
 export interface Quota {
@@ -62,6 +63,4 @@ export function findQuota(settings: BucketSettings | undefined): Quota | undefin
 }
 
 /** Parses the quota in a bucket's settings. */
-export function parseQuota(text: string): Quota {
-  return JSON.parse(text);
-}
+export const parseQuota: (text: string) => Quota = memoizeLast((text: string) => JSON.parse(text));

@@ -8,7 +8,6 @@ import type { Clock } from "../../base/async/clock.ts";
 import {
   type Credentials,
   type Identity,
-  type IdentityPolicies,
   type Keyring,
   type PrincipalIds,
   SigningKeys,
@@ -29,15 +28,15 @@ import {
 import type { IdentityStore, Snapshot } from "../access/identities/identity_store.ts";
 import type { OpenIdConfig } from "./openid_config.ts";
 import { unseal } from "../access/identities/secret_box.ts";
+import {
+  type Attributes,
+  type CurrentPolicies,
+  type FixedFields,
+  RequestIdentity,
+} from "./request_identity.ts";
 import { findRole, isOriginValid, openSession, type Session } from "./session_token.ts";
 
 const SESSIONS_CACHED_MAX = 1000;
-
-/**
- * How long a request may reuse the caller's policies before it reloads them. One request can
- * authorize a thousand objects, and can run for hours.
- */
-export const REREAD_MS = 20;
 
 export class IdentityKeyring implements Keyring {
   readonly #configured: Keyring;
@@ -193,39 +192,16 @@ export class IdentityKeyring implements Keyring {
   }
 
   #identityOf(
-    fixed: Omit<Identity, keyof Attributes | "findPolicies">,
+    fixed: FixedFields,
     accessKeyId: string,
     known: Attributes,
-    find: (now: Snapshot) => IdentityPolicies & { readonly attributes: Attributes } | undefined,
+    find: (now: Snapshot) => CurrentPolicies | undefined,
   ): Identity {
-    let attributes = known;
-    let found: { readonly atMs: number; readonly policies: Promise<IdentityPolicies> } | undefined;
-    const read = async () => {
+    return new RequestIdentity(fixed, known, async () => {
       const policies = find(await this.#identities.current());
       if (policies === undefined) throw unknownKey(accessKeyId);
-      attributes = policies.attributes;
       return policies;
-    };
-    const findPolicies = () => {
-      const nowMs = performance.now();
-      if (found === undefined || nowMs - found.atMs > REREAD_MS) {
-        found = { atMs: nowMs, policies: read() };
-      }
-      return found.policies;
-    };
-    return {
-      ...fixed,
-      get name() {
-        return attributes.name;
-      },
-      get path() {
-        return attributes.path;
-      },
-      get tags() {
-        return attributes.tags;
-      },
-      findPolicies,
-    };
+    });
   }
 
   #policiesOf(identities: Snapshot["identities"], holder: Holder): readonly string[] {
@@ -236,9 +212,6 @@ export class IdentityKeyring implements Keyring {
     return texts;
   }
 }
-
-/** The mutable attributes of a user or role that are visible to policies. */
-type Attributes = Pick<Holder, "name" | "path" | "tags">;
 
 interface UsableKey {
   readonly parent: ServiceAccount["parent"];

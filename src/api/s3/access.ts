@@ -47,6 +47,8 @@ export interface AuthorizationContext {
   readonly services: Pick<Services, "store" | "clock" | "keyring" | "region">;
   /** Set by callers that authorize many keys concurrently, to yield to the event loop. */
   readonly turn?: TimeSlice;
+  /** A bucket that was looked up for this same decision, and so needs no second lookup. */
+  readonly foundBucket?: BucketInfo | undefined;
 }
 
 /** The access being requested. Every one of its actions must be allowed. */
@@ -80,7 +82,10 @@ export async function isAllowed(asking: AuthorizationContext, access: Access): P
     return await evaluateBucketPolicy(policy, asking, access) !== "deny" &&
       await mayRevealExistence(asking, access);
   }
-  const bucket = await store.findBucket(access.bucket);
+  const { foundBucket } = asking;
+  const bucket = foundBucket?.name === access.bucket
+    ? foundBucket
+    : await store.findBucket(access.bucket);
   if (bucket === undefined) throw new S3Error("NoSuchBucket");
   // Requester Pays needs an identified requester.
   if (caller.kind === "anonymous" && bucket.settings?.requestPayment === "Requester") return false;
@@ -94,11 +99,13 @@ export async function isAllowed(asking: AuthorizationContext, access: Access): P
   if (managesPolicy(access) || changesQuota(access)) return own === "allow";
   const hasOtherOwner = allowsObjectOwners(bucket) && await isWriterOwned(store, access);
   if (isOwned && !hasOtherOwner) {
-    return policy === undefined || await mayRevealExistence(asking, access);
+    return policy === undefined || await mayRevealExistence(asking, access, bucket);
   }
-  if (own === "allow" && !hasOtherOwner) return await mayRevealExistence(asking, access);
+  if (own === "allow" && !hasOtherOwner) return await mayRevealExistence(asking, access, bucket);
   if (!isOwned && isRestricted(bucket)) return false;
-  if (verdict === "allow" && !hasOtherOwner) return await mayRevealExistence(asking, access);
+  if (verdict === "allow" && !hasOtherOwner) {
+    return await mayRevealExistence(asking, access, bucket);
+  }
   return access.actions.every((action) => INITIATOR_ACTIONS.includes(action))
     ? await isInitiator(asking, access)
     : await isAllowedByAcls(asking, access, bucket);
@@ -247,16 +254,24 @@ function isRestricted(bucket: BucketInfo): boolean {
  * does not reveal whether the key exists. Tokens are exempt, because build tools stop using a cache
  * that answers a miss with 403.
  */
-async function mayRevealExistence(asking: AuthorizationContext, access: Access): Promise<boolean> {
+async function mayRevealExistence(
+  asking: AuthorizationContext,
+  access: Access,
+  foundBucket?: BucketInfo,
+): Promise<boolean> {
   const { need, bucket, key, versionId } = access;
   if (need === "write" || need === "own" || key === undefined) return true;
   if (asking.caller.kind === "signed" && asking.caller.usesToken) return true;
-  return await mayList(asking, bucket) ||
+  return await mayList(asking, bucket, foundBucket) ||
     await findObject(asking.services.store, { bucket, key, versionId }) !== undefined;
 }
 
-function mayList(asking: AuthorizationContext, bucket: string): Promise<boolean> {
-  const whole = { ...asking, request: { ...asking.request, query: [] } };
+function mayList(
+  asking: AuthorizationContext,
+  bucket: string,
+  foundBucket: BucketInfo | undefined,
+): Promise<boolean> {
+  const whole = { ...asking, foundBucket, request: { ...asking.request, query: [] } };
   return isAllowed(whole, { need: "list", actions: ["ListBucket"], bucket });
 }
 
@@ -270,7 +285,7 @@ async function isAllowedByAcls(
     ? undefined
     : (await findObject(store, { bucket: bucket.name, key, versionId }))?.meta;
   const isMissing = key !== undefined && object === undefined && versionId === undefined;
-  if (isMissing && need === "read") return await mayList(asking, bucket.name);
+  if (isMissing && need === "read") return await mayList(asking, bucket.name, bucket);
   const isGranted = (action: string) => isAllowedByAcl({ caller, action, bucket, object });
   if (isPerKey) return actions.some(isGranted);
   // The creator of an object may set its initial ACL.

@@ -84,7 +84,9 @@ function matchesStatement(statement: Statement, question: PolicyRequest): Match 
   // A new principal that reuses a name inherits the restrictions on that name, but not its
   // permissions.
   const isByName = statement.isAllow === statement.principals.isExcept;
-  const effective = isByName ? { ...question, ids: undefined } : question;
+  const effective = isByName && question.ids !== undefined
+    ? { ...question, ids: undefined }
+    : question;
   if (!names(statement.principals, (of) => of.some((each) => isPrincipal(each, effective)))) {
     return false;
   }

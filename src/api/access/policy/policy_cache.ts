@@ -12,6 +12,9 @@ const cache = new LRUCache<string, { readonly policy: Policy | undefined }>({
   max: POLICIES_CACHED_MAX,
 });
 
+/** The merged form of each list. The keyring creates a new list whenever an identity changes. */
+const merged = new WeakMap<readonly string[], Policy | undefined>();
+
 /** Returns a parsed bucket policy, or undefined if this version of zs3 cannot parse it. */
 export function findPolicy(text: string, bucket: string): Policy | undefined {
   return find(`${bucket} ${text}`, text, { kind: "bucket", bucket });
@@ -24,6 +27,12 @@ export function findOwnPolicy(text: string, kind: "identity" | "trust"): Policy 
 
 /** Merges the identity policies of a user or role. Returns undefined if any cannot be parsed. */
 export function mergeOwnPolicies(texts: readonly string[]): Policy | undefined {
+  let policy = merged.get(texts);
+  if (policy === undefined) merged.set(texts, policy = merge(texts));
+  return policy;
+}
+
+function merge(texts: readonly string[]): Policy | undefined {
   const policies = texts.map((text) => findOwnPolicy(text, "identity"));
   const parsed = policies.filter((policy) => policy !== undefined);
   if (parsed.length < policies.length) return undefined;
