@@ -4,6 +4,7 @@
  * crash in between can leave unreferenced bytes, but never an entry without its bytes.
  */
 
+import { discardChunks } from "../base/http/chunk_stream.ts";
 import type { Blobs } from "./blobs.ts";
 import { copy } from "./copy.ts";
 import { ObjectDamaged } from "./damaged_objects.ts";
@@ -20,7 +21,6 @@ import type * as api from "./object_store.ts";
 import type { QuotaTracker } from "./quota.ts";
 import { type FinishBlob, replaceBytes, restore, rewrite } from "./restore.ts";
 import * as rules from "./rules/changes.ts";
-import { digested } from "./rules/copy_plan.ts";
 import { objectOf, StoreCore } from "./store_core.ts";
 import * as uploads from "./uploads.ts";
 
@@ -127,7 +127,8 @@ export class Store<Blob, Index extends KeyIndex<Blob> = KeyIndex<Blob>> implemen
     pace?: (bytes: number) => Promise<void>,
   ): Promise<void> {
     using object = await this.#core.sealed.openStored(info, blob, true);
-    for await (const chunk of digested(object.body(), undefined)) await pace?.(chunk.length);
+    const body = object.body();
+    await (body instanceof Uint8Array ? pace?.(body.length) : discardChunks(body, pace));
   }
 
   /**

@@ -3,6 +3,7 @@
  * to the garbage collector, a download at full speed accumulates about 70 MB of them per thread.
  */
 
+import { nextTurn } from "../async/concurrency.ts";
 import { KiB, MiB } from "../limits.ts";
 import { scaleToBudget } from "../memory.ts";
 
@@ -10,6 +11,8 @@ const RESPONSE_CHUNKS_BYTES = 4 * MiB; // per thread: one chunk of each file tha
 export const RESPONSE_CHUNK_BYTES_MIN = 64 * KiB;
 /** The largest chunk, which still stays in the CPU's cache until it is sent. */
 export const RESPONSE_CHUNK_BYTES_MAX = 256 * KiB;
+/** The chunks that `discardChunks` reads before it yields to the event loop. */
+const DISCARDED_CHUNKS_PER_TURN = 4;
 
 /** A source of a known number of bytes. */
 export interface ChunkSource {
@@ -69,6 +72,26 @@ export function recycleChunks(response: Response | ReadableStream, recycling: Re
   return reader !== undefined;
 }
 
+/**
+ * Reads a stream to its end and drops the bytes, for the sake of its source's checks. `pace`
+ * receives the size of each chunk. A chunk stream is read into a single buffer.
+ */
+export async function discardChunks(
+  stream: ReadableStream<Uint8Array>,
+  pace?: (bytes: number) => Promise<void>,
+): Promise<void> {
+  const reader = readers.get(stream);
+  if (reader === undefined) {
+    for await (const chunk of stream) await pace?.(chunk.length);
+    return;
+  }
+  try {
+    await reader.discard(pace);
+  } finally {
+    await stream.cancel();
+  }
+}
+
 class ChunkReader implements UnderlyingDefaultSource<Uint8Array<ArrayBuffer>> {
   recycling: Recycling = "none";
   readonly #source: ChunkSource;
@@ -101,6 +124,17 @@ class ChunkReader implements UnderlyingDefaultSource<Uint8Array<ArrayBuffer>> {
       throw error;
     }
     if (this.#left === 0) this.close();
+  }
+
+  async discard(pace?: (bytes: number) => Promise<void>): Promise<void> {
+    const buffer = new Uint8Array(Math.min(this.#left, chunkBytes()));
+    for (let reads = 1; this.#left > 0; reads++) {
+      const count = await this.#source.read(buffer.subarray(0, this.#left), true);
+      this.#left -= count;
+      await pace?.(count);
+      if (reads % DISCARDED_CHUNKS_PER_TURN === 0) await nextTurn();
+    }
+    buffer.buffer.transfer(0);
   }
 
   cancel(): void {

@@ -83,7 +83,7 @@ class Reader extends CatalogSession {
   /** Returns whether the object is unchanged since `hot` was read. */
   isCurrent(hot: HotObject): boolean {
     return this.hot.has(hot) &&
-      hot.revision === this.#findRevision(objectId(hot.row.bucket, hot.row.key));
+      hot.revision === this.#findRevision(hot.id);
   }
 
   /** See `ChangedKeys.revisionOf`. */

@@ -20,8 +20,10 @@ const WATCHED_FOLDERS_MAX = 10_000;
 /** Deno compares each event with all folders of its thread, so a larger bucket gets its own. */
 const SHARED_THREAD_FOLDERS_MAX = 500;
 const OWN_THREADS_MAX = 3;
-/** A bucket that requests have changed more recently is not watched yet. */
+/** A bucket that was busy more recently is not watched yet. */
 const BUSY_MS = 10_000;
+/** The number of opened files within `BUSY_MS` that makes a bucket as busy as a change does. */
+export const BUSY_OPENS = 1_000;
 /** An older watch is renewed, because an unmount ends it without an event. */
 const WATCH_MS_MAX = 12 * 3_600_000;
 const STALLED =
@@ -32,6 +34,8 @@ interface Watched {
   /** The time of the last change by a request. */
   changedMs: number;
   startedMs: number;
+  /** The number of files that were opened for reading since a recent time. */
+  opens?: { count: number; readonly sinceMs: number };
   gap?: WatchGap | undefined;
   thread?: WatchThread;
   watch?: Disposable | undefined;
@@ -94,6 +98,21 @@ export class FolderWatches implements FileChanges, Disposable {
     watched.revision++;
     watched.changedMs = performance.now();
     watched.gap ??= { kind: "paused" };
+  }
+
+  /**
+   * Records that a file was opened for reading, and pauses the watch of a bucket with many reads.
+   * Deno's watcher wakes up for every open, although it reports none. A served folder stays
+   * watched, because its events distinguish edits from damage.
+   */
+  noteOpen(bucket: string): void {
+    const watched = this.#buckets.get(bucket);
+    if (watched?.thread === undefined || this.#tree.places.folders.has(bucket)) return;
+    const nowMs = performance.now();
+    if (watched.opens === undefined || nowMs - watched.opens.sinceMs > BUSY_MS) {
+      watched.opens = { count: 0, sinceMs: nowMs };
+    }
+    if (++watched.opens.count % BUSY_OPENS === 0) this.noteChange(bucket);
   }
 
   [Symbol.dispose](): void {

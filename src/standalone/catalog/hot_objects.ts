@@ -15,6 +15,8 @@ export const HOT_BYTES_MAX = 8 * MiB; // per thread: the cache of recently used 
 export const HOT_ROW_BYTES = 2 * KiB; // the approximate memory of a cached row and its metadata
 
 export interface HotObject {
+  /** The result of `objectId`, which is retained so that it is built and hashed only once. */
+  readonly id: string;
   readonly row: ObjectRow;
   /** The key's revision when the row was read (see `ChangedKeys.revisionOf`). */
   readonly revision: number;
@@ -25,6 +27,8 @@ export interface HotObject {
   wasRead: boolean;
   /** Whether a read found different bytes in the file, which the reconciler must now examine. */
   isSuspect: boolean;
+  /** Whether a read found that the file does not have the CRC of the object's upload. */
+  hasOtherCrc: boolean;
   readonly bytes: Uint8Array<ArrayBuffer> | undefined;
 }
 
@@ -46,21 +50,23 @@ export class HotObjects {
   add(row: ObjectRow, versioning: BucketRow["versioning"], revision: number): HotObject {
     const info = objectInfo(row, versioning);
     const hot = {
+      id: objectId(row.bucket, row.key),
       row,
       revision,
       info,
       path: undefined,
       wasRead: false,
       isSuspect: false,
+      hasOtherCrc: false,
       bytes: undefined,
     };
-    this.#objects.set(objectId(row.bucket, row.key), hot);
+    this.#objects.set(hot.id, hot);
     return hot;
   }
 
   /** Returns whether `hot` is still the cached entry for its object. */
   has(hot: HotObject): boolean {
-    return this.#objects.peek(objectId(hot.row.bucket, hot.row.key)) === hot;
+    return this.#objects.peek(hot.id) === hot;
   }
 
   /**
@@ -70,7 +76,7 @@ export class HotObjects {
   cacheBytes(hot: HotObject, bytes: Uint8Array<ArrayBuffer>): void {
     if (!hot.wasRead) hot.wasRead = true;
     else if (this.has(hot)) {
-      this.#objects.set(objectId(hot.row.bucket, hot.row.key), { ...hot, bytes });
+      this.#objects.set(hot.id, { ...hot, bytes });
     }
   }
 

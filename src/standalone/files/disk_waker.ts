@@ -58,6 +58,7 @@ export class DiskWaker {
 
   /** Brings the beginning of the key's file into the page cache. */
   forRead(bucket: string, key: string): Promise<void> | undefined {
+    if (!this.maySleep(bucket)) return undefined;
     return this.#prefetch(bucket, keyToPath(key), async (path) => {
       if (!(await Deno.lstat(path)).isFile) return;
       using file = await Deno.open(path);
@@ -67,6 +68,7 @@ export class DiskWaker {
 
   /** Brings the directory of the prefix and some of its entries into the kernel's caches. */
   forListing(bucket: string, prefix: string): Promise<void> | undefined {
+    if (!this.maySleep(bucket)) return undefined;
     return this.#prefetch(bucket, parentOf(keyToPath(`${prefix}x`)), async (path) => {
       let left = LISTED_ENTRIES_PREFETCHED;
       for await (const { name } of Deno.readDir(path)) {
@@ -93,8 +95,7 @@ export class DiskWaker {
     bucket: string,
     path: string,
     read: (absolute: string) => Promise<void>,
-  ): Promise<void> | undefined {
-    if (!this.maySleep(bucket)) return undefined;
+  ): Promise<void> {
     const disk = this.#diskOf(bucket);
     const root = this.#tree.bucketPath(bucket);
     return (async () => {

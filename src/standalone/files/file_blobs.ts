@@ -190,6 +190,7 @@ export class FileBlobs implements Blobs<FileBlob> {
   // deno-lint-ignore require-await -- the interface requires a promise
   async open(info: ObjectInfo, blob: FileBlob, mustVerify = false): Promise<OpenObject> {
     if (blob.kind === "bytes") return openBytes(info, blob.bytes);
+    this.#context.watches.noteOpen(info.bucket);
     if (info.size > READ_WHOLE_BYTES_MAX) {
       const maySleep = this.#context.waker.maySleep(info.bucket);
       const isVerified = (mustVerify || this.#context.verifiesReads) && blob.kind === "file";

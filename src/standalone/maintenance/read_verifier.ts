@@ -1,6 +1,7 @@
 /** Compares the bytes that a request reads from an object's file with the recorded hash. */
 
 import { hash as hashAtOnce } from "node:crypto";
+import { type Digest, openDigest } from "../../base/hashes/checksum.ts";
 import { BlobGone } from "../../store/blobs.ts";
 import { EtagHash, findContentHash } from "../../store/etag_hash.ts";
 import { ObjectDamaged, WRONG_HASH } from "../../store/damaged_objects.ts";
@@ -31,7 +32,7 @@ export interface ObjectFile {
   readonly noncurrent?: VersionRow;
 }
 
-type Context = Pick<FileStoreContext, "catalog" | "files" | "damaged" | "tree">;
+type Context = Pick<FileStoreContext, "catalog" | "files" | "damaged" | "tree" | "verifiesReads">;
 
 /**
  * Returns a verifier for the whole file, or undefined if no hash of its content is recorded. On a
@@ -45,12 +46,35 @@ export function findVerifier(context: Context, file: ObjectFile): Verifier | und
   const full = hashCheck(expected, findPartSizes(context, file));
   const bucket = info.size > READ_WHOLE_BYTES_MAX && context.catalog.read.findBucket(info.bucket);
   const check = bucket && isCache(settingsOf(bucket))
-    ? repeatedCheck(`${expected} ${info.modifiedMs}`, full)
+    ? repeatedCheck(`${expected} ${info.modifiedMs}`, findCrcCheck(context, file) ?? full)
     : full;
   return (chunk, isLast) => {
     if (check(chunk, isLast)) return;
     if (!recordDamage(context, file)) throw new BlobGone();
     throw new ObjectDamaged(context.tree.places.folders.has(info.bucket));
+  };
+}
+
+/**
+ * Returns a check against the CRC of the object's upload, which is several times faster than MD5.
+ * A mismatch proves no damage, because an imported checksum may be wrong. The check then throws
+ * BlobGone, and the retry compares the hash. A read that is already being sent cannot be retried.
+ */
+function findCrcCheck(context: Context, { hot }: ObjectFile): ChunkCheck | undefined {
+  const { catalog, damaged, verifiesReads } = context;
+  if (hot === undefined || hot.hasOtherCrc || verifiesReads || damaged.has(hot.info)) {
+    return undefined;
+  }
+  const { bucket, key, meta: { checksum, encryption } } = hot.info;
+  const isCrc = checksum?.type === "FULL_OBJECT" && checksum.algorithm.startsWith("CRC");
+  if (!isCrc || encryption !== undefined) return undefined;
+  let digest: Digest | undefined;
+  return (chunk, isLast) => {
+    (digest ??= openDigest(checksum.algorithm)).update(chunk);
+    if (!isLast || digest.base64() === checksum.value) return true;
+    // The cached row may have been evicted during the read.
+    (catalog.read.findHotObject(bucket, key) ?? hot).hasOtherCrc = true;
+    throw new BlobGone();
   };
 }
 

@@ -1,7 +1,7 @@
 /**
  * Speeds up the verification of files that are read many times, as the entries of a cache are. The
- * first read compares the recorded hash and computes a CRC-32. Later reads still cover every byte,
- * but compare only the CRC-32, which is several times faster than MD5.
+ * first read compares the recorded hash or checksum and computes a CRC-32. Later reads still cover
+ * every byte, but compare only the CRC-32, which the runtime computes fastest.
  */
 
 import { crc32 } from "node:zlib";
