@@ -67,3 +67,12 @@ Deno.test("the cache evicts the least recently used entries and is bounded in co
   for (let n = 0; n < bodies; n++) kept += hot.find("bkt", `b${n}`)?.bytes?.length ?? 0;
   assert(kept > 0 && kept <= HOT_BYTES_MAX, `${kept} bytes`);
 });
+
+Deno.test("repeated reads of more bodies than fit evict no row", () => {
+  const hot = new HotObjects();
+  const body = new Uint8Array(READ_WHOLE_BYTES_MAX);
+  const length = 2 * HOT_BYTES_MAX / body.length;
+  const all = Array.from({ length }, (_, n) => hot.add(row(`k${n}`), null, 0));
+  for (const added of [...all, ...all, ...all]) hot.cacheBytes(added, body);
+  assert(all.every((added) => hot.has(added) && added.bytes === undefined));
+});

@@ -23,13 +23,13 @@ export interface HotObject {
   readonly info: ObjectInfo;
   /** The file's absolute path, if the file was found at the key's plain path. */
   path: string | undefined;
-  /** Whether the body has been read from the file since the row was cached. */
-  wasRead: boolean;
+  /** The cache's count of bytes read from files, at the time when this body was last read. */
+  readAtBytes: number;
   /** Whether a read found different bytes in the file, which the reconciler must now examine. */
   isSuspect: boolean;
   /** Whether a read found that the file does not have the CRC of the object's upload. */
   hasOtherCrc: boolean;
-  readonly bytes: Uint8Array<ArrayBuffer> | undefined;
+  bytes: Uint8Array<ArrayBuffer> | undefined;
 }
 
 export class HotObjects {
@@ -41,6 +41,8 @@ export class HotObjects {
     maxSize: scaleToBudget(HOT_BYTES_MAX),
     sizeCalculation: ({ bytes }) => HOT_ROW_BYTES + (bytes?.length ?? 0),
   });
+  /** The space that all objects read from files so far would have needed in the cache. */
+  #readBytes = 0;
 
   find(bucket: string, key: string): HotObject | undefined {
     return this.#objects.get(objectId(bucket, key));
@@ -55,7 +57,7 @@ export class HotObjects {
       revision,
       info,
       path: undefined,
-      wasRead: false,
+      readAtBytes: -Infinity,
       isSuspect: false,
       hasOtherCrc: false,
       bytes: undefined,
@@ -70,14 +72,19 @@ export class HotObjects {
   }
 
   /**
-   * Caches the object's body when it is read for the second time, unless the entry has been
-   * invalidated. A client that downloads many objects once therefore leaves no bodies behind.
+   * Caches the object's body if the previous read was so recent that a body cached then would still
+   * be there, unless the entry has been invalidated. A client that downloads more objects than fit
+   * therefore leaves no bodies behind, which would only evict rows.
    */
   cacheBytes(hot: HotObject, bytes: Uint8Array<ArrayBuffer>): void {
-    if (!hot.wasRead) hot.wasRead = true;
-    else if (this.has(hot)) {
-      this.#objects.set(hot.id, { ...hot, bytes });
-    }
+    this.#readBytes += HOT_ROW_BYTES + bytes.length;
+    const isRecent = this.#readBytes - hot.readAtBytes <= this.#objects.maxSize;
+    hot.readAtBytes = this.#readBytes;
+    if (!isRecent || !this.has(hot)) return;
+    // The entry stays the same object, because concurrent reads would otherwise have to restart.
+    this.#objects.delete(hot.id);
+    hot.bytes = bytes;
+    this.#objects.set(hot.id, hot);
   }
 
   forget(bucket: string, key: string): void {

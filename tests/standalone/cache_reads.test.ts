@@ -1,0 +1,50 @@
+/** Tests that the shortcuts in the reads of a cache lose no check. */
+
+import { assertEquals, assertRejects } from "@std/assert";
+import { checksumOf } from "../../src/base/hashes/checksum.ts";
+import { BUSY_OPENS } from "../../src/standalone/catalog/folder_watches.ts";
+import { openFileStore } from "../../src/standalone/file_store.ts";
+import { ObjectDamaged } from "../../src/store/damaged_objects.ts";
+import { at, BUCKET, createBucket, put } from "../contract/object_store/support.ts";
+import { patternBytes } from "../support/bytes.ts";
+import { flipByte } from "../support/flip_byte.ts";
+import { TempDir } from "../support/temp_dir.ts";
+import { until } from "../support/until.ts";
+
+const BODY = patternBytes(1_500_000);
+
+Deno.test("a different CRC is damage only if the hash differs too", async () => {
+  await using temp = await TempDir.make();
+  await using store = await openFileStore({ dataDir: temp.path, durability: "relaxed" });
+  await createBucket(store, BUCKET);
+  const quota = JSON.stringify({ bytes: 1e9, whenFull: "evict" });
+  await store.updateBucket(BUCKET, { settings: { quota } });
+  const putWithCrc = (key: string, body: Uint8Array, value = checksumOf("CRC32", body)) =>
+    put(store, key, body, {
+      meta: { checksum: { algorithm: "CRC32", type: "FULL_OBJECT", value } },
+    });
+  await putWithCrc("imported", BODY.slice(1), "AAAAAA==");
+  await store.verify(at("imported"));
+  assertEquals(await store.isDamaged(at("imported")), false);
+  await putWithCrc("damaged", BODY);
+  await flipByte(`${temp.path}/${BUCKET}/damaged`, BODY.length - 1);
+  await assertRejects(() => store.verify(at("damaged")), ObjectDamaged);
+});
+
+Deno.test("many reads pause the watch of a bucket", async () => {
+  await using temp = await TempDir.make();
+  const window = { startMinute: 0 };
+  await using store = await openFileStore({ dataDir: temp.path, durability: "relaxed", window });
+  await createBucket(store, BUCKET);
+  await put(store, "key", BODY);
+  const { fileChanges } = store.index;
+  const search = fileChanges.openSearch(BUCKET);
+  const revision = fileChanges.revisionOf(BUCKET);
+  await search(() => Promise.resolve());
+  await until(() => fileChanges.revisionOf(BUCKET) > revision, "the watch to start");
+  for (let n = 0; n < BUSY_OPENS; n++) {
+    assertEquals(fileChanges.findWatchGap(BUCKET), undefined);
+    using _object = await store.open(at("key"));
+  }
+  assertEquals(fileChanges.findWatchGap(BUCKET), { kind: "paused" });
+});
