@@ -59,8 +59,8 @@ async function run(config: Config, restore: RestoreConfig, emit: Emit): Promise<
     return await askServer(config, { ...request, targetId: from && idOfName(from) }, emit);
   }
   if (config.remote !== undefined) {
-    const { restoreOffline } = await import("../../server/restore/restore_offline.ts");
-    return await restoreOffline({ config, target: config.remote.target, to }, request, emit);
+    const { restoreFiles } = await import("../../server/restore/restore.ts");
+    return await restoreFiles({ config, target: config.remote.target }, to, request, emit);
   }
   const { download } = await import("./restore_download.ts");
   return await download(to, request, emit, (...call) => askServer(config, ...call));

@@ -21,12 +21,12 @@ import type { Transfer } from "../print.ts";
 
 /** Restores one bucket, or the whole server, from the copy that `--from` names. */
 export async function restoreInto(transfer: Transfer, bucket: string | undefined): Promise<number> {
-  const { config, config: { remote, wholeServer } } = transfer;
+  const { config, config: { remote } } = transfer;
   if (remote === undefined) throw new TypeError("the command names no copy");
-  const { restore } = await import("../../server/restore/restore.ts");
-  const request = { ...wholeServer, target: remote.target, bucket };
+  const { kindOf } = await import("../../server/restore/restore.ts");
+  const copy = { config, target: remote.target };
   return await importInto(transfer, async (open, run) => {
-    const totals = await restore(request, config, open, run);
+    const totals = await kindOf(copy).restore(copy, bucket, open, run);
     if (totals.completeAsOf) run.print(`complete as of ${totals.completeAsOf}`);
     return totals;
   });

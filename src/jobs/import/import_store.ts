@@ -180,16 +180,11 @@ class Import {
    * number of listed versions.
    */
   async #importKeys(bucket: string): Promise<number> {
-    const iterator = this.#source.listKeys(bucket)[Symbol.asyncIterator]();
     let listed = 0;
-    const importNext = async () => {
-      // An error in one loop closes the shared iterator, which ends the other loops too.
-      for await (const versions of { [Symbol.asyncIterator]: () => iterator }) {
-        listed += versions.length;
-        await this.#importKey(versions.toReversed());
-      }
-    };
-    await allSettled(Array.from({ length: IMPORT_CONCURRENCY }, importNext));
+    await visitAll(this.#source.listKeys(bucket), (versions) => {
+      listed += versions.length;
+      return this.#importKey(versions.toReversed());
+    });
     return listed;
   }
 
@@ -413,6 +408,19 @@ export function nameOf(version: ListedVersionEntry): string {
   return versionId === NULL_VERSION
     ? name
     : `${name} (version of ${new Date(modifiedMs).toISOString()})`;
+}
+
+/** Visits the items concurrently. An error closes the shared iterator, which ends all loops. */
+export async function visitAll<Item>(
+  items: AsyncIterable<Item> | Iterable<Item>,
+  visit: (item: Item) => Promise<void>,
+): Promise<void> {
+  const shared = (async function* () {
+    yield* items;
+  })();
+  await allSettled(Array.from({ length: IMPORT_CONCURRENCY }, async () => {
+    for await (const item of shared) await visit(item);
+  }));
 }
 
 async function measure(

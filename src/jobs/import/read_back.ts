@@ -26,7 +26,6 @@ export function readBack(remote: RemoteBucket, key: string): Promise<Finding | u
       { remote, key, versionId: undefined },
       { ...listed, versionId: undefined, partCount: undefined },
       new RemoteAttributes({ hasLock: false, hasAcls: false }),
-      () => Promise.resolve(undefined),
     );
   });
 }

@@ -150,7 +150,7 @@ export async function describeRemote(
   place: RemotePlace,
   listed: api.ObjectInfo,
   attributes: RemoteAttributes,
-  findCopy: () => Promise<api.ObjectMeta | undefined>,
+  findCopy = (): Promise<api.ObjectMeta | undefined> => Promise.resolve(undefined),
 ): Promise<SourceObject> {
   const { remote, key, versionId } = place;
   checkKey(key);
@@ -198,7 +198,7 @@ export async function describeRemote(
   return { info, parts, evidence, body, [Symbol.dispose]() {} };
 }
 
-function required<T>(found: T | undefined): T {
+export function required<T>(found: T | undefined): T {
   if (found === undefined) throw new TypeError("the item is not from this source");
   return found;
 }

@@ -4,7 +4,6 @@
  * next, and only what no source can supply is a problem.
  */
 
-import { allSettled } from "../../base/async/concurrency.ts";
 import { MiB } from "../../base/limits.ts";
 import { systemReason } from "../../base/start_error.ts";
 import type { PastEntry, PastSource } from "../replication/past/past_source.ts";
@@ -13,7 +12,8 @@ import type { Body, ObjectInfo, VersionTarget } from "../../store/object_store.t
 import type { Store } from "../../store/store.ts";
 import { isMadeAfter, NULL_VERSION, versionIdOf } from "../../store/version_id.ts";
 import { Account } from "../account.ts";
-import { IMPORT_CONCURRENCY, ImportStopped, type SourceObject } from "../import/import_contract.ts";
+import { ImportStopped, type SourceObject } from "../import/import_contract.ts";
+import { visitAll } from "../import/import_store.ts";
 import { asProblem, ContentCheck } from "../import/source_content.ts";
 import { storeSource } from "../import/store_sink.ts";
 import { RemoteError } from "../remote/remote_error.ts";
@@ -306,19 +306,6 @@ export class FolderRestore implements Disposable {
     this.#reportedBytes = this.#transferredBytes;
     return this.#options.emit({ kind: "progress", bytes: this.#reportedBytes });
   }
-}
-
-/** Visits the items concurrently. An error closes the shared iterator, which ends all loops. */
-async function visitAll<Item>(
-  items: AsyncIterable<Item> | Iterable<Item>,
-  visit: (item: Item) => Promise<void>,
-): Promise<void> {
-  const shared = (async function* () {
-    yield* items;
-  })();
-  await allSettled(Array.from({ length: IMPORT_CONCURRENCY }, async () => {
-    for await (const item of shared) await visit(item);
-  }));
 }
 
 function timeOf(ms: number): string {

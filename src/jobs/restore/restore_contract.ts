@@ -1,4 +1,4 @@
-/** The request, the events and the report of `zs3 restore BUCKET/PATH`. */
+/** The requests, the events and the report of `zs3 restore`. */
 
 import type { Body } from "../../store/object_store.ts";
 import type { Account, AccountReport } from "../account.ts";
@@ -12,6 +12,19 @@ export interface Selection {
   readonly path: string;
   /** The time to return to, or undefined for the latest state of the copy. */
   readonly atMs?: number | undefined;
+}
+
+/** The options of a restore into a data directory. */
+export interface ServerSelection {
+  /** The time since which deletions and changes of users and settings are undone. */
+  readonly beforeMs?: number | undefined;
+  /** The time whose objects become current again. */
+  readonly atMs?: number | undefined;
+  /** Whether the restored server gets no replication targets. */
+  readonly isDetached?: boolean;
+  readonly isDryRun?: boolean;
+  /** Whether the served folders are those of the lost server, whose files must stay. */
+  readonly isSuccession: boolean;
 }
 
 /** The body of `POST /_zs3/restore`. No field names a directory or a host. */

@@ -4,12 +4,7 @@ import { isDeepStrictEqual } from "node:util";
 import { count } from "../../base/quantities.ts";
 import { StartError } from "../../base/start_error.ts";
 import type { ImportDestination, ImportSink, OpenDestination } from "../import/import_contract.ts";
-import {
-  type ImportRun,
-  importStore,
-  type ImportTotals,
-  previewImport,
-} from "../import/import_store.ts";
+import { type ImportRun, type ImportTotals, previewImport } from "../import/import_store.ts";
 import { RemoteBucket, type RemoteTarget } from "../remote/remote_bucket.ts";
 import { RemoteError } from "../remote/remote_error.ts";
 import { HistorySource } from "../replication/server/history_source.ts";
@@ -34,28 +29,14 @@ import { readRetainedVersions } from "../remote/retained_versions.ts";
 import { openRemotePast } from "../replication/server/remote_past.ts";
 import type { PastSource } from "../replication/past/past_source.ts";
 import { checkCompleteness } from "./completeness.ts";
-import { rollBack } from "./roll_back.ts";
+import { importCopy } from "./import_copy.ts";
+import type { ServerSelection } from "./restore_contract.ts";
 import { restoreSink } from "./restore_sink.ts";
-import {
-  endFilling,
-  inheritBucket,
-  isEmpty,
-  keepSurvivors,
-  withFolders,
-} from "./served_folders.ts";
+import { endFilling, inheritBucket, isEmpty } from "./served_folders.ts";
 
-export interface ServerRestore {
+export interface ServerRestore extends ServerSelection {
   /** The target, with a normalized URL. */
   readonly target: RemoteTarget;
-  /** The time since which deletions and changes of users and settings are undone. */
-  readonly beforeMs: number | undefined;
-  /** The time whose versions become current again in versioned buckets. */
-  readonly atMs?: number | undefined;
-  /** Whether the restored server gets no replication targets. */
-  readonly isDetached: boolean;
-  readonly isDryRun?: boolean | undefined;
-  /** Whether the served folders are those of the lost server, whose files must stay. */
-  readonly isSuccession?: boolean;
   /** Throws if the bucket must not be restored with the present settings. */
   readonly checkBucket?: (bucket: SavedBucket) => void;
   readonly secrets: StateSecrets;
@@ -91,11 +72,10 @@ export async function restoreServer(
     new HistorySource({
       root,
       openBucket,
-      buckets: buckets.map((it) => ({ ...it, info: withReplication(it.info, undefined) })),
+      buckets: buckets.map((it) => ({ ...it, info: withReplication(it.info) })),
       sinceMs: beforeMs ?? Infinity,
-      // A server that continues the copy overwrites the latest content there, so it fetches that
-      // content first. The rollback then saves it.
-      keepsOverwrites: !isDetached,
+      // The rollback saves the latest content, which the restored server overwrites in the copy.
+      keepsOverwrites: atMs !== undefined,
       account: run.account,
       hasKey: async (meta) => await checkKey(meta) === undefined,
     });
@@ -111,39 +91,22 @@ export async function restoreServer(
   const { store } = destination;
   const context = { ...destination, state, run, isRollback: beforeMs !== undefined };
   for (const { info } of state.buckets) {
-    await inheritBucket(destination, withReplication(info, undefined), request.isSuccession);
+    await inheritBucket(destination, withReplication(info), request.isSuccession);
   }
   const buckets = await chooseBuckets(context);
   using clients = new DisposableStack();
   const pasts = new Map<string, PastSource>();
-  const sink = withFolders(serverSink(context), destination, async (bucket) => {
-    const past = await openRemotePast(root, openBucket(bucket.name, clients), bucket);
-    if (destination.files?.findServed(bucket.name)) pasts.set(bucket.name, past);
-    const latest = past.listFolders("", Infinity);
-    if (beforeMs === undefined) return latest;
-    // Later files are restored too, and need the modes of their folders.
-    const earlier = past.listFolders("", beforeMs);
-    const known = new Set(earlier.map(({ prefix }) => prefix));
-    return [...earlier, ...latest.filter(({ prefix, isEmpty }) => !isEmpty && !known.has(prefix))];
-  });
-  using source = openSource(buckets);
-  const totals = await importStore(
-    source,
-    request.isSuccession ? keepSurvivors(sink, destination, pasts) : sink,
-    {
-      ...run,
-      deletes: false,
-      checkKey: (meta) => meta.encryption?.bytes ? checkKey(meta) : Promise.resolve(undefined),
-    },
-  );
-  for (const { info, hasObjects } of buckets) {
-    if (atMs === undefined || !hasObjects) continue;
+  for (const { info } of buckets.filter(({ hasObjects }) => hasObjects)) {
     const past = await openRemotePast(root, openBucket(info.name, clients), info);
-    const source = retained?.keepsPast === false ? { ...past, reachMs: atMs } : past;
-    // A detached import has already chosen the earlier states of a bucket without versioning.
-    if (isDetached && !info.versioning && (source.reachMs ?? Infinity) <= atMs) continue;
-    await rollBack(destination, { bucket: info.name, atMs, url: target.url, source }, run);
+    pasts.set(info.name, retained?.keepsPast === false ? { ...past, reachMs: atMs } : past);
   }
+  using source = openSource(buckets);
+  const copy = { ...request, url: target.url, source, sink: serverSink(context), pasts };
+  const totals = await importCopy(copy, destination, {
+    ...run,
+    deletes: false,
+    checkKey: (meta) => meta.encryption?.bytes ? checkKey(meta) : Promise.resolve(undefined),
+  });
   await restoreIdentities(context, secrets);
   totals.completeAsOf = await check(buckets);
   if (isDetached) return totals;
@@ -289,7 +252,7 @@ async function restoreOwnTargets(
   }
 }
 
-function withReplication(info: BucketInfo, replication: string | undefined): BucketInfo {
+export function withReplication(info: BucketInfo, replication?: string): BucketInfo {
   const { replication: _, ...others } = info.settings ?? {};
   const settings = { ...others, ...(replication !== undefined && { replication }) };
   return { ...info, settings: Object.keys(settings).length === 0 ? undefined : settings };

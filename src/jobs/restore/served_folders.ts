@@ -15,7 +15,6 @@ import type { Store } from "../../store/store.ts";
 import { idAfter, NULL_VERSION, versionIdOf } from "../../store/version_id.ts";
 import type {
   CopiedVersion,
-  Folder,
   ImportDestination,
   ImportSink,
   ImportSource,
@@ -42,22 +41,6 @@ export async function inheritBucket(
   if (!(isSuccession && files?.findServed(name)) && !await isEmpty(store, name)) return;
   const versioning = info.versioning ?? old.versioning;
   await store.index.changeBucket(name, () => ({ ...info, versioning }));
-}
-
-/** Creates each bucket's empty and private folders before its files arrive. */
-export function withFolders(
-  sink: ImportSink,
-  { files }: ImportDestination,
-  listFolders: (bucket: BucketInfo) => Promise<readonly Folder[]>,
-): ImportSink {
-  return {
-    ...sink,
-    async createBucket(info) {
-      const created = await sink.createBucket(info);
-      await files?.makeFolders(info.name, await listFolders(info));
-      return created;
-    },
-  };
 }
 
 /**

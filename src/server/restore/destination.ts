@@ -13,10 +13,17 @@ import { DiskRecovery } from "../../standalone/maintenance/disk_recovery.ts";
 import type { ImportDestination } from "../../jobs/import/import_contract.ts";
 import { ReplacedObjects } from "../../jobs/import/replaced_objects.ts";
 import { storeSink } from "../../jobs/import/store_sink.ts";
+import type { RemoteTarget } from "../../jobs/remote/remote_bucket.ts";
 import { FileIndex } from "../../standalone/catalog/file_index.ts";
 import { BucketPlaces, type ServedFolder } from "../../standalone/files/bucket_places.ts";
 import type { Store } from "../../store/store.ts";
 import type { Config } from "../config/config.ts";
+
+/** The copy that `--from` names, and the settings of the command. */
+export interface NamedCopy {
+  readonly config: Config;
+  readonly target: RemoteTarget;
+}
 
 /** Returns the destination for one run. It saves whatever it replaces in the data directory. */
 export function destinationOf(store: Store<unknown>, dataDir: string): ImportDestination {

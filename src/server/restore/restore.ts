@@ -1,54 +1,51 @@
-/** Runs a restore from any kind of target, for a command or for a running server. */
+/** Restores without a running server. Only this file asks which kind of copy `--from` names. */
 
-import { ConfiguredSecrets } from "../../api/access/identities/configured_secrets.ts";
-import { SecretCipher } from "../../api/access/identities/secret_cipher.ts";
 import { diskFiles } from "../../base/disk/files.ts";
-import type { SavedBucket } from "../../jobs/replication/server/server_state.ts";
-import { isSuccession, requireServedAgain } from "./destination.ts";
-import type { OpenDestination } from "../../jobs/import/import_contract.ts";
-import type { ImportRun, ImportTotals } from "../../jobs/import/import_store.ts";
-import type { RemoteBucket, RemoteTarget } from "../../jobs/remote/remote_bucket.ts";
-import { normalizeUrl } from "../../jobs/replication/target_store.ts";
-import { restoreBucket } from "../../jobs/restore/restore_bucket.ts";
-import { restoreServer } from "../../jobs/restore/restore_server.ts";
-import { createKeyCheck } from "../../store/encryption/key_file.ts";
+import { StartError } from "../../base/start_error.ts";
+import { overlaps } from "../../jobs/replication/mirror/mirror_identity.ts";
+import { FolderRestore } from "../../jobs/restore/folder_restore.ts";
+import { plainOutput } from "../../jobs/restore/plain_output.ts";
+import type { Emit, FolderRequest, RestoreReport } from "../../jobs/restore/restore_contract.ts";
+import { openMasterKeys } from "../../store/encryption/key_file.ts";
 import { isDirectory } from "../../store/rules/replication_targets.ts";
-import type { Config } from "../config/config.ts";
-import { readStorageSettings } from "./remote_settings.ts";
-import { restoreMirror } from "./restore_mirror.ts";
+import type { NamedCopy } from "./destination.ts";
+import { makePlainFolders, planPlainFile } from "./plain_files.ts";
+import { readMirror, restoreMirror } from "./restore_mirror.ts";
+import { readRemote, restoreRemote } from "./restore_remote.ts";
 
-export interface RestoreRequest {
-  readonly target: RemoteTarget;
-  /** The bucket to restore. The default is the whole server. */
-  readonly bucket?: string | undefined;
-  readonly beforeMs?: number | undefined;
-  readonly isDetached?: boolean;
+/** Both functions throw StartError if the copy cannot be used. */
+interface CopyKind {
+  /** Restores one bucket, or the whole server, into a data directory. */
+  readonly restore: typeof restoreRemote;
+  /** Opens one bucket as of the selected time. */
+  readonly read: typeof readRemote;
+  /** The directory of a local copy, which has its own master keys. */
+  readonly path?: string;
 }
 
-/** Enters the results in `run.account`. Throws StartError if the target cannot be restored. */
-export function restore(
-  { target, bucket, beforeMs, isDetached = false }: RestoreRequest,
-  config: Config,
-  open: OpenDestination,
-  run: ImportRun,
-): Promise<ImportTotals> {
-  if (isDirectory(target)) return restoreMirror({ from: target.url, bucket, config }, open, run);
-  if (bucket !== undefined) {
-    const readSettings = (remote: RemoteBucket) => readStorageSettings(remote, run.account);
-    return restoreBucket({ target, bucket, readSettings }, open, run);
+export function kindOf({ target }: NamedCopy): CopyKind {
+  return isDirectory(target)
+    ? { restore: restoreMirror, read: readMirror, path: target.url }
+    : { restore: restoreRemote, read: readRemote };
+}
+
+/** Writes the selected keys as plain files below `to`. */
+export async function restoreFiles(
+  copy: NamedCopy,
+  to: string,
+  request: FolderRequest,
+  emit: Emit,
+): Promise<RestoreReport> {
+  const { config: { dataDir, encryptionKeys }, target: { url } } = copy;
+  const { read, path } = kindOf(copy);
+  if (path !== undefined && overlaps(path, to)) {
+    throw new StartError("--from and --to must be separate directories");
   }
-  const { keyPairs, cluster, dataDir, encryptionKeys } = config;
-  const request = {
-    target: { ...target, url: normalizeUrl(target.url) },
-    beforeMs,
-    atMs: config.wholeServer?.atMs,
-    isDetached,
-    isDryRun: config.wholeServer?.isDryRun,
-    isSuccession: isSuccession(config),
-    checkBucket: ({ info, folder }: SavedBucket) => requireServedAgain(config, info.name, folder),
-    secrets: new ConfiguredSecrets(keyPairs, cluster?.clusterSecret),
-    cipher: new SecretCipher(keyPairs, cluster?.clusterSecret),
-    checkKey: createKeyCheck(dataDir, encryptionKeys, diskFiles),
-  };
-  return restoreServer(request, open, run);
+  const output = plainOutput({
+    planFile: (file) => planPlainFile(to, file),
+    makeFolders: (folders) => makePlainFolders(to, folders),
+  }, openMasterKeys(path ?? dataDir, encryptionKeys, diskFiles));
+  using restore = new FolderRestore({ request, output, emit });
+  await restore.readCopies([{ url, read: (use) => read(copy, request, use) }]);
+  return restore.finish();
 }

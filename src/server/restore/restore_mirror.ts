@@ -7,7 +7,6 @@ import type { Account } from "../../jobs/account.ts";
 import type { ImportSource, OpenDestination } from "../../jobs/import/import_contract.ts";
 import {
   type ImportRun,
-  importStore,
   type ImportTotals,
   previewImport,
 } from "../../jobs/import/import_store.ts";
@@ -18,7 +17,9 @@ import {
   statMark,
 } from "../../jobs/replication/mirror/mirror_identity.ts";
 import { restoreSink } from "../../jobs/restore/restore_sink.ts";
-import { rollBack } from "../../jobs/restore/roll_back.ts";
+import { importCopy } from "../../jobs/restore/import_copy.ts";
+import type { Selection, UseCopy } from "../../jobs/restore/restore_contract.ts";
+import { withReplication } from "../../jobs/restore/restore_server.ts";
 import { findDataDir } from "../deployments/data_dir.ts";
 import { openSnapshot } from "../deployments/standalone.ts";
 import type { FileStore } from "../../standalone/file_store.ts";
@@ -32,31 +33,20 @@ import { findObject } from "../../store/find_object.ts";
 import { IDENTITIES_KEY, SYSTEM_BUCKET } from "../../store/names.ts";
 import type { BucketInfo } from "../../store/object_store.ts";
 import type { Store } from "../../store/store.ts";
-import type { Config } from "../config/config.ts";
 import { openMirrorPast } from "../../jobs/replication/mirror/mirror_past.ts";
 import { MIRROR_TARGETS_KEY } from "../../jobs/replication/mirror/server_files.ts";
 import type { PastSource } from "../../jobs/replication/past/past_source.ts";
 import { SERVER_TARGETS_KEY } from "../../jobs/replication/server/server_target.ts";
-import {
-  endFilling,
-  inheritBucket,
-  keepSurvivors,
-  withFolders,
-} from "../../jobs/restore/served_folders.ts";
+import { endFilling, inheritBucket } from "../../jobs/restore/served_folders.ts";
 import { infoOf } from "../../store/all_versions.ts";
 import { continueCopies } from "./continue_copies.ts";
-import { isSuccession, requireServedAgain } from "./destination.ts";
+import { isSuccession, type NamedCopy, requireServedAgain } from "./destination.ts";
 import { openStandaloneSource } from "./standalone_source.ts";
-
-export interface MirrorRestore {
-  readonly from: string;
-  readonly bucket: string | undefined;
-  readonly config: Config;
-}
 
 /** Imports the mirror, or one of its buckets, without changing it. */
 export async function restoreMirror(
-  { from, bucket, config }: MirrorRestore,
+  { config, target: { url: from } }: NamedCopy,
+  bucket: string | undefined,
   open: OpenDestination,
   run: ImportRun,
 ): Promise<ImportTotals> {
@@ -95,7 +85,8 @@ export async function restoreMirror(
       const object = await stored.open(target);
       return { ...object, file: pasts.get(target.bucket)?.attributesOf(object.info) };
     },
-    listBuckets: () => Promise.resolve(isDetached ? buckets.map(withoutTargets) : buckets),
+    listBuckets: () =>
+      Promise.resolve(isDetached ? buckets.map((it) => withReplication(it)) : buckets),
     async *listKeys(name) {
       for await (const versions of stored.listKeys(name)) {
         const isOmitted = name === SYSTEM_BUCKET &&
@@ -110,26 +101,13 @@ export async function restoreMirror(
     await inheritBucket(destination, info, isSuccession(config));
   }
   const checkKey = createKeyCheck(path, config.encryptionKeys, diskFiles);
-  const plain = withFolders(
-    restoreSink(destination),
-    destination,
-    ({ name }) => Promise.resolve(pasts.get(name)?.listFolders("", Infinity) ?? []),
-  );
-  const sink = isSuccession(config) ? keepSurvivors(plain, destination, pasts) : plain;
-  const totals = await importStore(source, sink, { ...run, rereads: true, checkKey });
   const atMs = config.wholeServer?.atMs;
   if (atMs !== undefined) {
     run.print("a mirror has only the latest buckets, settings and users, so those are restored");
-    for (const { name, createdMs } of buckets.filter(({ name }) => pasts.has(name))) {
-      const source = createdMs <= atMs && await openMirrorPast(mirror.store, path, name, atMs);
-      if (source) await rollBack(destination, { bucket: name, atMs, url: from, source }, run);
-      else {run.account.add(
-          "notVerified",
-          name,
-          "it did not exist then, so it has its latest state",
-        );}
-    }
   }
+  const sink = restoreSink(destination);
+  const copy = { url: from, source, sink, pasts, atMs, isSuccession: isSuccession(config) };
+  const totals = await importCopy(copy, destination, { ...run, rereads: true, checkKey });
   if (run.account.exitCode === 0) {
     totals.completeAsOf = changedAt;
   } else if (isSuccession(config)) {
@@ -147,15 +125,26 @@ export async function restoreMirror(
   return totals;
 }
 
-/** Returns the time of the last change to the catalog, which is a mirror's manifest. */
-export function findCatalogTime(path: string): string {
-  const stats = ["", "-wal"].map((suffix) => diskFiles.stat(catalogPath(path) + suffix));
-  return new Date(Math.max(...stats.map((stat) => stat?.size ? stat.mtimeMs : 0))).toISOString();
+export async function readMirror(
+  { config, target }: NamedCopy,
+  { bucket, atMs = Infinity }: Selection,
+  use: UseCopy,
+): Promise<void> {
+  const dataDir = await findDataDir(target.url);
+  await using mirror = await openSnapshot({ ...config, dataDir });
+  const { store } = mirror;
+  const source = await openMirrorPast(store, dataDir, bucket, atMs);
+  if (source === undefined) throw new StartError(`it has no bucket named ${bucket}`);
+  await use(
+    source,
+    () => Promise.resolve(source.isComplete ? findCatalogTime(dataDir) : undefined),
+  );
 }
 
-function withoutTargets(info: BucketInfo): BucketInfo {
-  const { replication: _, ...settings } = info.settings ?? {};
-  return { ...info, settings };
+/** Returns the time of the last change to the catalog, which is a mirror's manifest. */
+function findCatalogTime(path: string): string {
+  const stats = ["", "-wal"].map((suffix) => diskFiles.stat(catalogPath(path) + suffix));
+  return new Date(Math.max(...stats.map((stat) => stat?.size ? stat.mtimeMs : 0))).toISOString();
 }
 
 /**

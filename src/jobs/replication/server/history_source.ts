@@ -15,7 +15,7 @@ import {
 } from "../../import/import_contract.ts";
 import { readBackObjects } from "../../import/read_back.ts";
 import { RemoteAttributes } from "../../import/remote_attributes.ts";
-import { describeRemote, NO_META } from "../../import/remote_source.ts";
+import { describeRemote, NO_META, required } from "../../import/remote_source.ts";
 import { listCurrent } from "../../import/remote_versions.ts";
 import type { Finding } from "../../finding.ts";
 import { originOf } from "../../remote/marker.ts";
@@ -276,12 +276,7 @@ export class HistorySource implements ImportSource, Disposable {
 
   async #describeCopy(listed: api.ObjectInfo): Promise<SourceObject> {
     const place = { remote: this.#remoteOf(listed.bucket), key: listed.key, versionId: undefined };
-    const copy = await describeRemote(
-      place,
-      listed,
-      this.#attributes,
-      () => Promise.resolve(undefined),
-    );
+    const copy = await describeRemote(place, listed, this.#attributes);
     // A lock that no history records comes from the target, such as its default retention.
     const { lock: _, ...meta } = copy.info.meta;
     return { ...copy, info: { ...copy.info, meta } };
@@ -396,9 +391,4 @@ function withOwnParts({ evidence, parts = [] }: SourceObject): Evidence {
   const candidate = evidence.candidate &&
     { candidate: { ...evidence.candidate, partSizes: evidence.candidate.partSizes ?? partSizes } };
   return { ...evidence, ...candidate };
-}
-
-function required<T>(found: T | undefined): T {
-  if (found === undefined) throw new TypeError("the item is not from this source");
-  return found;
 }

@@ -1,0 +1,80 @@
+/** Imports the buckets of a mirror or of a server-wide target, with their folders and their past. */
+
+import { count } from "../../base/quantities.ts";
+import type {
+  Folder,
+  ImportDestination,
+  ImportSink,
+  ImportSource,
+} from "../import/import_contract.ts";
+import { type ImportRun, importStore, type ImportTotals } from "../import/import_store.ts";
+import type { PastSource } from "../replication/past/past_source.ts";
+import { FolderRestore } from "./folder_restore.ts";
+import { InPlace } from "./in_place.ts";
+import type { ServerSelection } from "./restore_contract.ts";
+import { keepSurvivors } from "./served_folders.ts";
+
+export interface CopyImport extends ServerSelection {
+  readonly url: string;
+  readonly source: ImportSource;
+  readonly sink: ImportSink;
+  /** The past of each bucket whose objects the copy has. */
+  readonly pasts: ReadonlyMap<string, PastSource | undefined>;
+}
+
+export async function importCopy(
+  copy: CopyImport,
+  destination: ImportDestination,
+  run: ImportRun,
+): Promise<ImportTotals> {
+  const { source, pasts, atMs, beforeMs, isSuccession } = copy;
+  const plain: ImportSink = {
+    ...copy.sink,
+    // The empty and private folders are created before the files arrive.
+    async createBucket(info) {
+      const [created, past] = [await copy.sink.createBucket(info), pasts.get(info.name)];
+      if (past) await destination.files?.makeFolders(info.name, listFolders(past, beforeMs));
+      return created;
+    },
+  };
+  const sink = isSuccession ? keepSurvivors(plain, destination, pasts) : plain;
+  const totals = await importStore(source, sink, run);
+  for (const { name, createdMs } of await source.listBuckets()) {
+    const past = pasts.get(name);
+    if (atMs === undefined || past === undefined) continue;
+    if (createdMs <= atMs) await rollBack(copy, name, past, destination, run);
+    else run.account.add("notVerified", name, "it did not exist then, so it has its latest state");
+  }
+  return totals;
+}
+
+/** Includes the later folders that have files, because those files are restored too. */
+function listFolders(past: PastSource, beforeMs = Infinity): Folder[] {
+  const earlier = past.listFolders("", beforeMs);
+  const known = new Set(earlier.map(({ prefix }) => prefix));
+  const later = past.listFolders("", Infinity).filter((it) => !it.isEmpty && !known.has(it.prefix));
+  return [...earlier, ...later];
+}
+
+/** Writes as a restore in place does, so later content becomes noncurrent or is saved. */
+async function rollBack(
+  { url, atMs }: CopyImport,
+  bucket: string,
+  source: PastSource,
+  destination: ImportDestination,
+  { account, print }: ImportRun,
+): Promise<void> {
+  const { store } = destination;
+  const request = { bucket, path: "", atMs, isDryRun: false };
+  using restore = new FolderRestore({
+    request,
+    output: new InPlace(destination, request),
+    emit: () => Promise.resolve(),
+    versions: (await store.findBucket(bucket))?.versioning && store,
+    account,
+  });
+  await restore.readCopies([{ url, read: (use) => use(source) }]);
+  await restore.readLocalKeys(store);
+  const { added, replaced } = restore.finish({ mayBeEmpty: true });
+  print(`${bucket}: returned ${count(added + replaced, "object")} to the state of that time`);
+}
