@@ -129,6 +129,21 @@ for (const [name, keep] of [["MinIO", "30d"], ["zs3", "off"]] as const) {
     const { headers } = await restored.must("HEAD", "/photos/2023/c");
     assertEquals(headers.get("x-amz-object-lock-mode"), null);
     await restored.must("DELETE", "/photos/2023/c");
+
+    // A successor makes the hidden copy whole again.
+    const flags = [before.replace("--before", "--at"), `--data-dir=${world.temp.path}/heir`];
+    const { output } = await world.run(
+      "restore",
+      "--all",
+      "--yes",
+      `--from=${world.url}`,
+      ...flags,
+    );
+    assertMatch(output, COMPLETE);
+    const heir = await world.start("heir");
+    assertEquals((await heir.must("GET", "/photos/2023/b")).text, "b");
+    await heir.settle();
+    assertMatch((await world.restore("now", "--detached")).output, COMPLETE);
   });
 }
 

@@ -228,7 +228,8 @@ Deno.test("zs3 restore reports success only for the requested state", async (t) 
     assertMatch(await zs3(`restore disk ${start} --yes`), /2 replaced/);
     await until(() => +Deno.statSync(`${dir}/disk/touched`).mtime === +modified, "the time");
     assertEquals(modeOf("disk/opened"), 0o600);
-    assertMatch(await zs3(`restore disk ${start} --yes`), /0 replaced, 2 unchanged/);
+    const again = await zs3(`restore disk ${start} --yes --from=${dir}/mirror`);
+    assertMatch(again, /complete as of [^]*0 replaced, 2 unchanged/);
   });
 
   await t.step("a private folder is private on its new disk", async () => {

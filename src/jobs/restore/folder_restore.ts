@@ -18,6 +18,7 @@ import { asProblem, ContentCheck } from "../import/source_content.ts";
 import { storeSource } from "../import/store_sink.ts";
 import { RemoteError } from "../remote/remote_error.ts";
 import { readVersions } from "../replication/local_keys.ts";
+import { explainNotKept } from "../replication/server/history_source.ts";
 import { KeyLedger } from "./key_ledger.ts";
 import type {
   CheckCopy,
@@ -42,6 +43,8 @@ export interface FolderRestoreOptions {
 
 type Origin = Pick<Copy, "url" | "unsent">;
 
+export const UNCERTAIN =
+  "the copy was not notified of every change at that time, so files may be missing or extra";
 const LOCAL_VERSIONS = { url: "local versions" };
 const PROGRESS_BYTES = 4 * MiB;
 
@@ -184,10 +187,10 @@ export class FolderRestore implements Disposable {
   /** Defers what the copy lacks. One complete copy settles the doubts about the whole bucket. */
   async #checkCopy(
     { url, unsent }: Copy,
-    { isComplete }: PastSource,
+    source: PastSource,
     check?: CheckCopy,
   ): Promise<void> {
-    const { bucket } = this.#options.request;
+    const { bucket, atMs } = this.#options.request;
     const account = new Account();
     const enter = account.add.bind(account);
     // An account retains only its first items, but the ledger needs all of them.
@@ -197,7 +200,7 @@ export class FolderRestore implements Disposable {
       }
       this.ledger.defer({ outcome, subject, reason });
     };
-    if (!isComplete) {
+    if (!source.isComplete) {
       account.add(
         "notVerified",
         bucket,
@@ -205,9 +208,14 @@ export class FolderRestore implements Disposable {
       );
     } else if (unsent?.hasOthers) {
       account.add("notVerified", bucket, `${url} is behind, so files may be missing or outdated`);
+    } else if (atMs !== undefined && source.isUncertain(atMs)) {
+      account.add("notVerified", bucket, UNCERTAIN);
     }
-    this.#completeAsOf = await check?.(account) ?? this.#completeAsOf;
-    if (account.counts.notVerified === 0) this.ledger.settle(bucket);
+    const completeAsOf = await check?.(account);
+    if (account.counts.notVerified > 0) return;
+    const isReached = (source.reachMs ?? Infinity) <= (atMs ?? Infinity);
+    if (isReached) this.#completeAsOf ??= completeAsOf;
+    this.ledger.settle(bucket);
   }
 
   async #visit(copy: Copy, entry: PastEntry, subject: string): Promise<void> {
@@ -218,9 +226,7 @@ export class FolderRestore implements Disposable {
     } else if (entry.kind === "failed") {
       this.ledger.defer({ outcome: "failed", subject, reason: entry.reason });
     } else if (entry.kind === "notKept") {
-      const nearest = entry.nearestMs === undefined ? "" : `: try --at=${timeOf(entry.nearestMs)}`;
-      const reason = `its state at that time is no longer kept${nearest}`;
-      this.ledger.defer({ outcome: "leftOut", subject, reason });
+      this.ledger.defer({ outcome: "leftOut", subject, reason: explainNotKept(entry) });
     }
   }
 

@@ -9,7 +9,7 @@ import type {
 } from "../import/import_contract.ts";
 import { type ImportRun, importStore, type ImportTotals } from "../import/import_store.ts";
 import type { PastSource } from "../replication/past/past_source.ts";
-import { FolderRestore } from "./folder_restore.ts";
+import { FolderRestore, UNCERTAIN } from "./folder_restore.ts";
 import { InPlace } from "./in_place.ts";
 import type { ServerSelection } from "./restore_contract.ts";
 import { keepSurvivors } from "./served_folders.ts";
@@ -41,6 +41,10 @@ export async function importCopy(
   const totals = await importStore(source, sink, run);
   for (const { name, createdMs } of await source.listBuckets()) {
     const past = pasts.get(name);
+    // A rollback reports this doubt itself.
+    if (atMs === undefined && beforeMs !== undefined && past?.isUncertain(beforeMs)) {
+      run.account.add("notVerified", name, UNCERTAIN);
+    }
     if (atMs === undefined || past === undefined) continue;
     if (createdMs <= atMs) await rollBack(copy, name, past, destination, run);
     else run.account.add("notVerified", name, "it did not exist then, so it has its latest state");

@@ -107,6 +107,7 @@ async function listCopies(
   request: FolderRequest,
 ): Promise<Copy[]> {
   const { bucket, path, targetId, atMs = Infinity } = request;
+  const askedMs = Math.min(Date.now(), atMs);
   const reports = await server.replication.report(bucket);
   const covers = (key: string): boolean => isSelected(path, key);
   const [current, behind]: [Copy[], Copy[]] = [[], []];
@@ -114,7 +115,11 @@ async function listCopies(
     const report = reports.find(({ id }) => id === target.id);
     const unsent = await findUnsentChanges(server.store, { bucket, target, report }, covers, atMs);
     const isBehind = unsent.hasOthers || unsent.keys.values().some((it) => !it.isDeleted);
-    (isBehind ? behind : current).push({ ...copyOf(server, info, target, request), unsent });
+    const sentMs = unsent.keys.values().reduce((ms, it) => Math.min(ms, it.firstMs - 1), askedMs);
+    const read = isDirectory(target)
+      ? mirrorReader(server, target, request, sentMs)
+      : remoteReader(server, target, request, info);
+    (isBehind ? behind : current).push({ url: target.url, unsent, read });
   }
   return [...current, ...behind];
 }
@@ -130,31 +135,36 @@ function chooseTargets(bucket: BucketInfo, targetId: string | undefined): Replic
   );
 }
 
-function copyOf(
+/** A mirror's catalog is its manifest, and has all changes until `sentMs`. */
+function mirrorReader(
+  { replication }: RunningServer,
+  target: ReplicationTarget,
+  { bucket, atMs = Infinity }: FolderRequest,
+  sentMs: number,
+): Copy["read"] {
+  const check = (): Promise<string> => Promise.resolve(new Date(sentMs).toISOString());
+  return async (use) => {
+    using mirror = await replication.sites.open({ bucket, target });
+    await mirror.readPast?.(atMs, (source) => use(source, check));
+  };
+}
+
+function remoteReader(
   { cipher, store, replication }: RunningServer,
-  info: BucketInfo,
   target: ReplicationTarget,
   request: FolderRequest,
-): Copy {
+  info: BucketInfo,
+): Copy["read"] {
   const { url, serverTargetId } = target;
-  return {
-    url,
-    async read(use) {
-      if (isDirectory(target)) {
-        using mirror = await replication.sites.open({ bucket: info.name, target });
-        return await mirror.readPast?.(request.atMs ?? Infinity, (source) => use(source));
-      }
-      const server = (await replication.serverTargets.list()).find(({ id }) =>
-        id === serverTargetId
-      );
-      // These clients share nothing with replication, which must not see retained versions.
-      const clients = new SiteClients(server?.url ?? url, cipher);
-      using remote = await clients.open({ ...target, bytesPerSecond: undefined });
-      if (server === undefined) return await readBucketCopy(remote, request, use);
-      using root = await clients.open({ ...target, url: server.url, bytesPerSecond: undefined });
-      for (const bucket of await withManifests(store, server.id, [{ info, hasObjects: true }])) {
-        await readServerCopy({ root, remote, bucket, options: server }, request, use);
-      }
-    },
+  return async (use) => {
+    const server = (await replication.serverTargets.list()).find(({ id }) => id === serverTargetId);
+    // These clients share nothing with replication, which must not see retained versions.
+    const clients = new SiteClients(server?.url ?? url, cipher);
+    using remote = await clients.open({ ...target, bytesPerSecond: undefined });
+    if (server === undefined) return await readBucketCopy(remote, request, use);
+    using root = await clients.open({ ...target, url: server.url, bytesPerSecond: undefined });
+    for (const bucket of await withManifests(store, server.id, [{ info, hasObjects: true }])) {
+      await readServerCopy({ root, remote, bucket, options: server }, request, use);
+    }
   };
 }

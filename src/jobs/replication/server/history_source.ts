@@ -23,7 +23,7 @@ import { startReadAhead } from "../../remote/read_ahead.ts";
 import type { RemoteBucket } from "../../remote/remote_bucket.ts";
 import type { RemoteObject } from "../../remote/remote_object.ts";
 import { attributesAt, BUCKET_PAST, type BucketPast } from "../past/bucket_past.ts";
-import { PASTS, type SavedObject, stateAt } from "../past/key_past.ts";
+import { PASTS, type SavedObject, type StateAt, stateAt } from "../past/key_past.ts";
 import { describeSaved, findPast, inBatches } from "../past/past_storage.ts";
 import { HistoryFolder } from "./history_folder.ts";
 import { findCopy } from "./history_writer.ts";
@@ -212,7 +212,7 @@ export class HistorySource implements ImportSource, Disposable {
     if (typeof past !== "object") return;
     const state = stateAt(past, (await storage.findKey(past.key)).current, sinceMs, 0);
     if (state.kind === "notKept") {
-      account.add("leftOut", `${bucket}/${past.key}`, "its state at that time is no longer kept");
+      account.add("leftOut", `${bucket}/${past.key}`, explainNotKept(state));
     } else if (state.kind === "present" && state.saved !== undefined) {
       const version: PlannedVersion = { kind: "past", info: state.saved.info, saved: state.saved };
       this.#insertPlan.run(bucket, JSON.stringify(past.key), JSON.stringify([version]));
@@ -334,6 +334,14 @@ export class HistorySource implements ImportSource, Disposable {
     }
     return this.#open.remote;
   }
+}
+
+export function explainNotKept({ nearestMs, isUncertain }: StateAt & { kind: "notKept" }): string {
+  const cause = isUncertain
+    ? "uncertain, because it changed while the copy was not notified"
+    : "no longer kept";
+  const remedy = nearestMs === undefined ? "" : `: try --at=${new Date(nearestMs).toISOString()}`;
+  return `its state at that time is ${cause}${remedy}`;
 }
 
 /** Returns the versions to restore, newest first. */
