@@ -12,7 +12,6 @@ import { describeProblem } from "../../base/problem.ts";
 import { SkippedFiles } from "../../standalone/files/skipped_files.ts";
 import { BUCKET_TEMP } from "../../standalone/files/temp_files.ts";
 import { SYSTEM_BUCKET } from "../../store/names.ts";
-import type { BucketRow } from "../../store/rows/catalog_rows.ts";
 import type { Finding } from "./finding.ts";
 import { BucketPlaces } from "../../standalone/files/bucket_places.ts";
 
@@ -23,7 +22,7 @@ const NAMED_MAX = 5;
 export function examineBuckets(dataDir: string): Finding {
   const places = new BucketPlaces(diskFiles, dataDir);
   const folders = places.list().filter((name) => existsSync(places.pathOf(name)));
-  const recorded = listRecorded(dataDir);
+  const recorded = readCatalog(dataDir, (view) => view.read.listBuckets());
   const missing = (recorded ?? []).map(({ name }) => name).filter((name) =>
     !folders.includes(name)
   );
@@ -83,7 +82,9 @@ export function examineKnownDamage(dataDir: string): Finding[] {
  * the state of a public bucket after an upgrade from the first release to the second.
  */
 export function examinePublicAcls(dataDir: string): Finding[] {
-  const buckets = listRecorded(dataDir, { skipsFirstRelease: true }) ?? [];
+  // A public bucket of the first release gets its policy when the server next starts.
+  const list = (view: CatalogView) => view.version === 1 ? [] : view.read.listBuckets();
+  const buckets = readCatalog(dataDir, list) ?? [];
   return buckets.filter(({ acl, policy }) => acl === "public-read" && policy === null).map((
     { name },
   ) => ({
@@ -94,18 +95,7 @@ export function examinePublicAcls(dataDir: string): Finding[] {
   }));
 }
 
-/** Returns the buckets in the catalog, or undefined if it exists and cannot be read. */
-function listRecorded(
-  dataDir: string,
-  { skipsFirstRelease = false } = {},
-): BucketRow[] | undefined {
-  // A public bucket of the first release gets its policy when the server next starts.
-  return readCatalog(
-    dataDir,
-    (view) => skipsFirstRelease && view.version === 1 ? [] : view.read.listBuckets(),
-  );
-}
-
+/** Returns undefined if the catalog exists and cannot be read. */
 function readCatalog<T>(dataDir: string, list: (view: CatalogView) => T[]): T[] | undefined {
   if (!existsSync(catalogPath(dataDir))) return [];
   try {

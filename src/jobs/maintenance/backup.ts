@@ -8,7 +8,7 @@ import {
   type OpenFile,
   WRITE_BUFFER_BYTES,
 } from "../../base/disk/files.ts";
-import type { DiskTotals } from "./check.ts";
+import type { CheckWatch, DiskTotals } from "./check.ts";
 import { applyAccess } from "../../base/disk/file_access.ts";
 
 export const BACKUP_CONCURRENCY = 8;
@@ -24,17 +24,13 @@ export interface BackupJob {
   readonly watch: BackupWatch;
 }
 
-export interface BackupWatch {
-  /** Reports progress. The backup chooses the unit of `done` and `total`. */
-  progress(done: number, total: number, subject: string): void;
+export interface BackupWatch extends Pick<CheckWatch, "progress" | "pace"> {
   /** Reports something that is missing from the backup, printed as "subject: what". */
   problem(subject: string, what: string): void;
   /**
    * Reports an object whose file was deleted outside zs3, which is a supported way to delete it.
    */
   deleted?(subject: string): void;
-  /** Throttles the backup after `bytes` were copied. If it throws, the backup ends. */
-  pace(bytes: number): Promise<void>;
 }
 
 /** The contents of a backup. `linked` counts the hard-linked files, and `copied` the others. */

@@ -12,6 +12,8 @@ import { DiskSet } from "../../cluster/blocks/disks/disk_set.ts";
 import type { MemberView } from "../../cluster/members/problems.ts";
 import { type BucketTotal, sumOf } from "../../store/totals.ts";
 
+type Capacity = Pick<DiskSpace, "totalBytes" | "freeBytes">;
+
 /** Returns the totals with their age. Totals that have not been counted are absent, not 0. */
 export function describeTotals(
   counted: Aged<ReadonlyMap<string, Readonly<BucketTotal>>> | undefined,
@@ -31,19 +33,13 @@ export function describeMachine(dataDir: string, blocks?: BlockStore): JsonObjec
 }
 
 /** Returns the space that a node has for blocks, which determines its share of them. */
-export function measureBlockSpace(
-  dataDir: string,
-  blocks: BlockStore,
-): Pick<DiskSpace, "totalBytes" | "freeBytes"> {
+export function measureBlockSpace(dataDir: string, blocks: BlockStore): Capacity {
   if (!(blocks instanceof DiskSet)) return diskFiles.space(dataDir);
   return { totalBytes: blocks.capacityBytes, freeBytes: blocks.freeBytes };
 }
 
 /** Returns the space of the disks that are in service. Evicting cannot free any on the others. */
-export function measureUsableSpace(
-  dataDir: string,
-  blocks: BlockStore,
-): Pick<DiskSpace, "totalBytes" | "freeBytes"> {
+export function measureUsableSpace(dataDir: string, blocks: BlockStore): Capacity {
   if (!(blocks instanceof DiskSet)) return diskFiles.space(dataDir);
   return { totalBytes: blocks.onlineBytes, freeBytes: blocks.freeBytes };
 }

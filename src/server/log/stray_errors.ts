@@ -8,20 +8,12 @@ import type { Log } from "../../base/log.ts";
  * protect the data, because the store commits whole objects and is crash-safe at all times.
  */
 export function catchStrayErrors(log: Log): Disposable {
-  const onRejection = (event: PromiseRejectionEvent) => {
+  const report = (event: ErrorEvent | PromiseRejectionEvent) => {
     event.preventDefault();
-    log.fault("-", event.reason);
+    log.fault("-", "reason" in event ? event.reason : event.error);
   };
-  const onError = (event: ErrorEvent) => {
-    event.preventDefault();
-    log.fault("-", event.error);
-  };
-  globalThis.addEventListener("unhandledrejection", onRejection);
-  globalThis.addEventListener("error", onError);
-  return {
-    [Symbol.dispose]: () => {
-      globalThis.removeEventListener("unhandledrejection", onRejection);
-      globalThis.removeEventListener("error", onError);
-    },
-  };
+  const stop = new AbortController();
+  globalThis.addEventListener("unhandledrejection", report, { signal: stop.signal });
+  globalThis.addEventListener("error", report, { signal: stop.signal });
+  return { [Symbol.dispose]: () => stop.abort() };
 }

@@ -3,6 +3,7 @@
 import { LIMITS } from "../../../base/limits.ts";
 import { DAY_MS } from "../../../base/quantities.ts";
 import { messageOf } from "../../../base/errors.ts";
+import { isJsonObject } from "../../../base/json.ts";
 import { parsePostgresUrl, type PostgresAddress } from "../../../cluster/postgres/index/address.ts";
 import { isIP, isIPv6 } from "node:net";
 import type { KeyPair, Role } from "../../../api/auth/keyring.ts";
@@ -63,7 +64,7 @@ export const parseObject: Parser<Readonly<Record<string, unknown>>> = Object.ass
   (text: string) => {
     try {
       const value = JSON.parse(text);
-      if (value !== null && typeof value === "object" && !Array.isArray(value)) return value;
+      if (isJsonObject(value)) return value;
     } catch {
       // Reported below.
     }
