@@ -15,6 +15,7 @@ export const UNSET_ACCOUNT =
   "unset AWS_PROFILE AWS_ENDPOINT_URL_S3 AWS_SESSION_TOKEN AWS_SECURITY_TOKEN";
 
 const SHELL = "in the environment";
+const WORKFLOW = "in a GitHub workflow, with the secret key in the secret ZS3_SECRET_KEY";
 
 /** Returns the settings for builds that write. A comment in each says how a build only reads. */
 export function listToolSettings({ origin, name, region, token }: CacheAddress): ToolSettings[] {
@@ -22,6 +23,19 @@ export function listToolSettings({ origin, name, region, token }: CacheAddress):
   const { accessKey, secretKey } = splitToken(token);
   const isTls = origin.startsWith("https:");
   const credentials = `export AWS_ACCESS_KEY_ID=${accessKey} AWS_SECRET_ACCESS_KEY=${secretKey}`;
+  const { hostname, port } = new URL(origin);
+  const step = (action: string, inputs: readonly string[], variables: readonly string[]) => [
+    `- uses: ${action}`,
+    "  with:",
+    ...["path: YOUR-FOLDER", "key: YOUR-KEY", ...inputs].map((line) => `    ${line}`),
+    "  env:",
+    ...variables.map((line) => `    ${line}`),
+    `    AWS_REGION: ${region}`,
+    `    AWS_ACCESS_KEY_ID: ${accessKey}`,
+    "    AWS_SECRET_ACCESS_KEY: ${{ secrets.ZS3_SECRET_KEY }}",
+    '    AWS_SESSION_TOKEN: ""',
+    `# With the read token, use ${action.replace("@", "/restore@")}`,
+  ];
   return [
     settings("Gradle", "in ~/.gradle/init.d/zs3.gradle", [
       "gradle.settingsEvaluated { settings ->",
@@ -39,6 +53,8 @@ export function listToolSettings({ origin, name, region, token }: CacheAddress):
       "# Maven 3.9 or later also needs the extension and the credentials below.",
       `export MAVEN_ARGS="-Dmaven.build.cache.remote.url=${url} \\`,
       "  -Dmaven.build.cache.remote.enabled=true -Dmaven.build.cache.remote.server.id=zs3 \\",
+      // Maven 4 renames the property below, and its default transport ignores it.
+      "  -Daether.transport.http.preemptiveAuth=true -Daether.priority.ApacheTransporterFactory=100 \\",
       // Maven would otherwise wait for a challenge, which protocol.ts in api/cache omits.
       '  -Daether.connector.http.preemptiveAuth=true -Dmaven.build.cache.remote.save.enabled=true"',
       "# With the read token, set save.enabled=false",
@@ -85,17 +101,39 @@ export function listToolSettings({ origin, name, region, token }: CacheAddress):
       "# With the read token, replace readwrite with read",
     ]),
     settings("BuildKit", "in a shell", [
+      "# Docker's default builder has no S3 cache, so first run: docker buildx create --use",
       UNSET_ACCOUNT,
       credentials,
       `cache=type=s3,endpoint_url=${origin},bucket=${name},region=${region},use_path_style=true`,
-      'docker buildx build --cache-from "$cache" --cache-to "$cache,mode=max" .',
+      'docker buildx build --load --cache-from "$cache" --cache-to "$cache,mode=max" .',
       "# With the read token, leave out --cache-to",
     ]),
     settings("S3 clients and cache actions", SHELL, [
       `export AWS_ENDPOINT_URL=${origin} AWS_REGION=${region} # The bucket is ${name}.`,
       UNSET_ACCOUNT,
       credentials,
+      "# The two actions below need their own settings.",
     ]),
+    settings(
+      "runs-on/cache",
+      WORKFLOW,
+      step("runs-on/cache@v5", [], [
+        `RUNS_ON_S3_BUCKET_ENDPOINT: ${origin}`,
+        `RUNS_ON_S3_BUCKET_CACHE: "${name}"`,
+        "RUNS_ON_S3_FORCE_PATH_STYLE: true",
+      ]),
+    ),
+    settings(
+      "tespkg/actions-cache",
+      WORKFLOW,
+      step("tespkg/actions-cache@v1", [
+        `endpoint: "${hostname.replace(/^\[|\]$/g, "")}"`,
+        ...(port === "" ? [] : [`port: ${port}`]),
+        `insecure: ${!isTls}`,
+        `bucket: "${name}"`,
+        "use-fallback: false",
+      ], []),
+    ),
   ];
 }
 
