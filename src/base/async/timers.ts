@@ -1,6 +1,7 @@
 /** Injectable timers, which let a simulation advance virtual time instead of waiting. */
 
 import { type Clock, systemClock } from "./clock.ts";
+import { nextTurn } from "./concurrency.ts";
 
 export interface Timers extends Clock {
   /** Returns monotonic milliseconds since an arbitrary origin, for measuring durations. */
@@ -10,10 +11,13 @@ export interface Timers extends Clock {
    * or after the timer has fired.
    */
   after(ms: number, callback: () => void): () => void;
+  /** Yields to the I/O that is ready. A simulation omits it, because it has no event loop. */
+  nextTurn?(): Promise<void>;
 }
 
 export const systemTimers: Timers = {
   now: systemClock.now,
+  nextTurn,
   elapsed: () => performance.now(),
   after(ms, callback) {
     const timer = setTimeout(callback, ms);

@@ -11,6 +11,7 @@ import {
 } from "../../../src/cluster/transport/transport.ts";
 import type { Json } from "../../../src/base/json.ts";
 import { systemTimers } from "../../../src/base/async/timers.ts";
+import { nextTurn } from "../../../src/base/async/concurrency.ts";
 
 const MEMBER = memberKey("a".repeat(40), 1);
 
@@ -32,20 +33,34 @@ Deno.test("reads that arrive during a call are batched into the next and get the
   const timers = { ...systemTimers, after: () => () => {} };
   const reads = new ReadCalls(peers, timers);
   const first = reads.read(MEMBER, ["a"]);
+  await nextTurn();
   const rest = [reads.read(MEMBER, ["b", "c"]), reads.read(MEMBER, []), reads.read(MEMBER, ["d"])];
   assertEquals(peers.calls.map(({ names }) => names), [["a"]]);
   peers.calls[0]?.answer();
   assertEquals(await first, ["a"]);
-  while (peers.calls.length < 2) await Promise.resolve();
+  while (peers.calls.length < 2) await nextTurn();
   peers.calls[1]?.answer();
   assertEquals(await Promise.all(rest), [["b", "c"], [], ["d"]]);
   assertEquals(peers.calls[1]?.names, ["b", "c", "d"]);
+});
+
+Deno.test("the reads of one turn share a call", async () => {
+  const peers = new SlowPeers();
+  const reads = new ReadCalls(peers, systemTimers);
+  const first = reads.read(MEMBER, ["a"]);
+  await Promise.resolve();
+  const second = reads.read(MEMBER, ["b"]);
+  await nextTurn();
+  assertEquals(peers.calls.map(({ names }) => names), [["a", "b"]]);
+  peers.calls[0]?.answer();
+  assertEquals([await first, await second], [["a"], ["b"]]);
 });
 
 Deno.test("reads do not wait for a slow call, and batches respect the size limit", async () => {
   const peers = new SlowPeers();
   const reads = new ReadCalls(peers, systemTimers);
   const slow = reads.read(MEMBER, ["slow"]);
+  await nextTurn();
   const half = Array.from({ length: RECORD_NAMES_MAX / 2 + 1 }, (_, index) => index);
   const both = [reads.read(MEMBER, half), reads.read(MEMBER, half)];
   while (peers.calls.length < 3) await new Promise((resolve) => setTimeout(resolve, 1));
@@ -60,10 +75,11 @@ Deno.test("a failed call fails only the reads in its batch", async () => {
   const timers = { ...systemTimers, after: () => () => {} };
   const reads = new ReadCalls(peers, timers);
   const first = reads.read(MEMBER, ["a"]);
+  await nextTurn();
   const second = reads.read(MEMBER, ["b"]);
   peers.calls[0]?.answer({ data: { records: [] } });
   await assertRejects(() => first, PeerFault);
-  while (peers.calls.length < 2) await Promise.resolve();
+  while (peers.calls.length < 2) await nextTurn();
   peers.calls[1]?.answer();
   assertEquals(await second, ["b"]);
   const failing = new ReadCalls(

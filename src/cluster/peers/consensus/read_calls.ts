@@ -1,7 +1,7 @@
 /**
- * Batches record reads per member. Reads that arrive while a call is in flight wait for it to
- * finish, for at most READ_GATHER_MS, and are then sent together. Under load, many reads thus
- * share the cost of one call.
+ * Batches record reads per member, because a call costs several times as much as a read in it. The
+ * reads of one turn of the event loop share a call. Reads that arrive while a call is in flight wait
+ * for it to finish, for at most READ_GATHER_MS, and are then sent together.
  */
 
 import type { Json } from "../../../base/json.ts";
@@ -25,6 +25,8 @@ interface Read {
 interface ReadQueue {
   waiting: Read[];
   callsInFlight: number;
+  /** Whether the waiting reads will be sent at the end of this turn. */
+  isDue: boolean;
   cancel: (() => void) | undefined;
 }
 
@@ -51,12 +53,20 @@ export class ReadCalls {
   ): Promise<readonly Json[]> {
     return new Promise((resolve, reject) => {
       const queue = this.#queues.get(member) ??
-        { waiting: [], callsInFlight: 0, cancel: undefined };
+        { waiting: [], callsInFlight: 0, isDue: false, cancel: undefined };
       this.#queues.set(member, queue);
       queue.waiting.push({ names, onLate, resolve, reject });
-      if (queue.callsInFlight === 0) this.#send(member, queue);
+      if (queue.isDue) return;
+      if (queue.callsInFlight === 0) void this.#sendAfterTurn(member, queue);
       else queue.cancel ??= this.#timers.after(READ_GATHER_MS, () => this.#send(member, queue));
     });
+  }
+
+  async #sendAfterTurn(member: MemberKey, queue: ReadQueue): Promise<void> {
+    queue.isDue = true;
+    await this.#timers.nextTurn?.();
+    queue.isDue = false;
+    this.#send(member, queue);
   }
 
   /** Sends all queued reads in as few calls as possible. */
@@ -69,7 +79,7 @@ export class ReadCalls {
       queue.callsInFlight++;
       this.#call(member, batch).finally(() => {
         queue.callsInFlight--;
-        if (queue.waiting.length > 0) this.#send(member, queue);
+        if (queue.waiting.length > 0) void this.#sendAfterTurn(member, queue);
         else if (queue.callsInFlight === 0) this.#queues.delete(member);
       });
     }
@@ -81,7 +91,8 @@ export class ReadCalls {
       for (const { onLate } of batch) onLate();
     });
     try {
-      const names = batch.flatMap((read) => read.names);
+      const names: Json[] = [];
+      for (const read of batch) names.push(...read.names);
       const message = { kind: "record.read", data: { names } };
       const { data: { records } } = await this.#peers.call(member, message, READ_CALL_MS);
       if (!isArray(records) || records.length !== names.length) throw malformed("records");
