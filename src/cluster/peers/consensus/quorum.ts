@@ -218,10 +218,10 @@ export class Quorum {
   }
 
   /** Counts the holders of the newest version in the first write quorum that may lack it. */
-  #confirm({ name, holders }: Answer): { confirmed: number; needed: number } {
+  #confirm({ place, holders }: Answer): { confirmed: number; needed: number } {
     const { placement } = this.#options;
     const half = placement.half();
-    const quorum = countIn(half, holders) < half.needed ? half : placement.writers(placeOf(name));
+    const quorum = countIn(half, holders) < half.needed ? half : placement.writers(place);
     return { confirmed: countIn(quorum, holders), needed: quorum.needed };
   }
 

@@ -19,7 +19,7 @@ import type { Membership } from "../membership.ts";
 import type { Peers } from "../../members/peers.ts";
 import { type CountedMembers, countIn, type Placement, placeOf } from "../placement.ts";
 import type { ClusterRules } from "../rules.ts";
-import { type MemberKey, nodeOf } from "../../members/member.ts";
+import type { MemberKey } from "../../members/member.ts";
 import { ignoreUnavailable, unavailable } from "../../members/unavailable.ts";
 import { Preempted } from "./contention.ts";
 import { isVersion, type VersionClock } from "./hybrid_clock.ts";
@@ -51,6 +51,8 @@ export interface Question {
 /** The combined responses of a read quorum and the local replica. */
 export interface Answer {
   readonly name: RecordName;
+  /** The record's position in the id space. */
+  readonly place: string;
   readonly newest: ClusterRecord | undefined;
   /** The members that have exactly the newest version. */
   readonly holders: ReadonlySet<MemberKey>;
@@ -60,18 +62,22 @@ export interface Answer {
 
 /** The state of one read in flight. */
 interface PendingRead extends Question {
+  readonly place: string;
   /** The record's read set. Only these members promise a ballot. */
   readonly members: readonly MemberKey[];
   /** The quorums that must all respond. */
   readonly quorums: readonly CountedMembers[];
   /** The stamp (version and patches) of each responder's copy of the record. */
   readonly stamps: Map<MemberKey, string | undefined>;
-  /** The members whose responses are outstanding. */
-  readonly pending: Set<MemberKey>;
+  /** The state of the call to each member that has been queried. */
+  readonly calls: Map<MemberKey, "pending" | "ended">;
   newest: ClusterRecord | undefined;
   /** The highest promised ballot that preempts this one. */
   overtakenBy: Timestamp | undefined;
 }
+
+/** The reads to send to each member. */
+type Plan = Map<MemberKey, PendingRead[]>;
 
 export class QuorumReads {
   readonly #options: QuorumReadsOptions;
@@ -111,11 +117,12 @@ export class QuorumReads {
     const neededMin = ballot === undefined ? 0 : placement.writers(place).needed;
     return {
       name,
+      place,
       ballot,
       members,
       quorums: [{ members, needed: Math.max(needed, neededMin) }, placement.half()],
       stamps: new Map(),
-      pending: new Set(),
+      calls: new Map(),
       newest: undefined,
       overtakenBy: undefined,
     };
@@ -123,34 +130,28 @@ export class QuorumReads {
 
   /** Resolves when every read has a quorum of responses. */
   #gather(readings: readonly PendingRead[]): Promise<void> {
-    const { first, rest } = this.#plan(readings);
     return new Promise((resolve, reject) => {
-      const ask = (asked: ReadonlyMap<MemberKey, readonly PendingRead[]>) => {
-        for (const [member, some] of asked) {
-          for (const reading of some) reading.pending.add(member);
-          this.#askMember(member, some, askRest).catch(ignoreUnavailable).catch(fail).finally(
-            () => {
-              for (const reading of some) reading.pending.delete(member);
-              checkQuorum();
-            },
-          );
-        }
+      let mayAskRest = true;
+      const ask = async (some: readonly PendingRead[], member: MemberKey) => {
+        await this.#askMember(member, some, askRest).catch(ignoreUnavailable).catch(fail);
+        for (const { calls } of some) calls.set(member, "ended");
+        checkQuorum();
       };
       const askRest = () => {
-        const others = new Map(rest);
-        rest.clear();
-        ask(others);
+        if (mayAskRest) planRest(readings).forEach(ask);
+        mayAskRest = false;
       };
       const checkQuorum = () => {
         if (readings.every(isComplete)) {
-          rest.clear();
+          mayAskRest = false;
           return resolve();
         }
         // Fails without waiting for slow members, because the higher ballot has to finish first
         // anyway.
         const overtaken = readings.find(({ overtakenBy }) => overtakenBy !== undefined);
         if (overtaken !== undefined) return fail(new Preempted(overtaken.overtakenBy));
-        if (readings.some(findShortQuorum)) askRest();
+        if (!readings.some(findShortQuorum)) return;
+        askRest();
         for (const reading of readings) {
           const short = findShortQuorum(reading);
           if (short === undefined) continue;
@@ -159,50 +160,37 @@ export class QuorumReads {
         }
       };
       const fail = (fault: unknown) => {
-        rest.clear();
+        mayAskRest = false;
         reject(fault);
       };
-      ask(first);
+      this.#planFirst(readings).forEach(ask);
       checkQuorum();
     });
   }
 
-  /**
-   * Records the local responses, and splits the other members into those to query first and the
-   * fallbacks.
-   */
-  #plan(readings: readonly PendingRead[]) {
-    const { membership, records, peers } = this.#options;
-    const { self } = membership;
+  /** Records the local responses, and chooses just enough other members to complete the quorums. */
+  #planFirst(readings: readonly PendingRead[]): Plan {
+    const { membership: { self }, records, peers } = this.#options;
     const place = this.#placeOfTurn();
-    const first = new Map<MemberKey, PendingRead[]>();
-    const rest = new Map<MemberKey, PendingRead[]>();
+    const plan: Plan = new Map();
+    // Prefers members that are already being queried, so that one call covers several records.
+    const rank = (member: MemberKey) => peers.isSuspect(member) ? 2 : plan.has(member) ? 0 : 1;
+    // A member's key starts with its node id, which is all that the distance depends on.
+    const better = (a: MemberKey, b: MemberKey) =>
+      (rank(a) - rank(b) || compareDistance(place, a, b)) <= 0 ? a : b;
     for (const reading of readings) {
-      const { quorums, stamps } = reading;
-      const members = new Set(quorums.flatMap((quorum) => quorum.members));
       // The local copy is used even if this node is not in the read set, because it can only make
       // the result newer.
-      const local = records.find(reading.name);
-      reading.newest = local;
-      if (members.delete(self)) stamps.set(self, local && stampOf(local));
-      // Prefers members that are already being queried, so that one call covers several records.
-      const rank = (member: MemberKey) => peers.isSuspect(member) ? 2 : first.has(member) ? 0 : 1;
-      const sorted = [...members]
-        .sort((a, b) => rank(a) - rank(b) || compareDistance(place, nodeOf(a), nodeOf(b)));
-      const chosen = new Set(stamps.keys());
-      for (const quorum of quorums) {
-        const unused = sorted.filter((one) => quorum.members.includes(one) && !chosen.has(one));
-        const lacking = Math.max(0, quorum.needed - countIn(quorum, chosen));
-        for (const member of unused.slice(0, lacking)) chosen.add(member);
-      }
-      for (const member of sorted) {
-        const asked = chosen.has(member) ? first : rest;
-        const others = asked.get(member);
-        if (others === undefined) asked.set(member, [reading]);
-        else others.push(reading);
+      const local = reading.newest = records.find(reading.name);
+      for (const quorum of reading.quorums) {
+        if (quorum.members.includes(self)) reading.stamps.set(self, local && stampOf(local));
+        for (let count = countPossible(reading, quorum); count < quorum.needed; count++) {
+          const unasked = listUnasked(reading, quorum);
+          if (unasked.length > 0) assign(plan, reading, unasked.reduce(better));
+        }
       }
     }
-    return { first, rest };
+    return plan;
   }
 
   /**
@@ -225,11 +213,10 @@ export class QuorumReads {
   ): Promise<void> {
     for (let start = 0; start < readings.length; start += RECORD_NAMES_MAX) {
       const batch = readings.slice(start, start + RECORD_NAMES_MAX);
-      const names = batch.map(({ name, newest, ballot, members }) => [
-        encodeName(name),
-        newest === undefined ? null : stampOf(newest),
-        ...(ballot === undefined || !members.includes(member) ? [] : [ballot]),
-      ]);
+      const names = batch.map(({ name, newest, ballot, members }) => {
+        const entry = [encodeName(name), newest === undefined ? null : stampOf(newest)];
+        return ballot === undefined || !members.includes(member) ? entry : [...entry, ballot];
+      });
       const known = batch.map(({ newest }) => newest);
       const answers = await this.#calls.read(member, names, onLate);
       for (const [index, reading] of batch.entries()) {
@@ -259,19 +246,41 @@ export class QuorumReads {
       return;
     }
     const record = decodeAnswer(answer, known);
-    if (record && nameKey(record) !== nameKey(reading.name)) throw malformed("what was asked for");
+    if (record && record !== known && nameKey(record) !== nameKey(reading.name)) {
+      throw malformed("what was asked for");
+    }
     reading.stamps.set(member, record && stampOf(record));
     if (record === undefined) return;
     reading.newest = reading.newest === undefined ? record : rules.merge(reading.newest, record);
   }
 }
 
+/** Chooses all members that have not been queried yet. */
+function planRest(readings: readonly PendingRead[]): Plan {
+  const plan: Plan = new Map();
+  for (const reading of readings) {
+    for (const quorum of reading.quorums) {
+      for (const member of listUnasked(reading, quorum)) assign(plan, reading, member);
+    }
+  }
+  return plan;
+}
+
+function listUnasked({ stamps, calls }: PendingRead, { members }: CountedMembers): MemberKey[] {
+  return members.filter((member) => !stamps.has(member) && !calls.has(member));
+}
+
+function assign(plan: Plan, reading: PendingRead, member: MemberKey): void {
+  reading.calls.set(member, "pending");
+  plan.getOrInsert(member, []).push(reading);
+}
+
 /** Returns a snapshot of the result, because late responses can still modify the reading. */
-function answerOf({ name, newest, stamps }: PendingRead): Answer {
+function answerOf({ name, place, newest, stamps }: PendingRead): Answer {
   const stamp = newest && stampOf(newest);
   const holders = new Set<MemberKey>();
   for (const [member, held] of stamps) if (held === stamp) holders.add(member);
-  return { name, newest, holders, isStale: holders.size < stamps.size };
+  return { name, place, newest, holders, isStale: holders.size < stamps.size };
 }
 
 function isComplete({ quorums, stamps }: PendingRead): boolean {
@@ -279,9 +288,15 @@ function isComplete({ quorums, stamps }: PendingRead): boolean {
 }
 
 /** Returns a quorum for which the responses and the requests in flight are too few. */
-function findShortQuorum({ quorums, stamps, pending }: PendingRead): CountedMembers | undefined {
-  const possible = pending.union(stamps);
-  return quorums.find((quorum) => countIn(quorum, possible) < quorum.needed);
+function findShortQuorum(reading: PendingRead): CountedMembers | undefined {
+  return reading.quorums.find((quorum) => countPossible(reading, quorum) < quorum.needed);
+}
+
+/** Counts the quorum's members that have responded or still may. */
+function countPossible({ stamps, calls }: PendingRead, quorum: CountedMembers): number {
+  return countIn(quorum, {
+    has: (member) => stamps.has(member) || calls.get(member) === "pending",
+  });
 }
 
 /** Returns the higher ballot with which a member rejected a prepare request, if any. */

@@ -10,6 +10,7 @@ import {
   bucketName,
   type ClusterRecord,
   lastVersion,
+  type RecordName,
   stampOf,
   type Timestamp,
   uploadName,
@@ -58,7 +59,12 @@ export class Replica {
     const { names } = data;
     if (!isArray(names) || names.length > RECORD_NAMES_MAX) throw malformed("names");
     const records: Json[] = [];
-    for (const entry of names) records.push(await this.#answerName(entry));
+    for (const entry of names) {
+      const [encoded, stamp, ballot] = isArray(entry) ? entry : [];
+      const name = decodeName(encoded);
+      const later = ballot === undefined ? undefined : await this.#promise(name, ballot);
+      records.push(later === undefined ? this.#answerName(name, stamp) : { overtakenBy: later });
+    }
     return { records };
   }
 
@@ -110,17 +116,15 @@ export class Replica {
     return withheld;
   }
 
-  async #answerName(entry: Json): Promise<Json> {
-    const { promises, records } = this.#options;
-    const [encoded, stamp, ballot] = isArray(entry) ? entry : [];
-    const name = decodeName(encoded);
-    if (ballot !== undefined) {
-      if (!isVersion(ballot)) throw malformed("a ballot");
-      this.#refuseFuture(ballot);
-      const later = await promises.give(name, ballot);
-      if (later !== undefined) return { overtakenBy: later };
-    }
-    const record = records.find(name);
+  /** Promises a ballot, or returns the higher one that preempts it. */
+  async #promise(name: RecordName, ballot: Json): Promise<Timestamp | undefined> {
+    if (!isVersion(ballot)) throw malformed("a ballot");
+    this.#refuseFuture(ballot);
+    return await this.#options.promises.give(name, ballot);
+  }
+
+  #answerName(name: RecordName, stamp: Json | undefined): Json {
+    const record = this.#options.records.find(name);
     if (record === undefined) return null;
     return stampOf(record) === stamp ? 0 : encodeRecord(record);
   }

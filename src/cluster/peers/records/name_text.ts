@@ -93,6 +93,7 @@ const ESCAPED = /\x02([\x03-\x05])/g;
 const SHIFT = 3;
 
 function escaped(piece: string): string {
+  if (piece.search(LOWEST) < 0) return piece;
   return piece.replace(
     LOWEST,
     (char) => ESCAPE + String.fromCharCode(char.charCodeAt(0) + SHIFT),

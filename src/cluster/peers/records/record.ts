@@ -59,6 +59,7 @@ export type RecordMark = Pick<ClusterRecord, "version" | "patches">;
  * each field wins.
  */
 export function mergeRecords<T extends RecordMark>(a: T, b: T): T {
+  if (a === b) return a;
   if (a.version !== b.version) return a.version > b.version ? a : b;
   const patches = { ...a.patches };
   for (const [field, patch] of Object.entries(b.patches)) {
@@ -70,8 +71,9 @@ export function mergeRecords<T extends RecordMark>(a: T, b: T): T {
 
 /** Returns a string that is equal for two copies of a record exactly when they are identical. */
 export function stampOf(record: RecordMark): string {
-  const fields = Object.keys(record.patches).sort();
-  const patches = fields.map((field) => `;${field}=${record.patches[field]?.version}`);
+  const fields = Object.keys(record.patches);
+  if (fields.length === 0) return record.version;
+  const patches = fields.sort().map((field) => `;${field}=${record.patches[field]?.version}`);
   return record.version + patches.join("");
 }
 
