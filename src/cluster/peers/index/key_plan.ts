@@ -21,13 +21,12 @@ import {
   bucketInfo,
   completedUpload,
   completionData,
-  findCompleted,
+  decodeUploadState,
   markedTombstone,
   markerVersion,
   noncurrentVersion,
   objectRecord,
   tombstone,
-  uploadInfo,
   versionOf,
   withMetadata,
 } from "./object_record.ts";
@@ -231,12 +230,8 @@ function uploadState(
   const entry = done?.[uploadId] as JsonObject | undefined;
   if (entry !== undefined && current !== undefined) {
     const ended = completedUpload(current, entry["object"] as JsonObject, current.version);
-    const object = findCompleted(ended, isVersioned);
-    if (object !== undefined) return { kind: "completed", object };
+    const state = decodeUploadState(ended, isVersioned);
+    if (state !== undefined) return state;
   }
-  if (upload !== undefined && !upload.isDeleted) {
-    return { kind: "open", upload: uploadInfo(upload) };
-  }
-  const object = findCompleted(upload, isVersioned);
-  return object && { kind: "completed", object };
+  return decodeUploadState(upload, isVersioned);
 }

@@ -33,7 +33,7 @@ import {
   versionName,
 } from "../records/record.ts";
 import type { JsonObject } from "../../../base/json.ts";
-import type { Version as KeyVersion } from "../../../store/model.ts";
+import type { UploadState, Version as KeyVersion } from "../../../store/model.ts";
 import { NULL_VERSION } from "../../../store/version_id.ts";
 import type { Content } from "../../blocks/blobs/body_intake.ts";
 
@@ -281,14 +281,15 @@ export function completionData({ data }: ClusterRecord): JsonObject {
   return facts;
 }
 
-/** Returns the object that an upload produced, if its tombstone describes one. */
-export function findCompleted(
+/** Decodes an upload's record. Returns undefined if the upload is unknown or was aborted. */
+export function decodeUploadState(
   upload: ClusterRecord | undefined,
   isVersioned: boolean,
-): ObjectInfo | undefined {
-  const data = upload?.isDeleted === true ? upload.data["object"] : undefined;
-  if (upload === undefined || data === undefined) return undefined;
-  return objectInfo({ ...upload, data: data as JsonObject }, isVersioned);
+): UploadState | undefined {
+  if (upload === undefined) return undefined;
+  if (!upload.isDeleted) return { kind: "open", upload: uploadInfo(upload) };
+  const data = upload.data["object"] as JsonObject | undefined;
+  return data && { kind: "completed", object: objectInfo({ ...upload, data }, isVersioned) };
 }
 
 export function partRecord(

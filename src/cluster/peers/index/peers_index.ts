@@ -42,7 +42,7 @@ import { listLocally, listVersionsLocally } from "./local_listing.ts";
 import {
   bucketInfo,
   currentVersion,
-  findCompleted,
+  decodeUploadState,
   objectParts,
   partInfo,
   partRecord,
@@ -232,11 +232,7 @@ export class PeersIndex implements KeyIndex<BlockBlob> {
 
   async findUpload(target: api.UploadTarget): Promise<UploadState | undefined> {
     const { upload, isVersioned } = await this.#findUpload(target);
-    if (upload !== undefined && !upload.isDeleted) {
-      return { kind: "open", upload: uploadInfo(upload) };
-    }
-    const object = findCompleted(upload, isVersioned);
-    return object && { kind: "completed", object };
+    return decodeUploadState(upload, isVersioned);
   }
 
   async removeUpload(target: api.UploadTarget): Promise<boolean> {
