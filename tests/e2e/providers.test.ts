@@ -251,7 +251,7 @@ Deno.test("a versioned target restores an escaped key, and not one that was dele
   }
   await store.delete({ bucket, key: "/gone" });
   await deleteCopy(store, { bucket, key: "/gone" }, remote);
-  await assertRestores(mock, local);
+  await assertRestores(mock, local, /\/\/gone: not verified: a delete marker[^]* 1 not verified/);
 
   mock.quirks.add("ownVersionListing");
   await using temp = await TempDir.make();
@@ -363,7 +363,11 @@ async function fill(local: Local, hasParts: boolean): Promise<string[]> {
 }
 
 /** Restores into a new directory with read requests only, and compares every object. */
-async function assertRestores(mock: ProviderMock, { store, bucket }: Local): Promise<void> {
+async function assertRestores(
+  mock: ProviderMock,
+  { store, bucket }: Local,
+  verdict = /no problems/,
+): Promise<void> {
   await using temp = await TempDir.make();
   mock.requests.length = 0;
   const from = `--from=${mock.url}/offsite`;
@@ -373,7 +377,7 @@ async function assertRestores(mock: ProviderMock, { store, bucket }: Local): Pro
     remoteCredentials(mock),
   );
   assertEquals(code, 0, output);
-  assertMatch(output, /no problems/);
+  assertMatch(output, verdict);
   assertEquals(mock.requests.filter(({ method }) => !["GET", "HEAD"].includes(method)), []);
   await using restored = await openFileStore({ dataDir: temp.path, durability: "relaxed" });
   const expected = await describe(store, bucket);

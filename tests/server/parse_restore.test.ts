@@ -15,7 +15,7 @@ Deno.test("--at takes ages and times in the past", () => {
 });
 
 Deno.test("restore refuses an incomplete or contradictory request", () => {
-  const lines = ["--yes", ".zs3", "bkt/../x", "bkt --all", "--all", "--all --from=/m --dry-run"];
+  const lines = ["--yes", ".zs3", "bkt/../x", "bkt --all", "--all", "--all --from=/m --to=/out"];
   for (const line of lines) {
     assertThrows(() => parseConfig(["restore", ...line.split(" ")], {}), UsageError, "", line);
   }

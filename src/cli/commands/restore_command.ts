@@ -131,6 +131,11 @@ class RestoreView implements Disposable {
     for (const [url, files] of Object.entries(sources)) {
       this.#print(`${count(files, "file")} from ${url}`);
     }
+    if (at === undefined && added === 0) {
+      this.#print(
+        "to get back files that were deleted or overwritten, add --at with an earlier time",
+      );
+    }
     if (report.completeAsOf) this.#print(`complete as of ${report.completeAsOf}`);
     this.#print(account.summarize(
       `${isDryRun ? "would restore" : "restored"} ${count(added + replaced, "file")} of ` +
