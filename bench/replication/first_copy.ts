@@ -30,27 +30,13 @@ export async function measureCopy(run: Run): Promise<void> {
   });
 }
 
-/** Copies to a target that discards the objects, which more than halves the duration. */
+/** Copies a small and a large bucket. The target does not sync, which shortens the run. */
 export async function measureMemory(run: Run): Promise<void> {
-  const options = { hostname: "127.0.0.1", port: 0, onListen() {} };
-  await using sink = Deno.serve(options, async (request) => {
-    await request.arrayBuffer();
-    const isRead = request.method === "GET" || request.method === "HEAD";
-    // The source would refuse a target that appears to hold another server's state.
-    if (isRead && new URL(request.url).pathname.length > `/${BUCKET}/`.length) {
-      return new Response("<Error><Code>NoSuchKey</Code></Error>", { status: 404 });
-    }
-    if (request.method === "GET") return new Response("<ListBucketResult/>");
-    return new Response(request.method === "POST" ? "<R><UploadId>1</UploadId></R>" : null);
-  });
-  const url = `http://127.0.0.1:${sink.addr.port}`;
   for (const objects of [run.flags.count("objects"), run.flags.count("large")]) {
     await run.interleave(run.builds, async (build, dir) => {
-      run.report(
-        build.name,
-        `memory, ${objects} objects`,
-        await firstCopy(build, dir, objects, url),
-      );
+      await using target = await startQuiet(run.builds[0], `${dir}/target`, "--durability=relaxed");
+      const sample = await firstCopy(build, dir, objects, target.url);
+      run.report(build.name, `memory, ${objects} objects`, sample);
     });
   }
 }
