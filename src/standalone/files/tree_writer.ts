@@ -49,6 +49,8 @@ interface Source {
    * crash could find no file whose access to keep.
    */
   readonly isAtomic?: boolean;
+  /** Whether the key has just been found to have no file. */
+  readonly isFirst?: boolean;
 }
 
 export class TreeWriter {
@@ -78,6 +80,7 @@ export class TreeWriter {
         file.writeSync(body);
         hasMtime = ifOwner(() => file.setMtime(mtime));
       }
+      if (found === undefined) return { from, isFirst: true };
       return { from, isAtomic: applyAccess(files, from, replaced) || findWithheld(replaced) !== 0 };
     };
     try {
@@ -301,7 +304,9 @@ export class TreeWriter {
       // The link defers freeing the file's blocks, which takes seconds if it is large.
       const name = temps.newName(bucket);
       if (this.#files.link(to, temps.path(name))) change.trash.push(name);
-    } else if (this.#files.stat(to) !== undefined) this.#moveToTrash(bucket, to, change);
+    } else if (!source.isFirst && this.#files.stat(to) !== undefined) {
+      this.#moveToTrash(bucket, to, change);
+    }
     try {
       this.#files.rename(source.from, to);
     } catch (error) {
