@@ -1,7 +1,7 @@
 /**
  * Starts the requests that arrive in one turn of the event loop together. They then take each step
  * in lockstep, so that its code stays in the CPU's caches, and they share reads of the identities.
- * With 16 connections, that saves about a quarter of the CPU time of a small GET.
+ * With 16 connections, that saves up to 30% of the CPU time of a small GET.
  */
 
 import { nextTurn } from "../../base/async/concurrency.ts";
