@@ -89,7 +89,7 @@ export async function listQueuedKeys(
 export async function readQueue(
   { index }: Store<unknown>,
   bucket: string,
-  { id }: ReplicationTarget,
+  { id }: Pick<ReplicationTarget, "id">,
 ): Promise<Map<string, QueueEntry[]>> {
   const keys = new Map<string, QueueEntry[]>();
   let last: QueuedEvent | undefined;

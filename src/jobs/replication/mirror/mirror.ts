@@ -10,15 +10,13 @@ import { KeyedQueue } from "../../../base/async/keyed_queue.ts";
 import { Semaphore } from "../../../base/async/semaphore.ts";
 import { diskFiles } from "../../../base/disk/files.ts";
 import { S3Error } from "../../../base/errors.ts";
-import type { QueuedEvent } from "../../../store/model.ts";
 import { SYSTEM_BUCKET } from "../../../store/names.ts";
 import type { BucketInfo } from "../../../store/object_store.ts";
-import { parseEntry, queueOf } from "../../../store/rules/replication_queue.ts";
 import { ruleTargets, targetsOf } from "../../../store/rules/replication_targets.ts";
 import type { Store } from "../../../store/store.ts";
 import { RemoteError } from "../../remote/remote_error.ts";
 import { keepPast } from "../past/past_keeper.ts";
-import { REPLICATION_BATCH_MAX } from "../queue_drain.ts";
+import { readQueue } from "../lost_copies.ts";
 import { targetIdOf } from "../server/server_target.ts";
 import { setIncomplete } from "./incomplete_buckets.ts";
 import { removeKey } from "./mirror_key.ts";
@@ -236,36 +234,25 @@ export class Mirror {
   /** Applies the deletions that were queued until `untilMs`. Returns whether the bucket is gone. */
   async #removeBucket(open: OpenMirror, bucket: string, untilMs: number): Promise<boolean> {
     const { store: mirror } = open;
-    const { store: { index }, timers } = this.#options;
-    const queue = queueOf(bucket, targetIdOf(this.path));
+    const { store, timers } = this.#options;
     const found = await mirror.findBucket(bucket);
     if (found === undefined) return true;
     const past = new MirrorPast(open, this.path, found);
     const keepMs = await past.findKeepMs();
     const usage = { objects: 0, bytes: 0 };
-    const remove = async (key: string, events: readonly QueuedEvent[]): Promise<void> => {
-      const changesMs = events.map((event) => parseEntry(event).timeMs);
-      const change = { key, next: undefined, isDestructive: true };
-      if (keepMs) await keepPast(past, change, { keepMs, nowMs: timers.now(), changesMs, usage });
-      await removeKey(mirror, { bucket, key });
-    };
     this.#expiryMs = -Infinity;
-    let last: QueuedEvent | undefined;
-    while (!found.isMissing) {
-      const events = await index.listEvents(queue, REPLICATION_BATCH_MAX, last);
-      last = events.at(-1);
-      if (last === undefined) break;
-      const deletions = events.filter((event) => {
-        const { kind, timeMs } = parseEntry(event);
-        return kind === "delete" && timeMs <= untilMs;
+    const queued = found.isMissing
+      ? []
+      : await readQueue(store, bucket, { id: targetIdOf(this.path) });
+    await eachLimited([...queued], MIRROR_STREAMS, async ([key, entries]) => {
+      const changesMs = entries.map(({ timeMs }) => timeMs).filter((ms) => ms <= untilMs);
+      if (!entries.some(({ kind, timeMs }) => kind === "delete" && timeMs <= untilMs)) return;
+      await this.keys.run(`${bucket}/${key}`, async () => {
+        const change = { key, next: undefined, isDestructive: true };
+        if (keepMs) await keepPast(past, change, { keepMs, nowMs: timers.now(), changesMs, usage });
+        await removeKey(mirror, { bucket, key });
       });
-      const byKey = [...Map.groupBy(deletions, ({ key }) => key)];
-      await eachLimited(
-        byKey,
-        MIRROR_STREAMS,
-        ([key, ofKey]) => this.keys.run(`${bucket}/${key}`, () => remove(key, ofKey)),
-      );
-    }
+    });
     return await mirror.deleteBucket(bucket).then(() => true, (error) => {
       if (error instanceof S3Error && error.code === "BucketNotEmpty") return false;
       throw error;

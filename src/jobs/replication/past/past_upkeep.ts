@@ -68,13 +68,13 @@ export class PastUpkeep {
 
   /** Does the work that is due, and sends no request otherwise. */
   async run(): Promise<void> {
-    const { timers, progress, past, window, copier, signal } = this.#options;
+    const { timers, progress, past, window, copier, destination, signal } = this.#options;
     if (timers.elapsed() < this.#retry.atMs) return;
     try {
       // The expiry comes first and ignores outages, because only it makes room on a full target.
       if (isExpiryDue(progress, window, timers.now())) await this.#expire();
       if (isRecordDue(progress) && progress.outage === undefined) {
-        await this.#use((storage) => this.#writeRecord(storage));
+        await destination.usePast?.((storage) => this.#writeRecord(storage));
       }
       past.error = undefined;
       this.#retry.failures = 0;
@@ -129,13 +129,13 @@ export class PastUpkeep {
 
   /** Thins out and expires all keys, and counts what remains. */
   async #expire(): Promise<void> {
-    const { past, timers, copier, signal } = this.#options;
+    const { past, timers, copier, destination, signal } = this.#options;
     const [{ keepMs }, nowMs] = [past, timers.now()];
     const before = { ...past };
     const keeping: Keeping = { keepMs, nowMs, usage: { objects: 0, bytes: 0 } };
     // Concurrent changes set `dueMs` again. Without `expiredMs`, an interrupted run is repeated.
     past.dueMs = past.expiredMs = undefined;
-    await this.#use((storage) =>
+    await destination.usePast?.((storage) =>
       eachPast(storage, signal, async (found) => {
         const { key, states } = found;
         if (keepMs === 0 || retain(states, keepMs, nowMs).length < states.length) {
@@ -151,9 +151,5 @@ export class PastUpkeep {
     past.bytes = Math.max(0, past.bytes - before.bytes + bytes);
     if (dueMs !== undefined) past.dueMs = Math.min(dueMs, past.dueMs ?? Infinity);
     past.expiredMs = nowMs;
-  }
-
-  async #use<T>(work: (storage: PastStorage) => Promise<T>): Promise<T | undefined> {
-    return await this.#options.destination.usePast?.(work);
   }
 }

@@ -6,7 +6,6 @@ import { isKey } from "../../../store/names.ts";
 import type { BucketInfo, ObjectInfo } from "../../../store/object_store.ts";
 import type { Store } from "../../../store/store.ts";
 import type { CopyResult } from "../../remote/copy_object.ts";
-import { originOf } from "../../remote/marker.ts";
 import type { RemoteBucket } from "../../remote/remote_bucket.ts";
 import { BUCKET_LOCKED, RemoteError } from "../../remote/remote_error.ts";
 import { type BucketDestination, compareAndRead } from "../bucket/bucket_destination.ts";
@@ -26,7 +25,7 @@ import type { LocalKey } from "../local_keys.ts";
 import { pastNameOf } from "../past/key_past.ts";
 import { type Keeping, keepPast } from "../past/past_keeper.ts";
 import type { PastSource } from "../past/past_source.ts";
-import { HistoryFolder } from "./history_folder.ts";
+import type { HistoryFolder } from "./history_folder.ts";
 import { readBackVersions } from "./history_source.ts";
 import { findCopy, HistoryWriter, readRecorded } from "./history_writer.ts";
 import {
@@ -153,9 +152,7 @@ export class HistoryDestination implements Destination<Listing> {
   }
 
   async usePast<T>(work: (storage: RemotePast) => Promise<T>): Promise<T> {
-    return work(
-      new RemotePast(this.#options.root, this.#ordinary.remote, await this.#findBucket()),
-    );
+    return work(await this.#openPast());
   }
 
   async readPast<T>(_atMs: number, work: (source: PastSource) => Promise<T>): Promise<T> {
@@ -165,7 +162,7 @@ export class HistoryDestination implements Destination<Listing> {
 
   async list(range: KeyRange): Promise<Listing> {
     // Most buckets have few histories, so one listing spares a request for each plain key.
-    const histories = await (await this.#openFolder()).findAllNames();
+    const histories = await (await this.#openPast()).folder.findAllNames();
     return { copies: await this.#ordinary.list(range), histories };
   }
 
@@ -176,7 +173,7 @@ export class HistoryDestination implements Destination<Listing> {
   }
 
   async read(info: ObjectInfo, consume: ConsumeCopy): Promise<void> {
-    const folder = await this.#openFolder();
+    const { folder } = await this.#openPast();
     const history = await folder.find(info.key);
     const id = recordedIdOf({ kind: "object", info });
     const saved = existingVersions(history === "damaged" ? undefined : history).filter(isSaved)
@@ -186,11 +183,11 @@ export class HistoryDestination implements Destination<Listing> {
   }
 
   async complete(sync: (key: string) => Promise<void>, hasGap: boolean): Promise<void> {
-    const folder = await this.#openFolder();
+    const storage = await this.#openPast();
     // A target that copies deletions has received them from every release.
-    await this.#syncStrays(folder, sync, hasGap && !this.#options.copiesDeletions);
-    await this.usePast((storage) => this.#syncHistories(storage, sync, hasGap));
-    await folder.markComplete();
+    await this.#syncStrays(storage, sync, hasGap && !this.#options.copiesDeletions);
+    await this.#syncHistories(storage, sync, hasGap);
+    await storage.folder.markComplete();
   }
 
   async writeManifest(draft: ManifestDraft): Promise<ManifestName> {
@@ -203,9 +200,8 @@ export class HistoryDestination implements Destination<Listing> {
     return bucket;
   }
 
-  async #openFolder(): Promise<HistoryFolder> {
-    const bucket = await this.#findBucket();
-    return new HistoryFolder(this.#options.root, bucket.name, originOf(bucket));
+  async #openPast(): Promise<RemotePast> {
+    return new RemotePast(this.#options.root, this.#ordinary.remote, await this.#findBucket());
   }
 
   async #compare(local: LocalKey, depth: Depth, listing?: Listing): Promise<Finding> {
@@ -221,7 +217,7 @@ export class HistoryDestination implements Destination<Listing> {
     if (!mayBeSaved && ordinary.kind !== "verified" && ordinary.kind !== "unverified") {
       return ordinary;
     }
-    const folder = await this.#openFolder();
+    const { folder } = await this.#openPast();
     const history = await folder.find(local.key);
     if (history === "damaged") {
       return { kind: "different", reason: "its history is damaged on the target" };
@@ -266,11 +262,10 @@ export class HistoryDestination implements Destination<Listing> {
    * bucket's own copies usually belong to lost files, so they stay current unless `includesOwn`.
    */
   async #syncStrays(
-    folder: HistoryFolder,
+    { folder, origin }: RemotePast,
     sync: (key: string) => Promise<void>,
     includesOwn: boolean,
   ): Promise<void> {
-    const origin = originOf(await this.#findBucket());
     let token: string | undefined;
     do {
       const page = await this.findExtras({ prefix: "", covers: isKey, token });
