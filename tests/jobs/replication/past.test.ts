@@ -112,3 +112,25 @@ Deno.test("an object that was deleted before it could be copied is not kept", as
     }
   }
 });
+
+Deno.test("a deleted key that returns with an old object was absent until then", async () => {
+  const copy = memoryCopy(() => {});
+  const usage = { objects: 0, bytes: 0 };
+  const keep = (next, nowMs) =>
+    keepPast(copy, { key, next, isDestructive: true }, {
+      keepMs,
+      nowMs,
+      changesMs: [nowMs],
+      usage,
+    });
+  copy.info = { key, size: 1, etag: "first", modifiedMs: 5, meta: NO_META };
+  await keep(undefined, 10);
+  copy.info = { ...copy.info, etag: "moved" };
+  await keep("copied", DAY);
+  const [past, { current }] = [await findPast(copy, pastNameOf(key)), await copy.findKey()];
+  assertEquals([9, 15, DAY].map((ms) => stateAt(past, current, ms, 0).kind), [
+    "present",
+    "absent",
+    "present",
+  ]);
+});

@@ -69,7 +69,13 @@ export async function keepPast(
   const { origin } = storage;
   const old = found === "damaged" ? { origin, key, states: [] } : found;
   const unqueuedMs = keeping.unqueuedMs ?? (keeping.changesMs?.length ? undefined : 0);
-  let states = withState(statesOf(old, current), id, timesMs, { ...keeping, unqueuedMs });
+  // A deleted key can return with an old object, whose own time would date the return too early.
+  const hasReturned = next === "copied" && old !== undefined && old.states[0]?.id === undefined &&
+    (current?.fromMs ?? 0) <= Math.max(...timesMs);
+  let states = withState(statesOf(old, hasReturned ? undefined : current), id, timesMs, {
+    ...keeping,
+    unqueuedMs,
+  });
   if (old === undefined) states = withVersions(states, (await listVersions()).at(-1)?.modifiedMs);
   states = states.filter((state, index) => index === 0 || isReadable(state, current));
   states = retain(states, keeping.keepMs, keeping.nowMs);
@@ -79,18 +85,20 @@ export async function keepPast(
   await replacePast(storage, old, past, keeping);
 }
 
-/** Records when a new key appeared. Without a record, it would be dated by its object's time. */
+/** Records when a key without a copy appeared. Otherwise, it would be dated by its object's time. */
 export async function keepArrival(
   storage: PastStorage,
   info: ObjectInfo,
   keeping: Keeping,
 ): Promise<void> {
   const { key } = info;
-  if (await findPast(storage, pastNameOf(key)) !== undefined) return;
+  const old = await findPast(storage, pastNameOf(key));
+  if (old === "damaged" || old?.states[0]?.id !== undefined) return;
   const { current, listVersions } = await storage.findKey(key);
   if (current !== undefined || (await listVersions()).length > 0) return;
-  const states = withState([{ fromMs: 0 }], stateIdOf(info), timesOf(info, keeping), keeping);
-  await replacePast(storage, undefined, { origin: storage.origin, key, states }, keeping);
+  const all = withState(statesOf(old, undefined), stateIdOf(info), timesOf(info, keeping), keeping);
+  const states = retain(all, keeping.keepMs, keeping.nowMs);
+  await replacePast(storage, old, { origin: storage.origin, key, states }, keeping);
 }
 
 /** Drops the states of a key that are no longer due, and adds the others to the usage. */
