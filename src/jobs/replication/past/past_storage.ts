@@ -8,7 +8,9 @@ import { decodeDocument } from "../server/reserved_objects.ts";
 import { type CurrentCopy, type KeyPast, pastNameOf, PASTS, type SavedObject } from "./key_past.ts";
 import { versionIdOf } from "../../../store/version_id.ts";
 import { BUCKET_PAST, type BucketPast } from "./bucket_past.ts";
-import { INSPECT_CONCURRENCY } from "../destination.ts";
+
+/** The number of records that are read concurrently. */
+const RECORD_CONCURRENCY = 16;
 
 /** Identifies a bucket among those that have had its name. */
 export type BucketId = Pick<BucketInfo, "name" | "createdMs">;
@@ -88,7 +90,7 @@ export async function eachPast(
   visit: (past: KeyPast) => Promise<void>,
 ): Promise<void> {
   for await (const names of inBatches(storage.listNames(PASTS), LIMITS.listKeysMax)) {
-    await eachLimited(names, INSPECT_CONCURRENCY, async (name) => {
+    await eachLimited(names, RECORD_CONCURRENCY, async (name) => {
       signal.throwIfAborted();
       const past = await findPast(storage, name);
       if (typeof past === "object") await visit(past);

@@ -4,15 +4,23 @@
  */
 
 import { eachLimited } from "../../../base/async/concurrency.ts";
+import type { Timers } from "../../../base/async/timers.ts";
 import { commonPrefix, findRule, targetsOf } from "../../../store/rules/replication_targets.ts";
 import { isKey } from "../../../store/names.ts";
-import { INSPECT_CONCURRENCY } from "../destination.ts";
-import type { DirtyKey, TargetContext } from "../key_copier.ts";
-import type { PastProgress } from "../progress.ts";
+import { INSPECT_CONCURRENCY, type OpenTarget } from "../destination.ts";
+import type { PastProgress, Progress } from "../progress.ts";
 import type { Coverage } from "./bucket_past.ts";
 import { isCopied } from "./past_keeper.ts";
 import { eachPast, findBucketPast } from "./past_storage.ts";
 import { findRemoval, forgetRemoval } from "./removed_targets.ts";
+
+interface GapContext extends OpenTarget {
+  readonly progress: Progress;
+  readonly timers: Timers;
+  readonly signal: AbortSignal;
+}
+
+type Sync = (dirty: { key: string; kind: "write" | "missing" }) => Promise<void>;
 
 /** Records that changes from this time on may be missing from the queue. */
 export function openGap(past: PastProgress | undefined, fromMs: number): void {
@@ -26,7 +34,7 @@ export function openGap(past: PastProgress | undefined, fromMs: number): void {
 
 /** Reads the coverage from a target that may be new, emptied, or added again after a removal. */
 export async function loadCoverage(
-  { store, bucket, destination, target, progress }: TargetContext,
+  { store, bucket, destination, target, progress }: GapContext,
 ): Promise<void> {
   const { past, isBehind } = progress;
   if (!past?.keepMs || !isBehind) return;
@@ -44,9 +52,9 @@ export async function loadCoverage(
 
 /** Ends the first copy and the open gap, after a comparison that started at `startedMs`. */
 export async function closeGap(
-  context: TargetContext,
+  context: GapContext,
   startedMs: number,
-  sync: (dirty: DirtyKey) => Promise<void>,
+  sync: Sync,
 ): Promise<void> {
   const { store, bucket, target, progress, timers, signal } = context;
   const { past } = progress;
@@ -73,8 +81,8 @@ function setCoverage(past: PastProgress, coverage: Coverage): void {
 
 /** Records the keys that vanished or returned. A comparison skips them, as their copies remain. */
 async function syncPresence(
-  { store, bucket, target, destination, signal }: TargetContext,
-  sync: (dirty: DirtyKey) => Promise<void>,
+  { store, bucket, target, destination, signal }: GapContext,
+  sync: Sync,
 ): Promise<void> {
   const covers = (key: string): boolean => isKey(key) && findRule(target, key) !== undefined;
   await destination.usePast?.(async (storage) => {
