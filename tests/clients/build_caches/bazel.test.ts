@@ -40,7 +40,8 @@ testBuildTool("Bazel", findTool("bazel", ["version"]), async (world, test) => {
     "project/MODULE.bazel": "",
     "project/BUILD": BUILD,
     "project/rule.bzl": RULE,
-    "project/.bazelrc": OFFLINE,
+    "project/.bazelrc": OFFLINE +
+      (world.isTls ? `build --tls_certificate=${world.program.authorityFile}` : ""),
     "project/tools/MODULE.bazel": 'module(name = "bazel_tools")',
   });
   const build = async (bazelrc: string, targets: string) => {
@@ -63,6 +64,21 @@ testBuildTool("Bazel", findTool("bazel", ["version"]), async (world, test) => {
     assertEquals(await world.counts(), { hits: 2, misses: 2 });
   });
 
+  const checkDigest = async (name: string, remote = settings.write) => {
+    const bazelrc = `${remote}\nstartup --digest_function=${name}`;
+    assertNotMatch(await build(bazelrc, "small large"), /remote cache/i);
+    const outputs = await hashOutputs();
+    assertMatch(await build(bazelrc, "small large"), /2 remote cache hit/);
+    assertEquals(await hashOutputs(), outputs);
+  };
+
+  if (world.isTls) {
+    const url = `${cache.url.replace("//", `//${cache.writeToken}@`)}/linux/`;
+    await test.step("a build with SHA-1, and a token and a prefix in the URL, has hits", () =>
+      checkDigest("sha1", `build --remote_cache=${url}`));
+    return;
+  }
+
   await test.step("an action whose blob is gone runs again, and so does a huge one", async () => {
     const path = "project/bazel-bin/small.dir/nested/id";
     const id = await readFile(path);
@@ -76,11 +92,5 @@ testBuildTool("Bazel", findTool("bazel", ["version"]), async (world, test) => {
     assertEquals(await world.counts(), { hits: 3, misses: 4 });
   });
 
-  await test.step("a build with BLAKE3 digests has hits", async () => {
-    const bazelrc = `${settings.write}\nstartup --digest_function=blake3`;
-    assertNotMatch(await build(bazelrc, "small large"), /remote cache/i);
-    const outputs = await hashOutputs();
-    assertMatch(await build(bazelrc, "small large"), /2 remote cache hit/);
-    assertEquals(await hashOutputs(), outputs);
-  });
+  await test.step("a build with BLAKE3 digests has hits", () => checkDigest("blake3"));
 });

@@ -3,6 +3,7 @@
 import { dirname } from "node:path";
 import { assert } from "@std/assert";
 import type { CreatedCache } from "../../../src/api/admin/caches/cache_types.ts";
+import { IS_EXHAUSTIVE } from "../../support/exhaustive.ts";
 import { Program } from "../../support/program.ts";
 import { runInProcess } from "../../support/run_in_process.ts";
 import { TempDir } from "../../support/temp_dir.ts";
@@ -31,6 +32,8 @@ const SHELL: Tool = { path: "/bin/sh", version: "" };
 
 export interface BuildCache {
   readonly program: Program;
+  /** Whether the cache uses HTTPS, as in the soak tier. Slow tests then end after the first hit. */
+  readonly isTls: boolean;
   readonly cache: CreatedCache;
   /** The settings that `zs3 cache create` prints for the tool, and those with the read token. */
   readonly settings: { readonly write: string; readonly read: string };
@@ -49,17 +52,21 @@ export function testBuildTool(
   name: string,
   tool: Tool | undefined,
   run: (world: BuildCache, test: Deno.TestContext) => Promise<void>,
+  isTls = IS_EXHAUSTIVE,
 ): void {
-  Deno.test(`${name} uses a cache`, { ignore: tool === undefined }, async (test) => {
-    await using program = await Program.start();
+  const title = `${name} uses a cache over ${isTls ? "HTTPS" : "HTTP"}`;
+  Deno.test(title, { ignore: tool === undefined }, async (test) => {
+    await using program = await Program.start({ isTls });
     await using temp = await TempDir.make();
     const directory = temp.path;
     const cache: CreatedCache = await runCacheCommand(program, "create", `--size=${CACHE_BYTES}`);
     const write = cache.settings.find(({ tool }) => tool === name)?.text;
     assert(write !== undefined, `no settings for ${name}`);
-    const environment = { ...OFFLINE, HOME: directory, TMPDIR: directory, NO_COLOR: "1" };
+    const trust = isTls && { SSL_CERT_FILE: program.authorityFile };
+    const environment = { ...OFFLINE, ...trust, HOME: directory, TMPDIR: directory, NO_COLOR: "1" };
     await run({
       program,
+      isTls,
       cache,
       directory,
       settings: { write, read: withReadToken(write, cache) },
@@ -86,10 +93,27 @@ export function testBuildTool(
   });
 }
 
-async function runCacheCommand({ url }: Program, action: string, ...flags: string[]) {
+async function runCacheCommand(
+  { url, authorityFile }: Program,
+  action: string,
+  ...flags: string[]
+) {
   const port = `--port=${new URL(url).port}`;
+  if (authorityFile !== undefined) {
+    flags.push(
+      ...["cert", "key"].map((name) => `--tls-${name}=${dirname(authorityFile)}/${name}.pem`),
+    );
+  }
   const { output } = await runInProcess(["cache", action, "builds", ...flags, "--json", port]);
   return JSON.parse(output);
+}
+
+/** Returns the JVM flags that add the server's authority to those that the system trusts. */
+export async function trustInJava({ isTls, directory, run }: BuildCache): Promise<string> {
+  if (!isTls) return "";
+  await run(`cat "$(dirname "$(realpath "$(command -v java)")")/../lib/security/cacerts" >cacerts
+    keytool -importcert -noprompt -alias zs3 -file $SSL_CERT_FILE -keystore cacerts -storepass changeit`);
+  return `-Djavax.net.ssl.trustStore=${directory}/cacerts -Djavax.net.ssl.trustStorePassword=changeit`;
 }
 
 export function withReadToken(settings: string, { writeToken, readToken }: CreatedCache): string {

@@ -3,6 +3,8 @@ import { findTool } from "../../support/tools.ts";
 import { testBuildTool } from "./build_cache.ts";
 
 const SOURCES = { "a.c": "int a(void) { return 1; }\n", "b.c": "int b(void) { return 2; }\n" };
+/** ccache's package does not include ccache-storage-https. */
+const HAS_HTTPS_HELPER = false;
 const compiler = findTool("gcc");
 
 testBuildTool("ccache", compiler && findTool("ccache"), async (world, test) => {
@@ -19,7 +21,7 @@ testBuildTool("ccache", compiler && findTool("ccache"), async (world, test) => {
       .map((name) => Number(output.match(`(?:^|\n)${name}\t(\\d+)`)?.[1]));
   };
 
-  for (const layout of ["", "|layout=bazel"]) {
+  for (const layout of ["", "|layout=bazel", "|layout=flat|keep-alive=false"]) {
     await test.step(`a build with the read token has hits (${layout || "default"})`, async () => {
       assertEquals(await compile(settings.write, layout, "a.c"), [1, 0, 0]);
       const built = await run("sha256sum a.o");
@@ -32,7 +34,12 @@ testBuildTool("ccache", compiler && findTool("ccache"), async (world, test) => {
     assertEquals((await compile(settings.read, "", "b.c"))[0], 1);
     assertEquals(await compile(settings.read, "|read-only", "b.c"), [1, 0, 0]);
   });
-});
+
+  await test.step("the token may be part of the URL", async () => {
+    const url = world.cache.url.replace("//", `//${world.cache.readToken}@`);
+    assertEquals(await compile(`export CCACHE_REMOTE_STORAGE=${url}`, "", "a.c"), [0, 1, 0]);
+  });
+}, HAS_HTTPS_HELPER);
 
 testBuildTool("sccache", compiler && findTool("sccache"), async (world, test) => {
   const { settings, writeFiles, run } = world;
@@ -58,5 +65,17 @@ testBuildTool("sccache", compiler && findTool("sccache"), async (world, test) =>
   await test.step("a miss with the read token does not fail the build", async () => {
     assertMatch(await compile(settings.read, "b.c"), /^Cache misses +1$/m);
     assertEquals(await world.counts(), { hits: 1, misses: 2 });
+  });
+
+  await test.step("a key prefix separates the entries", async () => {
+    const environment = `${settings.write}\nexport SCCACHE_S3_KEY_PREFIX=linux/x64`;
+    assertMatch(await compile(environment, "a.c"), /^Cache misses +1$/m);
+    assertMatch(await compile(environment, "a.c"), /^Cache hits +1$/m);
+  });
+
+  await test.step("the WebDAV mode is refused with the remedy", async () => {
+    const { url, writeToken } = world.cache;
+    const environment = `export SCCACHE_WEBDAV_ENDPOINT=${url} SCCACHE_WEBDAV_TOKEN=${writeToken}`;
+    assertMatch(await compile(environment, "a.c"), /does not support WebDAV.*zs3 cache create/);
   });
 });

@@ -1,6 +1,6 @@
 import { assertEquals, assertMatch, assertNotMatch } from "@std/assert";
 import { findTool } from "../../support/tools.ts";
-import { OVERSIZED_BYTES, testBuildTool } from "./build_cache.ts";
+import { OVERSIZED_BYTES, testBuildTool, trustInJava } from "./build_cache.ts";
 
 /** Each task writes random bytes, so equal outputs prove that they came from the cache. */
 const BUILD = `
@@ -27,21 +27,23 @@ const JVM_FLAGS = "-Xms64m -Xmx512m -XX:TieredStopAtLevel=1 -XX:+UseSerialGC";
 
 testBuildTool("Gradle", findTool("gradle"), async (world, test) => {
   const { settings, writeFiles, run } = world;
+  const jvmFlags = `${JVM_FLAGS} ${await trustInJava(world)}`;
   await writeFiles({
     "settings.gradle": "",
     "build.gradle": BUILD,
-    "gradle.properties": `org.gradle.jvmargs=${JVM_FLAGS}`,
+    "gradle.properties": `org.gradle.jvmargs=${jvmFlags}`,
   });
   const build = async (initScript: string, tasks: string) => {
     await writeFiles({ ".gradle/init.d/zs3.gradle": initScript });
     // Java takes the home directory from the password file, not from HOME.
     return await run(`rm -rf build .project .gradle/caches/build-cache-1
-      GRADLE_OPTS="${JVM_FLAGS}" GRADLE_USER_HOME=$HOME/.gradle \\
+      GRADLE_OPTS="${jvmFlags}" GRADLE_USER_HOME=$HOME/.gradle \\
         gradle --no-daemon --no-watch-fs --console=plain --project-cache-dir=.project ${tasks}`);
   };
   const hashOutputs = () => run("sha256sum build/small build/large");
 
-  const first = await build(settings.write, "small large");
+  const option = world.isTls ? "useExpectContinue = true; " : "";
+  const first = await build(settings.write.replace("push =", `${option}$&`), "small large");
   assertNotMatch(first, /FROM-CACHE|Could not|disabled|Daemon/);
   const built = await hashOutputs();
 
@@ -53,6 +55,8 @@ testBuildTool("Gradle", findTool("gradle"), async (world, test) => {
     assertEquals(await hashOutputs(), built);
     assertEquals(await world.counts(), { hits: 2, misses: 3 });
   });
+
+  if (world.isTls) return;
 
   await test.step("a full cache takes every entry, unless it is larger than the cache", async () => {
     const output = await build(settings.write, "second third oversized");

@@ -43,6 +43,8 @@ testBuildTool("Nx", findTool("nx"), async (world, test) => {
     assertEquals(await world.counts(), { hits: 1, misses: 1 });
   });
 
+  if (world.isTls) return;
+
   await test.step("a refused upload does not fail the build", async () => {
     assertMatch(await build(settings.read, "other"), /Successfully ran/);
     assertMatch(await build(settings.write, "oversized"), /Successfully ran/);
@@ -98,12 +100,21 @@ testBuildTool("Turborepo", findTool("turbo"), async (world, test) => {
     assertMatch(await build(withReadAdvice(settings.read), "build --preflight"), /cache hit/);
   });
 
+  await test.step("a build with a team ID has a hit", async () => {
+    // The ID is part of the signature, so this step needs its own entry.
+    const environment = settings.write.replace(" TURBO_TEAM=", "/team TURBO_TEAMID=team_");
+    assertMatch(await build(environment, "build"), /cache miss/);
+    assertMatch(await build(environment, "build"), /cache hit/);
+  });
+
   await test.step("a dry run shows the hits and the time that they save", async () => {
     const output = await build(settings.read, "build other --dry=json 2>/dev/null");
     const [hit, miss] = JSON.parse(output).tasks.map(({ cache }) => cache);
     assertEquals([hit.source, hit.status, miss.status], ["REMOTE", "HIT", "MISS"]);
     assertNotEquals(hit.timeSaved, 0);
   });
+
+  if (world.isTls) return;
 
   await test.step("a refused upload does not fail the build", async () => {
     assertMatch(await build(settings.read, "other"), /1 successful/);
