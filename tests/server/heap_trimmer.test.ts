@@ -2,11 +2,14 @@ import { assert, assertEquals } from "@std/assert";
 import {
   HeapTrimmer,
   SWEEP_GROWTH_BYTES_MIN,
+  TIGHT_TRIM_GROWTH_BYTES_MIN,
   TRIM_GROWTH_BYTES_MIN,
   TRIM_LIVE_BYTES_MAX,
   TRIM_SHARE,
   v8Heap,
 } from "../../src/server/memory/heap_trimmer.ts";
+import { TIGHT_BUDGET_BYTES } from "../../src/base/memory.ts";
+import { useMemoryBudget } from "../support/memory_budget.ts";
 
 const MiB = 1024 ** 2;
 const TARGET = 200 * MiB;
@@ -36,6 +39,13 @@ Deno.test("a heap is trimmed only above the target, and only if it has grown", (
   assertEquals(isTrimmed(100 * MiB, TARGET), false);
   assertEquals(isTrimmed(TRIM_GROWTH_BYTES_MIN - 1, 2 * TARGET), false);
   assertEquals(isTrimmed(TRIM_GROWTH_BYTES_MIN, TARGET + 1), true);
+});
+
+Deno.test("a heap is trimmed sooner if memory is tight", () => {
+  const isTrimmed = simulate(20 * MiB);
+  assertEquals(isTrimmed(TIGHT_TRIM_GROWTH_BYTES_MIN, 2 * TARGET), false);
+  using _budget = useMemoryBudget(TIGHT_BUDGET_BYTES);
+  assertEquals(isTrimmed(TIGHT_TRIM_GROWTH_BYTES_MIN, 2 * TARGET), true);
 });
 
 Deno.test("trimming takes a bounded share of the time", () => {
