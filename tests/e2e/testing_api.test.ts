@@ -309,6 +309,18 @@ Deno.test("the testing API", async (t) => {
     assertEquals(await get("a"), "text");
   });
 
+  await step("a control request with the real time does not end a mocked clock", async () => {
+    const signingDate = new Date("2001-01-01");
+    using mocked = new AwsClient(program, { systemClockOffset: signingDate - Date.now() });
+    await mocked.send(new s3.PutObjectCommand({ Bucket, Key: "a", Body: "text" }));
+    const command = new s3.GetObjectCommand({ Bucket, Key: "a" });
+    const link = await getSignedUrl(client, command, { expiresIn: 3600, signingDate });
+    for (const status of [200, 403]) {
+      await testing.advanceClock("40m");
+      assertEquals(await statusOf(fetch(link)), status);
+    }
+  });
+
   await step("reset succeeds while clients keep writing", async () => {
     let written = 0;
     let isStopped = false;

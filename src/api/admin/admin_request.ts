@@ -3,6 +3,8 @@
 import { S3Error } from "../../base/errors.ts";
 import { openIncomingRequest } from "../../base/http/incoming_request.ts";
 import { LIMITS } from "../../base/limits.ts";
+import type { Clock } from "../../base/async/clock.ts";
+import { nowFor } from "../auth/request_time.ts";
 import { openPayload, readSmallBody } from "../auth/body/payload.ts";
 import {
   type AuthContext,
@@ -67,8 +69,13 @@ export async function requirePermission(
 
 /** Replaces the usual message for an unknown access key, which would mislead an IAM user. */
 function authenticateConfigured({ raw, requestId, auth }: AdminRequest): Authentication {
+  // Omits `noteSigner`, because a test's controller need not share its S3 clients' mocked clock.
+  const clock: Clock = {
+    now: () => auth.clock.now(),
+    nowForSigner: (timeMs, form) => nowFor(auth.clock, { timeMs, form }),
+  };
   try {
-    return authenticate(openIncomingRequest(raw, requestId), auth);
+    return authenticate(openIncomingRequest(raw, requestId), { ...auth, clock });
   } catch (error) {
     if (!(error instanceof S3Error && error.code === "InvalidAccessKeyId")) throw error;
     const message = "This access key is not in the server's configuration. " +
