@@ -8,7 +8,7 @@ import { hash } from "node:crypto";
 import { diskFiles, type Files, unlessUnreadable } from "../base/disk/files.ts";
 import { S3Error } from "../base/errors.ts";
 import { LIMITS } from "../base/limits.ts";
-import { readJsonFile, replaceFileUnsynced } from "../base/disk/small_files.ts";
+import { readJsonFile, replaceFile } from "../base/disk/small_files.ts";
 import type { ObjectInfo } from "./object_store.ts";
 
 export const DAMAGED_OBJECTS_NAMED_MAX = 10; // entries among the problems that `zs3 status` prints
@@ -157,7 +157,8 @@ export class DamagedObjects {
   }
 
   #save(id: string, entry: DamagedObject): void {
-    replaceFileUnsynced(this.#files, this.#pathOf(id), `${JSON.stringify(entry)}\n`);
+    const text = `${JSON.stringify(entry)}\n`;
+    replaceFile(this.#files, this.#pathOf(id), text, { isUnsynced: true });
   }
 
   #pathOf(id: string): string {

@@ -2,11 +2,16 @@
 
 import { Buffer } from "node:buffer";
 import { dirname } from "node:path";
-import { type Files, isMissing } from "./files.ts";
+import { type Files, isMissing, type OpenFile } from "./files.ts";
 
 const FILE_BYTES_MAX = 64 * 1024;
-/** Only the server's user may read the files. */
-const MODE = 0o600;
+
+interface ReplaceOptions {
+  /** Whether only the server's user may read the file. */
+  readonly isPrivate?: boolean;
+  /** Whether a power failure may damage the file. Several threads may then replace it. */
+  readonly isUnsynced?: boolean;
+}
 
 /** Returns the first `bytesMax` bytes, or undefined if the file is missing. */
 export function readSmallFile(
@@ -30,42 +35,38 @@ export function readJsonFile<State>(path: string): State | undefined {
   }
 }
 
-/** Resolves when the new content is durable. */
-export function replaceSmallFile(files: Files, path: string, text: string): Promise<void> {
-  return replaceFile(files, path, text, MODE);
-}
-
-/** Durably creates or replaces the file at `path`. */
-export async function replaceFile(
+/**
+ * Atomically creates or replaces the file, and resolves when the new content is durable. An
+ * unsynced replacement finishes or throws before this returns, so its caller need not wait.
+ */
+export function replaceFile(
   files: Files,
   path: string,
   text: string,
-  mode?: number,
-): Promise<void> {
-  const temp = `${path}.new`;
-  files.remove(temp);
-  {
-    using file = files.create(temp, mode);
+  { isPrivate, isUnsynced }: ReplaceOptions = {},
+): Promise<void> | void {
+  const temp = isUnsynced ? `${dirname(path)}/${crypto.randomUUID()}.new` : `${path}.new`;
+  if (!isUnsynced) files.remove(temp); // A crash may have left it behind.
+  const file = files.create(temp, isPrivate ? 0o600 : undefined);
+  try {
     file.writeSync(new TextEncoder().encode(text));
-    await file.sync();
+    if (!isUnsynced) return renameDurably(files, file, temp, path);
+    file.close();
+    files.rename(temp, path);
+  } catch (error) {
+    file.close();
+    files.remove(temp);
+    throw error;
   }
-  files.rename(temp, path);
-  await files.sync(dirname(path));
 }
 
-/**
- * Replaces the file without waiting for the disk, for state that a power failure may damage.
- * Several threads may replace the same file.
- */
-export function replaceFileUnsynced(files: Files, path: string, text: string): void {
-  const temp = `${dirname(path)}/${crypto.randomUUID()}.new`;
-  try {
-    {
-      using file = files.create(temp);
-      file.writeSync(new TextEncoder().encode(text));
-    }
-    files.rename(temp, path);
-  } finally {
-    files.remove(temp);
-  }
+async function renameDurably(
+  files: Files,
+  file: OpenFile,
+  from: string,
+  to: string,
+): Promise<void> {
+  await file.sync().finally(() => file.close());
+  files.rename(from, to);
+  await files.sync(dirname(to));
 }

@@ -6,7 +6,7 @@
 import { count } from "../../base/quantities.ts";
 import type { Problem } from "../../base/problem.ts";
 import { diskFiles } from "../../base/disk/files.ts";
-import { readJsonFile, replaceFileUnsynced } from "../../base/disk/small_files.ts";
+import { readJsonFile, replaceFile } from "../../base/disk/small_files.ts";
 import type { AccountReport } from "../account.ts";
 import type { CheckPoint, CheckProblem } from "./check.ts";
 
@@ -78,7 +78,7 @@ export class CheckStateFile<State extends Pick<CheckState, "format"> = CheckStat
 
   /** Replaces the saved state atomically. */
   save(state: State): void {
-    replaceFileUnsynced(diskFiles, this.#path, JSON.stringify(state));
+    replaceFile(diskFiles, this.#path, JSON.stringify(state), { isUnsynced: true });
   }
 
   remove(): void {

@@ -1,7 +1,7 @@
 /** Saves the content that loses a conflict between a journal entry and a file. */
 
 import { PRIVATE_FOLDER } from "../../base/disk/file_access.ts";
-import { replaceFileUnsynced } from "../../base/disk/small_files.ts";
+import { replaceFile } from "../../base/disk/small_files.ts";
 import type { Conflict } from "./baseline.ts";
 import type { JournaledFiles, JournalEntry } from "./journal_entry.ts";
 
@@ -43,7 +43,7 @@ export function saveReplacedContent(
   }
   const row = winner === "file" ? catalog.read.findObject(bucket, key) : undefined;
   const record = row?.mtime === entry.mtime ? row : { bucket, key };
-  replaceFileUnsynced(files, `${path}.json`, JSON.stringify(record));
+  replaceFile(files, `${path}.json`, JSON.stringify(record), { isUnsynced: true });
   onFault(
     winner === "file"
       ? `${found.path} was changed after an upload and stays as it is. The upload is saved as ${path}`

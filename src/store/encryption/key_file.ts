@@ -6,7 +6,7 @@
 
 import { isDeepStrictEqual } from "node:util";
 import type { Files } from "../../base/disk/files.ts";
-import { readSmallFile, replaceSmallFile } from "../../base/disk/small_files.ts";
+import { readSmallFile, replaceFile } from "../../base/disk/small_files.ts";
 import { type MasterKey, MasterKeys, parseMasterKeys } from "./master_keys.ts";
 import { decodeText } from "../../base/text.ts";
 import type { ObjectMeta } from "../object_store.ts";
@@ -99,7 +99,11 @@ async function makeKey(dataDir: string, files: Files): Promise<MasterKey> {
   return key;
 }
 
-function writeKeyFile(dataDir: string, keys: readonly MasterKey[], files: Files): Promise<void> {
+async function writeKeyFile(
+  dataDir: string,
+  keys: readonly MasterKey[],
+  files: Files,
+): Promise<void> {
   const text = keys.map(({ name, bytes }) => `${name}:${bytes.toBase64()}\n`).join("");
-  return replaceSmallFile(files, keyFilePath(dataDir), text);
+  await replaceFile(files, keyFilePath(dataDir), text, { isPrivate: true });
 }

@@ -11,7 +11,7 @@ import { SYSTEM_FOLDERS } from "../../../base/disk/disk_names.ts";
 import { PRIVATE_FOLDER } from "../../../base/disk/file_access.ts";
 import { diskFiles, type FileStat } from "../../../base/disk/files.ts";
 import { isWithin } from "../../../base/disk/paths.ts";
-import { readSmallFile, replaceSmallFile } from "../../../base/disk/small_files.ts";
+import { readSmallFile, replaceFile } from "../../../base/disk/small_files.ts";
 import { resolveAbsolute } from "../../../base/disk/system_paths.ts";
 import { RemoteError } from "../../remote/remote_error.ts";
 import { findUnmountedReason, resolveLinks } from "../../../base/disk/fstab.ts";
@@ -152,8 +152,8 @@ function readJson<T>(path: string): T | undefined {
   return bytes && JSON.parse(new TextDecoder().decode(bytes));
 }
 
-function writeJson(path: string, value: unknown): Promise<void> {
-  return replaceSmallFile(diskFiles, path, `${JSON.stringify(value)}\n`);
+async function writeJson(path: string, value: unknown): Promise<void> {
+  await replaceFile(diskFiles, path, `${JSON.stringify(value)}\n`, { isPrivate: true });
 }
 
 function markPath(path: string): string {
