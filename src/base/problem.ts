@@ -11,10 +11,8 @@ export interface Problem {
   readonly subject: string;
   /** A sentence that names the subject and says what is wrong, without a final period. */
   readonly message: string;
-  /**
-   * The operator's next step. Absent if the message states it, or if zs3 is already working on it.
-   */
-  readonly remedy?: string | undefined;
+  /** The operator's next step, which may be to wait. */
+  readonly remedy: string;
 }
 
 /** The fields in which a JSON document lists its problems. */
@@ -25,9 +23,15 @@ export interface ProblemReport {
   readonly problemDetails: readonly Problem[];
 }
 
+/** Describes a refusal of requests. Its cause may be a disk, the database or other nodes. */
+export function outageProblem(subject: string, message: string): Problem {
+  const remedy = "Remove that cause (see the server's log and zs3 help troubleshooting)";
+  return { kind: "outage", subject, message, remedy };
+}
+
 /** Joins the sentences. A message that ends with a quoted error may already have a period. */
 export function describeProblem({ message, remedy }: Problem): string {
-  return remedy === undefined ? message : `${message.replace(/\.$/, "")}. ${remedy}`;
+  return `${message.replace(/\.$/, "")}. ${remedy}`;
 }
 
 export function reportProblems(problems: readonly Problem[]): ProblemReport {

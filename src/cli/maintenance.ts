@@ -133,11 +133,8 @@ async function index(config: Config, log: Log, print: Print): Promise<number> {
   await printIndex(listing.store, print, listing.hashes);
   if (kind === STANDALONE) {
     // A server does not list these entries either, so they do not change the exit code.
-    for (
-      const { message: text } of await new SkippedFiles(diskFiles, config.dataDir).list(Infinity)
-    ) {
-      log.notice(text);
-    }
+    const skipped = await new SkippedFiles(diskFiles, config.dataDir).list(Infinity);
+    for (const problem of skipped) log.notice(describeProblem(problem));
   }
   return 0;
 }

@@ -79,9 +79,12 @@ function listOwnProblems(
   return [
     ...listCertificateProblems(chain, Date.now()),
     ...jobs.quotas.listProblems(),
-    keyringProblem === undefined
-      ? undefined
-      : { kind: "users-locked", subject: "", message: keyringProblem },
+    keyringProblem === undefined ? undefined : {
+      kind: "users-locked",
+      subject: "",
+      message: keyringProblem,
+      remedy: "See zs3 help access",
+    },
     reloadProblem,
     ...jobs.integrity.listProblems(),
     findUnrepairedProblems(dataDir),

@@ -119,7 +119,10 @@ Deno.test("status says that a quorum is lost, and does not promise a repair", as
   await cluster.node(2).stop("SIGKILL");
   const { code, stdout } = await ask(cluster.node(1), "status");
   assertEquals(code, 1);
-  assertMatch(stdout, /\n! this node refuses writes: 1 of 2 nodes answers, 2 are needed\n/);
+  assertMatch(
+    stdout,
+    /\n! this node refuses writes: 1 of 2 nodes answers, 2 are needed\. Remove that/,
+  );
   assertMatch(stdout, /has been unreachable for .*cannot be evicted without a majority/);
   assert(!stdout.includes("zs3 nodes remove"), stdout);
 });

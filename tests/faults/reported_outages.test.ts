@@ -13,6 +13,8 @@ import { until } from "../support/until.ts";
 const keys = { accessKeyId: "minioadmin", secretAccessKey: "minioadmin" };
 const client = new AwsClient({ ...keys, service: "s3", retries: 0 });
 
+const REMEDY = "Remove that cause (see the server's log and zs3 help troubleshooting)";
+
 function start(dataDir) {
   const flags = [`--data-dir=${dataDir}`, "--buckets=own,other", "--port=0", "--threads=1"];
   return startServer(parseConfig(flags, { ZS3_DISK_ALERT: "100" }));
@@ -51,7 +53,7 @@ for (const limit of ["size=1m", "nr_inodes=1"]) {
       assertEquals((await send(server, "PUT", "/other/a", "text"))[0], 200);
       const [, status] = await send(server, "GET", "/_zs3/status");
       const problems = [
-        "the disk of a bucket is full",
+        `the disk of a bucket is full. ${REMEDY}`,
         "the disk of the bucket own is full. Free some space",
       ];
       assertEquals(JSON.parse(status).problems, problems);
@@ -79,11 +81,11 @@ Deno.test("a full journal that cannot be synced is an outage of writes", async (
 
   isFailing = true;
   await send(server, "PUT", "/own/0", "text");
-  await assertReported(server, [200, `OK, but ${reason}\n`], [reason]);
+  await assertReported(server, [200, `OK, but ${reason}\n`], [`${reason}. ${REMEDY}`]);
   const codes = [];
   for (let n = 1; n <= 8; n++) codes.push((await send(server, "PUT", `/own/${n}`, "text"))[0]);
   assertEquals(codes, [200, 200, 200, 200, 200, 200, 200, 503]);
-  await assertReported(server, [503, `${reason}\n`], [reason]);
+  await assertReported(server, [503, `${reason}\n`], [`${reason}. ${REMEDY}`]);
   assertEquals(await send(server, "GET", "/minio/health/cluster/read"), [200, "OK\n"]);
   assertEquals(await send(server, "GET", "/own/7"), [200, "text"]);
 

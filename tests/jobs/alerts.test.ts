@@ -7,10 +7,14 @@ import { StepTimers } from "../support/step_timers.ts";
 import { TempDir } from "../support/temp_dir.ts";
 import { describeProblem } from "../../src/base/problem.ts";
 
-const FULL = (percent: number) =>
-  `the disk is ${percent}% full, with ${100 - percent} GB left. Free some space`;
+const FULL = (percent: number) => `the disk is ${percent}% full, with ${100 - percent} GB left`;
 
-const problem = (message: string, subject = "") => ({ kind: "test", subject, message });
+const problem = (message: string, subject = "") => ({
+  kind: "test",
+  subject,
+  message,
+  remedy: "Act",
+});
 
 async function setUp() {
   const cleanup = new AsyncDisposableStack();
@@ -56,13 +60,13 @@ Deno.test("a problem gets one message when it appears, and one when it is resolv
   await using world = await setUp();
   assertEquals(await world.pass(0.5, { own: [problem("a glitch", "other")] }), []);
   assertEquals(await world.pass(2, { own: [problem(FULL(91))] }), [
-    `zs3 on nas: needs attention\n- ${FULL(91)}`,
+    `zs3 on nas: needs attention\n- ${FULL(91)}. Act`,
   ]);
   assertEquals(world.receiver.authorization, `Basic ${btoa("user:hunter2")}`);
   world.restart();
   assertEquals(await world.pass(5, { own: [problem(FULL(99))] }), []);
   assertEquals(world.receiver.heartbeats, 0);
-  assertEquals(await world.pass(6), [`zs3 on nas: resolved\n- ${FULL(91)}`]);
+  assertEquals(await world.pass(6), [`zs3 on nas: resolved\n- ${FULL(91)}. Act`]);
   assertEquals(world.receiver.heartbeats, 3);
 });
 
@@ -86,8 +90,8 @@ Deno.test("messages are retried in order, also after a restart, and no secret is
   world.restart();
   world.receiver.status = 200;
   assertEquals(await world.pass(1), [
-    "zs3 on nas: needs attention\n- down",
-    "zs3 on nas: resolved\n- down",
+    "zs3 on nas: needs attention\n- down. Act",
+    "zs3 on nas: resolved\n- down. Act",
   ]);
   assertEquals(world.alerts.listProblems(), []);
 });
@@ -104,7 +108,7 @@ Deno.test("a node that takes over resolves what another has announced", async ()
   await using world = await setUp();
   assertEquals(await world.pass(2, { shared: [problem("down")], isSpeaker: false }), []);
   assertEquals(await world.pass(2, { shared: [problem("down")] }), []);
-  assertEquals(await world.pass(2), ["zs3 on nas: resolved\n- down"]);
+  assertEquals(await world.pass(2), ["zs3 on nas: resolved\n- down. Act"]);
 });
 
 Deno.test("names stay text, and a long message is shortened", async () => {
@@ -121,10 +125,10 @@ Deno.test("subjects that differ only in a date are announced and resolved separa
     problem(`${key} is damaged`, key)
   );
   assertEquals(await world.pass(2, { own }), [
-    `zs3 on nas: needs attention\n- ${own[0].message}\n- ${own[1].message}`,
+    `zs3 on nas: needs attention\n- ${own[0].message}. Act\n- ${own[1].message}. Act`,
   ]);
   assertEquals(await world.pass(2, { own: [own[1]] }), [
-    `zs3 on nas: resolved\n- ${own[0].message}`,
+    `zs3 on nas: resolved\n- ${own[0].message}. Act`,
   ]);
 });
 
@@ -145,6 +149,6 @@ Deno.test("a problem that 0.4.0 announced is not taken for resolved", async () =
   world.restart();
   assertEquals(await world.pass(5, { own: [problem("down")] }), [
     "undelivered",
-    "zs3 on nas: needs attention\n- down",
+    "zs3 on nas: needs attention\n- down. Act",
   ]);
 });

@@ -1,6 +1,6 @@
 /** Tracks the current outages of a store, and logs the start and the end of each. */
 
-import type { Problem } from "../problem.ts";
+import { describeProblem, type Problem } from "../problem.ts";
 
 export interface OutageLog {
   /**
@@ -16,32 +16,30 @@ export const DISK_FULL = "the disk is full";
 
 export class Outages {
   readonly #log: Partial<OutageLog>;
-  /** The reason for each outage, keyed by bucket name or DATA_DIR. */
-  readonly #reasons = new Map<string, string>();
+  /** The outages, keyed by bucket name or DATA_DIR. */
+  readonly #problems = new Map<string, Problem>();
 
   constructor(log: Partial<OutageLog>) {
     this.#log = log;
   }
 
   /**
-   * Starts an outage, unless it is already active. `reason` is a full sentence for the operator.
+   * Starts an outage, unless it is already active.
    */
-  begin(affected: string, reason: string): void {
-    if (this.#reasons.has(affected)) return;
-    this.#reasons.set(affected, reason);
-    this.#log.onFault?.(reason);
+  begin(subject: string, message: string, remedy: string): void {
+    if (this.#problems.has(subject)) return;
+    const problem = { kind: "directory-outage", subject, message, remedy };
+    this.#problems.set(subject, problem);
+    this.#log.onFault?.(describeProblem(problem));
   }
 
   list(): Problem[] {
-    return Array.from(
-      this.#reasons,
-      ([subject, message]) => ({ kind: "directory-outage", subject, message }),
-    );
+    return [...this.#problems.values()];
   }
 
   /** Ends an outage and logs `news`. Does nothing if the outage is not active. */
   end(affected: string, news: string): void {
-    if (this.#reasons.delete(affected)) this.#log.onRecovery?.(news);
+    if (this.#problems.delete(affected)) this.#log.onRecovery?.(news);
   }
 }
 
@@ -54,8 +52,8 @@ export function noteDataDir(outages: Outages, dataDir: string): (isGone: boolean
     if (!isGone) return outages.end(DATA_DIR, `the data directory ${dataDir} is back`);
     outages.begin(
       DATA_DIR,
-      `the data directory ${dataDir} was removed, moved away or replaced: requests get 503 until it is restored; ` +
-        "to serve a different directory, restart zs3",
+      `the data directory ${dataDir} was removed, moved away or replaced: requests get 503 until it is restored`,
+      "To serve a different directory, restart zs3",
     );
   };
 }

@@ -57,7 +57,7 @@ export function examineBuckets(dataDir: string): Finding {
 export async function examineFiles(dataDir: string): Promise<Finding[]> {
   const problems = await new SkippedFiles(diskFiles, dataDir).list(DOCTOR_WALK_ENTRIES_MAX);
   if (problems.length > 0) {
-    return problems.map(({ message: text }) => ({ subject: "files", state: "bad", text }));
+    return problems.map((one) => ({ subject: "files", state: "bad", text: describeProblem(one) }));
   }
   const text = `a sample of up to ${DOCTOR_WALK_ENTRIES_MAX} can be opened; ` +
     "only zs3 check verifies their contents";

@@ -3,7 +3,7 @@
 import { type DiskStatus, findDiskProblems } from "../../base/disk/disk_status.ts";
 import { findSpaceProblem } from "../../base/disk/disk_usage.ts";
 import { count, formatDuration } from "../../base/quantities.ts";
-import type { Problem } from "../../base/problem.ts";
+import { outageProblem, type Problem } from "../../base/problem.ts";
 
 export interface MemberView {
   readonly address: string;
@@ -158,7 +158,12 @@ function explainSilence(
   { goneAfterMs, nowMs, port, needsMajority }: ClusterTerms,
 ): Problem {
   if (rejection !== undefined) {
-    return { kind: "node-rejects", subject: address, message: rejection };
+    return {
+      kind: "node-rejects",
+      subject: address,
+      message: rejection,
+      remedy: "Check the versions and settings of both nodes, and the network between them",
+    };
   }
   const identity = { kind: "node-unreachable", subject: address };
   if (hasHeartbeat) {
@@ -209,7 +214,7 @@ function* findNodeProblems(
   yield* findDiskProblems(address, report.disks ?? [], diskAlertPercent);
   const disk = `the disk of ${address}`;
   if (outage !== undefined) {
-    yield { kind: "outage", subject: address, message: `${address} refuses writes: ${outage}` };
+    yield outageProblem(address, `${address} refuses writes: ${outage}`);
   } else if (isFull) {
     yield {
       kind: "disk-full",
@@ -249,6 +254,7 @@ function* findClusterProblems(
       subject: "",
       message: `each object is on ${members.length} of ${replicas} nodes, so a disk failure can ` +
         `lose data until ${others} joined and copied the existing data`,
+      remedy: "Add nodes (see zs3 help clusters)",
     };
   }
   // Several members usually miss the same blocks, so their counts cannot be added up.

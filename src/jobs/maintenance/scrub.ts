@@ -136,9 +136,12 @@ export class Scrub {
   listProblems(): Problem[] {
     const { running, last } = this.#state;
     const pass = running?.unrepairable ? running : last;
-    const failures = this.#failure === undefined
-      ? []
-      : [{ kind: "scrub-interrupted", subject: "", message: this.#failure }];
+    const failures = this.#failure === undefined ? [] : [{
+      kind: "scrub-interrupted",
+      subject: "",
+      message: this.#failure,
+      remedy: "Remove that cause, and the scrub resumes by itself",
+    }];
     if (!pass?.unrepairable) return failures;
     const others = pass.unrepairable - 1;
     const more = others > 0 ? ` (and ${count(others, "other problem")})` : "";

@@ -5,7 +5,6 @@ import type { Timers } from "../../base/async/timers.ts";
 import type { Log } from "../../base/log.ts";
 import { reportProblems } from "../../base/problem.ts";
 import { count, formatDuration } from "../../base/quantities.ts";
-import type { ReplicationTarget } from "../../store/rules/replication_targets.ts";
 import type { Store } from "../../store/store.ts";
 import { admits, type DailyWindow, nextOpeningMs, windowFor } from "../daily_window.ts";
 import type { BucketTarget } from "./destination.ts";
@@ -79,14 +78,17 @@ export class Drills implements AsyncDisposable {
       proofs.set(name, proof);
       const failures = (proof.failures ?? []).filter((failure) => failure.bucket === bucket);
       const overdue = isFirst ? this.#findOverdue(proof, target.addedMs) : undefined;
-      const texts = {
-        "drill-failed": describeFailures(failures, target),
-        "drill-overdue": overdue,
-      };
       const subject = `${bucket} at ${target.url}`;
-      const problems = Object.entries(texts).flatMap(([kind, text]) =>
-        text === undefined ? [] : { kind, subject, message: `the copy of ${subject} ${text}` }
-      );
+      const problemOf = (kind: string, text: string | undefined, remedy: string) =>
+        text === undefined
+          ? []
+          : [{ kind, subject, message: `the copy of ${subject} ${text}`, remedy }];
+      const verify = `zs3 replication verify ${target.serverTargetId ? "--all" : bucket} --read`;
+      const resend = `Damaged copies are sent again; then run ${verify}`;
+      const problems = [
+        ...problemOf("drill-failed", describeFailures(failures), resend),
+        ...problemOf("drill-overdue", overdue, `Run ${verify}`),
+      ];
       return {
         ...report,
         provedAt: proof.provedMs === undefined ? null : new Date(proof.provedMs).toISOString(),
@@ -191,13 +193,9 @@ export class Drills implements AsyncDisposable {
   }
 }
 
-function describeFailures(
-  failures: readonly UnrestorableCopy[],
-  { serverTargetId }: ReplicationTarget,
-): string | undefined {
+function describeFailures(failures: readonly UnrestorableCopy[]): string | undefined {
   const [first] = failures;
   return first &&
     `failed a restore drill for ${count(failures.length, "object")}, such as ` +
-      `${JSON.stringify(first.key)}: ${first.reason}. Damaged copies are sent again; ` +
-      `then run zs3 replication verify ${serverTargetId ? "--all" : first.bucket} --read`;
+      `${JSON.stringify(first.key)}: ${first.reason}`;
 }

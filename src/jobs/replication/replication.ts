@@ -26,7 +26,7 @@ import {
 import { ALL_BUCKETS } from "./server/server_target.ts";
 import { ServerTargetStore } from "./server/server_target_store.ts";
 import { Sites, type SitesOptions } from "./sites.ts";
-import type { TargetReport } from "./target_report.ts";
+import { type TargetReport, UNKNOWN_REMEDY } from "./target_report.ts";
 import { TargetSettings } from "./target_settings.ts";
 import { TargetStore } from "./target_store.ts";
 import { type VerifiedBatch, verifyBatch, type VerifyQuery } from "./verify_batch.ts";
@@ -191,7 +191,12 @@ export class Replication implements AsyncDisposable {
     } catch (error) {
       if (!(error instanceof S3Error)) throw error;
       const message = `the state of replication is unknown: ${reasonOf(error)}`;
-      return reportProblems([{ kind: "target-unknown", subject: "", message }]);
+      return reportProblems([{
+        kind: "target-unknown",
+        subject: "",
+        message,
+        remedy: UNKNOWN_REMEDY,
+      }]);
     }
   }
 

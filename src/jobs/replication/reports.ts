@@ -26,6 +26,7 @@ import {
   reportLostTarget,
   reportTarget,
   type TargetReport,
+  UNKNOWN_REMEDY,
 } from "./target_report.ts";
 import type { DeclaredTarget } from "./target_store.ts";
 
@@ -71,8 +72,8 @@ export async function describeReplication(sources: ReportSources): Promise<Repli
   const unapplied = declared.filter((one) => !isApplied(one)).map((one) => ({
     kind: "target-not-started",
     subject: `${one.bucket} to ${one.url}`,
-    message: `replication of ${one.bucket} to ${one.url} is configured but has not started` +
-      (one.bucket === ALL_BUCKETS ? "" : ": check that the bucket exists"),
+    message: `replication of ${one.bucket} to ${one.url} is configured but has not started`,
+    remedy: one.bucket === ALL_BUCKETS ? UNKNOWN_REMEDY : "Check that the bucket exists",
   }));
   const reporters = [
     ...serverTargets,

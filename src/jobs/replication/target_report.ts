@@ -94,16 +94,19 @@ export function reportTarget(
   };
 }
 
+export const RETRY_REMEDY = "Remove that cause, and zs3 tries again by itself";
+export const UNKNOWN_REMEDY = "Run zs3 status again in a minute";
+
 /** Reports a target whose rules and credentials were lost with the catalog. */
 export function reportLostTarget({ bucket, id, url }: LostTarget): TargetReport {
   const reason = "its rules were lost with the bucket's settings";
-  const message = `replication of ${bucket} to ${url} has stopped, because ${reason}: ` +
-    "use zs3 replication add to resume it, or zs3 replication remove to end it";
+  const message = `replication of ${bucket} to ${url} has stopped, because ${reason}`;
+  const remedy = "Use zs3 replication add to resume it, or zs3 replication remove to end it";
   return {
     ...{ bucket, id, url, isDeclared: false, rules: [], state: "down", reason, isBehind: true },
     ...{ backlog: 0, lagSeconds: 0, copiedObjects: 0, copiedBytes: 0, failedObjects: 0 },
     failures: [],
-    ...reportProblems([{ kind: "target-lost", subject: `${bucket} to ${url}`, message }]),
+    ...reportProblems([{ kind: "target-lost", subject: `${bucket} to ${url}`, message, remedy }]),
   };
 }
 
@@ -161,14 +164,21 @@ function* problemsOf(
       kind: "target-down",
       subject,
       message: `${name} is interrupted, with ${waiting}: ${reason}`,
+      remedy: RETRY_REMEDY,
     };
   } else if (state === "behind") {
-    yield { kind: "target-behind", subject, message: `${name} is behind: ${reason}` };
+    yield {
+      kind: "target-behind",
+      subject,
+      message: `${name} is behind: ${reason}`,
+      remedy: "Keep the server running until it has caught up",
+    };
   } else if (state === "unknown") {
     yield {
       kind: "target-unknown",
       subject,
       message: `the state of ${name} is unknown: ${reason}`,
+      remedy: UNKNOWN_REMEDY,
     };
   }
   if (state !== "down" && lagSeconds * 1000 > LIMITS.replicationLagMsMax) {
@@ -176,6 +186,7 @@ function* problemsOf(
       kind: "target-lag",
       subject,
       message: `${name} lags by ${formatDuration(lagSeconds * 1000)}, with ${waiting}`,
+      remedy: "If the lag grows, check the target's speed and --bandwidth",
     };
   }
   if (comparison?.error !== undefined) {
@@ -183,6 +194,7 @@ function* problemsOf(
       kind: "target-comparison",
       subject,
       message: `${name} cannot compare: ${comparison.error}`,
+      remedy: RETRY_REMEDY,
     };
   }
   yield* pastProblemsOf(subject, progress);
@@ -193,15 +205,16 @@ function* problemsOf(
       kind: "copy-failed",
       subject,
       message: `${name} could not copy ${count(failedObjects, "object")}${example}`,
+      remedy: RETRY_REMEDY,
     };
   }
   if (lostDeletions > 0) {
     yield {
       kind: "deletions-dropped",
       subject,
-      message:
-        `${name} dropped ${count(lostDeletions, "deletion")}: zs3 replication verify names ` +
-        "the objects, and adding the target again clears this message",
+      message: `${name} dropped ${count(lostDeletions, "deletion")}`,
+      remedy:
+        "zs3 replication verify names the objects, and adding the target again clears this message",
     };
   }
 }
@@ -215,16 +228,16 @@ function* pastProblemsOf(
     const message = `${name} has filled its target, where the past takes ${
       formatBytes(past.bytes)
     }`;
-    const remedy = "add space, or add the target again with a shorter --keep";
+    const remedy = "Add space, or add the target again with a shorter --keep";
     yield { kind: "target-full", subject, message, remedy };
   }
   if (past?.error !== undefined) {
     const message = `${name} cannot record folders or expire old content: ${past.error}`;
-    yield { kind: "past-upkeep", subject, message };
+    yield { kind: "past-upkeep", subject, message, remedy: RETRY_REMEDY };
   }
   if (past?.hasTooManyFolders) {
     const message = `${name} no longer records modes and empty folders, because more than ` +
       `${ATTRIBUTES_MAX} are unusual`;
-    yield { kind: "past-folders", subject, message, remedy: "divide the bucket" };
+    yield { kind: "past-folders", subject, message, remedy: "Divide the bucket" };
   }
 }

@@ -7,6 +7,7 @@ import { Md5Thread } from "../../base/hashes/md5_thread.ts";
 import type { Log } from "../../base/log.ts";
 import type { Exposition } from "../../base/metrics/exposition.ts";
 import { StartError } from "../../base/start_error.ts";
+import { outageProblem, type Problem } from "../../base/problem.ts";
 import { openLedgerFile } from "../../cluster/blocks/ledger/ledger.ts";
 import { NodeRoom } from "../../cluster/blocks/node/node_room.ts";
 import { nodeOf } from "../../cluster/members/member.ts";
@@ -183,12 +184,7 @@ async function open(config: Config, log: Log): Promise<Deployment> {
       port.endLinks();
     },
     async status() {
-      if (!isStarted) {
-        return {
-          isReady: false,
-          problems: [{ kind: "not-ready", subject: "", message: "this node is starting" }],
-        };
-      }
+      if (!isStarted) return { isReady: false, problems: [notReadyProblem("is starting")] };
       // The totals come last, because the reports make this node catch up.
       const status = await describeNode(node, port.address, config);
       return { ...status, ...describeTotals(await findTotals()) };
@@ -244,7 +240,7 @@ async function describeNode(
   const isReported = all.some(({ isSelf, report }) => isSelf && report?.outage === outage);
   const refusal = outage === undefined || isReported
     ? []
-    : [{ kind: "outage", subject: "", message: `this node refuses writes: ${outage}` }];
+    : [outageProblem("", `this node refuses writes: ${outage}`)];
   return {
     ...status,
     ...(node.knownMissing !== undefined && { underReplicatedBlocks }),
@@ -266,8 +262,13 @@ async function describeNode(
     })),
     problems: node.obstacle === undefined
       ? [...refusal, ...findProblems(reports, { ...terms, needsMajority: true })]
-      : [{ kind: "not-ready", subject: "", message: `this node ${node.obstacle}` }],
+      : [notReadyProblem(node.obstacle)],
   };
+}
+
+function notReadyProblem(obstacle: string): Problem {
+  const remedy = "If this lasts, check that the other nodes are running and reachable";
+  return { kind: "not-ready", subject: "", message: `this node ${obstacle}`, remedy };
 }
 
 function exposeMembers(metrics: Exposition, node: ClusterNode, content: DiskContent): void {

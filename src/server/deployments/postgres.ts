@@ -10,6 +10,7 @@ import { formatDuration } from "../../base/quantities.ts";
 import { StartError } from "../../base/start_error.ts";
 import { VERSION } from "../../base/version.ts";
 import { storeBackground } from "../../base/async/background.ts";
+import { outageProblem } from "../../base/problem.ts";
 import { createPace, type PaceOptions } from "../../jobs/maintenance/scrub_pace.ts";
 import { NO_BLOCKS } from "../../cluster/blocks/block.ts";
 import { NodeRoom } from "../../cluster/blocks/node/node_room.ts";
@@ -225,7 +226,7 @@ async function open(config: Config, log: Log): Promise<Deployment> {
           ...describeMember(view),
         })),
         problems: [
-          ...(outage === undefined ? [] : [{ kind: "outage", subject: "", message: outage }]),
+          ...(outage === undefined ? [] : [outageProblem("", outage)]),
           ...findProblems(views, terms),
         ],
       };

@@ -7,7 +7,7 @@ import { diskFiles, type DiskSpace } from "../../base/disk/files.ts";
 import { realPath, resolveAbsolute } from "../../base/disk/system_paths.ts";
 import type { Log } from "../../base/log.ts";
 import { StartError } from "../../base/start_error.ts";
-import type { Problem } from "../../base/problem.ts";
+import { outageProblem, type Problem } from "../../base/problem.ts";
 import {
   type FileStore,
   type FileStoreOptions,
@@ -114,7 +114,7 @@ async function readStatus(
   const outages = new Map<string, Problem>();
   for (const subject of ["reads", "writes", "buckets"] as const) {
     const message = await store.findOutage(subject);
-    if (message !== undefined) outages.set(message, { kind: "outage", subject, message });
+    if (message !== undefined) outages.set(message, outageProblem(subject, message));
   }
   const [space, mounts] = [findSpace(dataDir), await measureDisks(store, dataDir)];
   const problems = [

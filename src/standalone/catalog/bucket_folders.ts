@@ -80,10 +80,11 @@ export class BucketFolders {
     const { catalog, outages } = this.#options;
     catalog.requireWriter();
     this.#options.watches.noteChange(bucket);
-    outages.begin(bucket, `the directory of the bucket ${bucket} ${this.#explainMissing(bucket)}`);
+    const [state, remedy] = this.#explainMissing(bucket);
+    outages.begin(bucket, `the directory of the bucket ${bucket} ${state}`, remedy);
   }
 
-  #explainMissing(bucket: string): string {
+  #explainMissing(bucket: string): [state: string, remedy: string] {
     const { files, tree } = this.#options;
     const [path, marker] = [tree.bucketPath(bucket), tree.temps.marker(bucket)];
     if (tree.places.folders.has(bucket)) {
@@ -96,15 +97,21 @@ export class BucketFolders {
       const remedy = tree.places.isReadOnly(bucket)
         ? ""
         : `${hidden}. Only if that path already holds the complete folder, create the directory ${marker}`;
-      return `is missing: its requests get 503 until its disk is back at ${path}${remedy}. ` +
-        `To fill a new disk from a copy, run zs3 restore ${bucket}`;
+      return [
+        `is missing: its requests get 503 until its disk is back at ${path}${remedy}`,
+        `To fill a new disk from a copy, run zs3 restore ${bucket}`,
+      ];
     }
-    const state = this.isMountPoint(bucket) && files.stat(path) !== undefined
-      ? "isn't mounted: its requests get 503 until it is. If you have moved its files into the " +
-        `mount point, create the directory ${marker}. If they are gone for ` +
-        "good, remove the mount point and"
-      : "is missing: its requests get 503 until it is back. If it is gone for good,";
-    return `${state} delete the bucket`;
+    return this.isMountPoint(bucket) && files.stat(path) !== undefined
+      ? [
+        "isn't mounted: its requests get 503 until it is",
+        `If you have moved its files into the mount point, create the directory ${marker}. ` +
+        "If they are gone for good, remove the mount point and delete the bucket",
+      ]
+      : [
+        "is missing: its requests get 503 until it is back",
+        "If it is gone for good, delete the bucket",
+      ];
   }
 
   /** Clears the state of a bucket that was deleted while its directory was missing. */

@@ -22,6 +22,7 @@ import {
 
 /** Unserved files that `status` and `doctor` name. `check` names all of them. */
 export const SKIPPED_ENTRIES_NAMED_MAX = 20;
+const REMEDY = "Correct that entry, or move it away";
 
 /** Opening a directory costs about as much as opening this many files. */
 const FILES_PER_BUCKET = 10;
@@ -61,10 +62,16 @@ export class SkippedFiles {
       if (isForeign && onForeign !== undefined) {
         this.#noted.delete(subject);
         onForeign(sentence);
-      } else problems.set(subject, { kind: "not-served", subject, message: sentence });
+      } else {problems.set(subject, {
+          kind: "not-served",
+          subject,
+          message: sentence,
+          remedy: REMEDY,
+        });}
       if (problems.size < SKIPPED_ENTRIES_NAMED_MAX) continue;
-      const message = "more files may be affected; run zs3 check for the complete list";
-      return [...problems.values(), { kind: "not-served", subject: "", message }];
+      const message = "more files may be affected";
+      const remedy = "Run zs3 check for the complete list";
+      return [...problems.values(), { kind: "not-served", subject: "", message, remedy }];
     }
     return [...problems.values()];
   }

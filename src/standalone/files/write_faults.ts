@@ -157,6 +157,7 @@ export class WriteFaults {
     this.#outages.begin(
       outageOf(bucket),
       `files of the bucket ${bucket} cannot be materialized: ${reason}; affected writes are refused until this is fixed`,
+      "Check the disk and the permissions of the bucket's directory",
     );
     return fault;
   }

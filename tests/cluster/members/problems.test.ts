@@ -62,7 +62,8 @@ const CASES: Record<string, { members: readonly MemberView[]; problems: readonly
   "too few nodes": {
     members: THREE.slice(1),
     problems: [
-      "each object is on 2 of 3 nodes, so a disk failure can lose data until one more node has joined and copied the existing data",
+      "each object is on 2 of 3 nodes, so a disk failure can lose data until one more node has joined and copied the existing data. " +
+      "Add nodes (see zs3 help clusters)",
     ],
   },
   "different versions": {

@@ -221,8 +221,9 @@ export class BlockDir implements Disk {
     const { path } = this;
     if ((reason === undefined) !== (this.#outage === undefined)) this.#changes++;
     this.#outage = reason;
-    if (reason === undefined) outages.end(path, `the disk ${path} is in service again`);
-    else outages.begin(path, `the disk ${path} is out of service, because ${reason}`);
+    if (reason === undefined) return outages.end(path, `the disk ${path} is in service again`);
+    const remedy = "Mount it again, or replace it (see zs3 help disks)";
+    outages.begin(path, `the disk ${path} is out of service, because ${reason}`, remedy);
   }
 }
 

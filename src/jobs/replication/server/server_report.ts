@@ -3,7 +3,7 @@
 import { type Problem, type ProblemReport, reportProblems } from "../../../base/problem.ts";
 import { count } from "../../../base/quantities.ts";
 import type { ServerHealth } from "../site.ts";
-import type { TargetReport } from "../target_report.ts";
+import { RETRY_REMEDY, type TargetReport, UNKNOWN_REMEDY } from "../target_report.ts";
 import type { ServerTarget } from "./server_target.ts";
 import { type PastReport, sumPasts } from "../past/past_report.ts";
 
@@ -65,12 +65,14 @@ export function reportServerTarget(
       kind: "target-down",
       subject: url,
       message: `${name} is interrupted, with ${waiting} waiting: ${outage}`,
+      remedy: RETRY_REMEDY,
     }]
     : own === "unknown"
     ? [{
       kind: "target-unknown",
       subject: url,
       message: `the state of ${name} is unknown: the target has not been checked recently`,
+      remedy: UNKNOWN_REMEDY,
     }]
     : summarize(url, name, buckets);
   return {
@@ -93,7 +95,8 @@ function summarize(url: string, name: string, buckets: readonly TargetReport[]):
     const named = group.slice(0, NAMED_MAX).flatMap(({ problemDetails }) => problemDetails);
     if (group.length <= NAMED_MAX) return named;
     const others = count(group.length - NAMED_MAX, "more bucket");
-    const message = `${name} needs attention for ${others}: see zs3 replication status`;
-    return [...named, { kind: `more-buckets-${state}`, subject: url, message }];
+    const message = `${name} needs attention for ${others}`;
+    const remedy = "See zs3 replication status";
+    return [...named, { kind: `more-buckets-${state}`, subject: url, message, remedy }];
   });
 }
