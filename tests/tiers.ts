@@ -57,6 +57,10 @@ const ONLY_SOAK = [
   "e2e/cluster_store_http.test.ts",
   // Version 1 of the AWS CLI: the same session with version 2, over HTTPS.
   "clients/aws_cli_1.test.ts",
+  // Tools from .ci/install_soak_clients: api/cache, e2e/appliance and e2e/console_sign_on.
+  "clients/build_caches/buildkit.test.ts",
+  "clients/certbot.test.ts",
+  "clients/keycloak.test.ts",
   // The contract on other file systems: standalone/other_disks, and scenarios of faults/fault_loop.
   "contract/other_disks_store.test.ts",
 ];
@@ -66,6 +70,7 @@ const SOAK = [
   ...ONLY_SOAK,
   "clients/aws_cli_2.test.ts",
   "clients/boto3.test.ts",
+  "clients/build_caches/",
   "clients/mc.test.ts",
   "clients/minio_differential.test.ts",
   "clients/minio_py.test.ts",
