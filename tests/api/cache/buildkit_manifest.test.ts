@@ -23,6 +23,38 @@ Deno.test("BuildKit: a manifest is a miss unless all its layers exist", async ()
   }
 });
 
+Deno.test("BuildKit: layers are found under a custom blobs_prefix", async () => {
+  for (const prefix of ["layers/", "z/blobs/", "blobs/app/", "layer-", ""]) {
+    const { write } = await openCacheWorld();
+    // Another build shares the base layer, and uses the default prefix.
+    await write("PUT", `/cache/blobs/${DIGESTS[0]}`, "layer");
+    await write("PUT", "/cache/manifests/a", MANIFEST);
+    for (const digest of DIGESTS) {
+      assertEquals((await write("GET", "/cache/manifests/a")).status, 404, prefix);
+      await write("PUT", `/cache/${prefix}${digest}`, "layer");
+    }
+    assertEquals((await write("GET", "/cache/manifests/a")).text, MANIFEST, prefix);
+  }
+});
+
+Deno.test("BuildKit: the layers of another project do not count", async () => {
+  const { write } = await openCacheWorld();
+  for (const digest of DIGESTS) await write("PUT", `/cache/app/blobs/${digest}`, "layer");
+  await write("PUT", "/cache/app/manifests/a", MANIFEST);
+  await write("PUT", "/cache/manifests/a", MANIFEST);
+  assertEquals((await write("GET", "/cache/manifests/a")).status, 404);
+});
+
+Deno.test("BuildKit: after an incomplete search, only a used blobs/ causes a miss", async () => {
+  const { write, server: { store } } = await openCacheWorld();
+  const list = store.list.bind(store);
+  store.list = async (bucket, query) => ({ ...await list(bucket, query), next: query.after });
+  await write("PUT", "/cache/manifests/a", MANIFEST);
+  assertEquals((await write("GET", "/cache/manifests/a")).status, 200);
+  await write("PUT", `/cache/blobs/${DIGESTS[0]}`, "layer");
+  assertEquals((await write("GET", "/cache/manifests/a")).status, 404);
+});
+
 Deno.test("BuildKit: other files, folders and buckets are not checked", async () => {
   const send = (await openCacheWorld()).server.as("admin");
   const files = {
