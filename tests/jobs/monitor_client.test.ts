@@ -14,6 +14,16 @@ Deno.test("a ping that Healthchecks ignores with status 200 is not delivered", a
   }
 });
 
+Deno.test("Uptime Kuma's web page is not a delivery, but other HTML is", async () => {
+  const page = (title) => `<!DOCTYPE html><html><head>${" ".repeat(600)}<title>${title}</title>`;
+  let answer = page("Uptime Kuma");
+  const headers = { "content-type": "text/html" };
+  await using server = serve(() => new Response(answer, { headers }));
+  const ping = () => sendHeartbeat(urlOf(server), new AbortController().signal);
+  assertStringIncludes(await ping(), "/api/push/");
+  for (answer of ['{"ok":true}', "ok", "", page("Thanks")]) assertEquals(await ping(), undefined);
+});
+
 Deno.test("an alert has Slack's field and Gotify's", async () => {
   let received;
   await using server = serve(async (request) => Response.json(received = await request.json()));

@@ -3,7 +3,8 @@
 import { openTrustingClient } from "../../base/http/trusting_client.ts";
 
 const REQUEST_MS_MAX = 15_000;
-const ANSWER_CHARS = 32;
+/** Enough to reach the title of Uptime Kuma's page, which begins after about 500 characters. */
+const ANSWER_CHARS = 2_048;
 /** Discord accepts 2,000 characters, Slack 4,000, and ntfy 4,096 bytes for both copies. */
 const MESSAGE_BYTES_MAX = 1_900;
 
@@ -55,6 +56,10 @@ async function request(
     });
     const answer = await readStart(response);
     if (!response.ok) return `it answered with the status ${response.status}`;
+    // Uptime Kuma serves its application for every unknown path. Other HTML may be a valid reply.
+    if (answer.includes("<title>Uptime Kuma</title>")) {
+      return "it answered with Uptime Kuma's web page, so the URL is not a push URL (/api/push/TOKEN)";
+    }
     // Healthchecks answers 200 to a ping that it ignores: https://healthchecks.io/docs/http_api/
     const [ignored] = /^OK \((?:not found|rate limited)\)/.exec(answer) ?? [];
     return ignored && `it ignored the request, and answered "${ignored}"`;
