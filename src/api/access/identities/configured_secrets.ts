@@ -20,6 +20,8 @@ export class ConfiguredSecrets implements StateSecrets {
   #secrets: readonly string[] = [];
   /** The results of `requireStateKey` by their wrapped keys, because scrypt is slow. */
   readonly #stateKeys = new Map<string, StateKey>();
+  /** The last exported data key. Every save of the state needs it, and scrypt blocks requests. */
+  #exported: { readonly sealed: string; readonly key: string } | undefined;
 
   constructor(pairs: readonly KeyPair[], clusterSecret: string | undefined) {
     this.#clusterSecret = clusterSecret;
@@ -61,9 +63,13 @@ export class ConfiguredSecrets implements StateSecrets {
 
   async exportIdentities(json: string): Promise<SavedIdentities> {
     const { dataKey }: Identities = JSON.parse(json);
+    if (!dataKey) return { json, dataKey: undefined };
+    if (this.#exported?.sealed === dataKey.sealed) return { json, dataKey: this.#exported.key };
     for (const secret of this.#secrets) {
-      const key = dataKey && await unwrapKey(dataKey, secret);
-      if (key !== undefined) return { json, dataKey: key.toBase64() };
+      const key = (await unwrapKey(dataKey, secret))?.toBase64();
+      if (key === undefined) continue;
+      this.#exported = { sealed: dataKey.sealed, key };
+      return { json, dataKey: key };
     }
     return { json, dataKey: undefined };
   }
