@@ -9,12 +9,13 @@ import type { ObjectInfo, ObjectStore, Target } from "./object_store.ts";
  * Verifies an entry before any of it is sent, because most tools fail the build if a download
  * breaks off. Drops a damaged entry, and throws NoSuchKey for it as for a missing one. A file
  * in a served folder is never dropped, and neither is an entry whose node may only be unreachable.
+ * Returns the version that was verified.
  */
-export async function requireSoundEntry(store: ObjectStore, target: Target): Promise<void> {
+export async function requireSoundEntry(store: ObjectStore, target: Target): Promise<ObjectInfo> {
   // The lookup does not count as a use, which would keep a damaged entry from being evicted.
   const info = await store.head({ ...target, isBackground: true });
   try {
-    await store.verify?.(target);
+    return await store.verify?.(target) ?? info;
   } catch (cause) {
     if (!isUnsound(cause)) throw cause;
     if (cause instanceof ObjectDamaged && !cause.mayBeEdit) await dropEntry(store, info);

@@ -522,8 +522,11 @@ export interface ObjectStore extends AsyncDisposable {
   head(target: VersionTarget): Promise<ObjectInfo>;
   /** Returns whether the version is known to be damaged, without reading it. */
   isDamaged?(target: VersionTarget): Promise<boolean>;
-  /** Reads the whole version, and throws ObjectDamaged unless it has the recorded hash. */
-  verify?(target: VersionTarget): Promise<void>;
+  /**
+   * Reads the whole version, and throws ObjectDamaged unless it has the recorded hash. Returns the
+   * version that was read, which may have replaced an earlier one during the call.
+   */
+  verify?(target: VersionTarget): Promise<ObjectInfo>;
   /**
    * Opens an object, which the caller must dispose of. `customerKey` is required for SSE-C objects
    * and forbidden for others. Throws InvalidRequest, AccessDenied or KMS.NotFoundException.

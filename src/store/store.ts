@@ -117,8 +117,11 @@ export class Store<Blob, Index extends KeyIndex<Blob> = KeyIndex<Blob>> implemen
   }
 
   /** Reads a whole object, and throws ObjectDamaged unless it has the recorded hash. */
-  async verify(target: api.VersionTarget): Promise<void> {
-    await this.#core.withObject(target, (object) => this.verifyStored(object));
+  verify(target: api.VersionTarget): Promise<api.ObjectInfo> {
+    return this.#core.withObject(target, async (object) => {
+      await this.verifyStored(object);
+      return object.info;
+    });
   }
 
   /** Works like `verify`, but also reads an object that is known to be damaged. */

@@ -8,6 +8,7 @@ import { ObjectDamaged } from "../../src/store/damaged_objects.ts";
 import { at, BUCKET, createBucket, put } from "../contract/object_store/support.ts";
 import { patternBytes } from "../support/bytes.ts";
 import { flipByte } from "../support/flip_byte.ts";
+import { openCacheWorld } from "../api/cache/cache_world.ts";
 import { TempDir } from "../support/temp_dir.ts";
 import { until } from "../support/until.ts";
 
@@ -29,6 +30,22 @@ Deno.test("a different CRC is damage only if the hash differs too", async () => 
   await putWithCrc("damaged", BODY);
   await flipByte(`${temp.path}/${BUCKET}/damaged`, BODY.length - 1);
   await assertRejects(() => store.verify(at("damaged")), ObjectDamaged);
+});
+
+Deno.test("a damaged entry is not sent because its replacement passed verification", async () => {
+  await using temp = await TempDir.make();
+  await using store = await openFileStore({ dataDir: temp.path, durability: "relaxed" });
+  const { read, write } = await openCacheWorld({ store });
+  const text = "a".repeat(400_000);
+  await write("PUT", "/cache/entry", text);
+  await flipByte(`${temp.path}/cache/entry`, 5);
+  const verify = store.verify.bind(store);
+  store.verify = async (target) => {
+    store.verify = verify;
+    await write("PUT", "/cache/entry", text);
+    return await verify(target);
+  };
+  assertEquals((await read("GET", "/cache/entry")).text.slice(0, 10), text.slice(0, 10));
 });
 
 Deno.test("many reads pause the watch of a bucket", async () => {

@@ -40,11 +40,18 @@ import { formatTaggingHeader } from "../../protocol/headers/tags.ts";
 import { Reply, type ReplyHeaders } from "../../protocol/reply.ts";
 import { READ_WHOLE_BYTES_MAX } from "../../../store/hashed_body.ts";
 
+/** The times that a read opens a cache entry that is replaced before it has been verified. */
+const OPENS_MAX = 8;
+
 /** A call without a payload, which reads do not have. */
 type ReadCall = Pick<Call<ObjectOperation>, "operation" | "request" | "caller" | "services">;
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_GetObject.html */
-export async function getObject(call: ReadCall): Promise<Reply> {
+export function getObject(call: ReadCall): Promise<Reply> {
+  return readObject(call, 1);
+}
+
+async function readObject(call: ReadCall, attempt: number): Promise<Reply> {
   const wanted = await prepareRead(call);
   const { operation, services: { store } } = call;
   using object = await store.open(operation, readReaderKey(call)).catch(async (error) => {
@@ -58,7 +65,12 @@ export async function getObject(call: ReadCall): Promise<Reply> {
   // Opening verified a small object. A download in ranges is verified once, with its first range.
   const isVerified = object.info.size <= READ_WHOLE_BYTES_MAX || object.isVerified;
   if (!isVerified && (range?.start ?? 0) === 0 && isCacheRead(call)) {
-    await requireSoundEntry(store, operation);
+    const verified = await requireSoundEntry(store, operation);
+    // An intact replacement proves nothing about the version that is open.
+    if (verified.modifiedMs !== object.info.modifiedMs || verified.etag !== object.info.etag) {
+      if (attempt < OPENS_MAX) return readObject(call, attempt + 1);
+      throw new S3Error("NoSuchKey", { message: "The entry is replaced too often to verify it." });
+    }
   }
   if (MANIFESTS.test(operation.key) && isCacheRead(call)) {
     await requireLayers(store, operation, readReaderKey(call));
