@@ -1,6 +1,6 @@
 /** Tests the replication job with a target that is a directory. */
 
-import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
+import { assert, assertEquals, assertMatch, assertRejects, assertThrows } from "@std/assert";
 import { hash } from "node:crypto";
 import { systemTimers, type Timers } from "../../src/base/async/timers.ts";
 import { silentLog } from "../../src/base/log.ts";
@@ -265,6 +265,8 @@ Deno.test("a mirror needs an empty directory that no bucket can reach", async ()
   await using it = await openMirrored();
   await Deno.symlink(`${it.dataDir}/${bucket}`, `${it.root}/link`);
   await Deno.writeTextFile(`${it.disk}/file`, "");
+  assertThrows(() => openMirrorRequest(`${it.dataDir}/new`), Error, "overlaps");
+  assertThrows(() => Deno.statSync(`${it.dataDir}/new`), Deno.errors.NotFound);
   const cases = [[`${it.root}/link/m`, "overlaps"], [it.root, "overlaps"], [it.disk, "not empty"]];
   for (const [path, message] of cases) {
     using _request = openMirrorRequest(path);

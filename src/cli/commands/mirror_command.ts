@@ -1,5 +1,8 @@
 /** The local step of `zs3 replication add` for a target that is a directory. */
 
+import { existsSync } from "node:fs";
+import { dirname } from "node:path";
+import { catalogPath } from "../../base/disk/data_dir.ts";
 import { PRIVATE_FOLDER } from "../../base/disk/file_access.ts";
 import { diskFiles } from "../../base/disk/files.ts";
 import { StartError, systemReason } from "../../base/start_error.ts";
@@ -10,6 +13,12 @@ import { MIRROR_REQUEST } from "../../jobs/replication/mirror/mirror_identity.ts
  * Creates the directory if it is missing, and removes it again if the server has not used it.
  */
 export function openMirrorRequest(path: string): Disposable {
+  // The server refuses this path too, but would first take the new directory for a bucket.
+  if (existsSync(catalogPath(dirname(path)))) {
+    throw new StartError(
+      `${path} overlaps the data directory ${dirname(path)}: choose a separate directory`,
+    );
+  }
   const undo = new DisposableStack();
   const request = `${path}/${MIRROR_REQUEST}`;
   try {
