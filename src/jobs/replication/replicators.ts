@@ -276,7 +276,9 @@ export class Replicators implements AsyncDisposable {
     const { signal } = this.#background;
     for (const { bucket, target, scan, replicator, progress } of [...this.#replicas.values()]) {
       if (replicator !== undefined || progress === undefined || signal.aborted) continue;
-      const context = { ...this.#options, bucket, target, progress, signal };
+      // Only a replicator stores the progress, so the flag that wakes one must outlast this search.
+      const unflagged = { ...progress, hasFoundFiles: false };
+      const context = { ...this.#options, bucket, target, progress: unflagged, signal };
       await this.#background.attempt("replication search", () => scan.runIfDue(context));
     }
   }
