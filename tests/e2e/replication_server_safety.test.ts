@@ -1,5 +1,6 @@
 /** Tests what keeps the copy of a whole server safe from mistakes, other servers and readers. */
 
+import { readdirSync } from "node:fs";
 import { gunzipSync } from "node:zlib";
 import {
   assert,
@@ -36,6 +37,7 @@ async function openWorld() {
     target,
     direct,
     url,
+    path: temp.path,
     to: `--to=${url}`,
     declared: `--replicate=*=${url.replace("//", `//${accessKeyId}:${secretAccessKey}@`)}`,
     start: async (name: string, options = {}) =>
@@ -291,6 +293,14 @@ Deno.test("a restart sends no request for an idle bucket", async () => {
   const isMark = (key: string) => key.endsWith("/complete");
   await until(async () => (await world.listKeys()).filter(isMark).length === 40, "all buckets");
   await source.settle();
+  // An expiry follows each comparison in the background, and a restart would resume it.
+  const folder = `${world.path}/source/.zs3/replication`;
+  const countExpired = () =>
+    readdirSync(folder).filter((name) => /^bucket-.*\.json$/.test(name)).filter((name) => {
+      const { past, comparedMs } = JSON.parse(Deno.readTextFileSync(`${folder}/${name}`));
+      return comparedMs > 0 && past.expiredMs >= comparedMs;
+    }).length;
+  await until(() => countExpired() === 40, "the stored end of all expiries");
   await source.close();
   world.target.requests.length = 0;
   await (await world.start("source", { flags: [world.declared] })).settle();
