@@ -42,7 +42,8 @@ export interface FileChanges {
   /** Returns a number that differs after every change of the bucket that is known. */
   revisionOf(bucket: string): number;
   findWatchGap(bucket: string): WatchGap | undefined;
-  openSearch(bucket: string): FileSearch;
+  /** With `datesChanges`, the search must list all keys, and then bounds the times of changes. */
+  openSearch(bucket: string, datesChanges?: boolean): FileSearch;
 }
 
 /**

@@ -6,7 +6,7 @@
 import { yieldToEventLoop } from "../../base/async/concurrency.ts";
 import { count } from "../../base/quantities.ts";
 import type { ListPosition } from "../../store/object_store.ts";
-import { commonPrefix } from "../../store/rules/replication_targets.ts";
+import { commonPrefix, holdsVersions } from "../../store/rules/replication_targets.ts";
 import type { TargetContext } from "./key_copier.ts";
 import type { FileSearch, WatchGap } from "../../store/key_index.ts";
 import { hashFolders } from "./past/bucket_past.ts";
@@ -53,13 +53,14 @@ export class FileScan {
 
   /** Searches the bucket if it may have changed. It is cheap enough to be called every second. */
   async runIfDue(context: ScanContext): Promise<void> {
-    const { store: { index: { fileChanges } }, bucket, progress, timers } = context;
+    const { store: { index: { fileChanges } }, bucket, target, progress, timers } = context;
     const gap = this.#gap = fileChanges ? fileChanges.findWatchGap(bucket) : { kind: "paused" };
     this.#reportFolders(context);
     const startedMs = timers.elapsed();
     const restMs = this.#restMs(progress.hasFoundFiles ? "found" : gap?.kind ?? "watched");
     if (startedMs < this.#endedMs + restMs) return;
-    this.#search ??= fileChanges?.openSearch(bucket) ?? ((search) => search());
+    this.#search ??= fileChanges?.openSearch(bucket, holdsVersions(target)) ??
+      ((search) => search());
     await this.#search(async () => {
       await this.#readFolders(context);
       await listAll(context);

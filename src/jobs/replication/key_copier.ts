@@ -16,7 +16,7 @@ import { findRule } from "../../store/rules/replication_targets.ts";
 import { RemoteError } from "../remote/remote_error.ts";
 import type { OpenTarget } from "./destination.ts";
 import type { Progress } from "./progress.ts";
-import type { Timing } from "./past/key_past.ts";
+import { earliest, type Timing } from "./past/key_past.ts";
 import { loadCoverage, openGap } from "./past/queue_gaps.ts";
 import { keepArrival, type Keeping, keepPast } from "./past/past_keeper.ts";
 
@@ -97,11 +97,12 @@ export class KeyCopier {
         isDamaged: failed?.isDamaged,
         changesMs,
         wasDisplaced,
+        unseenMs: earliest([failed?.unseenMs, dirty.unseenMs]),
       };
       try {
         await this.loadCoverage();
-        const gapsMs = [failed, dirty, progress.past].flatMap((it) => it?.unqueuedMs ?? []);
-        if (gapsMs.length > 0) work = { ...work, unqueuedMs: Math.min(...gapsMs) };
+        const unqueuedMs = earliest([failed, dirty, progress.past].map((it) => it?.unqueuedMs));
+        work = { ...work, unqueuedMs };
         await this.exclusively(work.key, () => this.#transfer(work));
         if (failed !== undefined) this.#forgetFailure(dirty.key);
         this.#pauses = 0;
@@ -200,7 +201,9 @@ export class KeyCopier {
     if (kind !== "delete") progress.unlistedFailures++;
     else if (isPermanent) progress.lostDeletions++;
     else return false;
-    if (dirty.changesMs?.[0] !== undefined) openGap(progress.past, dirty.changesMs[0]);
+    if (dirty.changesMs?.[0] !== undefined) {
+      openGap(progress.past, dirty.unseenMs ?? dirty.changesMs[0]);
+    }
     return true;
   }
 

@@ -52,7 +52,7 @@ export function countChanges(
   progress: { changes?: ChangeCounts | undefined },
   entries: readonly QueueEntry[],
 ): void {
-  for (const { kind, timeMs, replacedMs } of entries) {
+  for (const { kind, timeMs, replacedMs, unseenMs = timeMs } of entries) {
     if (replacedMs === undefined) continue;
     const counts = progress.changes ??= { periods: [], found: [] };
     const newest = counts.periods.at(-1);
@@ -65,7 +65,7 @@ export function countChanges(
       period.objects++;
       if (kind === "delete" || kind === "missing") period.deleted++;
       period.lastMs = Math.max(period.lastMs, timeMs);
-      period.undoMs = Math.min(timeMs - 1, period.undoMs);
+      period.undoMs = Math.min(unseenMs - 1, period.undoMs);
     }
   }
 }

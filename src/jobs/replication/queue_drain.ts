@@ -15,6 +15,7 @@ import {
   type TargetContext,
 } from "./key_copier.ts";
 import { countChanges } from "./mass_change.ts";
+import { earliest } from "./past/key_past.ts";
 import {
   mergeKinds,
   parseEntry,
@@ -50,7 +51,8 @@ export function mergeEntries(
   const kind = entries.map(({ kind }) => kind).reduce((a, b) => mergeKinds(target, a, b));
   const changes = entries.filter((entry) => entry.kind !== "update" || kind === "update");
   const wasDisplaced = entries.some((it) => it.kind === "missing" || it.replacedMs !== undefined);
-  return { key, kind, changesMs: changes.map(({ timeMs }) => timeMs), wasDisplaced };
+  const unseenMs = earliest(entries.map((entry) => entry.unseenMs));
+  return { key, kind, changesMs: changes.map(({ timeMs }) => timeMs), wasDisplaced, unseenMs };
 }
 
 export class QueueDrain {

@@ -36,14 +36,16 @@ export async function findUnsentChanges(
   do {
     events = await store.index.listEvents(queue, REPLICATION_BATCH_MAX, events.at(-1));
     for (const event of events) {
-      const { kind, timeMs } = parseEntry(event);
+      const { kind, timeMs, unseenMs } = parseEntry(event);
+      if (unseenMs !== undefined) add(event.key, "write", unseenMs);
       add(event.key, kind, timeMs);
     }
   } while (events.length === REPLICATION_BATCH_MAX);
   // The stored progress has the details, but the report knows sooner that a gap has been closed.
   const progress = await loadProgress(store, bucket, target);
   const failures = report?.failedObjects === 0 ? [] : progress.failures;
-  for (const { key, kind, changesMs = [] } of failures) {
+  for (const { key, kind, changesMs = [], unseenMs } of failures) {
+    if (unseenMs !== undefined) add(key, "write", unseenMs);
     // A failure records only the kind of its last change.
     for (const ms of changesMs) add(key, ms === changesMs.at(-1) ? kind : "write", ms);
   }

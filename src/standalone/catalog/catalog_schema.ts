@@ -19,6 +19,8 @@ import { publicPolicy } from "../../store/rules/public_policy.ts";
  * - missing: the rows of objects whose files disappeared recently. A row is restored if the same
  *   file returns.
  * - mounted: the buckets whose directories are mount points.
+ * - searched: the time up to which all changes to a bucket's files are known (see
+ *   search_times.ts).
  * - events: undelivered notifications (see `KeyIndex.listEvents`). `seq` increases with time and is
  *   never reused.
  */
@@ -92,6 +94,9 @@ export const CATALOG_MIGRATIONS: readonly string[] = [
   ALTER TABLE journal ADD COLUMN baseline TEXT;
   ALTER TABLE directories ADD COLUMN ino REAL;
   CREATE INDEX directories_by_ino ON directories(bucket, ino) WHERE ino IS NOT NULL;
+  `,
+  `
+  CREATE TABLE searched(bucket TEXT PRIMARY KEY, time INTEGER NOT NULL) WITHOUT ROWID;
   `,
 ];
 

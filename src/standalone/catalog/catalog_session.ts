@@ -87,9 +87,24 @@ export class CatalogSession {
     );
   }
 
-  /** Deletes only the bucket's own row. See `deleteBucketContents` for the rest. */
+  /** Deletes only the bucket's own rows. See `deleteBucketContents` for the rest. */
   deleteBucket(name: string): void {
     this.#rows.run("DELETE FROM buckets WHERE name = ?", name);
+    this.#rows.run("DELETE FROM searched WHERE bucket = ?", name);
+  }
+
+  findSearchedMs(bucket: string): number | undefined {
+    return this.#rows.get<{ time: number }>("SELECT time FROM searched WHERE bucket = ?", bucket)
+      ?.time;
+  }
+
+  /** Does nothing if the bucket has been deleted. */
+  setSearchedMs(bucket: string, timeMs: number): void {
+    this.#rows.run(
+      "REPLACE INTO searched(bucket, time) SELECT name, ? FROM buckets WHERE name = ?",
+      timeMs,
+      bucket,
+    );
   }
 
   /**

@@ -126,6 +126,7 @@ export class FileIndex implements KeyIndex<FileBlob> {
     this.#reconciler[Symbol.dispose]();
     await this.#survey.idle();
     try {
+      await this.#context.watches.times.close();
       await this.#context.journal.close();
     } finally {
       this.#context.md5Thread[Symbol.dispose]();

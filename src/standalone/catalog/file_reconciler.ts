@@ -359,7 +359,7 @@ export class FileReconciler implements Disposable {
     stat: FileStat,
     facts?: FileFacts & Partial<FileColumns>,
   ): void {
-    const version = this.#applyRule(change, { bucket, key }, stat.size);
+    const version = this.#applyRule(change, { bucket, key }, stat);
     if (change.isReturned(bucket, key, stat)) change.restoreObject(bucket, key, version);
     else {
       const row = { ...foundRow(bucket, key, stat), ...facts, version };
@@ -399,7 +399,7 @@ export class FileReconciler implements Disposable {
   }
 
   /** Queues the events that `externalChange` decides on, and returns the id of its new version. */
-  #applyRule(change: CatalogChange, { bucket, key }: Target, size?: number): string | null {
+  #applyRule(change: CatalogChange, { bucket, key }: Target, stat?: FileStat): string | null {
     const row = change.findBucket(bucket);
     if (row === undefined) return null;
     const old = change.findObject(bucket, key);
@@ -410,7 +410,9 @@ export class FileReconciler implements Disposable {
     );
     // A row without an ETag is from the discovery of this same file.
     const replacedMs = old?.etag ? old.modified : undefined;
-    const { versionId, events } = externalChange(bucketInfo(row), key, stamp, size, replacedMs);
+    const unseenMs = this.#context.watches.times.findUnseenMs(bucket, stat?.ctimeMs);
+    const times = { replacedMs, unseenMs };
+    const { versionId, events } = externalChange(bucketInfo(row), key, stamp, stat?.size, times);
     for (const event of events) change.events.add({ bucket, key, ...event }, stamp.timeMs);
     return versionId ?? null;
   }

@@ -14,6 +14,7 @@ import type { FileChanges, FileSearch, WatchGap } from "../../store/key_index.ts
 import type { FileTree } from "../files/file_tree.ts";
 import { FILE_RECHECK_MS } from "../files/folder_names.ts";
 import type { Catalog } from "./catalog.ts";
+import { SearchTimes } from "./search_times.ts";
 
 /** Linux needs one inotify watch per directory, from a limit that the user's programs share. */
 const WATCHED_FOLDERS_MAX = 10_000;
@@ -46,6 +47,7 @@ interface Watched {
 export class FolderWatches implements FileChanges, Disposable {
   /** Receives the events in order. The absence of an event proves nothing. */
   onFileEvent: (bucket: string, path: string, kind: Deno.FsEvent["kind"]) => void = () => {};
+  readonly times: SearchTimes;
   readonly #tree: FileTree;
   readonly #catalog: Catalog;
   readonly #window: DailyWindow | undefined;
@@ -62,6 +64,7 @@ export class FolderWatches implements FileChanges, Disposable {
     this.#window = window;
     this.#tree = tree;
     this.#catalog = catalog;
+    this.times = new SearchTimes(catalog);
   }
 
   revisionOf(bucket: string): number {
@@ -74,19 +77,22 @@ export class FolderWatches implements FileChanges, Disposable {
     return thread?.isStalled() ? { kind: "failed", reason: STALLED } : gap;
   }
 
-  openSearch(bucket: string): FileSearch {
+  openSearch(bucket: string, datesChanges = false): FileSearch {
     const [window, watched] = [this.#window, this.#of(bucket)];
-    if (window === undefined) return (search) => search();
     let last: { readonly revision: number; readonly startedMs: number } | undefined;
     return async (search, isForced = false) => {
       const [{ revision }, startedMs] = [watched, Date.now()];
-      const isDue = last?.revision !== revision || admits(window, last.startedMs + 1, startedMs);
+      const isDue = window === undefined || last?.revision !== revision ||
+        admits(window, last.startedMs + 1, startedMs);
       if (!isDue && !isForced) return;
       // A listing trusts a recent check of its files, which may have preceded the watch.
       const isConclusive = performance.now() - watched.startedMs >= FILE_RECHECK_MS;
       await search();
       last = isConclusive ? { revision, startedMs } : undefined;
-      if (!this.#isClosed) this.#renew(bucket, watched);
+      if (this.#isClosed) return;
+      if (window !== undefined) this.#renew(bucket, watched);
+      const isQuiet = watched.revision === revision && this.findWatchGap(bucket) === undefined;
+      if (datesChanges) await this.times.noteSearch(bucket, startedMs, isQuiet);
     };
   }
 
@@ -95,6 +101,7 @@ export class FolderWatches implements FileChanges, Disposable {
     const watched = this.#buckets.get(bucket);
     if (watched === undefined) return;
     stop(watched);
+    this.times.endQuiet(bucket);
     watched.revision++;
     watched.changedMs = performance.now();
     watched.gap ??= { kind: "paused" };
@@ -153,6 +160,7 @@ export class FolderWatches implements FileChanges, Disposable {
 
   #noteEvent(bucket: string, event: WatchEvent): void {
     const watched = this.#of(bucket);
+    this.times.endQuiet(bucket);
     if (event.kind === "failed") return fail(watched, event.reason);
     watched.revision++; // At the start, a file may have changed since the search passed it.
     if (event.kind === "started") {

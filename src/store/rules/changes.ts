@@ -7,7 +7,7 @@
 import { S3Error } from "../../base/errors.ts";
 import { checkCondition } from "./condition.ts";
 import type { Change, KeyState, NewEvent, NewObject, Rule, Stamp, Version } from "../model.ts";
-import { newEntries } from "./replication_queue.ts";
+import { newEntries, type QueueEntry } from "./replication_queue.ts";
 import { isRepeatedCompletion } from "./multipart.ts";
 import { changedLock, lockOfNew, requireUnlocked } from "./object_lock.ts";
 import { ownerOfNew } from "./object_owner.ts";
@@ -205,12 +205,12 @@ export function externalChange(
   bucket: BucketInfo,
   key: string,
   stamp: Stamp,
-  size?: number,
-  replacedMs?: number,
+  size: number | undefined,
+  times: Pick<QueueEntry, "replacedMs" | "unseenMs">,
 ): { readonly versionId: string | undefined; readonly events: readonly NewEvent[] } {
   const versionId = bucket.versioning && stamp.versionId;
   const kind = size === undefined ? "missing" : "found";
-  const entry = { kind, timeMs: stamp.timeMs, size: size ?? 0, replacedMs } as const;
+  const entry = { kind, timeMs: stamp.timeMs, size: size ?? 0, ...times } as const;
   return { versionId, events: newEntries(bucket.settings, key, entry) };
 }
 

@@ -33,6 +33,8 @@ export interface QueueEntry {
    * evictions and restores, and for targets that hold only current objects.
    */
   readonly replacedMs?: number | undefined;
+  /** The earliest possible time of another program's change, if it was noticed much later. */
+  readonly unseenMs?: number | undefined;
 }
 
 const QUEUE_PREFIX = "replication:";
@@ -91,7 +93,7 @@ export function withReplication<Blob, Answer>(
 export function newEntries(
   settings: BucketSettings | undefined,
   key: string,
-  { kind, timeMs, size, replacedMs }: QueueEntry,
+  { kind, timeMs, size, replacedMs, unseenMs }: QueueEntry,
   mayPromote = false,
   isNoncurrent = false,
   removesVersion = false,
@@ -106,11 +108,8 @@ export function newEntries(
     const own = removesVersion && needsEveryDeletion(target) ? "delete" : kind;
     const queued = own === "delete" && mayPromote && !takesDeletions ? "update" : own;
     if (queued === "delete" ? !takesDeletions : target.isOverflowed) continue;
-    const replaced = hasHistory && replacedMs !== undefined ? ` ${replacedMs}` : "";
-    events.push({
-      target: QUEUE_PREFIX + target.id,
-      text: `${queued} ${timeMs} ${size}${replaced}`,
-    });
+    const times = hasHistory ? ` ${replacedMs ?? ""} ${unseenMs ?? ""}`.trimEnd() : "";
+    events.push({ target: QUEUE_PREFIX + target.id, text: `${queued} ${timeMs} ${size}${times}` });
   }
   return events;
 }
@@ -131,12 +130,13 @@ export function mergeKinds(
 }
 
 export function parseEntry({ text }: NewEvent): QueueEntry {
-  const [kind, time, size, replaced] = text.split(" ");
+  const [kind, time, size, replaced, unseen] = text.split(" ");
   return {
     kind: kind as ChangeKind,
     timeMs: Number(time),
     size: Number(size),
-    ...(replaced !== undefined && { replacedMs: Number(replaced) }),
+    ...(replaced && { replacedMs: Number(replaced) }),
+    ...(unseen && { unseenMs: Number(unseen) }),
   };
 }
 

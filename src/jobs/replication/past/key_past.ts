@@ -28,7 +28,7 @@ export interface KeyPast {
 export interface KeyState extends Period {
   /** The `stateIdOf` the object, or undefined if the key was absent. */
   readonly id?: string | undefined;
-  /** The time from which a change that missed the queue may have ended the state. */
+  /** The time from which a change of unknown time may have ended the state. */
   readonly uncertainMs?: number | undefined;
   /** The saved object. Without it, only the copy's current object can have the content. */
   readonly saved?: SavedObject | undefined;
@@ -40,6 +40,8 @@ export interface Timing {
   readonly changesMs?: readonly number[] | undefined;
   /** The time from which other changes may have missed the queue. */
   readonly unqueuedMs?: number | undefined;
+  /** The earliest possible time of a queued change that was noticed late. */
+  readonly unseenMs?: number | undefined;
   /** Whether a change replaced or removed an object, even if the same object is back now. */
   readonly wasDisplaced?: boolean | undefined;
 }
@@ -130,7 +132,7 @@ export function withState(
   states: readonly KeyState[],
   id: string | undefined,
   changesMs: readonly number[],
-  { unqueuedMs, wasDisplaced }: Timing = {},
+  { unqueuedMs, unseenMs, wasDisplaced }: Timing = {},
 ): readonly KeyState[] {
   const [last, ...older] = states;
   if (last === undefined) return [{ id, fromMs: Math.max(...changesMs) }];
@@ -140,11 +142,18 @@ export function withState(
   // An absent key that has changed more than once may have existed in between.
   const mayHaveDiffered = (id === undefined || wasDisplaced) && untilMs < fromMs;
   if (last.id === id && !mayHaveDiffered) return states;
+  const unknownMs = earliest([unqueuedMs, unseenMs]);
   // The retention counts from `untilMs`, so the uncertainty must not move that time back.
-  const uncertainMs = unqueuedMs === undefined
+  const uncertainMs = unknownMs === undefined
     ? undefined
-    : Math.min(untilMs, Math.max(last.fromMs + 1, unqueuedMs));
+    : Math.min(untilMs, Math.max(last.fromMs + 1, unknownMs));
   return [{ id, fromMs }, { ...last, untilMs, uncertainMs }, ...older];
+}
+
+/** Returns the earliest of the times that are defined. */
+export function earliest(timesMs: readonly (number | undefined)[]): number | undefined {
+  const defined = timesMs.filter((ms) => ms !== undefined);
+  return defined.length > 0 ? Math.min(...defined) : undefined;
 }
 
 export function isReadable({ id, saved }: KeyState, current: CurrentCopy | undefined): boolean {

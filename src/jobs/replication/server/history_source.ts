@@ -338,7 +338,7 @@ export class HistorySource implements ImportSource, Disposable {
 
 export function explainNotKept({ nearestMs, isUncertain }: StateAt & { kind: "notKept" }): string {
   const cause = isUncertain
-    ? "uncertain, because it changed while the copy was not notified"
+    ? "uncertain, because the time of a change is unknown"
     : "no longer kept";
   const remedy = nearestMs === undefined ? "" : `: try --at=${new Date(nearestMs).toISOString()}`;
   return `its state at that time is ${cause}${remedy}`;
