@@ -2,12 +2,13 @@
 
 import { ProgressBar } from "../../base/progress_bar.ts";
 import { Account } from "../../jobs/account.ts";
-import type { OpenDestination } from "../../jobs/import/import_contract.ts";
+import type { ImportDestination, OpenDestination } from "../../jobs/import/import_contract.ts";
 import {
   describeImport,
   type ImportRun,
   type ImportTotals,
 } from "../../jobs/import/import_store.ts";
+import { recordDetachment } from "../../jobs/replication/past/removed_targets.ts";
 import type { DeploymentKind } from "../../server/deployments/deployment.ts";
 import { findDeploymentKind } from "../../server/deployments/deployment_kinds.ts";
 import {
@@ -26,7 +27,10 @@ export async function restoreInto(transfer: Transfer, bucket: string | undefined
   const { kindOf } = await import("../../server/restore/restore.ts");
   const copy = { config, target: remote.target };
   return await importInto(transfer, async (open, run) => {
-    const totals = await kindOf(copy).restore(copy, bucket, open, run);
+    let opened: ImportDestination | undefined;
+    const totals = await kindOf(copy).restore(copy, bucket, async () => opened = await open(), run);
+    const isDetached = config.wholeServer?.isDetached || run.account.exitCode !== 0;
+    if (opened && bucket === undefined && isDetached) await recordDetachment(opened.store);
     if (totals.completeAsOf) run.print(`complete as of ${totals.completeAsOf}`);
     return totals;
   });

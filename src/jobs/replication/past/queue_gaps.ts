@@ -12,7 +12,7 @@ import type { PastProgress, Progress } from "../progress.ts";
 import type { Coverage } from "./bucket_past.ts";
 import { isCopied } from "./past_keeper.ts";
 import { eachPast, findBucketPast } from "./past_storage.ts";
-import { findRemoval, forgetRemoval } from "./removed_targets.ts";
+import { findDetachedMs, findRemoval, forgetRemoval } from "./removed_targets.ts";
 
 interface GapContext extends OpenTarget {
   readonly progress: Progress;
@@ -45,9 +45,13 @@ export async function loadCoverage(
   const { completeMs, gaps: recorded } = record.coverage;
   past.coverage = { completeMs, gaps: [...gaps, ...recorded] };
   const removal = await findRemoval(store, bucket, target.id);
-  if (removal !== undefined) openGap(past, removal.unsentMs);
+  if (removal !== undefined) return openGap(past, removal.unsentMs);
+  if (completeMs >= target.addedMs) return;
+  const detachedMs = await findDetachedMs(store) ?? 0;
+  const isRecorded = recorded.some(({ fromMs }) => fromMs >= detachedMs);
+  if (detachedMs > completeMs && !isRecorded) openGap(past, detachedMs);
   // A server that has replaced a lost one does not know when the copy stopped receiving changes.
-  else if (completeMs < target.addedMs) past.unqueuedMs = completeMs;
+  past.unqueuedMs = completeMs;
 }
 
 /** Ends the first copy and the open gap, after a comparison that started at `startedMs`. */

@@ -1,4 +1,7 @@
-/** Remembers the targets that were removed while they kept a past, in case they are added again. */
+/**
+ * Remembers when a server stopped sending its changes to a copy that keeps a past, in case the
+ * target is added again.
+ */
 
 import { parseEntry, queueOf } from "../../../store/rules/replication_queue.ts";
 import type { ObjectStore } from "../../../store/object_store.ts";
@@ -17,6 +20,17 @@ export interface RemovedTarget {
   readonly unsentMs: number;
 }
 
+const DETACHED_KEY = "replication/detached";
+
+/** Records that a restored server runs without the copies of its predecessor from now on. */
+export function recordDetachment(store: ObjectStore): Promise<void> {
+  return changeSystemRecord(store, DETACHED_KEY, () => Date.now(), findRebuildable);
+}
+
+export async function findDetachedMs(store: ObjectStore): Promise<number | undefined> {
+  return (await findRebuildable<number>(store, DETACHED_KEY))?.value;
+}
+
 /** Records a removal. The target's progress and queue must still exist. */
 export async function recordRemoval(
   store: Store<unknown>,
@@ -29,8 +43,8 @@ export async function recordRemoval(
   const oldest = await store.index.listEvents(queueOf(bucket, id), 1);
   const unsentMs = Math.min(
     past?.unqueuedMs ?? Date.now(),
-    ...oldest.map((event) => parseEntry(event).timeMs),
-    ...failures.flatMap(({ changesMs }) => changesMs ?? []),
+    ...oldest.map(parseEntry).map(({ timeMs, unseenMs }) => unseenMs ?? timeMs),
+    ...failures.flatMap(({ changesMs, unseenMs }) => unseenMs ?? changesMs ?? []),
   );
   const edit = (old?: RemovedTarget): RemovedTarget => ({
     keepMs,
