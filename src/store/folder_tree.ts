@@ -12,6 +12,8 @@ export interface FolderTree {
   ): { readonly path: string; readonly isReadOnly: boolean } | undefined;
   /** Yields every readable folder. Throws if the bucket's directory is missing. */
   listFolders(bucket: string): AsyncIterable<ListedFolder>;
+  /** Resolves when the files show all committed changes. */
+  flush(): Promise<void>;
   /** Returns the file of a current version, unless the journal has yet to write it. */
   findPath(target: Target): string | undefined;
 }

@@ -232,6 +232,20 @@ Deno.test("zs3 restore reports success only for the requested state", async (t) 
     assertMatch(again, /complete as of [^]*0 replaced, 2 unchanged/);
   });
 
+  await t.step(
+    "the copies have the time and mode of a file as soon as it is restored",
+    async () => {
+      Deno.removeSync(`${dir}/disk/opened`);
+      await zs3("restore disk/opened --yes");
+      const at = await settle();
+      for (const [name, from] of [["near", `${dir}/mirror`], ["far", `${url}/copy`]]) {
+        await zs3(`restore disk/opened ${at} --from=${from} --to=${dir}/${name}`);
+        assertEquals(Deno.statSync(`${dir}/${name}/opened`).mtime, modified);
+        assertEquals(modeOf(`${name}/opened`), 0o600);
+      }
+    },
+  );
+
   await t.step("a private folder is private on its new disk", async () => {
     await settle();
     Deno.renameSync(`${dir}/disk`, `${dir}/dead`);
@@ -300,6 +314,72 @@ Deno.test("zs3 restore reports success only for the requested state", async (t) 
     assertMatch(await zs3(`${line} --from=${dir}/mirror`, 1), /sub\/a: .* has not reached/);
     assertMatch(await zs3(line), /0 replaced, 1 unchanged.*no problems/);
     assertEquals(await get("/bkt/sub/a"), "wanted");
+  });
+});
+
+Deno.test("zs3 restore claims no state for a time that the server did not see", async (t) => {
+  await using stack = new AsyncDisposableStack();
+  const flagsOf = (dir: string) => [`--buckets=disk:dir=${dir}/disk`];
+  const world = await openWorld(stack, flagsOf);
+  const { dir, url, zs3, settle, put, get } = world;
+  const copies = [`${dir}/mirror`, `${url}/copy`];
+  const edited = Array.from({ length: 20 }, (_, index) => `edited${index}`);
+  for (const key of ["removed", "untouched", ...edited]) await put(`/disk/${key}`, "old");
+  for (const to of copies) await zs3(`replication add --all --to=${to}`);
+  const before = await settle();
+  async function takeTime(): Promise<string> {
+    const now = new Date();
+    await until(() => Date.now() > now.getTime(), "the clock");
+    return `--at=${now.toISOString()}`;
+  }
+
+  await t.step("changes while it was stopped are uncertain until it notices them", async () => {
+    await world.server[Symbol.asyncDispose]();
+    for (const name of ["added", ...edited]) Deno.writeTextFileSync(`${dir}/disk/${name}`, "newer");
+    Deno.removeSync(`${dir}/disk/removed`);
+    const stopped = await takeTime();
+    world.server = await world.start();
+    await zs3(`restore disk/edited0 ${stopped} --yes`, 1);
+    assertEquals(await get("/disk/edited0"), "newer");
+    await settle();
+    for (const [index, from] of copies.entries()) {
+      const to = `${dir}/out${index}`;
+      const output = await zs3(`restore disk ${stopped} --from=${from} --to=${to}`, 1);
+      for (const key of ["added", "edited0", "removed"]) {
+        assertMatch(output, new RegExp(`disk/${key}: its state at that time is uncertain`));
+      }
+      assertEquals(readdirSync(to), ["untouched"]);
+      await zs3(`restore disk ${before} --from=${from} --to=${to}`);
+      assertEquals([read(`${to}/edited0`), read(`${to}/removed`)], ["old", "old"]);
+    }
+  });
+
+  await t.step("the alert's command returns to the time before the stop", async () => {
+    let command;
+    await until(async () => {
+      const status = JSON.stringify(await world.server.status());
+      return (command = /zs3 (restore disk --at=[\w:.-]+Z)/.exec(status)?.[1]) !== undefined;
+    }, "the alert");
+    assertMatch(await zs3(`${command} --yes`), /1 added, 20 replaced.*no problems/);
+    assertEquals(await get("/disk/edited0"), "old");
+  });
+
+  await t.step("the time in which it ran detached is not verified", async () => {
+    const attached = await settle();
+    await world.server[Symbol.asyncDispose]();
+    for (const name of ["data", "disk"]) Deno.removeSync(`${dir}/${name}`, { recursive: true });
+    Deno.mkdirSync(`${dir}/disk`);
+    const from = `--from=${url}/copy`;
+    await zs3(`restore --all --detached ${from} --data-dir=${dir}/data ${flagsOf(dir)}`);
+    world.server = await world.start();
+    await put("/disk/brief", "never copied");
+    const detached = await takeTime();
+    await world.server.must("DELETE", "/disk/brief");
+    await zs3(`replication add --all --take-over --to=${url}/copy`);
+    await settle();
+    const run = (at: string, code?: number) => zs3(`restore disk ${at} ${from} --dry-run`, code);
+    assertMatch(await run(detached), /not notified of every change/);
+    assertMatch(await run(attached), /no problems/);
   });
 });
 

@@ -36,6 +36,8 @@ import { type VerifiedBatch, verifyBatch, type VerifyQuery } from "./verify_batc
  * because listing them takes a cluster of peers about 40 ms of CPU time per node.
  */
 export const REPLICATION_POLLED_BUCKETS = 1000;
+/** The time for which a restore waits for its copies. The work continues in the background. */
+const RECORD_WAIT_MS_MAX = 10_000;
 
 export interface ReplicationOptions
   extends Omit<SitesOptions, "targets" | "serverTargets" | "onChange"> {
@@ -171,6 +173,14 @@ export class Replication implements AsyncDisposable {
     const batch = await verifyBatch({ ...place, store: this.#options.store, destination }, query);
     await this.#replicators.adoptFailures(place);
     return batch;
+  }
+
+  /** Sends the times and modes of a bucket's files to its copies, which objects do not carry. */
+  async recordFolders(bucket: string): Promise<void> {
+    const { tree } = this.#options.store.index;
+    if (tree === undefined) return;
+    await tree.flush();
+    await this.#replicators.recordFolders(bucket, RECORD_WAIT_MS_MAX);
   }
 
   /** Returns the fields for `zs3 status`, also while the store is unavailable. */

@@ -43,6 +43,7 @@ const IDLE_MS = 10_000;
 const RELOAD_MS = 15_000;
 /** The pause after each poll, as a multiple of the time that it took. */
 const POLL_SHARE = 20;
+const RECORD_POLL_MS = 20;
 
 export interface ReplicatorsOptions
   extends Pick<ReplicatorOptions, "store" | "timers" | "log" | "isAlone"> {
@@ -122,6 +123,29 @@ export class Replicators implements AsyncDisposable {
   }
 
   /**
+   * Has the running replicators of a bucket record the times and modes of its files now, instead of
+   * after the next search. Resolves when each has done so or has failed, or after `waitMsMax`.
+   */
+  async recordFolders(bucket: string, waitMsMax: number): Promise<void> {
+    const { timers } = this.#options;
+    const own = [...this.#replicas.values()].filter((it) => it.bucket === bucket);
+    const asked = new Set<Progress>();
+    const isPending = ({ replicator, progress, startError }: Replica): boolean => {
+      if (!progress?.past || (progress.outage ?? progress.past.error ?? startError)) return false;
+      // The queue is about to wake a replicator that is not running.
+      if (replicator === undefined) return true;
+      if (!asked.has(progress)) progress.past.foldersChangedMs = timers.now();
+      asked.add(progress);
+      return progress.past.foldersChangedMs !== undefined;
+    };
+    const { signal } = this.#background;
+    const endMs = timers.elapsed() + waitMsMax;
+    while (own.filter(isPending).length > 0 && timers.elapsed() < endMs && !signal.aborted) {
+      await sleep(timers, RECORD_POLL_MS, signal);
+    }
+  }
+
+  /**
    * Records that a full queue misses changes from now on. Drops its `count` oldest entries, and
    * counts the deletions among them.
    */
@@ -139,7 +163,9 @@ export class Replicators implements AsyncDisposable {
         const events = await store.index.listEvents(queueOf(bucket, target.id), limit);
         if (events.length === 0) return;
         progress.lostDeletions += events.filter((it) => parseEntry(it).kind === "delete").length;
-        for (const event of events) openGap(progress.past, parseEntry(event).timeMs);
+        for (const { timeMs, unseenMs } of events.map(parseEntry)) {
+          openGap(progress.past, unseenMs ?? timeMs);
+        }
         await save();
         await store.index.removeEvents(events);
         left -= events.length;

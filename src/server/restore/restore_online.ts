@@ -19,6 +19,7 @@ import type {
   RestoreReport,
 } from "../../jobs/restore/restore_contract.ts";
 import { keyToAliasPath, keyToPath } from "../../standalone/files/key_path.ts";
+import { allVersions } from "../../store/all_versions.ts";
 import { openMasterKeys } from "../../store/encryption/key_file.ts";
 import type { BucketInfo } from "../../store/object_store.ts";
 import {
@@ -60,6 +61,10 @@ export async function restoreOnline(
       : "use --to to restore into another directory";
     throw new StartError(`${name} is served readonly: ${remedy}`);
   }
+  if (recovery !== undefined && !bucket.isMissing && request.atMs !== undefined) {
+    // A listing queues the changes by hand that no search has found yet, which the copies lack.
+    for await (const _ of allVersions(store, name, { prefix: request.path, skipsHashing: true }));
+  }
   const copies = await listCopies(server, bucket, request);
   const hasVersions = bucket.versioning !== undefined && !bucket.isMissing && !targetId;
   if (copies.length === 0 && !hasVersions) {
@@ -82,7 +87,10 @@ export async function restoreOnline(
     const message = `the replaced content is saved in ${dirname(inPlace.savedPath)} on the server`;
     await emit({ kind: "remark", message });
   }
-  return restore.finish();
+  const result = restore.finish();
+  const hasWritten = !isDownload && !request.isDryRun && result.added + result.replaced > 0;
+  if (hasWritten) await server.replication.recordFolders(name);
+  return result;
 }
 
 /** Adds a remark for each file that gets another name, because a directory has taken its own. */

@@ -19,6 +19,7 @@ export function folderTreeOf(context: FileStoreContext): FolderTree {
   const { tree, journal, folders } = context;
   return {
     findServedFolder: (bucket) => tree.places.folders.get(bucket),
+    flush: () => journal.flush(),
     findPath: ({ bucket, key }) =>
       journal.findPending(bucket, key) ? undefined : tree.findFile(bucket, key)?.path,
     async *listFolders(bucket) {

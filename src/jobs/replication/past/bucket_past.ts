@@ -19,6 +19,8 @@ export const BUCKET_PAST = "folders";
 /** The folders and files in one document, which is held in memory. */
 export const ATTRIBUTES_MAX = 100_000;
 const COMMON_FILES_MIN = 16;
+/** A time that is recorded later than this after a write was set by another program. */
+const RECORD_DELAY_MS_MAX = 600_000;
 
 export interface BucketPast {
   /** The `originOf` the bucket. */
@@ -150,11 +152,22 @@ export function attributesAt(
   atMs: number,
 ): { readonly mtimeMs: number; readonly mode: number | undefined } {
   if (folders === undefined) return { mtimeMs: modifiedMs, mode: undefined };
-  const state = folderAt(folders[key.slice(0, key.lastIndexOf("/") + 1)] ?? [], atMs);
+  const states = folders[key.slice(0, key.lastIndexOf("/") + 1)] ?? [];
+  const timeIn = (state: FolderState): number | undefined => {
+    const times = fileIn(state, key)?.times;
+    return times?.[0] === modifiedMs ? times[1] : undefined;
+  };
+  const then = folderAt(states, atMs);
+  // A restored file has its attributes from the start, but they are recorded after its write.
+  const isFirstRecord = (it: FolderState): boolean =>
+    it.fromMs < modifiedMs + RECORD_DELAY_MS_MAX && (timeIn(it) ?? Infinity) < modifiedMs;
+  const state = (then.fromMs < modifiedMs && states.findLast(isFirstRecord)) || then;
+  return { mtimeMs: timeIn(state) ?? modifiedMs, mode: fileIn(state, key)?.mode ?? state.fileMode };
+}
+
+function fileIn(state: FolderState, key: string): FileAttributes | undefined {
   const index = () => new Map(state.files.map((file) => [file.key, file]));
-  const file = fileIndexes.getOrInsertComputed(state, index).get(key);
-  const mtimeMs = file?.times?.[0] === modifiedMs ? file.times[1] : modifiedMs;
-  return { mtimeMs, mode: file?.mode ?? state.fileMode };
+  return fileIndexes.getOrInsertComputed(state, index).get(key);
 }
 
 /** Returns the state at that time, or the next one that is kept. */
