@@ -224,6 +224,43 @@ for (const kind of ["a served folder", "an ordinary bucket", "a journal of 0.4.0
     if (kind === "a served folder") assertEquals(read("touched"), "upload touched");
   });
 
+  if (kind !== "a journal of 0.4.0") {
+    Deno.test(`a deferred change keeps the owner's edit in ${kind}`, async () => {
+      await using temp = await TempDir.make();
+      const { path, options, store, crash, read } = await prepare(temp.path);
+      const keys = ["created", "edited", "deleted", "moved over", "untouched"];
+      for (const key of keys.slice(1)) await put(store, key, "old");
+      const { schedule } = Materializer.prototype;
+      using stack = new DisposableStack();
+      stack.defer(() => Materializer.prototype.schedule = schedule);
+      const deferred: (() => void)[] = [];
+      Materializer.prototype.schedule = function (entry) {
+        deferred.push(() => this.materializeNow(entry));
+      };
+      for (const key of keys) {
+        await (key === "deleted" ? store.delete(at(key)) : put(store, key, `upload ${key}`));
+      }
+      stack.dispose();
+      await untilNextCtime(temp.path, 5);
+      const now = new Date(Math.floor(Date.now() / 2) * 2 - 1); // Never a whole second.
+      for (const key of keys.slice(0, 3)) writeDated(`${path}/${key}`, `owner ${key}`, now);
+      writeDated(`${path}/moved over`, "owner moved over", LONG_AGO);
+      for (const materialize of deferred) materialize();
+      for (const key of keys.slice(0, 3)) {
+        const found = await store.index.find(at(key));
+        assertEquals(found?.kind === "object" && found.info.size, `owner ${key}`.length, key);
+      }
+      await crash();
+      const folder = `${options.dataDir}/.replaced/journal`;
+      const saved = readdirSync(folder).filter((name) => !name.endsWith(".json"))
+        .map((name) => Deno.readTextFileSync(`${folder}/${name}`));
+      assertEquals([...saved, ...keys.map(read)].sort(), [
+        ...["owner created", "owner deleted", "owner edited", "owner moved over"],
+        ...["upload created", "upload edited", "upload moved over", "upload untouched"],
+      ]);
+    });
+  }
+
   Deno.test(`a replay saves nothing after an ordinary crash in ${kind}`, async () => {
     await using temp = await TempDir.make();
     const { options, store, fails, crash, read } = await prepare(temp.path);

@@ -6,7 +6,7 @@
 import { applyAccess, findWithheld } from "../../base/disk/file_access.ts";
 import { type FileAccess, type Files, ifOwner, isOtherFileSystem } from "../../base/disk/files.ts";
 import { join, parentOf, parentsOf } from "../../base/disk/paths.ts";
-import type { FileTree } from "./file_tree.ts";
+import type { FileTree, FoundFile } from "./file_tree.ts";
 import { createNewFile, hasOwnAccess, newFilePath } from "./folder_access.ts";
 import { directoryToPrefix, keyToPath, pathToKey } from "./key_path.ts";
 import { NEW_FILE, RESTORED } from "./temp_files.ts";
@@ -62,13 +62,12 @@ export class TreeWriter {
     this.#files = files;
   }
 
-  /** Writes `body` as the key's file, with the access of the file that it replaces, if any. */
-  write(bucket: string, key: string, body: Uint8Array, mtime: number): TreeChange {
+  /** Writes `body` as the key's file, with the access of `found`, its present file, if it has one. */
+  write(bucket: string, key: string, body: Uint8Array, mtime: number, found?: FoundFile): TreeChange {
     const { names } = this.#tree;
     const files = this.#files;
     const path = this.#tree.choosePath(bucket, key);
     const to = this.#absolute(bucket, path);
-    const found = this.#tree.findFile(bucket, key);
     const replaced = found && files.findAccess(found.path);
     const sibling = `${parentOf(to)}/${NEW_FILE}`;
     const from = found?.plainPath === to ? sibling : newFilePath(this.#tree, files, bucket, path);

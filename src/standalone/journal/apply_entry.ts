@@ -1,6 +1,7 @@
 /** The effect of a journal entry on the files. */
 
 import { missingBucket } from "../../store/find_object.ts";
+import type { FoundFile } from "../files/file_tree.ts";
 import type { TreeChange } from "../files/tree_writer.ts";
 import { parseVersionPlace } from "../files/version_files.ts";
 import { findConflict } from "./baseline.ts";
@@ -26,17 +27,20 @@ export function materialize(
     if (catalog.read.findBucket(bucket) !== undefined) throw missingBucket();
     return { ...NO_CHANGE, trash: temp === undefined ? [] : [temp] };
   }
-  const conflict = findConflict(entry, parts, findBody);
-  if (conflict === undefined) return apply(entry, parts, findBody, next);
+  const hasFile = key !== "" && entry.action !== "dropVersion";
+  const found = hasFile ? tree.findFile(bucket, key) : undefined;
+  const conflict = found && findConflict(entry, found, parts, findBody);
+  if (conflict === undefined) return apply(entry, found, parts, findBody, next);
   const saved = parts.isSnapshot ? [] : saveReplacedContent(entry, conflict, parts, findBody);
   const change = conflict.winner === "entry"
-    ? apply(entry, parts, findBody, next)
+    ? apply(entry, found, parts, findBody, next)
     : { ...NO_CHANGE, trash: temp === undefined ? [] : [temp] };
   return { ...change, touched: [...change.touched, ...saved] };
 }
 
 function apply(
   entry: JournalEntry,
+  found: FoundFile | undefined,
   { catalog, tree, writer, files, versions }: JournaledFiles,
   findBody: () => Uint8Array,
   next: JournalEntry | undefined,
@@ -44,7 +48,7 @@ function apply(
   const { bucket, key, temp, mtime } = entry;
   switch (entry.action) {
     case "write":
-      return writer.write(bucket, key, findBody(), mtime);
+      return writer.write(bucket, key, findBody(), mtime, found);
     case "move": {
       const path = tree.temps.path(temp ?? "");
       // During replay, a missing temp file means that it was renamed before the crash.

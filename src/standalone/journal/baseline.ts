@@ -13,8 +13,10 @@ import { keyToPath } from "../files/key_path.ts";
 import { RESTORED } from "../files/temp_files.ts";
 import type { Baseline, FileState, JournaledFiles, JournalEntry } from "./journal_entry.ts";
 
-/** A change time is rounded down to a second, and lags by up to one tick of the kernel. */
-const CTIME_LAG_MS = 1020;
+/** The times of a file lag behind the clock by up to one tick of the kernel. */
+const TICK_MS = 20;
+/** A change time is also rounded down to a second. */
+const CTIME_LAG_MS = 1000 + TICK_MS;
 /** The time for which a transaction is assumed to stay open. A longer one can cost a saved copy. */
 const TRANSACTION_MS = 250;
 /** The age up to which a file is assumed to come from a deferred upload. */
@@ -37,7 +39,8 @@ export function findBaseline(
   previous?: JournalEntry,
 ): Baseline | undefined {
   try {
-    const stat = findOwnFile(tree, target)?.stat;
+    const found = tree.findFile(target.bucket, target.key);
+    const stat = found === undefined || isLink(tree, target, found) ? undefined : found.stat;
     const pending = previous?.action === "write"
       ? { size: previous.size, mtimeMs: previous.mtime }
       : previous?.temp === undefined
@@ -56,17 +59,17 @@ export function findBaseline(
 /** Returns undefined if the entry can be applied without destroying another program's work. */
 export function findConflict(
   entry: JournalEntry,
+  found: FoundFile,
   parts: JournaledFiles,
   findBody: () => Uint8Array,
 ): Conflict | undefined {
-  const { baseline } = entry;
-  if (!entry.isAcknowledged || (baseline === undefined && !entry.isReplayed)) return undefined;
-  if (entry.key === "" || entry.action === "dropVersion") return undefined;
-  const found = findOwnFile(parts.tree, entry);
-  if (found === undefined) return undefined;
+  const { baseline, acknowledgedMs } = entry;
+  if (acknowledgedMs === undefined || isLink(parts.tree, entry, found)) return undefined;
   const order = baseline
     ? orderByBaseline(entry, baseline, found.stat)
-    : orderByTimes(entry, parts, found.stat);
+    : entry.isReplayed
+    ? orderByTimes(entry, parts, found.stat)
+    : orderByResponse(acknowledgedMs, found.stat);
   if (order === "earlier") return undefined;
   const content = compareContent(entry, parts, found, findBody);
   if (content === "own") return undefined;
@@ -95,6 +98,14 @@ function orderByBaseline(entry: JournalEntry, baseline: Baseline, stat: FileStat
  * Orders a file without a baseline, which would cost each request a `stat`. The files of zs3 are
  * recognized by their mtime, which is a whole second (see `backdatedMtime`).
  */
+function orderByResponse(responseMs: number, { mtimeMs, ctimeMs = 0 }: FileStat): Order {
+  const isBackdated = mtimeMs % 1000 === 0;
+  if (isSince(mtimeMs, responseMs)) return isBackdated ? "unknown" : "later";
+  const isRecent = !isBackdated && isSince(mtimeMs, responseMs - TICK_MS);
+  return isRecent || isSince(ctimeMs, responseMs) ? "unknown" : "earlier";
+}
+
+/** Works like `orderByResponse` in a replay, which must estimate the time of the request. */
 function orderByTimes(entry: JournalEntry, parts: JournaledFiles, stat: FileStat): Order {
   const { catalog, tree, files } = parts;
   const { bucket, key, temp } = entry;
@@ -160,9 +171,7 @@ function isSince(timeMs: number, startMs: number): boolean {
   return timeMs > startMs && timeMs <= Date.now();
 }
 
-/** Ignores a symbolic link, because its target changes with another key and is never replaced. */
-function findOwnFile(tree: FileTree, { bucket, key }: Target): FoundFile | undefined {
-  const found = tree.findFile(bucket, key);
-  if (found === undefined || found.plainPath !== undefined) return found;
-  return tree.findEntry(bucket, keyToPath(key))?.kind === "symlink" ? undefined : found;
+/** Detects a symbolic link, whose target changes with another key and is never replaced. */
+function isLink(tree: FileTree, { bucket, key }: Target, { plainPath }: FoundFile): boolean {
+  return plainPath === undefined && tree.findEntry(bucket, keyToPath(key))?.kind === "symlink";
 }

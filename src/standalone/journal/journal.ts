@@ -168,7 +168,7 @@ export class Journal {
   scheduleFileChange(entry: JournalEntry): void {
     this.#options.tree.temps.discardInBackground(entry.obsoleteTemps.splice(0));
     this.#materializer.schedule(entry);
-    entry.isAcknowledged = true;
+    entry.acknowledgedMs = Date.now();
     // The key's previous entry may have been materialized while the transaction was open.
     if (!entry.isMaterialized) entry.baseline &&= findBaseline(this.#options, entry);
   }

@@ -39,8 +39,8 @@ export interface JournalEntry {
   readonly isReplayed: boolean;
   /** The earlier state of the key's file, in a served folder. */
   baseline: Baseline | undefined;
-  /** Whether the request has been answered, so that another program's change is the later one. */
-  isAcknowledged: boolean;
+  /** The time of the response, after which another program's change is the later one. */
+  acknowledgedMs: number | undefined;
   isMaterialized: boolean;
   /** The temp files of superseded entries, which are removed once this entry is durable. */
   readonly obsoleteTemps: string[];
@@ -87,7 +87,7 @@ export function writeEntry(
     mtime,
     isReplayed: false,
     baseline,
-    isAcknowledged: false,
+    acknowledgedMs: undefined,
     isMaterialized: false,
     obsoleteTemps: [],
     behindSinceMs: performance.now(),
@@ -104,7 +104,7 @@ export function journalEntry(row: JournalRow): JournalEntry {
     temp: row.temp ?? undefined,
     isReplayed: true,
     baseline: row.baseline === null ? undefined : JSON.parse(row.baseline),
-    isAcknowledged: true,
+    acknowledgedMs: -Infinity,
     isMaterialized: false,
     obsoleteTemps: [],
     behindSinceMs: -Infinity,
