@@ -148,22 +148,29 @@ export async function testCopies(files: FileVisit): Promise<void> {
     assertEquals(await files.contents("nested"), objects);
   });
 
-  await step("a rename from or to a public name waits for a confirmation", async () => {
+  await step("a rename asks about public names, and ends the access to the old one", async () => {
     await files.fill("shared", { "public/a": "a" });
-    const Policy = withPublicFolder(undefined, "shared", "public/", true);
+    const other = withPublicFolder(undefined, "shared", "public2/", true);
+    const Policy = ["public/", "public/below/"]
+      .reduce((policy, prefix) => withPublicFolder(policy, "shared", prefix, true), other);
     await client.send(new PutBucketPolicyCommand({ Bucket: "shared", Policy }));
     await files.open("objects/shared/", "shared");
-    const renames = [["public", "private", "source"], ["private", "public", "destination"]];
-    for (const [from, to, side] of renames) {
+    const renames = [
+      ["public", "private", "source is public: shared/public/, shared/public/below/"],
+      ["private", "public2", "destination is public: shared/public2/"],
+    ];
+    for (const [from, to, warning] of renames) {
       await visit.toggle(`Select ${from}/`);
       await visit.press("Rename");
       await visit.fill("New name", to);
       await confirm("Rename");
-      await visit.sees(`The ${side} is public: shared/public/.`);
+      await visit.sees(`The ${warning}.`);
       assertEquals(await files.keys("shared"), [`${from}/a`]);
       await confirm("Continue");
       await files.closed();
       await files.seesRows(`${to}/`);
+      const { Policy } = await client.send(new GetBucketPolicyCommand({ Bucket: "shared" }));
+      assertEquals(JSON.parse(Policy), JSON.parse(other));
     }
   });
 }

@@ -1,10 +1,12 @@
 /** Copies or moves a selection. S3 has no rename, so a move is a copy followed by a deletion. */
 
+import { readSetting, writeSetting } from "../../api/bucket_settings.ts";
 import { type Client, pathOf } from "../../api/client.ts";
 import { copyObject, deleteSource, openSource, type RequestHeaders } from "../../api/copy.ts";
-import { hasCode } from "../../api/server_error.ts";
+import { hasCode, messageOf } from "../../api/server_error.ts";
 import { type Batch, Destination } from "../../uploads/conflicts.ts";
-import { findMergeWarnings, findPublicWarnings } from "./copy_warnings.ts";
+import { withPublicFolder } from "../settings/public_folders.ts";
+import { findMergeWarnings, findPublicWarnings, findPublicWithin } from "./copy_warnings.ts";
 import { forEachObject, listSelection, type Selection, type Task } from "./selection.ts";
 
 export interface CopyPlan {
@@ -52,10 +54,11 @@ export async function copySelection(
       throw new Error(`${overlap} is both a source and a destination. Choose a different folder.`);
     }
   }
-  const folders = selection.entries.flatMap(({ key, isFolder }) => isFolder ? [targetOf(key)] : []);
+  const folders = selection.entries.flatMap(({ key, isFolder }) => isFolder ? [key] : []);
+  const vacated = plan.verb === "copied" ? [] : await findPublicWithin(client, { ...sources, keys: folders });
   const warnings = [
-    ...await findPublicWarnings(client, sources, targets),
-    ...await findMergeWarnings(client, { bucket: plan.bucket, keys: folders }, task.signal),
+    ...await findPublicWarnings(client, sources, targets, vacated),
+    ...await findMergeWarnings(client, { ...targets, keys: folders.map(targetOf) }, task.signal),
   ];
   if (warnings.length > 0 && !await task.confirm(warnings)) {
     throw new Error(`Nothing was ${plan.verb}.`);
@@ -66,7 +69,22 @@ export async function copySelection(
     const source = { bucket: selection.bucket, key };
     if (!await copyOne(client, source, targetOf(key), plan, batch, task.signal)) skipped++;
   }).finally(onChange);
+  await removePublicAccess(client, selection.bucket, vacated).catch((error) => {
+    throw new Error(
+      `The objects were ${plan.verb}, but the old name is still public. Remove it from the ` +
+        `bucket policy. ${messageOf(error)}`,
+    );
+  });
   return { written: objects.length - skipped, skipped };
+}
+
+/** Prevents a later folder with one of these names from being public. */
+async function removePublicAccess(client: Client, bucket: string, prefixes: readonly string[]): Promise<void> {
+  if (prefixes.length === 0) return;
+  // The policy is read again, because it may have changed during the move.
+  let policy = await readSetting(client, bucket, "policy");
+  for (const prefix of prefixes) policy = withPublicFolder(policy, bucket, prefix, false);
+  await writeSetting(client, bucket, "policy", policy);
 }
 
 /** Copies or moves one object. Returns false if the user skips it. */

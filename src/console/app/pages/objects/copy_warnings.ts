@@ -14,18 +14,27 @@ export interface BucketKeys {
 
 const NAMES_SHOWN_MAX = 3;
 
-/** Returns warnings about the public folders that contain a source or a destination key. */
+/**
+ * Returns warnings about the public folders that contain a source or a destination key. `vacated`
+ * has the prefixes of the source's folders that lose their public access.
+ */
 export async function findPublicWarnings(
   client: Client,
   sources: BucketKeys,
   targets: BucketKeys,
+  vacated: readonly string[],
 ): Promise<readonly string[]> {
   const [from, to] = await Promise.all([
     findPublicPaths(client, sources),
     findPublicPaths(client, targets),
   ]);
-  const left = from.filter((path) => !to.includes(path));
+  const ended = vacated.map((prefix) => `${sources.bucket}/${prefix}`);
+  const left = from.filter((path) => !to.includes(path) && !ended.includes(path));
   return [
+    ...(ended.length === 0 ? [] : [
+      `The source is public: ${listNames(ended)}. Its public access will be removed, and does ` +
+      "not follow the objects.",
+    ]),
     ...(to.length === 0 ? [] : [
       `The destination is public: ${listNames(to)}. Anyone who knows an object's new URL will be ` +
       "able to read it.",
@@ -35,6 +44,14 @@ export async function findPublicWarnings(
       "stays with the old name, and applies to any object that is stored there later.",
     ]),
   ];
+}
+
+/** Returns the prefixes of the public folders that are among the folders `keys` or below them. */
+export async function findPublicWithin(client: Client, { bucket, keys }: BucketKeys): Promise<string[]> {
+  if (keys.length === 0) return [];
+  const policy = await readSetting(client, bucket, "policy").catch(ignoreUnavailable);
+  return listPublicFolders(policy, bucket)
+    .filter((prefix) => keys.some((key) => prefix.startsWith(key)));
 }
 
 /** Returns a warning if any of the destination folders already exists. */
