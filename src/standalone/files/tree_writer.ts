@@ -63,7 +63,13 @@ export class TreeWriter {
   }
 
   /** Writes `body` as the key's file, with the access of `found`, its present file, if it has one. */
-  write(bucket: string, key: string, body: Uint8Array, mtime: number, found?: FoundFile): TreeChange {
+  write(
+    bucket: string,
+    key: string,
+    body: Uint8Array,
+    mtime: number,
+    found?: FoundFile,
+  ): TreeChange {
     const { names } = this.#tree;
     const files = this.#files;
     const path = this.#tree.choosePath(bucket, key);
