@@ -1,6 +1,11 @@
 /** Tests renaming, moving and copying, and that a move never loses an object. */
 
-import { GetObjectAclCommand, GetObjectCommand, PutBucketPolicyCommand } from "@aws-sdk/client-s3";
+import {
+  GetBucketPolicyCommand,
+  GetObjectAclCommand,
+  GetObjectCommand,
+  PutBucketPolicyCommand,
+} from "@aws-sdk/client-s3";
 import { assertEquals } from "@std/assert";
 import { withPublicFolder } from "../../../src/console/app/pages/settings/public_folders.ts";
 import { type FileVisit, MARKUP } from "./file_visit.ts";

@@ -55,7 +55,9 @@ export async function copySelection(
     }
   }
   const folders = selection.entries.flatMap(({ key, isFolder }) => isFolder ? [key] : []);
-  const vacated = plan.verb === "copied" ? [] : await findPublicWithin(client, { ...sources, keys: folders });
+  const vacated = plan.verb === "copied"
+    ? []
+    : await findPublicWithin(client, { ...sources, keys: folders });
   const warnings = [
     ...await findPublicWarnings(client, sources, targets, vacated),
     ...await findMergeWarnings(client, { ...targets, keys: folders.map(targetOf) }, task.signal),
@@ -79,7 +81,11 @@ export async function copySelection(
 }
 
 /** Prevents a later folder with one of these names from being public. */
-async function removePublicAccess(client: Client, bucket: string, prefixes: readonly string[]): Promise<void> {
+async function removePublicAccess(
+  client: Client,
+  bucket: string,
+  prefixes: readonly string[],
+): Promise<void> {
   if (prefixes.length === 0) return;
   // The policy is read again, because it may have changed during the move.
   let policy = await readSetting(client, bucket, "policy");

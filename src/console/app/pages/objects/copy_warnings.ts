@@ -47,7 +47,10 @@ export async function findPublicWarnings(
 }
 
 /** Returns the prefixes of the public folders that are among the folders `keys` or below them. */
-export async function findPublicWithin(client: Client, { bucket, keys }: BucketKeys): Promise<string[]> {
+export async function findPublicWithin(
+  client: Client,
+  { bucket, keys }: BucketKeys,
+): Promise<string[]> {
   if (keys.length === 0) return [];
   const policy = await readSetting(client, bucket, "policy").catch(ignoreUnavailable);
   return listPublicFolders(policy, bucket)
