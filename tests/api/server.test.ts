@@ -108,6 +108,17 @@ Deno.test("the log gives the reason for a rejection and omits the signature", as
   const date = new Date(server.clock.nowMs).toUTCString();
   await stranger("GET", "/", { headers: { authorization: "AWS ALICEKEY:hush", date } });
   await server.as("bob")("GET", "/bkt/key");
+  const Statement = [["Allow", "s3:GetObject"], ["Deny", "s3:PutObject"]]
+    .map(([Effect, Action]) => ({
+      Effect,
+      Action,
+      Principal: "*",
+      Resource: "arn:aws:s3:::bkt/*",
+    }));
+  await server.as("alice")("PUT", "/bkt?policy", { body: JSON.stringify({ Statement }) });
+  for (const method of ["GET", "PUT"]) {
+    assertMatch((await server.as("bob")(method, "/bkt/key")).text, /<Message>Access Denied\.?</);
+  }
   const told = server.records.slice(1).map(({ clientAddress, errorCode, reason }) => {
     assertEquals(clientAddress, "10.0.0.5");
     return [errorCode, reason];
@@ -117,7 +128,10 @@ Deno.test("the log gives the reason for a rejection and omits the signature", as
     ["AccessDenied", "Invalid date (should be seconds since epoch)"],
     ["AccessDenied", "AWS authentication requires a valid Date or x-amz-date header"],
     ["SignatureDoesNotMatch", "wrong signature for access key ALICEKEY"],
-    ["AccessDenied", undefined],
+    ["AccessDenied", "s3:GetObject: not granted"],
+    [undefined, undefined],
+    ["AccessDenied", "s3:GetObject: the key is missing, and the caller lacks s3:ListBucket"],
+    ["AccessDenied", "s3:PutObject: the bucket policy denies it"],
   ]);
   assertEquals(JSON.stringify(server.records).includes("hush"), false);
 });

@@ -65,22 +65,34 @@ export interface Access {
   readonly taggingAlias?: string | undefined;
 }
 
+/** Whether an access is allowed. A string is a refusal with a specific reason for the log. */
+type Decision = boolean | string;
+
+const DENIED_BY_BUCKET = "the bucket policy denies it";
+
+export async function isAllowed(asking: AuthorizationContext, access: Access): Promise<boolean> {
+  return await decideAccess(asking, access) === true;
+}
+
 /**
- * Returns whether the access is allowed. An explicit Deny in an identity policy or the bucket
+ * Decides whether the access is allowed. An explicit Deny in an identity policy or the bucket
  * policy always wins. Otherwise one grant is enough, from the role, bucket ownership, a policy or
  * an ACL. If the role grants the access, the locally cached bucket policy is used, which avoids a
  * bucket lookup.
  */
-export async function isAllowed(asking: AuthorizationContext, access: Access): Promise<boolean> {
+export async function decideAccess(
+  asking: AuthorizationContext,
+  access: Access,
+): Promise<Decision> {
   const { caller, services: { store } } = asking;
   if (access.bucket === SYSTEM_BUCKET) return false; // Applies to every way of naming it.
   const own = hasPolicies(caller) ? await evaluateIdentityPolicies(asking, access) : "silent";
-  if (own === "deny") return false;
+  if (own === "deny") return "an identity policy, session policy or boundary denies it";
   if (grantsByRole(caller, access.need)) {
     const policy = store.knownPolicy(access.bucket);
     if (policy === undefined || (isAdmin(caller) && managesPolicy(access))) return true;
-    return await evaluateBucketPolicy(policy, asking, access) !== "deny" &&
-      await mayRevealExistence(asking, access);
+    if (await evaluateBucketPolicy(policy, asking, access) === "deny") return DENIED_BY_BUCKET;
+    return await mayRevealExistence(asking, access);
   }
   const { foundBucket } = asking;
   const bucket = foundBucket?.name === access.bucket
@@ -95,7 +107,7 @@ export async function isAllowed(asking: AuthorizationContext, access: Access): P
   const verdict = policy === undefined
     ? "silent"
     : await evaluateBucketPolicy(policy, asking, access, settings?.policyPrincipals);
-  if (verdict === "deny") return false;
+  if (verdict === "deny") return DENIED_BY_BUCKET;
   if (managesPolicy(access) || changesQuota(access)) return own === "allow";
   const hasOtherOwner = allowsObjectOwners(bucket) && await isWriterOwned(store, access);
   if (isOwned && !hasOtherOwner) {
@@ -250,7 +262,7 @@ function isRestricted(bucket: BucketInfo): boolean {
 }
 
 /**
- * Returns false if the key is missing and the caller may not list the bucket, so that the response
+ * Refuses the access if the key is missing and the caller may not list the bucket, so that the response
  * does not reveal whether the key exists. Tokens are exempt, because build tools stop using a cache
  * that answers a miss with 403.
  */
@@ -258,12 +270,13 @@ async function mayRevealExistence(
   asking: AuthorizationContext,
   access: Access,
   foundBucket?: BucketInfo,
-): Promise<boolean> {
+): Promise<Decision> {
   const { need, bucket, key, versionId } = access;
   if (need === "write" || need === "own" || key === undefined) return true;
   if (asking.caller.kind === "signed" && asking.caller.usesToken) return true;
   return await mayList(asking, bucket, foundBucket) ||
-    await findObject(asking.services.store, { bucket, key, versionId }) !== undefined;
+    await findObject(asking.services.store, { bucket, key, versionId }) !== undefined ||
+    "the key is missing, and the caller lacks s3:ListBucket";
 }
 
 function mayList(

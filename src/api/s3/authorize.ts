@@ -3,6 +3,7 @@
 import {
   type Access,
   type AuthorizationContext,
+  decideAccess,
   evaluateIdentityPolicies,
   grantsByRole,
   hasPolicies,
@@ -264,7 +265,12 @@ async function mayCreate(
 }
 
 async function require(asking: AuthorizationContext, access: Access): Promise<void> {
-  if (!(await isAllowed(asking, access))) throw accessDenied();
+  const decision = await decideAccess(asking, access);
+  if (decision === true) return;
+  if (decision === false && asking.caller.kind === "anonymous") throw accessDenied();
+  const actions = access.actions.map((name) => `s3:${name}`).join(", ");
+  // Only the log shows the cause, because it describes the policies.
+  throw new S3Error("AccessDenied", { cause: `${actions}: ${decision || "not granted"}` });
 }
 
 /**

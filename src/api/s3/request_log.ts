@@ -102,6 +102,7 @@ function findReason(error: S3Error, caller: Caller | undefined): string | undefi
     case "MethodNotAllowed":
       return findMissing(error);
     case "AccessDenied":
+      if (typeof error.cause === "string") return error.cause;
       // Any text after a colon comes from the client.
       return error.message.split(":")[0] ||
         (caller?.kind === "anonymous" ? "not signed, and not public" : undefined);
