@@ -19,7 +19,7 @@ import { isDirectory } from "../../store/rules/replication_targets.ts";
 import type { Print, Transfer } from "../print.ts";
 import { callAdminEndpoint } from "./admin_client.ts";
 import { openMirrorRequest } from "./mirror_command.ts";
-import { describeKeep, listLines, statusLines } from "./replication_lines.ts";
+import { describeKeep, listLines, resetLines, statusLines } from "./replication_lines.ts";
 import { ProgressBar } from "../../base/progress_bar.ts";
 import type { DeletedBucket } from "../../jobs/replication/past/verify_deleted.ts";
 
@@ -55,19 +55,12 @@ interface AddedServerTarget {
 /** Runs the action that `config.operands` names, and returns the exit code. */
 export async function runReplicationCommand(transfer: Transfer): Promise<number> {
   const { config } = transfer;
-  const { operands: [action, bucket], remote, wholeServer } = config;
+  const { operands: [action, bucket], remote } = config;
   const print: Print = (line) => transfer.print(config.check.isJson ? line : oneLine(line));
   if (remote !== undefined && action === "restore") {
     return await (await import("../import/import_run.ts")).restoreInto(transfer, bucket);
   }
-  if (remote !== undefined && isDirectory(remote.target)) {
-    using _request = openMirrorRequest(remote.target.url);
-    return await addMirror(config, remote, print);
-  }
-  if (remote !== undefined && wholeServer !== undefined) {
-    return await addAll(config, remote, wholeServer, print);
-  }
-  if (remote !== undefined) return await add(config, remote, print);
+  if (remote !== undefined) return await addOrReplace(config, remote, print);
   if (action === "verify") return await verify(config, print);
   if (action === "remove") return await remove(config, print);
   const overview = await readOverview(config);
@@ -76,6 +69,23 @@ export async function runReplicationCommand(transfer: Transfer): Promise<number>
   else if (targets.length + serverTargets.length === 0) print("there is no replication target");
   else (action === "list" ? listLines : statusLines)(overview).forEach((line) => print(line));
   return action === "status" && problems.length > 0 ? 1 : 0;
+}
+
+/** Adds a target, and names the options that an earlier `add` had set and this one has not. */
+async function addOrReplace(config: Config, remote: RemoteConfig, print: Print): Promise<number> {
+  const { wholeServer, check: { isJson } } = config;
+  const isMirror = isDirectory(remote.target);
+  using _request = isMirror ? openMirrorRequest(remote.target.url) : undefined;
+  const readTargets = async () =>
+    isJson ? [] : (await readOverview(config))[wholeServer ? "serverTargets" : "targets"];
+  const before = await readTargets();
+  const code = isMirror
+    ? await addMirror(config, remote, print)
+    : wholeServer
+    ? await addAll(config, remote, wholeServer, print)
+    : await add(config, remote, print);
+  if (before.length > 0) resetLines(before, await readTargets()).forEach((line) => print(line));
+  return code;
 }
 
 async function addMirror(config: Config, { target, ...rule }: RemoteConfig, print: Print) {

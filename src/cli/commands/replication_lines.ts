@@ -67,6 +67,24 @@ export function describeKeep(keepMs: number | undefined): string {
     : "this copy keeps no past: add the target again with --keep=30d to change that";
 }
 
+/** Names the options that adding a target again has turned off. */
+export function resetLines(
+  before: readonly (TargetReport | ServerTargetReport)[],
+  after: typeof before,
+): string[] {
+  const countDeleting = (target: typeof before[number]): number =>
+    ("rules" in target ? target.rules : [target]).filter((rule) => rule.copiesDeletions).length;
+  return before.flatMap((old) => {
+    const now = after.find(({ id }) => id === old.id) ?? old;
+    return [
+      countDeleting(now) < countDeleting(old) && "--deletions",
+      old.bytesPerSecond && !now.bytesPerSecond && `--bandwidth=${old.bytesPerSecond}`,
+    ].filter(Boolean).map((flag) =>
+      `changed: ${flag} is now off. To keep it, repeat the command with it`
+    );
+  });
+}
+
 /** Says for each copy how far back it reaches, and what that takes. */
 export function pastLines(
   targets: readonly TargetReport[],
