@@ -59,7 +59,7 @@ Deno.test("a mirror replaces a server that was killed", async ({ step }) => {
       const path = `/_zs3/replication/add?${query}`;
       const body = JSON.stringify({ url: mirror });
       const adding = callAdminEndpoint(configOf(source), "POST", path, body);
-      await assertRejects(() => adding, Error, "on the server's machine");
+      await assertRejects(() => adding, Error, "on the server's machine. The server's user must");
     }
     assertEquals(await Array.fromAsync(Deno.readDir(mirror)), []);
   });

@@ -79,7 +79,8 @@ export class MirrorSite implements ServerSite {
     }
     if (!isRequested(path)) {
       const message = "A directory can be added only in the setting replicate, or by running " +
-        "zs3 replication add on the server's machine, as the server's user.";
+        "zs3 replication add on the server's machine. The server's user must be able to write " +
+        "to it, so create the directory with that user as its owner.";
       throw new S3Error("AccessDenied", { message });
     }
     // A server that has just started must learn which mirrors it has.
