@@ -6,6 +6,7 @@
 import { type Config, parseConfig, readsSettings } from "./config.ts";
 import { parseArguments } from "./arguments.ts";
 import { readEnvFile } from "./minio/env_file.ts";
+import { dropOpenIdName } from "./minio/variables.ts";
 import { readSecretFiles } from "./secret_files.ts";
 import { Settings } from "./settings.ts";
 import type { Environment } from "./flags/flag.ts";
@@ -46,7 +47,9 @@ export async function loadConfig(
 /** Adds the variables that files supply. As in MinIO, its env file overrides the secret files. */
 function readVariableFiles(variables: Environment): Environment {
   const overrides = readEnvFile(variables);
-  return { ...readSecretFiles({ ...variables, ...overrides }), ...overrides };
+  const merged = dropOpenIdName({ ...variables, ...overrides });
+  const kept = Object.keys(overrides).map((name) => [name, merged[name]]);
+  return { ...readSecretFiles(merged), ...Object.fromEntries(kept) };
 }
 
 /**

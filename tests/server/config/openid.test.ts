@@ -1,11 +1,12 @@
-import { assertEquals, assertStringIncludes, assertThrows } from "@std/assert";
+import { assertEquals, assertRejects, assertStringIncludes, assertThrows } from "@std/assert";
 import { parseConfig } from "../../../src/server/config/config.ts";
+import { loadConfig } from "../../../src/server/config/load.ts";
 
 const DISCOVERY = "https://id.example/.well-known/openid-configuration";
-const minio = (more = {}) =>
+const minio = (more = {}, suffix = "") =>
   Object.fromEntries(
     Object.entries({ CONFIG_URL: DISCOVERY, CLIENT_ID: "zs3", ...more })
-      .map(([name, value]) => [`MINIO_IDENTITY_OPENID_${name}`, value]),
+      .map(([name, value]) => [`MINIO_IDENTITY_OPENID_${name}${suffix}`, value]),
   );
 
 Deno.test("single sign-on is configured with flags or with MinIO's variables", () => {
@@ -24,6 +25,17 @@ Deno.test("single sign-on is configured with flags or with MinIO's variables", (
   assertStringIncludes(warnings.join(), "uses plain HTTP");
 });
 
+Deno.test("the variables of a single provider may have its name as a suffix", async () => {
+  const load = async (variables) => (await loadConfig([], variables)).config.openId;
+  const more = { CLIENT_SECRET: "a-long-secret", ROLE_POLICY: "a" };
+  const named = minio(more, "_MAIN_ID");
+  assertEquals(await load(named), parseConfig([], minio(more)).openId);
+  assertEquals(await load(minio({ ENABLE: "off" }, "_MAIN")), undefined);
+  for (const other of [minio(), minio({}, "_OTHER"), minio({ VENDOR: "keycloak" }, "_MAIN_ID")]) {
+    await assertRejects(() => load({ ...named, ...other }), Error, "one OpenID provider");
+  }
+});
+
 Deno.test("incomplete, conflicting and unsupported OpenID settings are refused", () => {
   const cases = [
     [{ CLIENT_ID: "" }, "also needs --openid-client-id"],
@@ -32,7 +44,7 @@ Deno.test("incomplete, conflicting and unsupported OpenID settings are refused",
     [{ ENABLE: "maybe" }, "must be on or off"],
     [{ VENDOR: "keycloak" }, "VENDOR is not supported"],
     [{ CLAIM_PREFIX: "a" }, "CLAIM_PREFIX is not supported"],
-    [{ CLIENT_ID_SECOND: "b" }, "no name suffix"],
+    [{ CLIENT_ID_SECOND: "b" }, "the same name suffix"],
   ];
   for (const [more, message] of cases) {
     assertThrows(() => parseConfig([], minio(more)), Error, message);

@@ -163,7 +163,7 @@ export const MINIO_SETTINGS: readonly Row[] = [
   refused("SSE_*", "Use `MINIO_KMS_SECRET_KEY` and `MINIO_KMS_AUTO_ENCRYPTION`."),
   refused(
     "IDENTITY_OPENID_*",
-    "zs3 supports one OpenID provider, whose variables have no name suffix, and no claim prefix or vendor API.",
+    "zs3 supports one OpenID provider, whose variables all have the same name suffix or none, and no claim prefix or vendor API.",
   ),
   refused("IDENTITY_*", "zs3 does not support this identity provider."),
   refused("POLICY_* IAM_*", "zs3 evaluates policies itself and calls no plugin."),

@@ -31,6 +31,7 @@ const TRANSLATIONS: Partial<Record<FlagName, readonly Translation[]>> = {
   "auto-encryption": [["MINIO_KMS_AUTO_ENCRYPTION", translateSwitch]],
 };
 
+const OPENID = "MINIO_IDENTITY_OPENID_";
 /** The variables that Kubernetes and Docker add for a service whose name starts with `minio`. */
 const SERVICE_LINK = /_SERVICE_(?:HOST|PORT)|_PORT(?:_\d+_[A-Z]+(?:_[A-Z]+)?)?$/;
 
@@ -58,9 +59,25 @@ export function isBrowserOff(environment: Environment): boolean {
   return isOff("MINIO_BROWSER", environment);
 }
 
+/**
+ * Removes the provider's name from the OpenID variables, if they all have the same one. Any other
+ * variables with a name remain, and are refused.
+ */
+export function dropOpenIdName(environment: Environment): Environment {
+  const variables = listSet(environment).filter((name) => name.startsWith(OPENID));
+  const url = `${OPENID}CONFIG_URL`;
+  const suffix = variables.find((name) => name.startsWith(`${url}_`))?.slice(url.length);
+  if (suffix === undefined || !variables.every((name) => name.endsWith(suffix))) return environment;
+  const renamed = variables.flatMap((name) => [
+    [name, undefined],
+    [name.slice(0, -suffix.length), environment[name]],
+  ]);
+  return { ...environment, ...Object.fromEntries(renamed) };
+}
+
 /** Returns whether MINIO_IDENTITY_OPENID_ENABLE turns the variable off. Throws UsageError. */
 export function isDisabledOpenId(variable: string, environment: Environment): boolean {
-  if (!variable.startsWith("MINIO_IDENTITY_OPENID_")) return false;
+  if (!variable.startsWith(OPENID)) return false;
   return isOff("MINIO_IDENTITY_OPENID_ENABLE", environment);
 }
 
