@@ -1,6 +1,6 @@
 /** The accounts of `zs3 check`, `zs3 backup` and the scrub on a standalone data directory. */
 
-import { assertEquals, assertMatch, assertRejects } from "@std/assert";
+import { assertEquals, assertMatch, assertNotMatch, assertRejects } from "@std/assert";
 import { DatabaseSync } from "node:sqlite";
 import { systemTimers } from "../../../src/base/async/timers.ts";
 import { silentLog } from "../../../src/base/log.ts";
@@ -9,6 +9,7 @@ import { MAINTENANCE } from "../../../src/cli/maintenance.ts";
 import { diskFiles } from "../../../src/base/disk/files.ts";
 import { describeProblem } from "../../../src/base/problem.ts";
 import { createKeyCheck } from "../../../src/store/encryption/key_file.ts";
+import { parseMasterKeys } from "../../../src/store/encryption/master_keys.ts";
 import { Scrub } from "../../../src/jobs/maintenance/scrub.ts";
 import { parseConfig } from "../../../src/server/config/config.ts";
 import { openFileStore } from "../../../src/standalone/file_store.ts";
@@ -246,6 +247,24 @@ test("an object is not verified without its master key, and a backup keeps that 
     code: 0,
     verified: 5,
   });
+});
+
+test("a check names a noncurrent version that needs an old master key", async ({ data }) => {
+  const [old, next] = ["old", "next"].map((name) => `${name}:${new Uint8Array(32).toBase64()}`);
+  for (const key of [old, next]) {
+    const encryptionKeys = parseMasterKeys(key);
+    await using store = await openFileStore({
+      dataDir: data,
+      durability: "relaxed",
+      encryptionKeys,
+    });
+    await put(store, "secret", "text", { encryption: { kind: "AES256" } });
+  }
+  const check = async (keys) => (await run("check", data, `--encryption-keys=${keys}`)).text;
+  assertMatch(await check(`${next},${old}`), /no problems/);
+  const text = await check(next);
+  assertMatch(text, /secret.*the master key old is missing/);
+  assertNotMatch(text, /no problems/);
 });
 
 test("a backup is not replaced while it holds a bucket whose directory is missing", async ({ data, backup, to }) => {
