@@ -100,7 +100,8 @@ function describeMetrics(): string {
       source.matchAll(DECLARATION),
       ([, type, name = "", help = ""]) => {
         const impliedType = name.endsWith("_total") ? "counter" : "gauge";
-        return [`\`${name}\`${type === impliedType ? "" : ` (${type})`}`, help];
+        const meaning = help.replace(/^Number of (.)/, (_, first) => first.toUpperCase());
+        return [`\`${name}\`${type === impliedType ? "" : ` (${type})`}`, meaning];
       },
     );
     return section(heading, ["Metric", "Meaning"], rows);
