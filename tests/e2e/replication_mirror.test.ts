@@ -1,10 +1,11 @@
 /** Tests the replication job with a target that is a directory. */
 
-import { assert, assertEquals, assertMatch, assertRejects, assertThrows } from "@std/assert";
+import { assert, assertEquals, assertMatch, assertNotMatch, assertRejects, assertThrows } from "@std/assert";
 import { hash } from "node:crypto";
 import { systemTimers, type Timers } from "../../src/base/async/timers.ts";
 import { silentLog } from "../../src/base/log.ts";
 import { openMirrorRequest } from "../../src/cli/commands/mirror_command.ts";
+import { findCompleteMs } from "../../src/jobs/replication/mirror/complete_times.ts";
 import { overlaps } from "../../src/jobs/replication/mirror/mirror_identity.ts";
 import { Replication } from "../../src/jobs/replication/replication.ts";
 import { openFileStore } from "../../src/standalone/file_store.ts";
@@ -348,6 +349,34 @@ Deno.test("a restore fails if the first copy to the mirror has not finished", as
   await it.add();
   await it.settle();
   assertEquals((await it.restore()).code, 0);
+});
+
+Deno.test("a restore is complete only as of the time at which the mirror had caught up", async () => {
+  await using it = await openMirrored();
+  const restoreTime = async () =>
+    Date.parse(/^complete as of (.*)/m.exec((await it.restore()).output)[1]);
+  await it.add({ bytesPerSecond: 1000 });
+  await it.settle();
+  const { modifiedMs: copiedMs } = await it.put("copied", "text");
+  await until(async () => {
+    await it.settle();
+    return findCompleteMs(it.path, bucket) >= copiedMs;
+  }, "the record");
+  await pause(2);
+  const { modifiedMs: waitingMs } = await it.put("waiting", patternBytes(2_000_000));
+  await it.put("overtaking", "");
+  await until(() => Deno.stat(`${it.path}/${bucket}/overtaking`).then(Boolean, () => false), "it");
+  const timeMs = await restoreTime();
+  assert(timeMs >= copiedMs && timeMs <= waitingMs, `${copiedMs} ${timeMs} ${waitingMs}`);
+
+  // Release 0.4.0 wrote no such record.
+  await Deno.remove(`${it.path}/.index/complete-${bucket}.json`);
+  const toFiles = ["restore", bucket, `--from=${it.path}`, `--to=${it.root}/files`];
+  for (const { code, output } of [await it.restore(), await runInProcess(toFiles)]) {
+    assertEquals(code, 0, output);
+    assertMatch(output, /^photos: .*completeness is not verified$/m);
+    assertNotMatch(output, /complete as of|no problems/);
+  }
 });
 
 Deno.test("a mirror is not current before it has the present settings", async () => {

@@ -7,6 +7,7 @@ import { backoffMs } from "../../base/async/backoff.ts";
 import { eachLimited } from "../../base/async/concurrency.ts";
 import { sleep } from "../../base/async/timers.ts";
 import { admits, type DailyWindow } from "../daily_window.ts";
+import { recordComparison } from "./complete_time.ts";
 import {
   type DirtyKey,
   type KeyCopier,
@@ -129,6 +130,7 @@ export class CatchUp {
     await closeGap(this.#options, comparison.startedMs, sync);
     await updateManifest(this.#options);
     signal.throwIfAborted();
+    await recordComparison(this.#options, comparison.startedMs);
   }
 
   /** Adds the times that the past needs, because a comparison can overtake the queue. */

@@ -63,6 +63,8 @@ export interface Destination<Listing = unknown> extends Disposable {
   complete?(sync: (key: string) => Promise<void>, hasGap: boolean): Promise<void>;
   /** Stores the list of what a restore must find. A mirror has its catalog instead. */
   writeManifest?(draft: ManifestDraft): Promise<ManifestName>;
+  /** Stores the time up to which the copy has all changes. A manifest has its own time. */
+  recordCompleteTime?(timeMs: number): Promise<void>;
 }
 
 /**

@@ -2,6 +2,7 @@
 
 import { type Background, storeBackground } from "../../base/async/background.ts";
 import { CatchUp } from "./catch_up.ts";
+import { CompleteTime } from "./complete_time.ts";
 import type { FileScan } from "./file_scan.ts";
 import { KeyCopier, type TargetContext } from "./key_copier.ts";
 import { detectMassChange } from "./mass_change.ts";
@@ -25,12 +26,14 @@ export class Replicator implements AsyncDisposable {
   readonly #options: ReplicatorOptions;
   readonly #background: Background;
   readonly #drain: QueueDrain;
+  readonly #completeTime: CompleteTime;
   /** Stores the progress now. It also works after disposal. */
   readonly save: () => Promise<void>;
 
   /** Starts the work, and takes ownership of `options.destination`. */
   constructor(options: ReplicatorOptions) {
     this.#options = options;
+    this.#completeTime = new CompleteTime(options);
     const writer = new ProgressWriter(options.store, options.bucket, options.target.id);
     this.save = () => writer.save(options.progress);
     const background = this.#background = storeBackground(options.timers, options.log);
@@ -80,8 +83,9 @@ export class Replicator implements AsyncDisposable {
   }
 
   async #update(): Promise<void> {
-    const { store, bucket, progress, timers } = this.#options;
+    const { store, bucket, progress, timers, scan } = this.#options;
     await this.#drain.updateSyncedTime();
     await detectMassChange(store, bucket, progress.changes, timers.now()).finally(this.save);
+    if (scan.hasScanned) await this.#completeTime.update();
   }
 }

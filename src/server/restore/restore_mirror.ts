@@ -2,7 +2,6 @@
 
 import { diskFiles } from "../../base/disk/files.ts";
 import { StartError } from "../../base/start_error.ts";
-import { catalogPath } from "../../base/disk/data_dir.ts";
 import type { Account } from "../../jobs/account.ts";
 import type { ImportSource, OpenDestination } from "../../jobs/import/import_contract.ts";
 import {
@@ -10,6 +9,7 @@ import {
   type ImportTotals,
   previewImport,
 } from "../../jobs/import/import_store.ts";
+import { findCompleteMs } from "../../jobs/replication/mirror/complete_times.ts";
 import { INCOMPLETE, listIncomplete } from "../../jobs/replication/mirror/incomplete_buckets.ts";
 import {
   inheritMirror,
@@ -43,6 +43,8 @@ import { continueCopies } from "./continue_copies.ts";
 import { isSuccession, type NamedCopy, requireServedAgain } from "./destination.ts";
 import { openStandaloneSource } from "./standalone_source.ts";
 
+const UNDATED = "the mirror has not recorded that it caught up, so completeness is not verified";
+
 /** Imports the mirror, or one of its buckets, without changing it. */
 export async function restoreMirror(
   { config, target: { url: from } }: NamedCopy,
@@ -54,7 +56,6 @@ export async function restoreMirror(
   if (overlaps(path, config.dataDir)) {
     throw new StartError("--from and --data-dir must be separate directories");
   }
-  const changedAt = findCatalogTime(path);
   await using mirror = await openSnapshot({ ...config, dataDir: path });
   if (bucket !== undefined && await mirror.store.findBucket(bucket) === undefined) {
     throw new StartError(`${from} has no bucket named ${bucket}`);
@@ -66,6 +67,7 @@ export async function restoreMirror(
     requireServedAgain(config, name, pasts.get(name)?.servedFolder);
   }
   const buckets = await reportLosses(mirror.store, path, run.account, bucket);
+  const completeAsOf = checkCompleteTime(path, [...pasts.keys()], run.account);
   const stored = await openStandaloneSource(mirror.store, path, run.account, bucket);
   if (config.wholeServer?.isDryRun) {
     return await previewImport({ ...stored, listBuckets: () => Promise.resolve(buckets) }, run);
@@ -109,7 +111,7 @@ export async function restoreMirror(
   const copy = { url: from, source, sink, pasts, atMs, isSuccession: isSuccession(config) };
   const totals = await importCopy(copy, destination, { ...run, rereads: true, checkKey });
   if (run.account.exitCode === 0) {
-    totals.completeAsOf = changedAt;
+    totals.completeAsOf = completeAsOf;
   } else if (isSuccession(config)) {
     run.print(
       "the copies are not continued, so that an incomplete server does not change them: " +
@@ -135,16 +137,30 @@ export async function readMirror(
   const { store } = mirror;
   const source = await openMirrorPast(store, dataDir, bucket, atMs);
   if (source === undefined) throw new StartError(`it has no bucket named ${bucket}`);
-  await use(
-    source,
-    () => Promise.resolve(source.isComplete ? findCatalogTime(dataDir) : undefined),
-  );
+  // A deleted bucket leaves the mirror only after all of its changes have arrived.
+  const buckets = await store.findBucket(bucket) === undefined ? [] : [bucket];
+  await use(source, (account) => Promise.resolve(checkCompleteTime(dataDir, buckets, account)));
 }
 
-/** Returns the time of the last change to the catalog, which is a mirror's manifest. */
-function findCatalogTime(path: string): string {
-  const stats = ["", "-wal"].map((suffix) => diskFiles.stat(catalogPath(path) + suffix));
-  return new Date(Math.max(...stats.map((stat) => stat?.size ? stat.mtimeMs : 0))).toISOString();
+/**
+ * Returns the time up to which all of the buckets had received every change. Enters those that have
+ * recorded no time in the account. A backup or a former mirror trails no server, and has no time.
+ */
+function checkCompleteTime(
+  path: string,
+  buckets: readonly string[],
+  account: Account,
+): string | undefined {
+  if (statMark(path) === undefined) return undefined;
+  const incomplete = listIncomplete(path);
+  let oldestMs = Infinity;
+  for (const name of buckets) {
+    const timeMs = findCompleteMs(path, name);
+    oldestMs = Math.min(oldestMs, timeMs ?? -Infinity);
+    // The caller reports an unfinished first copy.
+    if (timeMs === undefined && !incomplete.includes(name)) account.add("notVerified", name, UNDATED);
+  }
+  return Number.isFinite(oldestMs) ? new Date(oldestMs).toISOString() : undefined;
 }
 
 /**

@@ -18,6 +18,7 @@ import { RemoteError } from "../../remote/remote_error.ts";
 import { keepPast } from "../past/past_keeper.ts";
 import { readQueue } from "../lost_copies.ts";
 import { targetIdOf } from "../server/server_target.ts";
+import { setCompleteMs } from "./complete_times.ts";
 import { setIncomplete } from "./incomplete_buckets.ts";
 import { removeKey } from "./mirror_key.ts";
 import { expireDeletedBuckets, MirrorPast } from "./mirror_past.ts";
@@ -144,6 +145,12 @@ export class Mirror {
     await this.disk.use(({ files }) => setIncomplete(files, this.path, name, false));
   }
 
+  async recordCompleteTime(name: string, timeMs: number): Promise<void> {
+    if (await this.syncBucket(name) === undefined) return;
+    const write = ({ files }: OpenMirror) => setCompleteMs(files, this.path, name, timeMs);
+    await this.#changes.run(name, () => this.disk.use(write));
+  }
+
   /** Makes the next `syncBucket` create the bucket again if its directory was removed by hand. */
   checkDirectory(name: string): void {
     if (diskFiles.stat(`${this.path}/${name}`) !== undefined) return;
@@ -163,6 +170,7 @@ export class Mirror {
         await this.disk.use(async ({ store, files }) => {
           if (!await this.#removeBucket({ store, files }, name, Infinity)) return;
           await setIncomplete(files, this.path, name, false);
+          await setCompleteMs(files, this.path, name, undefined);
         });
         buckets.delete(name);
         this.#createdMs.delete(name);
@@ -224,6 +232,7 @@ export class Mirror {
       await this.#options.onEmpty(name, this.#createdMs.get(name) === createdMs);
       this.#createdMs.delete(name);
       if (name !== SYSTEM_BUCKET) await setIncomplete(files, this.path, name, true);
+      await setCompleteMs(files, this.path, name, undefined);
     }
     const wanted = forMirror(bucket);
     if (!isDeepStrictEqual(old, wanted)) {

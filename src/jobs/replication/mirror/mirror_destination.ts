@@ -186,6 +186,10 @@ export class MirrorDestination implements Destination<Listing> {
     return this.#mirror.markComplete(this.#bucket);
   }
 
+  recordCompleteTime(timeMs: number): Promise<void> {
+    return this.#mirror.recordCompleteTime(this.#bucket, timeMs);
+  }
+
   async #findCopies(key: string): Promise<Versions> {
     const bucket = this.#bucket;
     const isVersioned = (await this.#mirror.syncBucket(bucket))?.versioning !== undefined;
