@@ -3,6 +3,8 @@
 import { assert, assertEquals, assertMatch, assertNotMatch, assertRejects, assertThrows } from "@std/assert";
 import { hash } from "node:crypto";
 import { systemTimers, type Timers } from "../../src/base/async/timers.ts";
+import { lockDataDir } from "../../src/base/disk/data_dir.ts";
+import { diskFiles } from "../../src/base/disk/files.ts";
 import { silentLog } from "../../src/base/log.ts";
 import { openMirrorRequest } from "../../src/cli/commands/mirror_command.ts";
 import { findCompleteMs } from "../../src/jobs/replication/mirror/complete_times.ts";
@@ -377,6 +379,19 @@ Deno.test("a restore is complete only as of the time at which the mirror had cau
     assertMatch(output, /^photos: .*completeness is not verified$/m);
     assertNotMatch(output, /complete as of|no problems/);
   }
+});
+
+Deno.test("a restore waits until the mirror's server has closed it", async () => {
+  await using it = await openMirrored();
+  await it.put("k", "text");
+  await it.add();
+  await it.assertMirrored();
+  const lock = lockDataDir(it.path, diskFiles);
+  const [{ code, output }] = await Promise.all([
+    it.restore(),
+    pause(300).then(() => lock[Symbol.dispose]()),
+  ]);
+  assertEquals(code, 0, output);
 });
 
 Deno.test("a mirror is not current before it has the present settings", async () => {

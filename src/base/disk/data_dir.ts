@@ -67,6 +67,8 @@ export function requireClusterNode(dataDir: string, files: Files): void {
   );
 }
 
+export class DataDirInUse extends Error {}
+
 /**
  * Locks the data directory until the result is disposed. `.index` must exist. Throws if another
  * process holds the lock.
@@ -84,7 +86,7 @@ export function lockDataDir(dataDir: string, files: Files): Disposable {
     );
   }
   if (lock !== undefined) return lock;
-  throw new Error(`the data directory ${dataDir} is in use by another zs3 process`);
+  throw new DataDirInUse(`the data directory ${dataDir} is in use by another zs3 process`);
 }
 
 /**

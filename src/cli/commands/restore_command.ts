@@ -5,6 +5,7 @@ import { ProgressBar } from "../../base/progress_bar.ts";
 import { count } from "../../base/quantities.ts";
 import { StartError } from "../../base/start_error.ts";
 import { Account } from "../../jobs/account.ts";
+import type { TargetReport } from "../../jobs/replication/target_report.ts";
 import { idOfName } from "../../jobs/replication/target_store.ts";
 import type {
   Emit,
@@ -15,7 +16,7 @@ import type {
 import type { Config } from "../../server/config/config.ts";
 import type { RestoreConfig } from "../../server/config/restore.ts";
 import type { Transfer } from "../print.ts";
-import { streamAdminEndpoint } from "./admin_client.ts";
+import { callAdminEndpoint, streamAdminEndpoint } from "./admin_client.ts";
 
 /** The number of changes that are listed before the question. `--dry-run` lists all. */
 const PREVIEW_LINES_MAX = 20;
@@ -54,16 +55,30 @@ function requireConsent({ check: { isJson } }: Config, question: string, remedy:
 
 async function run(config: Config, restore: RestoreConfig, emit: Emit): Promise<RestoreReport> {
   const { bucket, path, atMs, isDryRun, from, to } = restore;
-  const request = { bucket, path, atMs, isDryRun };
-  if (to === undefined) {
-    return await askServer(config, { ...request, targetId: from && idOfName(from) }, emit);
-  }
+  const request = { bucket, path, atMs, isDryRun, targetId: from && idOfName(from) };
+  if (to === undefined) return await askServer(config, request, emit);
   if (config.remote !== undefined) {
-    const { restoreFiles } = await import("../../server/restore/restore.ts");
-    return await restoreFiles({ config, target: config.remote.target }, to, request, emit);
+    const { isInUse, requireSeparate, restoreFiles } = await import("../../server/restore/restore.ts");
+    const copy = { config, target: config.remote.target };
+    requireSeparate(copy, to);
+    // A busy server never closes its mirror, so only that server can read it.
+    const isServed = isInUse(copy) && await isServersTarget(config, request);
+    if (!isServed) return await restoreFiles(copy, to, request, emit);
   }
   const { download } = await import("./restore_download.ts");
   return await download(to, request, emit, (...call) => askServer(config, ...call));
+}
+
+/** Returns false if no server answers, or if it refuses the credentials. */
+async function isServersTarget(config: Config, { bucket, targetId }: FolderRequest): Promise<boolean> {
+  try {
+    const path = `/_zs3/replication?bucket=${bucket}`;
+    const { targets } = await callAdminEndpoint<{ targets: TargetReport[] }>(config, "GET", path);
+    return targets.some(({ id }) => id === targetId);
+  } catch (error) {
+    if (error instanceof StartError) return false;
+    throw error;
+  }
 }
 
 async function askServer(

@@ -7,10 +7,9 @@ import { SiteClients } from "../../jobs/replication/bucket/site_clients.ts";
 import { statMark } from "../../jobs/replication/mirror/mirror_identity.ts";
 import { MIRROR_TARGETS_KEY } from "../../jobs/replication/mirror/server_files.ts";
 import { allowOwner, findOwner } from "../../jobs/replication/server/ownership.ts";
-import type { ServerTarget } from "../../jobs/replication/server/server_target.ts";
+import { listServerTargets, type ServerTarget } from "../../jobs/replication/server/server_target.ts";
 import { ServerTargetStore } from "../../jobs/replication/server/server_target_store.ts";
 import { findSystemRecord } from "../../jobs/replication/server/system_record.ts";
-import { isDirectory } from "../../store/rules/replication_targets.ts";
 import type { Store } from "../../store/store.ts";
 import type { Config } from "../config/config.ts";
 
@@ -30,7 +29,8 @@ export async function continueCopies(
   if (statMark(from) === undefined) return;
   const cipher = new SecretCipher(keyPairs, cluster?.clusterSecret);
   const servers = new ServerTargetStore(store, cipher);
-  for (const server of (await servers.list()).filter((it) => !isDirectory(it))) {
+  // A mirror lists only the targets on S3 servers as its own.
+  for (const server of await listServerTargets(mirror)) {
     try {
       using root = await new SiteClients(server.url, cipher).open(server);
       const owner = await findOwner(root);

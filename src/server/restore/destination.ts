@@ -1,6 +1,7 @@
 /** Prepares the store that an import or a restore writes to. */
 
 import { accessSync, constants } from "node:fs";
+import type { SecretCipher } from "../../api/access/identities/secret_cipher.ts";
 import { findUnmountedReason } from "../../base/disk/fstab.ts";
 import { needsFilling } from "../../jobs/restore/served_folders.ts";
 import { makePrivate } from "../../base/disk/file_access.ts";
@@ -14,8 +15,11 @@ import type { ImportDestination } from "../../jobs/import/import_contract.ts";
 import { ReplacedObjects } from "../../jobs/import/replaced_objects.ts";
 import { storeSink } from "../../jobs/import/store_sink.ts";
 import type { RemoteTarget } from "../../jobs/remote/remote_bucket.ts";
+import type { Replication } from "../../jobs/replication/replication.ts";
 import { FileIndex } from "../../standalone/catalog/file_index.ts";
 import { BucketPlaces, type ServedFolder } from "../../standalone/files/bucket_places.ts";
+import type { BucketInfo } from "../../store/object_store.ts";
+import type { ReplicationTarget } from "../../store/rules/replication_targets.ts";
 import type { Store } from "../../store/store.ts";
 import type { Config } from "../config/config.ts";
 
@@ -23,6 +27,22 @@ import type { Config } from "../config/config.ts";
 export interface NamedCopy {
   readonly config: Config;
   readonly target: RemoteTarget;
+}
+
+export interface RunningServer {
+  readonly config: Config;
+  readonly store: Store<unknown>;
+  readonly cipher: SecretCipher;
+  readonly replication: Replication;
+}
+
+/** A target of the running server. */
+export interface OwnCopy {
+  readonly server: RunningServer;
+  readonly info: BucketInfo;
+  readonly target: ReplicationTarget;
+  /** The time up to which the target has received all selected changes. */
+  readonly sentMs: number;
 }
 
 /** Returns the destination for one run. It saves whatever it replaces in the data directory. */

@@ -1,5 +1,6 @@
-/** Restores without a running server. Only this file asks which kind of copy `--from` names. */
+/** Restores from the copy that `--from` names. No other part of a restore asks for a copy's kind. */
 
+import { isDataDirLocked } from "../../base/disk/data_dir.ts";
 import { diskFiles } from "../../base/disk/files.ts";
 import { StartError } from "../../base/start_error.ts";
 import { overlaps } from "../../jobs/replication/mirror/mirror_identity.ts";
@@ -10,26 +11,39 @@ import { openMasterKeys } from "../../store/encryption/key_file.ts";
 import { isDirectory } from "../../store/rules/replication_targets.ts";
 import type { NamedCopy } from "./destination.ts";
 import { makePlainFolders, planPlainFile } from "./plain_files.ts";
-import { readMirror, restoreMirror } from "./restore_mirror.ts";
-import { readRemote, restoreRemote } from "./restore_remote.ts";
+import { readMirror, readOwnMirror, restoreMirror } from "./restore_mirror.ts";
+import { readOwnRemote, readRemote, restoreRemote } from "./restore_remote.ts";
 
-/** Both functions throw StartError if the copy cannot be used. */
+/** The functions throw if the copy cannot be used. */
 interface CopyKind {
   /** Restores one bucket, or the whole server, into a data directory. */
   readonly restore: typeof restoreRemote;
   /** Opens one bucket as of the selected time. */
   readonly read: typeof readRemote;
-  /** The directory of a local copy, which has its own master keys. */
-  readonly path?: string;
+  /** Works like `read`, for a target of the running server. */
+  readonly readOwn: typeof readOwnRemote;
+  /** Whether the URL is a directory, which has its own master keys. */
+  readonly isLocal: boolean;
 }
 
-export function kindOf({ target }: NamedCopy): CopyKind {
+export function kindOf(target: { readonly url: string }): CopyKind {
   return isDirectory(target)
-    ? { restore: restoreMirror, read: readMirror, path: target.url }
-    : { restore: restoreRemote, read: readRemote };
+    ? { restore: restoreMirror, read: readMirror, readOwn: readOwnMirror, isLocal: true }
+    : { restore: restoreRemote, read: readRemote, readOwn: readOwnRemote, isLocal: false };
 }
 
-/** Writes the selected keys as plain files below `to`. */
+/** Returns whether another process has the copy open, which only one can at a time. */
+export function isInUse({ target }: NamedCopy): boolean {
+  return kindOf(target).isLocal && isDataDirLocked(target.url);
+}
+
+/** Throws StartError if files below `to` could become part of the copy. */
+export function requireSeparate({ target }: NamedCopy, to: string): void {
+  if (!kindOf(target).isLocal || !overlaps(target.url, to)) return;
+  throw new StartError("--from and --to must be separate directories");
+}
+
+/** Writes the selected keys as plain files below `to`, without a server. */
 export async function restoreFiles(
   copy: NamedCopy,
   to: string,
@@ -37,14 +51,11 @@ export async function restoreFiles(
   emit: Emit,
 ): Promise<RestoreReport> {
   const { config: { dataDir, encryptionKeys }, target: { url } } = copy;
-  const { read, path } = kindOf(copy);
-  if (path !== undefined && overlaps(path, to)) {
-    throw new StartError("--from and --to must be separate directories");
-  }
+  const { read, isLocal } = kindOf({ url });
   const output = plainOutput({
     planFile: (file) => planPlainFile(to, file),
     makeFolders: (folders) => makePlainFolders(to, folders),
-  }, openMasterKeys(path ?? dataDir, encryptionKeys, diskFiles));
+  }, openMasterKeys(isLocal ? url : dataDir, encryptionKeys, diskFiles));
   using restore = new FolderRestore({ request, output, emit });
   await restore.readCopies([{ url, read: (use) => read(copy, request, use) }]);
   return restore.finish();

@@ -21,7 +21,6 @@ import { importCopy } from "../../jobs/restore/import_copy.ts";
 import type { Selection, UseCopy } from "../../jobs/restore/restore_contract.ts";
 import { withReplication } from "../../jobs/restore/restore_server.ts";
 import { findDataDir } from "../deployments/data_dir.ts";
-import { openSnapshot } from "../deployments/standalone.ts";
 import type { FileStore } from "../../standalone/file_store.ts";
 import {
   addToKeyFile,
@@ -40,7 +39,8 @@ import { SERVER_TARGETS_KEY } from "../../jobs/replication/server/server_target.
 import { endFilling, inheritBucket } from "../../jobs/restore/served_folders.ts";
 import { infoOf } from "../../store/all_versions.ts";
 import { continueCopies } from "./continue_copies.ts";
-import { isSuccession, type NamedCopy, requireServedAgain } from "./destination.ts";
+import { isSuccession, type NamedCopy, type OwnCopy, requireServedAgain } from "./destination.ts";
+import { openMirror } from "./open_mirror.ts";
 import { openStandaloneSource } from "./standalone_source.ts";
 
 const UNDATED = "the mirror has not recorded that it caught up, so completeness is not verified";
@@ -56,7 +56,7 @@ export async function restoreMirror(
   if (overlaps(path, config.dataDir)) {
     throw new StartError("--from and --data-dir must be separate directories");
   }
-  await using mirror = await openSnapshot({ ...config, dataDir: path });
+  await using mirror = await openMirror(config, path);
   if (bucket !== undefined && await mirror.store.findBucket(bucket) === undefined) {
     throw new StartError(`${from} has no bucket named ${bucket}`);
   }
@@ -133,13 +133,24 @@ export async function readMirror(
   use: UseCopy,
 ): Promise<void> {
   const dataDir = await findDataDir(target.url);
-  await using mirror = await openSnapshot({ ...config, dataDir });
+  await using mirror = await openMirror(config, dataDir);
   const { store } = mirror;
   const source = await openMirrorPast(store, dataDir, bucket, atMs);
   if (source === undefined) throw new StartError(`it has no bucket named ${bucket}`);
   // A deleted bucket leaves the mirror only after all of its changes have arrived.
   const buckets = await store.findBucket(bucket) === undefined ? [] : [bucket];
   await use(source, (account) => Promise.resolve(checkCompleteTime(dataDir, buckets, account)));
+}
+
+/** A mirror's catalog is its manifest, and has all changes until `sentMs`. */
+export async function readOwnMirror(
+  { server: { replication }, target, sentMs }: OwnCopy,
+  { bucket, atMs = Infinity }: Selection,
+  use: UseCopy,
+): Promise<void> {
+  const check = (): Promise<string> => Promise.resolve(new Date(sentMs).toISOString());
+  using mirror = await replication.sites.open({ bucket, target });
+  await mirror.readPast?.(atMs, (source) => use(source, check));
 }
 
 /**

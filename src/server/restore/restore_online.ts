@@ -1,17 +1,12 @@
 /** Restores a file, a folder or a disk on the running server, from the server's own copies. */
 
 import { dirname } from "node:path";
-import type { SecretCipher } from "../../api/access/identities/secret_cipher.ts";
 import { diskFiles } from "../../base/disk/files.ts";
 import { StartError } from "../../base/start_error.ts";
-import { SiteClients } from "../../jobs/replication/bucket/site_clients.ts";
-import type { Replication } from "../../jobs/replication/replication.ts";
-import { withManifests } from "../../jobs/replication/server/manifest_record.ts";
 import { findUnsentChanges } from "../../jobs/replication/unsent_changes.ts";
 import { FolderRestore, isSelected } from "../../jobs/restore/folder_restore.ts";
 import { InPlace } from "../../jobs/restore/in_place.ts";
 import { plainOutput, sendFiles } from "../../jobs/restore/plain_output.ts";
-import { readBucketCopy, readServerCopy } from "../../jobs/restore/remote_copies.ts";
 import type {
   Copy,
   Emit,
@@ -23,21 +18,12 @@ import { allVersions } from "../../store/all_versions.ts";
 import { openMasterKeys } from "../../store/encryption/key_file.ts";
 import type { BucketInfo } from "../../store/object_store.ts";
 import {
-  isDirectory,
   type ReplicationTarget,
   targetsOf,
 } from "../../store/rules/replication_targets.ts";
-import type { Store } from "../../store/store.ts";
-import type { Config } from "../config/config.ts";
-import { destinationOf, findRecovery } from "./destination.ts";
+import { destinationOf, findRecovery, type RunningServer } from "./destination.ts";
 import { refill } from "./refill.ts";
-
-export interface RunningServer {
-  readonly config: Config;
-  readonly store: Store<unknown>;
-  readonly cipher: SecretCipher;
-  readonly replication: Replication;
-}
+import { kindOf } from "./restore.ts";
 
 /** Throws StartError, before any change, if the request cannot be served. */
 export async function restoreOnline(
@@ -124,9 +110,8 @@ async function listCopies(
     const unsent = await findUnsentChanges(server.store, { bucket, target, report }, covers, atMs);
     const isBehind = unsent.hasOthers || unsent.keys.values().some((it) => !it.isDeleted);
     const sentMs = unsent.keys.values().reduce((ms, it) => Math.min(ms, it.firstMs - 1), askedMs);
-    const read = isDirectory(target)
-      ? mirrorReader(server, target, request, sentMs)
-      : remoteReader(server, target, request, info);
+    const read: Copy["read"] = (use) =>
+      kindOf(target).readOwn({ server, info, target, sentMs }, request, use);
     (isBehind ? behind : current).push({ url: target.url, unsent, read });
   }
   return [...current, ...behind];
@@ -136,43 +121,9 @@ async function listCopies(
 function chooseTargets(bucket: BucketInfo, targetId: string | undefined): ReplicationTarget[] {
   const targets = targetsOf(bucket.settings)
     .filter(({ id, serverTargetId }) => [id, serverTargetId].includes(targetId ?? id))
-    .toSorted((a, b) => Number(isDirectory(b)) - Number(isDirectory(a)));
+    .toSorted((a, b) => Number(kindOf(b).isLocal) - Number(kindOf(a).isLocal));
   if (targets.length > 0 || targetId === undefined) return targets;
   throw new StartError(
     `--from is not a target of ${bucket.name}: see zs3 replication list, or add --to to read any copy`,
   );
-}
-
-/** A mirror's catalog is its manifest, and has all changes until `sentMs`. */
-function mirrorReader(
-  { replication }: RunningServer,
-  target: ReplicationTarget,
-  { bucket, atMs = Infinity }: FolderRequest,
-  sentMs: number,
-): Copy["read"] {
-  const check = (): Promise<string> => Promise.resolve(new Date(sentMs).toISOString());
-  return async (use) => {
-    using mirror = await replication.sites.open({ bucket, target });
-    await mirror.readPast?.(atMs, (source) => use(source, check));
-  };
-}
-
-function remoteReader(
-  { cipher, store, replication }: RunningServer,
-  target: ReplicationTarget,
-  request: FolderRequest,
-  info: BucketInfo,
-): Copy["read"] {
-  const { url, serverTargetId } = target;
-  return async (use) => {
-    const server = (await replication.serverTargets.list()).find(({ id }) => id === serverTargetId);
-    // These clients share nothing with replication, which must not see retained versions.
-    const clients = new SiteClients(server?.url ?? url, cipher);
-    using remote = await clients.open({ ...target, bytesPerSecond: undefined });
-    if (server === undefined) return await readBucketCopy(remote, request, use);
-    using root = await clients.open({ ...target, url: server.url, bytesPerSecond: undefined });
-    for (const bucket of await withManifests(store, server.id, [{ info, hasObjects: true }])) {
-      await readServerCopy({ root, remote, bucket, options: server }, request, use);
-    }
-  };
 }

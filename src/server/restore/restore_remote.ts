@@ -9,6 +9,8 @@ import type { OpenDestination } from "../../jobs/import/import_contract.ts";
 import type { ImportRun, ImportTotals } from "../../jobs/import/import_store.ts";
 import { RemoteBucket } from "../../jobs/remote/remote_bucket.ts";
 import { readRetainedVersions } from "../../jobs/remote/retained_versions.ts";
+import { SiteClients } from "../../jobs/replication/bucket/site_clients.ts";
+import { withManifests } from "../../jobs/replication/server/manifest_record.ts";
 import { listGenerations } from "../../jobs/replication/server/server_state.ts";
 import { bucketUrlOf } from "../../jobs/replication/server/server_target.ts";
 import { normalizeUrl } from "../../jobs/replication/target_store.ts";
@@ -17,7 +19,7 @@ import { restoreBucket } from "../../jobs/restore/restore_bucket.ts";
 import type { Selection, UseCopy } from "../../jobs/restore/restore_contract.ts";
 import { findState, restoreServer, type ServerRestore } from "../../jobs/restore/restore_server.ts";
 import { createKeyCheck } from "../../store/encryption/key_file.ts";
-import { isSuccession, type NamedCopy, requireServedAgain } from "./destination.ts";
+import { isSuccession, type NamedCopy, type OwnCopy, requireServedAgain } from "./destination.ts";
 import { readStorageSettings } from "./remote_settings.ts";
 
 export function restoreRemote(
@@ -69,4 +71,21 @@ export async function readRemote(
     }
   }
   throw new StartError(`it has no bucket named ${name} for that time`);
+}
+
+export async function readOwnRemote(
+  { server: { cipher, store, replication }, info, target }: OwnCopy,
+  selection: Selection,
+  use: UseCopy,
+): Promise<void> {
+  const { url, serverTargetId } = target;
+  const server = (await replication.serverTargets.list()).find(({ id }) => id === serverTargetId);
+  // These clients share nothing with replication, which must not see retained versions.
+  const clients = new SiteClients(server?.url ?? url, cipher);
+  using remote = await clients.open({ ...target, bytesPerSecond: undefined });
+  if (server === undefined) return await readBucketCopy(remote, selection, use);
+  using root = await clients.open({ ...target, url: server.url, bytesPerSecond: undefined });
+  for (const bucket of await withManifests(store, server.id, [{ info, hasObjects: true }])) {
+    await readServerCopy({ root, remote, bucket, options: server }, selection, use);
+  }
 }

@@ -19,7 +19,7 @@ import {
   statMark,
 } from "./mirror_identity.ts";
 
-const MIRROR_IDLE_MS = 3_000;
+export const MIRROR_IDLE_MS = 3_000;
 
 /** Opens a standalone store that performs all file operations through `files`. */
 export type OpenStore = (path: string, files: Files) => Promise<Store<unknown>>;
