@@ -495,6 +495,37 @@ for (const kind of ["mirror", "copy"]) {
   });
 }
 
+Deno.test("--all from S3 continues a bucket's mirror, unless that has later content", async () => {
+  await using stack = new AsyncDisposableStack();
+  const world = await openWorld(stack, () => ["--buckets=bkt"]);
+  const { dir, url, zs3, settle, put } = world;
+  const mirror = `${dir}/mirror`;
+  const restore = async (wanted: number) => {
+    await settle();
+    await world.server[Symbol.asyncDispose]();
+    Deno.removeSync(`${dir}/data`, { recursive: true });
+    return await zs3(`restore --all --yes --from=${url}/copy --data-dir=${dir}/data`, wanted);
+  };
+  await put("/bkt/a", "old");
+  await zs3(`replication add bkt --to=${mirror} --keep=off`);
+  await zs3(`replication add --all --to=${url}/copy`);
+  assertMatch(await restore(0), /continues the mirror/);
+  const { ino } = Deno.statSync(`${mirror}/bkt/a`);
+  world.server = await world.start();
+  await settle();
+  assertEquals(Deno.statSync(`${mirror}/bkt/a`).ino, ino);
+
+  await zs3("replication remove --all");
+  await put("/bkt/a", "only in the mirror");
+  assertMatch(await restore(1), /not continued: it has later content .* bkt\/a/);
+  world.server = await world.start();
+  await until(async () => {
+    const { replication } = await world.server.status();
+    return replication.find((it) => it.url === mirror).state === "down";
+  }, "the refusal");
+  assertEquals(read(`${mirror}/bkt/a`), "only in the mirror");
+});
+
 for (const [scope, operand] of [["*", "--all"], ["bkt", "bkt"]]) {
   Deno.test(`add ${operand} --take-over restarts a configured mirror on an empty disk`, async () => {
     await using stack = new AsyncDisposableStack();

@@ -145,21 +145,28 @@ Deno.test("each kind of loss is restored as the manual says", {
     assertEquals(await identify(`${mirror}/photos`), before);
   });
 
-  await t.step("the system disk", async () => {
-    const before = await identify(photos, `${mirror}/photos`);
-    const command = `${commandsOf("The system disk")[0]} --yes`;
-    assertMatch(await zs3(`${command} --data-dir=${dir}/trial`, 1), /a server is running/);
-    await server.stop("SIGKILL");
-    replaceDisk(dataDir);
-    const refusal = await zs3(`restore --all --yes --from=${mirror} --data-dir=${dataDir}`, 1);
-    assertStringIncludes(refusal, `add photos:dir=${photos} to --buckets`);
-    assertMatch(await zs3(command), /4 objects already present: no problems/);
-    server = await start();
-    await expectProtected();
-    assertEquals(await identify(photos, `${mirror}/photos`), before);
-    const { serverTargets } = await s3().status();
-    assertEquals(serverTargets.find(({ url }) => url === mirror).keepMs, 90 * 86_400_000);
-  });
+  for (const [name, from] of Object.entries({ "the mirror": mirror, "the off-site copy": copy })) {
+    await t.step(`the system disk, from ${name}`, async () => {
+      const before = await identify(photos, `${mirror}/photos`);
+      const command = `${commandsOf("The system disk")[0].replace(mirror, from)} --yes`;
+      const isFirst = from === mirror;
+      if (isFirst) {
+        assertMatch(await zs3(`${command} --data-dir=${dir}/trial`, 1), /a server is running/);
+      }
+      await server.stop("SIGKILL");
+      replaceDisk(dataDir);
+      if (isFirst) {
+        const refusal = await zs3(`restore --all --yes --from=${from} --data-dir=${dataDir}`, 1);
+        assertStringIncludes(refusal, `add photos:dir=${photos} to --buckets`);
+      }
+      assertMatch(await zs3(command), /4 objects already present: no problems/);
+      server = await start();
+      await expectProtected();
+      assertEquals(await identify(photos, `${mirror}/photos`), before);
+      const { serverTargets } = await s3().status();
+      assertEquals(serverTargets.find(({ url }) => url === mirror).keepMs, 90 * 86_400_000);
+    });
+  }
 
   await t.step("the mirror", async () => {
     replaceDisk(mirror);

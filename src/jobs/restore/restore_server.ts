@@ -25,6 +25,7 @@ import type { KeyCheck } from "../../store/encryption/key_file.ts";
 import { SYSTEM_BUCKET } from "../../store/names.ts";
 import type { BucketInfo } from "../../store/object_store.ts";
 import { targetsOf } from "../../store/rules/replication_targets.ts";
+import type { Store } from "../../store/store.ts";
 import { readRetainedVersions } from "../remote/retained_versions.ts";
 import { openRemotePast } from "../replication/server/remote_past.ts";
 import type { PastSource } from "../replication/past/past_source.ts";
@@ -39,6 +40,8 @@ export interface ServerRestore extends ServerSelection {
   readonly target: RemoteTarget;
   /** Throws if the bucket must not be restored with the present settings. */
   readonly checkBucket?: (bucket: SavedBucket) => void;
+  /** Lets the successor of a lost server write to those of the mirrors that have survived. */
+  readonly continueMirrors?: (store: Store<unknown>, paths: readonly string[]) => Promise<void>;
   readonly secrets: StateSecrets;
   readonly cipher: CredentialCipher;
   readonly checkKey: KeyCheck;
@@ -130,6 +133,7 @@ export async function restoreServer(
     `the restored server continues the copy at ${target.url}, and any other server then ` +
       "stops writing there. For a trial, restore with --detached instead",
   );
+  if (request.isSuccession) await request.continueMirrors?.(store, state.mirrors ?? []);
   return totals;
 }
 

@@ -5,11 +5,10 @@ import { messageOf } from "../../base/errors.ts";
 import type { ImportRun } from "../../jobs/import/import_store.ts";
 import { SiteClients } from "../../jobs/replication/bucket/site_clients.ts";
 import { statMark } from "../../jobs/replication/mirror/mirror_identity.ts";
-import { MIRROR_TARGETS_KEY } from "../../jobs/replication/mirror/server_files.ts";
+import { listMirrorTargets } from "../../jobs/replication/mirror/server_files.ts";
 import { allowOwner, findOwner } from "../../jobs/replication/server/ownership.ts";
 import { listServerTargets, type ServerTarget } from "../../jobs/replication/server/server_target.ts";
 import { ServerTargetStore } from "../../jobs/replication/server/server_target_store.ts";
-import { findSystemRecord } from "../../jobs/replication/server/system_record.ts";
 import type { Store } from "../../store/store.ts";
 import type { Config } from "../config/config.ts";
 
@@ -22,13 +21,13 @@ export interface Succession {
 }
 
 export async function continueCopies(
-  { config: { keyPairs, cluster }, from, mirror, store }: Succession,
+  succession: Succession,
   { account, print }: ImportRun,
 ): Promise<void> {
+  const { config: { keyPairs, cluster }, from, mirror, store } = succession;
   // A backup may be much older than the targets, so it takes none of them over.
   if (statMark(from) === undefined) return;
   const cipher = new SecretCipher(keyPairs, cluster?.clusterSecret);
-  const servers = new ServerTargetStore(store, cipher);
   // A mirror lists only the targets on S3 servers as its own.
   for (const server of await listServerTargets(mirror)) {
     try {
@@ -46,14 +45,22 @@ export async function continueCopies(
     }
   }
   if (cluster !== undefined) return;
-  const saved = (await findSystemRecord<ServerTarget[]>(mirror, MIRROR_TARGETS_KEY))?.value ?? [];
+  const saved = await listMirrorTargets(mirror);
   const own = saved.length === 1 ? saved[0] : saved.find(({ url }) => url === from);
   if (own === undefined) {
     return print(`to continue the mirror, start the server and add ${from} as a target again`);
   }
-  if (!(await servers.list()).some(({ url }) => url === from)) {
-    const rules = [{ prefix: "", copiesDeletions: true }];
-    await servers.add({ ...own, url: from, accessKeyId: "", secretKey: "", rules });
-  }
+  await addMirror(succession, own);
   print(`the restored server continues the mirror ${from}`);
+}
+
+/** Adds the mirror as a target for `--all`, with the options of `earlier`. */
+export async function addMirror(
+  { config, from, store }: Succession,
+  earlier: ServerTarget,
+): Promise<void> {
+  const servers = new ServerTargetStore(store, new SecretCipher(config.keyPairs, undefined));
+  if ((await servers.list()).some(({ url }) => url === from)) return;
+  const rules = [{ prefix: "", copiesDeletions: true }];
+  await servers.add({ ...earlier, url: from, accessKeyId: "", secretKey: "", rules });
 }

@@ -19,6 +19,7 @@ import { restoreBucket } from "../../jobs/restore/restore_bucket.ts";
 import type { Selection, UseCopy } from "../../jobs/restore/restore_contract.ts";
 import { findState, restoreServer, type ServerRestore } from "../../jobs/restore/restore_server.ts";
 import { createKeyCheck } from "../../store/encryption/key_file.ts";
+import { continueMirrors } from "./continue_mirrors.ts";
 import { isSuccession, type NamedCopy, type OwnCopy, requireServedAgain } from "./destination.ts";
 import { readStorageSettings } from "./remote_settings.ts";
 
@@ -38,6 +39,7 @@ export function restoreRemote(
     target: { ...target, url: normalizeUrl(target.url) },
     isSuccession: isSuccession(config),
     checkBucket: ({ info, folder }) => requireServedAgain(config, info.name, folder),
+    continueMirrors: (store, paths) => continueMirrors(config, store, paths, run),
     secrets: new ConfiguredSecrets(keyPairs, cluster?.clusterSecret),
     cipher: new SecretCipher(keyPairs, cluster?.clusterSecret),
     checkKey: createKeyCheck(dataDir, encryptionKeys, diskFiles),

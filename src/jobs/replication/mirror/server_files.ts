@@ -29,6 +29,16 @@ export interface ServerFile {
   readonly isCopied: (mirror: OpenMirror) => Promise<boolean>;
 }
 
+/** Returns the paths of the mirrors among the targets. */
+export function mirrorPathsOf(targets: readonly { readonly url: string }[]): string[] {
+  return [...new Set(targets.filter(isDirectory).map(({ url }) => url))];
+}
+
+/** Returns the mirrors for `--all` that a mirror's server had. */
+export async function listMirrorTargets(mirror: Store<unknown>): Promise<readonly ServerTarget[]> {
+  return (await findSystemRecord<ServerTarget[]>(mirror, MIRROR_TARGETS_KEY))?.value ?? [];
+}
+
 /** Describes the generated master key. Like a backup, a mirror never has the configured keys. */
 export function masterKeyFile(dataDir: string, path: string): ServerFile {
   return {

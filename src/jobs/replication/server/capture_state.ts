@@ -6,10 +6,11 @@ import type { BucketInfo } from "../../../store/object_store.ts";
 import { ownTargets, targetsOf } from "../../../store/rules/replication_targets.ts";
 import type { Store } from "../../../store/store.ts";
 import { findObject } from "../../../store/find_object.ts";
+import { mirrorPathsOf } from "../mirror/server_files.ts";
 import type { CredentialCipher } from "../target_store.ts";
 import { manifestRecordKeyOf, withManifests } from "./manifest_record.ts";
 import { IDENTITIES_KEY, type ServerState, type StateSecrets } from "./server_state.ts";
-import { covers, type ServerTarget } from "./server_target.ts";
+import { covers, listServerTargets, SERVER_TARGETS_KEY, type ServerTarget } from "./server_target.ts";
 import { findSystemRecord } from "./system_record.ts";
 
 export interface CaptureOptions {
@@ -40,7 +41,8 @@ export async function captureState(
     }));
   const hasRecords = await store.findBucket(SYSTEM_BUCKET) !== undefined;
   const etags = [];
-  for (const key of hasRecords ? [IDENTITIES_KEY, manifestRecordKeyOf(server.id)] : []) {
+  const records = [IDENTITIES_KEY, SERVER_TARGETS_KEY, manifestRecordKeyOf(server.id)];
+  for (const key of hasRecords ? records : []) {
     etags.push((await findObject(store, { bucket: SYSTEM_BUCKET, key }))?.etag);
   }
   return {
@@ -49,7 +51,8 @@ export async function captureState(
       const record = await findSystemRecord(store, IDENTITIES_KEY);
       const identities = record && await secrets.exportIdentities(JSON.stringify(record.value));
       const credentials: Record<string, string> = {};
-      for (const { sealed } of buckets.flatMap(({ info }) => targetsOf(info.settings))) {
+      const own = buckets.flatMap(({ info }) => targetsOf(info.settings));
+      for (const { sealed } of own) {
         const opened = await cipher.decrypt(sealed);
         if (opened !== undefined) credentials[sealed] = opened.text;
       }
@@ -57,6 +60,7 @@ export async function captureState(
         buckets: await withManifests(store, server.id, buckets),
         identities,
         credentials,
+        mirrors: mirrorPathsOf([...await listServerTargets(store), ...own]),
         options,
       };
     },

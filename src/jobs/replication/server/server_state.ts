@@ -26,6 +26,8 @@ export interface ServerState {
   readonly identities: SavedIdentities | undefined;
   /** The plaintext credentials of the buckets' own targets, by their ciphertext. */
   readonly credentials: Readonly<Record<string, string>>;
+  /** The paths of the server's mirrors. Release 0.4.0 saved none. */
+  readonly mirrors?: readonly string[];
   /** The options of the server-wide target that holds this state. */
   readonly options: {
     readonly bytesPerSecond?: number | undefined;

@@ -1,0 +1,79 @@
+/** Makes a server that was restored from an S3 target the owner of its surviving mirrors. */
+
+import { messageOf } from "../../base/errors.ts";
+import { count } from "../../base/quantities.ts";
+import type { ImportRun } from "../../jobs/import/import_store.ts";
+import { listVersionedKeys } from "../../jobs/replication/local_keys.ts";
+import { inheritMirror, statMark } from "../../jobs/replication/mirror/mirror_identity.ts";
+import { listMirrorTargets, mirrorPathsOf } from "../../jobs/replication/mirror/server_files.ts";
+import { SYSTEM_BUCKET } from "../../store/names.ts";
+import type { Store } from "../../store/store.ts";
+import type { Config } from "../config/config.ts";
+import { addMirror, type Succession } from "./continue_copies.ts";
+import { openMirror } from "./open_mirror.ts";
+
+/** `saved` has the paths in the copy's state. Release 0.4.0 saved none, but settings can name them. */
+export async function continueMirrors(
+  config: Config,
+  store: Store<unknown>,
+  saved: readonly string[],
+  run: ImportRun,
+): Promise<void> {
+  if (config.cluster !== undefined) return;
+  for (const from of new Set([...saved, ...mirrorPathsOf(config.replicate)])) {
+    try {
+      if (statMark(from) === undefined) {
+        const remedy = "if it has survived, mount it and run this command again";
+        run.print(`the mirror ${from} was not found: ${remedy}`);
+        continue;
+      }
+      await using mirror = await openMirror(config, from);
+      await continueMirror({ config, from, mirror: mirror.store, store }, run);
+    } catch (error) {
+      run.account.add("leftOut", from, `this mirror is not continued: ${messageOf(error)}`);
+    }
+  }
+}
+
+/** Throws if the mirror belongs to another server, or if continuing it would replace newer data. */
+async function continueMirror(succession: Succession, { print }: ImportRun): Promise<void> {
+  const { config, from, mirror, store } = succession;
+  const shared: string[] = [];
+  for (const { name, createdMs, isMissing } of await mirror.listBuckets()) {
+    if (name === SYSTEM_BUCKET || isMissing) continue;
+    if ((await store.findBucket(name))?.createdMs === createdMs) shared.push(name);
+  }
+  if (shared.length === 0) {
+    throw new Error("it has none of this server's buckets: mount the right disk, or unmount this one");
+  }
+  for (const bucket of shared) {
+    const extras = await countExtras(succession, bucket);
+    if (extras === 0) continue;
+    const remedy = `run zs3 restore ${bucket} on the started server if they were not deleted`;
+    print(`${bucket}: ${from} has ${count(extras, "more object")}: ${remedy}`);
+  }
+  await inheritMirror(config.dataDir, from);
+  // The mirror of single buckets has no such target, and the buckets' settings name it.
+  const own = (await listMirrorTargets(mirror)).find(({ url }) => url === from);
+  if (own !== undefined) await addMirror(succession, own);
+  print(`the restored server continues the mirror ${from}`);
+}
+
+/** Counts the keys that only the mirror has, which it retains. Throws if it has a later object. */
+async function countExtras({ from, mirror, store }: Succession, bucket: string): Promise<number> {
+  let extras = 0;
+  const keys = listVersionedKeys(mirror, bucket, { prefix: "", after: undefined });
+  for await (const { key, versions } of keys) {
+    const [copy] = versions.values();
+    if (copy?.kind !== "object") continue;
+    const local = await store.index.find({ bucket, key });
+    if (local === undefined) extras++;
+    if (local === undefined || local.info.modifiedMs >= copy.info.modifiedMs) continue;
+    if (local.kind === "object" && local.info.etag === copy.info.etag) continue;
+    throw new Error(
+      `it has later content than the restored server, such as ${bucket}/${key}: ` +
+        `restore with --from=${from} into an empty data directory instead`,
+    );
+  }
+  return extras;
+}
