@@ -2,6 +2,8 @@
 
 import { hash } from "node:crypto";
 import { assert, assertEquals, assertMatch, assertNotMatch } from "@std/assert";
+import { historyNameOf } from "../../src/jobs/replication/server/key_history.ts";
+import { decodeDocument, encodeDocument } from "../../src/jobs/replication/server/reserved_objects.ts";
 import type { OtherServer } from "../support/other_servers.ts";
 import { startProviderMock } from "../support/provider_mock.ts";
 import { bucketLock, errorReply } from "../support/provider_quirks.ts";
@@ -95,6 +97,46 @@ Deno.test("a restore names each item that the target has lost", async () => {
   const unknown = (await world.restore("unknown", "--detached")).output;
   assertMatch(unknown, /^photos: .*completeness is not verified$/m);
   assertNotMatch(unknown, /complete as of|no problems/);
+});
+
+Deno.test("a history of release 0.4.0 must agree with the manifest", async () => {
+  await using target = await startProviderMock();
+  await using world = await openWorld(target);
+  const { source, direct, url, temp } = world;
+  // These keys have no ordinary copy, so only their histories describe them.
+  await source.must("PUT", "/docs/gone", "gone");
+  await source.must("DELETE", "/docs/gone");
+  await world.copy("--keep=off");
+  await source.close();
+  const [folder] = (await world.listKeys(/buckets\/docs\/.*\/keys\//))[0].split("keys/");
+  const pathOf = (key: string) => `/backup/${folder}${historyNameOf(key)}`;
+  const write = (history) => direct.must("PUT", pathOf(history.key), encodeDocument(history));
+  const histories = [];
+  for (const key of ["a", "gone"]) {
+    const { origin: _, ...history } = decodeDocument((await direct.must("GET", pathOf(key))).bytes);
+    histories.push(history);
+    await write(history);
+  }
+  assertEquals(histories[1].copy, undefined);
+  assertMatch((await world.restore("own", "--detached")).output, COMPLETE);
+
+  // A later bucket with the same name had an empty object under each of these keys.
+  const [version] = histories[0].versions;
+  const etag = hash("md5", "");
+  const foreignOf = (key: string) => {
+    const info = { ...version.info, key, etag, size: 0, modifiedMs: Date.now() };
+    return { key, versions: [{ kind: "object", info, savedHash: etag }] };
+  };
+  await write(foreignOf("stray"));
+  const toFiles = ["restore", "docs", `--from=${url}`, `--to=${temp.path}/files`];
+  for (const { output } of [await world.restore("stray", "--detached"), await world.run(...toFiles)]) {
+    assertMatch(output, /^docs\/stray: .*may belong to another bucket/m);
+    assertNotMatch(output, /no problems/);
+  }
+  await write(foreignOf("gone"));
+  const { code, output } = await world.restore("replaced", "--detached");
+  assertEquals(code, 1);
+  assertMatch(output, /^docs\/gone .* is missing from the copy/m);
 });
 
 for (const [name, keep] of [["MinIO", "30d"], ["zs3", "off"]] as const) {

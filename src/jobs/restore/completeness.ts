@@ -166,7 +166,8 @@ function listUnrecorded(
     history.versions.some(({ info, removedMs = 0 }) =>
       info.modifiedMs > newestMs || removedMs >= manifestMs
     );
-  if (isLater) return [];
+  // A history without an origin is older than any manifest.
+  if (isLater && !history.lacksOrigin) return [];
   const recorded = new Map(
     history.versions.map(({ info }) => [versionIdOf(info), info.modifiedMs]),
   );

@@ -2,6 +2,7 @@
 
 import { startReadAhead } from "../remote/read_ahead.ts";
 import type { PastSource } from "../replication/past/past_source.ts";
+import type { BucketId } from "../replication/past/past_storage.ts";
 import type { RemoteBucket } from "../remote/remote_bucket.ts";
 import { readRetainedVersions } from "../remote/retained_versions.ts";
 import { openRemotePast } from "../replication/server/remote_past.ts";
@@ -27,7 +28,7 @@ export async function readServerCopy(
   { path, atMs = Infinity }: Selection,
   use: UseCopy,
 ): Promise<void> {
-  const source = await openSource(root, remote, bucket.info, atMs, Boolean(keepMs));
+  const source = await openSource(root, remote, bucket, atMs, Boolean(keepMs));
   const expected = { root, buckets: [bucket], path, atMs, savedMs, copiesDeletions };
   await use(
     source,
@@ -42,7 +43,7 @@ export async function readBucketCopy(
   use: UseCopy,
 ): Promise<void> {
   const { bucket: name, atMs = Infinity } = selection;
-  const source = await openSource(remote, remote, { name, createdMs: 0 }, atMs, false);
+  const source = await openSource(remote, remote, { info: { name, createdMs: 0 } }, atMs, false);
   await use({ ...source, isComplete: true }, async (account) => {
     await reportHiddenInBucket(remote, selection, account);
     account.add("notVerified", name, "the copy has no manifest, so completeness is not verified");
@@ -53,13 +54,13 @@ export async function readBucketCopy(
 async function openSource(
   root: RemoteBucket,
   remote: RemoteBucket,
-  bucket: Pick<SavedBucket["info"], "name" | "createdMs">,
+  { info, manifest }: Pick<SavedBucket, "manifest"> & { readonly info: BucketId },
   atMs: number,
   keepsPast: boolean,
 ): Promise<PastSource> {
   const retained = await readRetainedVersions(root, atMs);
   if (retained) retained.keepsPast = keepsPast;
   startReadAhead(root.client);
-  const source = await openRemotePast(root, remote, bucket);
+  const source = await openRemotePast(root, remote, info, manifest);
   return retained && !keepsPast ? { ...source, reachMs: atMs } : source;
 }

@@ -99,8 +99,8 @@ export async function restoreServer(
   const buckets = await chooseBuckets(context);
   using clients = new DisposableStack();
   const pasts = new Map<string, PastSource>();
-  for (const { info } of buckets.filter(({ hasObjects }) => hasObjects)) {
-    const past = await openRemotePast(root, openBucket(info.name, clients), info);
+  for (const { info, manifest } of buckets.filter(({ hasObjects }) => hasObjects)) {
+    const past = await openRemotePast(root, openBucket(info.name, clients), info, manifest);
     pasts.set(info.name, retained?.keepsPast === false ? { ...past, reachMs: atMs } : past);
   }
   using source = openSource(buckets);

@@ -72,13 +72,13 @@ export class HistoryFolder {
     if (bytes === undefined) return undefined;
     const stored = decodeDocument<KeyHistory & { readonly origin?: string }>(bytes);
     if (typeof stored?.key !== "string" || !Array.isArray(stored.versions)) return "damaged";
-    // Release 0.4.0 recorded no origin, so only the versions reveal a history of another bucket.
-    const { origin = this.#origin, ...history } = stored;
-    const isOwn = origin === this.#origin && historyNameOf(history.key) === name &&
+    const { origin, ...history } = stored;
+    const isOwn = (origin ?? this.#origin) === this.#origin && historyNameOf(history.key) === name &&
       history.versions.every(({ info }) =>
         info.bucket === this.#bucket && info.key === history.key
       );
-    return isOwn ? history : "damaged";
+    if (!isOwn) return "damaged";
+    return origin === undefined ? { ...history, lacksOrigin: true } : history;
   }
 
   /** Returns one page of the names of the histories. */

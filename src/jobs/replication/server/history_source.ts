@@ -26,6 +26,7 @@ import { attributesAt, BUCKET_PAST, type BucketPast } from "../past/bucket_past.
 import { PASTS, type SavedObject, type StateAt, stateAt } from "../past/key_past.ts";
 import { describeSaved, findPast, inBatches } from "../past/past_storage.ts";
 import { HistoryFolder } from "./history_folder.ts";
+import { HistoryProof, UNPROVEN_HISTORY } from "./history_proof.ts";
 import { findCopy } from "./history_writer.ts";
 import {
   historyNameOf,
@@ -34,6 +35,7 @@ import {
   type KeyHistory,
   type RecordedObject,
 } from "./key_history.ts";
+import { Manifests } from "./manifest.ts";
 import { RemotePast } from "./remote_past.ts";
 import { decodeDocument } from "./reserved_objects.ts";
 import type { SavedBucket } from "./server_state.ts";
@@ -174,7 +176,7 @@ export class HistorySource implements ImportSource, Disposable {
   }
 
   async #planBucket(bucket: api.BucketInfo): Promise<void> {
-    const { account, sinceMs, keepsOverwrites } = this.#options;
+    const { root, account, sinceMs, keepsOverwrites } = this.#options;
     const { name } = bucket;
     const folder = this.#folderOf(name);
     if (!await folder.isComplete()) {
@@ -184,10 +186,11 @@ export class HistorySource implements ImportSource, Disposable {
         "its first copy had not finished, so objects may be missing",
       );
     }
+    const proof = new HistoryProof(new Manifests(root, bucket), this.#buckets.get(name)?.manifest);
     let token: string | undefined;
     do {
       const page = await folder.listNames(token);
-      await eachLimited(page.names, IMPORT_CONCURRENCY, (it) => this.#planHistory(bucket, it));
+      await eachLimited(page.names, IMPORT_CONCURRENCY, (it) => this.#planHistory(bucket, it, proof));
       token = page.token;
     } while (token !== undefined);
     const record = await this.#pastOf(name).read(BUCKET_PAST);
@@ -219,7 +222,7 @@ export class HistorySource implements ImportSource, Disposable {
     }
   }
 
-  async #planHistory(bucket: api.BucketInfo, historyName: string): Promise<void> {
+  async #planHistory(bucket: api.BucketInfo, historyName: string, proof?: HistoryProof): Promise<void> {
     const { account, sinceMs } = this.#options;
     const { name } = bucket;
     const history = await this.#folderOf(name).findByName(historyName);
@@ -230,6 +233,9 @@ export class HistorySource implements ImportSource, Disposable {
     }
     const copy = await findCopy(this.#remoteOf(name), history.key);
     const versions = planKey(bucket, history, copy, sinceMs);
+    if (await proof?.isInDoubt(history, copy, versions.filter(({ kind }) => kind !== "copy"))) {
+      account.add("notVerified", `${name}/${history.key}`, UNPROVEN_HISTORY);
+    }
     // JSON escapes a NUL, at which node:sqlite would end the key.
     this.#insertPlan.run(name, JSON.stringify(history.key), JSON.stringify(versions));
   }

@@ -125,9 +125,10 @@ export class HistoryWriter {
     const history = JSON.parse(JSON.stringify({ key, copy: identity, deletedMs, versions }));
     const isStored = this.#old !== undefined || this.#isDamaged;
     const isNeeded = needsHistory(history, copy);
+    const { lacksOrigin: _, ...stored } = { ...this.#old };
     // Only a target that copies deletions is sure to permit them.
     if (isStored && !isNeeded && copiesDeletions) await folder.delete(key);
-    else if (isDeepStrictEqual(history, this.#old)) await this.#resendLost(existing);
+    else if (isDeepStrictEqual(history, stored)) await this.#resendLost(existing);
     else if (isStored || isNeeded) await folder.put(history);
     const kept = new Set(versions.map(recordedIdOf));
     const unused = [...this.#known].filter(([id, it]) => it.savedHash && !kept.has(id));

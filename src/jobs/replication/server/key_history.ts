@@ -30,6 +30,8 @@ export interface KeyHistory {
   readonly deletedMs?: number | undefined;
   /** The existing versions, newest first, followed by the removed ones. */
   readonly versions: readonly RecordedVersion[];
+  /** Whether the stored history names no bucket, as in release 0.4.0. See `HistoryProof`. */
+  readonly lacksOrigin?: true;
 }
 
 export type RecordedVersion = (RecordedObject | RecordedMarker) & { readonly removedMs?: number };

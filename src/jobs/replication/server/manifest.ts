@@ -110,16 +110,22 @@ export class Manifests {
   }
 
   /** Yields the entries under a prefix, and reads only their pages. Throws Damaged. */
-  async *read({ timeMs, hash }: ManifestName, prefix = ""): AsyncGenerator<ManifestEntry[]> {
-    if (hash === undefined) return;
-    const { pages } = await this.#require<ManifestRoot>(`${timeMs}-${hash}`);
-    for (const [lastKey, name] of pages) {
+  async *read(manifest: ManifestName, prefix = ""): AsyncGenerator<ManifestEntry[]> {
+    for (const [lastKey, name] of await this.listPages(manifest)) {
       if (compareUtf8(lastKey, prefix) < 0) continue;
-      yield (await this.#require<ManifestEntry[]>(name)).filter(({ key }) =>
-        key.startsWith(prefix)
-      );
+      yield (await this.readPage(name)).filter(({ key }) => key.startsWith(prefix));
       if (!lastKey.startsWith(prefix)) return;
     }
+  }
+
+  /** Returns the pages in the order of their keys. Throws Damaged. */
+  async listPages({ timeMs, hash }: ManifestName): Promise<ManifestRoot["pages"]> {
+    return hash === undefined ? [] : (await this.#require<ManifestRoot>(`${timeMs}-${hash}`)).pages;
+  }
+
+  /** Throws Damaged. */
+  readPage(hash: string): Promise<ManifestEntry[]> {
+    return this.#require(hash);
   }
 
   /** Deletes the objects among `others` that no restore of a time since `sinceMs` reads. */

@@ -30,6 +30,7 @@ import {
   type PastStorage,
 } from "../past/past_storage.ts";
 import { HistoryFolder } from "./history_folder.ts";
+import { HistoryProof, UNPROVEN_HISTORY } from "./history_proof.ts";
 import { findCopy, type PastHooks } from "./history_writer.ts";
 import {
   bucketFolderOf,
@@ -42,6 +43,7 @@ import {
   recordedIdOf,
   type RecordedObject,
 } from "./key_history.ts";
+import { type ManifestName, Manifests } from "./manifest.ts";
 import { damaged, deleteBytes, findBytes, putBytes } from "./reserved_objects.ts";
 
 /** `root` is the server-wide target, and `remote` the place of the bucket's ordinary copies. */
@@ -49,9 +51,10 @@ export async function openRemotePast(
   root: RemoteBucket,
   remote: RemoteBucket,
   bucket: BucketId,
+  manifest?: ManifestName,
 ): Promise<PastSource> {
   await root.features();
-  const storage = new RemotePast(root, remote, bucket);
+  const storage = new RemotePast(root, remote, bucket, manifest);
   const source = await openPastSource(storage, await storage.folder.isComplete());
   storage.isIndexed = source.reachMs !== undefined;
   return source;
@@ -95,9 +98,11 @@ export class RemotePast implements PastStorage {
   readonly #remote: RemoteBucket;
   readonly #bucket: string;
   readonly #path: string;
+  readonly #proof: HistoryProof;
   readonly #attributes = new RemoteAttributes({ hasLock: false, hasAcls: false });
 
-  constructor(root: RemoteBucket, remote: RemoteBucket, bucket: BucketId) {
+  constructor(root: RemoteBucket, remote: RemoteBucket, bucket: BucketId, manifest?: ManifestName) {
+    this.#proof = new HistoryProof(new Manifests(root, bucket), manifest);
     this.#root = root;
     this.#remote = remote;
     this.origin = originOf(bucket);
@@ -145,10 +150,18 @@ export class RemotePast implements PastStorage {
   async findKey(key: string): Promise<CopiedKey> {
     const [found, copy] = await Promise.all([this.folder.find(key), findCopy(this.#remote, key)]);
     const history = found === "damaged" ? undefined : found;
+    const isInDoubt = async (): Promise<boolean> =>
+      history !== undefined && await this.#proof.isInDoubt(history, copy, existingVersions(history));
+    // An ordinary copy supersedes a history that does not describe it, except for its versions.
+    const doubt = copy === undefined && await isInDoubt() ? UNPROVEN_HISTORY : undefined;
     return {
       current: this.#findCurrent(key, history, copy),
-      problem: found === "damaged" ? "its history is damaged" : undefined,
-      listVersions: () => Promise.resolve(this.#versionsOf(history)),
+      problem: found === "damaged" ? "its history is damaged" : doubt,
+      listVersions: async () => {
+        const versions = this.#versionsOf(history);
+        if (versions.length > 0 && await isInDoubt()) throw new Error(UNPROVEN_HISTORY);
+        return versions;
+      },
     };
   }
 
