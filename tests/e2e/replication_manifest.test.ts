@@ -3,7 +3,10 @@
 import { hash } from "node:crypto";
 import { assert, assertEquals, assertMatch, assertNotMatch } from "@std/assert";
 import { historyNameOf } from "../../src/jobs/replication/server/key_history.ts";
-import { decodeDocument, encodeDocument } from "../../src/jobs/replication/server/reserved_objects.ts";
+import {
+  decodeDocument,
+  encodeDocument,
+} from "../../src/jobs/replication/server/reserved_objects.ts";
 import type { OtherServer } from "../support/other_servers.ts";
 import { startProviderMock } from "../support/provider_mock.ts";
 import { bucketLock, errorReply } from "../support/provider_quirks.ts";
@@ -129,7 +132,9 @@ Deno.test("a history of release 0.4.0 must agree with the manifest", async () =>
   };
   await write(foreignOf("stray"));
   const toFiles = ["restore", "docs", `--from=${url}`, `--to=${temp.path}/files`];
-  for (const { output } of [await world.restore("stray", "--detached"), await world.run(...toFiles)]) {
+  for (
+    const { output } of [await world.restore("stray", "--detached"), await world.run(...toFiles)]
+  ) {
     assertMatch(output, /^docs\/stray: .*may belong to another bucket/m);
     assertNotMatch(output, /no problems/);
   }

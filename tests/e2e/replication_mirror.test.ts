@@ -1,6 +1,13 @@
 /** Tests the replication job with a target that is a directory. */
 
-import { assert, assertEquals, assertMatch, assertNotMatch, assertRejects, assertThrows } from "@std/assert";
+import {
+  assert,
+  assertEquals,
+  assertMatch,
+  assertNotMatch,
+  assertRejects,
+  assertThrows,
+} from "@std/assert";
 import { hash } from "node:crypto";
 import { systemTimers, type Timers } from "../../src/base/async/timers.ts";
 import { lockDataDir } from "../../src/base/disk/data_dir.ts";

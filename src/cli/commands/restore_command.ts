@@ -58,7 +58,9 @@ async function run(config: Config, restore: RestoreConfig, emit: Emit): Promise<
   const request = { bucket, path, atMs, isDryRun, targetId: from && idOfName(from) };
   if (to === undefined) return await askServer(config, request, emit);
   if (config.remote !== undefined) {
-    const { isInUse, requireSeparate, restoreFiles } = await import("../../server/restore/restore.ts");
+    const { isInUse, requireSeparate, restoreFiles } = await import(
+      "../../server/restore/restore.ts"
+    );
     const copy = { config, target: config.remote.target };
     requireSeparate(copy, to);
     // A busy server never closes its mirror, so only that server can read it.
@@ -70,7 +72,10 @@ async function run(config: Config, restore: RestoreConfig, emit: Emit): Promise<
 }
 
 /** Returns false if no server answers, or if it refuses the credentials. */
-async function isServersTarget(config: Config, { bucket, targetId }: FolderRequest): Promise<boolean> {
+async function isServersTarget(
+  config: Config,
+  { bucket, targetId }: FolderRequest,
+): Promise<boolean> {
   try {
     const path = `/_zs3/replication?bucket=${bucket}`;
     const { targets } = await callAdminEndpoint<{ targets: TargetReport[] }>(config, "GET", path);

@@ -44,7 +44,9 @@ async function continueMirror(succession: Succession, { print }: ImportRun): Pro
     if ((await store.findBucket(name))?.createdMs === createdMs) shared.push(name);
   }
   if (shared.length === 0) {
-    throw new Error("it has none of this server's buckets: mount the right disk, or unmount this one");
+    throw new Error(
+      "it has none of this server's buckets: mount the right disk, or unmount this one",
+    );
   }
   for (const bucket of shared) {
     const extras = await countExtras(succession, bucket);

@@ -169,7 +169,9 @@ function checkCompleteTime(
     const timeMs = findCompleteMs(path, name);
     oldestMs = Math.min(oldestMs, timeMs ?? -Infinity);
     // The caller reports an unfinished first copy.
-    if (timeMs === undefined && !incomplete.includes(name)) account.add("notVerified", name, UNDATED);
+    if (timeMs === undefined && !incomplete.includes(name)) {
+      account.add("notVerified", name, UNDATED);
+    }
   }
   return Number.isFinite(oldestMs) ? new Date(oldestMs).toISOString() : undefined;
 }

@@ -17,10 +17,7 @@ import { keyToAliasPath, keyToPath } from "../../standalone/files/key_path.ts";
 import { allVersions } from "../../store/all_versions.ts";
 import { openMasterKeys } from "../../store/encryption/key_file.ts";
 import type { BucketInfo } from "../../store/object_store.ts";
-import {
-  type ReplicationTarget,
-  targetsOf,
-} from "../../store/rules/replication_targets.ts";
+import { type ReplicationTarget, targetsOf } from "../../store/rules/replication_targets.ts";
 import { destinationOf, findRecovery, type RunningServer } from "./destination.ts";
 import { refill } from "./refill.ts";
 import { kindOf } from "./restore.ts";

@@ -10,7 +10,12 @@ import { mirrorPathsOf } from "../mirror/server_files.ts";
 import type { CredentialCipher } from "../target_store.ts";
 import { manifestRecordKeyOf, withManifests } from "./manifest_record.ts";
 import { IDENTITIES_KEY, type ServerState, type StateSecrets } from "./server_state.ts";
-import { covers, listServerTargets, SERVER_TARGETS_KEY, type ServerTarget } from "./server_target.ts";
+import {
+  covers,
+  listServerTargets,
+  SERVER_TARGETS_KEY,
+  type ServerTarget,
+} from "./server_target.ts";
 import { findSystemRecord } from "./system_record.ts";
 
 export interface CaptureOptions {

@@ -73,7 +73,8 @@ export class HistoryFolder {
     const stored = decodeDocument<KeyHistory & { readonly origin?: string }>(bytes);
     if (typeof stored?.key !== "string" || !Array.isArray(stored.versions)) return "damaged";
     const { origin, ...history } = stored;
-    const isOwn = (origin ?? this.#origin) === this.#origin && historyNameOf(history.key) === name &&
+    const isOwn = (origin ?? this.#origin) === this.#origin &&
+      historyNameOf(history.key) === name &&
       history.versions.every(({ info }) =>
         info.bucket === this.#bucket && info.key === history.key
       );

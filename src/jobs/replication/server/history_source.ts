@@ -190,7 +190,11 @@ export class HistorySource implements ImportSource, Disposable {
     let token: string | undefined;
     do {
       const page = await folder.listNames(token);
-      await eachLimited(page.names, IMPORT_CONCURRENCY, (it) => this.#planHistory(bucket, it, proof));
+      await eachLimited(
+        page.names,
+        IMPORT_CONCURRENCY,
+        (it) => this.#planHistory(bucket, it, proof),
+      );
       token = page.token;
     } while (token !== undefined);
     const record = await this.#pastOf(name).read(BUCKET_PAST);
@@ -222,7 +226,11 @@ export class HistorySource implements ImportSource, Disposable {
     }
   }
 
-  async #planHistory(bucket: api.BucketInfo, historyName: string, proof?: HistoryProof): Promise<void> {
+  async #planHistory(
+    bucket: api.BucketInfo,
+    historyName: string,
+    proof?: HistoryProof,
+  ): Promise<void> {
     const { account, sinceMs } = this.#options;
     const { name } = bucket;
     const history = await this.#folderOf(name).findByName(historyName);

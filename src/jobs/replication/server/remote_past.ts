@@ -151,7 +151,8 @@ export class RemotePast implements PastStorage {
     const [found, copy] = await Promise.all([this.folder.find(key), findCopy(this.#remote, key)]);
     const history = found === "damaged" ? undefined : found;
     const isInDoubt = async (): Promise<boolean> =>
-      history !== undefined && await this.#proof.isInDoubt(history, copy, existingVersions(history));
+      history !== undefined &&
+      await this.#proof.isInDoubt(history, copy, existingVersions(history));
     // An ordinary copy supersedes a history that does not describe it, except for its versions.
     const doubt = copy === undefined && await isInDoubt() ? UNPROVEN_HISTORY : undefined;
     return {
