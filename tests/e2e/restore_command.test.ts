@@ -285,8 +285,6 @@ Deno.test("zs3 restore reports success only for the requested state", async (t) 
     }
     await zs3("restore disk/opened --yes");
     assertEquals(await get("/disk/opened"), "opened");
-    Deno.removeSync(`${dir}/mirror`, { recursive: true });
-    await zs3(`replication add --all --to=${dir}/mirror`);
     await settle();
   });
 
