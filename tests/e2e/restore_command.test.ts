@@ -247,8 +247,8 @@ Deno.test("zs3 restore reports success only for the requested state", async (t) 
   );
 
   await t.step("--from with --to reads a mirror that the server has open", async () => {
-    await put("/bkt/busy", "busy");
-    await until(() => existsSync(`${dir}/mirror/bkt/busy`), "the mirror");
+    await put("/busy", "");
+    await until(() => existsSync(`${dir}/mirror/busy`), "the mirror");
     const output = await zs3(`restore bkt/sub --from=${dir}/mirror --to=${dir}/busy`);
     assertMatch(output, /complete as of [^]*no problems/);
     assertEquals(read(`${dir}/busy/sub/a`), "old");
