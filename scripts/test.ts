@@ -3,7 +3,8 @@
  *
  *     deno run -A scripts/test.ts quick|all|node|platform|soak [--times] [PATH_PREFIX...]
  *
- * The output of a process is shown only if it fails. `--times` lists the duration of every process.
+ * The output of a process is shown only if it fails. `--times` lists the duration of every process
+ * and, on Linux, its CPU time.
  */
 
 import { readdirSync } from "node:fs";
@@ -12,6 +13,7 @@ import { parseArgs } from "@std/cli/parse-args";
 import { printLine, printOut } from "../src/cli/print.ts";
 import { TempDir } from "../tests/support/temp_dir.ts";
 import { groupOf, rankOf, type Tier, TIERS } from "../tests/tiers.ts";
+import { takeChildCpuSeconds } from "./child_cpu_time.ts";
 import { busyMsPerCore, fillCores, type JobLimits } from "./fill_cores.ts";
 
 /** The test files that run in one process. */
@@ -24,6 +26,8 @@ interface Group {
 interface GroupResult {
   readonly path: string;
   readonly seconds: number;
+  /** The CPU time, including that of the descendants that the process has waited for. */
+  readonly cpuSeconds: number | undefined;
   readonly output: string;
   readonly passed: number;
   readonly failed: number;
@@ -53,6 +57,7 @@ async function main(words: string[]): Promise<number> {
   const { success } = await new Deno.Command(Deno.execPath(), { args, cwd: ROOT }).spawn().status;
   if (!success) return 1;
 
+  takeChildCpuSeconds();
   await using shared = await TempDir.make();
   // PostgreSQL may run as another user.
   if (Deno.build.os !== "windows") await Deno.chmod(shared.path, 0o755);
@@ -65,7 +70,7 @@ async function main(words: string[]): Promise<number> {
     const result = await runGroup(group, tier, shared.path);
     results.push(result);
     if (result.failed > 0) printOut(`\nFAILED ${path}\n${result.output}`);
-    if (times) printOut(`${result.seconds.toFixed(1).padStart(6)} s  ${path}`);
+    if (times) printOut(`${formatTimes(result)}  ${path}`);
     const isInFolder = (other: { path: string }) => folderOf(other.path) === folderOf(path);
     const folder = results.filter(isInFolder);
     if (folder.length < groups.filter(isInFolder).length) return;
@@ -127,12 +132,18 @@ async function runGroup(
   return {
     path,
     seconds: (performance.now() - startMs) / 1000,
+    cpuSeconds: takeChildCpuSeconds(),
     output: output.replace(/^.* \.\.\. ok \(.*\)\n/gm, "") + (signal ? `ended by ${signal}` : ""),
     passed: count("passed"),
     // A process that crashes or hangs prints no summary.
     failed: Math.max(count("failed"), success ? 0 : 1),
     ignored: count("ignored"),
   };
+}
+
+function formatTimes({ seconds, cpuSeconds }: GroupResult): string {
+  const format = (value: number) => `${value.toFixed(1).padStart(6)} s`;
+  return format(seconds) + (cpuSeconds === undefined ? "" : `${format(cpuSeconds)} CPU`);
 }
 
 function formatCounts(results: readonly GroupResult[]): string {
