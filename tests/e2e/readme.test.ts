@@ -1,8 +1,7 @@
 /** Runs the commands of the README and the manual in order, against one server. */
 
-import { fileURLToPath } from "node:url";
 import { assert, assertEquals, assertMatch } from "@std/assert";
-import { Program } from "../support/program.ts";
+import { Program, programCommand } from "../support/program.ts";
 import { TempDir } from "../support/temp_dir.ts";
 import { findTool } from "../support/tools.ts";
 
@@ -40,13 +39,11 @@ const OWN_ENVIRONMENT = Object.fromEntries(
 async function makeShim(dir: string): Promise<string> {
   const bin = `${dir}/bin`;
   await Deno.mkdir(bin);
-  const main = fileURLToPath(new URL("main.ts", ROOT));
+  const program = programCommand().map((word) => `"${word}"`).join(" ");
   const withoutServing = 'case "$1" in ""|--*) set -- config "$@";; esac\n';
   await Deno.writeTextFile(
     `${bin}/zs3`,
-    `#!/bin/sh\n${withoutServing}HOME="${
-      OWN_ENVIRONMENT["HOME"]
-    }" exec "${Deno.execPath()}" run -A "${main}" "$@"\n`,
+    `#!/bin/sh\n${withoutServing}HOME="${OWN_ENVIRONMENT["HOME"]}" exec ${program} "$@"\n`,
   );
   await Deno.chmod(`${bin}/zs3`, 0o755);
   return bin;

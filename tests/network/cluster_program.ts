@@ -2,10 +2,10 @@
  * Runs zs3 as a cluster node on a host of the test network. Its data directory survives restarts.
  */
 
+import { programCommand } from "../support/program.ts";
 import { HostProgram } from "./host_program.ts";
 import type { Host, Network } from "./namespaces.ts";
 
-const MAIN = new URL("../../main.ts", import.meta.url).href;
 const READY_LINE = /^zs3 ready (\S+)\n/m;
 
 export const NODE_PORT = 9000;
@@ -34,5 +34,5 @@ export function startClusterProgram(options: ClusterProgramOptions): Promise<Hos
     `--data-dir=${dataDir}`,
     ...flags,
   ];
-  return HostProgram.start({ readyLine: READY_LINE, ...rest, script: MAIN, words });
+  return HostProgram.start({ readyLine: READY_LINE, ...rest, script: programCommand(), words });
 }

@@ -9,8 +9,8 @@ import type { Host, Network } from "./namespaces.ts";
 export interface HostProgramOptions {
   readonly network: Network;
   readonly host: Host;
-  /** The URL or path of the program. `words` holds its arguments. */
-  readonly script: string;
+  /** The URL or path of a script, or a whole command line. `words` holds its arguments. */
+  readonly script: string | readonly string[];
   readonly words?: readonly string[];
   /** The pattern in stdout or stderr that shows that the program is ready. */
   readonly readyLine: RegExp;
@@ -91,7 +91,11 @@ export function findClockObstacle(): string | undefined {
 function commandOf(options: HostProgramOptions): Deno.Command {
   const { network, host, script, words = [], environment = {}, clockOffsetMs = 0 } = options;
   const all = { ...environment, ...clockEnvironment(clockOffsetMs) };
-  return network.command(host, Deno.execPath(), scriptOptions(script, words, all));
+  if (typeof script === "string") {
+    return network.command(host, Deno.execPath(), scriptOptions(script, words, all));
+  }
+  const [path = "", ...args] = [...script, ...words];
+  return network.command(host, path, { ...scriptOptions("", [], all), args });
 }
 
 /**
