@@ -5,6 +5,7 @@
  */
 
 import { createCipheriv, createDecipheriv, randomBytes } from "node:crypto";
+import { LRUCache } from "lru-cache";
 import { deriveScryptKey } from "../../../base/hashes/scrypt.ts";
 
 /** The encrypted data key. Both fields are base64. */
@@ -16,6 +17,9 @@ export interface WrappedKey {
 const KEY_BYTES = 32;
 const NONCE_BYTES = 12;
 const TAG_BYTES = 16;
+
+/** Recently derived keys. A start needs the same key to open, check and export the identities. */
+const derivedKeys = new LRUCache<string, Uint8Array>({ max: 32 });
 
 export function newDataKey(): Uint8Array {
   return randomBytes(KEY_BYTES);
@@ -64,6 +68,10 @@ export async function unwrapKey(
 }
 
 /** Derives a key with scrypt, which is deliberately slow, because people choose these secrets. */
-function deriveKey(secret: string, salt: string): Promise<Uint8Array> {
-  return deriveScryptKey(secret, `zs3 users ${salt}`, KEY_BYTES);
+async function deriveKey(secret: string, salt: string): Promise<Uint8Array> {
+  const name = JSON.stringify([secret, salt]);
+  const key = derivedKeys.get(name) ??
+    await deriveScryptKey(secret, `zs3 users ${salt}`, KEY_BYTES);
+  derivedKeys.set(name, key);
+  return key;
 }
