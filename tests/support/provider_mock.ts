@@ -5,6 +5,7 @@
  */
 
 import { Buffer } from "node:buffer";
+import { createHmac, hash } from "node:crypto";
 import { once } from "node:events";
 import http from "node:http";
 import type { AddressInfo } from "node:net";
@@ -40,6 +41,7 @@ export async function startProviderMock(names: readonly QuirkName[] = []): Promi
   const faults = new Set<Quirk>();
   const requests: ProviderMock["requests"] = [];
   const agent = new http.Agent({ keepAlive: true });
+  const signer = new RequestSigner({ accessKeyId: direct.accessKey, secretKey: direct.secretKey });
   const running = new Set<Promise<unknown>>();
   const memory = new Map<string, number>();
   const answer = async (incoming: http.IncomingMessage): Promise<MockReply> => {
@@ -49,7 +51,7 @@ export async function startProviderMock(names: readonly QuirkName[] = []): Promi
     if (!await isSigned(incoming, direct)) return errorReply(403, "SignatureDoesNotMatch");
     const send = [...faults, ...[...quirks].map((name) => QUIRKS[name])].reduceRight<Send>(
       (next, quirk) => (request) => quirk(request, next, memory),
-      (request) => forward(direct, agent, request),
+      (request) => forward(direct, agent, signer, request),
     );
     return await send(request);
   };
@@ -111,18 +113,24 @@ async function isSigned(
     allHeaders: true,
   });
   signer.encodedPath = path;
-  return await signer.signature() === signature;
+  // The signer's own `signature` uses WebCrypto, which costs more than the rest of the proxy.
+  const { credentialString: scope, datetime } = signer;
+  const digest = hash("sha256", await signer.canonicalString());
+  const texts = [...scope.split("/"), `AWS4-HMAC-SHA256\n${datetime}\n${scope}\n${digest}`];
+  const hmac = (key: Buffer, text: string) => createHmac("sha256", key).update(text).digest();
+  return texts.reduce(hmac, Buffer.from(`AWS4${secretKey}`)).toString("hex") === signature;
 }
 
 async function forward(
-  { url: origin, accessKey: accessKeyId, secretKey, region }: OtherServer,
+  { url: origin, region }: OtherServer,
   agent: http.Agent,
+  signer: RequestSigner,
   { method, bucket, key, query, headers: received, body }: MockRequest,
 ): Promise<MockReply> {
   const path = `/${bucket}${key && `/${key}`}`.split("/").map(encodeComponent).join("/");
   const search = `?${encodeQuery(query)}`.replace(/\?$/, "");
   const own = /^(?:host|authorization|connection|expect|x-zs3-.*|x-amz-(?:date|content-sha256))$/;
-  const headers = await new RequestSigner({ accessKeyId, secretKey })
+  const headers = await signer
     .sign({ method, origin, path, search, headers: without(received, own) }, region);
   const request = http.request(origin, { method, path: path + search, headers, agent });
   const [response] = await once(request.end(body), "response");
