@@ -2,6 +2,8 @@
  * Helpers for child processes: a clean environment, output capture and waiting for a ready line.
  */
 
+import { HEAP_FLAG } from "../../scripts/build/compile.ts";
+
 /** The startup timeout. It is generous enough for a busy or emulated machine. */
 const START_MS_MAX = 300_000;
 /** The variables that Deno needs to run a script and to download uncached packages. */
@@ -27,7 +29,8 @@ export function scriptOptions(
   });
   return {
     // `--quiet` keeps Deno's download messages out of stderr, which tests compare.
-    args: ["run", "--quiet", "-A", script, ...words],
+    // A process with other V8 flags than the program's would invalidate the program's code cache.
+    args: ["run", "--quiet", "-A", HEAP_FLAG, script, ...words],
     env: { ...Object.fromEntries(kept), ...environment },
     clearEnv: true,
     stdin: "null",
