@@ -130,7 +130,7 @@ export class MemoryBlocks implements BlockStore {
   /** Returns the stored bytes without copying, if they match the hash. */
   #readVerified(hash: string): Uint8Array<ArrayBuffer> | undefined {
     const bytes = this.#files.get(hash);
-    if (bytes !== undefined && blake3Hex(bytes) === hash) return bytes;
+    if (bytes !== undefined && hashOf(bytes) === hash) return bytes;
     if (this.#files.delete(hash)) this.#damaged++;
     const wasKnown = this.has(hash);
     this.#forget(hash);
@@ -165,4 +165,13 @@ export class MemoryBlocks implements BlockStore {
     await Promise.resolve();
     if (this.#isDead) await new Promise(() => {});
   }
+}
+
+/** The hashes of stored files. Damage replaces a file's array, and never modifies it. */
+const hashes = new WeakMap<Uint8Array, string>();
+
+function hashOf(bytes: Uint8Array): string {
+  const hash = hashes.get(bytes) ?? blake3Hex(bytes);
+  hashes.set(bytes, hash);
+  return hash;
 }
