@@ -8,17 +8,18 @@
  */
 
 import { readdirSync } from "node:fs";
+import { basename } from "node:path";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "@std/cli/parse-args";
 import { printLine, printOut } from "../src/cli/print.ts";
 import { TempDir } from "../tests/support/temp_dir.ts";
-import { groupOf, rankOf, type Tier, TIERS } from "../tests/tiers.ts";
+import { groupFiles, type Tier, TIERS } from "../tests/tiers.ts";
 import { takeChildCpuSeconds } from "./child_cpu_time.ts";
 import { busyMsPerCore, fillCores, type JobLimits } from "./fill_cores.ts";
 
 /** The test files that run in one process. */
 interface Group {
-  /** The path of the only file, or of the folder whose files share the process. */
+  /** The name in reports. A shell expands it to arguments that select the files. */
   readonly path: string;
   readonly files: readonly string[];
 }
@@ -35,6 +36,8 @@ interface GroupResult {
 }
 
 const ROOT = fileURLToPath(new URL("..", import.meta.url));
+/** A report names a larger group after its folder. */
+const NAMED_FILES_MAX = 8;
 /**
  * The number of concurrent processes, unless DENO_JOBS fixes it. It may exceed the core count,
  * because many tests wait for a disk, a timer or another process.
@@ -61,7 +64,7 @@ async function main(words: string[]): Promise<number> {
   await using shared = await TempDir.make();
   // PostgreSQL may run as another user.
   if (Deno.build.os !== "windows") await Deno.chmod(shared.path, 0o755);
-  const groups = groupFiles(files, tier);
+  const groups = listGroups(files, tier);
   printOut(`Running ${files.length} test files in ${groups.length} processes.`);
   const [startMs, startBusyMs] = [performance.now(), busyMsPerCore()];
   const results: GroupResult[] = [];
@@ -101,10 +104,19 @@ function listFiles(tier: Tier, prefixes: readonly string[]): string[] {
 }
 
 /** Returns the groups in the order in which they start. */
-function groupFiles(files: readonly string[], tier: Tier): Group[] {
-  return [...Map.groupBy(files, (file) => groupOf(file.replace("tests/", "")))]
-    .sort(([a], [b]) => rankOf(a, tier) - rankOf(b, tier))
-    .map(([path, files]) => ({ path: `tests/${path}`, files }));
+function listGroups(files: readonly string[], tier: Tier): Group[] {
+  return groupFiles(files.map((file) => file.replace("tests/", "")), tier).map((group) => {
+    const paths = group.map((file) => `tests/${file}`);
+    return { path: nameOf(paths), files: paths };
+  });
+}
+
+function nameOf(files: readonly string[]): string {
+  const [first = ""] = files;
+  if (files.length === 1) return first;
+  const folder = first.replace(/[^/]+$/, "");
+  if (files.length > NAMED_FILES_MAX) return folder;
+  return `${folder}{${files.map((file) => basename(file, ".test.ts")).join()}}.test.ts`;
 }
 
 async function runGroup(

@@ -154,6 +154,23 @@ const SHARED_PROCESS = [
   "sim/self/",
 ];
 
+/** Below these paths, a few neighboring files share a process, except those in `OWN_PROCESS`. */
+const BATCHED = ["clients/", "cluster/postgres/", "e2e/", "faults/", "network/", "sim/"];
+
+/** Files that leave work running between their tests, or change or inspect their own process. */
+const OWN_PROCESS = [
+  "clients/region_discovery.test.ts",
+  "clients/uploaded_page.test.ts",
+  "e2e/cluster_store_http.test.ts",
+  "e2e/listen.test.ts",
+  "e2e/md5_",
+  "e2e/object_store_http.test.ts",
+  "e2e/postgres_http.test.ts",
+  "e2e/providers.test.ts",
+  "e2e/reload.test.ts",
+  "e2e/worker_failure.test.ts",
+];
+
 /**
  * The starting order, which keeps the cores busy until the end: the longest files and those that
  * mostly wait come first, and those that only compute come last.
@@ -206,6 +223,8 @@ export interface Tier {
   readonly environment: Readonly<Record<string, string>>;
   /** The path prefixes in their starting order, if it differs from `ORDER`. */
   readonly order?: readonly string[];
+  /** The number of files in `BATCHED` that share a process. The default is one. */
+  readonly batchFilesMax?: number;
   /** The time after which one test process counts as hung. */
   readonly processTimeoutMinutes: number;
 }
@@ -215,14 +234,25 @@ const isIn = (paths: readonly string[], file: string): boolean =>
 
 const isQuick = (file: string): boolean => isIn(QUICK, file) && !isIn(NOT_QUICK, file);
 
-/** Returns the folder whose files share a process with `file`, or else `file` itself. */
-export function groupOf(file: string): string {
-  const isShared = isIn(SHARED_PROCESS, file) && !isIn(NOT_QUICK, file);
-  return isShared ? file.replace(/[^/]+$/, "") : file;
+/** Returns the files of each process, in the order in which the processes start. */
+export function groupFiles(files: readonly string[], tier: Tier): string[][] {
+  const groups = new Map<string, string[][]>();
+  for (const file of files.toSorted((a, b) => rankOf(a, tier) - rankOf(b, tier))) {
+    const isShared = isIn(SHARED_PROCESS, file) && !isIn(NOT_QUICK, file);
+    const isBatched = !isShared && isIn(BATCHED, file) && !isIn(OWN_PROCESS, file);
+    const folder = file.replace(/[^/]+$/, "");
+    const name = isShared ? folder : isBatched ? `${folder} ${rankOf(file, tier)}` : file;
+    const batches = groups.get(name) ?? [];
+    const last = batches.at(-1);
+    if (last !== undefined && (isShared || last.length < (tier.batchFilesMax ?? 1))) {
+      last.push(file);
+    } else groups.set(name, [...batches, [file]]);
+  }
+  return [...groups.values()].flat();
 }
 
-/** Returns the position of a file or folder in the tier's starting order. */
-export function rankOf(path: string, { order = ORDER }: Tier): number {
+/** Returns the position of a file in the tier's starting order. */
+function rankOf(path: string, { order = ORDER }: Tier): number {
   const index = order.findIndex((prefix) => path.startsWith(prefix));
   return index === -1 ? order.length : index;
 }
@@ -232,12 +262,14 @@ export const TIERS: Readonly<Record<string, Tier>> = {
   all: {
     includes: (file) => !isQuick(file) && !isIn(ONLY_SOAK, file) && file !== NATIVE_PATHS,
     environment: {},
-    processTimeoutMinutes: 10,
+    batchFilesMax: 8,
+    processTimeoutMinutes: 15,
   },
   node: {
     includes: (file) => isIn(NODE_LISTENER, file),
     environment: { ZS3_TEST_HTTP: "node" },
-    processTimeoutMinutes: 10,
+    batchFilesMax: 8,
+    processTimeoutMinutes: 15,
   },
   platform: {
     includes: (file) => isIn(PLATFORM, file),
