@@ -15,7 +15,7 @@ import type { ReplicationOverview } from "../../jobs/replication/reports.ts";
 import type { ServerTargetReport } from "../../jobs/replication/server/server_report.ts";
 import type { TargetReport } from "../../jobs/replication/target_report.ts";
 import { diskFiles } from "../../base/disk/files.ts";
-import { isDirectory } from "../../store/rules/replication_targets.ts";
+import { findLocalPath } from "../../store/rules/replication_targets.ts";
 import type { Print, Transfer } from "../print.ts";
 import { callAdminEndpoint } from "./admin_client.ts";
 import { openMirrorRequest } from "./mirror_command.ts";
@@ -74,12 +74,12 @@ export async function runReplicationCommand(transfer: Transfer): Promise<number>
 /** Adds a target, and names the options that an earlier `add` had set and this one has not. */
 async function addOrReplace(config: Config, remote: RemoteConfig, print: Print): Promise<number> {
   const { wholeServer, check: { isJson } } = config;
-  const isMirror = isDirectory(remote.target);
-  using _request = isMirror ? openMirrorRequest(remote.target.url) : undefined;
+  const path = findLocalPath(remote.target);
+  using _request = path === undefined ? undefined : openMirrorRequest(path);
   const readTargets = async () =>
     isJson ? [] : (await readOverview(config))[wholeServer ? "serverTargets" : "targets"];
   const before = await readTargets();
-  const code = isMirror
+  const code = path !== undefined
     ? await addMirror(config, remote, print)
     : wholeServer
     ? await addAll(config, remote, wholeServer, print)
@@ -226,7 +226,7 @@ async function verify(config: Config, print: Print): Promise<number> {
   if (wholeServer !== undefined) {
     places.push(...await verifyState(config, account, config.replicationTarget));
   } else {
-    const mirrors = places.flatMap(({ url = "" }) => isDirectory({ url }) ? url : []);
+    const mirrors = places.flatMap(({ url = "" }) => findLocalPath({ url }) ?? []);
     for (const path of new Set(mirrors)) await verifyState(config, account, path);
   }
   if (isJson && places.length === 0) print(JSON.stringify({ account }));

@@ -3,7 +3,9 @@
 import { storeBackground } from "../../base/async/background.ts";
 import type { BucketInfo, Target } from "../../store/object_store.ts";
 import {
+  findLocalPath,
   findRule,
+  holdsVersions,
   isDirectory,
   type ReplicationTarget,
 } from "../../store/rules/replication_targets.ts";
@@ -39,15 +41,14 @@ export class Sites implements AsyncDisposable {
   /** The paths of the mirrors that are in use. */
   get directories(): string[] {
     return [...this.#serverSites].flatMap(([url, site]) =>
-      isDirectory({ url }) && this.#used.has(site) ? url : []
+      this.#used.has(site) ? findLocalPath({ url }) ?? [] : []
     );
   }
 
   /** Returns the site of a bucket's target. */
   of(target: Pick<ReplicationTarget, "url" | "serverTargetId">): Site {
     const { url } = target;
-    if (isDirectory(target)) return this.ofServer(target);
-    if (target.serverTargetId !== undefined) return this.ofServer({ url: serverUrlOf(target) });
+    if (holdsVersions(target)) return this.ofServer({ url: serverUrlOf(target) });
     return this.#bucketSites.getOrInsertComputed(url, () => {
       const create = () => new HostProbes(this.#context.timers);
       return new BucketSite(
@@ -76,8 +77,8 @@ export class Sites implements AsyncDisposable {
   /** Opens the usable targets that may have a copy of the object. The caller disposes of them. */
   async openCopies({ bucket, key }: Target, signal?: AbortSignal): Promise<Destination[]> {
     const targets = (await this.#context.targets.list(bucket)).filter((it) => findRule(it, key));
-    // A mirror comes first, because reading it costs nothing.
-    targets.sort((a, b) => Number(isDirectory(b)) - Number(isDirectory(a)));
+    // A copy on this machine comes first, because reading it costs nothing.
+    targets.sort((a, b) => Number(!findLocalPath(a)) - Number(!findLocalPath(b)));
     const opened = await Promise.allSettled(
       targets.map((target) => this.open({ bucket, target }, signal)),
     );

@@ -8,7 +8,7 @@ import { NO_MIRRORS } from "../../jobs/replication/mirror/mirror_site.ts";
 import type { ReplicationOptions } from "../../jobs/replication/replication.ts";
 import { isMemoryTight } from "../../base/memory.ts";
 import { openFileStore } from "../../standalone/file_store.ts";
-import { isDirectory } from "../../store/rules/replication_targets.ts";
+import { findLocalPath } from "../../store/rules/replication_targets.ts";
 import type { Config } from "../config/config.ts";
 import { makePrivate, PRIVATE_FOLDER } from "../../base/disk/file_access.ts";
 import type { Files } from "../../base/disk/files.ts";
@@ -21,21 +21,22 @@ export function mirrorSettings(
   log: Log,
 ): Pick<ReplicationOptions, "declared" | "mirroring"> {
   if (cluster !== undefined) {
-    if (replicate.some(isDirectory)) throw new StartError(`--replicate: ${NO_MIRRORS}`);
+    if (replicate.some(findLocalPath)) throw new StartError(`--replicate: ${NO_MIRRORS}`);
     return { declared: replicate };
   }
   const folders = buckets.flatMap(({ folder }) => folder?.path ?? []);
-  const declared = replicate.filter(({ url }) => {
-    if (!isDirectory({ url }) || ![dataDir, ...folders].some((own) => overlaps(own, url))) {
+  const declared = replicate.filter((target) => {
+    const path = findLocalPath(target);
+    if (path === undefined || ![dataDir, ...folders].some((own) => overlaps(own, path))) {
       return true;
     }
-    if (!wasServed(url)) {
+    if (!wasServed(path)) {
       throw new StartError(
-        `the mirror ${url} overlaps the data directory or a bucket: change --replicate`,
+        `the mirror ${path} overlaps the data directory or a bucket: change --replicate`,
       );
     }
     // After a failover, the server must start with its usual configuration.
-    log.notice(`this server runs on its former mirror ${url}: set a new one in --replicate`);
+    log.notice(`this server runs on its former mirror ${path}: set a new one in --replicate`);
     return false;
   });
   const exposed = new Set<string>();

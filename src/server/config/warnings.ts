@@ -6,7 +6,7 @@ import { isLiteralTilde } from "./paths.ts";
 import type { Settings } from "./settings.ts";
 import type { Environment } from "./flags/flag.ts";
 import { type BucketSpec, OPTION_IN_PATH } from "./flags/bucket_specs.ts";
-import { isDirectory } from "../../store/rules/replication_targets.ts";
+import { findLocalPath } from "../../store/rules/replication_targets.ts";
 
 /** These characters can belong to a secret, so they are reported instead of removed. */
 const ODDITIES: readonly (readonly [pattern: RegExp, problem: string])[] = [
@@ -98,7 +98,8 @@ function describeWithout(
 
 /** Omits the path, because it may have swallowed the next entry with its secret key. */
 function mirrorWarnings(settings: Settings): readonly string[] {
-  return (settings.valueIfValid("replicate") ?? []).filter(isDirectory).flatMap(({ bucket, url }) =>
+  const mirrors = (settings.valueIfValid("replicate") ?? []).filter(findLocalPath);
+  return mirrors.flatMap(({ bucket, url }) =>
     url.search(OPTION_IN_PATH) === -1 && !/["']$|\$\{?[A-Z_]{2,}|\s[#]|\s\S+=/.test(url)
       ? []
       : `the mirror of ${bucket} in ${

@@ -35,7 +35,7 @@ import { INCOMPLETE, listIncomplete } from "../../jobs/replication/mirror/incomp
 import { endMirror } from "../../jobs/replication/mirror/mirror_identity.ts";
 import { UPLOAD_SWEEP_INTERVAL_MS } from "../../jobs/upload_expiry.ts";
 import { resolveFolders } from "./served_folders.ts";
-import { isDirectory, targetsOf } from "../../store/rules/replication_targets.ts";
+import { findLocalPath, targetsOf } from "../../store/rules/replication_targets.ts";
 
 export const STANDALONE: DeploymentKind = {
   isOfflineLocal: true,
@@ -156,8 +156,8 @@ async function measureDisks(
 /** Lists the mirrors that are present. Replication reports the others. */
 async function listMirrors(store: FileStore): Promise<string[]> {
   const buckets = await store.listBuckets().catch(() => []); // The status names that outage.
-  const targets = buckets.flatMap(({ settings }) => targetsOf(settings).filter(isDirectory));
-  return [...new Set(targets.map(({ url }) => url))]
+  const targets = buckets.flatMap(({ settings }) => targetsOf(settings));
+  return [...new Set(targets.flatMap((target) => findLocalPath(target) ?? []))]
     .filter((path) => diskFiles.stat(`${path}/.index`) !== undefined);
 }
 

@@ -84,6 +84,16 @@ export function isDirectory({ url }: Pick<ReplicationTarget, "url">): boolean {
   return /^(?:[/\\]|[a-z]:[/\\])/i.test(url);
 }
 
+/** Returns the path on this machine that the target occupies, if any. */
+export function findLocalPath(target: Pick<ReplicationTarget, "url">): string | undefined {
+  return isDirectory(target) ? target.url : undefined;
+}
+
+/** Returns whether the target copies deletions only if the operator asks for that. */
+export function hasOptionalDeletions(target: Pick<ReplicationTarget, "url">): boolean {
+  return !isDirectory(target);
+}
+
 /** Returns whether the target receives all versions of a key, rather than only the current one. */
 export function holdsVersions(target: Pick<ReplicationTarget, "url" | "serverTargetId">): boolean {
   return target.serverTargetId !== undefined || isDirectory(target);

@@ -1,7 +1,10 @@
 /** Decides how long a copy keeps the past, and which states it keeps. */
 
 import { DAY_MS } from "../../../base/quantities.ts";
-import { isDirectory, type ReplicationRule } from "../../../store/rules/replication_targets.ts";
+import {
+  hasOptionalDeletions,
+  type ReplicationRule,
+} from "../../../store/rules/replication_targets.ts";
 
 export interface Period {
   readonly fromMs: number;
@@ -26,7 +29,7 @@ export function chooseKeepMs(
   old: Pick<KeepRequest, "keepMs"> | undefined,
 ): number | undefined {
   if (spec.keepMs !== undefined || old !== undefined) return spec.keepMs ?? old?.keepMs;
-  const deletes = !isDirectory(spec) && spec.rules.some((rule) => rule.copiesDeletions);
+  const deletes = hasOptionalDeletions(spec) && spec.rules.some((rule) => rule.copiesDeletions);
   return deletes ? 0 : DEFAULT_KEEP_MS;
 }
 

@@ -8,7 +8,7 @@ import { SYSTEM_BUCKET } from "../../../store/names.ts";
 import type { BucketInfo, ObjectStore } from "../../../store/object_store.ts";
 import { parseQuota } from "../../../store/quota.ts";
 import {
-  isDirectory,
+  findLocalPath,
   type ReplicationTarget,
   targetsOf,
 } from "../../../store/rules/replication_targets.ts";
@@ -62,12 +62,12 @@ export function targetIdOf(normalizedUrl: string): string {
 
 /** Returns the address to which a server-wide target copies the objects of one bucket. */
 export function bucketUrlOf({ url }: Pick<ServerTarget, "url">, bucket: string): string {
-  return isDirectory({ url }) ? url : `${url}/${bucket}`;
+  return findLocalPath({ url }) ?? `${url}/${bucket}`;
 }
 
-/** Returns the address of the server-wide target on an S3 server that a target is derived from. */
+/** Returns the address of the server-wide target or mirror that a target belongs to. */
 export function serverUrlOf({ url }: Pick<ReplicationTarget, "url">): string {
-  return url.slice(0, url.lastIndexOf("/"));
+  return findLocalPath({ url }) ?? url.slice(0, url.lastIndexOf("/"));
 }
 
 /** Returns the server-wide targets that cover the bucket, but have not reached its settings yet. */
