@@ -64,7 +64,7 @@ async function serve(loaded: Loaded, load: () => Promise<Loaded>, isNew: boolean
   // A signal abandons an import of MinIO's data, which the next start resumes.
   const config = await Promise.race([openVolume(loaded.config, log), stop.received]);
   if (config === undefined) return 0;
-  using _memory = limitMemory(config);
+  using _memory = limitMemory(config, log.loops);
   // The port opens before the reloader can be created.
   const created = Promise.withResolvers<Reloader>();
   const reload = async () => (await created.promise).request();

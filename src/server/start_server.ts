@@ -189,7 +189,7 @@ export async function openServer(
 
   const gate = new RequestGate(api.handle, config.requestsMax, load.requests);
   const onFault = (error: unknown) => log.fault("-", error);
-  const main = await listen(config, serve, gate.handle, onFault, load.connections);
+  const main = await listen(config, serve, gate.handle, onFault, load.connections, log.loops);
   const { port } = main.http.addr;
   const monitoring = opened.use(openMonitoring(config, port, findSources, log));
   const workers = opened.use(

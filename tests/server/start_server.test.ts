@@ -7,6 +7,8 @@ import { Store } from "../../src/store/store.ts";
 import { announce } from "../../src/cli/announce.ts";
 import { showStatus } from "../../src/cli/commands/status_command.ts";
 import { type Config, parseConfig } from "../../src/server/config/config.ts";
+import { createServerLog } from "../../src/server/log/server_log.ts";
+import { startHeapTrimmer } from "../../src/server/memory/heap_trimmer.ts";
 import { openServer, type RunningServer, startServer } from "../../src/server/start_server.ts";
 import { TempDir } from "../support/temp_dir.ts";
 import { until } from "../support/until.ts";
@@ -136,12 +138,25 @@ Deno.test("the status reports users whose secret keys cannot be decrypted", asyn
   assertEquals(await run("second-secret", []), []);
 });
 
-Deno.test("the status of a single server includes the journal's loop", async () => {
+Deno.test("the status of a single server includes its loops", async () => {
   await using dir = await TempDir.make();
-  await using server = await startServer(configure(dir.path));
+  const config = configure(dir.path, "--http=node");
+  const log = createServerLog(config, () => {});
+  using _trimmer = startHeapTrimmer(Infinity, log.loops);
+  await using server = await startServer(config, { log });
+  using _swept = await Deno.connect({
+    hostname: "127.0.0.1",
+    port: Number(new URL(server.url).port),
+  });
   await until(async () => {
     const { loops } = JSON.parse(String((await send(server, "GET", "/_zs3/status"))[1]));
-    return ["settling the journal", "keeping a thread for file operations"].every((wanted) =>
+    return [
+      "settling the journal",
+      "keeping a thread for file operations",
+      "trimming the heap",
+      "sweeping connections",
+      "accepting connections",
+    ].every((wanted) =>
       loops.some(({ name, lastSuccess }) => name === wanted && lastSuccess !== null)
     );
   }, () => "the loops of a single server");

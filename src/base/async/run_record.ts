@@ -28,7 +28,7 @@ export class RunRecord {
   }
 
   /** Runs `work`, and rethrows its error. A run during which an error was noted is no success. */
-  async track(work: () => Promise<void>): Promise<void> {
+  async track(work: () => Promise<void> | void): Promise<void> {
     const errors = this.#errors;
     try {
       await work();
@@ -62,6 +62,9 @@ export class RunRecord {
 /** The receiver of a loop's outcomes. A worker forwards them to the main thread's records. */
 export type LoopTracker = Pick<LoopRecords, "track">;
 
+/** Runs the work of a loop that has no server, and therefore no status. */
+export const UNTRACKED: LoopTracker = { track: (_name, work) => Promise.try(work) };
+
 /** The records of a server's loops. Names come from a fixed set, because none is ever removed. */
 export class LoopRecords {
   readonly #clock: Clock;
@@ -71,7 +74,7 @@ export class LoopRecords {
     this.#clock = clock;
   }
 
-  track(name: string, work: () => Promise<void>): Promise<void> {
+  track(name: string, work: () => Promise<void> | void): Promise<void> {
     return this.#recordOf(name).track(work);
   }
 
@@ -84,7 +87,6 @@ export class LoopRecords {
   noteRun(name: string, failure: string | undefined): void {
     void this.track(name, () => {
       if (failure !== undefined) this.noteError(name, failure);
-      return Promise.resolve();
     });
   }
 

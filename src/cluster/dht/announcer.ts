@@ -4,6 +4,8 @@
  * lookup and the transport.
  */
 
+import { type LoopRecords, UNTRACKED } from "../../base/async/run_record.ts";
+import { count } from "../../base/quantities.ts";
 import type { Contact, NodeId } from "../transport/transport.ts";
 import { eachLimited } from "../../base/async/concurrency.ts";
 import type { Timers } from "../../base/async/timers.ts";
@@ -15,6 +17,7 @@ export const DHT_ANNOUNCE_DELAY_MS = 100;
 const DHT_ANNOUNCE_BATCH_MAX = 10_000;
 export const DHT_ANNOUNCEMENTS_MAX = 100_000; // queued announcements
 export const DHT_UPKEEP_CONCURRENCY = 8;
+const LOOP_NAME = "announcing keys in the DHT";
 
 /** The nodes closest to a key. */
 export interface Neighborhood {
@@ -30,6 +33,7 @@ export interface AnnouncerOptions {
   readonly self: Contact;
   readonly k: number;
   readonly timers: Timers;
+  readonly loops?: LoopRecords | undefined;
   findAround(key: DhtKey): Promise<Neighborhood>;
   /** Sends at most `DHT_ANNOUNCED_KEYS_MAX` keys, and returns whether the node accepted them. */
   send(to: Contact, keys: readonly DhtKey[]): Promise<boolean>;
@@ -102,7 +106,8 @@ export class Announcer {
     if (this.#cancelTimer !== undefined || !this.#canFlush()) return;
     this.#cancelTimer = this.#options.timers.after(DHT_ANNOUNCE_DELAY_MS, () => {
       this.#cancelTimer = undefined;
-      if (!this.#isFlushing) this.#options.run(this.#flush());
+      const { run, loops = UNTRACKED } = this.#options;
+      if (!this.#isFlushing) run(loops.track(LOOP_NAME, () => this.#flush()));
     });
   }
 
@@ -131,7 +136,11 @@ export class Announcer {
       const isAccepted = to.id === this.#options.self.id || await this.#options.send(to, keys);
       settle(keys, isAccepted ? 1 : -1);
     });
-    for (const [key, taken] of balance) if (taken < 0) addBounded(this.#failed, key);
+    const failed = keys.filter((key) => (balance.get(key) ?? 0) < 0);
+    for (const key of failed) addBounded(this.#failed, key);
+    if (failed.length === 0) return;
+    const reason = `most of the closest nodes did not accept ${count(failed.length, "key")}`;
+    this.#options.loops?.noteError(LOOP_NAME, reason);
   }
 
   /**

@@ -21,6 +21,7 @@ import {
   type Transport,
 } from "../transport/transport.ts";
 import { eachLimited } from "../../base/async/concurrency.ts";
+import type { LoopRecords } from "../../base/async/run_record.ts";
 import type { Timers } from "../../base/async/timers.ts";
 import { Announcer, DHT_UPKEEP_CONCURRENCY, type Neighborhood } from "./announcer.ts";
 import type { Dht, DhtKey } from "./dht.ts";
@@ -52,6 +53,7 @@ export interface KademliaOptions {
   readonly providerTtlMs?: number;
   /** Receives the report of every finished lookup. */
   readonly onLookup?: (report: LookupReport) => void;
+  readonly loops?: LoopRecords | undefined;
 }
 
 export interface KademliaStats {
@@ -80,7 +82,7 @@ const DEFAULTS = {
  * once, and calls `maintain` about once a minute.
  */
 export class Kademlia implements Dht, AsyncDisposable {
-  readonly #options: Required<KademliaOptions>;
+  readonly #options: KademliaOptions & typeof DEFAULTS;
   readonly #table: RoutingTable;
   readonly #providers: Providers;
   readonly #announcer: Announcer;
@@ -100,6 +102,7 @@ export class Kademlia implements Dht, AsyncDisposable {
       self,
       k,
       timers,
+      loops: options.loops,
       findAround: (key) => this.#findAround(key),
       send: (to, keys) => this.#isAnswered(to, messages.announceMessage(keys)),
       keep: (key) => this.#providers.add(key, self),

@@ -110,7 +110,7 @@ export function assembleNode(options: ClusterNodeOptions, onChange: () => void):
     identify: (...query) => transport.identify(...query),
     call: (...call) => core.relay.call(...call),
   };
-  const dht = new Kademlia({ self, transport: relayed, timers, random });
+  const dht = new Kademlia({ self, transport: relayed, timers, random, loops: options.loops });
   const core = new NodeCore({
     ...options,
     ...{ membership, placement, blocks, rules },

@@ -7,6 +7,7 @@
  */
 
 import { getHeapStatistics } from "node:v8";
+import type { LoopTracker } from "../../base/async/run_record.ts";
 import { collectGarbage, collectYoungGarbage } from "../../base/collect_garbage.ts";
 import { MiB } from "../../base/limits.ts";
 import { isMemoryTight } from "../../base/memory.ts";
@@ -33,12 +34,15 @@ export interface Heap {
 }
 
 /** Trims the calling thread's heap until the result is disposed. */
-export function startHeapTrimmer(targetBytes: number): Disposable {
+export function startHeapTrimmer(targetBytes: number, loops: LoopTracker): Disposable {
   const trimmer = new HeapTrimmer(targetBytes, v8Heap);
   const schedule = (delayMs: number) => {
     const next = setTimeout(() => {
-      const isBusy = isMemoryTight() && trimmer.sweepBuffers();
-      trimmer.check();
+      let isBusy = false;
+      void loops.track("trimming the heap", () => {
+        isBusy = isMemoryTight() && trimmer.sweepBuffers();
+        trimmer.check();
+      });
       timer = schedule(isBusy ? SWEEP_INTERVAL_MS : TRIM_INTERVAL_MS);
     }, delayMs);
     Deno.unrefTimer(next);

@@ -1,5 +1,6 @@
 /** Applies a server's configuration to the memory use of the calling thread. */
 
+import type { LoopTracker } from "../../base/async/run_record.ts";
 import { MiB } from "../../base/limits.ts";
 import {
   memoryBudget,
@@ -23,11 +24,11 @@ const TARGET_BLOCKS_SHARE = 1 / 32;
 const USUAL_TARGET_BYTES_MIN = 158 * MiB;
 
 /** Sizes the caches and buffers, and trims the heap until the result is disposed. */
-export function limitMemory(config: Config): Disposable {
+export function limitMemory(config: Config, loops: LoopTracker): Disposable {
   const budgetBytes = memoryBudget(config.bodyMemoryBytesMax, memoryLimit());
   setMemoryBudget(budgetBytes);
   const blocksBytes = config.cluster === undefined ? 0 : budgetBytes * TARGET_BLOCKS_SHARE;
-  return startHeapTrimmer(memoryTarget(countThreads(config), budgetBytes) + blocksBytes);
+  return startHeapTrimmer(memoryTarget(countThreads(config), budgetBytes) + blocksBytes, loops);
 }
 
 /** Returns the resident memory above which the threads trim their heaps. */

@@ -3,6 +3,7 @@
  * while the port is open.
  */
 
+import { type LoopTracker, UNTRACKED } from "../../base/async/run_record.ts";
 import type { Config } from "../config/config.ts";
 import { DEFAULT_CONSOLE_PORT } from "../config/console.ts";
 import {
@@ -49,6 +50,7 @@ export class OpenPort {
     handler: Handler,
     onFault: (error: unknown) => void,
     counts: ConnectionCounts = createConnectionCounts(),
+    loops: LoopTracker = UNTRACKED,
   ): Promise<OpenPort> {
     if (config.http?.listener !== "node") {
       return new OpenPort(openDenoListener(config, tls, serve, handler, onFault), tls);
@@ -65,6 +67,7 @@ export class OpenPort {
       handler,
       onFault,
       timers: systemTimers,
+      loops,
     });
     return new OpenPort(listener, tls);
   }
@@ -100,13 +103,14 @@ export async function listen(
   handler: Handler,
   onFault: (error: unknown) => void,
   counts?: ConnectionCounts,
+  loops?: LoopTracker,
 ): Promise<OpenPort> {
   const tls = config.tls === undefined ? undefined : await readTls(config.tls);
   const { host, port } = config;
   try {
     // An exclusive bind detects another zs3 on the port, and fails alike for both listeners.
     Deno.listen({ hostname: host, port }).close();
-    return await OpenPort.open(config, tls, serve, handler, onFault, counts);
+    return await OpenPort.open(config, tls, serve, handler, onFault, counts, loops);
   } catch (error) {
     throw new StartError(listenFailure(config, error), { cause: error });
   }

@@ -32,6 +32,8 @@ import type { Sharing } from "../deployments/deployment.ts";
 /** The entry module of workers: this file, or the bundle that contains it. */
 export const WORKER_MODULE = import.meta.url;
 export const WORKER_NAME = "zs3 server";
+/** The shortest interval at which a worker reports the successful runs of one loop. */
+const LOOP_REPORT_INTERVAL_MS = 3_000;
 
 /** The methods that the main thread exposes to workers. */
 export interface MainThread extends AnsweringThread, StoreWriter {
@@ -86,7 +88,7 @@ function runWorker(port: Port): void {
   keepBlockingThread(forwardLoops(channel));
   let running: WorkerServer | undefined;
   const server = channel.call("prepare").then(async (start) => {
-    limitMemory(start.config);
+    limitMemory(start.config, forwardLoops(channel));
     const store = await openStoreWithRetry(channel, start);
     return running = new WorkerServer(channel, streams, await channel.call("start"), store);
   });
@@ -123,10 +125,21 @@ async function openStore(
   });
 }
 
+/** Forwards every error, but few successes, because each message wakes the main thread. */
 function forwardLoops(channel: Channel<MainThread>): LoopTracker {
+  const dueMs = new Map<string, number>();
   return {
     async track(name, work) {
-      channel.notify("noteRun", name, await work().then(() => undefined, messageOf));
+      try {
+        await work();
+      } catch (error) {
+        dueMs.delete(name);
+        channel.notify("noteRun", name, messageOf(error));
+        throw error;
+      }
+      if (performance.now() < (dueMs.get(name) ?? 0)) return;
+      dueMs.set(name, performance.now() + LOOP_REPORT_INTERVAL_MS);
+      channel.notify("noteRun", name, undefined);
     },
   };
 }
@@ -167,6 +180,7 @@ class WorkerServer {
       this.#gate.handle,
       (error) => log.fault("-", error),
       load.connections,
+      forwardLoops(channel),
     );
     this.#port.catch((error) => channel.notify("restart", systemReason(error)));
   }

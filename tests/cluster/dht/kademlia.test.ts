@@ -9,6 +9,7 @@ import {
   Kademlia,
 } from "../../../src/cluster/dht/kademlia.ts";
 import { type Message, PeerFault, type Reply } from "../../../src/cluster/transport/transport.ts";
+import { LoopRecords } from "../../../src/base/async/run_record.ts";
 import type { Json } from "../../../src/base/json.ts";
 import { SeededRandom } from "../../support/seed.ts";
 import type { NetworkOptions } from "./network.ts";
@@ -108,17 +109,22 @@ Deno.test("provider records expire and can be republished", async () => {
 
 Deno.test("maintenance retries failed announcements", async () => {
   const world = openWorld();
-  const [a, b, c] = await world.chain(3);
+  const loops = new LoopRecords(world.timers);
+  const [a, b, c] = await world.chain(3, { loops });
   world.network.remove(b.contact);
   world.network.remove(c.contact);
   a.dht.announce([KEY]);
   await world.pass(MINUTE_MS);
   assertEquals(a.dht.stats().announcementsWaiting, 1);
+  const [{ name, lastSuccess, lastError }] = loops.status();
+  assertEquals([name, lastSuccess], ["announcing keys in the DHT", null]);
+  assertEquals(lastError?.message, "most of the closest nodes did not accept 1 key");
   world.network.add(b.contact, (from, message) => b.dht.handle(from, message));
   await world.loop.drive(a.dht.maintain());
   await world.pass(MINUTE_MS);
   assertEquals(a.dht.stats().announcementsWaiting, 0);
   assertEquals(b.dht.stats().providerKeys, 1);
+  assert(loops.status()[0].lastSuccess !== null);
 });
 
 Deno.test("a lone node stores its own provider records for nodes that join later", async () => {

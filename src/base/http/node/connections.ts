@@ -5,6 +5,7 @@
  * is none, it waits until a connection closes or another thread evicts one in its next sweep.
  */
 
+import { type LoopTracker, UNTRACKED } from "../../async/run_record.ts";
 import type { Timers } from "../../async/timers.ts";
 import {
   addCount,
@@ -36,14 +37,21 @@ export class Connections {
   readonly #limits: ConnectionLimits;
   readonly #counts: ConnectionCounts;
   readonly #timers: Timers;
+  readonly #loops: LoopTracker;
   readonly #open = new Set<Connection>();
   readonly #waiting: Accepted[] = [];
   #cancelSweep: (() => void) | undefined;
 
-  constructor(limits: ConnectionLimits, counts: ConnectionCounts, timers: Timers) {
+  constructor(
+    limits: ConnectionLimits,
+    counts: ConnectionCounts,
+    timers: Timers,
+    loops: LoopTracker = UNTRACKED,
+  ) {
     this.#limits = limits;
     this.#counts = counts;
     this.#timers = timers;
+    this.#loops = loops;
   }
 
   accept(accepted: Accepted): void {
@@ -118,7 +126,7 @@ export class Connections {
     if (this.#open.size + this.#waiting.length === 0) return;
     this.#cancelSweep ??= this.#timers.after(CONNECTION_SWEEP_MS, () => {
       this.#cancelSweep = undefined;
-      this.#sweep();
+      void this.#loops.track("sweeping connections", () => this.#sweep());
       this.#sweepLater();
     });
   }

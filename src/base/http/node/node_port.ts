@@ -10,6 +10,7 @@ import { once } from "node:events";
 import http from "node:http";
 import https from "node:https";
 import net from "node:net";
+import type { LoopTracker } from "../../async/run_record.ts";
 import { sleep, type Timers } from "../../async/timers.ts";
 import { KiB } from "../../limits.ts";
 import type { ConnectionCounts } from "../connection_counts.ts";
@@ -40,6 +41,7 @@ export interface NodePortOptions {
   readonly handler: Handler;
   readonly onFault: (error: unknown) => void;
   readonly timers: Timers;
+  readonly loops: LoopTracker;
 }
 
 /** A connection, with the facts about it that every request passes to the handler. */
@@ -60,19 +62,20 @@ export class NodePort {
 
   /** Rejects if the port cannot be opened. */
   static async open(options: NodePortOptions): Promise<NodePort> {
-    const { hostname: host, port, reusePort, onFault } = options;
+    const { hostname: host, port, reusePort, onFault, loops } = options;
     const opened = new NodePort(options);
     await once(opened.#tcp.listen({ host, port, reusePort }), "listening");
     opened.#tcp.on("error", onFault);
-    keepAccepting(opened.#tcp, onFault);
+    keepAccepting(opened.#tcp, onFault, loops);
     opened.#addr = { ...opened.#addr, port: (opened.#tcp.address() as net.AddressInfo).port };
     return opened;
   }
 
   private constructor(options: NodePortOptions) {
+    const { limits, counts, timers, loops } = options;
     this.#options = options;
     this.#addr = { transport: "tcp", hostname: options.hostname, port: options.port };
-    this.#connections = new Connections(options.limits, options.counts, options.timers);
+    this.#connections = new Connections(limits, counts, timers, loops);
     this.#http = createHttpServer(options);
     // Deno's HTTP server closes a connection after each response unless it is `listening` (2.9.6).
     Object.defineProperty(this.#http, "listening", { get: () => this.#tcp.listening });
