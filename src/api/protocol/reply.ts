@@ -98,6 +98,10 @@ export type ReplyBody =
   | ReadableStream<Uint8Array<ArrayBuffer>>
   | null;
 
+export function noContent(headers: ReplyHeaders = {}): Reply {
+  return new Reply(null, { status: 204, headers });
+}
+
 export function jsonReply(
   { method }: Request,
   value: unknown,

@@ -17,9 +17,8 @@ import {
 } from "./buckets/cors_rules.ts";
 import type { BucketOperation, Operation } from "../protocol/operation.ts";
 import { Reply, type ReplyHeaders } from "../protocol/reply.ts";
-import { STATUS_CODE } from "@std/http/status";
 import { readSmallBody } from "../auth/body/payload.ts";
-import { requireBucket } from "./buckets/bucket.ts";
+import { deleteWith, notConfigured, requireBucket } from "./buckets/bucket.ts";
 import { xmlReply } from "../protocol/xml.ts";
 
 /** The methods that a preflight may name. A bucket's rules can allow only the first five. */
@@ -172,7 +171,7 @@ function badPreflight(message: string): S3Error {
 export const getBucketCors: Handler<BucketOperation> = async ({ operation, services }) => {
   const { cors } = await requireBucket(services.store, operation.bucket);
   if (cors === undefined) {
-    throw new S3Error("NoSuchCORSConfiguration", { details: { BucketName: operation.bucket } });
+    throw notConfigured("NoSuchCORSConfiguration", operation.bucket);
   }
   return xmlReply(corsDocument(parseStoredRules(cors)));
 };
@@ -186,7 +185,4 @@ export const putBucketCors: Handler<BucketOperation> = async ({ operation, paylo
 };
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_DeleteBucketCors.html */
-export const deleteBucketCors: Handler<BucketOperation> = async ({ operation, services }) => {
-  await services.store.updateBucket(operation.bucket, { cors: null });
-  return new Reply(null, { status: STATUS_CODE.NoContent });
-};
+export const deleteBucketCors = deleteWith({ cors: null });

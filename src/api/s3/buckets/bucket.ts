@@ -1,16 +1,19 @@
-/** Bucket lookup, and the owner elements of listings. */
+/** Bucket lookup, the removal of settings, and the owner elements of listings. */
 
 import type { Caller } from "../../auth/keyring.ts";
-import { S3Error } from "../../../base/errors.ts";
+import { S3Error, type S3ErrorCode } from "../../../base/errors.ts";
 import { missingBucket } from "../../../store/find_object.ts";
 import { allowsObjectOwners, ownerOfObject } from "../../../store/rules/object_owner.ts";
 import type {
   BucketInfo,
+  BucketPatch,
   DeleteMarker,
   ObjectInfo,
   ObjectStore,
 } from "../../../store/object_store.ts";
-import type { Services } from "../call.ts";
+import type { BucketOperation } from "../../protocol/operation.ts";
+import { noContent } from "../../protocol/reply.ts";
+import type { Handler, Services } from "../call.ts";
 import { group, leaf, markup, type Xml } from "../../protocol/xml.ts";
 
 /** Returns the bucket. Throws NoSuchBucket, or ServiceUnavailable if its data is missing. */
@@ -19,6 +22,19 @@ export async function requireBucket(store: ObjectStore, bucket: string): Promise
   if (info === undefined) throw new S3Error("NoSuchBucket", { details: { BucketName: bucket } });
   if (info.isMissing) throw missingBucket();
   return info;
+}
+
+/** Returns the error for a bucket that lacks the requested configuration. */
+export function notConfigured(code: S3ErrorCode, bucket: string): S3Error {
+  return new S3Error(code, { details: { BucketName: bucket } });
+}
+
+/** Returns the handler of an operation that deletes a configuration by applying `patch`. */
+export function deleteWith(patch: BucketPatch): Handler<BucketOperation> {
+  return async ({ operation, services }) => {
+    await services.store.updateBucket(operation.bucket, patch);
+    return noContent();
+  };
 }
 
 /**

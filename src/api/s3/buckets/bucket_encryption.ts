@@ -3,9 +3,7 @@
  * GetBucketEncryption, PutBucketEncryption and DeleteBucketEncryption.
  */
 
-import { STATUS_CODE } from "@std/http/status";
 import { readSmallBody } from "../../auth/body/payload.ts";
-import { S3Error } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import {
   type BucketEncryption,
@@ -26,7 +24,7 @@ import {
   parseXml,
   type XmlElement,
 } from "../../protocol/xml_reader.ts";
-import { requireBucket } from "./bucket.ts";
+import { deleteWith, notConfigured, requireBucket } from "./bucket.ts";
 
 const ROOT = "ServerSideEncryptionConfiguration";
 const DEFAULT = "ApplyServerSideEncryptionByDefault";
@@ -37,9 +35,7 @@ export const getBucketEncryption: Handler<BucketOperation> = async ({ operation,
   const { settings, name } = await requireBucket(services.store, operation.bucket);
   const encryption = findBucketEncryption(settings);
   if (encryption === undefined) {
-    throw new S3Error("ServerSideEncryptionConfigurationNotFoundError", {
-      details: { BucketName: name },
-    });
+    throw notConfigured("ServerSideEncryptionConfigurationNotFoundError", name);
   }
   const { standard, blocksCustomerKeys } = encryption;
   const kms = standard?.kind === "aws:kms" ? standard : undefined;
@@ -115,7 +111,4 @@ function blocksCustomerKeys(element: XmlElement): boolean {
 }
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_DeleteBucketEncryption.html */
-export const deleteBucketEncryption: Handler<BucketOperation> = async ({ operation, services }) => {
-  await services.store.updateBucket(operation.bucket, { settings: { encryption: null } });
-  return new Reply(null, { status: STATUS_CODE.NoContent });
-};
+export const deleteBucketEncryption = deleteWith({ settings: { encryption: null } });

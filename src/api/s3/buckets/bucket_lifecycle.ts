@@ -1,8 +1,6 @@
 /** GetBucketLifecycleConfiguration, PutBucketLifecycleConfiguration, DeleteBucketLifecycle. */
 
-import { STATUS_CODE } from "@std/http/status";
 import { readSmallBody } from "../../auth/body/payload.ts";
-import { S3Error } from "../../../base/errors.ts";
 import { findQuery, type IncomingRequest } from "../../../base/http/incoming_request.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import { invalidArgument } from "../../protocol/invalid_argument.ts";
@@ -10,7 +8,7 @@ import type { Handler } from "../call.ts";
 import type { BucketOperation } from "../../protocol/operation.ts";
 import { Reply } from "../../protocol/reply.ts";
 import { storedXml, xmlReply } from "../../protocol/xml.ts";
-import { requireBucket } from "./bucket.ts";
+import { deleteWith, notConfigured, requireBucket } from "./bucket.ts";
 import {
   echoLifecycle,
   formatLifecycle,
@@ -34,9 +32,7 @@ export const getBucketLifecycle: Handler<BucketOperation> = async (
 ) => {
   const { settings } = await requireBucket(store, operation.bucket);
   if (settings?.lifecycle === undefined) {
-    throw new S3Error("NoSuchLifecycleConfiguration", {
-      details: { BucketName: operation.bucket },
-    });
+    throw notConfigured("NoSuchLifecycleConfiguration", operation.bucket);
   }
   const { lifecycleDocument: document, transitionMinimum = MINIMA[0] } = settings;
   const updated = findQuery(request, "withUpdatedAt") === "true" && settings.lifecycleUpdated;
@@ -66,20 +62,14 @@ export const putBucketLifecycle: Handler<BucketOperation> = async (call) => {
 };
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_DeleteBucketLifecycle.html */
-export const deleteBucketLifecycle: Handler<BucketOperation> = async (
-  { operation, services: { store } },
-) => {
-  const { bucket } = operation;
-  await store.updateBucket(bucket, {
-    settings: {
-      lifecycle: null,
-      lifecycleDocument: null,
-      lifecycleUpdated: null,
-      transitionMinimum: null,
-    },
-  });
-  return new Reply(null, { status: STATUS_CODE.NoContent });
-};
+export const deleteBucketLifecycle = deleteWith({
+  settings: {
+    lifecycle: null,
+    lifecycleDocument: null,
+    lifecycleUpdated: null,
+    transitionMinimum: null,
+  },
+});
 
 function readMinimum({ headers }: IncomingRequest): string {
   const given = headers.get(MINIMUM_HEADER) ?? MINIMA[0];

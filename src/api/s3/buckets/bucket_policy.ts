@@ -3,7 +3,6 @@
  * enforced by ../access.ts.
  */
 
-import { STATUS_CODE } from "@std/http/status";
 import { readSmallBody } from "../../auth/body/payload.ts";
 import { S3Error } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
@@ -17,17 +16,17 @@ import {
   principalNames,
   refuseAmbiguousPrincipals,
 } from "../../access/policy/policy.ts";
-import { Reply } from "../../protocol/reply.ts";
+import { noContent, Reply } from "../../protocol/reply.ts";
 import { leaf, xmlDocument, xmlReply } from "../../protocol/xml.ts";
 import { findPolicySource } from "../../../store/minio_origin.ts";
-import { requireBucket } from "./bucket.ts";
+import { deleteWith, notConfigured, requireBucket } from "./bucket.ts";
 import { findPublicAccess } from "./public_access.ts";
 import { decodeText, TextError } from "../../../base/text.ts";
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_GetBucketPolicy.html */
 export const getBucketPolicy: Handler<BucketOperation> = async ({ operation, services }) => {
   const policy = findPolicySource(await requireBucket(services.store, operation.bucket));
-  if (policy === undefined) throw noSuchPolicy(operation.bucket);
+  if (policy === undefined) throw notConfigured("NoSuchBucketPolicy", operation.bucket);
   return new Reply(policy, { headers: { "content-type": "application/json" } });
 };
 
@@ -56,23 +55,20 @@ export const putBucketPolicy: Handler<BucketOperation> = async (call) => {
     policy,
     ...((hadPrincipals || policyPrincipals !== null) && { settings: { policyPrincipals } }),
   });
-  return new Reply(null, { status: STATUS_CODE.NoContent });
+  return noContent();
 };
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_GetBucketPolicyStatus.html */
 export const getBucketPolicyStatus: Handler<BucketOperation> = async ({ operation, services }) => {
   const { name, policy } = await requireBucket(services.store, operation.bucket);
-  if (policy === undefined) throw noSuchPolicy(name);
+  if (policy === undefined) throw notConfigured("NoSuchBucketPolicy", name);
   const parsed = findPolicy(policy, name);
   const isOpen = parsed !== undefined && isPublic(parsed);
   return xmlReply(xmlDocument("PolicyStatus", [leaf("IsPublic", isOpen)]));
 };
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_DeleteBucketPolicy.html */
-export const deleteBucketPolicy: Handler<BucketOperation> = async ({ operation, services }) => {
-  await services.store.updateBucket(operation.bucket, { policy: null });
-  return new Reply(null, { status: STATUS_CODE.NoContent });
-};
+export const deleteBucketPolicy = deleteWith({ policy: null });
 
 function decodePolicy(bytes: Uint8Array): string {
   try {
@@ -81,8 +77,4 @@ function decodePolicy(bytes: Uint8Array): string {
     if (!(cause instanceof TextError)) throw cause;
     throw new S3Error("MalformedPolicy", { message: `The policy ${cause.message}.`, cause });
   }
-}
-
-function noSuchPolicy(bucket: string): S3Error {
-  return new S3Error("NoSuchBucketPolicy", { details: { BucketName: bucket } });
 }

@@ -1,12 +1,11 @@
 /** HeadBucket, DeleteBucket and GetBucketLocation. */
 
-import { STATUS_CODE } from "@std/http/status";
 import { ORIGIN_HEADER, originOf, REPLICATION_HEADER } from "../../../jobs/remote/marker.ts";
 import { bucketArn, regionOf, requireBucket } from "./bucket.ts";
 import { isAdmin } from "../access.ts";
 import type { Handler } from "../call.ts";
 import type { BucketOperation } from "../../protocol/operation.ts";
-import { Reply } from "../../protocol/reply.ts";
+import { noContent, Reply } from "../../protocol/reply.ts";
 import { text, xmlDocument, xmlReply } from "../../protocol/xml.ts";
 
 /** The region whose location constraint is empty, because it predates location constraints. */
@@ -29,7 +28,7 @@ export const deleteBucket: Handler<BucketOperation> = async ({ operation, caller
   // Only an administrator may give up a bucket whose directory is missing, along with its locks.
   if (!isAdmin(caller)) await requireBucket(services.store, operation.bucket);
   await services.store.deleteBucket(operation.bucket);
-  return new Reply(null, { status: STATUS_CODE.NoContent });
+  return noContent();
 };
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_GetBucketLocation.html */

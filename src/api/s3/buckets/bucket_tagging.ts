@@ -1,14 +1,13 @@
 /** The tags of buckets, through S3's own operations and those of S3 Control. */
 
-import { STATUS_CODE } from "@std/http/status";
 import { readSmallBody } from "../../auth/body/payload.ts";
 import { S3Error } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
-import { requireBucket } from "./bucket.ts";
+import { deleteWith, notConfigured, requireBucket } from "./bucket.ts";
 import { authorizeBody } from "../authorize.ts";
 import type { Handler } from "../call.ts";
 import type { BucketOperation } from "../../protocol/operation.ts";
-import { Reply } from "../../protocol/reply.ts";
+import { noContent } from "../../protocol/reply.ts";
 import {
   checkTags,
   parseTaggingXml,
@@ -24,7 +23,7 @@ import { findChild, malformed, parseXml } from "../../protocol/xml_reader.ts";
 export const getBucketTagging: Handler<BucketOperation> = async ({ operation, services }) => {
   const { tags } = await requireBucket(services.store, operation.bucket);
   if (tags === undefined || Object.keys(tags).length === 0) {
-    throw new S3Error("NoSuchTagSet", { details: { BucketName: operation.bucket } });
+    throw notConfigured("NoSuchTagSet", operation.bucket);
   }
   return xmlReply(taggingDocument(tags));
 };
@@ -36,14 +35,11 @@ export const putBucketTagging: Handler<BucketOperation> = async (call) => {
   const tags = parseTaggingXml(body, LIMITS.bucketTagsMax);
   await authorizeBody(call, { requestTags: tags });
   await services.store.updateBucket(operation.bucket, { tags });
-  return new Reply(null, { status: STATUS_CODE.NoContent });
+  return noContent();
 };
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_DeleteBucketTagging.html */
-export const deleteBucketTagging: Handler<BucketOperation> = async ({ operation, services }) => {
-  await services.store.updateBucket(operation.bucket, { tags: null });
-  return new Reply(null, { status: STATUS_CODE.NoContent });
-};
+export const deleteBucketTagging = deleteWith({ tags: null });
 
 /**
  * The path of S3 Control's tagging operations, which zs3 serves only for buckets. Since version
@@ -86,7 +82,7 @@ export const tagResource: Handler<BucketOperation> = async (call) => {
   const { tags } = await requireBucket(store, bucket);
   const all = checkTags(Object.entries({ ...tags, ...added }), LIMITS.bucketTagsMax);
   await store.updateBucket(bucket, { tags: all });
-  return new Reply(null, { status: STATUS_CODE.NoContent });
+  return noContent();
 };
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_control_UntagResource.html */
@@ -97,5 +93,5 @@ export const untagResource: Handler<BucketOperation> = async (call) => {
   const { tags = {} } = await requireBucket(store, bucket);
   const left = Object.entries(tags).filter(([key]) => !removed.includes(key));
   await store.updateBucket(bucket, { tags: left.length === 0 ? null : Object.fromEntries(left) });
-  return new Reply(null, { status: STATUS_CODE.NoContent });
+  return noContent();
 };

@@ -14,7 +14,7 @@ import type { BucketOperation } from "../../protocol/operation.ts";
 import { Reply } from "../../protocol/reply.ts";
 import { leaf, type Xml, xmlDocument, xmlReply } from "../../protocol/xml.ts";
 import { allowChildren, findText, malformed, parseXml } from "../../protocol/xml_reader.ts";
-import { requireBucket } from "./bucket.ts";
+import { notConfigured, requireBucket } from "./bucket.ts";
 import { findQuery } from "../../../base/http/incoming_request.ts";
 
 /** A setting whose document has a single element with an enumerated value. */
@@ -91,7 +91,7 @@ async function put(
 export function refuseWith(code: S3ErrorCode): Handler<BucketOperation> {
   return async ({ operation: { bucket }, services }) => {
     await requireBucket(services.store, bucket);
-    throw new S3Error(code, { details: { BucketName: bucket } });
+    throw notConfigured(code, bucket);
   };
 }
 

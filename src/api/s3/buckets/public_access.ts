@@ -3,7 +3,6 @@
  * PublicAccessBlock, and OwnershipControls, which can disable ACLs.
  */
 
-import { STATUS_CODE } from "@std/http/status";
 import { readSmallBody } from "../../auth/body/payload.ts";
 import { S3Error } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
@@ -20,7 +19,7 @@ import {
   malformed,
   parseXml,
 } from "../../protocol/xml_reader.ts";
-import { requireBucket } from "./bucket.ts";
+import { deleteWith, notConfigured, requireBucket } from "./bucket.ts";
 
 const ROOT = "PublicAccessBlockConfiguration";
 
@@ -80,9 +79,7 @@ export function checkOwnership(
 export const getPublicAccessBlock: Handler<BucketOperation> = async ({ operation, services }) => {
   const bucket = await requireBucket(services.store, operation.bucket);
   if (bucket.settings?.publicAccess === undefined) {
-    throw new S3Error("NoSuchPublicAccessBlockConfiguration", {
-      details: { BucketName: bucket.name },
-    });
+    throw notConfigured("NoSuchPublicAccessBlockConfiguration", bucket.name);
   }
   const access = JSON.parse(bucket.settings.publicAccess) as PublicAccess;
   return xmlReply(xmlDocument(ROOT, FLAGS.map((flag) => leaf(ELEMENTS[flag], access[flag]))));
@@ -111,18 +108,14 @@ export function parsePublicAccessXml(bytes: Uint8Array): string {
 }
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_DeletePublicAccessBlock.html */
-export const deletePublicAccessBlock: Handler<BucketOperation> = async (call) => {
-  const { operation, services } = call;
-  await services.store.updateBucket(operation.bucket, { settings: { publicAccess: null } });
-  return new Reply(null, { status: STATUS_CODE.NoContent });
-};
+export const deletePublicAccessBlock = deleteWith({ settings: { publicAccess: null } });
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_GetBucketOwnershipControls.html */
 export const getBucketOwnershipControls: Handler<BucketOperation> = async (call) => {
   const { operation, services } = call;
   const { name, settings } = await requireBucket(services.store, operation.bucket);
   if (settings?.ownership === undefined) {
-    throw new S3Error("OwnershipControlsNotFoundError", { details: { BucketName: name } });
+    throw notConfigured("OwnershipControlsNotFoundError", name);
   }
   const rule = group("Rule", [leaf("ObjectOwnership", settings.ownership)]);
   return xmlReply(xmlDocument("OwnershipControls", [rule]));
@@ -144,8 +137,4 @@ export const putBucketOwnershipControls: Handler<BucketOperation> = async (call)
 };
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_DeleteBucketOwnershipControls.html */
-export const deleteBucketOwnershipControls: Handler<BucketOperation> = async (call) => {
-  const { operation, services } = call;
-  await services.store.updateBucket(operation.bucket, { settings: { ownership: null } });
-  return new Reply(null, { status: STATUS_CODE.NoContent });
-};
+export const deleteBucketOwnershipControls = deleteWith({ settings: { ownership: null } });

@@ -4,7 +4,6 @@
  */
 
 import { readSmallBody } from "../../auth/body/payload.ts";
-import { S3Error } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import { type DefaultRetention, findDefaultRetention } from "../../../store/rules/object_lock.ts";
 import { invalidArgument } from "../../protocol/invalid_argument.ts";
@@ -20,7 +19,7 @@ import {
   parseXml,
   type XmlElement,
 } from "../../protocol/xml_reader.ts";
-import { requireBucket } from "../buckets/bucket.ts";
+import { notConfigured, requireBucket } from "../buckets/bucket.ts";
 
 const ROOT = "ObjectLockConfiguration";
 const DAYS_MAX = 36_500;
@@ -31,9 +30,7 @@ export const getObjectLockConfiguration: Handler<BucketOperation> = async (call)
   const bucket = await requireBucket(call.services.store, call.operation.bucket);
   const retention = findDefaultRetention(bucket);
   if (retention === undefined) {
-    throw new S3Error("ObjectLockConfigurationNotFoundError", {
-      details: { BucketName: bucket.name },
-    });
+    throw notConfigured("ObjectLockConfigurationNotFoundError", bucket.name);
   }
   const rule = retention && group("Rule", [group("DefaultRetention", [
     leaf("Mode", retention.mode),

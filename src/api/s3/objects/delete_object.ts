@@ -1,13 +1,12 @@
 /** DeleteObject: removes an object or version, or adds a delete marker in a versioned bucket. */
 
-import { STATUS_CODE } from "@std/http/status";
 import { causeOf, type Handler } from "../call.ts";
 import type { Deletion } from "../../../store/object_store.ts";
 import { mayBypassGovernance } from "../authorize.ts";
 import { findDeleteCondition } from "./conditions.ts";
 import { versionHeader } from "./object_headers.ts";
 import type { ObjectOperation } from "../../protocol/operation.ts";
-import { Reply, type ReplyHeaders } from "../../protocol/reply.ts";
+import { noContent, type ReplyHeaders } from "../../protocol/reply.ts";
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_DeleteObject.html */
 export const deleteObject: Handler<ObjectOperation> = async (call) => {
@@ -16,7 +15,7 @@ export const deleteObject: Handler<ObjectOperation> = async (call) => {
     ? { ...findDeleteCondition(headers), mayBypassGovernance: true }
     : findDeleteCondition(headers);
   const deletion = await store.delete(operation, condition, causeOf(call));
-  return new Reply(null, { status: STATUS_CODE.NoContent, headers: deletionHeaders(deletion) });
+  return noContent(deletionHeaders(deletion));
 };
 
 function deletionHeaders(deletion: Deletion): ReplyHeaders {

@@ -3,14 +3,13 @@
  * object's data or modification time.
  */
 
-import { STATUS_CODE } from "@std/http/status";
 import { causeOf, type Handler } from "../call.ts";
 import { readSmallBody } from "../../auth/body/payload.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import { authorizeBody } from "../authorize.ts";
 import { versionHeader } from "./object_headers.ts";
 import type { ObjectOperation } from "../../protocol/operation.ts";
-import { Reply } from "../../protocol/reply.ts";
+import { noContent, Reply } from "../../protocol/reply.ts";
 import { parseTaggingXml, taggingDocument } from "../../protocol/headers/tags.ts";
 import { xmlReply } from "../../protocol/xml.ts";
 import { S3Error } from "../../../base/errors.ts";
@@ -37,7 +36,7 @@ export const deleteObjectTagging: Handler<ObjectOperation> = async (call) => {
   const info = await refuseDeleteMarker(
     call.services.store.update(call.operation, { tags: {} }, causeOf(call)),
   );
-  return new Reply(null, { status: STATUS_CODE.NoContent, headers: versionHeader(info) });
+  return noContent(versionHeader(info));
 };
 
 /**

@@ -19,8 +19,7 @@ import { readObjectMeta, writtenBy } from "../objects/object_meta.ts";
 import type { ObjectOperation } from "../../protocol/operation.ts";
 import { accessKeyIdOf } from "../../auth/keyring.ts";
 import { leaf, xmlDocument, xmlReply } from "../../protocol/xml.ts";
-import { STATUS_CODE } from "@std/http/status";
-import { Reply } from "../../protocol/reply.ts";
+import { noContent } from "../../protocol/reply.ts";
 import { checkInitiated, INITIATED_HEADER } from "../objects/conditions.ts";
 import { uploadTarget } from "./upload_target.ts";
 
@@ -79,5 +78,5 @@ export const abortMultipartUpload: Handler<ObjectOperation> = async (call) => {
   const target = uploadTarget(call);
   if (headers.has(INITIATED_HEADER)) checkInitiated(headers, await store.findUpload(target));
   await store.abortUpload(target);
-  return new Reply(null, { status: STATUS_CODE.NoContent });
+  return noContent();
 };

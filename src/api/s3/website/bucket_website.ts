@@ -1,11 +1,9 @@
 /** GetBucketWebsite, PutBucketWebsite and DeleteBucketWebsite. website.ts serves the pages. */
 
-import { STATUS_CODE } from "@std/http/status";
 import { readSmallBody } from "../../auth/body/payload.ts";
-import { S3Error } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import type { ObjectStore } from "../../../store/object_store.ts";
-import { requireBucket } from "../buckets/bucket.ts";
+import { deleteWith, notConfigured, requireBucket } from "../buckets/bucket.ts";
 import type { Handler } from "../call.ts";
 import type { BucketOperation } from "../../protocol/operation.ts";
 import { Reply } from "../../protocol/reply.ts";
@@ -27,7 +25,7 @@ export async function requireWebsite(
 ): Promise<Website> {
   const { settings } = await requireBucket(store, bucket);
   if (settings?.website !== undefined) return parseStoredWebsite(settings.website);
-  throw new S3Error("NoSuchWebsiteConfiguration", { details: { BucketName: bucket } });
+  throw notConfigured("NoSuchWebsiteConfiguration", bucket);
 }
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_GetBucketWebsite.html */
@@ -45,7 +43,4 @@ export const putBucketWebsite: Handler<BucketOperation> = async (call) => {
 };
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_DeleteBucketWebsite.html */
-export const deleteBucketWebsite: Handler<BucketOperation> = async ({ operation, services }) => {
-  await services.store.updateBucket(operation.bucket, { settings: { website: null } });
-  return new Reply(null, { status: STATUS_CODE.NoContent });
-};
+export const deleteBucketWebsite = deleteWith({ settings: { website: null } });
