@@ -158,7 +158,7 @@ function chunkSignatures(
  */
 export async function readSmallBody(
   payload: Payload,
-  bytesMax: number,
+  bytesMax: number = LIMITS.xmlBytesMax,
 ): Promise<Uint8Array<ArrayBuffer>> {
   if ((payload.length ?? 0) > bytesMax) throw new S3Error("MaxMessageLengthExceeded");
   const chunks: Uint8Array[] = [];

@@ -2,7 +2,6 @@
 
 import { readSmallBody } from "../../auth/body/payload.ts";
 import { S3Error } from "../../../base/errors.ts";
-import { LIMITS } from "../../../base/limits.ts";
 import { authorizeWrite } from "../authorize.ts";
 import { requireBucket } from "../buckets/bucket.ts";
 import type { Call, Handler } from "../call.ts";
@@ -29,7 +28,7 @@ export const getBucketLogging: Handler<BucketOperation> = async ({ operation, se
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_PutBucketLogging.html */
 export const putBucketLogging: Handler<BucketOperation> = async (call) => {
   const { operation: { bucket }, payload, services: { store, accessLogs } } = call;
-  const logging = parseLoggingXml(await readSmallBody(payload, LIMITS.xmlBytesMax));
+  const logging = parseLoggingXml(await readSmallBody(payload));
   if (logging !== undefined) await checkTarget(call, logging);
   await store.updateBucket(bucket, {
     settings: { logging: logging === undefined ? null : formatStoredLogging(logging) },

@@ -3,7 +3,6 @@
 import { type Call, causeOf, type Handler } from "../call.ts";
 import { readSmallBody } from "../../auth/body/payload.ts";
 import { S3Error } from "../../../base/errors.ts";
-import { LIMITS } from "../../../base/limits.ts";
 import { ownerOfObject } from "../../../store/rules/object_owner.ts";
 import type { BucketInfo } from "../../../store/object_store.ts";
 import { authorizeBody } from "../authorize.ts";
@@ -81,7 +80,7 @@ async function readAcl(
 ): Promise<string> {
   const named = findAcl(request.headers);
   const body = payload.present
-    ? await readSmallBody(payload, LIMITS.xmlBytesMax)
+    ? await readSmallBody(payload)
     : new Uint8Array(0);
   if (body.length === 0) {
     if (named !== undefined) return named;

@@ -4,7 +4,6 @@
  */
 
 import { readSmallBody } from "../../auth/body/payload.ts";
-import { LIMITS } from "../../../base/limits.ts";
 import {
   type BucketEncryption,
   findBucketEncryption,
@@ -54,7 +53,7 @@ export const getBucketEncryption: Handler<BucketOperation> = async ({ operation,
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_PutBucketEncryption.html */
 export const putBucketEncryption: Handler<BucketOperation> = async (call) => {
   const { operation, payload, services } = call;
-  const body = await readSmallBody(payload, LIMITS.xmlBytesMax);
+  const body = await readSmallBody(payload);
   const encryption = JSON.stringify(parseEncryptionXml(body));
   await services.store.updateBucket(operation.bucket, { settings: { encryption } });
   return new Reply(null);

@@ -2,7 +2,6 @@
 
 import { readSmallBody } from "../../auth/body/payload.ts";
 import { findQuery, type IncomingRequest } from "../../../base/http/incoming_request.ts";
-import { LIMITS } from "../../../base/limits.ts";
 import { invalidArgument } from "../../protocol/invalid_argument.ts";
 import type { Handler } from "../call.ts";
 import type { BucketOperation } from "../../protocol/operation.ts";
@@ -47,7 +46,7 @@ export const getBucketLifecycle: Handler<BucketOperation> = async (
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_PutBucketLifecycleConfiguration.html */
 export const putBucketLifecycle: Handler<BucketOperation> = async (call) => {
   const { operation: { bucket }, request, payload, services: { store, clock } } = call;
-  const body = await readSmallBody(payload, LIMITS.xmlBytesMax);
+  const body = await readSmallBody(payload);
   const rules = parseLifecycleXml(body);
   const transitionMinimum = readMinimum(request);
   await store.updateBucket(bucket, {

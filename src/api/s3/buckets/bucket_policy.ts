@@ -5,7 +5,6 @@
 
 import { readSmallBody } from "../../auth/body/payload.ts";
 import { S3Error } from "../../../base/errors.ts";
-import { LIMITS } from "../../../base/limits.ts";
 import type { Handler } from "../call.ts";
 import type { BucketOperation } from "../../protocol/operation.ts";
 import { isPublic } from "../../access/policy/evaluate.ts";
@@ -33,7 +32,7 @@ export const getBucketPolicy: Handler<BucketOperation> = async ({ operation, ser
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_PutBucketPolicy.html */
 export const putBucketPolicy: Handler<BucketOperation> = async (call) => {
   const { operation: { bucket: name }, payload, services: { store, keyring } } = call;
-  const bytes = await readSmallBody(payload, LIMITS.xmlBytesMax);
+  const bytes = await readSmallBody(payload);
   const policy = respellPolicy(decodePolicy(bytes), "bucket");
   const parsed = parsePolicy(policy, { kind: "bucket", bucket: name });
   const bucket = await requireBucket(store, name);

@@ -5,7 +5,6 @@
  */
 
 import { readSmallBody } from "../../auth/body/payload.ts";
-import { LIMITS } from "../../../base/limits.ts";
 import { findQuota, type Quota } from "../../../store/quota.ts";
 import type { Handler } from "../call.ts";
 import type { BucketOperation } from "../../protocol/operation.ts";
@@ -29,7 +28,7 @@ export const getBucketQuota: Handler<BucketOperation> = async ({ operation, serv
 /** Sets the bucket's quota. A `StorageQuota` of 0 removes it. */
 export const putBucketQuota: Handler<BucketOperation> = async (call) => {
   const { operation: { bucket }, payload, services: { store } } = call;
-  const quota = parseQuotaXml(await readSmallBody(payload, LIMITS.xmlBytesMax));
+  const quota = parseQuotaXml(await readSmallBody(payload));
   await store.updateBucket(bucket, {
     settings: { quota: quota.bytes === 0 ? null : JSON.stringify(quota) },
   });

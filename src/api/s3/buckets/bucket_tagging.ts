@@ -31,7 +31,7 @@ export const getBucketTagging: Handler<BucketOperation> = async ({ operation, se
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_PutBucketTagging.html */
 export const putBucketTagging: Handler<BucketOperation> = async (call) => {
   const { operation, payload, services } = call;
-  const body = await readSmallBody(payload, LIMITS.xmlBytesMax);
+  const body = await readSmallBody(payload);
   const tags = parseTaggingXml(body, LIMITS.bucketTagsMax);
   await authorizeBody(call, { requestTags: tags });
   await services.store.updateBucket(operation.bucket, { tags });
@@ -74,7 +74,7 @@ export const listTagsForResource: Handler<BucketOperation> = async ({ operation,
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_control_TagResource.html */
 export const tagResource: Handler<BucketOperation> = async (call) => {
   const { operation: { bucket }, payload, services: { store } } = call;
-  const root = parseXml(await readSmallBody(payload, LIMITS.xmlBytesMax), "TagResourceRequest");
+  const root = parseXml(await readSmallBody(payload), "TagResourceRequest");
   const element = findChild(root, "Tags");
   if (element === undefined) throw malformed("TagResourceRequest must hold Tags.");
   const added = parseTags(element, LIMITS.bucketTagsMax);

@@ -41,7 +41,7 @@ export const getBucketVersioning: Handler<BucketOperation> = async ({ operation,
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_PutBucketVersioning.html */
 export const putBucketVersioning: Handler<BucketOperation> = async (call) => {
   const { operation, payload, services } = call;
-  const body = await readSmallBody(payload, LIMITS.xmlBytesMax);
+  const body = await readSmallBody(payload);
   const { versioning, exclusions = null } = parseVersioningXml(body);
   await services.store.updateBucket(operation.bucket, {
     versioning,

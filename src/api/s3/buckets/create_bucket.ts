@@ -126,7 +126,7 @@ async function readConfiguration(
   signedRegion: string | undefined,
 ): Promise<Pick<BucketInit, "region" | "tags">> {
   if (!payload.present) return {};
-  const bytes = await readSmallBody(payload, LIMITS.xmlBytesMax);
+  const bytes = await readSmallBody(payload);
   if (bytes.length === 0) return {};
   const root = parseXml(bytes, "CreateBucketConfiguration");
   allowChildren(root, ["LocationConstraint", "Location", "Bucket", "Tags"]);

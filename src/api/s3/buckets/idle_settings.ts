@@ -7,7 +7,6 @@
 
 import { readSmallBody } from "../../auth/body/payload.ts";
 import { S3Error, type S3ErrorCode } from "../../../base/errors.ts";
-import { LIMITS } from "../../../base/limits.ts";
 import type { BucketSetting } from "../../../store/object_store.ts";
 import type { Handler } from "../call.ts";
 import type { BucketOperation } from "../../protocol/operation.ts";
@@ -73,7 +72,7 @@ async function put(
   { name, root, element, values }: EnumSetting,
   { operation, payload, services }: Parameters<Handler<BucketOperation>>[0],
 ): Promise<Reply> {
-  const document = parseXml(await readSmallBody(payload, LIMITS.xmlBytesMax), root);
+  const document = parseXml(await readSmallBody(payload), root);
   allowChildren(document, [element]);
   const value = findText(document, element);
   if (value === undefined || !values.includes(value)) {

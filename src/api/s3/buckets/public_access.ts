@@ -5,7 +5,6 @@
 
 import { readSmallBody } from "../../auth/body/payload.ts";
 import { S3Error } from "../../../base/errors.ts";
-import { LIMITS } from "../../../base/limits.ts";
 import type { BucketInfo } from "../../../store/object_store.ts";
 import { grantsOf, isOnlyForOwner } from "../../protocol/headers/grants.ts";
 import type { Handler } from "../call.ts";
@@ -88,7 +87,7 @@ export const getPublicAccessBlock: Handler<BucketOperation> = async ({ operation
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_PutPublicAccessBlock.html */
 export const putPublicAccessBlock: Handler<BucketOperation> = async (call) => {
   const { operation, payload, services } = call;
-  const publicAccess = parsePublicAccessXml(await readSmallBody(payload, LIMITS.xmlBytesMax));
+  const publicAccess = parsePublicAccessXml(await readSmallBody(payload));
   await services.store.updateBucket(operation.bucket, { settings: { publicAccess } });
   return new Reply(null);
 };
@@ -124,7 +123,7 @@ export const getBucketOwnershipControls: Handler<BucketOperation> = async (call)
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_PutBucketOwnershipControls.html */
 export const putBucketOwnershipControls: Handler<BucketOperation> = async (call) => {
   const { operation, payload, services } = call;
-  const body = await readSmallBody(payload, LIMITS.xmlBytesMax);
+  const body = await readSmallBody(payload);
   const [rule, ...others] = childrenNamed(parseXml(body, "OwnershipControls"), "Rule");
   const ownership = rule && findText(rule, "ObjectOwnership")?.trim();
   if (ownership === undefined || others.length > 0 || !isOwnership(ownership)) {

@@ -4,7 +4,6 @@
  */
 
 import { readSmallBody } from "../../auth/body/payload.ts";
-import { LIMITS } from "../../../base/limits.ts";
 import { type DefaultRetention, findDefaultRetention } from "../../../store/rules/object_lock.ts";
 import { invalidArgument } from "../../protocol/invalid_argument.ts";
 import type { Handler } from "../call.ts";
@@ -45,7 +44,7 @@ export const getObjectLockConfiguration: Handler<BucketOperation> = async (call)
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_PutObjectLockConfiguration.html */
 export const putObjectLockConfiguration: Handler<BucketOperation> = async (call) => {
   const { operation, payload, services } = call;
-  const lock = parseLockXml(await readSmallBody(payload, LIMITS.xmlBytesMax));
+  const lock = parseLockXml(await readSmallBody(payload));
   await services.store.updateBucket(operation.bucket, { settings: { lock } });
   return new Reply(null);
 };

@@ -5,7 +5,6 @@
 
 import { readSmallBody } from "../../auth/body/payload.ts";
 import { S3Error } from "../../../base/errors.ts";
-import { LIMITS } from "../../../base/limits.ts";
 import { objectLockDisabled } from "../../../store/rules/object_lock.ts";
 import type { LockPatch, ObjectLock } from "../../../store/object_store.ts";
 import { authorizeBody, mayBypassGovernance } from "../authorize.ts";
@@ -29,7 +28,7 @@ export const getObjectRetention: Handler<ObjectOperation> = async (call) => {
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_PutObjectRetention.html */
 export const putObjectRetention: Handler<ObjectOperation> = async (call) => {
-  const root = parseXml(await readSmallBody(call.payload, LIMITS.xmlBytesMax), "Retention");
+  const root = parseXml(await readSmallBody(call.payload), "Retention");
   allowChildren(root, ["Mode", "RetainUntilDate"]);
   const [mode, until] = [findText(root, "Mode"), findText(root, "RetainUntilDate")];
   const isRemoval = mode === undefined && until === undefined;
@@ -52,7 +51,7 @@ export const getObjectLegalHold: Handler<ObjectOperation> = async (call) => {
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_PutObjectLegalHold.html */
 export const putObjectLegalHold: Handler<ObjectOperation> = async (call) => {
-  const root = parseXml(await readSmallBody(call.payload, LIMITS.xmlBytesMax), "LegalHold");
+  const root = parseXml(await readSmallBody(call.payload), "LegalHold");
   const isHeld = parseHold(findText(root, "Status")?.trim());
   if (isHeld === undefined) throw malformed("The Status of a LegalHold is ON or OFF.");
   await authorizeBody(call, { lock: { isHeld } });

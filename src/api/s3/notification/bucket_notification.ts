@@ -2,7 +2,6 @@
 
 import { readSmallBody } from "../../auth/body/payload.ts";
 import { findWebhook } from "../../../jobs/events/webhook.ts";
-import { LIMITS } from "../../../base/limits.ts";
 import { parseNotifications } from "../../../store/events.ts";
 import type { Handler } from "../call.ts";
 import type { BucketOperation } from "../../protocol/operation.ts";
@@ -23,7 +22,7 @@ export const getBucketNotification: Handler<BucketOperation> = async ({ operatio
  */
 export const putBucketNotification: Handler<BucketOperation> = async (call) => {
   const { operation: { bucket }, payload, services: { store, webhooks, readEvents } } = call;
-  const body = await readSmallBody(payload, LIMITS.xmlBytesMax);
+  const body = await readSmallBody(payload);
   const notifications = parseNotificationXml(
     body,
     (arn) => findWebhook(webhooks, arn) !== undefined,

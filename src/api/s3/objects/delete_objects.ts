@@ -48,7 +48,7 @@ interface Deletions {
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_DeleteObjects.html */
 export const deleteObjects: Handler<BucketOperation> = async (call) => {
   const { payload } = call;
-  const { isQuiet, objects } = parseDeletions(await readSmallBody(payload, LIMITS.xmlBytesMax));
+  const { isQuiet, objects } = parseDeletions(await readSmallBody(payload));
   const asking = { ...call, turn: new TimeSlice() };
   const confirm = async (target: VersionTarget): Promise<WriteCondition> => {
     await authorizeDeletion(asking, target);

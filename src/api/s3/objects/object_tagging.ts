@@ -22,7 +22,7 @@ export const getObjectTagging: Handler<ObjectOperation> = async (call) => {
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_PutObjectTagging.html */
 export const putObjectTagging: Handler<ObjectOperation> = async (call) => {
-  const body = await readSmallBody(call.payload, LIMITS.xmlBytesMax);
+  const body = await readSmallBody(call.payload);
   const tags = parseTaggingXml(body, LIMITS.objectTagsMax);
   await authorizeBody(call, { tags });
   const info = await refuseDeleteMarker(

@@ -7,7 +7,6 @@ import { STATUS_CODE } from "@std/http/status";
 import { S3Error } from "../../../base/errors.ts";
 import { findQuery } from "../../../base/http/incoming_request.ts";
 import type { TargetReport } from "../../../jobs/replication/target_report.ts";
-import { LIMITS } from "../../../base/limits.ts";
 import { hasArn, ruleTargets, targetsOf } from "../../../store/rules/replication_targets.ts";
 import { readSmallBody } from "../../auth/body/payload.ts";
 import { requireAction } from "../../access/authorize_admin.ts";
@@ -36,7 +35,7 @@ export const getBucketReplication: Handler<BucketOperation> = async ({ operation
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_PutBucketReplication.html */
 export const putBucketReplication: Handler<BucketOperation> = async (call) => {
-  await setRules(call, parseReplicationXml(await readSmallBody(call.payload, LIMITS.xmlBytesMax)));
+  await setRules(call, parseReplicationXml(await readSmallBody(call.payload)));
   return new Reply(null);
 };
 

@@ -51,7 +51,7 @@ export const completeMultipartUpload: Handler<ObjectOperation> = async (call) =>
   const checksum = findClaim(request.headers);
   const checksumType = findChecksumType(request.headers);
   const size = findSize(request.headers);
-  const parts = parseParts(await readSmallBody(payload, LIMITS.xmlBytesMax));
+  const parts = parseParts(await readSmallBody(payload));
   const work = complete(call, {
     ...target,
     parts,
