@@ -7,7 +7,7 @@ import { S3Error } from "../../base/errors.ts";
 import { fromHeaderText } from "../../base/http/header_text.ts";
 import type { IncomingRequest } from "../../base/http/incoming_request.ts";
 import { memoizeLast } from "../../base/memoize_last.ts";
-import { invalidArgument } from "../protocol/invalid_argument.ts";
+import { invalidArgument, invalidRequest } from "../protocol/invalid_argument.ts";
 import { requireRequestTime } from "./request_time.ts";
 import { EMPTY_SHA256 } from "./signature.ts";
 
@@ -111,10 +111,9 @@ export function parseAuthorizationHeader(
 function requireEmptyBodyHash({ headers }: IncomingRequest): string {
   const length = headers.get("content-length") ?? "0";
   if (length === "0" && !headers.has("transfer-encoding")) return EMPTY_SHA256;
-  throw new S3Error("InvalidRequest", {
-    message:
-      "Missing required header for this request: x-amz-content-sha256. With curl, add -H 'x-amz-content-sha256: UNSIGNED-PAYLOAD'.",
-  });
+  throw invalidRequest(
+    "Missing required header for this request: x-amz-content-sha256. With curl, add -H 'x-amz-content-sha256: UNSIGNED-PAYLOAD'.",
+  );
 }
 
 function unsupportedScheme(scheme: string): S3Error {

@@ -6,6 +6,7 @@
 import { CHECKSUM_ALGORITHMS, findAlgorithm, isChecksumValue } from "../../base/hashes/checksum.ts";
 import { S3Error } from "../../base/errors.ts";
 import type { Checksum, ChecksumAlgorithm } from "../../store/object_store.ts";
+import { invalidRequest } from "./invalid_argument.ts";
 import { leaf, type Xml } from "./xml.ts";
 import { findText, type XmlElement } from "./xml_reader.ts";
 
@@ -28,7 +29,7 @@ export function findChecksumAlgorithm(headers: Headers): ChecksumAlgorithm | und
   if (text === undefined) return undefined;
   const algorithm = findAlgorithm(text);
   if (algorithm !== undefined) return algorithm;
-  throw badChecksum(
+  throw invalidRequest(
     `Checksum algorithm provided is unsupported. Please try again with any of the valid types: [${
       CHECKSUM_ALGORITHMS.join(", ")
     }]`,
@@ -41,11 +42,7 @@ export function findChecksumAlgorithm(headers: Headers): ChecksumAlgorithm | und
 export function findChecksumType(headers: Headers): Checksum["type"] | undefined {
   const type = headers.get(TYPE_HEADER)?.toUpperCase();
   if (type === undefined || type === "COMPOSITE" || type === "FULL_OBJECT") return type;
-  throw badChecksum(`Value for ${TYPE_HEADER} header is invalid.`);
-}
-
-export function badChecksum(message: string): S3Error {
-  return new S3Error("InvalidRequest", { message });
+  throw invalidRequest(`Value for ${TYPE_HEADER} header is invalid.`);
 }
 
 /** The algorithm of each XML element, such as ChecksumCRC32, whose content is base64. */

@@ -11,6 +11,10 @@ export function invalidArgument(message: string, name?: string, value?: string):
   return new S3Error("InvalidArgument", { message, details });
 }
 
+export function invalidRequest(message: string): S3Error {
+  return new S3Error("InvalidRequest", { message });
+}
+
 /**
  * Parses an integer from 0 to 2^31 - 1. Returns `otherwise` if the string is missing or empty.
  * Throws InvalidArgument.

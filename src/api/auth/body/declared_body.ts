@@ -5,7 +5,7 @@
 import { findAlgorithmOfHeader } from "../../../base/hashes/checksum.ts";
 import { S3Error } from "../../../base/errors.ts";
 import type { IncomingRequest } from "../../../base/http/incoming_request.ts";
-import { invalidArgument } from "../../protocol/invalid_argument.ts";
+import { invalidArgument, invalidRequest } from "../../protocol/invalid_argument.ts";
 import { type DeclaredChecksum, findDeclaredChecksum } from "./declared_checksum.ts";
 
 export interface DeclaredBody {
@@ -93,10 +93,10 @@ function agreedLength(
   const isContradiction = wireLength !== undefined && decodedLength !== undefined &&
     wireLength !== decodedLength;
   if (!isContradiction) return wireLength ?? decodedLength;
-  throw new S3Error("InvalidRequest", {
-    message: "x-amz-decoded-content-length differs from Content-Length, but x-amz-content-sha256 " +
+  throw invalidRequest(
+    "x-amz-decoded-content-length differs from Content-Length, but x-amz-content-sha256 " +
       "doesn't say that the body is chunked.",
-  });
+  );
 }
 
 function parseLength(name: string, headers: IncomingRequest["headers"]): number | undefined {
@@ -136,14 +136,14 @@ function parseTrailerNames(header: string | undefined, mode: PayloadMode): reado
   const names = header.split(",").map((name) => name.trim().toLowerCase());
   const unknown = names.find((name) => findAlgorithmOfHeader(name) === undefined);
   if (unknown !== undefined) {
-    throw new S3Error("InvalidRequest", {
-      message: `The value specified in the x-amz-trailer header is not supported: ${unknown}`,
-    });
+    throw invalidRequest(
+      `The value specified in the x-amz-trailer header is not supported: ${unknown}`,
+    );
   }
   if (mode.kind === "chunked" && mode.hasTrailer) return names;
-  throw new S3Error("InvalidRequest", {
-    message: "x-amz-trailer announces a trailer, but x-amz-content-sha256 says that there is none.",
-  });
+  throw invalidRequest(
+    "x-amz-trailer announces a trailer, but x-amz-content-sha256 says that there is none.",
+  );
 }
 
 /** The framing of a body and how it is verified, as `x-amz-content-sha256` declares them. */

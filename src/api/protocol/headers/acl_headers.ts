@@ -2,7 +2,7 @@
 
 import { S3Error } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
-import { invalidArgument } from "../invalid_argument.ts";
+import { invalidArgument, invalidRequest } from "../invalid_argument.ts";
 import { type Grant, GROUPS, isCannedAcl, type Permission, storedGrants } from "./grants.ts";
 
 type Headers = ReadonlyMap<string, string>;
@@ -34,9 +34,7 @@ export function findAcl(headers: Headers): string | undefined {
   });
   if (canned !== undefined && grants.length === 0) return checkCanned(canned);
   if (canned !== undefined) {
-    throw new S3Error("InvalidRequest", {
-      message: "Specifying both Canned ACLs and Header Grants is not allowed",
-    });
+    throw invalidRequest("Specifying both Canned ACLs and Header Grants is not allowed");
   }
   return storedGrants(checkCount(grants));
 }
@@ -47,9 +45,7 @@ export function findAcl(headers: Headers): string | undefined {
  */
 export function checkCount(grants: readonly Grant[]): readonly Grant[] {
   if (grants.length <= LIMITS.grantsMax) return grants;
-  throw new S3Error("InvalidRequest", {
-    message: `An ACL must not have more than ${LIMITS.grantsMax} grants.`,
-  });
+  throw invalidRequest(`An ACL must not have more than ${LIMITS.grantsMax} grants.`);
 }
 
 /** Throws InvalidArgument unless `uri` is one of S3's predefined groups. */

@@ -14,7 +14,7 @@ import type {
 } from "../../../store/encryption/encryption.ts";
 import { isLoopback } from "../../../base/http/this_machine.ts";
 import { decodeKey } from "../../../store/encryption/master_keys.ts";
-import { invalidArgument } from "../invalid_argument.ts";
+import { invalidArgument, invalidRequest } from "../invalid_argument.ts";
 import type { ReplyHeaders } from "../reply.ts";
 import { decodeUtf8 } from "../../../base/text.ts";
 
@@ -144,10 +144,10 @@ function readKey(
   const isPrivate = request.isSecure || isLoopback(request.clientAddress) ||
     services.allowsKeysOverHttp;
   if (!isPrivate) {
-    throw new S3Error("InvalidRequest", {
-      message: "Requests specifying Server Side Encryption with Customer provided keys " +
+    throw invalidRequest(
+      "Requests specifying Server Side Encryption with Customer provided keys " +
         "must be made over a secure connection.",
-    });
+    );
   }
   if (algorithm !== "AES256") throw badKey(names.algorithm, "a valid encryption algorithm");
   if (key === undefined) throw badKey(names.key, "an appropriate secret key");

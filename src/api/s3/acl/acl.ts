@@ -79,9 +79,7 @@ async function readAcl(
   owner: string | undefined,
 ): Promise<string> {
   const named = findAcl(request.headers);
-  const body = payload.present
-    ? await readSmallBody(payload)
-    : new Uint8Array(0);
+  const body = payload.present ? await readSmallBody(payload) : new Uint8Array(0);
   if (body.length === 0) {
     if (named !== undefined) return named;
     throw new S3Error("MissingSecurityHeader", {

@@ -1,8 +1,8 @@
 /** A bucket's CORS rules: XML parsing and formatting, the stored form, and request matching. */
 
-import { S3Error } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import { isHeaderName } from "../../../base/http/header_text.ts";
+import { invalidRequest } from "../../protocol/invalid_argument.ts";
 import { group, leaf, optionalLeaf, type Xml, xmlDocument } from "../../protocol/xml.ts";
 import {
   allowChildren,
@@ -134,16 +134,22 @@ function checkRule(rule: CorsRule): void {
   }
   const method = rule.methods.find((candidate) => !METHODS.includes(candidate));
   if (method !== undefined) {
-    throw refused(`Found unsupported HTTP method in CORS config. Unsupported method is ${method}`);
+    throw invalidRequest(
+      `Found unsupported HTTP method in CORS config. Unsupported method is ${method}`,
+    );
   }
   const pattern = [...rule.origins, ...rule.headers].find((text) => text.split("*").length > 2);
-  if (pattern !== undefined) throw refused(`"${pattern}" can not have more than one wildcard.`);
+  if (pattern !== undefined) {
+    throw invalidRequest(`"${pattern}" can not have more than one wildcard.`);
+  }
   const exposed = rule.exposed.find((header) => header.includes("*"));
   if (exposed !== undefined) {
-    throw refused(`ExposeHeader "${exposed}" contains wildcard, which is not supported there.`);
+    throw invalidRequest(
+      `ExposeHeader "${exposed}" contains wildcard, which is not supported there.`,
+    );
   }
   if (!rule.exposed.every(isHeaderName)) {
-    throw refused("Each ExposeHeader must be a valid header name.");
+    throw invalidRequest("Each ExposeHeader must be a valid header name.");
   }
 }
 
@@ -159,8 +165,4 @@ function texts(element: XmlElement, name: string): readonly string[] {
 
 function lower(text: string): string {
   return text.toLowerCase();
-}
-
-function refused(message: string): S3Error {
-  return new S3Error("InvalidRequest", { message });
 }

@@ -8,7 +8,7 @@ import { LIMITS } from "../../../base/limits.ts";
 import { DAY_MS } from "../../../base/quantities.ts";
 import type { Expiration, LifecycleFilter, LifecycleRule } from "../../../store/rules/lifecycle.ts";
 import type { Tags } from "../../../store/object_store.ts";
-import { invalidArgument } from "../../protocol/invalid_argument.ts";
+import { invalidArgument, invalidRequest } from "../../protocol/invalid_argument.ts";
 import { group, leaf, optionalLeaf, type Xml, xmlDocument } from "../../protocol/xml.ts";
 import {
   allowChildren,
@@ -107,17 +107,14 @@ function parseRule(rule: XmlElement): LifecycleRule {
   if (marker !== undefined) allowChildren(marker, ["Days"]);
   const markerDays = marker && parseDays(marker, "Days");
   if ((expiration ?? noncurrent ?? uploads ?? marker) === undefined) {
-    throw new S3Error("InvalidRequest", {
-      message: "At least one action needs to be specified in a rule.",
-    });
+    throw invalidRequest("At least one action needs to be specified in a rule.");
   }
   const isNarrow = filter.tags !== undefined || filter.sizeOver !== undefined ||
     filter.sizeUnder !== undefined;
   if (isNarrow && (uploads ?? marker) !== undefined) {
-    throw new S3Error("InvalidRequest", {
-      message:
-        "AbortIncompleteMultipartUpload and DelMarkerExpiration cannot be combined with tag or size filters.",
-    });
+    throw invalidRequest(
+      "AbortIncompleteMultipartUpload and DelMarkerExpiration cannot be combined with tag or size filters.",
+    );
   }
   return {
     id,

@@ -3,7 +3,7 @@
  * The source may be the destination itself.
  */
 
-import { invalidArgument } from "../../protocol/invalid_argument.ts";
+import { invalidArgument, invalidRequest } from "../../protocol/invalid_argument.ts";
 import { type Call, causeOf, type Handler } from "../call.ts";
 import { S3Error } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
@@ -183,8 +183,7 @@ async function asksForChange(
 }
 
 function copyWithoutChange(): S3Error {
-  return new S3Error("InvalidRequest", {
-    message:
-      "This copy request is illegal because it is trying to copy an object to itself without changing the object's metadata, storage class, website redirect location or encryption attributes.",
-  });
+  return invalidRequest(
+    "This copy request is illegal because it is trying to copy an object to itself without changing the object's metadata, storage class, website redirect location or encryption attributes.",
+  );
 }

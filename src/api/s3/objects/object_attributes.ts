@@ -3,12 +3,11 @@
  * class and size.
  */
 
-import { S3Error } from "../../../base/errors.ts";
 import type { IncomingRequest } from "../../../base/http/incoming_request.ts";
 import { requireCustomerKey } from "../../../store/encryption/object_key.ts";
 import { withoutPartCount } from "../../../store/rules/multipart.ts";
 import type { ObjectInfo, ObjectPart } from "../../../store/object_store.ts";
-import { invalidArgument, parseCount } from "../../protocol/invalid_argument.ts";
+import { invalidArgument, invalidRequest, parseCount } from "../../protocol/invalid_argument.ts";
 import type { Handler } from "../call.ts";
 import { checksumLeaves } from "../../protocol/checksums.ts";
 import { formatHttpDate } from "../../protocol/http_date.ts";
@@ -65,10 +64,9 @@ function readPartsPage({ headers }: IncomingRequest): PartsPage {
 /** Throws InvalidRequest for a missing or empty list, and InvalidArgument for an unknown name. */
 function parseAttributes(header: string | undefined): ReadonlySet<Attribute> {
   if (header === undefined || header.trim() === "") {
-    throw new S3Error("InvalidRequest", {
-      message:
-        `The ${HEADER} header specifying the attributes to be retrieved is either missing or empty`,
-    });
+    throw invalidRequest(
+      `The ${HEADER} header specifying the attributes to be retrieved is either missing or empty`,
+    );
   }
   const wanted = new Set<Attribute>();
   for (const name of header.split(",")) {

@@ -5,11 +5,11 @@
 
 import { defaultChecksumType, isChecksumTypeAllowed } from "../../../base/hashes/checksum.ts";
 import type { UploadInit } from "../../../store/object_store.ts";
+import { invalidRequest } from "../../protocol/invalid_argument.ts";
 import { requireAccepted } from "../acl/accept_acl.ts";
 import type { Handler } from "../call.ts";
 import {
   ALGORITHM_HEADER,
-  badChecksum,
   findChecksumAlgorithm,
   findChecksumType,
   TYPE_HEADER,
@@ -61,13 +61,13 @@ function parseUploadChecksum(headers: Headers): UploadInit["checksum"] {
   const type = findChecksumType(headers);
   if (algorithm === undefined) {
     if (type === undefined) return undefined;
-    throw badChecksum(
+    throw invalidRequest(
       `The ${TYPE_HEADER} header can only be used with the ${ALGORITHM_HEADER} header.`,
     );
   }
   if (type === undefined) return { algorithm, type: defaultChecksumType(algorithm) };
   if (isChecksumTypeAllowed(algorithm, type)) return { algorithm, type };
-  throw badChecksum(
+  throw invalidRequest(
     `The ${type} checksum type cannot be used with the ${algorithm.toLowerCase()} checksum algorithm.`,
   );
 }

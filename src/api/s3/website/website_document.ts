@@ -3,10 +3,9 @@
  * applies it.
  */
 
-import { S3Error } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import { isKey } from "../../../store/names.ts";
-import { invalidArgument } from "../../protocol/invalid_argument.ts";
+import { invalidArgument, invalidRequest } from "../../protocol/invalid_argument.ts";
 import { group, leaf, optionalLeaf, type Xml, xmlDocument } from "../../protocol/xml.ts";
 import {
   allowChildren,
@@ -63,7 +62,9 @@ export function parseWebsiteXml(bytes: Uint8Array): Website {
   const elsewhere = findChild(root, "RedirectAllRequestsTo");
   if (elsewhere !== undefined) {
     if (root.children.length > 1) {
-      throw refused("RedirectAllRequestsTo cannot be provided in conjunction with other settings.");
+      throw invalidRequest(
+        "RedirectAllRequestsTo cannot be provided in conjunction with other settings.",
+      );
     }
     return parseRedirectAll(elsewhere);
   }
@@ -156,7 +157,7 @@ function parseErrorKey(element: XmlElement | undefined): string | undefined {
 function parseRules(element: XmlElement): readonly RoutingRule[] {
   const rules = childrenNamed(element, "RoutingRule").map(parseRule);
   if (rules.length <= LIMITS.routingRulesMax) return rules;
-  throw refused(
+  throw invalidRequest(
     `${rules.length} routing rules provided, the number of routing rules in a website configuration is limited to ${LIMITS.routingRulesMax}.`,
   );
 }
@@ -180,7 +181,7 @@ function parseCondition(element: XmlElement | undefined): Omit<RoutingRule, "red
     message: "The provided HTTP error code is not valid. Valid codes are 4XX or 5XX.",
   });
   if (keyPrefix === undefined && errorStatus === undefined) {
-    throw refused(
+    throw invalidRequest(
       "Condition cannot be empty. To redirect all requests without a condition, the condition element shouldn't be present.",
     );
   }
@@ -204,7 +205,7 @@ function parseRedirect(element: XmlElement): Redirect {
   const keyPrefix = findText(element, "ReplaceKeyPrefixWith");
   const key = findText(element, "ReplaceKeyWith");
   if (keyPrefix !== undefined && key !== undefined) {
-    throw refused("You can only define ReplaceKeyPrefix or ReplaceKey but not both.");
+    throw invalidRequest("You can only define ReplaceKeyPrefix or ReplaceKey but not both.");
   }
   // The codes that AWS accepts, according to test_s3_website.py in github.com/ceph/s3-tests.
   const status = parseStatus(findText(element, "HttpRedirectCode"), {
@@ -225,13 +226,13 @@ function parseStatus(
   { pattern, message }: { readonly pattern: RegExp; readonly message: string },
 ): number | undefined {
   if (text === undefined) return undefined;
-  if (!pattern.test(text)) throw refused(message);
+  if (!pattern.test(text)) throw invalidRequest(message);
   return Number(text);
 }
 
 function parseProtocol(text: string | undefined): Protocol | undefined {
   if (text === undefined || text === "http" || text === "https") return text;
-  throw refused(
+  throw invalidRequest(
     "Invalid protocol, protocol can be http or https. If not defined the protocol will be selected automatically.",
   );
 }
@@ -239,9 +240,5 @@ function parseProtocol(text: string | undefined): Protocol | undefined {
 /** Validates a host name or address with an optional port, since it is inserted into URLs. */
 function parseHost(text: string | undefined): string | undefined {
   if (text === undefined || /^[A-Za-z0-9._-]+(?::\d{1,5})?$/.test(text)) return text;
-  throw refused("The HostName is not valid.");
-}
-
-function refused(message: string): S3Error {
-  return new S3Error("InvalidRequest", { message });
+  throw invalidRequest("The HostName is not valid.");
 }
