@@ -23,15 +23,10 @@ export function text(value: string): Xml {
 /**
  * Marks a string as XML without escaping it. Every value in it must be escaped by `text` or be a
  * trusted name or number. This is for elements that a listing repeats a thousand times, where one
- * template takes half the time of the equivalent `leaf` calls.
+ * template takes half the time of the equivalent `leaf` calls, and for documents that zs3 stored.
  */
 export function markup(written: string): Xml {
   return written as Xml;
-}
-
-/** Marks a document that zs3 generated and stored as XML. */
-export function storedXml(document: string): Xml {
-  return document as Xml;
 }
 
 /** Returns `<name>value</name>`, with the value escaped. */

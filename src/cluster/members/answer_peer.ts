@@ -1,6 +1,6 @@
 /** Builds a node's responses to its peers. */
 
-import { S3Error } from "../../base/errors.ts";
+import { messageOf, S3Error } from "../../base/errors.ts";
 import { PeerFault, type Reply } from "../transport/transport.ts";
 import type { JsonObject } from "../../base/json.ts";
 import type { MemberKey } from "./member.ts";
@@ -33,13 +33,9 @@ export async function answerPeer(
     const reply = isReply(answer) ? answer : { data: answer };
     return { ...reply, data: { ...reply.data, as: findSelf() } };
   } catch (error) {
-    if (error instanceof S3Error) throw new PeerFault(error.code, errorText(error));
+    if (error instanceof S3Error) throw new PeerFault(error.code, messageOf(error));
     throw error;
   }
-}
-
-function errorText({ code, message }: S3Error): string {
-  return message === "" ? code : message;
 }
 
 function isReply(answer: JsonObject | Reply): answer is Reply {

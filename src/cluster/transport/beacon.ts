@@ -5,7 +5,8 @@
  */
 
 import { sleep, type Timers } from "../../base/async/timers.ts";
-import { beaconAddress, encodeBeacon, findBeacon } from "./beacon_packet.ts";
+import { joinAddress } from "./address.ts";
+import { encodeBeacon, findBeacon } from "./beacon_packet.ts";
 import type { SelfNode } from "./hello.ts";
 import { Multicast, type MulticastGroup } from "./multicast.ts";
 import type { ProofKey } from "./proof_key.ts";
@@ -126,7 +127,7 @@ export class Beacon implements AsyncDisposable {
     const packet = findBeacon(key, bytes, source);
     if (packet === undefined || this.#stop.signal.aborted) return;
     if (packet.id === self.id && packet.bootId === self.bootId) return;
-    const address = beaconAddress(packet);
+    const address = joinAddress(packet.host, packet.port);
     const name = `${address} ${packet.bootId}`;
     const lastMs = this.#foundMs.get(name);
     if (lastMs !== undefined && timers.elapsed() - lastMs < BEACON_REPEAT_MS) return;

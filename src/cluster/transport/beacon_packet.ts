@@ -2,7 +2,6 @@
  * The discovery datagram in which a node announces its address, authenticated by the cluster key.
  */
 
-import { joinAddress } from "./address.ts";
 import { isBootId, isNodeId } from "./hello.ts";
 import type { ProofKey } from "./proof_key.ts";
 import type { NodeId } from "./transport.ts";
@@ -43,8 +42,4 @@ export function findBeacon(
   if (host !== source || !PORT.test(port) || Number(port) > 65_535) return undefined;
   if (!key.isProof(proof, "beacon", [id, bootId, host, port])) return undefined;
   return { id, bootId, host, port: Number(port) };
-}
-
-export function beaconAddress({ host, port }: BeaconPacket): string {
-  return joinAddress(host, port);
 }

@@ -24,26 +24,17 @@ export async function findBytes(
 ): Promise<Uint8Array<ArrayBuffer> | undefined> {
   if (signal.aborted) return undefined;
   try {
+    // Reading in one call saves about 45 µs on each side, but cannot be cancelled. It is therefore
+    // used only for short bodies, whose Content-Length HTTP/1.1 enforces.
     const isShort = length <= PEER_READ_WHOLE_BYTES_MAX &&
       incoming.headers.get("content-length") === String(length);
     const bytes = isShort
-      ? await readWhole(incoming, signal)
+      ? await abortable(incoming.bytes(), signal)
       : await readPieces(incoming.body, length, signal);
     return bytes?.length === length && !signal.aborted ? bytes : undefined;
   } catch {
     return undefined; // The connection closed, or the signal was aborted.
   }
-}
-
-/**
- * Reads the body in one call, which saves about 45 µs on each side but cannot be cancelled. It is
- * therefore used only for short bodies, whose Content-Length HTTP/1.1 enforces.
- */
-async function readWhole(
-  incoming: Incoming,
-  signal: AbortSignal,
-): Promise<Uint8Array<ArrayBuffer>> {
-  return await abortable(incoming.bytes(), signal);
 }
 
 async function readPieces(

@@ -9,7 +9,6 @@ import type { BucketOperation } from "../../protocol/operation.ts";
 import { Reply } from "../../protocol/reply.ts";
 import { xmlReply } from "../../protocol/xml.ts";
 import {
-  formatStoredLogging,
   type Logging,
   loggingDocument,
   parseLoggingXml,
@@ -31,7 +30,7 @@ export const putBucketLogging: Handler<BucketOperation> = async (call) => {
   const logging = parseLoggingXml(await readSmallBody(payload));
   if (logging !== undefined) await checkTarget(call, logging);
   await store.updateBucket(bucket, {
-    settings: { logging: logging === undefined ? null : formatStoredLogging(logging) },
+    settings: { logging: logging === undefined ? null : JSON.stringify(logging) },
   });
   accessLogs.note(await requireBucket(store, bucket));
   return new Reply(null);

@@ -68,11 +68,6 @@ export function loggingDocument(logging: Logging | undefined): Xml {
   ]);
 }
 
-/** Serializes the configuration for the bucket's settings. */
-export function formatStoredLogging(logging: Logging): string {
-  return JSON.stringify(logging);
-}
-
 /** Parses the output of `formatStoredLogging`. */
 export function parseStoredLogging(text: string): Logging {
   return JSON.parse(text) as Logging;

@@ -6,7 +6,7 @@ import { invalidArgument } from "../../protocol/invalid_argument.ts";
 import type { Handler } from "../call.ts";
 import type { BucketOperation } from "../../protocol/operation.ts";
 import { Reply } from "../../protocol/reply.ts";
-import { storedXml, xmlReply } from "../../protocol/xml.ts";
+import { markup, xmlReply } from "../../protocol/xml.ts";
 import { deleteWith, notConfigured, requireBucket } from "./bucket.ts";
 import {
   echoLifecycle,
@@ -38,7 +38,7 @@ export const getBucketLifecycle: Handler<BucketOperation> = async (
   return xmlReply(
     document === undefined
       ? lifecycleDocument(parseStoredLifecycle(settings.lifecycle))
-      : storedXml(document),
+      : markup(document),
     { [MINIMUM_HEADER]: transitionMinimum, ...(updated && { [UPDATED_HEADER]: updated }) },
   );
 };

@@ -81,9 +81,9 @@ export interface CorsRequest {
 
 /** Returns the first rule that allows the origin, the method and all the headers. */
 export function findRule(rules: readonly CorsRule[], question: CorsRequest): CorsRule | undefined {
-  const headers = question.headers.map(lower);
+  const headers = question.headers.map((name) => name.toLowerCase());
   return rules.find((rule) => {
-    const allowed = rule.headers.map(lower);
+    const allowed = rule.headers.map((name) => name.toLowerCase());
     return rule.methods.includes(question.method) &&
       matchesAny(rule.origins, question.origin) &&
       headers.every((header) => matchesAny(allowed, header));
@@ -161,8 +161,4 @@ function parseMaxAge(text: string | undefined): number | undefined {
 
 function texts(element: XmlElement, name: string): readonly string[] {
   return element.children.filter((child) => child.name === name).map((child) => child.text);
-}
-
-function lower(text: string): string {
-  return text.toLowerCase();
 }

@@ -10,7 +10,6 @@ import { Reply } from "../../protocol/reply.ts";
 import { xmlReply } from "../../protocol/xml.ts";
 import {
   formatStoredWebsite,
-  parseStoredWebsite,
   parseWebsiteXml,
   type Website,
   websiteDocument,
@@ -24,7 +23,7 @@ export async function requireWebsite(
   bucket: string,
 ): Promise<Website> {
   const { settings } = await requireBucket(store, bucket);
-  if (settings?.website !== undefined) return parseStoredWebsite(settings.website);
+  if (settings?.website !== undefined) return JSON.parse(settings.website);
   throw notConfigured("NoSuchWebsiteConfiguration", bucket);
 }
 

@@ -87,11 +87,6 @@ export function formatStoredWebsite(website: Website): string {
   return JSON.stringify(website);
 }
 
-/** Parses the output of `formatStoredWebsite`. */
-export function parseStoredWebsite(text: string): Website {
-  return JSON.parse(text) as Website;
-}
-
 function childrenOf(website: Website): readonly Xml[] {
   if (website.kind === "elsewhere") {
     const { host, protocol } = website;

@@ -1,5 +1,6 @@
 /** Turns libpq's TLS settings into the options of `node:tls`. */
 
+import { existsSync } from "node:fs";
 import { checkServerIdentity, type ConnectionOptions } from "node:tls";
 import {
   findChainError,
@@ -58,18 +59,9 @@ function readPem(
   defaultName: string,
 ): string | undefined {
   const path = named ?? (defaultDir && `${defaultDir}/${defaultName}`);
-  if (path === undefined || (named === undefined && !exists(path))) return undefined;
+  // An inaccessible home directory counts as an empty one, as it does in libpq for root.crt.
+  if (path === undefined || (named === undefined && !existsSync(path))) return undefined;
   const text = readTextFile(path);
   if (!text.includes("-----BEGIN ")) throw new Error(`${path} is not a PEM file`);
   return text;
-}
-
-/** Treats an inaccessible home directory as an empty one, as libpq does for root.crt. */
-function exists(path: string): boolean {
-  try {
-    Deno.statSync(path);
-    return true;
-  } catch {
-    return false;
-  }
 }
