@@ -4,6 +4,7 @@
  * does not make its sender a member.
  */
 
+import { LRUCache } from "lru-cache";
 import { sleep, type Timers } from "../../base/async/timers.ts";
 import { joinAddress } from "./address.ts";
 import { encodeBeacon, findBeacon } from "./beacon_packet.ts";
@@ -50,10 +51,8 @@ export class Beacon implements AsyncDisposable {
   readonly #options: BeaconOptions;
   readonly #group: MulticastGroup;
   readonly #stop = new AbortController();
-  /**
-   * The time at which each node was last passed to `found`, by address and boot id, oldest first.
-   */
-  readonly #foundMs = new Map<string, number>();
+  /** The time at which each node was last passed to `found`, by address and boot id. */
+  readonly #foundMs = new LRUCache<string, number>({ max: BEACON_SENDERS_MAX });
   #sockets: Multicast | undefined;
   #running: Promise<void> | undefined;
   #sentMs = -Infinity;
@@ -129,20 +128,11 @@ export class Beacon implements AsyncDisposable {
     if (packet.id === self.id && packet.bootId === self.bootId) return;
     const address = joinAddress(packet.host, packet.port);
     const name = `${address} ${packet.bootId}`;
-    const lastMs = this.#foundMs.get(name);
+    const lastMs = this.#foundMs.peek(name);
     if (lastMs !== undefined && timers.elapsed() - lastMs < BEACON_REPEAT_MS) return;
-    this.#remember(name);
+    this.#foundMs.set(name, timers.elapsed());
     if (lastMs === undefined) this.#answer();
     found(address);
-  }
-
-  #remember(name: string): void {
-    this.#foundMs.delete(name);
-    this.#foundMs.set(name, this.#options.timers.elapsed());
-    for (const oldest of this.#foundMs.keys()) {
-      if (this.#foundMs.size <= BEACON_SENDERS_MAX) return;
-      this.#foundMs.delete(oldest);
-    }
   }
 
   /**

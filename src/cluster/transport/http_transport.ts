@@ -11,6 +11,7 @@
  * handlers must be idempotent, and it lets a peer's restart cost a handshake instead of an error.
  */
 
+import { LRUCache } from "lru-cache";
 import { Semaphore } from "../../base/async/semaphore.ts";
 import type { Random } from "../../base/async/clock.ts";
 import type { JsonObject } from "../../base/json.ts";
@@ -92,8 +93,8 @@ export class HttpTransport implements Transport, AsyncDisposable {
   readonly #client: Deno.HttpClient;
   /** The client for blocks, which is opened on first use. */
   #blockClient: BlockClient | undefined;
-  /** The sessions by address, oldest first. */
-  readonly #sessions = new Map<string, Session>();
+  /** The sessions by address. */
+  readonly #sessions = new LRUCache<string, Session>({ max: PEER_SESSIONS_MAX });
   readonly #hellos = new Map<string, Promise<Session>>();
   readonly #limiters = new Map<string, Semaphore>();
   readonly #running = new Map<Deadline, Promise<unknown>>();
@@ -220,7 +221,7 @@ export class HttpTransport implements Transport, AsyncDisposable {
   }
 
   async #findSession(to: Contact, signal: AbortSignal): Promise<Session> {
-    const known = this.#sessions.get(to.address);
+    const known = this.#sessions.peek(to.address);
     const isGood = known?.peer === to.id && this.#options.timers.elapsed() < known.endsMs;
     const session = isGood ? known : await abortable(this.#handshake(to.address), signal);
     if (session.peer === to.id) return session;
@@ -256,21 +257,12 @@ export class HttpTransport implements Transport, AsyncDisposable {
     this.#observedAddress = welcome.seenAs;
     const { id: peer, bootId, token, tokenMs } = welcome;
     const session = { peer, bootId, token, endsMs: startedMs + tokenMs * 3 / 4, calls: 0 };
-    this.#remember(address, session);
+    this.#sessions.set(address, session);
     return session;
   }
 
-  #remember(address: string, session: Session): void {
-    this.#sessions.delete(address);
-    this.#sessions.set(address, session);
-    for (const oldest of this.#sessions.keys()) {
-      if (this.#sessions.size <= PEER_SESSIONS_MAX) return;
-      this.#sessions.delete(oldest);
-    }
-  }
-
   #forget(address: string, session: Session): void {
-    if (this.#sessions.get(address) === session) this.#sessions.delete(address);
+    if (this.#sessions.peek(address) === session) this.#sessions.delete(address);
   }
 
   /** Sends a request and returns the authenticated response body. Throws PeerError. */

@@ -3,6 +3,7 @@
  * presents it with a MAC on the connection that becomes the link.
  */
 
+import { LRUCache } from "lru-cache";
 import type { Random } from "../../../base/async/clock.ts";
 import type { Timers } from "../../../base/async/timers.ts";
 import { LINK_PATH } from "../address.ts";
@@ -39,8 +40,9 @@ export function linkKey(key: ProofKey, ticket: string): ProofKey {
 export class LinkTickets {
   readonly #timers: Pick<Timers, "elapsed">;
   readonly #random: Random;
-  /** The tickets, oldest first. */
-  readonly #tickets = new Map<string, { readonly from: Contact; readonly endsMs: number }>();
+  readonly #tickets = new LRUCache<string, { readonly from: Contact; readonly endsMs: number }>({
+    max: LINK_TICKETS_MAX,
+  });
 
   constructor(timers: Pick<Timers, "elapsed">, random: Random) {
     this.#timers = timers;
@@ -50,10 +52,6 @@ export class LinkTickets {
   issue(from: Contact): string {
     const ticket = this.#random.bytes(TICKET_BYTES).toHex();
     this.#tickets.set(ticket, { from, endsMs: this.#timers.elapsed() + LINK_TICKET_MS_MAX });
-    for (const oldest of this.#tickets.keys()) {
-      if (this.#tickets.size <= LINK_TICKETS_MAX) break;
-      this.#tickets.delete(oldest);
-    }
     return ticket;
   }
 
