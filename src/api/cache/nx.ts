@@ -4,7 +4,7 @@
  */
 
 import { STATUS_CODE } from "@std/http/status";
-import { S3Error } from "../../base/errors.ts";
+import { ignoreCodes } from "../../base/errors.ts";
 import { requireSoundEntry } from "../../store/cache_entries.ts";
 import { type Protocol, withoutSpace } from "./protocol.ts";
 
@@ -15,9 +15,7 @@ export const NX: Protocol = {
   prepareWrite: (headers) => void headers.set("if-none-match", "*"),
   // A damaged entry must not keep its replacement out.
   async checkWrite({ operation, payload, services: { store } }) {
-    await requireSoundEntry(store, operation).catch((error) => {
-      if (!(error instanceof S3Error && error.code === "NoSuchKey")) throw error;
-    });
+    await requireSoundEntry(store, operation).catch(ignoreCodes("NoSuchKey"));
     return payload;
   },
 };

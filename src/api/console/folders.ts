@@ -4,7 +4,7 @@
  */
 
 import { TimeSlice } from "../../base/async/concurrency.ts";
-import { S3Error } from "../../base/errors.ts";
+import { ignoreCodes } from "../../base/errors.ts";
 import { openIncomingRequest } from "../../base/http/incoming_request.ts";
 import { LIMITS } from "../../base/limits.ts";
 import { isOperatorBucketName } from "../../store/names.ts";
@@ -94,11 +94,7 @@ async function mayList(asking: AuthorizationContext, { bucket, prefix }: Folder)
   const listing = Object.entries({ prefix, "delimiter": "/", "max-keys": "1000" })
     .map(([name, value]) => ({ name, value }));
   const request = { ...asking.request, query: [...listing, ...asking.request.query] };
-  try {
-    const access = { need: "list", actions: ["ListBucket"], bucket } as const;
-    return await isAllowed({ ...asking, request }, access);
-  } catch (error) {
-    if (error instanceof S3Error && error.code === "NoSuchBucket") return false;
-    throw error;
-  }
+  const access = { need: "list", actions: ["ListBucket"], bucket } as const;
+  const allowed = isAllowed({ ...asking, request }, access);
+  return await allowed.catch(ignoreCodes("NoSuchBucket")) ?? false;
 }

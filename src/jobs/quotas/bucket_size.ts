@@ -1,6 +1,6 @@
 /** Measures what counts towards a quota, and describes the refusal of a write. */
 
-import { S3Error } from "../../base/errors.ts";
+import { ignoreCodes, S3Error } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
 import { allUploads } from "../../store/all_versions.ts";
 import type { ListedVersionEntry, ObjectStore } from "../../store/object_store.ts";
@@ -16,10 +16,8 @@ export async function* measureUploads(
   bucket: string,
 ): AsyncGenerator<readonly [uploadId: string, bytes: number]> {
   for await (const upload of allUploads(store, bucket)) {
-    const { parts } = await store.listParts(upload, 0, LIMITS.partNumberMax).catch((error) => {
-      if (error instanceof S3Error && error.code === "NoSuchUpload") return { parts: [] };
-      throw error;
-    });
+    const listed = store.listParts(upload, 0, LIMITS.partNumberMax);
+    const { parts = [] } = await listed.catch(ignoreCodes("NoSuchUpload")) ?? {};
     yield [upload.uploadId, parts.reduce((sum, { size }) => sum + size, 0)];
   }
 }
